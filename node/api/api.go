@@ -88,6 +88,9 @@ type Options struct {
 	// Nil: it is the import's ID.
 	RecordedAs func(ctx context.Context, owner, importID string) (string, error)
 
+	// CommonFormat returns the newest format of commands that all members can read. If it is nil, that is zero.
+	CommonFormat func() int
+
 	// OrganizationsPerUser is how many organizations a user may own. Zero: no limit.
 	OrganizationsPerUser int
 
@@ -150,8 +153,10 @@ func New(opts Options) *API {
 	a.permissions()
 	a.organizations()
 	a.users()
+	a.whoami()
 	a.pixels()
 	a.collections()
+	a.entries()
 	a.search()
 	a.auditTrail()
 	a.explain()

@@ -246,8 +246,9 @@ func (c *Call) checkFields() error {
 	return nil
 }
 
-// volatile are fields that may differ between two answers about the same object.
-var volatile = []string{"_links", "updated_at"}
+// volatile are fields that may differ between two answers about the same object. Most are the results
+// of a domain's checks.
+var volatile = []string{"_links", "updated_at", "checked_at", "next_check_at", "records", "certificate", "summary", "todo"}
 
 // resolve returns the schema to which s may refer.
 func (a *API) resolve(s *huma.Schema) *huma.Schema {

@@ -89,10 +89,12 @@ func (a *API) domains() {
 	})
 	update(a, claims, operation{subject: nobody, path: path + "/{domain_id}", id: "updateDomain", summary: "Update the settings of a domain", tag: tag, ours: true, check: by(catalog.RoleAdmin)},
 		func(_ *Call, d *catalog.Domain, b *struct {
-			HSTS int64 `json:"hsts" doc:"How many seconds browsers must use only HTTPS (Strict-Transport-Security). 0: the gateway's default; -1: disabled"`
+			HSTS *int64 `json:"hsts,omitempty" doc:"How many seconds browsers must use only HTTPS (Strict-Transport-Security). 0: the gateway's default; -1: disabled. Absent: unchanged"`
 		},
 		) ([]catalog.Op, error) {
-			d.HSTS = b.HSTS
+			if b.HSTS != nil {
+				d.HSTS = *b.HSTS
+			}
 			return nil, nil
 		})
 	remove(a, claims, operation{

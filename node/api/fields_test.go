@@ -102,6 +102,21 @@ func TestResponsesCanBeUsedAsRequests(t *testing.T) {
 	}
 }
 
+func TestDomainCanBeSentBack(t *testing.T) {
+	env := newTestEnv(t)
+	path := "/v1/domains/" + env.as("ann", "POST", "/v1/domains", `{"owner":"acme","name":"new.acme.dev"}`).field(t, "id")
+	env.as("ann", "PUT", path, env.as("ann", "GET", path, "").Body.String()).expect(t, 200, "!hsts")
+	env.as("ann", "PUT", path, `{"hsts":60}`).expect(t, 200)
+	env.as("ann", "PUT", path, `{"summary":"Read before the last check."}`).expect(t, 200, `"hsts":60`)
+}
+
+func TestOnlyAdminsGetHashesOfTokensInEntries(t *testing.T) {
+	env := newTestEnv(t)
+	const path = "/v1/entries/acme/packages/event"
+	env.as("ann", "PATCH", path, `{"keys":{"access_tokens":["hush"]}}`).expect(t, 200, "token_hashes")
+	env.as("mia", "GET", path, "").expect(t, 200, "routes", "!token_hashes")
+}
+
 func TestVariableOverrides(t *testing.T) {
 	env := newTestEnv(t)
 	env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{"build":"version"}}`).expect(t, 200, `"build":"version"`)

@@ -355,6 +355,7 @@ func listPackages[T any](a *API, op operation, show func(*Call, *catalog.Package
 	register(a, op, func(c *Call, in *struct {
 		Paging
 		Types      []string `query:"type,explode" doc:"Return only packages of these types" enum:"docker,file,python,npm,hackage,event"`
+		Name       string   `query:"name" doc:"Return only packages with this name"`
 		Permission string   `query:"permission" enum:"member,admin,owner" doc:"Return only packages for which the caller has at least this role"`
 	},
 	) (*output[listOf[T]], error) {
@@ -364,7 +365,10 @@ func listPackages[T any](a *API, op operation, show func(*Call, *catalog.Package
 		}
 		var page []*catalog.Package
 		next, need := "", catalog.Role(in.Permission)
-		for p := range c.view.PackagesByName(c.owner, afterName) {
+		for p := range c.view.PackagesByName(c.owner, max(afterName, in.Name)) {
+			if in.Name != "" && p.Name != in.Name {
+				break
+			}
 			if in.After != "" && p.Name == afterName && (afterType == "" || string(p.Type) <= afterType) ||
 				len(in.Types) > 0 && !slices.Contains(in.Types, string(p.Type)) {
 				continue

@@ -124,6 +124,18 @@ var rights = map[string]struct {
 	"getAllHealth": {operators, catalog.ScopeRead, "/v1/health", ""},
 	"getHealth":    {members, catalog.ScopeRead, "/v1/owners/acme/health", ""},
 
+	"getCaller":             {everyone, catalog.ScopeRead, "/v1/whoami", ""},
+	"getPackageEntry":       {members, catalog.ScopeRead, "/v1/entries/acme/packages/file", ""},
+	"createPackageEntry":    {admins, catalog.ScopeWrite, "/v1/entries/acme/packages", `{"keys":{"type":"npm","name":"entry"}}`},
+	"updatePackageEntry":    {admins, catalog.ScopeWrite, "/v1/entries/acme/packages/npm", `{"keys":{"name":"renamed"}}`},
+	"getPixelEntry":         {members, catalog.ScopeRead, "/v1/entries/acme/pixels/pixel", ""},
+	"createPixelEntry":      {admins, catalog.ScopeWrite, "/v1/entries/acme/pixels", `{"keys":{"name":"entry"}}`},
+	"updatePixelEntry":      {admins, catalog.ScopeWrite, "/v1/entries/acme/pixels/pixel", `{"keys":{"name":"renamed"}}`},
+	"getCollectionEntry":    {members, catalog.ScopeRead, "/v1/entries/acme/collections/collection", ""},
+	"createCollectionEntry": {admins, catalog.ScopeWrite, "/v1/entries/acme/collections", `{"keys":{"pattern":"entry/*","backend_domain":"ghcr.io"}}`},
+	"updateCollectionEntry": {admins, catalog.ScopeWrite, "/v1/entries/acme/collections/collection", `{"keys":{"always_proxy":true}}`},
+
+	"getReportSummary":       {members, catalog.ScopeRead, "/v1/reports/acme/summary", ""},
 	"getReportTotals":        {members, catalog.ScopeRead, "/v1/reports/acme/totals", ""},
 	"getReportSeries":        {members, catalog.ScopeRead, "/v1/reports/acme/series", ""},
 	"getReportTop":           {members, catalog.ScopeRead, "/v1/reports/acme/top?by=country", ""},

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -25,6 +26,7 @@ import (
 
 // Reports provides statistics. *report.Reader implements it.
 type Reports interface {
+	explain.Reports
 	Totals(ctx context.Context, q report.Query) (report.Totals, error)
 	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
 	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
@@ -161,6 +163,7 @@ func (a *API) reports() {
 		found, err := a.opts.Reports.Installations(ctx, q, in.Step)
 		return InstallationsReport{Period: periodOf(q), Installations: found}, err
 	})
+	mountReport(a, "summary", "getReportSummary", "Get totals, their explained change, daily counts, and the top versions, countries and companies", a.summary)
 	a.telemetryReports()
 }
 

@@ -48,6 +48,14 @@ func (r *reports) Breakdown(_ context.Context, q report.Query, by report.Dimensi
 	return []report.Part{{Key: "ACME", Downloads: 3}}, r.err
 }
 
+func (r *reports) Days(context.Context, report.Query, report.Span, report.Span, []report.Dimension) ([]report.Daily, error) {
+	return nil, r.err
+}
+
+func (r *reports) Stack(context.Context, report.Query, report.Bucket, report.Dimension, int) ([]report.ValueSeries, error) {
+	return nil, r.err
+}
+
 func (r *reports) Coverage(context.Context, report.Query) (report.Coverage, error) {
 	return report.Coverage{Company: 1, Hosting: 2, ISP: 3, Unknown: 4}, r.err
 }

@@ -52,13 +52,7 @@ func (a *API) users() {
 	) (*output[listOf[OrganizationMembership]], error) {
 		in.After = cmp.Or(in.After, in.OrganizationID)
 		page, next := pageOf(c.view.MembershipsOfUser(c.user.ID), func(m *catalog.Membership) string { return m.OrganizationID }, in.Paging)
-		return listed(c, page, next, func(m *catalog.Membership) OrganizationMembership {
-			shown := OrganizationMembership{OrganizationID: m.OrganizationID, Role: m.Role}
-			if o := c.view.OrganizationByID(m.OrganizationID); o != nil {
-				shown.OrganizationName, shown.OrganizationDescription, shown.OrganizationWebsite = o.Name, o.Description, o.Website
-			}
-			return shown
-		}), nil
+		return listed(c, page, next, c.showMembership), nil
 	})
 	register(a, operation{
 		method: http.MethodPost, subject: ofUser, path: path + "/convert", id: "convertUser", tag: tag, ours: true, conditional: true,

@@ -11,7 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
@@ -176,7 +178,20 @@ type explainCommand struct {
 }
 
 func (c *explainCommand) Run(ctx context.Context, env *environment) error {
-	query := url.Values{"url": {c.URL}, "method": {c.Method}, "client": {c.Client}}
+	err := c.explainAll(ctx, env.stdout)
+	if needsOperator(err) {
+		return c.explainOwn(ctx, env.stdout)
+	}
+	return err
+}
+
+func (c *explainCommand) query() url.Values {
+	return url.Values{"url": {c.URL}, "method": {c.Method}, "client": {c.Client}}
+}
+
+// explainAll explains the URL with the routes of all owners.
+func (c *explainCommand) explainAll(ctx context.Context, w io.Writer) error {
+	query := c.query()
 	if c.Output == "table" {
 		query.Set("format", "text")
 	}
@@ -185,9 +200,39 @@ func (c *explainCommand) Run(ctx context.Context, env *environment) error {
 		if err := c.ask(ctx, "GET", "/v1/explain", query, nil, &explained); err != nil {
 			return err
 		}
-		return c.encode(env.stdout, explained)
+		return c.encode(w, explained)
 	}
-	return c.show(ctx, env.stdout, "GET", "/v1/explain", query, nil)
+	return c.show(ctx, w, "GET", "/v1/explain", query, nil)
+}
+
+// explainOwn explains the URL with the routes of the user and of the user's organizations.
+func (c *explainCommand) explainOwn(ctx context.Context, w io.Writer) error {
+	caller, err := c.caller(ctx)
+	if err != nil {
+		return err
+	}
+
+	found := api.Explanation{Summary: "none of your routes serves this URL", Candidates: []api.Candidate{}}
+	for _, owner := range ownersOf(caller) {
+		var e api.Explanation
+		if err := c.ask(ctx, "GET", "/v1/owners/"+url.PathEscape(owner)+"/explain", c.query(), nil, &e); err != nil {
+			return err
+		}
+		if e.Owner == owner {
+			found = e
+			break
+		}
+	}
+	if c.Output != "table" {
+		return c.encode(w, found)
+	}
+
+	lines := []string{found.Summary}
+	for _, route := range found.Candidates {
+		lines = append(lines, fmt.Sprintf("  %s %s: %s", route.Kind, route.Pattern, route.Why))
+	}
+	_, err = fmt.Fprintln(w, slicesx.Join(lines, "\n", oneLine))
+	return err
 }
 
 func bytesText(n int64) string {

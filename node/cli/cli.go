@@ -33,26 +33,49 @@ const (
 )
 
 type grammar struct {
-	Run      runCommand      `cmd:"" help:"Start a node in the foreground."`
-	Setup    setupCommand    `cmd:"" help:"Set the domain at which people reach the gateway, and check its DNS record, ports and certificate."`
-	Apply    applyCommand    `cmd:"" help:"Apply a catalog file to the cluster."`
-	Export   exportCommand   `cmd:"" help:"Print the catalog for apply, or a web server configuration that replaces Tallygate."`
-	Get      getCommand      `cmd:"" help:"Show catalog objects or the audit log."`
-	Create   createCommand   `cmd:"" help:"Create a catalog object."`
-	Update   updateCommand   `cmd:"" help:"Update a catalog object."`
-	Delete   deleteCommand   `cmd:"" help:"Delete a catalog object. Its recorded events are kept."`
-	SQL      sqlCommand      `cmd:"" name:"sql" help:"Run a read-only SQL query on recorded events."`
-	Import   importCommand   `cmd:"" help:"Import access logs or past events."`
-	Status   statusCommand   `cmd:"" help:"Show node status."`
-	Profile  profileCommand  `cmd:"" help:"Save a CPU, memory or other profile of a node for go tool pprof."`
-	Health   healthCommand   `cmd:"" help:"Show domains and origins that have problems."`
-	Explain  explainCommand  `cmd:"" help:"Show which route serves a URL, and why."`
-	Releases releasesCommand `cmd:"" help:"List the releases of a package with their state, or wait for a new one."`
-	Withdraw withdrawCommand `cmd:"" help:"Stop the downloads of one version on all nodes."`
-	Confirm  confirmCommand  `cmd:"" help:"Accept a replaced file of a release. Works only on a machine with a node."`
-	AptKeys  aptKeysCommand  `cmd:"" help:"Create or replace the keys of an owner's apt repositories. Works only on a machine with a node."`
-	MCP      mcpCommand      `cmd:"" name:"mcp" help:"Connect an assistant that starts programs as MCP servers."`
-	User     struct {
+	Run    runCommand    `cmd:"" group:"start" help:"Start a node in the foreground."`
+	Setup  setupCommand  `cmd:"" group:"start" help:"Set the domain at which people reach the gateway, and check its DNS record, ports and certificate."`
+	Login  loginCommand  `cmd:"" group:"start" help:"Log in to a gateway, or switch to another one."`
+	Whoami whoamiCommand `cmd:"" group:"start" help:"Show which gateway, user and token commands use."`
+	Logout logoutCommand `cmd:"" group:"start" help:"Remove the stored token of a gateway."`
+
+	Stats  statsCommand  `cmd:"" group:"figures" help:"Show downloads, how they changed, and the top versions, countries and companies."`
+	SQL    sqlCommand    `cmd:"" group:"figures" name:"sql" help:"Run a read-only SQL query on recorded events."`
+	Import importCommand `cmd:"" group:"figures" help:"Import access logs or past events."`
+	MCP    mcpCommand    `cmd:"" group:"figures" name:"mcp" help:"Connect an assistant that starts programs as MCP servers."`
+
+	Apply   applyCommand   `cmd:"" group:"packages" help:"Apply a catalog file to the cluster."`
+	Export  exportCommand  `cmd:"" group:"packages" help:"Print the catalog for apply, or a web server configuration that replaces Tallygate."`
+	Get     getCommand     `cmd:"" group:"packages" help:"Show catalog objects or the audit log."`
+	Create  createCommand  `cmd:"" group:"packages" help:"Create a catalog object."`
+	Update  updateCommand  `cmd:"" group:"packages" help:"Update a catalog object."`
+	Delete  deleteCommand  `cmd:"" group:"packages" help:"Delete a catalog object. Its recorded events are kept."`
+	Explain explainCommand `cmd:"" group:"packages" help:"Show which route serves a URL, and why."`
+	Health  healthCommand  `cmd:"" group:"packages" help:"Show domains and origins that have problems."`
+	Domain  struct {
+		Add    domainAddCommand    `cmd:"" help:"Add a domain for an owner and show the DNS records to create."`
+		List   domainListCommand   `cmd:"" help:"List domains and their status."`
+		Check  domainCheckCommand  `cmd:"" help:"Check a domain's DNS records now and show what to change."`
+		Remove domainRemoveCommand `cmd:"" help:"Remove a domain from its owner."`
+	} `cmd:"" group:"packages" help:"Manage domains."`
+	Certificate struct {
+		Set    certificateSetCommand    `cmd:"" help:"Upload your own certificate for a domain. All nodes use it."`
+		List   certificateListCommand   `cmd:"" help:"List the cluster's certificates, without their private keys."`
+		Renew  certificateRenewCommand  `cmd:"" help:"Renew a certificate now, with a new private key."`
+		Delete certificateDeleteCommand `cmd:"" help:"Delete an uploaded certificate."`
+	} `cmd:"" group:"packages" help:"Manage certificates of the HTTPS listener."`
+	Credential struct {
+		Set    credentialSetCommand    `cmd:"" help:"Store a username and password for a registry, replacing existing ones."`
+		List   credentialListCommand   `cmd:"" help:"List registry credentials, without their passwords."`
+		Delete credentialDeleteCommand `cmd:"" help:"Delete a registry credential."`
+	} `cmd:"" group:"packages" help:"Manage registry credentials, for higher pull limits and private images."`
+
+	Releases releasesCommand `cmd:"" group:"releases" help:"List the releases of a package with their state, or wait for a new one."`
+	Withdraw withdrawCommand `cmd:"" group:"releases" help:"Stop the downloads of one version on all nodes."`
+	Confirm  confirmCommand  `cmd:"" group:"releases" help:"Accept a replaced file of a release. Works only on a machine with a node."`
+	AptKeys  aptKeysCommand  `cmd:"" group:"releases" help:"Create or replace the keys of an owner's apt repositories. Works only on a machine with a node."`
+
+	User struct {
 		Create     userCreateCommand   `cmd:"" help:"Create a user."`
 		List       userListCommand     `cmd:"" help:"List users and how they sign in."`
 		Password   userPasswordCommand `cmd:"" help:"Set or reset a user's password."`
@@ -60,56 +83,43 @@ type grammar struct {
 		Disable    userDisableCommand  `cmd:"" help:"Disable a user: end all sessions and block sign-in and API tokens."`
 		Enable     userEnableCommand   `cmd:"" help:"Enable a disabled user."`
 		SignInLink signInLinkCommand   `cmd:"" name:"sign-in-link" help:"Create a single-use sign-in link for a user."`
-	} `cmd:"" help:"Manage users."`
+	} `cmd:"" group:"people" help:"Manage users."`
 	Token struct {
 		Create tokenCreateCommand `cmd:"" help:"Create an API token and print it."`
 		List   tokenListCommand   `cmd:"" help:"List API tokens, without their secrets."`
 		Delete tokenDeleteCommand `cmd:"" aliases:"revoke" help:"Revoke an API token."`
-	} `cmd:"" help:"Manage API tokens."`
-	Credential struct {
-		Set    credentialSetCommand    `cmd:"" help:"Store a username and password for a registry, replacing existing ones."`
-		List   credentialListCommand   `cmd:"" help:"List registry credentials, without their passwords."`
-		Delete credentialDeleteCommand `cmd:"" help:"Delete a registry credential."`
-	} `cmd:"" help:"Manage registry credentials, for higher pull limits and private images."`
-	Certificate struct {
-		Set    certificateSetCommand    `cmd:"" help:"Upload your own certificate for a domain. All nodes use it."`
-		List   certificateListCommand   `cmd:"" help:"List the cluster's certificates, without their private keys."`
-		Renew  certificateRenewCommand  `cmd:"" help:"Renew a certificate now, with a new private key."`
-		Delete certificateDeleteCommand `cmd:"" help:"Delete an uploaded certificate."`
-	} `cmd:"" help:"Manage certificates of the HTTPS listener."`
-	Geo struct {
-		Update     geoUpdateCommand     `cmd:"" help:"Download the newest country and network databases. A node on this machine loads them immediately."`
-		Unlabelled geoUnlabelledCommand `cmd:"" help:"List the networks of a database that have no type in the built-in list, largest first."`
-	} `cmd:"" help:"Manage databases that map IP addresses to countries and networks."`
-	Domain struct {
-		Add    domainAddCommand    `cmd:"" help:"Add a domain for an owner and show the DNS records to create."`
-		List   domainListCommand   `cmd:"" help:"List domains and their status."`
-		Check  domainCheckCommand  `cmd:"" help:"Check a domain's DNS records now and show what to change."`
-		Remove domainRemoveCommand `cmd:"" help:"Remove a domain from its owner."`
-	} `cmd:"" help:"Manage domains."`
+	} `cmd:"" group:"people" help:"Manage API tokens."`
 	Notifications struct {
 		List   notificationsListCommand   `cmd:"" help:"List a user's notifications, without the URLs of webhooks."`
 		Create notificationsCreateCommand `cmd:"" help:"Send messages about downloads, failures and domains to an e-mail address or webhook."`
 		Test   notificationsTestCommand   `cmd:"" help:"Send a test message, or the link to confirm an e-mail address again."`
 		Delete notificationsDeleteCommand `cmd:"" help:"Delete a notification."`
-	} `cmd:"" help:"Manage notifications by e-mail and webhook."`
-	Members membersCommand `cmd:"" help:"List the nodes of the cluster."`
-	Drain   drainCommand   `cmd:"" help:"Drain a node before maintenance: it reports not ready, but keeps serving."`
-	Leave   leaveCommand   `cmd:"" help:"Stop a node and remove it from its cluster. It can rejoin later."`
-	Remove  removeCommand  `cmd:"" help:"Permanently remove another node from the cluster."`
+	} `cmd:"" group:"people" help:"Manage notifications by e-mail and webhook."`
+
+	Status  statusCommand  `cmd:"" group:"node" help:"Show node status."`
+	Backup  backupCommand  `cmd:"" group:"node" help:"Back up the catalog and the statistics to a file."`
+	Restore restoreCommand `cmd:"" group:"node" help:"Create a new cluster from a backup file or an archive."`
+	Geo     struct {
+		Update     geoUpdateCommand     `cmd:"" help:"Download the newest country and network databases. A node on this machine loads them immediately."`
+		Unlabelled geoUnlabelledCommand `cmd:"" help:"List the networks of a database that have no type in the built-in list, largest first."`
+	} `cmd:"" group:"node" help:"Manage databases that map IP addresses to countries and networks."`
+	Profile profileCommand `cmd:"" group:"node" help:"Save a CPU, memory or other profile of a node for go tool pprof."`
+
+	Members membersCommand `cmd:"" group:"cluster" help:"List the nodes of the cluster."`
+	Drain   drainCommand   `cmd:"" group:"cluster" help:"Drain a node before maintenance: it reports not ready, but keeps serving."`
+	Leave   leaveCommand   `cmd:"" group:"cluster" help:"Stop a node and remove it from its cluster. It can rejoin later."`
+	Remove  removeCommand  `cmd:"" group:"cluster" help:"Permanently remove another node from the cluster."`
 	Key     struct {
 		Show   keyShowCommand   `cmd:"" help:"Print the cluster key of a node on this machine, for nodes that join."`
 		Rotate keyRotateCommand `cmd:"" help:"Replace the cluster key without downtime."`
-	} `cmd:"" help:"Manage the cluster key."`
-	Backup  backupCommand  `cmd:"" help:"Back up the catalog and the statistics to a file."`
-	Restore restoreCommand `cmd:"" help:"Create a new cluster from a backup file or an archive."`
-	Recover recoverCommand `cmd:"" help:"Recover a cluster from one voter after the majority is permanently lost."`
-	Version versionCommand `cmd:"" help:"Print the version."`
+	} `cmd:"" group:"cluster" help:"Manage the cluster key."`
+	Recover recoverCommand `cmd:"" group:"cluster" help:"Recover a cluster from one voter after the majority is permanently lost."`
+
+	Version    versionCommand    `cmd:"" group:"other" help:"Print the version."`
+	Completion completionCommand `cmd:"" group:"other" help:"Show how to enable completion in bash, zsh or fish."`
 
 	Man         mangokong.ManFlag `hidden:"" help:"Print the manual page."`
 	VersionFlag kong.VersionFlag  `name:"version" hidden:"" help:"Print the version."`
-
-	Completion completionCommand `cmd:"" help:"Show how to enable completion in bash, zsh or fish."`
 }
 
 // completionCommand replaces the library's description.
@@ -147,7 +157,9 @@ func newParser(ctx context.Context, g *grammar, file *config.File, env *environm
 		kong.Writers(env.stdout, env.stderr),
 		kong.Exit(exit),
 		kong.ValueFormatter(valueHelp),
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true, FlagsLast: true}),
+		kong.ConfigureHelp(kong.HelpOptions{Compact: true, FlagsLast: true, NoExpandSubcommands: true}),
+		helpGroups,
+		kong.PostBuild(arrangeHelp),
 		kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.Bind(env),
 	)
@@ -186,6 +198,7 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		fmt.Fprintf(stderr, "Run `tallygate %s--help` for usage.\n", commandOf(parser.Model.Node, args))
 		return exitUsage
 	}
+	g.spellDomains()
 	if err := parsed.Run(); err != nil {
 		file.Locate(err)
 		report(stderr, err)
@@ -197,30 +210,6 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		return exitRefused
 	}
 	return exitDone
-}
-
-// dataDir returns the default data directory of commands: ./data, or else that of the package.
-func dataDir() string {
-	const usual, packaged = "./data", "/var/lib/tallygate"
-	if _, err := os.Stat(usual); err != nil {
-		if _, err := os.Stat(packaged); err == nil {
-			return packaged
-		}
-	}
-	return usual
-}
-
-// valueHelp returns the help text of a flag with its default, unless the placeholder
-// already shows it, and with its environment variable.
-func valueHelp(v *kong.Value) string {
-	help := v.Help
-	if v.HasDefault && v.Flag != nil && v.Flag.PlaceHolder != "" {
-		help = strings.TrimRight(help, ".") + ". Default: " + v.Default + "."
-	}
-	if v.Flag != nil && len(v.Flag.Envs) > 0 {
-		help += " ($" + strings.Join(v.Flag.Envs, ", $") + ")"
-	}
-	return strings.TrimSpace(help)
 }
 
 // report prints each error joined in err on its own line.
@@ -342,5 +331,5 @@ func (versionCommand) Run(env *environment) error {
 // isTerminal reports whether an input or output stream is a terminal.
 func isTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
+	return ok && f != nil && term.IsTerminal(int(f.Fd()))
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,43 +17,74 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/alecthomas/kong"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/config"
 )
 
 // remote holds the flags that select a node: the data directory with its socket, or the
-// URL of the admin listener and a token.
+// URL of the admin listener and a token. A stored login can provide the last two.
 type remote struct {
-	DataDir string `name:"data-dir" default:"${data}" help:"Data directory of a node on this machine, to connect through its admin.sock." placeholder:"DIR"`
-	Addr    string `name:"addr" help:"URL of a node's admin listener, to connect over the network instead." placeholder:"URL"`
-	Token   string `name:"token" help:"API token for --addr." placeholder:"TOKEN"`
+	Addr    string `name:"addr" group:"gateway" help:"Domain of a gateway, or the URL of its admin pages." placeholder:"URL"`
+	Token   string `name:"token" group:"gateway" help:"API token. Default: that of your login to the gateway." placeholder:"TOKEN"`
+	DataDir string `name:"data-dir" group:"gateway" default:"${data}" help:"Data directory of a node on this machine, to connect through its admin.sock." placeholder:"DIR"`
 
-	warnings io.Writer // for warnings of the node; nil: not shown
-	changing bool      // the command decides on a change by what it reads, so it needs the leader's catalog
+	warnings    io.Writer // for warnings of the node; nil: not shown
+	changing    bool      // the command decides on a change by what it reads, so it needs the leader's catalog
+	loginUser string // if Token is that of a login, its user
+	unselected  error     // why the logins select no gateway; it matters only to commands that send a request
 }
 
 // AfterApply is called before the command runs.
-func (c *remote) AfterApply(env *environment) error {
+func (c *remote) AfterApply(parsed *kong.Context, env *environment) error {
 	c.warnings = env.stderr
+	c.unselected = c.useLogin(parsed)
 	return nil
 }
 
-// errNoNode is returned if no node runs on the data directory.
-var errNoNode = errors.New("can't connect to a node")
+var (
+	// errNoNode is returned if no node runs on the data directory.
+	errNoNode = errors.New("can't connect to a node")
 
-// tokenRejected returns the error for status 401.
-func tokenRejected(token string) error {
-	if config.Quoted(token) {
-		return errors.New("the node rejected the API token: it " + config.QuotesKept)
+	// errTokenRejected is returned for status 401.
+	errTokenRejected = errors.New("the node rejected the API token")
+)
+
+// tokenRejected returns the error for status 401, with its remedy.
+func (c *remote) tokenRejected() error {
+	switch {
+	case config.Quoted(c.Token):
+		return fmt.Errorf("%w: it %s", errTokenRejected, config.QuotesKept)
+	case c.loginUser != "":
+		return fmt.Errorf("%w of your login: it is expired or revoked; run `tallygate login %s`", errTokenRejected, c.Addr)
 	}
-	return errors.New("the node rejected the API token: it is invalid, expired or revoked; create a new one with `tallygate token create` on a machine that runs a node")
+	return fmt.Errorf("%w: it is invalid, expired or revoked; create a new one at %s/account, or with `tallygate token create` on a machine that runs a node", errTokenRejected, c.Addr)
+}
+
+// lacksOperation reports whether err means that the node runs a version without the operation.
+func lacksOperation(err error) bool {
+	refused, ok := errors.AsType[*api.Error](err)
+	return ok && refused.Title == "operation not found"
+}
+
+// needsOperator reports whether err means that only operators may send the request.
+func needsOperator(err error) bool {
+	refused, ok := errors.AsType[*api.Error](err)
+	return ok && (refused.Title == "not an operator" || refused.Code == string(catalog.CodeOperatorOnly))
+}
+
+func mediaType(r *http.Response) string {
+	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // empty if it is invalid
+	return kind
 }
 
 // do sends a request and returns the response, whatever its status. The caller must close its
 // body. header consists of names and values.
 func (c *remote) do(ctx context.Context, method, path string, query url.Values, body io.Reader, header ...string) (*http.Response, error) {
-	client, base, err := c.client()
+	client, base, err := c.client(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +111,7 @@ func (c *remote) do(ctx context.Context, method, path string, query url.Values, 
 		return nil, c.explain(err)
 	}
 	if c.Addr != "" {
-		if err := proxyError(resp); err != nil {
+		if err := cmp.Or(c.wrongPath(ctx, resp), proxyError(resp)); err != nil {
 			resp.Body.Close()
 			return nil, err
 		}
@@ -90,7 +122,7 @@ func (c *remote) do(ctx context.Context, method, path string, query url.Values, 
 // proxyError returns what a response means that a proxy in front of the node has written, or nil for one of the
 // node: these are neither web pages nor redirects, and their errors are JSON.
 func proxyError(r *http.Response) error {
-	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	kind := mediaType(r)
 	page := kind == "text/html"
 	ours := kind == "application/json" || kind == "application/problem+json"
 	remedy := ""
@@ -132,7 +164,7 @@ func (c *remote) send(ctx context.Context, method, path string, query url.Values
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusUnauthorized {
-		return nil, tokenRejected(c.Token)
+		return nil, c.tokenRejected()
 	}
 	data, _ := io.ReadAll(io.LimitReader(resp.Body, 16<<20))
 	refused := &api.Error{}
@@ -188,19 +220,18 @@ func (c *remote) show(ctx context.Context, w io.Writer, method, path string, que
 	return err
 }
 
-func (c *remote) client() (*http.Client, string, error) {
+// client returns the client for the selected node, and the URL to which paths are added.
+func (c *remote) client(ctx context.Context) (*http.Client, string, error) {
+	if c.unselected != nil {
+		return nil, "", c.unselected
+	}
 	c.Token = strings.TrimSpace(text.SecretVariable(c.Token))
 	if c.Addr != "" {
-		u, err := url.Parse(c.Addr)
-		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-			return nil, "", usage("--addr %q: must be a URL, such as https://gate.example.org:8090", c.Addr)
-		}
-		if c.Token == "" {
-			return nil, "", usage("--addr requires --token or TALLYGATE_TOKEN")
-		}
-		return &http.Client{CheckRedirect: noRedirects}, strings.TrimSuffix(c.Addr, "/"), nil
+		err := c.completeAddr(ctx)
+		return &http.Client{CheckRedirect: noRedirects}, c.Addr, err
 	}
-	socket := filepath.Join(c.DataDir, "admin.sock")
+
+	socket := c.socket()
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", socket)
@@ -208,6 +239,29 @@ func (c *remote) client() (*http.Client, string, error) {
 		DisableKeepAlives: true,
 	}
 	return &http.Client{Transport: transport, CheckRedirect: noRedirects}, "http://node", nil
+}
+
+func (c *remote) socket() string { return filepath.Join(c.DataDir, "admin.sock") }
+
+// completeAddr makes Addr a URL without a slash at its end. It searches for the API of a domain.
+func (c *remote) completeAddr(ctx context.Context) error {
+	c.Addr = strings.TrimRight(api.ASCIIHost(c.Addr), "/")
+	u, err := url.Parse(c.Addr)
+	isURL := err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
+
+	gateway, err := parseGateway(c.Addr)
+	switch {
+	case !isURL && err != nil:
+		return usage("--addr %q: %v", c.Addr, err)
+	case c.Token == "":
+		return usage("--addr requires --token or TALLYGATE_TOKEN")
+	case isURL:
+		return nil
+	}
+
+	found, err := findAPI(ctx, gateway)
+	c.Addr = cmp.Or(found, c.Addr)
+	return err
 }
 
 // noRedirects prevents the token from being sent to another host after a redirect.
@@ -222,7 +276,11 @@ func (c *remote) explain(err error) error {
 	}
 	var op *net.OpError
 	if c.Addr == "" && errors.As(err, &op) && op.Op == "dial" {
-		return fmt.Errorf("%w at %s; start one with `tallygate run`, or select a running one with --data-dir, or with --addr and --token", errNoNode, filepath.Join(c.DataDir, "admin.sock"))
+		other := "`tallygate login DOMAIN`, or with --addr and --token"
+		if localNode() != "" { // it comes before a login
+			other = "--addr, and a login or --token"
+		}
+		return fmt.Errorf("%w at %s; start one with `tallygate run`, select a running one with --data-dir, or use a gateway with %s", errNoNode, c.socket(), other)
 	}
 	return err
 }

@@ -3,6 +3,59 @@ package cli
 // The Help methods implement [kong.HelpProvider]. `tallygate COMMAND --help` shows their
 // text below the description of the command, with indented lines unchanged.
 
+// firstSteps is the text of `tallygate --help`.
+const firstSteps = `On a server:
+
+  tallygate run
+  tallygate setup get.acme.org
+
+On your computer:
+
+  tallygate login get.acme.org
+  tallygate apply -f catalog.yaml
+  tallygate stats acme/rocket
+
+In CI, set TALLYGATE_ADDR and TALLYGATE_TOKEN instead of logging in.`
+
+func (*runCommand) Help() string {
+	return `No setting is required. Each is also a variable, and a key of the file in --config.
+
+  tallygate run
+  tallygate run --data-dir /srv/tallygate --trusted-proxies 10.0.0.0/8`
+}
+
+func (loginCommand) Help() string {
+	return `Asks for an API token and stores it for this gateway, which other commands then use. If the stored token still works, it only switches to the gateway.
+
+  tallygate login get.acme.org
+  tallygate login https://tools.acme.org/tallygate
+  tallygate login get.acme.org --with-token < token.txt
+
+The flags --addr, --token and --data-dir, their variables, and a node's data on this machine come before a login.`
+}
+
+func (statsCommand) Help() string {
+	return `Shows the last 28 whole days, like the admin pages.
+
+  tallygate stats acme
+  tallygate stats acme/rocket --days 7 --filter country=DE
+  tallygate stats acme/rocket --from 2026-11-01 --to 2026-11-30 -o json`
+}
+
+func (releasesCommand) Help() string {
+	return `Examples:
+
+  tallygate releases acme/rocket
+  tallygate releases acme/rocket --refresh 1.4.3    # in a release job`
+}
+
+func (explainCommand) Help() string {
+	return `Examples:
+
+  tallygate explain https://get.acme.org/dl/1.4.2/linux.tgz
+  tallygate explain get.acme.org/dl/latest/linux.tgz --client CN`
+}
+
 func (applyCommand) Help() string {
 	return `If the file has errors, all are reported and nothing is applied. Applying the same file again changes nothing.
 
@@ -15,7 +68,7 @@ func (getCommand) Help() string {
 	return `Examples:
 
   tallygate get package acme
-  tallygate get package acme rocket -o yaml
+  tallygate get package acme/rocket -o yaml    # with its domains and routes
   tallygate get member acme
   tallygate get audit --query owner=acme --query by=kim`
 }
@@ -23,8 +76,8 @@ func (getCommand) Help() string {
 func (withdrawCommand) Help() string {
 	return `Shows what it stops and what it can't, and asks.
 
-  tallygate withdraw acme rocket 1.4.2 --reason 'Contains a stolen token'
-  tallygate withdraw acme rocket 1.4.2 --undo`
+  tallygate withdraw acme/rocket 1.4.2 --reason 'Contains a stolen token'
+  tallygate withdraw acme/rocket 1.4.2 --undo`
 }
 
 func (healthCommand) Help() string {
@@ -35,10 +88,11 @@ func (healthCommand) Help() string {
 }
 
 func (createCommand) Help() string {
-	return `Examples:
+	return `Packages, pixels and collections take the keys of the catalog file as fields.
 
   tallygate create organization name=acme
   tallygate create package acme type=file name=rocket incoming_path=/dl/{version} outgoing_url=https://origin.example/{version}
+  tallygate create package acme type=docker name=app image=ghcr.io/acme/app domains=cr.acme.org
   tallygate create member acme username=kim role=admin
   tallygate create package acme -f package.yaml
 
@@ -52,16 +106,19 @@ An exclusion takes events out of all statistics until it is deleted. An erasure 
 }
 
 func (updateCommand) Help() string {
-	return `Other fields keep their values, even if someone else changes them at the same time.
+	return `Other fields keep their values, even if someone else changes them at the same time. Packages, pixels and collections take the keys of the catalog file as fields.
 
-  tallygate update package acme rocket website=https://acme.org
-  tallygate update member acme kim role=owner`
+  tallygate update package acme/rocket website=https://acme.org
+  tallygate update package acme/rocket domains=get.acme.org,dl.acme.org
+  tallygate update member acme kim role=owner
+  tallygate get package acme/rocket -o yaml > rocket.yaml    # edit it, then:
+  tallygate update package acme/rocket -f rocket.yaml`
 }
 
 func (deleteCommand) Help() string {
 	return `Examples:
 
-  tallygate delete package acme rocket
+  tallygate delete package acme/rocket
   tallygate delete member acme kim
   tallygate delete exclusion acme ID`
 }

@@ -2,11 +2,9 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -14,7 +12,6 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/node/config"
 )
 
 // missed replaces a "not found" error with one that names the object as the user did. It
@@ -76,99 +73,59 @@ func (c *remote) find(ctx context.Context, t *target) error {
 	return nil
 }
 
-// findPackage replaces the name of a package in the path with its ID. If packages of several
-// types have that name, TYPE/NAME selects one.
+// findPackage replaces the name of a package in the path with its ID.
 func (c *remote) findPackage(ctx context.Context, t *target) error {
 	at := t.kind.packageWord()
-	if at < 0 || at >= len(t.words) || uuid.MatchString(t.words[at]) {
+	if at < 0 || at >= len(t.words) {
 		return nil
 	}
-	owner, name, types := t.words[0], t.words[at], catalog.PackageTypes()
-	if kind, rest, ok := strings.Cut(name, "/"); ok && slices.Contains(types, catalog.PackageType(kind)) {
-		name, types = rest, []catalog.PackageType{catalog.PackageType(kind)}
+	id, err := c.packageID(ctx, t.words[0], t.words[at])
+	if err == nil && id == "overview" { // no ID, but the path of a list
+		return t.missed(&api.Error{Code: string(catalog.CodeNotFound)})
 	}
-	all := "/v2/packages/" + url.PathEscape(owner) + "/"
-	found := map[string]string{}
-	for _, kind := range types {
-		value, _, err := c.object(ctx, http.MethodGet, all+string(kind)+"/"+url.PathEscape(name), nil, nil, "")
-		switch p, _ := value.(map[string]any); {
-		case err == nil:
-			found[string(kind)+"/"+name], _ = p["id"].(string)
-		case !isNotFound(err):
-			return err
-		}
+	t.path = t.kind.at(slices.Replace(slices.Clone(t.words), at, at+1, id))
+	return err
+}
+
+// packageID returns the ID of an owner's package. If packages of several types have its name, TYPE/NAME selects
+// one. A word that names no package is returned as it is, because an ID can be any text.
+func (c *remote) packageID(ctx context.Context, owner, word string) (string, error) {
+	if uuid.MatchString(word) {
+		return word, nil
 	}
+
+	var found map[string]string
+	var err error
+	if kind, name, ok := strings.Cut(word, "/"); ok && slices.Contains(catalog.PackageTypes(), catalog.PackageType(kind)) {
+		found, err = c.packagesNamed(ctx, owner, url.Values{"name": {name}, "type": {kind}})
+	}
+	if err == nil && len(found) == 0 { // a name such as docker/compose only looks like TYPE/NAME
+		found, err = c.packagesNamed(ctx, owner, url.Values{"name": {word}})
+	}
+
 	if len(found) > 1 {
-		return usage("%s has several packages named %s; use one of %s", owner, name, strings.Join(slices.Sorted(maps.Keys(found)), ", "))
+		return "", usage("%s has several packages named %s; use one of %s", owner, word, strings.Join(slices.Sorted(maps.Keys(found)), ", "))
 	}
 	for _, id := range found {
-		t.path = t.kind.at(slices.Replace(slices.Clone(t.words), at, at+1, id))
+		return id, nil
 	}
-	return nil // not a name, but it can still be an ID, which can be any text
+	return word, err
 }
 
-// typed converts the text of fields to the types that the API has for them, and rejects
-// fields that it doesn't have, before any request changes something.
-func (c *remote) typed(ctx context.Context, method string, t target, fields map[string]any) error {
-	type schema struct {
-		Ref        string `json:"$ref"`
-		Properties map[string]struct {
-			Type any `json:"type"` // a word, or a list of words
-		} `json:"properties"`
+// packagesNamed returns the IDs of the packages with a query's name, by TYPE/NAME. It asks for a list, because
+// the path of a package with a name such as routes means something else.
+func (c *remote) packagesNamed(ctx context.Context, owner string, query url.Values) (map[string]string, error) {
+	query.Set("per_page", "1000") // older nodes ignore the name
+	all, err := c.list(ctx, "/v2/packages/"+url.PathEscape(owner), query)
+	if isNotFound(err) {
+		return nil, nil
 	}
-	type operation struct {
-		RequestBody struct {
-			Content map[string]struct {
-				Schema schema `json:"schema"`
-			} `json:"content"`
-		} `json:"requestBody"`
-	}
-	var api struct {
-		Paths map[string]struct {
-			Post, Put operation
-		} `json:"paths"`
-		Components struct {
-			Schemas map[string]schema `json:"schemas"`
-		} `json:"components"`
-	}
-	if err := c.ask(ctx, http.MethodGet, "/openapi.json", nil, nil, &api); err != nil {
-		return err
-	}
-	path := t.kind.path
-	if t.one {
-		path += "/%s"
-	}
-	for template, operations := range api.Paths {
-		if parameter.ReplaceAllString(template, "%s") != path {
-			continue
-		}
-		op := operations.Post
-		if method == http.MethodPut {
-			op = operations.Put
-		}
-		s := op.RequestBody.Content["application/json"].Schema
-		if name, ok := strings.CutPrefix(s.Ref, "#/components/schemas/"); ok {
-			s = api.Components.Schemas[name]
-		}
-		names := slices.Sorted(maps.Keys(s.Properties))
-		for _, name := range slices.Sorted(maps.Keys(fields)) {
-			if len(names) > 0 && !slices.Contains(names, name) {
-				return usage("%s has no field %q%s; valid fields are %s", t.kind.names[0], name, config.Suggest(name, names), strings.Join(names, ", "))
-			}
-			text, isText := fields[name].(string)
-			if kind := fmt.Sprint(s.Properties[name].Type); !isText || !strings.Contains(kind, "integer") && !strings.Contains(kind, "boolean") {
-				continue
-			}
-			if name == "asn" {
-				text = strings.TrimPrefix(strings.ToUpper(text), "AS")
-			}
-			var value any
-			if json.Unmarshal([]byte(strings.ToLower(text)), &value) == nil { // otherwise, the node reports what it expects
-				fields[name] = value
-			}
-		}
-	}
-	return nil
-}
 
-var parameter = regexp.MustCompile(`\{[^}]+\}`)
+	found := map[string]string{}
+	for _, item := range all {
+		if p, _ := item.(map[string]any); p["name"] == query.Get("name") {
+			found[cell(p, "type")+"/"+query.Get("name")] = cell(p, "id")
+		}
+	}
+	return found, err
+}

@@ -21,7 +21,7 @@ func TestNamesInsteadOfIDs(t *testing.T) {
 		{"create package acme type=file name=rocket incoming_path=/a outgoing_url=https://o.example/", 0, ""},
 		{"get package acme @acme/ui", 0, "npm"},
 		{"create route acme rocket incoming_path=/b", 0, "/b"},
-		{"update package acme rocket websit=x.example", 2, `(did you mean "website"?)`},
+		{"update package acme rocket websit=x.example", 2, `did you mean "website"?`},
 		{"update package acme rocket website=x.example", 0, "x.example"},
 		{"create package acme type=npm name=rocket", 0, ""},
 		{"get route acme rocket", 2, "use one of file/rocket, npm/rocket"},

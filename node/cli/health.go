@@ -28,7 +28,11 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 		query.Set("problems", "true")
 	}
 	var h api.Health
-	if err := c.ask(ctx, "GET", path, query, nil, &h); err != nil {
+	err := c.ask(ctx, "GET", path, query, nil, &h)
+	if needsOperator(err) {
+		return fmt.Errorf("%w; to check your own packages, run `tallygate health OWNER`", err)
+	}
+	if err != nil {
 		return err
 	}
 	if c.Output != "table" {

@@ -14,12 +14,12 @@ import (
 type mcpCommand struct{ remote }
 
 func (c *mcpCommand) Run(ctx context.Context, env *environment) error {
-	client, base, err := c.client()
+	client, base, err := c.client(ctx)
 	if err != nil {
 		return err
 	}
 	if c.Addr != "" {
-		client.Transport = bearer(c.Token)
+		client.Transport = bearer{&c.remote}
 	}
 	program := &mcp.Implementation{Name: "tallygate", Version: version.Version}
 	node, err := mcp.NewClient(program, nil).Connect(ctx, &mcp.StreamableClientTransport{
@@ -46,15 +46,23 @@ func (c *mcpCommand) Run(ctx context.Context, env *environment) error {
 }
 
 // bearer adds an API token to requests.
-type bearer string
+type bearer struct{ node *remote }
 
-func (token bearer) RoundTrip(r *http.Request) (*http.Response, error) {
+func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	r.Header.Set("Authorization", "Bearer "+string(token))
+	r.Header.Set("Authorization", "Bearer "+b.node.Token)
 	answer, err := http.DefaultTransport.RoundTrip(r)
-	if err == nil && answer.StatusCode == http.StatusUnauthorized {
-		answer.Body.Close()
-		return nil, tokenRejected(string(token))
+	if err != nil {
+		return nil, err
 	}
-	return answer, err
+
+	err = b.node.wrongPath(r.Context(), answer)
+	if err == nil && answer.StatusCode == http.StatusUnauthorized {
+		err = b.node.tokenRejected()
+	}
+	if err != nil {
+		answer.Body.Close()
+		return nil, err
+	}
+	return answer, nil
 }

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
@@ -15,7 +17,14 @@ import (
 // subscriber is the user whose notifications a command manages.
 type subscriber struct {
 	remote
-	User string `env:"-" default:"operator" help:"User who has the notifications." placeholder:"USER"`
+	User string `env:"-" help:"User who has the notifications. Default: that of your login, or else operator." placeholder:"USER"`
+}
+
+// AfterApply is called before the command runs.
+func (s *subscriber) AfterApply(parsed *kong.Context, env *environment) error {
+	err := s.remote.AfterApply(parsed, env)
+	s.User = cmp.Or(s.User, s.loginUser, "operator")
+	return err
 }
 
 func (s *subscriber) path(more string) string {

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -13,15 +12,13 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/cluster/lib/syntax"
-	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 type getCommand struct {
 	remote
 	output
 	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation, package-invitation, network, exclusion, erasure, import or audit."`
-	Names []string `arg:"" optional:"" help:"Owner and name of the object: OWNER [NAME]. Without a name, all objects are listed."`
+	Names []string `arg:"" optional:"" help:"Owner and name of the object: OWNER[/NAME] or OWNER [NAME]. Without a name, all objects are listed."`
 	Query []string `name:"query" help:"Filter for the list, such as type=docker or owner=acme. Can be repeated." placeholder:"NAME=VALUE"`
 }
 
@@ -45,6 +42,11 @@ func (c *getCommand) Run(ctx context.Context, env *environment) error {
 		value, _, err := c.object(ctx, http.MethodGet, t.path, query, nil, "")
 		if err != nil {
 			return t.missed(err)
+		}
+		if c.Output != "table" {
+			if value, err = c.withEntry(ctx, t, value); err != nil {
+				return err
+			}
 		}
 		return c.print(env.stdout, t.kind, value)
 	}
@@ -129,6 +131,9 @@ func (c *createCommand) Run(ctx context.Context, env *environment) error {
 	if err != nil {
 		return err
 	}
+	if owner, ok := fields["owner"].(string); ok && len(words) == 0 { // as in a catalog file
+		words = []string{owner}
+	}
 	t, err := parseTarget(c.Kind, words, false, false)
 	if err != nil {
 		return err
@@ -136,7 +141,13 @@ func (c *createCommand) Run(ctx context.Context, env *environment) error {
 	if t.kind.noCreate {
 		return usage("%s is read-only", t.kind.names[0])
 	}
-	if err := c.typed(ctx, http.MethodPost, t, fields); err != nil {
+
+	tidyFields(t.kind, fields)
+	if len(t.words) > 0 && fields["owner"] == t.words[0] {
+		delete(fields, "owner")
+	}
+	asEntry, err := c.typed(ctx, http.MethodPost, t, fields)
+	if err != nil {
 		return err
 	}
 	if err := c.find(ctx, &t); err != nil {
@@ -144,6 +155,14 @@ func (c *createCommand) Run(ctx context.Context, env *environment) error {
 	}
 	if proceed, err := c.announce(ctx, env, t, fields); err != nil || !proceed {
 		return err
+	}
+
+	if asEntry {
+		value, err := c.writeEntry(ctx, http.MethodPost, t, fields)
+		if err != nil {
+			return err
+		}
+		return c.print(env.stdout, t.kind, value)
 	}
 	value, _, err := c.object(ctx, http.MethodPost, t.path, nil, fields, "")
 	if err != nil {
@@ -157,7 +176,7 @@ type updateCommand struct {
 	output
 	File  string   `short:"f" help:"YAML or JSON file with the fields to change, or - for standard input." placeholder:"FILE"`
 	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, route, pixel, collection, note, organization, organization-note, member or network."`
-	Names []string `arg:"" help:"Object and new values of its fields: OWNER NAME FIELD=VALUE … Use FIELD:=JSON for values that are not text."`
+	Names []string `arg:"" help:"Object and new values of its fields: OWNER/NAME FIELD=VALUE … Use FIELD:=JSON for values that are not text."`
 }
 
 // Run updates only the given fields. It never overwrites changes that others make to the
@@ -178,22 +197,39 @@ func (c *updateCommand) Run(ctx context.Context, env *environment) error {
 	if t.kind.noUpdate {
 		return usage("%s objects can't be updated; delete the object and create a new one", t.kind.names[0])
 	}
-	if err := c.typed(ctx, http.MethodPut, t, fields); err != nil {
-		return err
-	}
 	if err := c.find(ctx, &t); err != nil {
 		return err
 	}
-	if t.kind.patch {
-		value, _, err := c.object(ctx, http.MethodPatch, t.path, nil, fields, "")
-		if err != nil {
-			return t.missed(err)
+
+	tidyFields(t.kind, fields)
+	if c.File != "" {
+		if err := c.dropUnchanged(ctx, t, fields); err != nil {
+			return err
 		}
-		return c.print(env.stdout, t.kind, value)
 	}
+	value, err := c.change(ctx, t, fields)
+	if err != nil {
+		return err
+	}
+	return c.print(env.stdout, t.kind, value)
+}
+
+// change sets fields of an object, and returns the object.
+func (c *remote) change(ctx context.Context, t target, fields map[string]any) (any, error) {
+	asEntry, err := c.typed(ctx, http.MethodPut, t, fields)
+	switch {
+	case err != nil:
+		return nil, err
+	case asEntry:
+		return c.writeEntry(ctx, http.MethodPatch, t, fields)
+	case t.kind.patch:
+		value, _, err := c.object(ctx, http.MethodPatch, t.path, nil, fields, "")
+		return value, t.missed(err)
+	}
+
 	now, tag, err := c.object(ctx, http.MethodGet, t.path, nil, nil, "")
 	if err != nil {
-		return t.missed(err)
+		return nil, t.missed(err)
 	}
 	merged, _ := now.(map[string]any)
 	if p, ok := merged["package"].(map[string]any); ok {
@@ -201,16 +237,13 @@ func (c *updateCommand) Run(ctx context.Context, env *environment) error {
 	}
 	maps.Copy(merged, fields)
 	value, _, err := c.object(ctx, http.MethodPut, t.path, nil, merged, tag)
-	if err != nil {
-		return err
-	}
-	return c.print(env.stdout, t.kind, value)
+	return value, err
 }
 
 type deleteCommand struct {
 	remote
 	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation, package-invitation, network or exclusion."`
-	Names []string `arg:"" help:"Object to delete: OWNER NAME."`
+	Names []string `arg:"" help:"Object to delete: OWNER/NAME."`
 }
 
 func (c *deleteCommand) Run(ctx context.Context, _ *environment) error {
@@ -233,70 +266,6 @@ func (c *deleteCommand) Run(ctx context.Context, _ *environment) error {
 func (c *remote) object(ctx context.Context, method, path string, query url.Values, in any, ifMatch string) (value any, etag string, err error) {
 	header, err := c.askIf(ctx, ifMatch, method, path, query, in, &value)
 	return value, header.Get("ETag"), err
-}
-
-// readFields reads fields from the file and from arguments of the form FIELD=VALUE. Values
-// are text as it was typed, such as 1.10, until typed converts them. It returns the other
-// arguments in rest.
-func readFields(words []string, file string, stdin io.Reader) (rest []string, fields map[string]any, err error) {
-	fields = map[string]any{}
-	if file != "" {
-		data, err := readInput(file, stdin)
-		if err != nil {
-			return nil, nil, err
-		}
-		r := syntax.Reader{File: file}
-		r.Read(data, func(e syntax.Entry) {
-			value := valueOf(&r, e)
-			if e.Index >= 0 {
-				list, _ := fields[e.Key.Value].([]any)
-				value = append(list, value)
-			}
-			fields[e.Key.Value] = value
-		})
-		if problems := r.Finish(); len(problems) > 0 {
-			return nil, nil, problems[0]
-		}
-	}
-	given := map[string]bool{}
-	for i, w := range words {
-		name, value, ok := strings.Cut(w, "=")
-		if !ok {
-			if len(fields) > 0 && file == "" {
-				return nil, nil, usage("%q must come before the fields", words[i])
-			}
-			rest = append(rest, w)
-			continue
-		}
-		raw, isJSON := strings.CutSuffix(name, ":")
-		if given[raw] {
-			return nil, nil, usage("%s is given twice; remove one, or run the command for each", raw)
-		}
-		given[raw] = true
-		if isJSON {
-			var v any
-			if err := json.Unmarshal([]byte(value), &v); err != nil {
-				return nil, nil, usage("%s: %q is not valid JSON", raw, value)
-			}
-			fields[raw] = v
-			continue
-		}
-		fields[name] = value
-	}
-	return rest, fields, nil
-}
-
-// valueOf returns an entry's text, or nil for null. The API has no fields with other values
-// inside.
-func valueOf(r *syntax.Reader, e syntax.Entry) any {
-	n := syntax.Follow(e.Value)
-	if syntax.IsNull(n) {
-		return nil
-	}
-	if syntax.IsList(n) {
-		return []any{} // elements are entries of their own
-	}
-	return r.Text(n, e.Path)
 }
 
 // print writes an object or a list of objects.
@@ -327,7 +296,7 @@ func cell(item any, column string) string {
 	case nil:
 		return "-"
 	case string:
-		return text.ReplaceFunc(v, func(r rune) bool { return strings.ContainsRune("\t\n\r\x1b", r) }, ' ')
+		return oneLine(v)
 	case float64:
 		return fmt.Sprintf("%.0f", v)
 	case map[string]any: // an actor; requests through the socket have only a kind
@@ -348,8 +317,11 @@ type objectKind struct {
 	item    string   // argument that names one object; empty: only lists are available
 	name    string   // field that also names an object, for kinds whose API knows only IDs
 	columns []string // of the table output
+	section string   // of the catalog file, for kinds that have more keys there than the API has fields
 
 	noCreate, noUpdate, noDelete bool
+
+	namedByDomain bool // the name is a domain
 
 	final bool // objects can't be changed or deleted
 	patch bool // the API supports PATCH; other kinds are read and written as a whole
@@ -357,12 +329,12 @@ type objectKind struct {
 
 // objectKinds lists all kinds of objects.
 var objectKinds = []objectKind{
-	{names: []string{"package", "packages"}, within: []string{"OWNER"}, path: "/v2/packages/%s", item: "PACKAGE", columns: []string{"id", "type", "name", "website", "updated_at"}},
-	{names: []string{"domain", "domains"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/domains", item: "ID", name: "name", columns: []string{"id", "name", "state", "verification_code"}, noUpdate: true},
+	{names: []string{"package", "packages"}, within: []string{"OWNER"}, path: "/v2/packages/%s", item: "PACKAGE", section: "packages", columns: []string{"id", "type", "name", "website", "updated_at"}},
+	{names: []string{"domain", "domains"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/domains", item: "ID", name: "name", columns: []string{"id", "name", "state", "verification_code"}, namedByDomain: true, noUpdate: true},
 	{names: []string{"route", "routes"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/routes", item: "ID", name: "incoming_path", columns: []string{"id", "kind", "incoming_path", "outgoing_url"}},
 	{names: []string{"permission", "permissions"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/permissions", item: "USER", columns: []string{"username", "permission_level"}, noUpdate: true},
-	{names: []string{"pixel", "pixels"}, within: []string{"OWNER"}, path: "/v2/tracking-pixels/%s", item: "ID", name: "name", columns: []string{"id", "name", "package.name", "updated_at"}},
-	{names: []string{"collection", "collections"}, within: []string{"OWNER"}, path: "/v2/collections/%s", item: "ID", name: "pattern", columns: []string{"id", "pattern", "public_domain", "backend_domain"}},
+	{names: []string{"pixel", "pixels"}, within: []string{"OWNER"}, path: "/v2/tracking-pixels/%s", item: "ID", section: "pixels", name: "name", columns: []string{"id", "name", "package.name", "updated_at"}},
+	{names: []string{"collection", "collections"}, within: []string{"OWNER"}, path: "/v2/collections/%s", item: "ID", section: "collections", name: "pattern", columns: []string{"id", "pattern", "public_domain", "backend_domain"}},
 	{names: []string{"organization", "organizations"}, path: "/v2/organizations", item: "NAME", columns: []string{"id", "name", "billing_email", "website"}, patch: true},
 	{names: []string{"member", "members"}, within: []string{"ORGANIZATION"}, path: "/v2/organizations/%s/members", item: "USER", columns: []string{"username", "role"}},
 	{names: []string{"note", "notes"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/notes", item: "ID", name: "text", columns: []string{"id", "date", "text", "shared"}},
@@ -407,6 +379,13 @@ func parseTarget(kind string, words []string, needItem, mayItem bool) (target, e
 	if k.final && needItem {
 		return target{}, usage("%s can't be changed or undone", k.names[1])
 	}
+	if len(k.within) > 0 && len(words) > 0 {
+		words = append(splitOwner(words[0]), words[1:]...)
+	}
+	if last := len(k.within); k.namedByDomain && last < len(words) {
+		words[last] = spellDomainOrID(words[last])
+	}
+
 	t := target{kind: k, words: words}
 	least, most := len(k.within), len(k.within)
 	if mayItem && k.item != "" {

@@ -14,11 +14,13 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode"
 
 	"github.com/schollz/progressbar/v3"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
@@ -78,6 +80,9 @@ func list[T any](o output, w io.Writer, items []T, titles string, cells func(T) 
 	}
 	return t.Flush()
 }
+
+// oneLine replaces control characters, with which a text from strangers could command the terminal.
+func oneLine(s string) string { return text.ReplaceFunc(s, unicode.IsControl, ' ') }
 
 // encode writes a value as JSON or YAML, with the same names and order of fields.
 func (o output) encode(w io.Writer, value any) error {

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -23,20 +22,20 @@ import (
 // ofPackage are the first arguments of the commands about releases.
 type ofPackage struct {
 	remote
-	Owner   string `arg:"" help:"Organization or user that owns the package."`
-	Package string `arg:"" help:"Name of the package, or TYPE/NAME."`
+	Owner   ownerArgument `arg:"" help:"Organization or user that owns the package, or OWNER/NAME for both."`
+	Package string        `arg:"" help:"Name of the package, or TYPE/NAME."`
 }
 
 // releases sends a request for a path below the package's releases.
 func (c *ofPackage) releases(ctx context.Context, method, below string, in, out any) error {
-	id, err := c.id(ctx)
+	id, err := c.packageID(ctx, string(c.Owner), c.Package)
 	if err == nil {
-		err = c.ask(ctx, method, "/v1/releases/"+url.PathEscape(c.Owner)+"/"+url.PathEscape(id)+below, nil, in, out)
+		err = c.ask(ctx, method, "/v1/releases/"+url.PathEscape(string(c.Owner))+"/"+url.PathEscape(id)+below, nil, in, out)
 	}
 	switch e, ok := errors.AsType[*api.Error](err); {
-	case ok && e.Title == "operation not found" && below == "/refresh":
+	case lacksOperation(err) && below == "/refresh":
 		return errors.New("this node runs an older version, which can't refresh releases; upgrade all nodes")
-	case ok && e.Title == "operation not found":
+	case lacksOperation(err):
 		return errors.New("this node runs an older version, which can't list or withdraw releases; upgrade all nodes")
 	case ok && e.Code == string(catalog.CodeNotFound):
 		return fmt.Errorf("package %s/%s not found, or you don't have access to it", c.Owner, c.Package)
@@ -46,23 +45,12 @@ func (c *ofPackage) releases(ctx context.Context, method, below string, in, out 
 	return err
 }
 
-func (c *ofPackage) id(ctx context.Context) (string, error) {
-	t, err := parseTarget("package", []string{c.Owner, c.Package}, true, true)
-	if err == nil {
-		err = c.findPackage(ctx, &t)
-	}
-	if err != nil {
-		return "", err
-	}
-	return url.PathUnescape(path.Base(t.path))
-}
-
 // approve sends an approval, which a node accepts only through its socket.
 func (c *ofPackage) approve(ctx context.Context, env *environment, a catalog.Approval, done string) (err error) {
 	if c.Addr != "" {
 		return errNeedsPerson
 	}
-	if a.PackageID, err = c.id(ctx); err != nil {
+	if a.PackageID, err = c.packageID(ctx, string(c.Owner), c.Package); err != nil {
 		return err
 	}
 	if err := c.ask(ctx, http.MethodPost, "/v1/commands", nil, map[string]any{"ops": []catalog.Op{{Approve: &a}}}, new(any)); err != nil {

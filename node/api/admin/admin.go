@@ -114,6 +114,7 @@ func New(opts Options) *API {
 		a.opts.Check = opts.Routes.Check
 	}
 	a.opts.Overlaps = opts.Routes.Overlaps
+	a.opts.Options.CommonFormat = opts.CommonFormat
 	a.public = api.New(a.opts.Options)
 	for _, pattern := range a.public.Patterns() {
 		a.mux.Handle(pattern, a.public)

@@ -1,0 +1,161 @@
+package api
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	catalogfile "github.com/tallygate/tallygate/cluster/catalog/document"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// Entry is an object as a catalog file has it.
+type Entry struct {
+	ID          string         `json:"id"`
+	Keys        map[string]any `json:"keys" doc:"Keys of the entry. Only admins get token_hashes"`
+	DefaultHost string         `json:"default_host,omitempty" doc:"Host that serves a package without domains"`
+}
+
+// EntryBody is the request body to create or change an entry.
+type EntryBody struct {
+	Keys map[string]any `json:"keys" doc:"Keys of the entry in a catalog file. A change keeps the others; null leaves a key out"`
+}
+
+// CodeUnknownKey is the code of the error for a key that entries of a kind don't have.
+const CodeUnknownKey = "unknown-key"
+
+func (a *API) entries() {
+	entriesOf[catalog.Package](a, catalog.KindPackage, ofPackage, "Package", "package_id")
+	entriesOf[catalog.Pixel](a, catalog.KindPixel, ofOwner, "Pixel", "tracking_pixel_id")
+	entriesOf[catalog.Collection](a, catalog.KindCollection, ofOwner, "Collection", "collection_id")
+}
+
+// entriesOf mounts the operations that read and write objects of a kind with the keys of the catalog file.
+// parameter is the name of the ID in the path.
+func entriesOf[O any](a *API, kind catalog.Kind, of subject, name, parameter string) {
+	noun := strings.ToLower(name)
+	section, find := noun+"s", named[O](kind, parameter)
+	all := "/v1/entries/{owner}/" + section
+	op := func(method, verb string) operation {
+		return operation{
+			method: method, subject: of, path: all + "/{" + parameter + "}", tag: "Catalog entries", ours: true,
+			id: strings.ToLower(verb) + name + "Entry", summary: verb + " a " + noun + " with the keys of the catalog file",
+		}
+	}
+
+	register(a, op(http.MethodGet, "Get"), func(c *Call, _ *none) (*output[Entry], error) {
+		if find(c) == nil {
+			return nil, notFound()
+		}
+		return c.showEntry(section, c.PathValue(parameter))
+	})
+
+	create := op(http.MethodPost, "Create")
+	create.subject, create.path, create.status = ofOwner, all, http.StatusCreated
+	register(a, create, func(c *Call, in *struct{ Body EntryBody }) (*output[Entry], error) {
+		var id string
+		err := c.change(nil, func() ([]catalog.Op, error) {
+			ops, err := c.planEntry(section, in.Body.Keys)
+			if err != nil {
+				return nil, err
+			}
+			for i := range ops {
+				if ref, _ := ops[i].Target(); ref.Kind == kind && c.view.Object(kind, ref.ID) == nil {
+					id = ref.ID
+					return ops, nil
+				}
+			}
+			return nil, invalid("already-exists", "", "a "+noun+" with this name or id already exists; update it, or use another name and no id")
+		})
+		if err != nil {
+			return nil, err
+		}
+		return c.showEntry(section, id)
+	})
+
+	register(a, op(http.MethodPatch, "Update"), func(c *Call, in *struct{ Body EntryBody }) (*output[Entry], error) {
+		id := c.PathValue(parameter)
+		err := c.change(nil, func() ([]catalog.Op, error) {
+			if find(c) == nil {
+				return nil, notFound()
+			}
+			keys, err := exportedKeys(c.view, c.owner, section, id)
+			if err != nil {
+				return nil, err
+			}
+			if err := changeKeys(keys, in.Body.Keys); err != nil {
+				return nil, err
+			}
+			return c.planEntry(section, keys)
+		})
+		if err != nil {
+			return nil, err
+		}
+		return c.showEntry(section, id)
+	})
+}
+
+func (c *Call) showEntry(section, id string) (*output[Entry], error) {
+	keys, err := exportedKeys(c.view, c.owner, section, id)
+	if err != nil {
+		return nil, err
+	}
+	if !c.role.Includes(catalog.RoleAdmin) {
+		delete(keys, "token_hashes")
+	}
+
+	entry := Entry{ID: id, Keys: keys}
+	if p := c.view.Package(id); section == "packages" && len(p.Domains) == 0 {
+		for _, host := range c.showDomains(p) { // at most one
+			entry.DefaultHost = host.Name
+		}
+	}
+	return &output[Entry]{Body: entry}, nil
+}
+
+// planEntry returns the operations that apply a catalog file with one entry of the call's owner.
+func (c *Call) planEntry(section string, keys map[string]any) ([]catalog.Op, error) {
+	if owner, ok := keys["owner"]; ok && owner != c.owner {
+		return nil, invalid(catalog.CodeFieldNotForType, "owner", "must be "+c.owner+", or left out")
+	}
+	file, err := json.Marshal(map[string]any{section: []any{keys}})
+	if err != nil {
+		return nil, err
+	}
+
+	doc, _ := catalogfile.Parse("", file) // the plan reports its problems
+	for _, p := range doc.Packages {
+		if p.Installer != nil {
+			p.Installer.Files = releases.NormalSystems(p.Installer.Files)
+		}
+	}
+
+	options := catalogfile.PlanOptions{
+		Owner: c.owner, NewID: catalog.NewID, Now: c.api.opts.Now().UTC(), Actor: c.Actor(),
+		Owns: func(owner string) bool { return owner == c.owner },
+	}
+	if c.api.opts.CommonFormat != nil {
+		options.Format = c.api.opts.CommonFormat()
+	}
+	plan, problems := doc.Plan(c.view, options)
+	if len(problems) > 0 {
+		return nil, entryError(section, problems)
+	}
+	return plan.Ops, nil
+}
+
+// entryError returns the first problem of an entry. Unknown keys come first, because a misspelled key is also missing.
+func entryError(section string, problems []*catalogfile.Problem) error {
+	first, code := problems[0], catalog.Code("invalid-request")
+	for _, p := range problems {
+		if strings.HasPrefix(p.Message, "unknown key") {
+			first, code = p, CodeUnknownKey
+			break
+		}
+	}
+
+	field := strings.TrimPrefix(strings.TrimPrefix(first.Path, section+"[0]"), ".")
+	return invalid(code, cmp.Or(field, "keys"), strings.TrimSuffix(first.Message+"; "+first.Fix, "; "))
+}

@@ -1,0 +1,249 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+const (
+	summaryRows = 5 // of each list
+
+	// releasesTimeout is how long a summary waits for the dates of releases, which only add to its text.
+	releasesTimeout = 2 * time.Second
+)
+
+// SummaryQuery selects what a summary is about. Like the pages, and unlike other reports, it ends with the
+// last whole day.
+type SummaryQuery struct {
+	Days    int            `query:"days" minimum:"1" maximum:"3650" default:"28" doc:"Length of the period, unless from is set"`
+	From    string         `query:"from" doc:"First day, such as 2026-11-01"`
+	To      string         `query:"to" doc:"Last day (inclusive). Default: yesterday, or today if from is today"`
+	Zone    string         `query:"tz" doc:"Time zone of days, such as Europe/Berlin. Default: UTC"`
+	Package string         `query:"package" doc:"Count only this package: its ID, or its name if it is unique"`
+	Filters []string       `query:"filter,explode" doc:"DIMENSION=VALUE to include, DIMENSION!=VALUE to exclude"`
+	Measure report.Measure `query:"measure" enum:"downloads,views,events" doc:"Default: events for an event package, otherwise downloads"`
+}
+
+func (in *SummaryQuery) query(c *Call, now time.Time) (report.Query, error) {
+	for _, day := range [][2]string{{"from", in.From}, {"to", in.To}} {
+		if _, err := time.Parse(time.DateOnly, day[1]); err != nil && day[1] != "" {
+			return report.Query{}, invalidParameter(day[0], "must be a day such as 2026-11-01")
+		}
+	}
+
+	days := ReportQuery{From: in.From, To: in.To, Zone: in.Zone, Package: in.Package, Filters: in.Filters, Measure: in.Measure}
+	if zone, ok := report.ParseZone(in.Zone); ok { // otherwise, it is reported below
+		yesterday := report.DaysAfter(now.In(zone), -1).Format(time.DateOnly)
+		days.To = cmp.Or(in.To, max(yesterday, in.From))
+		last, _ := time.Parse(time.DateOnly, days.To) // checked above
+		days.From = cmp.Or(in.From, last.AddDate(0, 0, 1-in.Days).Format(time.DateOnly))
+	}
+
+	q, err := days.query(c, now)
+	if p := c.view.Package(q.PackageID); p != nil && p.Type == catalog.Event {
+		q.Measure = cmp.Or(q.Measure, report.Events)
+	}
+	q.Measure = cmp.Or(q.Measure, report.Downloads)
+	return q, err
+}
+
+// SummaryReport has what the page of an owner or a package shows first.
+type SummaryReport struct {
+	TotalsReport
+	Measure report.Measure `json:"measure" doc:"What change, today, days and the lists count"`
+	Change  string         `json:"change,omitempty" doc:"How the measure changed since the previous period, and where. Absent: nothing to compare with"`
+	Today   *int64         `json:"today,omitempty" doc:"Today's count so far, if the period ends with yesterday"`
+	Days    []report.Point `json:"days" nullable:"false" doc:"One point for each day of the period"`
+
+	Packages     []report.Row     `json:"packages,omitempty" doc:"Absent in the summary of one package"`
+	Versions     []report.Row     `json:"versions" nullable:"false"`
+	Countries    []report.Row     `json:"countries" nullable:"false"`
+	TopCompanies []report.Row     `json:"top_companies" nullable:"false"`
+	Coverage     *report.Coverage `json:"coverage,omitempty" doc:"How many requests have a known company, and why the others don't"`
+}
+
+// Count returns the total of the summary's measure.
+func (s *SummaryReport) Count() int64 { return CountOf(s.Totals, s.Measure) }
+
+// CountOf returns the total of downloads, views or events.
+func CountOf(t report.Totals, m report.Measure) int64 {
+	switch m {
+	case report.Views:
+		return t.Views
+	case report.Events:
+		return t.Events
+	default:
+		return t.Downloads
+	}
+}
+
+func (a *API) summary(ctx context.Context, _ *SummaryQuery, q report.Query) (out SummaryReport, err error) {
+	reports := a.opts.Reports
+	out.Period, out.Measure = periodOf(q), q.Measure
+	if out.Totals, err = reports.Totals(ctx, q); err != nil {
+		return out, err
+	}
+
+	points, err := reports.Series(ctx, q, report.Day)
+	if err != nil {
+		return out, err
+	}
+	out.Days = everyDay(q, points)
+
+	if now := a.opts.Now().In(q.Zone); q.To.Equal(report.DaysAfter(now, 0)) {
+		today := q
+		today.From, today.To = q.To, report.DaysAfter(now, 1)
+		totals, err := reports.Totals(ctx, today)
+		if err != nil {
+			return out, err
+		}
+		out.Today = new(CountOf(totals, q.Measure))
+	}
+
+	if err := a.addLists(ctx, q, &out); err != nil {
+		return out, err
+	}
+	if err := a.addChange(ctx, q, &out); !errors.Is(err, report.ErrExpired) {
+		return out, err
+	}
+	return out, nil // only the earlier period has expired
+}
+
+// everyDay returns the points of a series, with zero for the days that it lacks.
+func everyDay(q report.Query, points []report.Point) (days []report.Point) {
+	counts := map[int64]int64{}
+	for _, p := range points {
+		counts[p.Time.Unix()] = p.Count
+	}
+	for day := q.From; day.Before(q.To); day = report.DaysAfter(day, 1) {
+		days = append(days, report.Point{Time: day, Count: counts[day.Unix()]})
+	}
+	return days
+}
+
+func (a *API) addLists(ctx context.Context, q report.Query, out *SummaryReport) (err error) {
+	lists := map[report.Dimension]*[]report.Row{report.ByVersion: &out.Versions, report.ByCountry: &out.Countries, report.ByCompany: &out.TopCompanies}
+	if q.PackageID == "" {
+		lists[report.ByPackage] = &out.Packages
+	}
+	for by, list := range lists {
+		rows, err := a.opts.Reports.Top(ctx, q, by, summaryRows+1)
+		if err != nil {
+			return err
+		}
+		if by == report.ByCompany { // the coverage has the unknown ones
+			rows = slices.DeleteFunc(rows, func(r report.Row) bool { return r.Key == "" })
+		}
+		*list = append([]report.Row{}, rows[:min(len(rows), summaryRows)]...)
+	}
+
+	out.Coverage, err = coverage(ctx, a.opts.Reports, q, report.ByCompany)
+	return err
+}
+
+// addChange compares a period that is over with the one before, unless recording began after that one did.
+func (a *API) addChange(ctx context.Context, q report.Query, out *SummaryReport) error {
+	if q.To.After(a.opts.Now()) {
+		return nil
+	}
+	before := comparedWith(q)
+	if recorded, err := a.recordedBefore(ctx, before); err != nil || !recorded {
+		return err
+	}
+
+	totals, err := a.opts.Reports.Totals(ctx, before)
+	if err != nil {
+		return err
+	}
+	out.Previous = &TotalsReport{Period: periodOf(before), Totals: totals}
+
+	result, err := a.explainer(q.Owner).Explain(ctx, q, report.Span{From: before.From, To: before.To}, "the previous period")
+	if err != nil && !errors.Is(err, report.ErrExpired) {
+		return err
+	}
+	if len(result.Headline) == 0 {
+		result = explain.Total(string(q.Measure), out.Count(), CountOf(totals, q.Measure))
+	}
+	out.Change = result.String()
+	return nil
+}
+
+// comparedWith returns the query for the period that the pages compare with. It has the same weekdays, except
+// that months are compared with months.
+func comparedWith(q report.Query) report.Query {
+	from, to := q.From, q.To
+	days := report.WholeDays(from, to)
+	if days > 28 && from.Day() == 1 && to.Day() == 1 {
+		months := time.Month(to.Year()-from.Year())*12 + to.Month() - from.Month()
+		q.From, q.To = report.StartOfDay(from.Year(), from.Month()-months, 1, q.Zone), from
+		return q
+	}
+
+	back := (days + 6) / 7 * 7
+	q.From, q.To = report.DaysAfter(from, -back), report.DaysAfter(to, -back)
+	return q
+}
+
+// recordedBefore reports whether the query's owner or package has any count before its period.
+func (a *API) recordedBefore(ctx context.Context, q report.Query) (bool, error) {
+	q.From, q.To = time.Time{}, q.From
+	q.Zone, q.Filters = time.UTC, nil // lets reports use daily totals
+	for _, q.Measure = range []report.Measure{report.Downloads, report.Views, report.Events} {
+		points, err := a.opts.Reports.Series(ctx, q, report.Month)
+		if err != nil || len(points) > 0 {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// explainer returns a reader that names only the packages that an owner still has.
+func (a *API) explainer(owner string) explain.Reader {
+	view := a.opts.Catalog.View()
+	owned := func(id string) *catalog.Package {
+		if p := view.Package(id); p != nil && p.Owner == owner {
+			return p
+		}
+		return nil
+	}
+
+	return explain.Reader{
+		Reports: a.opts.Reports,
+		By:      explain.Dimensions(),
+		Name: func(d report.Dimension, key string) string {
+			if d != report.ByPackage {
+				return display.Name(string(d), key)
+			}
+			if p := owned(key); p != nil {
+				return p.Name
+			}
+			return "a former package"
+		},
+		Listed: func(ctx context.Context, id string) []explain.Release { return a.datedReleases(ctx, owned(id)) },
+	}
+}
+
+// datedReleases returns the releases that the host of a package has dates for. p may be nil.
+func (a *API) datedReleases(ctx context.Context, p *catalog.Package) (dated []explain.Release) {
+	if p == nil || a.opts.Releases == nil || !display.HasReleases(p) || p.Type == catalog.Docker {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, releasesTimeout)
+	defer cancel()
+
+	found, _ := a.opts.Releases.Releases(ctx, p) // without them, first downloads stand in for the dates
+	for _, r := range found {
+		if !r.Published.IsZero() {
+			dated = append(dated, explain.Release{Package: p.ID, Version: r.Version, Time: r.Published})
+		}
+	}
+	return dated
+}

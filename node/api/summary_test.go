@@ -1,0 +1,47 @@
+package api
+
+import (
+	"encoding/json"
+	"net/http"
+	"testing"
+	"time"
+)
+
+func TestSummaryHasThePeriodsOfThePages(t *testing.T) {
+	env := newTestEnv(t)
+	env.api.opts.Now = func() time.Time { return time.Date(2026, 11, 24, 15, 30, 0, 0, time.UTC) }
+	days := func(p Period) string {
+		return p.From.Format("01-02") + " to " + p.To.Add(-time.Hour).Format("01-02")
+	}
+
+	for query, want := range map[string]string{
+		"":                               "10-27 to 11-23, after 09-29 to 10-26",
+		"?tz=Asia/Tokyo":                 "10-28 to 11-24, after 09-30 to 10-27",
+		"?days=3":                        "11-21 to 11-23, after 11-14 to 11-16",
+		"?from=2026-10-01&to=2026-10-31": "10-01 to 10-31, after 09-01 to 09-30",
+		"?from=2026-11-24":               "11-24 to 11-24",
+	} {
+		var s SummaryReport
+		answer := env.as("ann", "GET", "/v1/reports/acme/summary"+query, "").expect(t, http.StatusOK)
+		noError(t, json.Unmarshal(answer.Body.Bytes(), &s))
+		got := days(s.Period)
+		if s.Previous != nil {
+			got += ", after " + days(s.Previous.Period)
+		}
+		if got != want || (s.Change == "") != (s.Previous == nil) {
+			t.Errorf("%q: got %s with the change %q, want %s", query, got, s.Change, want)
+		}
+	}
+	env.as("ann", "GET", "/v1/reports/acme/summary?from=yesterday", "").expect(t, http.StatusUnprocessableEntity)
+}
+
+func TestASCIIHost(t *testing.T) {
+	for text, want := range map[string]string{
+		"HTTPS://Bücher.test:8443/Ü?a=B": "https://xn--bcher-kva.test:8443/Ü?a=B", "bücher.test/a": "xn--bcher-kva.test/a",
+		"http://[::1]:8090/a": "http://[::1]:8090/a", "/a": "/a", "https://kim:Pw@a.test": "https://kim:Pw@a.test",
+	} {
+		if got := ASCIIHost(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package api
+
+import (
+	"net/http"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Caller is the sender of a request.
+type Caller struct {
+	User          string                   `json:"user,omitempty" doc:"Absent on a node's socket"`
+	Operator      bool                     `json:"operator"`
+	Organizations []OrganizationMembership `json:"organizations" nullable:"false"`
+	Token         *Token                   `json:"token,omitempty" doc:"The token of the request, without its secret"`
+}
+
+func (a *API) whoami() {
+	op := operation{
+		method: http.MethodGet, subject: nobody, path: "/v1/whoami", id: "getCaller", tag: "Users", ours: true,
+		summary: "Get the caller's name, organizations and token",
+	}
+	register(a, op, func(c *Call, _ *none) (*output[Caller], error) {
+		out := Caller{Operator: c.Caller.Operator(), Organizations: []OrganizationMembership{}}
+		if user := c.Caller.User; user != nil {
+			out.User = user.Name
+			for m := range c.view.MembershipsOfUser(user.ID) {
+				out.Organizations = append(out.Organizations, c.showMembership(m))
+			}
+		}
+		if c.Caller.Token != nil {
+			out.Token = new(showToken(c, c.Caller.Token))
+		}
+		return &output[Caller]{Body: out}, nil
+	})
+}
+
+func (c *Call) showMembership(m *catalog.Membership) OrganizationMembership {
+	shown := OrganizationMembership{OrganizationID: m.OrganizationID, Role: m.Role}
+	if o := c.view.OrganizationByID(m.OrganizationID); o != nil {
+		shown.OrganizationName, shown.OrganizationDescription, shown.OrganizationWebsite = o.Name, o.Description, o.Website
+	}
+	return shown
+}

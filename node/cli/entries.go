@@ -1,0 +1,178 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api"
+)
+
+// entryPath returns the path at which the API has the target with the keys of the catalog file.
+func (t *target) entryPath() string {
+	all := "/v1/entries/" + url.PathEscape(t.words[0]) + "/" + t.kind.section
+	if !t.one {
+		return all
+	}
+	return all + "/" + path.Base(t.path)
+}
+
+// withEntry returns the fields of an object together with its keys in the catalog file, such as a package's
+// domains and routes.
+func (c *remote) withEntry(ctx context.Context, t target, value any) (map[string]any, error) {
+	fields, _ := value.(map[string]any)
+	if t.kind.section == "" {
+		return fields, nil
+	}
+
+	var entry api.Entry
+	err := c.ask(ctx, http.MethodGet, t.entryPath(), nil, nil, &entry)
+	if lacksOperation(err) { // an older node
+		return fields, nil
+	}
+	if err != nil {
+		return nil, t.missed(err)
+	}
+
+	all := map[string]any{}
+	maps.Copy(all, entry.Keys)
+	maps.Copy(all, fields)
+	if entry.DefaultHost != "" {
+		all["default_host"] = entry.DefaultHost
+	}
+	return all, nil
+}
+
+// writeEntry creates or updates an object with keys of the catalog file, and returns it as get does.
+func (c *remote) writeEntry(ctx context.Context, method string, t target, fields map[string]any) (any, error) {
+	var entry api.Entry
+	err := c.ask(ctx, method, t.entryPath(), nil, api.EntryBody{Keys: asKeys(fields)}, &entry)
+	switch refused, _ := errors.AsType[*api.Error](err); {
+	case lacksOperation(err):
+		return nil, errors.New("this node runs an older version, which doesn't have all these fields; upgrade all nodes, or use `tallygate apply`")
+	case refused != nil && refused.Code == api.CodeUnknownKey:
+		return nil, usage("%s: %s", t.kind.names[0], refused.Message)
+	case refused != nil && len(refused.Errors) > 0:
+		return nil, errors.New(slicesx.Join(refused.Errors, "\n", api.FieldError.String))
+	case err != nil:
+		return nil, t.missed(err)
+	}
+
+	t.one, t.path = true, t.kind.at([]string{t.words[0], entry.ID})
+	value, _, err := c.object(ctx, http.MethodGet, t.path, nil, nil, "")
+	if err != nil {
+		return nil, err
+	}
+	return c.withEntry(ctx, t, value)
+}
+
+// asKeys returns fields in the form of the catalog file, where that differs from the API's.
+func asKeys(fields map[string]any) map[string]any {
+	keys := maps.Clone(fields)
+	if pkg, ok := keys["package"].(map[string]any); ok {
+		keys["package_id"] = pkg["id"]
+		delete(keys, "package")
+	}
+
+	if domain, ok := keys["domain"]; ok && keys["domains"] == nil {
+		keys["domains"] = []any{domain}
+		delete(keys, "domain")
+	}
+
+	if installer, ok := keys["installer"].(map[string]any); ok {
+		settings := maps.Clone(installer)
+		delete(settings, "enabled")
+		keys["installer"] = settings
+		if fmt.Sprint(installer["enabled"]) == "false" {
+			keys["installer"] = false
+		}
+	}
+
+	// restricted follows from the tokens. Without them, it stays and is refused: anyone could send events.
+	if fmt.Sprint(keys["restricted"]) == "false" || keys["token_hashes"] != nil || keys["access_tokens"] != nil {
+		delete(keys, "restricted")
+	}
+	return keys
+}
+
+// derivedFields are in the output of get, but can't be set.
+var derivedFields = []string{"_links", "created_at", "updated_at", "default_host"}
+
+// listFields have lists of words, which an argument may separate with commas.
+var listFields = []string{"domains", "failover_registries", "public_counts", "hidden_public_counts", "variables"}
+
+// tidyFields removes the fields that can't be set, splits lists, and spells domains as nodes do.
+func tidyFields(k *objectKind, fields map[string]any) {
+	for _, name := range derivedFields {
+		delete(fields, name)
+	}
+
+	for _, name := range listFields {
+		if text, ok := fields[name].(string); ok {
+			list := []any{}
+			for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' }) {
+				list = append(list, strings.TrimSpace(word))
+			}
+			fields[name] = list
+		}
+	}
+
+	for name, value := range fields {
+		isDomain := slices.Contains([]string{"domain", "domains", "public_domain", "company_domain"}, name) || name == "name" && k.namedByDomain
+		if isDomain {
+			fields[name] = spellDomainsIn(value)
+		}
+	}
+}
+
+func spellDomainsIn(value any) any {
+	switch v := value.(type) {
+	case string:
+		return spellDomain(v)
+	case []any:
+		for i := range v {
+			v[i] = spellDomainsIn(v[i])
+		}
+	}
+	return value
+}
+
+// dropUnchanged removes the fields that have the value which get shows, so that its output can be sent back.
+func (c *remote) dropUnchanged(ctx context.Context, t target, fields map[string]any) error {
+	value, _, err := c.object(ctx, http.MethodGet, t.path, nil, nil, "")
+	if err != nil {
+		return t.missed(err)
+	}
+	shown, err := c.withEntry(ctx, t, value)
+	if err != nil {
+		return err
+	}
+
+	maps.DeleteFunc(fields, func(name string, value any) bool {
+		now, ok := shown[name]
+		return ok && sameText(now, value)
+	})
+	return nil
+}
+
+// sameText reports whether two values are equal if numbers and booleans are read as text, as those of files are.
+func sameText(a, b any) bool {
+	switch a := a.(type) {
+	case map[string]any:
+		b, ok := b.(map[string]any)
+		return ok && maps.EqualFunc(a, b, sameText)
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, sameText)
+	case float64:
+		return sameText(fmt.Sprintf("%.0f", a), b)
+	}
+	return (a == nil) == (b == nil) && fmt.Sprint(a) == fmt.Sprint(b)
+}

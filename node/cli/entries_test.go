@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// withAcme makes commands use a new gateway that has the organization acme.
+func withAcme(t *testing.T) *catalog.Store {
+	t.Helper()
+	store, url := publicAPI(t)
+	t.Setenv("TALLYGATE_ADDR", url)
+	t.Setenv("TALLYGATE_TOKEN", "t")
+	expect(t, "create organization name=acme", exitDone, "acme")
+	return store
+}
+
+func TestOwnerAndNameInOneWord(t *testing.T) {
+	withAcme(t)
+	for _, name := range []string{"rocket", "@acme/ui", "routes", "overview", "docker/compose"} {
+		expect(t, "create package acme type=npm name="+name, exitDone, name)
+		expect(t, "get package acme/"+name, exitDone, "npm "+name)
+		expect(t, "update package acme/npm/"+name+" website=a.test", exitDone, name+" a.test")
+		expect(t, "create note acme/"+name+" date=2026-11-01 text=Moved", exitDone, "Moved")
+		expect(t, "delete package acme/"+name, exitDone, "")
+		expect(t, "get package acme/"+name, exitRefused, "package acme/"+name+" not found")
+	}
+	expect(t, "get member acme/root", exitDone, "root owner")
+	expect(t, "withdraw acme/rocket 1.2 --yes", exitUsage, "missing --reason")
+	expect(t, "withdraw --undo acme/rocket 1.2", exitRefused, "a token can't do this")
+	expect(t, "releases acme", exitUsage, "<package>")
+}
+
+func TestDomainsAsPeopleWriteThem(t *testing.T) {
+	for text, want := range map[string]string{
+		"Bücher.test": "xn--bcher-kva.test", "HTTPS://Get.Acme.test/": "get.acme.test", "*.Bücher.test.": "*.xn--bcher-kva.test",
+		"https://a.test/path": "https://a.test/path", "": "",
+	} {
+		if got := spellDomain(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+
+	withAcme(t)
+	expect(t, "create package acme type=file name=rocket incoming_path=/a domain=https://Get.Acme.test/", exitDone, "rocket")
+	expect(t, "create domain acme/rocket name=https://Bücher.test", exitDone, "xn--bcher-kva.test")
+	expect(t, "delete domain acme/rocket BÜCHER.test", exitDone, "")
+}
+
+func TestKeysOfTheCatalogFile(t *testing.T) {
+	store := withAcme(t)
+	const image = "create package acme type=docker name=app image=ghcr.io/acme/app:1.2 domains=cr.acme.test,Bücher.test always_proxy=true"
+	expect(t, image, exitDone, "app")
+	expect(t, image, exitRefused, "already exists")
+	expect(t, "update package acme/app image=quay.io/acme/app", exitDone, "app")
+	app := store.View().PackageByName("acme", catalog.Docker, "app")
+	if app == nil || app.Image.Registry != "quay.io" || !app.Image.AlwaysProxy || len(app.Domains) != 2 {
+		t.Fatalf("got package %+v", app)
+	}
+	expect(t, "create package acme type=npm name=other id="+app.ID, exitRefused, "")
+	expect(t, "get package acme/app -o yaml", exitDone, "domains: - cr.acme.test - xn--bcher-kva.test")
+	expect(t, "update package acme/app allways_proxy=false", exitUsage, `did you mean "always_proxy"?`)
+	expect(t, "update package acme/app always_proxy=perhaps", exitRefused, "always_proxy: expected true or false")
+	expect(t, "update package acme/app always_proxy=false owner=root", exitRefused, "owner: can't be changed")
+
+	entry := "{owner: acme, name: 1.10, type: file, installer: true, routes: [{incoming_path: '/dl/{version}/{platform}', outgoing_url: 'https://a.test/{version}/{platform}', redirect_status: 307}]}"
+	expect(t, "create package -f "+tempFile(t, "entry.yaml", entry), exitDone, "1.10")
+	expect(t, "update package acme/1.10 outgoing_url=https://b.test/{version}/{platform} -o yaml", exitDone, "outgoing_url: https://b.test/{version}/{platform} redirect_status: 307")
+	expect(t, "get package acme/1.10 -o yaml", exitDone, "default_host: acme.gateway.base.test")
+	expect(t, "create route acme/1.10 incoming_path=/b", exitDone, "/b")
+	expect(t, "update package acme/1.10 outgoing_url=https://c.test/", exitRefused, "the package has 2")
+
+	expect(t, "create pixel acme name=home package=app domains=px.acme.test", exitDone, "home app")
+	expect(t, "create collection acme pattern=tools/* backend_domain=ghcr.io always_proxy=true -o yaml", exitDone, "always_proxy: true")
+}
+
+func TestWhatWasReadCanBeSentBack(t *testing.T) {
+	store := withAcme(t)
+	for _, tt := range []struct{ create, object, old, new string }{
+		{"package acme type=file name=rocket installer=true incoming_path=/{version}/{platform} outgoing_url=https://a.test/{version}/{platform}", "package acme/rocket", "a.test", "b.test"},
+		{"package acme type=event name=beat incoming_path=/beat access_tokens:=[\"hush\"] variables=nodes", "package acme/beat", "nodes", "plan"},
+		{"package acme type=python name=skates website=a.test", "package acme/skates", "a.test", "b.test"},
+		{"route acme/rocket incoming_path=/old outgoing_url=https://a.test/ redirect_status=307", "route acme/rocket /old", "a.test", "b.test"},
+		{"pixel acme name=home package=rocket domains=a.test", "pixel acme/home", "a.test", "b.test"},
+		{"collection acme pattern=tools/* backend_domain=ghcr.io", "collection acme/tools/*", "ghcr.io", "quay.io"},
+		{"organization name=apex website=a.test variable_overrides:={\"build\":\"version\"}", "organization apex", "build", "tag"},
+		{"member acme username=ann role=member", "member acme/ann", "role: member", "role: admin"},
+	} {
+		expect(t, "create "+tt.create, exitDone, "")
+		_, read, _ := runCLI(t, strings.Fields("get -o yaml "+tt.object)...)
+		expect(t, "update "+tt.object+" -f "+tempFile(t, "same.yaml", read), exitDone, "")
+		expect(t, "update "+tt.object+" -f "+tempFile(t, "edited.yaml", strings.ReplaceAll(read, tt.old, tt.new)), exitDone, "")
+		expect(t, "get -o yaml "+tt.object, exitDone, tt.new)
+	}
+
+	_, read, _ := runCLI(t, "get", "package", "acme/beat", "-o", "json")
+	expect(t, "delete package acme/beat", exitDone, "")
+	expect(t, "create package -f "+tempFile(t, "beat.json", read), exitDone, "beat")
+	if p := store.View().PackageByName("acme", catalog.Event, "beat"); p == nil || len(p.Events.TokenHashes) != 1 {
+		t.Errorf("got package %+v, want one with its token", p)
+	}
+}

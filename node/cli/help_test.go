@@ -1,0 +1,27 @@
+package cli
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestHelpIsGroupedByTask(t *testing.T) {
+	_, commands, _ := runCLI(t, "--help")
+	if strings.Contains(commands, "\nCommands:") || !strings.Contains(commands, "tallygate login get.acme.org") {
+		t.Errorf("a command has no group, or the examples are missing:\n%s", commands)
+	}
+
+	_, settings, _ := runCLI(t, "run", "--help")
+	var names []string
+	for _, match := range regexp.MustCompile(`(?m)^ {2,6}--([a-z-]+)`).FindAllStringSubmatch(settings, 5) {
+		names = append(names, match[1])
+	}
+	if !slices.Equal(names, settingGroups[0].names) {
+		t.Errorf("the settings begin with %v", names)
+	}
+	if _, other, found := strings.Cut(settings, "Other settings:"); found {
+		t.Errorf("add these to settingGroups:%s", other)
+	}
+}

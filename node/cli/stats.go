@@ -1,0 +1,176 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	analytics "github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/node/api"
+)
+
+type statsCommand struct {
+	remote
+	output
+	Owner   ownerArgument `arg:"" help:"Organization or user, or OWNER/NAME for one package."`
+	Package string        `arg:"" optional:"" help:"Name of the package, or TYPE/NAME. Default: all packages of the owner."`
+
+	Days    *int     `env:"-" xor:"start" help:"Length of the period in days. Default: 28." placeholder:"N"`
+	From    string   `env:"-" xor:"start" help:"First day, such as 2026-11-01." placeholder:"DAY"`
+	To      string   `env:"-" help:"Last day. Default: yesterday." placeholder:"DAY"`
+	Zone    string   `name:"tz" env:"-" help:"Time zone of days, such as Europe/Berlin. Default: UTC." placeholder:"ZONE"`
+	Filter  []string `env:"-" sep:"none" help:"Count only this, such as country=DE or client!=curl. Can be repeated." placeholder:"NAME=VALUE"`
+	Measure string   `env:"-" help:"What to count: downloads, views or events. Default: events for an event package, otherwise downloads." placeholder:"NAME"`
+}
+
+func (c *statsCommand) Run(ctx context.Context, env *environment) error {
+	owner, name := string(c.Owner), string(c.Owner)
+	query := url.Values{"from": {c.From}, "to": {c.To}, "tz": {c.Zone}, "filter": c.Filter, "measure": {c.Measure}}
+	if c.Days != nil {
+		query.Set("days", strconv.Itoa(*c.Days))
+	}
+	if c.Package != "" {
+		id, err := c.packageID(ctx, owner, c.Package)
+		if err != nil {
+			return err
+		}
+		name += "/" + c.Package
+		query.Set("package", id)
+	}
+
+	var summary api.SummaryReport
+	err := c.ask(ctx, http.MethodGet, "/v1/reports/"+url.PathEscape(owner)+"/summary", query, nil, &summary)
+	switch refused, _ := errors.AsType[*api.Error](err); {
+	case lacksOperation(err):
+		return errors.New("this node runs an older version, which has no summary of statistics; upgrade all nodes")
+	case isNotFound(err):
+		return fmt.Errorf("owner %s not found, or you don't have access to it; `tallygate whoami` lists your organizations", owner)
+	case refused != nil && len(refused.Errors) > 0:
+		return c.inOwnWords(refused.Errors[0])
+	case err != nil:
+		return err
+	}
+
+	if c.Output != "table" {
+		return c.encode(env.stdout, summary)
+	}
+	return writeSummary(env.stdout, name, &summary)
+}
+
+// inOwnWords returns the error about a parameter as one about the command's flag or argument.
+func (c *statsCommand) inOwnWords(e api.FieldError) error {
+	switch {
+	case e.Field != "package":
+		return usage("--%s: %s", e.Field, strings.TrimPrefix(e.Message, e.Field+": "))
+	case c.Package == "":
+		return fmt.Errorf("you don't belong to %s; name a package that is shared with you: tallygate stats %[1]s/NAME", c.Owner)
+	}
+	return fmt.Errorf("package %s/%s not found, or you don't have access to it; list what exists with `tallygate get package %[1]s`", c.Owner, c.Package)
+}
+
+func writeSummary(out io.Writer, name string, s *api.SummaryReport) error {
+	if len(s.Days) == 0 {
+		return errors.New("invalid response from the node: the summary has no days")
+	}
+	const layout = "2 Jan 2006"
+	first, last := s.Days[0].Time.Format(layout), s.Days[len(s.Days)-1].Time.Format(layout)
+
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "%s, %s – %s (%s, %s)\n\n", name, first, last, count(len(s.Days), "day"), s.Zone)
+	writeTotals(w, s)
+	if s.Change != "" {
+		fmt.Fprintf(w, "\n%s\n", oneLine(s.Change))
+	}
+	if s.Count() == 0 {
+		return w.Flush()
+	}
+
+	writeChart(w, s.Days)
+	writeRows(w, "PACKAGES", analytics.ByPackage, s.Packages, s.Count())
+	writeRows(w, "VERSIONS", analytics.ByVersion, s.Versions, s.Count())
+	writeRows(w, "COUNTRIES", analytics.ByCountry, s.Countries, s.Count())
+	writeRows(w, "COMPANIES", analytics.ByCompany, s.TopCompanies, s.Count())
+	if s.Coverage != nil {
+		fmt.Fprintf(w, "\nThe company is known for %s of the %s.\n", display.Percent(s.Coverage.Company, s.Count()), s.Measure)
+	}
+	return w.Flush()
+}
+
+func writeTotals(w io.Writer, s *api.SummaryReport) {
+	line := func(label string, n int64, note string) {
+		if n >= 0 { // otherwise, its events have expired
+			fmt.Fprintf(w, "%s\t%s%s\n", label, display.Number(n), note)
+		}
+	}
+
+	for _, m := range []analytics.Measure{analytics.Downloads, analytics.Views, analytics.Events} {
+		if n := api.CountOf(s.Totals, m); n > 0 || m == s.Measure {
+			before := ""
+			if s.Previous != nil {
+				before = " (previous period: " + display.Number(api.CountOf(s.Previous.Totals, m)) + ")"
+			}
+			line(display.Capital(string(m)), n, before)
+		}
+	}
+
+	estimated := ""
+	if s.Approximate {
+		estimated = " (estimated)"
+	}
+	line("Unique sources", s.UniqueSources, estimated)
+	line("Companies", s.Companies, "")
+	if s.Today != nil {
+		line("Today so far", *s.Today, " (not in these totals)")
+	}
+}
+
+// chartWidth is the largest number of bars in a chart.
+const chartWidth = 56
+
+// writeChart draws a line of bars, each for a day or for whole weeks. Zero is a dot, so that it differs from a small count.
+func writeChart(w io.Writer, days []analytics.Point) {
+	step, unit := 1, "day"
+	if len(days) > chartWidth {
+		step = (len(days) + 7*chartWidth - 1) / (7 * chartWidth) * 7
+		unit = strconv.Itoa(step) + " days"
+	}
+
+	var sums []int64
+	for part := range slices.Chunk(days[len(days)%step:], step) { // a shorter bar would look like a fall
+		var sum int64
+		for _, day := range part {
+			sum += day.Count
+		}
+		sums = append(sums, sum)
+	}
+
+	levels, highest := []rune("·▁▂▃▄▅▆▇█"), slices.Max(sums)
+	var bars strings.Builder
+	for _, sum := range sums {
+		level := (sum*int64(len(levels)-1) + highest - 1) / max(highest, 1)
+		bars.WriteRune(levels[max(level, 0)])
+	}
+	fmt.Fprintf(w, "\n%s  up to %s per %s\n", bars.String(), display.Number(highest), unit)
+}
+
+func writeRows(w io.Writer, title string, by analytics.Dimension, rows []analytics.Row, total int64) {
+	if len(rows) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "\n%s\n", title)
+
+	width := len(display.Number(total))
+	for _, row := range rows {
+		label := cmp.Or(display.Name(string(by), cmp.Or(row.Label, row.Key)), display.Unknown)
+		fmt.Fprintf(w, "  %s\t%*s\t%4s\n", oneLine(label), width, display.Number(row.Count), display.Percent(row.Count, total))
+	}
+}

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	analytics "github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/node/api"
+)
+
+func days(counts ...int64) (points []analytics.Point) {
+	for i, n := range counts {
+		points = append(points, analytics.Point{Time: time.Date(2026, 11, 1+i, 0, 0, 0, 0, time.UTC), Count: n})
+	}
+	return points
+}
+
+func TestSummaryAsText(t *testing.T) {
+	s := api.SummaryReport{
+		Measure: analytics.Downloads, Change: "Downloads rose by 20%.", Today: new(int64(7)), Days: days(0, 1, 399, 800),
+		Versions:  []analytics.Row{{Key: "1.2\x1b[2J", Count: 1195}, {Count: 5}},
+		Countries: []analytics.Row{{Key: "DE", Label: "DE", Count: 1200}},
+		Coverage:  &analytics.Coverage{Unknown: 1200},
+	}
+	s.Zone, s.Totals = "UTC", analytics.Totals{Downloads: 1200, UniqueSources: 30, Companies: -1}
+	s.Previous = &api.TotalsReport{Totals: analytics.Totals{Downloads: 1000}}
+
+	const want = `acme/rocket, 1 Nov 2026 – 4 Nov 2026 (4 days, UTC)
+
+Downloads       1,200 (previous period: 1,000)
+Unique sources  30
+Today so far    7 (not in these totals)
+
+Downloads rose by 20%.
+
+·▁▄█  up to 800 per day
+
+VERSIONS
+  1.2 [2J  1,195  100%
+  Unknown      5   <1%
+
+COUNTRIES
+  Germany  1,200  100%
+
+The company is known for 0% of the downloads.
+`
+	var got strings.Builder
+	noError(t, writeSummary(&got, "acme/rocket", &s))
+	if got.String() != want {
+		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
+	}
+}
+
+func TestLongChartHasWholeWeeks(t *testing.T) {
+	counts := make([]int64, 59)
+	for i := range counts {
+		counts[i] = 10
+	}
+	var got strings.Builder
+	writeChart(&got, days(counts...))
+	if want := "\n████████  up to 70 per 7 days\n"; got.String() != want {
+		t.Errorf("got %q, want %q", &got, want)
+	}
+}
