@@ -145,6 +145,7 @@ func New(opts Options) *API {
 	}
 	a.huma = humago.New(a.mux, config)
 	a.huma.UseMiddleware(a.guard)
+	a.entries()
 	a.packages()
 	a.packageDomains()
 	a.routes()
@@ -156,7 +157,6 @@ func New(opts Options) *API {
 	a.whoami()
 	a.pixels()
 	a.collections()
-	a.entries()
 	a.search()
 	a.auditTrail()
 	a.explain()

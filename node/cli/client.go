@@ -32,10 +32,10 @@ type remote struct {
 	Token   string `name:"token" group:"gateway" help:"API token. Default: that of your login to the gateway." placeholder:"TOKEN"`
 	DataDir string `name:"data-dir" group:"gateway" default:"${data}" help:"Data directory of a node on this machine, to connect through its admin.sock." placeholder:"DIR"`
 
-	warnings    io.Writer // for warnings of the node; nil: not shown
-	changing    bool      // the command decides on a change by what it reads, so it needs the leader's catalog
-	loginUser string // if Token is that of a login, its user
-	unselected  error     // why the logins select no gateway; it matters only to commands that send a request
+	warnings   io.Writer // for warnings of the node; nil: not shown
+	changing   bool      // the command decides on a change by what it reads, so it needs the leader's catalog
+	loginUser  string    // if Token is that of a login, its user
+	unselected error     // why the logins select no gateway; it matters only to commands that send a request
 }
 
 // AfterApply is called before the command runs.

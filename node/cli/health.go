@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"text/tabwriter"
@@ -30,7 +31,7 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 	var h api.Health
 	err := c.ask(ctx, "GET", path, query, nil, &h)
 	if needsOperator(err) {
-		return fmt.Errorf("%w; to check your own packages, run `tallygate health OWNER`", err)
+		return errors.New("only operators can check all owners and nodes; to check your own packages, run `tallygate health OWNER`")
 	}
 	if err != nil {
 		return err

@@ -67,7 +67,7 @@ func TestLoginToSeveralGateways(t *testing.T) {
 	expect(t, "get organization acme --addr "+a, exitDone, "acme")
 
 	expect(t, "notifications list", exitRefused, "/v1/users/root/notifications") // which this API lacks
-	expect(t, "login "+a, exitDone, urlA) // switches without a token
+	expect(t, "login "+a, exitDone, urlA)                                        // switches without a token
 	expect(t, "logout", exitDone, "Logged out of "+urlA)
 	expect(t, "whoami", exitRefused, "no gateway is selected")
 	expect(t, "logout "+a, exitRefused, "you are logged in to "+urlB)

@@ -25,7 +25,7 @@ type logins struct {
 // login is a token, and the only URL to which it is sent.
 type login struct {
 	URL   string `json:"url"`
-	User string `json:"user"`
+	User  string `json:"user"`
 	Token string `json:"token"`
 }
 
