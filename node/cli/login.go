@@ -94,7 +94,7 @@ func ownersOf(caller api.Caller) []string {
 	return append(names, caller.User)
 }
 
-// beforeLogin says what commands use instead of a stored login, or returns "".
+// beforeLogin returns a warning if a variable or a node takes precedence over stored logins, or "".
 func beforeLogin() string {
 	for _, name := range []string{"TALLYGATE_ADDR", "TALLYGATE_DATA_DIR", "TALLYGATE_TOKEN"} {
 		if os.Getenv(name) != "" {

@@ -58,7 +58,7 @@ func spellDomainOrID(word string) string {
 }
 
 // spellDomain returns the canonical form of a domain or wildcard, which may be written as https://Bücher.example/.
-// Other text stays as it is, so that the node says what is wrong with it.
+// Other text stays as it is, so that the node reports the error.
 func spellDomain(text string) string {
 	name := strings.ToLower(strings.TrimSpace(text))
 	if u, err := url.Parse(name); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
