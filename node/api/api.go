@@ -88,6 +88,9 @@ type Options struct {
 	// Nil: it is the import's ID.
 	RecordedAs func(ctx context.Context, owner, importID string) (string, error)
 
+	// CommonFormat returns the newest format of commands that all members can read. If it is nil, that is zero.
+	CommonFormat func() int
+
 	// OrganizationsPerUser is how many organizations a user may own. Zero: no limit.
 	OrganizationsPerUser int
 
@@ -142,6 +145,7 @@ func New(opts Options) *API {
 	}
 	a.huma = humago.New(a.mux, config)
 	a.huma.UseMiddleware(a.guard)
+	a.entries()
 	a.packages()
 	a.packageDomains()
 	a.routes()
@@ -150,6 +154,7 @@ func New(opts Options) *API {
 	a.permissions()
 	a.organizations()
 	a.users()
+	a.whoami()
 	a.pixels()
 	a.collections()
 	a.search()

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"text/tabwriter"
@@ -28,7 +29,11 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 		query.Set("problems", "true")
 	}
 	var h api.Health
-	if err := c.ask(ctx, "GET", path, query, nil, &h); err != nil {
+	err := c.ask(ctx, "GET", path, query, nil, &h)
+	if needsOperator(err) {
+		return errors.New("only operators can check all owners and nodes; to check your own packages, run `tallygate health OWNER`")
+	}
+	if err != nil {
 		return err
 	}
 	if c.Output != "table" {
