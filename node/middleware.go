@@ -82,7 +82,7 @@ func (m *middleware) hstsSeconds(r *http.Request) int64 {
 		return 0
 	}
 
-	behindProxy := m.sources.Trusted(source.Peer(r.RemoteAddr))
+	behindProxy := m.sources.IsProxy(source.Peer(r.RemoteAddr))
 	if !behindProxy && !m.hasCertificate(client.Host) {
 		return 0
 	}

@@ -7,16 +7,19 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 // maxProxies limits how many addresses are remembered that may be proxies.
 const maxProxies = 256
 
-// Proxies finds proxies in private networks behind which all clients seem to be one, because the
+// Proxies finds proxies behind which all clients seem to be one, because the
 // proxy isn't trusted or doesn't send X-Forwarded-For. It is safe for concurrent use.
 type Proxies struct {
 	sources *Resolver
 	logger  *slog.Logger
+	now     func() time.Time
+	public  *publicProxies
 
 	mu   sync.Mutex // guards seen
 	seen map[netip.Addr]proxy
@@ -32,14 +35,16 @@ type proxy struct {
 type fault int
 
 const (
-	noFault   fault = iota // it has named only one client so far
-	untrusted              // it isn't in --trusted-proxies
-	silent                 // it sends X-Real-IP, which clients can send, too, but not X-Forwarded-For
+	noFault             fault = iota // it has named only one client so far
+	untrusted                        // it isn't in --trusted-proxies
+	silent                           // it sends X-Real-IP, which clients can send, too, but not X-Forwarded-For
+	untrustedCloudflare              // cloudflare isn't in --trusted-proxies
+	untrustedPublic                  // it has a public address, and may be anybody's
 )
 
 // NewProxies returns a Proxies for requests that s resolves. It logs each proxy that it finds.
 func NewProxies(s *Resolver, logger *slog.Logger) *Proxies {
-	return &Proxies{sources: s, logger: logger, seen: map[netip.Addr]proxy{}}
+	return &Proxies{sources: s, logger: logger, now: time.Now, public: newPublicProxies(), seen: map[netip.Addr]proxy{}}
 }
 
 // Handler calls [Proxies.See] for each request before next.
@@ -53,9 +58,21 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 // See examines a request. client is the address that [Resolver.Resolve] returned for it.
 func (p *Proxies) See(r *http.Request, client netip.Addr) {
 	h := r.Header
-	if !private(client) || len(h["X-Forwarded-For"])+len(h["Forwarded"])+len(h["X-Real-Ip"]) == 0 || OptedOut(h) {
+	if private(client) {
+		if len(h["X-Forwarded-For"])+len(h["Forwarded"])+len(h["X-Real-Ip"]) > 0 && !OptedOut(h) {
+			p.seePrivate(r, client)
+		}
 		return
 	}
+
+	// Most requests end here, so only the header that every CDN sends is looked up.
+	if len(h["X-Forwarded-For"]) > 0 && client.IsValid() && !OptedOut(h) {
+		p.seePublic(r, client)
+	}
+}
+
+// seePrivate examines a request with forwarding headers whose client has a private address.
+func (p *Proxies) seePrivate(r *http.Request, client netip.Addr) {
 	p.mu.Lock()
 	known, ok := p.seen[client]
 	full := len(p.seen) >= maxProxies
@@ -117,6 +134,12 @@ func (p *Proxies) Problems() (list []string) {
 	if found := p.with(silent); len(found) > 0 {
 		list = append(list, "All clients behind a proxy without X-Forwarded-For count as one ("+strings.Join(found, ", ")+"). "+p.remedy(silent))
 	}
+	if p.public.has(untrustedCloudflare, p.now()) {
+		list = append(list, "Requests arrive through Cloudflare, and all clients behind one of its servers count as one. "+p.remedy(untrustedCloudflare))
+	}
+	if p.public.has(untrustedPublic, p.now()) {
+		list = append(list, "A public address forwards requests for many clients, which count as one. "+p.remedy(untrustedPublic))
+	}
 	return list
 }
 
@@ -124,7 +147,14 @@ func (p *Proxies) remedy(why fault) string {
 	if why == silent {
 		return "Have the proxy send this header, in nginx with: proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;"
 	}
+	if why == untrustedPublic {
+		return "If you have put a CDN or proxy in front of the gateway, add the addresses that its provider publishes to --trusted-proxies on all nodes; otherwise, change nothing"
+	}
+
 	var trusted []string
+	if p.sources.cloudflare || why == untrustedCloudflare {
+		trusted = append(trusted, CloudflareName)
+	}
 	for _, t := range p.sources.trusted {
 		if t.IsSingleIP() {
 			trusted = append(trusted, t.Addr().String())

@@ -16,14 +16,19 @@ import (
 // Resolver determines the original client of requests from trusted proxies. It is immutable and
 // safe for concurrent use.
 type Resolver struct {
-	trusted []netip.Prefix
+	trusted    []netip.Prefix
+	cloudflare bool
 }
 
 // New returns a Resolver for the given trusted proxies. Without any, the peer of the connection is
-// the client.
+// the client. The list may include [Cloudflare].
 func New(trusted []netip.Prefix) *Resolver {
 	s := &Resolver{trusted: make([]netip.Prefix, 0, len(trusted))}
 	for _, p := range trusted {
+		if p == Cloudflare {
+			s.cloudflare = true
+			continue
+		}
 		if p.Addr().Is4In6() && p.Bits() >= 96 {
 			p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
 		}
@@ -42,7 +47,12 @@ func Forwarded(r *http.Request) bool {
 	return false
 }
 
-// Trusted reports whether addr is one of the trusted proxies.
+// IsProxy reports whether addr may name the client and the scheme of a request.
+func (s *Resolver) IsProxy(addr netip.Addr) bool {
+	return s.Trusted(addr) || s.cloudflare && isCloudflare(addr)
+}
+
+// Trusted reports whether addr is one of the trusted proxies. Cloudflare's servers are not.
 func (s *Resolver) Trusted(addr netip.Addr) bool {
 	if !addr.IsValid() {
 		return false
@@ -78,6 +88,9 @@ func (s *Resolver) Resolve(r *http.Request) Client {
 	client := Client{Addr: Peer(r.RemoteAddr), Secure: r.TLS != nil}
 	if len(s.trusted) == 0 || !s.Trusted(client.Addr) {
 		client.Host, client.Authority = authority(r.Host)
+		if s.cloudflare && isCloudflare(client.Addr) {
+			return behindCloudflare(r.Header, client)
+		}
 		return client
 	}
 
@@ -95,6 +108,9 @@ func (s *Resolver) Resolve(r *http.Request) Client {
 		}
 	}
 	client.Host, client.Authority = authority(host)
+	if s.cloudflare && isCloudflare(client.Addr) {
+		return behindCloudflare(r.Header, client)
+	}
 	return client
 }
 

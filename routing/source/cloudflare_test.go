@@ -1,0 +1,114 @@
+package source
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+)
+
+// requestFrom returns a request with header lines of the form "Name: value".
+func requestFrom(peer string, lines ...string) *http.Request {
+	r := &http.Request{RemoteAddr: peer, Host: "get.acme.org", Header: http.Header{}}
+	for _, line := range lines {
+		name, value, _ := strings.Cut(line, ": ")
+		r.Header.Add(name, value)
+	}
+	return r
+}
+
+var ownProxy = netip.MustParsePrefix("10.0.0.1/32")
+
+func TestCloudflareNamesOnlyTheClientAndTheScheme(t *testing.T) {
+	const named, https = "CF-Connecting-IP: 203.0.113.7", `CF-Visitor: {"scheme":"https"}`
+	tests := map[string]struct {
+		request *http.Request
+		addr    string
+		secure  bool
+	}{
+		"IPv4":                  {requestFrom("172.70.1.1:9", named, "X-Forwarded-Proto: https"), "203.0.113.7", true},
+		"IPv6":                  {requestFrom("[2400:cb00::1]:9", "CF-Connecting-IP: 2001:db8::7", `CF-Visitor: {"scheme":"http"}`), "2001:db8::7", false},
+		"headers of the client": {requestFrom("172.70.1.1:9", named, "X-Forwarded-For: 192.0.2.1", "X-Forwarded-Host: other.example", "Forwarded: for=192.0.2.1;proto=https"), "203.0.113.7", false},
+		"no client":             {requestFrom("172.70.1.1:9", "X-Forwarded-For: 192.0.2.1"), "172.70.1.1", false},
+		"an invalid client":     {requestFrom("172.70.1.1:9", "CF-Connecting-IP: x"), "172.70.1.1", false},
+		"another peer":          {requestFrom("198.51.100.1:9", named, https), "198.51.100.1", false},
+		"a proxy in between":    {requestFrom("10.0.0.1:9", named, https, "X-Forwarded-For: 203.0.113.7, 172.70.1.1", "X-Forwarded-Proto: http"), "203.0.113.7", true},
+		"past Cloudflare":       {requestFrom("10.0.0.1:9", named, https, "X-Forwarded-For: 172.70.1.1, 198.51.100.1"), "198.51.100.1", false},
+	}
+	s := New([]netip.Prefix{Cloudflare, ownProxy})
+	for name, tt := range tests {
+		if got := s.Resolve(tt.request); got.Addr.String() != tt.addr || got.Secure != tt.secure || got.Host != "get.acme.org" {
+			t.Errorf("%s: got %+v, want %s and secure = %t", name, got, tt.addr, tt.secure)
+		}
+	}
+
+	// Trusted proxies are exempt from limits, and anybody's Worker has this address.
+	if worker := netip.MustParseAddr("2a06:98c0:3600::103"); s.Trusted(worker) || !s.IsProxy(worker) {
+		t.Error("Cloudflare must be a proxy, but no trusted one")
+	}
+	if got := New(nil).Resolve(tests["IPv4"].request); got.Addr.String() != "172.70.1.1" || got.Secure {
+		t.Errorf("without the setting: got %+v", got)
+	}
+}
+
+func TestPublicProxiesGetAHint(t *testing.T) {
+	const (
+		client, scheme = "X-Forwarded-For: 203.0.113.N", "X-Forwarded-Proto: https"
+		cloudflare     = "CF-Connecting-IP: 203.0.113.N"
+		unknown        = "addresses that its provider publishes"
+	)
+	tests := map[string]struct {
+		trusted []netip.Prefix
+		peer    string // N is the number of the client, here and in header
+		header  []string
+		want    string // part of the only problem; empty: none
+	}{
+		"Cloudflare":                {nil, "172.70.N.1", []string{client, cloudflare}, "--trusted-proxies cloudflare"},
+		"Cloudflare before a proxy": {[]netip.Prefix{ownProxy}, "10.0.0.1", []string{client + ", 172.70.N.1", cloudflare}, "--trusted-proxies cloudflare,10.0.0.1"},
+		"trusted Cloudflare":        {[]netip.Prefix{Cloudflare}, "172.70.N.1", []string{client, cloudflare, scheme}, ""},
+		"a Worker":                  {nil, "172.70.N.1", []string{client, cloudflare, "CF-Worker: other.example"}, ""},
+		"an unknown proxy":          {nil, "198.51.100.N", []string{client, scheme}, unknown},
+		"one that imitates it":      {nil, "198.51.100.1", []string{client, cloudflare, scheme}, unknown},
+		"a CDN before a proxy":      {[]netip.Prefix{ownProxy}, "10.0.0.1", []string{client + ", 198.51.100.1", "CDN-Loop: cdn"}, unknown},
+		"a company's proxy":         {nil, "198.51.100.1", []string{client, "Via: 1.1 squid"}, ""},
+		"the same before a proxy":   {[]netip.Prefix{ownProxy}, "10.0.0.1", []string{client + ", 198.51.100.1", scheme}, ""},
+		"private clients":           {nil, "198.51.100.1", []string{"X-Forwarded-For: 10.1.1.N", scheme}, ""},
+		"one client":                {nil, "198.51.100.1", []string{"X-Forwarded-For: 203.0.113.1", scheme}, ""},
+		"clients that opt out":      {nil, "198.51.100.1", []string{client, scheme, "DNT: 1"}, ""},
+	}
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			var log bytes.Buffer
+			s, now := New(tt.trusted), time.Now()
+			p := NewProxies(s, slog.New(slog.NewTextHandler(&log, nil)))
+			p.now = func() time.Time { return now }
+
+			for i := range 2 * manyClients {
+				if i == manyClients-1 && len(p.Problems()) > 0 {
+					t.Errorf("%d clients are reported", i)
+				}
+				number := strings.NewReplacer(".N", fmt.Sprint(".", i))
+				r := requestFrom(number.Replace(tt.peer), strings.Split(number.Replace(strings.Join(tt.header, "\n")), "\n")...)
+				p.See(r, s.Resolve(r).Addr)
+			}
+
+			got := p.Problems()
+			text := strings.Join(got, "\n")
+			if len(got) != min(len(tt.want), 1) || !strings.Contains(text, tt.want) || strings.Count(log.String(), "\n") != len(got) {
+				t.Errorf("got problems %q and log %q, want %q", got, &log, tt.want)
+			}
+			if all := text + log.String(); strings.Contains(all, "203.0.113.") || strings.Contains(all, "198.51.100.") {
+				t.Errorf("a public address is shown: %s", all)
+			}
+
+			now = now.Add(publicPeriod)
+			if got := p.Problems(); len(got) > 0 {
+				t.Errorf("a day later: got %q", got)
+			}
+		})
+	}
+}

@@ -1,0 +1,125 @@
+package source
+
+import (
+	"hash/maphash"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// manyClients is for how many clients a public address must forward to count as a proxy in front of the gateway.
+	manyClients = 10
+	// publicPeriod is the time in which it must do so, and how long it is reported afterwards.
+	publicPeriod = 24 * time.Hour
+)
+
+// Headers that proxies in front of a server add. The proxies through which companies reach the internet send
+// only X-Forwarded-For and Via, and an operator can do nothing about them.
+var (
+	cdnHeaders          = []string{"Cdn-Loop", "X-Amz-Cf-Id", "X-Azure-Ref", "Fastly-Client-Ip", "Fly-Client-Ip", "True-Client-Ip"}
+	reverseProxyHeaders = append([]string{"X-Forwarded-Proto", "X-Forwarded-Host", "X-Real-Ip", "Forwarded"}, cdnHeaders...)
+)
+
+// seePublic examines a request with X-Forwarded-For whose client has a public address.
+//
+// Anybody can send such headers. So the address is neither shown nor recommended: it may be that of a
+// client, or of somebody who wants to be trusted.
+func (p *Proxies) seePublic(r *http.Request, client netip.Addr) {
+	why, network := p.suspect(r, client)
+	if why == noFault {
+		return
+	}
+
+	named, _ := p.named(r)
+	if !named.IsValid() || named == client || private(named) {
+		return
+	}
+	if p.public.add(why, network, named, p.now()) {
+		p.logger.Warn("all clients behind a public proxy count as one", "remedy", p.remedy(why))
+	}
+}
+
+// suspect returns the kind of proxy that a public client may be, and the network of its servers.
+func (p *Proxies) suspect(r *http.Request, client netip.Addr) (fault, netip.Prefix) {
+	has := func(name string) bool { return len(r.Header[name]) > 0 }
+
+	if has("Cf-Connecting-Ip") && isCloudflare(client) {
+		// Other people's Workers also send requests from these addresses.
+		if p.sources.cloudflare || has("Cf-Worker") {
+			return noFault, netip.Prefix{}
+		}
+		return untrustedCloudflare, Cloudflare
+	}
+
+	var signs []string
+	switch peer := Peer(r.RemoteAddr); {
+	case peer == client:
+		signs = reverseProxyHeaders
+	case private(peer):
+		signs = cdnHeaders // the operator's own proxy adds the others
+	}
+	if !slices.ContainsFunc(signs, has) {
+		return noFault, netip.Prefix{}
+	}
+
+	// A CDN spreads its requests over neighboring addresses.
+	bits := 48
+	if client.Is4() {
+		bits = 24
+	}
+	network, _ := client.Prefix(bits) // fails for lengths that don't fit
+	return untrustedPublic, network
+}
+
+// publicProxies counts the clients for which public networks forward. It is safe for concurrent use.
+type publicProxies struct {
+	seed maphash.Seed
+
+	mu      sync.Mutex                // guards what follows
+	since   time.Time                 // when clients was last emptied
+	clients map[netip.Prefix][]uint64 // hashes of up to manyClients addresses
+	found   map[fault]time.Time       // the last request of a proxy with many clients
+}
+
+func newPublicProxies() *publicProxies {
+	return &publicProxies{seed: maphash.MakeSeed(), clients: map[netip.Prefix][]uint64{}, found: map[fault]time.Time{}}
+}
+
+// add notes that a network forwarded for a client. It reports whether that begins a fault.
+func (p *publicProxies) add(why fault, network netip.Prefix, client netip.Addr, now time.Time) bool {
+	hash := maphash.Comparable(p.seed, client)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if now.Sub(p.since) >= publicPeriod {
+		clear(p.clients)
+		p.since = now
+	}
+
+	clients, known := p.clients[network]
+	if !known && len(p.clients) >= maxProxies && network != Cloudflare {
+		return false
+	}
+	if len(clients) < manyClients && !slices.Contains(clients, hash) {
+		clients = append(clients, hash)
+		p.clients[network] = clients
+	}
+	if len(clients) < manyClients {
+		return false
+	}
+
+	begins := now.Sub(p.found[why]) >= publicPeriod
+	p.found[why] = now
+	return begins
+}
+
+// has reports whether a fault was seen recently.
+func (p *publicProxies) has(why fault, now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return now.Sub(p.found[why]) < publicPeriod
+}
