@@ -10,9 +10,16 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/source"
 )
 
+// address checks the address of a listener, and returns it with its variables expanded.
 func (v *validator) address(field, value string) string {
+	value, ok := v.expand(field, value)
+	if !ok {
+		return ""
+	}
+
 	host, port, err := net.SplitHostPort(value)
 	if err != nil {
 		v.wrong(field, value, "must be HOST:PORT, such as 127.0.0.1:8080, or :8080 for all addresses")
@@ -28,6 +35,8 @@ func (v *validator) address(field, value string) string {
 			return ""
 		}
 	}
+
+	v.listeners = append(v.listeners, value)
 	return value
 }
 
@@ -59,6 +68,24 @@ func (v *validator) prefixes(field string, texts []string) (list []netip.Prefix)
 	}
 	return list
 }
+
+// proxies parses addresses, CIDRs and the name of Cloudflare.
+func (v *validator) proxies(field string, texts []string) (list []netip.Prefix) {
+	for _, text := range texts {
+		prefix, ok := parsePrefix(text)
+		switch {
+		case ok:
+			list = append(list, prefix)
+		case isCloudflare(text):
+			list = append(list, source.Cloudflare)
+		default:
+			v.wrong(field, text, "must be an IP address or a CIDR, such as 192.0.2.7 or 10.0.0.0/8, or cloudflare")
+		}
+	}
+	return list
+}
+
+func isCloudflare(text string) bool { return strings.EqualFold(text, source.CloudflareName) }
 
 func parsePrefix(s string) (netip.Prefix, bool) {
 	if p, err := netip.ParsePrefix(s); err == nil {

@@ -30,8 +30,8 @@ type Config struct {
 	Name    string `name:"name" help:"Name of this node in the cluster. Default: the host name." placeholder:"NAME"`
 	Region  string `name:"region" default:"local" help:"Region that this node serves from." placeholder:"REGION"`
 
-	GatewayListen    string `name:"gateway-listen" default:":8080" help:"Address of the public HTTP listener (HTTP/1.1). With the default, the node also opens port 80 once the gateway has an address." placeholder:"ADDR"`
-	GatewayTLSListen string `name:"gateway-tls-listen" default:"auto" help:"Address of the public HTTPS listener (HTTP/1.1 and HTTP/2), or off. auto: port 443 once the gateway has an address, unless it is behind a proxy or --gateway-listen has another port than 80 or the default." placeholder:"ADDR|auto|off"`
+	GatewayListen    string `name:"gateway-listen" default:":8080" help:"Address of the public HTTP listener (HTTP/1.1). With the default, the node also opens port 80 once the gateway has an address. On a hosting platform, ':$$PORT' reads the port from that variable." placeholder:"ADDR"`
+	GatewayTLSListen string `name:"gateway-tls-listen" default:"auto" help:"Address of the public HTTPS listener (HTTP/1.1 and HTTP/2), or off. auto: port 443 once the gateway has an address, unless it is behind a proxy other than Cloudflare or --gateway-listen has another port than 80 or the default." placeholder:"ADDR|auto|off"`
 	GatewayTLSCert   string `name:"gateway-tls-cert" help:"PEM certificate chain of the HTTPS listener, for hosts without a certificate from the cluster. Reloaded when it changes." placeholder:"FILE"`
 	GatewayTLSKey    string `name:"gateway-tls-key" help:"PEM private key for --gateway-tls-cert." placeholder:"FILE"`
 
@@ -95,7 +95,7 @@ type Config struct {
 	BaseDomain    string   `name:"base-domain" default:"gateway.localhost" help:"Parent domain of the default hosts: OWNER.docker.NAME, OWNER.gateway.NAME, and static.NAME for tracking pixels. While you change it, add the former one after a comma: its hosts are still served. The address from tallygate setup replaces the default." placeholder:"NAME[,FORMER]"`
 	Manifest      string   `name:"manifest" help:"Gateway manifest to import at every start. Importing it again changes nothing." placeholder:"FILE"`
 	ManifestOwner string   `name:"manifest-owner" default:"default" help:"Owner of manifest rules that don't specify one." placeholder:"OWNER"`
-	Proxies       []string `name:"trusted-proxies" help:"Proxies whose X-Forwarded-For, Forwarded and X-Forwarded-Host headers are trusted." placeholder:"CIDR"`
+	Proxies       []string `name:"trusted-proxies" help:"Proxies whose X-Forwarded-For, Forwarded and X-Forwarded-Host headers are trusted. cloudflare: trust CF-Connecting-IP and the scheme from Cloudflare's servers." placeholder:"CIDR|cloudflare"`
 	AllowPrivate  bool     `name:"allow-private-origins" help:"Allow origins on private, loopback and link-local addresses, and those that only the proxy in HTTPS_PROXY can look up."`
 	CheckFiles    bool     `name:"check-files" default:"true" negatable:"" help:"Request files to which downloads are redirected, to warn about missing ones and to avoid origins that refuse them. The leader does this, so use the same value on all nodes."`
 	PublicCounts  bool     `name:"public-counts" default:"true" negatable:"" help:"Once a day, fetch the public download counts of packages from GitHub, Docker Hub, PyPI, npm, Homebrew and crates.io. The leader does this, so use the same value on all nodes."`
@@ -307,7 +307,7 @@ func (c *Config) Validate() (*Settings, error) {
 			v.wrong("manifest", c.Manifest, unreadable(err))
 		}
 	}
-	s.Proxies = v.prefixes("trusted-proxies", c.Proxies)
+	s.Proxies = v.proxies("trusted-proxies", c.Proxies)
 	s.Balancers = v.prefixes("proxy-protocol", c.ProxyProtocol)
 	if host, _, err := net.SplitHostPort(s.AdminListen); err == nil && !c.AdminInsecure && !loopback(host) {
 		v.wrong("admin-listen", c.AdminListen, "is not a loopback address, so passwords and sessions would be sent over the network unencrypted; listen on 127.0.0.1 and use --admin-tls-listen or a TLS proxy, or allow it with --admin-insecure")
@@ -337,13 +337,15 @@ func (c *Config) Validate() (*Settings, error) {
 	if Quoted(s.AdminToken) {
 		v.warnings = append(v.warnings, errors.New("TALLYGATE_ADMIN_TOKEN "+QuotesKept))
 	}
+	v.unusedPort()
 	s.Warnings = v.warnings
 	return s, errors.Join(v.errs...)
 }
 
 type validator struct {
-	errs     []error
-	warnings []error
+	errs      []error
+	warnings  []error
+	listeners []string // their addresses
 }
 
 func (v *validator) wrong(field, value, message string) {

@@ -47,7 +47,7 @@ func newValidate(t *testing.T) func(flags string) (s *Settings, errs, warnings s
 	names["oauth"] = names["smtp"] + " --smtp-url=smtp://a%40b.org@mail.example.org --smtp-oauth-token-url=https://id.example.org/token --smtp-oauth-client-id=app --smtp-oauth-client-secret-file=" + names["secret"]
 	names["https"], names["acme"], names["nats"] = "--gateway-tls-listen=:8443", "--acme-directory=https://ca.example/dir", "--nats-url=tls://nats.example.org"
 	t.Setenv("PATH", filepath.Dir(names["helper"]))
-	for _, name := range []string{"SSL_CERT_FILE", "HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "TALLYGATE_ADMIN_TOKEN"} {
+	for _, name := range []string{"SSL_CERT_FILE", "HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "PORT", "TALLYGATE_ADMIN_TOKEN"} {
 		t.Setenv(name, "")
 	}
 	var c Config

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -65,7 +66,7 @@ func (v *validator) dns(c *Config) DNS {
 	}
 	if c.DNSListen != "" && c.DNSListen != "off" {
 		s.Listen = v.address("dns-listen", c.DNSListen)
-		v.apart("gossip-listen", c.GossipListen, "dns-listen", s.Listen)
+		v.apart("gossip-listen", os.ExpandEnv(c.GossipListen), "dns-listen", s.Listen)
 		if s.TTL < time.Second || s.TTL > time.Hour {
 			v.wrong("dns-ttl", s.TTL.String(), "must be between 1s and 1h")
 		}

@@ -1,13 +1,11 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/alecthomas/kong"
 	"go.yaml.in/yaml/v3"
@@ -20,16 +18,25 @@ import (
 // variables take precedence over it. File collects its errors instead of returning
 // them, so that they are reported together with invalid values.
 type File struct {
-	name   string
-	values map[string]any
-	keys   []*yaml.Node
+	reader syntax.Reader
+	values map[string]string
+	keys   []*syntax.Node
 	used   map[string]string // FILE:LINE of the values in use, by flag name
-	errs   []error
 }
 
 // Mistakes returns an error with file and line for each key that is not a flag of
 // `tallygate run` and for each value that no flag accepts.
-func (f *File) Mistakes() []error { return f.errs }
+func (f *File) Mistakes() (errs []error) {
+	for _, problem := range f.reader.Finish() {
+		errs = append(errs, problem)
+	}
+	return errs
+}
+
+// mistake records an error in the line of a key or value.
+func (f *File) mistake(at *syntax.Node, format string, args ...any) {
+	f.reader.Add(&syntax.Problem{Line: at.Line, Message: fmt.Sprintf(format, args...)})
+}
 
 // Locate sets the Position of each [FieldError] in err whose value is from the file.
 func (f *File) Locate(err error) {
@@ -39,60 +46,71 @@ func (f *File) Locate(err error) {
 		}
 		return
 	}
-	if field, ok := errors.AsType[*FieldError](err); ok {
-		field.Position = f.used[field.Field]
+
+	field, ok := errors.AsType[*FieldError](err)
+	if !ok {
+		return
+	}
+	field.Position = f.used[field.Field]
+	if name := syntax.Invisible(field.Value); name != "" {
+		field.Message = "contains a " + name + "; remove it"
 	}
 }
 
 // Load reads the file. It is a [kong.ConfigurationLoader].
 func (f *File) Load(r io.Reader) (kong.Resolver, error) {
-	f.values, f.used = map[string]any{}, map[string]string{}
+	f.values, f.used = map[string]string{}, map[string]string{}
 	data, err := io.ReadAll(r)
 	if err != nil {
 		return nil, err
 	}
 	if named, ok := r.(interface{ Name() string }); ok {
-		f.name = named.Name()
+		f.reader.File = named.Name()
 	}
-	if data, err = text.Decode(data, ""); err != nil {
-		return nil, fmt.Errorf("%s: %w", f.name, err)
+	f.reader.FirstKey = "region"
+
+	var entries []syntax.Entry
+	f.reader.Read(data, func(e syntax.Entry) { entries = append(entries, e) })
+	if f.reader.Count() > 0 {
+		// Without the settings that can't be read, the others would seem wrong, too.
+		err := errors.Join(f.Mistakes()...)
+		f.reader.Problems = nil // or they would be reported twice
+		return nil, err
 	}
-	var settings []*yaml.Node // keys and values of all documents: pasted examples often begin with ---
-	for documents := yaml.NewDecoder(bytes.NewReader(data)); ; {
-		var doc yaml.Node
-		if err := documents.Decode(&doc); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			return nil, fmt.Errorf("%s: %w", f.name, err)
-		}
-		root := doc.Content[0]
-		if root.Kind != yaml.MappingNode && root.Tag != "!!null" {
-			return nil, fmt.Errorf("%s:%d: the file must contain settings of the form `region: eu`", f.name, root.Line)
-		}
-		settings = append(settings, root.Content...)
-	}
-	for i := 0; i+1 < len(settings); i += 2 {
-		key, value := settings[i], settings[i+1]
-		switch {
-		case f.line(key.Value) > 0:
-			f.errs = append(f.errs, fmt.Errorf("%s:%d: %s is set twice; remove one", f.name, key.Line, key.Value))
-		case value.Kind == yaml.ScalarNode && value.Style == 0 && text.QuotesAround(value.Value):
-			f.errs = append(f.errs, fmt.Errorf("%s:%d: %s: %s; %s", f.name, value.Line, key.Value, text.Quotes, text.StraightQuotes))
-		case value.Kind == yaml.ScalarNode:
-			f.values[key.Value] = value.Value
-		case value.Kind == yaml.SequenceNode:
-			var list []string
-			if err := value.Decode(&list); err != nil {
-				f.errs = append(f.errs, fmt.Errorf("%s:%d: %s must be a list of strings", f.name, value.Line, key.Value))
-				continue
-			}
-			f.values[key.Value] = strings.Join(list, ",")
-		default:
-			f.errs = append(f.errs, fmt.Errorf("%s:%d: %s must be a single value or a list, not a mapping", f.name, value.Line, key.Value))
-		}
-		f.keys = append(f.keys, key)
+
+	for _, e := range entries {
+		f.add(e)
 	}
 	return f, nil
+}
+
+// add adds the value of a key, or one element of its list.
+func (f *File) add(e syntax.Entry) {
+	name, value := e.Key.Value, syntax.Follow(e.Value)
+	inList := e.Index >= 0
+
+	if e.Index <= 0 {
+		if f.line(name) > 0 {
+			f.mistake(e.Key, "%s is set twice; remove one", name)
+			return
+		}
+		f.keys = append(f.keys, e.Key)
+	}
+
+	switch {
+	case value.Kind != yaml.ScalarNode && inList:
+		f.mistake(value, "%s must be a list of strings", name)
+	case value.Kind == yaml.MappingNode:
+		f.mistake(value, "%s must be a single value or a list, not a mapping", name)
+	case value.Style == 0 && text.QuotesAround(value.Value):
+		f.mistake(value, "%s: %s; %s", name, text.Quotes, text.StraightQuotes)
+	case inList && syntax.IsNull(value):
+		// An element that was left empty.
+	case e.Index > 0:
+		f.values[name] += "," + value.Value
+	default:
+		f.values[name] = value.Value
+	}
 }
 
 // line returns the line that first sets a flag, or zero.
@@ -119,7 +137,7 @@ func (f *File) Validate(app *kong.Application) error {
 	}
 	for _, key := range f.keys {
 		if !slices.Contains(names, key.Value) {
-			f.errs = append(f.errs, fmt.Errorf("%s:%d: unknown key %q%s", f.name, key.Line, key.Value, Suggest(key.Value, names)))
+			f.mistake(key, "unknown key %q%s", key.Value, Suggest(key.Value, names))
 		}
 	}
 	return nil
@@ -136,7 +154,7 @@ func (f *File) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 	if !ok {
 		return nil, nil
 	}
-	f.used[flag.Name] = fmt.Sprintf("%s:%d", f.name, f.line(flag.Name))
+	f.used[flag.Name] = fmt.Sprintf("%s:%d", f.reader.File, f.line(flag.Name))
 	return value, nil
 }
 

@@ -58,10 +58,11 @@ func (v *validator) gatewayTLS(c *Config) *GatewayTLS {
 }
 
 // laterPorts returns the ports that the gateway opens once it has an address. It opens none if flags show that
-// something else is in front of it.
+// something else serves them. Cloudflare doesn't: it connects to these ports.
 func laterPorts(c *Config) (ports []int) {
 	const usual = ":8080"
-	if len(c.Proxies)+len(c.ProxyProtocol) > 0 || c.GatewayTLSListen == "off" {
+	hasOwnProxy := slices.ContainsFunc(c.Proxies, func(proxy string) bool { return !isCloudflare(proxy) })
+	if hasOwnProxy || len(c.ProxyProtocol) > 0 || c.GatewayTLSListen == "off" {
 		return nil
 	}
 	if c.GatewayListen == usual {

@@ -51,14 +51,29 @@ func (r *Reader) nameInvisible(text []byte) {
 		}
 		r.Problems = slices.DeleteFunc(r.Problems, here)
 		found, _ := utf8.DecodeRune(line[at:])
-		name, fix := invisibleNames[found], "remove it"
-		name = cmp.Or(name, "invisible character")
-		if unicode.IsSpace(found) || unicode.Is(unicode.Zs, found) {
-			fix = "replace it with a normal space"
-		}
+		name, fix := describeInvisible(found)
 		r.Add(&Problem{
 			Line: number, Column: 1 + utf8.RuneCount(line[:at]),
-			Message: fmt.Sprintf("there is a %s (%U) here", name, found), Fix: fix,
+			Message: "there is a " + name + " here", Fix: fix,
 		})
 	}
+}
+
+// Invisible returns the name of the first invisible character in a value, such as "no-break space (U+00A0)", or "".
+func Invisible(value string) string {
+	for _, r := range value {
+		if isInvisible(r) {
+			name, _ := describeInvisible(r)
+			return name
+		}
+	}
+	return ""
+}
+
+func describeInvisible(r rune) (name, fix string) {
+	name = fmt.Sprintf("%s (%U)", cmp.Or(invisibleNames[r], "invisible character"), r)
+	if unicode.IsSpace(r) || unicode.Is(unicode.Zs, r) {
+		return name, "replace it with a normal space"
+	}
+	return name, "remove it"
 }

@@ -113,6 +113,7 @@ const maxProblems = 1000
 // Reader reads a file and collects its errors.
 type Reader struct {
 	File     string // name for messages
+	FirstKey string // a key that the file may start with, for messages; default: packages
 	Problems []*Problem
 
 	text   []byte // decoded content

@@ -2,6 +2,7 @@ package syntax
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -46,7 +47,7 @@ func (r *Reader) readDocument(number int, text []byte, line int, visit func(Entr
 		case wholeErr == nil && whole == nil:
 			return false
 		case wholeErr == nil && whole.Kind != yaml.MappingNode:
-			r.At(whole, "", errNotMapping.Error(), "start it with a key, such as \"packages:\"")
+			r.At(whole, "", errNotMapping.Error(), fmt.Sprintf("start it with a key, such as %q", cmp.Or(r.FirstKey, "packages")+":"))
 		case wholeErr == nil:
 			emit(number, whole, skip(visited, visit))
 		default:

@@ -1,0 +1,106 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+func TestPortOfAPlatform(t *testing.T) {
+	for _, tt := range []struct{ port, listen, want, message string }{
+		{"10000", ":$PORT", ":10000", ""},
+		{"10000", "0.0.0.0:${PORT}", "0.0.0.0:10000", ""},
+		{"8080", ":8080", ":8080", ""},
+		{"10000", ":8080", ":8080", "PORT is 10000, but nothing listens there"},
+		{"", ":$PORT", "", "variable PORT is not set"},
+		{"http", ":$PORT", "", `invalid port "http"`},
+	} {
+		t.Setenv("PORT", tt.port)
+		var v validator
+		got := v.address("gateway-listen", tt.listen)
+		v.unusedPort()
+
+		messages := slices.Concat(v.errs, v.warnings)
+		if got != tt.want || len(messages) != min(len(tt.message), 1) || !strings.Contains(fmt.Sprint(messages), tt.message) {
+			t.Errorf("PORT=%s with %s: got %q and %v, want %q and %q", tt.port, tt.listen, got, messages, tt.want, tt.message)
+		}
+	}
+}
+
+func TestCloudflareLeavesPortsOpen(t *testing.T) {
+	validate := newValidate(t)
+	for proxies, ports := range map[string][]int{"Cloudflare": {80, 443}, "cloudflare,127.0.0.1": nil} {
+		s, errs, _ := validate("--trusted-proxies=" + proxies)
+		if errs != "" || s.Proxies[0] != source.Cloudflare || !slices.Equal(s.LaterPorts, ports) {
+			t.Errorf("%s: got %v, ports %v and %q; want ports %v", proxies, s.Proxies, s.LaterPorts, errs, ports)
+		}
+	}
+}
+
+// loadFile returns the settings in a configuration file, and all messages about it.
+func loadFile(t *testing.T, text string) (*Settings, string) {
+	t.Helper()
+	var grammar struct {
+		Run Config `cmd:""`
+	}
+	opened, err := os.Open(file(t, "node.yaml", text))
+	noError(t, err)
+	defer opened.Close()
+
+	var f File
+	resolver, err := f.Load(opened)
+	if err != nil {
+		return nil, errors.Join(append(f.Mistakes(), err)...).Error()
+	}
+	_, err = kong.Must(&grammar, kong.Resolvers(resolver)).Parse([]string{"run"})
+	noError(t, err)
+
+	s, err := grammar.Run.Validate()
+	f.Locate(err)
+	if err := errors.Join(append(f.Mistakes(), err)...); err != nil {
+		return s, err.Error()
+	}
+	return s, ""
+}
+
+func TestPastedFile(t *testing.T) {
+	for text, want := range map[string]string{
+		"name:\u00A0edge\nregion: eu\n":  "node.yaml:1:6: there is a no-break space (U+00A0) here",
+		"name:\u00A0edge\n":              "node.yaml:1:6: there is a no-break space",
+		"name: edge\n\u200Bregion: eu\n": "node.yaml:2:1: there is a zero-width space",
+		"region: eu\u00A0\n":             `node.yaml:1: region "eu\u00a0": contains a no-break space`,
+		"```yaml\nname: edge\n```\n":     "remove the lines that start with ```",
+		"join:\n\t- a\n":                 "indent with spaces instead of tabs",
+		"dns-caa:\n  - “a.example”\n":    "node.yaml:2: dns-caa: the typographic",
+		"--region eu\n":                  `start it with a key, such as "region:"`,
+	} {
+		if _, got := loadFile(t, text); strings.Count(got, want) != 1 {
+			t.Errorf("%q: got %q, want %q once", text, got, want)
+		}
+	}
+}
+
+func TestFormsOfAFile(t *testing.T) {
+	for _, text := range []string{
+		"region: eu\ntrusted-proxies: [10.0.0.1, 10.0.0.2]\ndns-caa: []\nname:\n",
+		"---\n# nothing\n---\nregion: eu\n---\ntrusted-proxies:\n- 10.0.0.1\n- 10.0.0.2\n---\n",
+		"  region: eu\r\n  trusted-proxies: 10.0.0.1,10.0.0.2\r\n",
+		`{"region": "eu", "trusted-proxies": ["10.0.0.1", "10.0.0.2"], "max-connections": 100, "analytics": false}`,
+	} {
+		if s, messages := loadFile(t, text); messages != "" || s.Region != "eu" || len(s.Proxies) != 2 {
+			t.Errorf("%q: got %+v and %q", text, s, messages)
+		}
+	}
+	for _, text := range []string{"", "# nothing\n", "---\n"} {
+		if _, messages := loadFile(t, text); messages != "" {
+			t.Errorf("%q: got %q", text, messages)
+		}
+	}
+}
