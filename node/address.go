@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"strconv"
@@ -101,13 +100,11 @@ type laterListener struct {
 
 // newLaterListeners returns the listeners that no flag replaces, by port.
 func (n *process) newLaterListeners(certs *certificates.Store, connections *server.ConnLimit) map[int]*laterListener {
-	host, _, _ := net.SplitHostPort(n.settings.GatewayListen)
-
 	all := map[int]*laterListener{}
 	for _, port := range n.settings.LaterPorts {
 		opts := n.gatewayOptions(connections)
 		opts.Name = "gateway-" + strconv.Itoa(port)
-		opts.Address = net.JoinHostPort(host, strconv.Itoa(port))
+		opts.Address = n.laterAddress(port)
 		if port == 443 {
 			opts.Certificates = certs
 			opts.Patience = 0

@@ -49,6 +49,7 @@ func (n *process) gatewayOptions(connections *server.ConnLimit) server.Options {
 		Address:   n.settings.GatewayListen,
 		Balancers: n.settings.Balancers,
 		ConnLimit: connections,
+		Store:     n.kept,
 		Patience:  clientPatience,
 		Logger:    n.component("gateway"),
 		Hook:      n.hookAt("gateway "),
@@ -69,6 +70,7 @@ func (n *process) newSecureGateway(certs *certificates.Store, connections *serve
 		HTTP3:        tls.HTTP3,
 		Balancers:    n.settings.Balancers,
 		ConnLimit:    connections,
+		Store:        n.kept,
 		Logger:       n.component("gateway"),
 		Hook:         n.hookAt("gateway-tls "),
 	})
@@ -80,6 +82,7 @@ func (n *process) newAdminListener() *server.Server {
 		Name:    "admin",
 		Network: "tcp",
 		Address: n.settings.AdminListen,
+		Store:   n.kept,
 		Logger:  n.component("admin"),
 		Hook:    n.hookAt("admin "),
 	})
@@ -106,6 +109,7 @@ func (n *process) newSecureAdmin(store *certificates.Store) (*server.Server, err
 		Network:      "tcp",
 		Address:      tls.Listen,
 		Certificates: certs,
+		Store:        n.kept,
 		Logger:       n.component("admin"),
 		Hook:         n.hookAt("admin-tls "),
 	}), nil

@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/internal/lifecycle"
+	"github.com/tallygate/tallygate/node/server/fdstore"
 )
 
 // Node is a node of the cluster. Call Start and Stop, or Run for both.
@@ -36,6 +37,8 @@ type process struct {
 	logger   *slog.Logger
 	registry *prometheus.Registry
 	hook     func(point string) // see WithHook; may be nil
+
+	kept *fdstore.Store // listeners that stay open across restarts
 
 	linkLevel slog.Level // of the log line with the first sign-in link
 	started   time.Time
@@ -86,6 +89,7 @@ func New(settings *config.Settings, logger *slog.Logger, opts ...Option) (*Node,
 			settings: settings,
 			logger:   logger,
 			registry: registry,
+			kept:     fdstore.Open(logger),
 			quit:     make(chan struct{}),
 			joined:   joined,
 			serving:  newPromise[adminLayer](),
@@ -106,6 +110,7 @@ func (n *Node) Run(ctx context.Context) error {
 			n.logger.Info("stopped before joining the cluster")
 			return nil
 		}
+		n.kept.Clear() // or clients would wait for a node that may never start
 		return err
 	}
 

@@ -15,7 +15,7 @@ import (
 
 // portsFree returns an error that names all listeners whose port is in use. Without this check, the parts
 // would fail one after another, and some only after a minute.
-func portsFree(s *config.Settings) error {
+func portsFree(s *config.Settings, isOurs func(address string) bool) error {
 	type listener struct{ flag, address string }
 	listeners := []listener{
 		{"gateway-listen", s.GatewayListen},
@@ -34,7 +34,7 @@ func portsFree(s *config.Settings) error {
 
 	var taken []error
 	for _, l := range listeners {
-		if l.address != "" && errors.Is(tryBind(l.address), syscall.EADDRINUSE) {
+		if l.address != "" && !isOurs(l.address) && errors.Is(tryBind(l.address), syscall.EADDRINUSE) {
 			taken = append(taken, fmt.Errorf("--%s %s is in use by another program or node; stop it, or choose another port", l.flag, l.address))
 		}
 	}

@@ -103,7 +103,12 @@ func openStorage(ctx context.Context, p *process) (*storageLayer, error) {
 	if err := restore.CheckFinished(dir); err != nil {
 		return nil, err
 	}
-	if err := portsFree(n.settings); err != nil {
+	if err := datadir.CheckModes(dir); err != nil {
+		return nil, err
+	}
+
+	n.kept.CloseUnused(n.httpAddresses()...)
+	if err := portsFree(n.settings, n.kept.Has); err != nil {
 		return nil, err
 	}
 	n.id, err = datadir.NodeID(dir)
@@ -343,6 +348,7 @@ func (n *adminLayer) serve(ctx context.Context) error {
 		return err
 	}
 	n.addressChanged()
+	n.keepListeners()
 	n.stack.Push("leadership", n.handOver)
 
 	if n.cluster.Alone() {

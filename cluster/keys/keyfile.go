@@ -250,6 +250,9 @@ func (g Generation) LogValue() slog.Value { return slog.StringValue(g.String()) 
 
 const tooOpen = 0o027
 
+// Private reports whether a file with a key may have a mode.
+func Private(mode os.FileMode) bool { return mode&tooOpen == 0 }
+
 // readSecretFile reads a file with a key. It rejects files that other users can read or the group
 // can write. The group may read, because containers mount secrets that way.
 func readSecretFile(path string, limit int64) ([]byte, error) {
@@ -264,8 +267,9 @@ func readSecretFile(path string, limit int64) ([]byte, error) {
 		return nil, err
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a file", path)
-	case info.Mode()&tooOpen != 0:
-		return nil, fmt.Errorf("%w: %s has mode %04o; run: chmod 600 %s", ErrFileMode, path, info.Mode().Perm(), path)
+	case !Private(info.Mode()):
+		return nil, fmt.Errorf("%w: %s has mode %04o; run `chmod 600 %s` as its owner, or set the mode where it is mounted, "+
+			"such as defaultMode: 0440 for a Kubernetes secret, or file_mode=0600 for an SMB share", ErrFileMode, path, info.Mode().Perm(), path)
 	}
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err != nil {

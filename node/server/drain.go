@@ -19,22 +19,20 @@ func (s *Server) SetDraining(on bool) { s.leaving.Store(on) }
 // When the context ends, it closes the remaining connections.
 func (s *Server) Drain(ctx context.Context) error {
 	s.SetDraining(true)
+	if s.isKept() {
+		return s.drainKept(ctx)
+	}
 	s.open.wait(ctx, s.opts.Patience)
 
 	// Let the connections that are on their way arrive, and refuse later ones.
 	s.mu.Lock()
-	if l := s.listener; l != nil && s.opts.Patience > 0 {
-		quiesced := quiesce(l)
-		if quiesced {
-			s.mu.Unlock()
-			s.awaitPending(ctx, l)
-			s.mu.Lock()
-		}
-	}
-	s.draining = true
-	servers, l, udp := s.http, s.listener, s.udp
+	open := s.listener
 	s.mu.Unlock()
+	if open != nil && s.opts.Patience > 0 && quiesce(open) {
+		s.awaitSettled(ctx, handshakeTime, func() bool { return unaccepted(open) > 0 || s.open.fresh.Load() > 0 })
+	}
 
+	servers, l, udp := s.markDrained()
 	if udp != nil {
 		defer udp.drain(ctx)
 	}
@@ -42,6 +40,15 @@ func (s *Server) Drain(ctx context.Context) error {
 		return l.Close() // bound, but never served
 	}
 	return shutDown(ctx, servers)
+}
+
+// markDrained keeps Serve from starting again, and returns what is left to close.
+func (s *Server) markDrained() ([]*http.Server, net.Listener, *http3Server) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.draining = true
+	return s.http, s.listener, s.udp
 }
 
 // shutDown waits for the active requests of all servers. When the context ends, it closes their connections.
@@ -72,14 +79,13 @@ const (
 	settled = 10
 )
 
-// awaitPending waits until the listener's pending connections are established and accepted, and
-// their first requests are read. If a connection's request arrives after [http.Server.Shutdown] was
+// awaitSettled pauses, and then waits until no connection is waiting to be accepted or to have
+// its first request read. If a connection's request arrives after [http.Server.Shutdown] was
 // called, net/http closes it without a response.
-func (s *Server) awaitPending(ctx context.Context, l net.Listener) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTime+settleTime)
+func (s *Server) awaitSettled(ctx context.Context, pause time.Duration, waiting func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, pause+settleTime)
 	defer cancel()
 
-	pause := handshakeTime
 	quiet := 0 // consecutive checks without a waiting connection
 	for quiet < settled {
 		if err := loop.Sleep(ctx, pause); err != nil {
@@ -87,8 +93,7 @@ func (s *Server) awaitPending(ctx context.Context, l net.Listener) {
 		}
 		pause = time.Millisecond
 
-		waiting := unaccepted(l) > 0 || s.open.fresh.Load() > 0
-		if waiting {
+		if waiting() {
 			quiet = 0
 		} else {
 			quiet++

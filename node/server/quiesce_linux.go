@@ -37,6 +37,21 @@ func quiesce(l net.Listener) bool {
 	return failed == nil && err == nil
 }
 
+// resume undoes [quiesce], which an earlier process may have left on a stored listener.
+func resume(l net.Listener) {
+	s, ok := l.(syscall.Conn)
+	if !ok {
+		return
+	}
+	raw, err := s.SyscallConn()
+	if err != nil {
+		return
+	}
+	_ = raw.Control(func(fd uintptr) { // fails only if the listener is closed
+		_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0) // fails if there is no filter
+	})
+}
+
 // unaccepted returns the number of established connections in the listener's accept queue. For
 // listening sockets, Linux reports it as tcpi_unacked (tcp_get_info).
 func unaccepted(l net.Listener) (n uint32) {

@@ -51,6 +51,9 @@ type Options struct {
 	// address in the PROXY protocol. Empty if none exist.
 	Balancers []netip.Prefix
 
+	// Store keeps a TCP listener open across restarts; see [Server.Keep]. May be nil.
+	Store ListenerStore
+
 	// Patience is how long a drain waits for clients to disconnect before it closes idle
 	// connections. Clients that send a request in that time are asked to use a new connection
 	// for the next.
@@ -116,6 +119,9 @@ func (s *Server) Bind() error {
 	return s.bind()
 }
 
+// noSockets is the remedy for a file system without private sockets, such as many network shares.
+const noSockets = "this file system can't hold a private socket; put --data-dir on a local disk or a block volume"
+
 // bind opens the listener. The caller holds s.mu.
 func (s *Server) bind() error {
 	if s.opts.Network == "unix" {
@@ -125,9 +131,10 @@ func (s *Server) bind() error {
 		}
 	}
 
-	var config net.ListenConfig
-	config.SetMultipathTCP(false) // quiesce needs a socket filter, which MPTCP doesn't support
-	l, err := config.Listen(context.Background(), s.opts.Network, s.address)
+	l, err := s.listen()
+	if s.opts.Network == "unix" && errors.Is(err, errors.ErrUnsupported) {
+		return fmt.Errorf("listen for %s: %w; %s", s.opts.Name, err, noSockets)
+	}
 	if err != nil {
 		return fmt.Errorf("listen for %s: %w", s.opts.Name, err)
 	}
@@ -135,7 +142,7 @@ func (s *Server) bind() error {
 	if s.opts.Network == "unix" {
 		if err := os.Chmod(s.address, s.opts.Mode); err != nil {
 			l.Close()
-			return err
+			return fmt.Errorf("listen for %s: %w; %s", s.opts.Name, err, noSockets)
 		}
 	}
 
@@ -197,8 +204,8 @@ func (s *Server) Serve(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if errors.Is(err, http.ErrServerClosed) {
-		return suture.ErrDoNotRestart // drained
+	if s.isDraining() {
+		return suture.ErrDoNotRestart
 	}
 	return err
 }

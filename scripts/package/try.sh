@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests a Debian package in a clean Debian system with systemd, in namespaces without a network.
-# Needs root and debootstrap.
+# Needs root, debootstrap and openssl.
 # usage: try.sh PACKAGE [ROOT], where ROOT is a debootstrap directory from an earlier run
 set -euo pipefail
 package=$(realpath "${1:?usage: try.sh PACKAGE [ROOT]}")
@@ -44,6 +44,9 @@ for _ in $(seq 300); do
 done
 
 inside tee /root/tallygate.deb <"$package" >/dev/null
+# The certificate is made outside, so that the clean system needs no other package.
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=get.acme.test \
+	-addext subjectAltName=DNS:get.acme.test -keyout - -out - 2>/dev/null | inside tee /root/tls.pem >/dev/null
 inside bash -euo pipefail <<-'TRY'
 	expect() { grep -q -- "$1" <<<"$2" || { echo "expected $1, got: $2" >&2; journalctl -u tallygate --no-pager | tail -20; exit 1; }; }
 	export TALLYGATE_DATA_DIR=/var/lib/tallygate
@@ -72,6 +75,40 @@ inside bash -euo pipefail <<-'TRY'
 	apt-get install -y --reinstall /root/tallygate.deb >/dev/null 2>&1 # an upgrade restarts it
 	expect https://origin.example/1.2.tgz "$(get)"
 	echo "works after a kill and after an upgrade"
+
+	# Changed settings: the stored listener of port 80 must make way for one with another address.
+	install -m 640 -g tallygate /root/tls.pem /etc/tallygate/tls.pem
+	cat >/etc/default/tallygate <<-'SETTINGS'
+		TALLYGATE_GATEWAY_LISTEN=127.0.0.1:80
+		TALLYGATE_GATEWAY_TLS_LISTEN=:443
+		TALLYGATE_GATEWAY_TLS_CERT=/etc/tallygate/tls.pem
+		TALLYGATE_GATEWAY_TLS_KEY=/etc/tallygate/tls.pem
+	SETTINGS
+	systemctl restart tallygate
+	expect '^3$' "$(systemctl show -p NFileDescriptorStore --value tallygate)" # HTTP, HTTPS and the admin listener
+
+	# Each client downloads ten files over one connection, and then connects again. None retries.
+	client() {
+		until [[ -e /root/done ]]; do
+			curl --silent --max-time 120 --rate 50/s --cacert /root/tls.pem --connect-to ::127.0.0.1: --output /dev/null \
+				--write-out '%{scheme} %{http_version} %{http_code} %{errormsg}\n' "$1" "$2://get.acme.test/dl/[1-10].tgz" || true
+		done >"/root/answers$1-$2"
+	}
+	client --http1.1 http & client --http1.1 https & client --http2 https &
+	for _ in $(seq 20); do
+		systemctl reset-failed tallygate # systemd allows only five starts in ten seconds
+		systemctl restart tallygate
+	done
+	touch /root/done
+	wait
+	answers=$(sort /root/answers* | uniq -c)
+	for kind in 'HTTP 1.1' 'HTTPS 1.1' 'HTTPS 2'; do expect "$kind 302" "${answers^^}"; done
+	expect '^0 failed' "$(grep -vc ' 302 $' <<<"$answers" || true) failed kinds of answers: $answers"
+	echo "20 restarts under load, and none of $(cat /root/answers* | wc -l) downloads failed"
+
+	systemctl stop tallygate
+	expect '^0$' "$(ss -Hltn | wc -l)"
+	systemctl start tallygate
 
 	expect 'service: 1' "$(systemd-analyze security tallygate --no-pager | tail -1)"
 	expect tallygate "$(zcat /usr/share/man/man1/tallygate.1.gz | head -5)"

@@ -1,0 +1,132 @@
+//go:build linux
+
+package fdstore
+
+import (
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// manager plays systemd's part. scripts/package/try.sh tests with the real one.
+type manager struct {
+	t    *testing.T
+	conn *net.UnixConn
+}
+
+func newManager(t *testing.T) manager {
+	t.Helper()
+	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Net: "unixgram", Name: filepath.Join(t.TempDir(), "notify")})
+	noError(t, err)
+	t.Cleanup(func() { conn.Close() })
+	return manager{t, conn}
+}
+
+// start returns the store of a new process.
+func (m manager) start(passed ...*os.File) *Store {
+	return newStore(m.conn.LocalAddr().String(), passed, slog.New(slog.DiscardHandler))
+}
+
+// receive returns the next message, and its descriptor if it has one.
+func (m manager) receive() (string, *os.File) {
+	m.t.Helper()
+	text, rights := make([]byte, 512), make([]byte, 512)
+	n, rightsLen, _, _, err := m.conn.ReadMsgUnix(text, rights)
+	noError(m.t, err)
+	message := string(text[:n])
+	if rightsLen == 0 {
+		return message, nil
+	}
+
+	controls, err := syscall.ParseSocketControlMessage(rights[:rightsLen])
+	noError(m.t, err)
+	fds, err := syscall.ParseUnixRights(&controls[0])
+	noError(m.t, err)
+
+	_, name, _ := strings.Cut(message, "FDNAME=")
+	file := os.NewFile(uintptr(fds[0]), name)
+	m.t.Cleanup(func() { file.Close() })
+	return message, file
+}
+
+// stored returns the address and the descriptor of a listener that an earlier process has stored.
+func (m manager) stored() (string, *os.File) {
+	m.t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	noError(m.t, err)
+	defer l.Close()
+
+	earlier := m.start()
+	noError(m.t, earlier.Put(l.Addr().String(), l.(*net.TCPListener)))
+	noError(m.t, earlier.sockets[l.Addr().String()].file.Close())
+
+	message, file := m.receive()
+	if !strings.HasPrefix(message, "FDSTORE=1\n") || strings.Contains(message, ":") {
+		m.t.Fatalf("got %q, want FDSTORE=1 and a name without colons", message)
+	}
+	return l.Addr().String(), file
+}
+
+func TestConnectionWaitsForTheNextProcess(t *testing.T) {
+	m := newManager(t)
+	address, file := m.stored()
+	client, err := net.Dial("tcp", address)
+	noError(t, err)
+	defer client.Close()
+
+	next := m.start(file)
+	next.CloseUnused(address)
+	l, err := next.Get(address)
+	noError(t, err)
+	defer l.Close()
+	next.Clear() // as a node with peers does
+
+	conn, err := l.Accept()
+	noError(t, err)
+	defer conn.Close()
+	if got, want := conn.RemoteAddr().String(), client.LocalAddr().String(); got != want {
+		t.Errorf("accepted %s, want %s", got, want)
+	}
+}
+
+func TestUnusedListenerFreesItsPortAtOnce(t *testing.T) {
+	m := newManager(t)
+	address, file := m.stored()
+	managersCopy, err := net.FileListener(file)
+	noError(t, err)
+	defer managersCopy.Close()
+
+	next := m.start(file)
+	next.CloseUnused(":80")
+	if message, _ := m.receive(); message != "FDSTOREREMOVE=1\nFDNAME="+file.Name() || next.Has(address) {
+		t.Errorf("got %q, want the listener removed", message)
+	}
+
+	l, err := net.Listen("tcp", address)
+	noError(t, err)
+	l.Close()
+}
+
+func TestNothingIsStoredWithoutSystemdOrAFixedPort(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	noError(t, err)
+	defer l.Close()
+
+	for address, s := range map[string]*Store{l.Addr().String(): newStore("", nil, nil), "127.0.0.1:0": newManager(t).start()} {
+		noError(t, s.Put(address, l.(*net.TCPListener)))
+		if s.Has(address) {
+			t.Errorf("%s is stored", address)
+		}
+	}
+}
