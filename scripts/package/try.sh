@@ -92,13 +92,24 @@ inside bash -euo pipefail <<-'TRY'
 		until [[ -e /root/done ]]; do
 			curl --silent --max-time 120 --rate 50/s --cacert /root/tls.pem --connect-to ::127.0.0.1: --output /dev/null \
 				--write-out '%{scheme} %{http_version} %{http_code} %{errormsg}\n' "$1" "$2://get.acme.test/dl/[1-10].tgz" || true
-		done >"/root/answers$1-$2"
+		done >"/root/answers-$BASHPID"
 	}
-	client --http1.1 http & client --http1.1 https & client --http2 https &
+	await_downloads() {
+		local enough=$(($(cat /root/answers* | wc -l) + 200))
+		until (($(cat /root/answers* | wc -l) >= enough)); do sleep 0.1; done
+	}
+	touch /root/answers
+	for _ in 1 2; do
+		client --http1.1 http &
+		client --http1.1 https &
+		client --http2 https &
+	done
 	for _ in $(seq 20); do
+		await_downloads
 		systemctl reset-failed tallygate # systemd allows only five starts in ten seconds
 		systemctl restart tallygate
 	done
+	await_downloads
 	touch /root/done
 	wait
 	answers=$(sort /root/answers* | uniq -c)
