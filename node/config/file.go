@@ -68,6 +68,9 @@ func (f *File) Load(r io.Reader) (kong.Resolver, error) {
 		f.reader.File = named.Name()
 	}
 	f.reader.FirstKey = "region"
+	if data, err = text.Decode(data, ""); err != nil {
+		return nil, fmt.Errorf("%s: %w", f.reader.File, err)
+	}
 
 	var entries []syntax.Entry
 	f.reader.Read(data, func(e syntax.Entry) { entries = append(entries, e) })

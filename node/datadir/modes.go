@@ -15,7 +15,7 @@ func CheckModes(dir string) error {
 	if err != nil {
 		return nil //nolint:nilerr // a node with a full disk must still start
 	}
-	defer os.Remove(probe.Name())
+	defer func() { _ = os.Remove(probe.Name()) }() // an empty file that remains does no harm
 	defer probe.Close()
 
 	_ = probe.Chmod(0o600) // some shares refuse this and others ignore it; only the result matters

@@ -151,7 +151,7 @@ func (s *Store) notify(message string, rights []byte) error {
 	if err != nil {
 		return fmt.Errorf("notify systemd: %w", err)
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }() // the message is sent by then
 
 	if _, _, err := conn.WriteMsgUnix([]byte(message), rights, &net.UnixAddr{Net: "unixgram", Name: s.socket}); err != nil {
 		return fmt.Errorf("notify systemd: %w", err)
