@@ -3,7 +3,7 @@
 // path, the required role and scope, and the types of its input and output. The checks, the OpenAPI
 // document at /openapi.json and the tests of permissions are generated from these.
 //
-// Paths, formats and codes follow the documents in testdata/reference. docs/api-compatibility.md
+// Paths, formats and codes follow the documents in testdata/reference. docs/reference/api-compatibility.md
 // has the details that these leave open. Imports and exports are declared in the packages that implement them.
 package api
 

@@ -157,7 +157,7 @@ func watchedPackages(m *meter, packages int) {
 	})
 }
 
-// firstPulls checks the pace of docs/catalog.md for a minute: 30 packages at once, then one every two seconds.
+// firstPulls checks the pace of docs/reference/catalog.md for a minute: 30 packages at once, then one every two seconds.
 func firstPulls(m *meter, images int) {
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/vnd.oci.image.index.v1+json")

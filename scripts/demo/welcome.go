@@ -24,7 +24,7 @@ func demoCatalog(origin string, madeUp bool) []byte {
 	if madeUp {
 		mark = ", with made-up figures and companies."
 	}
-	return []byte(strings.NewReplacer("HOST", demoHost, "REGISTRY", registryName(origin), "ORIGIN", origin, "MARK", mark).Replace(`# The catalog of "make run", applied once. docs/catalog.md describes the format.
+	return []byte(strings.NewReplacer("HOST", demoHost, "REGISTRY", registryName(origin), "ORIGIN", origin, "MARK", mark).Replace(`# The catalog of "make run", applied once. docs/reference/catalog.md describes the format.
 # Its files are only available while "make run" is running.
 owner: demo
 

@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
-// guidePrograms make programs of the functions in docs/telemetry.md. Each takes the file of its ID and its version, and prints "done".
+// guidePrograms make programs of the functions in docs/guides/telemetry.md. Each takes the file of its ID and its version, and prints "done".
 var guidePrograms = []struct {
 	language, file string
 	before, after  string

@@ -15,7 +15,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The cluster has no leader
-          description: Downloads continue, but the configuration can't be changed. Start the voters again. If most are permanently lost, see "When most voters are lost" in docs/operations.md.
+          description: Downloads continue, but the configuration can't be changed. Start the voters again. If most are permanently lost, see "When most voters are lost" in docs/reference/operations.md.
       - alert: TallygateCriticalProblem
         expr: max by (check) (tallygate_problems{severity="critical"}) > 0
         for: 10m

@@ -5,7 +5,7 @@
 #   amd64, arm64  to build a static binary for this architecture
 #   ui            Node.js, to build the styles and scripts of the admin pages
 #   test          clients, registry, web server and browser for the end-to-end tests
-#   clients       the container clients in docs/clients.md that Debian has, and Postfix unless there is another mail server
+#   clients       the container clients in docs/reference/clients.md that Debian has, and Postfix unless there is another mail server
 #   load          wrk, for benchmarks without other servers
 #   bench         load generators and other servers
 #   logs          GoAccess, to compare imports of access logs

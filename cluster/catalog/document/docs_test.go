@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// Applies all examples in docs/catalog.md.
+// Applies all examples in docs/reference/catalog.md.
 func TestDocumentedExamplesAreValid(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/catalog.md")
+	text, err := os.ReadFile("../../../docs/reference/catalog.md")
 	noError(t, err)
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(text, -1)
 	if len(examples) < 10 {
@@ -29,11 +29,11 @@ func TestDocumentedExamplesAreValid(t *testing.T) {
 }
 
 func TestDocumentationMentionsAllKeys(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/catalog.md")
+	text, err := os.ReadFile("../../../docs/reference/catalog.md")
 	noError(t, err)
 	for _, m := range regexp.MustCompile(`(?m)^[ {-]*([a-z_]+):`).FindAllStringSubmatch(fullFile, -1) {
 		if key := m[1]; !strings.Contains(string(text), key+":") && !strings.Contains(string(text), "`"+key+"`") {
-			t.Errorf("docs/catalog.md doesn't mention %q", key)
+			t.Errorf("docs/reference/catalog.md doesn't mention %q", key)
 		}
 	}
 }

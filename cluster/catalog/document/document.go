@@ -14,7 +14,7 @@
 // is rejected, and applying the file again continues from there.
 //
 // Package node proposes the commands and checks permissions. Package manifest reads gateway
-// manifests, another format for the same data, and also returns a Document. docs/catalog.md
+// manifests, another format for the same data, and also returns a Document. docs/reference/catalog.md
 // describes the format.
 package document
 

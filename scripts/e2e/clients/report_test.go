@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// report lists the tested clients for docs/clients.md.
+// report lists the tested clients for docs/reference/clients.md.
 type report struct{ rows []*reportRow }
 
 type reportRow struct {
@@ -32,7 +32,7 @@ func (r *report) row(t *testing.T, m *machine, c client) *reportRow {
 
 const reportHead = `# Container clients
 
-<!-- Written by the tests: make e2e-full MATRIX=docs/clients.md -->
+<!-- Written by the tests: make e2e-full MATRIX=docs/reference/clients.md -->
 
 These clients pull images through the gateway over HTTPS, by tag and by digest, and each pull is counted once, with its tag.
 

@@ -27,7 +27,7 @@ type action struct {
 	down bool // whether it can also be done to a node that is down
 	// do may start a command that is still running when the next action begins.
 	do func(c *chaos, m *member)
-	// heal does what docs/operations.md says. It can be repeated, and does nothing if the node is well.
+	// heal does what docs/reference/operations.md says. It can be repeated, and does nothing if the node is well.
 	heal func(c *chaos, m *member) error
 }
 

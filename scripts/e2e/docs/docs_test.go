@@ -195,12 +195,16 @@ func TestDocumentedCommandsWork(t *testing.T) {
 		}
 	}
 
-	pages, err := filepath.Glob(harness.Root() + "/docs/*.md")
-	if err != nil {
-		t.Fatal(err)
+	var pages []string
+	for _, pattern := range []string{"/README.md", "/CONTRIBUTING.md", "/docs/*.md", "/docs/*/*.md"} {
+		found, err := filepath.Glob(harness.Root() + pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages = append(pages, found...)
 	}
-	for _, page := range append([]string{harness.Root() + "/README.md", harness.Root() + "/CONTRIBUTING.md"}, pages...) {
-		t.Run(filepath.Base(page), func(t *testing.T) {
+	for _, page := range pages {
+		t.Run(strings.ReplaceAll(strings.TrimPrefix(page, harness.Root()+"/"), "/", "-"), func(t *testing.T) {
 			text, err := os.ReadFile(page)
 			if err != nil {
 				t.Fatal(err)
