@@ -84,7 +84,7 @@ packages:
 		return nil
 	})
 	n.AwaitEvents()
-	all, counted := n.Count("select count(*) from events"), n.Count("select count(distinct version) from events where counted and platform = 'linux' and arch in ('amd64', 'arm64')")
+	all, counted := n.Count("select count(*) from events where uncounted is distinct from 'withdrawn'"), n.Count("select count(distinct version) from events where counted and platform = 'linux' and arch in ('amd64', 'arm64')")
 	if all != 4 || counted != 4 {
 		t.Errorf("got %d events and downloads of %d versions, want 4 of each", all, counted)
 	}
