@@ -337,7 +337,7 @@ func compareReports(t *testing.T, got, want peers.Reports) {
 		values := []any{
 			t.Context(),
 			report.Query{Owner: "acme", From: day(-1), To: day(1), Zone: zone},
-			report.Day, report.ByType, 3,
+			report.Day, report.ByType, report.PerEvent, 3,
 			day(-3), day(-1),
 			report.Span{From: day(-3), To: day(-1)},
 			report.Span{From: day(-1), To: day(1)},
