@@ -98,6 +98,7 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 			}
 			before := c.view
 			c.view = a.opts.Catalog.View()
+			c.warnOfDomains(before, cmd.Ops)
 			c.warn(before, cmd.Ops)
 			return nil
 		}

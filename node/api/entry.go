@@ -16,6 +16,7 @@ type Entry struct {
 	ID          string         `json:"id"`
 	Keys        map[string]any `json:"keys" doc:"Keys of the entry. Only admins get token_hashes"`
 	DefaultHost string         `json:"default_host,omitempty" doc:"Host that serves a package without domains"`
+	Addresses   []string       `json:"addresses,omitempty" doc:"Where clients request a package: the first ten hosts with paths, without scheme and port"`
 }
 
 // EntryBody is the request body to create or change an entry.
@@ -107,12 +108,38 @@ func (c *Call) showEntry(section, id string) (*output[Entry], error) {
 	}
 
 	entry := Entry{ID: id, Keys: keys}
-	if p := c.view.Package(id); section == "packages" && len(p.Domains) == 0 {
-		for _, host := range c.showDomains(p) { // at most one
-			entry.DefaultHost = host.Name
+	if section == "packages" {
+		p := c.view.Package(id)
+		for _, host := range c.showDomains(p) {
+			if len(p.Domains) == 0 {
+				entry.DefaultHost = host.Name
+			}
+			entry.Addresses = append(entry.Addresses, addressesAt(host.Name, p)...)
 		}
+		entry.Addresses = entry.Addresses[:min(len(entry.Addresses), maxAddresses)]
 	}
 	return &output[Entry]{Body: entry}, nil
+}
+
+// maxAddresses limits the addresses in an entry. A package may have thousands of routes.
+const maxAddresses = 10
+
+// addressesAt returns where clients request a package at one of its hosts.
+func addressesAt(host string, p *catalog.Package) (addresses []string) {
+	switch {
+	case p.Image != nil:
+		return []string{host + "/" + p.Image.PublicName()}
+	case p.Index != nil:
+		return []string{host + "/simple/" + p.Index.Project + "/"}
+	}
+
+	for _, r := range p.Routes {
+		atHost := r.Domain == "" || r.Domain == host
+		if atHost && r.Kind != catalog.RegexpRoute {
+			addresses = append(addresses, host+r.IncomingPath)
+		}
+	}
+	return addresses
 }
 
 // planEntry returns the operations that apply a catalog file with one entry of the call's owner.

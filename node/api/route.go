@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -202,23 +201,15 @@ func (a *API) explain() {
 		if t == nil {
 			return nil, &Error{Status: http.StatusServiceUnavailable, Message: "the routing table is not ready yet; try again in a moment"}
 		}
-		return &output[Explanation]{Body: ownRules(t.Explain(cmp.Or(strings.ToUpper(in.Method), http.MethodGet), ASCIIHost(in.URL), client), c.owner)}, nil
+
+		all := t.Explain(cmp.Or(strings.ToUpper(in.Method), http.MethodGet), in.URL, client)
+		own := ownRules(all, c.owner)
+		if lack := c.whyUnserved(c.owner, all.Host); lack != "" && all.Owner == "" {
+			own.Owner, own.Summary = c.owner, lack
+		}
+		return &output[Explanation]{Body: own}, nil
 	})
 }
-
-// ASCIIHost returns a URL with its host as clients send it: bücher.example becomes xn--bcher-kva.example.
-// The scheme is optional. A host that isn't a valid domain stays as it is.
-func ASCIIHost(rawURL string) string {
-	parts := urlParts.FindStringSubmatch(strings.TrimSpace(rawURL))
-	host, err := catalog.CanonicalDomain(strings.ToLower(parts[2]))
-	if err != nil {
-		return rawURL
-	}
-	return strings.ToLower(parts[1]) + host + parts[3]
-}
-
-// urlParts matches any text: as a scheme, a host and the rest.
-var urlParts = regexp.MustCompile(`(?s)^([a-zA-Z]+://)?([^:/?#]*)(.*)$`)
 
 // ownRules returns an explanation without other owners' rules. If one of them is selected, it says
 // so without naming the owner.

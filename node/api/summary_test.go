@@ -34,14 +34,3 @@ func TestSummaryHasThePeriodsOfThePages(t *testing.T) {
 	}
 	env.as("ann", "GET", "/v1/reports/acme/summary?from=yesterday", "").expect(t, http.StatusUnprocessableEntity)
 }
-
-func TestASCIIHost(t *testing.T) {
-	for text, want := range map[string]string{
-		"HTTPS://Bücher.test:8443/Ü?a=B": "https://xn--bcher-kva.test:8443/Ü?a=B", "bücher.test/a": "xn--bcher-kva.test/a",
-		"http://[::1]:8090/a": "http://[::1]:8090/a", "/a": "/a", "https://kim:Pw@a.test": "https://kim:Pw@a.test",
-	} {
-		if got := ASCIIHost(text); got != want {
-			t.Errorf("%q: got %q, want %q", text, got, want)
-		}
-	}
-}

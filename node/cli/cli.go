@@ -39,7 +39,7 @@ type grammar struct {
 	Whoami whoamiCommand `cmd:"" group:"start" help:"Show which gateway, user and token commands use."`
 	Logout logoutCommand `cmd:"" group:"start" help:"Remove the stored token of a gateway."`
 
-	Stats  statsCommand  `cmd:"" group:"figures" help:"Show downloads, how they changed, and the top versions, countries and companies."`
+	Stats  statsCommand  `cmd:"" group:"figures" help:"Show downloads, how they changed, and the top versions, clients, countries and companies."`
 	SQL    sqlCommand    `cmd:"" group:"figures" name:"sql" help:"Run a read-only SQL query on recorded events."`
 	Import importCommand `cmd:"" group:"figures" help:"Import access logs or past events."`
 	MCP    mcpCommand    `cmd:"" group:"figures" name:"mcp" help:"Connect an assistant that starts programs as MCP servers."`
@@ -119,7 +119,7 @@ type grammar struct {
 	Completion completionCommand `cmd:"" group:"other" help:"Show how to enable completion in bash, zsh or fish."`
 
 	Man         mangokong.ManFlag `hidden:"" help:"Print the manual page."`
-	VersionFlag kong.VersionFlag  `name:"version" hidden:"" help:"Print the version."`
+	VersionFlag kong.VersionFlag  `name:"version" env:"-" hidden:"" help:"Print the version."`
 }
 
 // completionCommand replaces the library's description.

@@ -338,3 +338,9 @@ func TestAptKeysNeverReplaceAFile(t *testing.T) {
 		t.Errorf("got %s with the mode %v", text, info.Mode())
 	}
 }
+
+// Deployments often have the version of the image in this variable.
+func TestVersionVariableIsNoFlag(t *testing.T) {
+	t.Setenv("TALLYGATE_VERSION", "1.2")
+	expect(t, "status --data-dir "+t.TempDir(), exitRefused, "admin.sock")
+}

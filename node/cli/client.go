@@ -23,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/config"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // remote holds the flags that select a node: the data directory with its socket, or the
@@ -35,13 +36,15 @@ type remote struct {
 	warnings   io.Writer // for warnings of the node; nil: not shown
 	changing   bool      // the command decides on a change by what it reads, so it needs the leader's catalog
 	loginUser  string    // if Token is that of a login, its user
+	namedData  bool      // a flag or a variable has set DataDir
 	unselected error     // why the logins select no gateway; it matters only to commands that send a request
 }
 
 // AfterApply is called before the command runs.
 func (c *remote) AfterApply(parsed *kong.Context, env *environment) error {
 	c.warnings = env.stderr
-	c.unselected = c.useLogin(parsed)
+	c.namedData = namesDataDir(parsed)
+	c.unselected = c.useLogin()
 	return nil
 }
 
@@ -245,7 +248,7 @@ func (c *remote) socket() string { return filepath.Join(c.DataDir, "admin.sock")
 
 // completeAddr makes Addr a URL without a slash at its end. It searches for the API of a domain.
 func (c *remote) completeAddr(ctx context.Context) error {
-	c.Addr = strings.TrimRight(api.ASCIIHost(c.Addr), "/")
+	c.Addr = strings.TrimRight(table.ASCIIHost(c.Addr), "/")
 	u, err := url.Parse(c.Addr)
 	isURL := err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
 
@@ -274,13 +277,37 @@ func (c *remote) explain(err error) error {
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		return fmt.Errorf("%s doesn't use TLS; set --addr to the URL of the node's --admin-tls-listen or of a TLS proxy, or use http:// on this machine", c.Addr)
 	}
-	var op *net.OpError
-	if c.Addr == "" && errors.As(err, &op) && op.Op == "dial" {
-		other := "`tallygate login DOMAIN`, or with --addr and --token"
-		if localNode() != "" { // it comes before a login
-			other = "--addr, and a login or --token"
-		}
-		return fmt.Errorf("%w at %s; start one with `tallygate run`, select a running one with --data-dir, or use a gateway with %s", errNoNode, c.socket(), other)
+
+	op, _ := errors.AsType[*net.OpError](err)
+	unreachable := op != nil && op.Op == "dial"
+	if c.Addr == "" && unreachable {
+		return c.noNode(canRunNode)
 	}
-	return err
+
+	request, ok := errors.AsType[*url.Error](err)
+	gateway, invalid := url.Parse(c.Addr)
+	switch {
+	case !ok || c.Addr == "" || invalid != nil:
+		return err
+	case unreachable:
+		return fmt.Errorf("can't reach the gateway at %s: %w", gateway.Redacted(), request.Err)
+	}
+	return fmt.Errorf("no response from the gateway at %s: %w", gateway.Redacted(), request.Err)
+}
+
+// noNode returns the error for a socket that no node listens on. canRun is whether this build can start one.
+func (c *remote) noNode(canRun bool) error {
+	hasData := localNode() != ""
+	if c.Token != "" && !c.namedData && !hasData {
+		return fmt.Errorf("%w: a token is set, but the gateway's address is missing; set TALLYGATE_ADDR or --addr to its domain, such as get.example.org", errNoNode)
+	}
+
+	gateway := "`tallygate login DOMAIN`, or with --addr and --token"
+	if hasData { // it comes before a login
+		gateway = "--addr, and a login or --token"
+	}
+	if !canRun {
+		return fmt.Errorf("%w at %s; use a gateway with %s", errNoNode, c.socket(), gateway)
+	}
+	return fmt.Errorf("%w at %s; start one with `tallygate run`, select a running one with --data-dir, or use a gateway with %s", errNoNode, c.socket(), gateway)
 }

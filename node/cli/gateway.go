@@ -18,8 +18,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/routing/address"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // Default data directories: that of `tallygate run`, and that of the Linux packages. Tests replace the latter.
@@ -55,9 +55,9 @@ func namesDataDir(parsed *kong.Context) bool {
 }
 
 // useLogin completes Addr and Token from the stored logins. Flags, variables and a node's data come first.
-func (c *remote) useLogin(parsed *kong.Context) error {
+func (c *remote) useLogin() error {
 	complete := c.Addr != "" && c.Token != ""
-	local := c.Addr == "" && (namesDataDir(parsed) || localNode() != "")
+	local := c.Addr == "" && (c.namedData || localNode() != "")
 	if complete || local {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (c *remote) useLogin(parsed *kong.Context) error {
 // parseGateway reads a domain or a URL as people write it. The result has only a host, and the scheme and path
 // if they were given.
 func parseGateway(text string) (*url.URL, error) {
-	text = api.ASCIIHost(strings.TrimSpace(text))
+	text = table.ASCIIHost(strings.TrimSpace(text))
 	hasScheme := strings.Contains(text, "://")
 	if !hasScheme {
 		text = "//" + text

@@ -159,7 +159,7 @@ func TestWrongPathOfAddrNamesTheRightOne(t *testing.T) {
 	host := gatewayAt(t, "/admin")
 	for _, command := range []string{"get package acme", "apply -f -", "mcp"} {
 		for _, path := range []string{"", "/", "/amdin"} {
-			code, _, stderr := runCLI(t, strings.Fields(command+" --token t --addr http://"+host+path)...)
+			code, _, stderr := runWithInput(t, "{}", strings.Fields(command+" --token t --addr http://"+host+path)...)
 			if code == exitDone || !strings.Contains(stderr, "but at http://"+host+"/admin;") {
 				t.Errorf("%s at %q: exit code %d: %s", command, path, code, stderr)
 			}
@@ -183,4 +183,24 @@ func TestMembersGetExplanationsOfTheirOwnRoutes(t *testing.T) {
 	defer node.Close()
 	expect(t, "explain a.test/a --token t --addr "+node.URL, exitDone, "redirects template /a: matches")
 	expect(t, "health --token t --addr "+node.URL, exitRefused, "tallygate health OWNER")
+}
+
+func TestMissingGatewaysAreNamed(t *testing.T) {
+	newAccount(t)
+	if err := new(remote).noNode(false); strings.Contains(err.Error(), "tallygate run") || !strings.Contains(err.Error(), "tallygate login") {
+		t.Errorf("the client says: %v", err)
+	}
+
+	t.Setenv("TALLYGATE_TOKEN", "t")
+	expect(t, "get package acme", exitRefused, "address is missing; set TALLYGATE_ADDR")
+	expect(t, "get package acme --data-dir elsewhere", exitRefused, "admin.sock")
+	t.Setenv("TALLYGATE_TOKEN", "")
+
+	stopped := httptest.NewServer(http.NotFoundHandler())
+	stopped.Close()
+	stored, err := readLogins()
+	noError(t, err)
+	stored.use(login{URL: stopped.URL + "/admin", User: "root", Token: "t"})
+	noError(t, stored.save())
+	expect(t, "get package acme", exitRefused, "tallygate: can't reach the gateway at "+stopped.URL+"/admin: dial tcp")
 }

@@ -4,6 +4,8 @@ package cli
 
 import "fmt"
 
+const canRunNode = false
+
 func (*runCommand) Run() error     { return needsWholeProgram("run") }
 func (*restoreCommand) Run() error { return needsWholeProgram("restore") }
 func (*recoverCommand) Run() error { return needsWholeProgram("recover") }

@@ -4,31 +4,44 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 
+	"github.com/alecthomas/kong"
 	"github.com/coreos/go-systemd/v22/journal"
 
 	"github.com/tallygate/tallygate/node"
 	"github.com/tallygate/tallygate/node/config"
 )
 
-func (c *runCommand) Run(ctx context.Context, env *environment) error {
+// canRunNode is false in the client.
+const canRunNode = true
+
+func (c *runCommand) Run(ctx context.Context, parsed *kong.Context, env *environment) error {
+	mistyped := config.MistypedVariables(parsed.Model, parsed.Selected())
 	settings, err := c.Validate()
 	if err != nil {
-		return err
+		return errors.Join(err, errors.Join(mistyped...)) // they may be the cause
 	}
+	settings.Warnings = append(settings.Warnings, mistyped...)
+
 	config.LimitHeap()
 	logger := node.NewLogger(settings, env.stderr)
 	defer surviveSignals(logger)()
 	n, err := node.New(settings, logger, welcomeOption(settings, env))
 	if err != nil {
 		return err
+	}
+
+	if len(c.Proxies) > 0 {
+		logger.Info("trusting the headers of proxies", "node", settings.Name, "trusted_proxies", strings.Join(c.Proxies, ","))
 	}
 	return n.Run(ctx)
 }

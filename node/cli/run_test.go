@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -37,5 +38,31 @@ func TestNodesSurviveSIGHUP(t *testing.T) {
 	noError(t, syscall.Kill(os.Getpid(), syscall.SIGHUP))
 	if line, err := bufio.NewReader(log).ReadString('\n'); err != nil || !strings.Contains(line, "restart the node") {
 		t.Errorf("got %q, %v", line, err)
+	}
+}
+
+func TestStartNamesSettings(t *testing.T) {
+	for _, name := range strings.Fields(`TRUSTED_PROXY ADMIN_TOKN ADDR TOKEN PASSPHRASE VERSION PORT SERVICE_HOST SERVICE_PORT
+		SERVICE_PORT_HTTP PORT_80_TCP PORT_80_TCP_ADDR ADMIN_PORT DNS_PORT NATS_PORT GATEWAY_SERVICE_HOST E2E_BINARY WHATEVER_ELSE`) {
+		t.Setenv("TALLYGATE_"+name, "hidden-word")
+	}
+
+	expect(t, "run --log-level loud", exitUsage, "TALLYGATE_TRUSTED_PROXY is ignored")
+
+	// The node logs its settings, and then can't create its data directory.
+	dir := filepath.Join(t.TempDir(), "d")
+	noError(t, os.Symlink("missing/d", dir))
+	_, _, log := runCLI(t, "run", "--trusted-proxies", "10.0.0.0/8,cloudflare", "--data-dir", dir)
+	for _, want := range []string{
+		"TALLYGATE_TRUSTED_PROXY is ignored (did you mean TALLYGATE_TRUSTED_PROXIES?)",
+		"TALLYGATE_ADMIN_TOKN is ignored (did you mean TALLYGATE_ADMIN_TOKEN?)",
+		"trusted_proxies=10.0.0.0/8,cloudflare",
+	} {
+		if !strings.Contains(log, want) {
+			t.Errorf("the log lacks %q:\n%s", want, log)
+		}
+	}
+	if strings.Count(log, "unknown variable") != 2 || strings.Contains(log, "hidden-word") {
+		t.Errorf("the log has other variables, or a value:\n%s", log)
 	}
 }

@@ -164,14 +164,20 @@ func (f *File) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 // Suggest returns a hint with the candidate closest to a mistyped word, such as
 // ` (did you mean "region"?)`, or an empty string if none is close.
 func Suggest(word string, candidates []string) string {
+	best := closest(word, candidates)
+	if best == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (did you mean %q?)", best)
+}
+
+// closest returns the candidate closest to a mistyped word, or "" if none is close.
+func closest(word string, candidates []string) string {
 	best, nearest := "", len(word)/2+1
 	for _, c := range candidates {
 		if d := syntax.EditDistance(word, c, nearest); d < nearest {
 			best, nearest = c, d
 		}
 	}
-	if best == "" {
-		return ""
-	}
-	return fmt.Sprintf(" (did you mean %q?)", best)
+	return best
 }

@@ -17,7 +17,7 @@ import (
 func TidyEnvironment() {
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
-		if !strings.HasPrefix(name, "TALLYGATE_") {
+		if !strings.HasPrefix(name, variablePrefix) {
 			continue
 		}
 		tidy := value

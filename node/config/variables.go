@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/alecthomas/kong"
 )
 
 // expand replaces $NAME and ${NAME} in the address of a listener with environment variables. Hosting
@@ -33,4 +36,42 @@ func (v *validator) unusedPort() {
 	if goodPort(port) && !isUsed {
 		v.warnings = append(v.warnings, fmt.Errorf("PORT is %s, but nothing listens there; if your platform sends requests to that port, set --gateway-listen ':$PORT'", port))
 	}
+}
+
+const variablePrefix = "TALLYGATE_"
+
+// foreignVariable matches the names, without the prefix, of variables that aren't meant as settings: those that
+// Kubernetes sets for services named tallygate or tallygate-…, those of tests, and the version in a deployment.
+var foreignVariable = regexp.MustCompile(`(^|_)(PORT$|PORT_[0-9]+_|SERVICE_HOST$|SERVICE_PORT_)|^(E2E|TEST)_|^VERSION$`)
+
+// MistypedVariables returns a warning for each environment variable that no command of app reads, and whose
+// name is close to that of a setting of command.
+func MistypedVariables(app *kong.Application, command *kong.Node) (warnings []error) {
+	settings := append(variablesOf(command), "ADMIN_TOKEN")
+	known := slices.Concat(variablesOf(app.Node), settings, []string{"PASSPHRASE"})
+
+	for _, variable := range slices.Sorted(slices.Values(os.Environ())) {
+		fullName, _, _ := strings.Cut(variable, "=")
+		name, isOurs := strings.CutPrefix(fullName, variablePrefix)
+		if !isOurs || slices.Contains(known, name) || foreignVariable.MatchString(name) {
+			continue
+		}
+		if meant := closest(strings.ToUpper(name), settings); meant != "" {
+			warnings = append(warnings, fmt.Errorf("unknown variable %s is ignored (did you mean %s?)", fullName, variablePrefix+meant))
+		}
+	}
+	return warnings
+}
+
+// variablesOf returns the names, without the prefix, of the variables of a command and its subcommands.
+func variablesOf(command *kong.Node) (names []string) {
+	for _, flag := range command.Flags {
+		for _, variable := range flag.Envs {
+			names = append(names, strings.TrimPrefix(variable, variablePrefix))
+		}
+	}
+	for _, child := range command.Children {
+		names = append(names, variablesOf(child)...)
+	}
+	return names
 }

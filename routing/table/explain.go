@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -59,12 +60,27 @@ type explainer struct {
 }
 
 // Explain returns which rules a request matches, which of them is selected, and why. It looks at
-// all rules of the host. rawURL may lack a scheme. client decides which mirrors are used; nil: none.
+// all rules of the host. rawURL may lack a scheme, and its host may be in Unicode. client decides
+// which mirrors are used; nil: none.
 func (t *Table) Explain(method, rawURL string, client *catalog.Place) Explanation {
-	e := &explainer{out: Explanation{Method: method, URL: rawURL, Candidates: []Candidate{}}, opts: &t.opts, client: client}
+	e := &explainer{out: Explanation{Method: method, URL: ASCIIHost(rawURL), Candidates: []Candidate{}}, opts: &t.opts, client: client}
 	e.explain(t)
 	return e.out
 }
+
+// ASCIIHost returns a URL with its host as clients send it: bücher.example becomes xn--bcher-kva.example.
+// The scheme is optional. A host that isn't a valid domain stays as it is.
+func ASCIIHost(rawURL string) string {
+	parts := urlParts.FindStringSubmatch(strings.TrimSpace(rawURL))
+	host, err := catalog.CanonicalDomain(strings.ToLower(parts[2]))
+	if err != nil {
+		return rawURL
+	}
+	return strings.ToLower(parts[1]) + host + parts[3]
+}
+
+// urlParts matches any text: as a scheme, a host and the rest.
+var urlParts = regexp.MustCompile(`(?s)^([a-zA-Z]+://)?([^:/?#]*)(.*)$`)
 
 // fail sets the summary of a request whose response is an error.
 func (e *explainer) fail(summary string) {

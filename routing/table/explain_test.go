@@ -133,6 +133,7 @@ The image acme/app of acme/i serves it. 2 routes match; compared with the next o
 		{"a domain that is not verified", "GET", "bolt.test/x", "\nbolt.test is not served: bolt has packages there, but the domain is neither verified nor added by an operator.\n"},
 		{"an owner without packages", "GET", "bolt.gateway.base.test/", "\nbolt.gateway.base.test is not served: bolt has nothing to serve on its gateway-host.\n"},
 		{"an unknown host", "GET", "stranger.test/", "\nstranger.test is not served: it is neither a host of the gateway nor a domain that an owner has added.\n"},
+		{"a host in Unicode", "GET", "Bücher.test/", "\nxn--bcher-kva.test is not served: it is neither a host of the gateway nor a domain that an owner has added.\n"},
 		{"no URL", "GET", "http://%zz/", "\nThis is not a URL. Use a host and a path, such as https://dl.example.com/app/1.0.\n"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -415,5 +416,16 @@ func TestMovedRoutes(t *testing.T) {
 	got := tab.MovedRoutes()
 	if len(got) != 1 || !strings.Contains(got[0], "catch-all /docs/* serves it") {
 		t.Errorf("got %q, want only the catch-all that takes paths from a template", got)
+	}
+}
+
+func TestASCIIHost(t *testing.T) {
+	for text, want := range map[string]string{
+		"HTTPS://Bücher.test:8443/Ü?a=B": "https://xn--bcher-kva.test:8443/Ü?a=B", "bücher.test/a": "xn--bcher-kva.test/a",
+		"http://[::1]:8090/a": "http://[::1]:8090/a", "/a": "/a", "https://kim:Pw@a.test": "https://kim:Pw@a.test",
+	} {
+		if got := ASCIIHost(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
 	}
 }

@@ -27,7 +27,7 @@ func (a *API) explain(w http.ResponseWriter, c *api.Call) error {
 	if t == nil {
 		return &api.Error{Status: http.StatusServiceUnavailable, Title: "the routing table is not ready yet; try again in a moment"}
 	}
-	e := explanation{Explanation: t.Explain(cmp.Or(strings.ToUpper(q.Get("method")), http.MethodGet), api.ASCIIHost(q.Get("url")), client)}
+	e := explanation{Explanation: t.Explain(cmp.Or(strings.ToUpper(q.Get("method")), http.MethodGet), q.Get("url"), client)}
 	e.Problems = a.problemsOf(&e.Explanation)
 	if q.Get("format") != "text" {
 		return writeJSON(w, e)
