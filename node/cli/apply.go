@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/url"
 	"os"
@@ -28,6 +29,10 @@ func (c *applyCommand) Run(ctx context.Context, env *environment) error {
 	if err != nil {
 		return err
 	}
+	if len(bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\uFEFF")))) == 0 {
+		return fmt.Errorf("%s is empty, so nothing was applied; check the command or editor that wrote it", name)
+	}
+
 	query := url.Values{
 		"name": {name}, "format": {c.Format}, "owner": {c.Owner},
 		"prune": {strconv.FormatBool(c.Prune)}, "dry_run": {strconv.FormatBool(c.DryRun)},
@@ -50,8 +55,14 @@ func (c *applyCommand) Run(ctx context.Context, env *environment) error {
 		return withOutcome(err)
 	}
 	defer answer.Body.Close()
-	_, err = io.Copy(env.stdout, answer.Body)
-	return err
+	if _, err := io.Copy(env.stdout, answer.Body); err != nil {
+		return err
+	}
+
+	if c.DryRun {
+		fmt.Fprintln(env.stderr, "dry run: nothing was applied")
+	}
+	return nil
 }
 
 // withOutcome adds what became of a file to the error with which a node has rejected it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -48,6 +49,32 @@ func (c *remote) withEntry(ctx context.Context, t target, value any) (map[string
 		all["default_host"] = entry.DefaultHost
 	}
 	return all, nil
+}
+
+// shownAddresses is how many addresses of a package fit in a table.
+const shownAddresses = 3
+
+// printWithAddresses prints one object. The table of a package gets a last column with its addresses, unless they
+// can't be read: the node may be older, or the token may only write.
+func (c *remote) printWithAddresses(ctx context.Context, o output, w io.Writer, t target, value any) error {
+	fields, isObject := value.(map[string]any)
+	if !isObject || o.Output != "table" || t.kind.section != "packages" {
+		return o.print(w, t.kind, value)
+	}
+
+	var entry api.Entry
+	t.one, t.path = true, t.kind.at([]string{t.words[0], cell(fields, "id")})
+	if err := c.ask(ctx, http.MethodGet, t.entryPath(), nil, nil, &entry); err != nil || len(entry.Addresses) == 0 {
+		return o.print(w, t.kind, value)
+	}
+	if len(entry.Addresses) > shownAddresses {
+		entry.Addresses = append(entry.Addresses[:shownAddresses], "…")
+	}
+
+	wider := *t.kind
+	wider.columns = append(slices.Clone(wider.columns), "addresses")
+	fields["addresses"] = strings.Join(entry.Addresses, ", ")
+	return o.print(w, &wider, fields)
 }
 
 // writeEntry creates or updates an object with keys of the catalog file, and returns it as get does.

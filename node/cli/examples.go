@@ -92,7 +92,7 @@ func (createCommand) Help() string {
 
   tallygate create organization name=acme
   tallygate create package acme type=file name=rocket incoming_path=/dl/{version} outgoing_url=https://origin.example/{version}
-  tallygate create package acme type=docker name=app image=ghcr.io/acme/app domains=cr.acme.org
+  tallygate create package acme/app type=docker image=ghcr.io/acme/app domains=cr.acme.org
   tallygate create member acme username=kim role=admin
   tallygate create package acme -f package.yaml
 
@@ -143,7 +143,7 @@ func (importCommand) Help() string {
 func (tokenCreateCommand) Help() string {
 	return `Examples:
 
-  tallygate token create 'release pipeline' --user kim --scopes read,write --expires 2160h`
+  tallygate token create 'release pipeline' --user kim --scopes read,write --expires 90d`
 }
 
 func (geoUpdateCommand) Help() string {

@@ -96,7 +96,7 @@ func (c *remote) packageID(ctx context.Context, owner, word string) (string, err
 
 	var found map[string]string
 	var err error
-	if kind, name, ok := strings.Cut(word, "/"); ok && slices.Contains(catalog.PackageTypes(), catalog.PackageType(kind)) {
+	if kind, name, ok := cutPackageType(word); ok {
 		found, err = c.packagesNamed(ctx, owner, url.Values{"name": {name}, "type": {kind}})
 	}
 	if err == nil && len(found) == 0 { // a name such as docker/compose only looks like TYPE/NAME
@@ -110,6 +110,12 @@ func (c *remote) packageID(ctx context.Context, owner, word string) (string, err
 		return id, nil
 	}
 	return word, err
+}
+
+// cutPackageType splits TYPE/NAME. ok is false if word doesn't begin with a type of package.
+func cutPackageType(word string) (kind, name string, ok bool) {
+	kind, name, ok = strings.Cut(word, "/")
+	return kind, name, ok && slices.Contains(catalog.PackageTypes(), catalog.PackageType(kind))
 }
 
 // packagesNamed returns the IDs of the packages with a query's name, by TYPE/NAME. It asks for a list, because

@@ -77,7 +77,7 @@ var helpGroups = kong.Groups{
 // already shows it, and with its environment variable.
 func valueHelp(v *kong.Value) string {
 	help := v.Help
-	if v.HasDefault && v.Flag != nil && v.Flag.PlaceHolder != "" {
+	if v.Default != "" && v.Flag != nil && v.Flag.PlaceHolder != "" {
 		help = strings.TrimRight(help, ".") + ". Default: " + v.Default + "."
 	}
 	if v.Flag != nil && len(v.Flag.Envs) > 0 {

@@ -25,3 +25,10 @@ func TestHelpIsGroupedByTask(t *testing.T) {
 		t.Errorf("add these to settingGroups:%s", other)
 	}
 }
+
+func TestHelpOmitsEmptyDefaults(t *testing.T) {
+	_, help, _ := runCLI(t, "import", "--help")
+	if help = strings.Join(strings.Fields(help), " "); strings.Contains(help, "Default: . ") || !strings.Contains(help, "Default: temporary ones") {
+		t.Error(help)
+	}
+}

@@ -48,7 +48,7 @@ func (c *getCommand) Run(ctx context.Context, env *environment) error {
 				return err
 			}
 		}
-		return c.print(env.stdout, t.kind, value)
+		return c.printWithAddresses(ctx, c.output, env.stdout, t, value)
 	}
 	all, err := c.list(ctx, t.path, query)
 	if err != nil {
@@ -119,7 +119,7 @@ type createCommand struct {
 	output
 	File  string   `short:"f" help:"YAML or JSON file with the fields, or - for standard input." placeholder:"FILE"`
 	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation, package-invitation, network, exclusion or erasure."`
-	Names []string `arg:"" optional:"" help:"Owner and fields of the object: OWNER FIELD=VALUE … Use FIELD:=JSON for values that are not text."`
+	Names []string `arg:"" optional:"" help:"Owner and fields of the object: OWNER[/NAME] FIELD=VALUE … Use FIELD:=JSON for values that are not text."`
 
 	DryRun bool `env:"-" help:"Only show what an exclusion would take away."`
 	Yes    bool `env:"-" help:"Erase a variable without asking. Required without a terminal."`
@@ -134,7 +134,7 @@ func (c *createCommand) Run(ctx context.Context, env *environment) error {
 	if owner, ok := fields["owner"].(string); ok && len(words) == 0 { // as in a catalog file
 		words = []string{owner}
 	}
-	t, err := parseTarget(c.Kind, words, false, false)
+	t, err := parseNewTarget(c.Kind, words, fields)
 	if err != nil {
 		return err
 	}
@@ -162,13 +162,35 @@ func (c *createCommand) Run(ctx context.Context, env *environment) error {
 		if err != nil {
 			return err
 		}
-		return c.print(env.stdout, t.kind, value)
+		return c.printWithAddresses(ctx, c.output, env.stdout, t, value)
 	}
 	value, _, err := c.object(ctx, http.MethodPost, t.path, nil, fields, "")
 	if err != nil {
 		return t.missed(err)
 	}
-	return c.print(env.stdout, t.kind, value)
+	return c.printWithAddresses(ctx, c.output, env.stdout, t, value)
+}
+
+// parseNewTarget returns the list in which to create an object. If the arguments also name a package, pixel or
+// collection, as they do for get, it adds that name to fields.
+func parseNewTarget(kind string, words []string, fields map[string]any) (target, error) {
+	t, err := parseTarget(kind, words, false, true)
+	if err != nil || !t.one || t.kind.section == "" {
+		return parseTarget(kind, words, false, false)
+	}
+
+	owner, name := t.words[0], t.words[1]
+	named := map[string]string{cmp.Or(t.kind.name, "name"): name}
+	if packageType, rest, ok := cutPackageType(name); ok && t.kind.section == "packages" {
+		named = map[string]string{"type": packageType, "name": rest}
+	}
+	for _, field := range slices.Sorted(maps.Keys(named)) {
+		if given, ok := fields[field]; ok && given != named[field] {
+			return target{}, usage("%s/%s has the %s %q, but the field is %q; write only %[1]s before the fields", owner, name, field, named[field], fmt.Sprint(given))
+		}
+		fields[field] = named[field]
+	}
+	return parseTarget(kind, []string{owner}, false, false)
 }
 
 type updateCommand struct {
@@ -197,11 +219,14 @@ func (c *updateCommand) Run(ctx context.Context, env *environment) error {
 	if t.kind.noUpdate {
 		return usage("%s objects can't be updated; delete the object and create a new one", t.kind.names[0])
 	}
+
+	tidyFields(t.kind, fields)
+	if len(fields) == 0 {
+		return usage("no fields to change; add FIELD=VALUE, or a file with -f")
+	}
 	if err := c.find(ctx, &t); err != nil {
 		return err
 	}
-
-	tidyFields(t.kind, fields)
 	if c.File != "" {
 		if err := c.dropUnchanged(ctx, t, fields); err != nil {
 			return err

@@ -285,3 +285,27 @@ func TestUpdateOverwritesNoOtherChange(t *testing.T) {
 		t.Errorf("got %s, want the ETag and strict handling", got)
 	}
 }
+
+func TestCreateByNameShowsAddresses(t *testing.T) {
+	_, url := publicAPI(t)
+	run := runner(t, url)
+	run(0, "create", "organization", "name=acme")
+
+	for _, tt := range []struct{ name, fields, want string }{
+		{"acme/slash", "type=file incoming_path=/dl/{v} outgoing_url=https://o.test/{v}", "acme.gateway.base.test/dl/{v}"},
+		{"acme/tools/app", "type=docker image=ghcr.io/tools/app domains=cr.acme.test", "cr.acme.test/tools/app"},
+		{"acme/python/Skates", "", "acme.gateway.base.test/simple/skates/"},
+	} {
+		for _, args := range []string{"create package " + tt.name + " " + tt.fields, "get package " + tt.name} {
+			got := strings.Join(strings.Fields(run(0, strings.Fields(args)...)), " ")
+			if !strings.HasPrefix(got, "ID TYPE NAME WEBSITE UPDATED AT ADDRESSES ") || !strings.HasSuffix(got, " "+tt.want) {
+				t.Errorf("%s: got %q, want the address %s", args, got, tt.want)
+			}
+		}
+	}
+
+	run(0, "create", "collection", "acme/more/*", "backend_domain=ghcr.io")
+	run(0, "get", "collection", "acme/more/*")
+	run(exitUsage, "create", "package", "acme/one", "type=npm", "name=other")
+	run(exitUsage, "create", "member", "acme/ann", "role=owner")
+}

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 // These commands only translate flags to requests, and responses to text.
@@ -65,14 +66,20 @@ func TestRequestsOfCommands(t *testing.T) {
 		{args: "user enable kim", requests: `PATCH /v1/users/kim {"disabled":false}`},
 		{args: "token create ci --user kim --scopes read,sql", answer: `{"secret":"tgt_x"}`, requests: `POST /v1/tokens {"name":"ci","user":"kim","secret":"","scopes":["read","sql"]}`, output: "tgt_x"},
 		{args: "token create ci --expires 720h", requests: `POST /v1/tokens {"name":"ci","user":"operator","secret":"","scopes":null,"expires_at":"2…`},
-		{args: "token create ci --expires=-90m", output: "--expires -1h30m0s", code: exitUsage},
+		{args: "token create ci --expires=-90m", output: "--expires -90m", code: exitUsage},
+		{args: "token create ci --expires 999999d", output: "such as 90d", code: exitUsage},
+		{args: "token create ci --scopes write", requests: "POST /v1/tokens …", output: "also need the scope read"},
+		{args: "update package acme/tool", output: "no fields to change", code: exitUsage},
+		{args: "update package acme/tool -f -", stdin: "{}", output: "no fields to change", code: exitUsage},
 		{args: "token revoke t1", requests: "DELETE /v1/tokens/t1"},
 		{args: "create note acme rocket text=a text=b", output: "text is given twice", code: exitUsage},
 		{args: "create note acme rocket shared=no shared:=true", output: "shared is given twice", code: exitUsage},
 
 		{args: "apply -f -", stdin: "a: b", requests: "POST /v1/apply?dry_run=false&format=catalog&name=stdin&owner=&prune=false a: b"},
-		{args: "apply -f - --dry-run --owner acme --format manifest", requests: "POST /v1/apply?dry_run=true&format=manifest&name=stdin&owner=acme&prune=false"},
-		{args: "apply -f - --prune", answer: `{"title":"refused","errors":[{"message":"no"}]}`, requests: "POST /v1/apply?dry_run=false&format=catalog&name=stdin&owner=&prune=true", output: "nothing was applied", code: exitRefused},
+		{args: "apply -f - --dry-run --owner acme --format manifest", stdin: "a: b", requests: "POST /v1/apply?dry_run=true&format=manifest&name=stdin&owner=acme&prune=false a: b", output: "dry run: nothing was applied"},
+		{args: "apply -f -", output: "stdin is empty", code: exitRefused},
+		{args: "apply -f - --prune", stdin: "\uFEFF \r\n\t", output: "stdin is empty", code: exitRefused},
+		{args: "apply -f - --prune", stdin: "a: b", answer: `{"title":"refused","errors":[{"message":"no"}]}`, requests: "POST /v1/apply?dry_run=false&format=catalog&name=stdin&owner=&prune=true a: b", output: "nothing was applied", code: exitRefused},
 		{args: "export --format nginx", requests: "GET /v1/export?format=nginx"},
 		{args: "explain a.test --method HEAD --client CN", requests: "GET /v1/explain?client=CN&format=text&method=HEAD&url=a.test"},
 		{args: "sql --owner acme --format csv", stdin: "from events", requests: `POST /v1/sql {"format":"csv","owner":"acme","query":"from events"}`},
@@ -137,6 +144,10 @@ func TestRequestsOfCommands(t *testing.T) {
 		{args: "members", answer: `{"problem":"no quorum","members":[{"name":"a","self":true,"region":"eu","catalog_version":7,"catalog_lag":2,"round_trip_ms":1.5}]}`, requests: "GET /v1/cluster", output: "a* eu 7 2 1.5 ms - - - - tallygate: no quorum"},
 		{args: "status", answer: `{"checks":[{"name":"drain","message":"drained"}],"needs_attention":[]}`, requests: "GET /v1/status", output: "check drain: drained"},
 		{args: "explain a.test -o yaml", requests: "GET /v1/explain?client=&method=GET&url=a.test", output: "id: x1"},
+		{
+			args: "stats acme --days 1 --filter country=DE -o json", answer: `{"from":"2026-11-01T00:00:00Z","to":"2026-11-02T00:00:00Z","measure":"events","results":[{"key":"curl"}]}`,
+			requests: "GET …; GET /v1/reports/acme/top?by=client&filter=country%3DDE&from=2026-11-01T00%3A00%3A00Z&limit=5&measure=events&to=2026-11-02T00%3A00%3A00Z&tz=", output: `"clients": [ { "key": "curl"`,
+		},
 		{args: "sql -", stdin: "from events", requests: `POST /v1/sql {"format":"table","query":"from events"}`},
 		{args: "profile heap --for 999ms --file -", code: exitUsage},
 		{args: "profile trace --file -", requests: "GET /debug/pprof/trace?seconds=30", output: "go tool trace"},
@@ -174,5 +185,13 @@ func TestDomainsOfAllPagesAreListed(t *testing.T) {
 	defer node.Close()
 	if got := strings.Count(runner(t, node.URL)(0, "domain", "list"), ".test"); got != 1001 {
 		t.Errorf("got %d domains, want 1001", got)
+	}
+}
+
+func TestLifetimes(t *testing.T) {
+	for value, want := range map[string]time.Duration{"90d": 2160 * time.Hour, "1h30m": 90 * time.Minute, "0": 0} {
+		if got, err := parseLifetime(value); err != nil || got != want {
+			t.Errorf("%s: got %s, %v, want %s", value, got, err, want)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	analytics "github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
@@ -32,6 +33,15 @@ type statsCommand struct {
 	Measure string   `env:"-" help:"What to count: downloads, views or events. Default: events for an event package, otherwise downloads." placeholder:"NAME"`
 }
 
+// statistics is what stats shows.
+type statistics struct {
+	api.SummaryReport
+	Clients []analytics.Row `json:"clients"`
+}
+
+// shownClients is the length of the list of clients.
+const shownClients = 5
+
 func (c *statsCommand) Run(ctx context.Context, env *environment) error {
 	owner, name := string(c.Owner), string(c.Owner)
 	query := url.Values{"from": {c.From}, "to": {c.To}, "tz": {c.Zone}, "filter": c.Filter, "measure": {c.Measure}}
@@ -47,8 +57,9 @@ func (c *statsCommand) Run(ctx context.Context, env *environment) error {
 		query.Set("package", id)
 	}
 
-	var summary api.SummaryReport
-	err := c.ask(ctx, http.MethodGet, "/v1/reports/"+url.PathEscape(owner)+"/summary", query, nil, &summary)
+	var summary statistics
+	reports := "/v1/reports/" + url.PathEscape(owner)
+	err := c.ask(ctx, http.MethodGet, reports+"/summary", query, nil, &summary.SummaryReport)
 	switch refused, _ := errors.AsType[*api.Error](err); {
 	case lacksOperation(err):
 		return errors.New("this node runs an older version, which has no summary of statistics; upgrade all nodes")
@@ -60,10 +71,26 @@ func (c *statsCommand) Run(ctx context.Context, env *environment) error {
 		return err
 	}
 
+	var top api.TopReport
+	if err := c.ask(ctx, http.MethodGet, reports+"/top", clientsQuery(query, &summary.SummaryReport), nil, &top); err != nil {
+		return err
+	}
+	summary.Clients = top.Results
+
 	if c.Output != "table" {
 		return c.encode(env.stdout, summary)
 	}
 	return writeSummary(env.stdout, name, &summary)
+}
+
+// clientsQuery returns the query for the top clients in a summary, from that for the summary.
+func clientsQuery(query url.Values, s *api.SummaryReport) url.Values {
+	query = cloneWith(query, url.Values{
+		"by": {string(analytics.ByClient)}, "limit": {strconv.Itoa(shownClients)}, "measure": {string(s.Measure)},
+		"from": {s.From.Format(time.RFC3339)}, "to": {s.To.Format(time.RFC3339)},
+	})
+	query.Del("days")
+	return query
 }
 
 // inOwnWords returns the error about a parameter as one about the command's flag or argument.
@@ -77,7 +104,7 @@ func (c *statsCommand) inOwnWords(e api.FieldError) error {
 	return fmt.Errorf("package %s/%s not found, or you don't have access to it; list what exists with `tallygate get package %[1]s`", c.Owner, c.Package)
 }
 
-func writeSummary(out io.Writer, name string, s *api.SummaryReport) error {
+func writeSummary(out io.Writer, name string, s *statistics) error {
 	if len(s.Days) == 0 {
 		return errors.New("invalid response from the node: the summary has no days")
 	}
@@ -86,7 +113,7 @@ func writeSummary(out io.Writer, name string, s *api.SummaryReport) error {
 
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s, %s – %s (%s, %s)\n\n", name, first, last, count(len(s.Days), "day"), s.Zone)
-	writeTotals(w, s)
+	writeTotals(w, &s.SummaryReport)
 	if s.Change != "" {
 		fmt.Fprintf(w, "\n%s\n", oneLine(s.Change))
 	}
@@ -97,6 +124,7 @@ func writeSummary(out io.Writer, name string, s *api.SummaryReport) error {
 	writeChart(w, s.Days)
 	writeRows(w, "PACKAGES", analytics.ByPackage, s.Packages, s.Count())
 	writeRows(w, "VERSIONS", analytics.ByVersion, s.Versions, s.Count())
+	writeRows(w, "CLIENTS", analytics.ByClient, s.Clients, s.Count())
 	writeRows(w, "COUNTRIES", analytics.ByCountry, s.Countries, s.Count())
 	writeRows(w, "COMPANIES", analytics.ByCompany, s.TopCompanies, s.Count())
 	if s.Coverage != nil {

@@ -40,13 +40,16 @@ VERSIONS
   1.2 [2J  1,195  100%
   Unknown      5   <1%
 
+CLIENTS
+  curl  1,200  100%
+
 COUNTRIES
   Germany  1,200  100%
 
 The company is known for 0% of the downloads.
 `
 	var got strings.Builder
-	noError(t, writeSummary(&got, "acme/rocket", &s))
+	noError(t, writeSummary(&got, "acme/rocket", &statistics{s, []analytics.Row{{Key: "curl", Count: 1200}}}))
 	if got.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -222,23 +224,39 @@ type tokenCreateCommand struct {
 	remote
 	Name    string          `arg:"" help:"Name of the token, such as the program that uses it."`
 	User    string          `env:"-" default:"operator" help:"User whose permissions the token has."`
-	Scopes  []catalog.Scope `env:"-" help:"Scopes of the token: read, write, export, sql, cluster. Default: all." placeholder:"SCOPE"`
-	Expires time.Duration   `env:"-" help:"Time until the token expires, such as 720h. Default: never." placeholder:"DURATION"`
+	Scopes  []catalog.Scope `env:"-" help:"Scopes of the token: read, write, export, sql, cluster. Commands that change objects need both read and write. Default: all." placeholder:"SCOPE"`
+	Expires string          `env:"-" help:"Time until the token expires, such as 90d or 12h. Default: never." placeholder:"DURATION"`
 }
 
 func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 	in := wire.Token{Name: c.Name, User: c.User, Scopes: c.Scopes}
-	if c.Expires < 0 {
-		return usage("--expires %s: must be the time from now on, such as 720h", c.Expires)
+	lifetime, err := parseLifetime(cmp.Or(c.Expires, "0"))
+	if err != nil || lifetime < 0 {
+		return usage("--expires %s: must be the time from now on, such as 90d or 12h", c.Expires)
 	}
-	if c.Expires > 0 {
-		in.ExpiresAt = time.Now().Add(c.Expires).UTC()
+	if lifetime > 0 {
+		in.ExpiresAt = time.Now().Add(lifetime).UTC()
 	}
+
 	var made wire.Token
 	if err := c.ask(ctx, "POST", "/v1/tokens", nil, in, &made); err != nil {
 		return err
 	}
+
+	if slices.Contains(c.Scopes, catalog.ScopeWrite) && !slices.Contains(c.Scopes, catalog.ScopeRead) {
+		fmt.Fprintln(env.stderr, "warning: commands such as update, delete and login also need the scope read; for them, create a token with --scopes read,write")
+	}
 	fmt.Fprintln(env.stderr, "save this token now; it can't be shown again")
-	_, err := fmt.Fprintln(env.stdout, made.Secret)
+	_, err = fmt.Fprintln(env.stdout, made.Secret)
 	return err
+}
+
+// parseLifetime is like [time.ParseDuration], but also accepts a number of days, such as 90d.
+func parseLifetime(value string) (time.Duration, error) {
+	number, inDays := strings.CutSuffix(value, "d")
+	if !inDays {
+		return time.ParseDuration(value)
+	}
+	days, err := strconv.ParseUint(number, 10, 16) // more could overflow
+	return time.Duration(days) * 24 * time.Hour, err
 }
