@@ -17,7 +17,7 @@ organizations:
   - name: acme
     variable_overrides: {` + overrides + `}
 packages:
-  - {owner: acme, name: rocket, type: file, domains: [get.acme.test], routes: [{incoming_path: "/dl/{build}/{os}", outgoing_url: "https://origin.example/{build}/{os}"}]}
+  - {owner: acme, name: rocket, type: file, domains: [get.acme.test], routes: [{incoming_path: "/dl/{build}/{system}", outgoing_url: "https://origin.example/{build}/{system}"}]}
   - {owner: acme, name: events, type: event, domains: [get.acme.test], incoming_path: /events}
 pixels:
   - {owner: acme, name: home, id: p-home, domains: [get.acme.test]}
@@ -27,13 +27,13 @@ pixels:
 		t.Helper()
 		n.Get("GET", "get.acme.test", "/dl/7/darwin?mark="+mark)
 		n.Get("GET", "get.acme.test", "/a.png?x-pxid=p-home&screen=/pricing&mark="+mark)
-		if _, status, err := post(http.DefaultClient, n.Gateway, "get.acme.test", "/events", `{"build": 7, "os": "darwin", "screen": "/pricing", "mark": "`+mark+`"}`); err != nil || status != 200 {
+		if _, status, err := post(http.DefaultClient, n.Gateway, "get.acme.test", "/events", `{"build": 7, "system": "darwin", "screen": "/pricing", "mark": "`+mark+`"}`); err != nil || status != 200 {
 			t.Fatalf("status %d, %v", status, err)
 		}
 	}
 	n.Apply(catalog(""))
 	sendRequests("before")
-	n.Apply(catalog("build: version, os: platform, screen: page"))
+	n.Apply(catalog("build: version, system: platform, screen: page"))
 	sendRequests("after")
 	n.AwaitEvents()
 	correctedNode{n, t}.awaitRows(4, "version = '7'")
