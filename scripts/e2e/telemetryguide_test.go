@@ -35,11 +35,11 @@ var guidePrograms = []struct {
 
 func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
 	t.Parallel()
-	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "telemetry.md"))
+	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guides", "telemetry.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, functions, _ := strings.Cut(string(guide), "## Report from your program")
+	_, functions, _ := strings.Cut(string(guide), "Report from your program\n")
 
 	for _, p := range guidePrograms {
 		t.Run(p.language, func(t *testing.T) {

@@ -1,5 +1,6 @@
-// Package docs runs the commands in the README, CONTRIBUTING.md and every page in docs. The
-// sections of operations.md run separately, while users download. Blocks in these pages mean:
+// Package docs runs the commands in the README, CONTRIBUTING.md and every page in docs. Each guide
+// runs on a server with the Debian package. The sections of operations.md run separately, while
+// users download. Blocks in these pages mean:
 //
 //   - ```sh runs after the page's earlier blocks, in the same directory;
 //   - ```sh later NAME runs where a comment has the command NAME;
@@ -10,10 +11,7 @@ package docs
 
 import (
 	"cmp"
-	"io"
 	"iter"
-	"log"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -21,18 +19,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-containerregistry/pkg/name"
-	"github.com/google/go-containerregistry/pkg/registry"
-	"github.com/google/go-containerregistry/pkg/v1/remote"
-
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.MainInSandbox(m)) }
 
-// pageSetup is the start of each page: a session on the machine eu1 with the README's catalog file.
-// Except for the README and CONTRIBUTING.md, a node with this catalog is running.
-const pageSetup = `
+// shellSetup is the start of each session, on the machine eu1.
+const shellSetup = `
 unset BASH_ENV
 set -eE
 exec 2>&1
@@ -67,6 +60,11 @@ shows() { tr -s ' \t' ' ' <<<"$output" | grep -qF -- "$(tr -s ' \t' ' ' <<<"$1")
 
 on eu1
 echo fail-with-body >"$HOME/.curlrc"
+`
+
+// pageSetup is the start of a page that is no guide: the reader has the README's catalog file.
+// Except for the README and CONTRIBUTING.md, a node with this catalog is running.
+const pageSetup = `
 cp "$CATALOG" catalog.yaml
 case $0 in *README.md | *CONTRIBUTING.md) ;; *)
 	tallygate run
@@ -135,29 +133,15 @@ users >"$HOME/downloads" 2>&1 & users=$!
 
 func TestDocumentedCommandsWork(t *testing.T) {
 	harness.NeedsSandbox(t)
-	harness.Needs(t, "bash", "curl", "dig", "podman", "pip")
+	harness.Needs(t, "bash", "curl", "dig", "podman", "pip", "apt", "dpkg-deb")
 	network := harness.NewNetwork(t, map[string]string{
 		"get.acme.org":    "127.0.0.1",
 		"eu1.example.org": "10.77.0.2", "eu2.example.org": "10.77.0.3", "us1.example.org": "10.77.0.4", "ap1.example.org": "10.77.0.5",
 		"github.com": "10.77.1.1", "ghcr.io": "10.77.1.2", "pypi.org": "10.77.1.3",
+		"api.github.com": "10.77.1.4", "download.db-ip.com": "10.77.1.5", "api.scarf.sh": "10.77.1.6",
 	})
 	authority := harness.NewAuthority(t)
-	network.Serve(authority, "github.com", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/acme/rocket/releases/download/v1.2/rocket-linux.tgz" {
-			http.NotFound(w, r)
-		}
-	}))
-	network.Serve(authority, "pypi.org", harness.StartPackageIndex(t, "rocket", "1.2").Config.Handler)
-	network.Serve(authority, "ghcr.io", registry.New(registry.Logger(log.New(io.Discard, "", 0))))
-	transport := network.Transport(authority)
-	t.Cleanup(transport.CloseIdleConnections)
-	image, err := name.ParseReference("ghcr.io/acme/rocket")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := remote.Write(image, harness.NewImage(t, harness.OCIFormat, "amd64"), remote.WithTransport(transport)); err != nil {
-		t.Fatal(err)
-	}
+	serveInternet(t, network, authority)
 
 	cert, key := authority.Issue("get.acme.org")
 	nextCert, nextKey := authority.Issue("get.acme.org")
@@ -169,8 +153,9 @@ func TestDocumentedCommandsWork(t *testing.T) {
 	_, catalog, _ := strings.Cut(string(readme), "```yaml\n")
 	catalog, _, _ = strings.Cut(catalog, "```")
 	write(t, dir+"/catalog.yaml", catalog)
-	write(t, dir+"/session", pageSetup)
-	write(t, dir+"/service", pageSetup+operationsSetup)
+	write(t, dir+"/session", shellSetup+pageSetup)
+	write(t, dir+"/guide", shellSetup+guideSetup)
+	write(t, dir+"/service", shellSetup+pageSetup+operationsSetup)
 	run := slices.Concat([]string{"env", "-i"}, authority.Env(), []string{
 		"PATH=" + os.Getenv("PATH"), "TALLYGATE_E2E_BINARY=" + harness.Binary(),
 		"CURL_CA_BUNDLE=" + authority.File, "PIP_CERT=" + authority.File, "PIP_CONFIG_FILE=/dev/null", "PIP_TARGET=" + dir + "/python",
@@ -214,13 +199,19 @@ func TestDocumentedCommandsWork(t *testing.T) {
 				t.Skip("no commands")
 			}
 			file := filepath.Join(dir, filepath.Base(page))
-			if filepath.Base(page) != "operations.md" {
+			switch name := filepath.Base(page); {
+			case name == "operations.md":
+				harness.Long(t, "adds, moves and removes many nodes")
+				for title, section := range sections(string(text), commands) {
+					t.Run(title, func(t *testing.T) { try(t, "service", file, section+"check_service") })
+				}
+			case name == "three-regions.md":
+				harness.Long(t, "starts three nodes")
+				try(t, "guide", file, commands)
+			case isServerGuide(page):
+				try(t, "guide", file, commands)
+			default:
 				try(t, "session", file, commands)
-				return
-			}
-			harness.Long(t, "adds, moves and removes many nodes")
-			for title, section := range sections(string(text), commands) {
-				t.Run(title, func(t *testing.T) { try(t, "service", file, section+"check_service") })
 			}
 		})
 	}

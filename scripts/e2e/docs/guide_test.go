@@ -1,0 +1,65 @@
+package docs
+
+import "path/filepath"
+
+// isServerGuide reports whether a page is a guide whose reader works on the gateway's server.
+func isServerGuide(page string) bool {
+	return filepath.Base(filepath.Dir(page)) == "guides" && filepath.Base(page) != "command-line.md"
+}
+
+// guideSetup is the start of each guide: servers on which the Debian package is installed. Except
+// for first-release.md, eu1 is as that guide leaves it, without the package of the release.
+//
+// The session has its own mount namespace, so nothing here changes the machine. Each server is a
+// directory, and the package's paths are links into the working directory of the process that
+// follows them.
+const guideSetup = `
+mkdir "$HOME/root"
+mount -t tmpfs tmpfs "$HOME/root"
+mkdir "$HOME"/root/{etc,work,bin}
+cp /etc/hosts "$HOME/root/etc" # an overlay hides the mount of this file
+mount -t overlay overlay -o "lowerdir=/etc,upperdir=$HOME/root/etc,workdir=$HOME/root/work" /etc
+for dir in /var/lib /var/cache /var/log /mnt /etc/apt; do mount -t tmpfs tmpfs $dir; done
+
+rm -rf /etc/tallygate
+ln -s /proc/self/cwd/etc /etc/tallygate
+ln -s /proc/self/cwd/data /var/lib/tallygate
+ln -s "$TALLYGATE_E2E_BINARY" "$HOME/root/bin/tallygate"
+sed -i '/^tallygate:/d' /etc/passwd /etc/group
+echo tallygate:x:0:0::/:/bin/false >>/etc/passwd
+echo tallygate:x:0: >>/etc/group
+PATH=$HOME/root/bin:$HOME/root/usr/bin:$PATH
+
+# apt installs into $HOME/root.
+mkdir -p /etc/cron.daily /etc/apt/{apt.conf,preferences,sources.list}.d /var/lib/apt/lists /var/cache/apt /var/log/apt "$HOME/root/var/lib/dpkg"
+touch "$HOME/root/var/lib/dpkg/status"
+cat >/etc/apt/apt.conf <<END
+Dir::State::status "$HOME/root/var/lib/dpkg/status";
+DPkg::Options { "--root=$HOME/root"; "--force-bad-path"; };
+Acquire::https::CAInfo "$CURL_CA_BUNDLE";
+APT::Sandbox::User "root";
+END
+
+server() { # go to a server, and install the package there
+	on $1
+	[ -d etc ] || { mkdir etc data; cp "$REPOSITORY/scripts/package/config.yaml" etc; }
+}
+sudo() { "$@"; }
+curl() { $machine curl "$@"; }
+systemctl() { if [ $1 = stop ]; then stop; else run run --config /etc/tallygate/config.yaml; fi; }
+eventually() { local end=$((SECONDS + 60)); until "$@"; do [ $SECONDS -lt $end ] || return 1; sleep 0.1; done; }
+has() { [ "$(tallygate sql --format csv "SELECT count(*) FROM $2" | tail -1)" = $1 ]; } # has 2 downloads
+set_address() { tallygate setup get.acme.org --no-lets-encrypt -o json; }
+add_release() {
+	tallygate create package acme type=file name=rocket domains=get.acme.org 'incoming_path=/rocket/{version}/{file}' \
+		'outgoing_url=https://github.com/acme/rocket/releases/download/v{version}/{file}'
+}
+download() { curl -sSLO "$@" https://get.acme.org/rocket/1.2/rocket-linux-amd64.tar.gz; }
+
+server eu1
+case $0 in *first-release.md) ;; *)
+	systemctl start tallygate
+	set_address
+	tallygate create organization name=acme ;;
+esac
+`
