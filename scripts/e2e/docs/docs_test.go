@@ -44,7 +44,7 @@ on() { mkdir -p "$HOME/$1" && cd "$HOME/$1" && machine="nsenter --net=/run/netns
 run() {
 	stop
 	$machine "$TALLYGATE_E2E_BINARY" "$@" >node.log 2>&1 & echo $! >node.pid
-	until $machine curl --silent --output ready http://localhost:8090/readyz; do
+	until $machine curl --fail-with-body --silent --output ready http://localhost:8090/readyz; do
 		kill -0 $(<node.pid) 2>/dev/null || { cat node.log ready; return 1; }
 		sleep 0.05
 	done

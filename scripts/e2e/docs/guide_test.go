@@ -44,6 +44,7 @@ server() { # go to a server, and install the package there
 	on $1
 	[ -d etc ] || { mkdir etc data; cp "$REPOSITORY/scripts/package/config.yaml" etc; }
 }
+rm "$HOME/.curlrc" # guides pass -f, which conflicts with it
 sudo() { "$@"; }
 curl() { $machine curl "$@"; }
 systemctl() { if [ $1 = stop ]; then stop; else run run --config /etc/tallygate/config.yaml; fi; }
@@ -54,7 +55,7 @@ add_release() {
 	tallygate create package acme type=file name=rocket domains=get.acme.org 'incoming_path=/rocket/{version}/{file}' \
 		'outgoing_url=https://github.com/acme/rocket/releases/download/v{version}/{file}'
 }
-download() { curl -sSLO "$@" https://get.acme.org/rocket/1.2/rocket-linux-amd64.tar.gz; }
+download() { curl -fsSLO "$@" https://get.acme.org/rocket/1.2/rocket-linux-amd64.tar.gz; }
 
 server eu1
 case $0 in *first-release.md) ;; *)
