@@ -1,10 +1,14 @@
 package docs
 
-import "path/filepath"
+import (
+	"path/filepath"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
+)
 
 // isServerGuide reports whether a page is a guide whose reader works on the gateway's server.
 func isServerGuide(page string) bool {
-	return filepath.Base(filepath.Dir(page)) == "guides" && filepath.Base(page) != "command-line.md"
+	return filepath.Dir(page) == filepath.Join(harness.Root(), "docs", "guides") && filepath.Base(page) != "command-line.md"
 }
 
 // guideSetup is the start of each guide: servers on which the Debian package is installed. Except
@@ -45,7 +49,7 @@ server() { # go to a server, and install the package there
 	[ -d etc ] || { mkdir etc data; cp "$REPOSITORY/scripts/package/config.yaml" etc; }
 }
 rm "$HOME/.curlrc" # guides pass -f, which conflicts with it
-sudo() { "$@"; }
+sudo() { [ $1 != -u ] || shift 2; "$@"; }
 curl() { $machine curl "$@"; }
 systemctl() { if [ $1 = stop ]; then stop; else run run --config /etc/tallygate/config.yaml; fi; }
 eventually() { local end=$((SECONDS + 60)); until "$@"; do [ $SECONDS -lt $end ] || return 1; sleep 0.1; done; }
