@@ -20,9 +20,9 @@ func isServerGuide(page string) bool {
 const guideSetup = `
 mkdir "$HOME/root"
 mount -t tmpfs tmpfs "$HOME/root"
-mkdir "$HOME"/root/{etc,work,bin}
-cp /etc/hosts "$HOME/root/etc" # an overlay hides the mount of this file
-mount -t overlay overlay -o "lowerdir=/etc,upperdir=$HOME/root/etc,workdir=$HOME/root/work" /etc
+mkdir "$HOME/root/bin"
+cp -a /etc "$HOME/root/etc"
+mount --bind "$HOME/root/etc" /etc
 for dir in /var/lib /var/cache /var/log /mnt /etc/apt; do mount -t tmpfs tmpfs $dir; done
 
 rm -rf /etc/tallygate
