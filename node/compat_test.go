@@ -36,14 +36,9 @@ func TestNodeInterfacesAreCompatible(t *testing.T) {
 // contain metrics without a value.
 func metrics(t *testing.T, registry *prometheus.Registry) (lines []string) {
 	t.Helper()
-	descriptions := make(chan *prometheus.Desc)
-	go func() {
-		defer close(descriptions)
-		registry.Describe(descriptions)
-	}()
 	parts := regexp.MustCompile(`fqName: "([^"]+)".*variableLabels: \{([^}]*)\}`)
-	for d := range descriptions {
-		m := parts.FindStringSubmatch(d.String())
+	for _, d := range descriptionsOf(registry) {
+		m := parts.FindStringSubmatch(d)
 		if m == nil {
 			t.Fatalf("cannot parse the description %s", d)
 		}
@@ -58,6 +53,19 @@ func metrics(t *testing.T, registry *prometheus.Registry) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// descriptionsOf returns the descriptions of all registered metrics as text.
+func descriptionsOf(registry *prometheus.Registry) (texts []string) {
+	descriptions := make(chan *prometheus.Desc)
+	go func() {
+		defer close(descriptions)
+		registry.Describe(descriptions)
+	}()
+	for d := range descriptions {
+		texts = append(texts, d.String())
+	}
+	return texts
 }
 
 // literals returns routes and environment variables without a flag. It reads them from the source, because
