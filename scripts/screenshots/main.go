@@ -1,16 +1,18 @@
-// Command screenshots takes screenshots of every page of the admin UI for docs. It starts a node
-// with a small catalog, adds generated events to its database, and visits every page in light mode,
-// dark mode and at the width of a phone.
+// Command screenshots takes the pictures of the admin UI that the docs and the README use, and removes
+// all others from docs/screenshots, because nodes embed that folder. It starts a node with a small catalog,
+// and adds generated events to its database. Run it in the root of the repository.
 //
-//	screenshots -tallygate bin/tallygate -out docs/screenshots
+// With -all, it takes every page in light mode, dark mode and at the width of a phone, to look at them.
+//
+//	screenshots -tallygate bin/tallygate [-all]
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -24,14 +26,21 @@ import (
 
 type options struct {
 	tallygate, out, only string
+	all                  bool
 }
 
 func main() {
 	o := options{}
 	flag.StringVar(&o.tallygate, "tallygate", "bin/tallygate", "the node's `binary`")
-	flag.StringVar(&o.out, "out", "docs/screenshots", "output `directory`; existing screenshots are replaced")
+	flag.StringVar(&o.out, "out", "", "output `directory`; other pictures in it are removed (default docs/screenshots, or bin/screenshots with -all)")
+	flag.BoolVar(&o.all, "all", false, "take every page in all variants, not only the pictures that the docs use")
 	flag.StringVar(&o.only, "only", "", "only take screenshots whose `name` contains this, and keep the others")
 	flag.Parse()
+	if o.all {
+		o.out = cmp.Or(o.out, "bin/screenshots")
+	}
+	o.out = cmp.Or(o.out, "docs/screenshots")
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := run(ctx, o); err != nil {
@@ -41,6 +50,11 @@ func main() {
 }
 
 func run(ctx context.Context, o options) error {
+	pictures, err := choosePictures(os.DirFS("."), o.all)
+	if err != nil {
+		return err
+	}
+
 	work, err := os.MkdirTemp("", "screenshots-")
 	if err != nil {
 		return err
@@ -51,7 +65,7 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	defer stop()
-	n := &node{options: o, dir: filepath.Join(work, "data")}
+	n := &node{options: o, pictures: pictures, dir: filepath.Join(work, "data")}
 
 	// The first start creates the database. The node must be stopped while it is filled.
 	if err := n.start(ctx); err != nil {
@@ -90,12 +104,13 @@ func run(ctx context.Context, o options) error {
 	if err := os.MkdirAll(o.out, 0o755); err != nil {
 		return err
 	}
-	if o.only == "" {
-		if err := clear(o.out); err != nil {
-			return err
-		}
+	if err := takeAll(ctx, n, work, ids); err != nil {
+		return err
 	}
-	return takeAll(ctx, n, work, ids)
+	if o.only != "" {
+		return nil
+	}
+	return removeOthers(o.out, pictures)
 }
 
 var project = sample.Project{Owner: "acme", Image: "rocket", File: "rocket-cli", Python: "acme-rocket", Events: "telemetry"}
@@ -161,20 +176,12 @@ func (n *node) apply(ctx context.Context, catalog string) error {
 	return nil
 }
 
-func clear(dir string) error {
-	return fs.WalkDir(os.DirFS(dir), ".", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".png") {
-			return err
-		}
-		return os.Remove(filepath.Join(dir, path))
-	})
-}
-
 // node is the node in the screenshots.
 type node struct {
 	options
-	dir string
-	cmd *exec.Cmd
+	pictures map[string]bool // names of the files to make
+	dir      string
+	cmd      *exec.Cmd
 }
 
 // Listeners of the node. They aren't the default ports, as another node may be running.

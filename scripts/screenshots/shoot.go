@@ -69,11 +69,16 @@ func operatorPages(ids map[string]string) []page {
 		{"sql", "/sql", fmt.Sprintf(`document.getElementById("query").value = %q; document.querySelector("[data-run]").click()`, statement)},
 		{"cluster", "/cluster", ""},
 		{"node", "/cluster/eu1", ""},
+		{"manual", "/manual/guides/telemetry", ""},
+		{"manual-reference", "/manual/reference/settings", ""},
 		{"help", "/?owner=acme", `document.getElementById("help").showModal()`},
 	}
 }
 
-// takeAll takes the screenshots of all pages.
+// otherPages are the names of the pages that takeAll adds to those for operators.
+var otherPages = []string{"sign-in", "shared", "status"}
+
+// takeAll takes the chosen screenshots.
 func takeAll(ctx context.Context, n *node, work string, ids map[string]string) error {
 	tab, stop, err := browser.Start(ctx, filepath.Join(work, "profile"))
 	if err != nil {
@@ -121,7 +126,11 @@ func (n *node) capture(tab context.Context, pages []page) error {
 			continue
 		}
 		for _, variant := range variants {
-			file := filepath.Join(n.out, p.name+"-"+variant.name+".png")
+			name := pictureName(p.name, variant.name)
+			if !n.pictures[name] {
+				continue
+			}
+			file := filepath.Join(n.out, name)
 			if err := p.capture(tab, variant.width, variant.height, variant.scheme, file); err != nil {
 				return fmt.Errorf("%s: %w", file, err)
 			}
