@@ -42,7 +42,7 @@ GOFILES := $(shell git ls-files -co --exclude-standard '*.go' 2>/dev/null)
 UI_SOURCES := $(shell find ui/page/assets/src -type f 2>/dev/null | sort) $(wildcard ui/*/*.css) ui/build.mjs ui/world.mjs ui/badge/logos.mjs ui/package.json ui/package-lock.json
 UI_SUMS    := ui/page/assets/sources.sha256
 NODE_MODULES := ui/node_modules/.package-lock.json
-SOURCES    := $(GOFILES) $(wildcard ui/*/templates/* ui/page/assets/dist/*) go.mod go.sum $(UI_SUMS)
+SOURCES    := $(GOFILES) $(wildcard ui/*/templates/* ui/page/assets/dist/* docs/*.md docs/*/*) go.mod go.sum $(UI_SUMS)
 
 # A demonstration keeps its data apart from a node's, unless DATA says where.
 DEMO_DATA := $(DATA)
@@ -121,8 +121,8 @@ e2e: setup-test build $(CLIENT) $(NODE_MODULES) $(TOOLS)/crane $(TOOLS)/pebble $
 	go test -count=1 -timeout 60m -v ./scripts/e2e/...
 
 .PHONY: screenshots
-screenshots: build setup-pictures ## Pictures of every page for docs/screenshots, of a real node with made-up events
-	go run ./scripts/screenshots
+screenshots: build setup-pictures ## The pictures that the docs use, of a real node with made-up events. ALL=1 takes every page, into bin/screenshots
+	go run ./scripts/screenshots $(if $(ALL),-all)
 
 .PHONY: e2e-full
 e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/versitygw $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, an S3 server and mail servers; as root. MATRIX=FILE writes what was run
@@ -216,11 +216,19 @@ bench-cluster: build setup-bench ## Writes of a cluster of three against etcd's,
 	go run ./scripts/bench/cluster -tallygate bin/tallygate -etcdload bin/etcdload
 
 .PHONY: check
-check: format-check vet lint check-clients generated vulnerabilities ## Format, vet, lint, clients, generated files, known vulnerabilities
+check: format-check vet lint check-clients generated check-reference vulnerabilities ## Format, vet, lint, clients, generated files, known vulnerabilities
 
 # One client for each system: our code doesn't differ by architecture, and each further one compiles all dependencies again.
 .PHONY: check-clients
 check-clients: $(CLIENT) bin/client/darwin-arm64/tallygate bin/client/windows-amd64/tallygate.exe
+
+# Tests write the generated pages. They take seconds, once the packages are compiled.
+REFERENCE := go test -count=1 -vet=off -ldflags=-w ./node ./node/cli -run '^TestReference'
+.PHONY: reference check-reference
+reference: | setup-build ## Write the pages of docs/reference that are generated from the code
+	$(REFERENCE) -update
+check-reference: | setup-build
+	$(REFERENCE)
 
 .PHONY: fmt
 fmt: $(TOOLS)/golangci-lint ## Format the code

@@ -15,10 +15,11 @@ var mayImport = map[string][]string{
 	"cluster":   {"cluster/catalog", "cluster/lib"},                        // the nodes, their catalog and who may change it
 	"routing":   {"cluster"},                                               // answers requests; records through an interface of its own
 	"analytics": {"cluster", "routing"},                                    // stores and reports events
-	"ui":        {"cluster", "routing", "analytics"},                       // the pages
+	"ui":        {"cluster", "routing", "analytics", "docs"},               // the pages
 	"node":      {"cluster", "routing", "analytics", "ui", "node/welcome"}, // puts the parts together
 	"scripts":   {"node/welcome"},                                          // drives the built binary from outside; the demo prints the node's welcome text
 
+	"docs":            {},                                                                // only the files of the manual
 	"cluster/lib":     {},                                                                // helpers for all
 	"cluster/catalog": {"cluster/lib/text", "cluster/lib/slicesx", "cluster/lib/syntax"}, // the replicated state: deterministic, no I/O
 	"node/welcome":    {},                                                                // only text
@@ -35,6 +36,8 @@ var onlyInNodes = []string{
 	"github.com/hashicorp/raft",
 	"github.com/hashicorp/memberlist",
 	"github.com/caddyserver/certmagic",
+	"github.com/yuin/goldmark",
+	"github.com/tallygate/tallygate/docs",
 }
 
 func TestClientImportsNoLibrariesOfNodes(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/ranking"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/manage"
+	"github.com/tallygate/tallygate/ui/manual"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -53,6 +54,7 @@ var destinations = []struct {
 	{"Audit log", "changes history", "/audit", false},
 	{"SQL", "query database", "/sql", false},
 	{"Explain a URL", "routes test", "/explain", false},
+	{"Manual", "help documentation docs", "/manual/", false},
 	{"Cluster", "nodes certificates health", "/cluster", true},
 	{"Users", "accounts", "/users", true},
 }
@@ -116,6 +118,17 @@ func (s *handler) search(w http.ResponseWriter, r *http.Request, user *catalog.U
 		s.settle(ctx, &data.Frame, err)
 	})
 	data.Found = append(append(data.Found, companies...), versions...)
+
+	// Sections of the manual would replace the answer to a URL in the suggestions.
+	if data.Answer == nil {
+		sections, err := manual.Search(data.Query, maxFound)
+		if err != nil {
+			return err
+		}
+		for _, section := range sections {
+			data.Found = append(data.Found, found{"Manual", section.Label, section.Href})
+		}
+	}
 	return s.Render(w, r, http.StatusOK, "search.gohtml", data)
 }
 

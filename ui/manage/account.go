@@ -432,6 +432,7 @@ func (s *handler) newToken(w http.ResponseWriter, r *http.Request, _ *catalog.Us
 	}
 	s.ShowSecret(w, r, page.SecretPage{
 		Title2: "Save this token", Token: token,
+		Call: s.TokenCall(r, token, scopes),
 		Lead: "Copy the token now and store it securely: it won’t be shown again.",
 	})
 	return "", nil

@@ -131,6 +131,7 @@ type SecretPage struct {
 	Lead     string
 	Token    string
 	Recovery []string
+	Call     *Command // tries an API token; may be nil
 
 	What  string // name of what Token holds; empty: "token"
 	Embed string // HTML that shows the page of the link in a website; may be empty

@@ -90,6 +90,8 @@ var visits = []struct {
 	{path: "/panel/days?company=CERN", user: fake.Operator},
 	{path: "/events", user: fake.Operator},
 	{path: "/search?q=e", user: fake.Operator},
+	{path: "/manual/reference/sql"},
+	{path: "/manual/reference/sql", user: fake.Member},
 	{path: "/events?before=2026-11-24T15:03:00Z&column=type&column=variables&column=nothing", user: fake.Member},
 	{path: "/companies?period=90d&show=unique_origins", user: fake.Operator},
 	{path: "/companies/CERN?country=DE", user: fake.Operator, status: map[string]int{"silent": http.StatusNotFound, "bare": http.StatusNotFound}},

@@ -33,7 +33,9 @@ func TestSearchRespectsAccess(t *testing.T) {
 		var got []string
 		for _, li := range d.within("#main").all("li") {
 			item := &doc{t, li}
-			got = append(got, item.text("span")+" "+item.text("a")+" "+item.attr("a", "href"))
+			if item.text("span") != "Manual" {
+				got = append(got, item.text("span")+" "+item.text("a")+" "+item.attr("a", "href"))
+			}
 		}
 		if c.want == "" && len(got) > 0 || c.want != "" && !slices.Contains(got, c.want+" "+c.href) {
 			t.Errorf("%s: found %q for %q, want %q", c.user, got, c.query, c.want+" "+c.href)

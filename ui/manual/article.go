@@ -1,0 +1,149 @@
+package manual
+
+import (
+	"cmp"
+	"fmt"
+	"html"
+	"html/template"
+	"io/fs"
+	"iter"
+	"strings"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
+)
+
+// article is a rendered file of the manual.
+type article struct {
+	Title    string
+	Href     string
+	Body     template.HTML
+	Sections []*section
+
+	file string // below docs
+}
+
+// section is a heading, and what follows it until the next one.
+type section struct {
+	Title  string
+	Anchor string
+	Level  int
+
+	words string   // for the search, see [wordsOf]
+	links []string // paths on a node, and other URLs
+}
+
+// Outline returns the main sections, if there are enough for a list.
+func (a *article) Outline() (main []*section) {
+	for _, s := range a.Sections {
+		if s.Level == 2 {
+			main = append(main, s)
+		}
+	}
+	if len(main) < 3 {
+		return nil
+	}
+	return main
+}
+
+// markdown leaves out HTML and links to scripts. It aligns cells with attributes, because [page.Policy] blocks styles.
+var markdown = goldmark.New(goldmark.WithExtensions(
+	extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
+	extension.Strikethrough,
+	extension.Linkify,
+))
+
+// accessible lets the keyboard scroll tables and code, and keeps screen readers from announcing empty headers.
+// It can't match text, in which the renderer has escaped the brackets.
+var accessible = strings.NewReplacer(
+	"<table>", `<div class="scroll" tabindex="0" role="group" aria-label="Table"><table>`,
+	"</table>", "</table></div>",
+	"<pre>", `<pre tabindex="0">`,
+	"<th></th>", "<td></td>",
+	`<th align="right"></th>`, "<td></td>",
+)
+
+func readArticle(files fs.FS, file string) (*article, error) {
+	source, err := fs.ReadFile(files, file)
+	if err != nil {
+		return nil, err
+	}
+	document := markdown.Parser().Parse(text.NewReader(source))
+
+	a := &article{Href: hrefOf(file), file: file}
+	current, anchors := new(section), anchorSet{}
+	for n := range descendants(document) {
+		switch n := n.(type) {
+		case *ast.Heading:
+			title := plainText(n, source)
+			current = &section{Title: title, Anchor: anchorOnNode(anchors.add(title)), Level: n.Level}
+			current.words = wordsOf(textBelow(n, source))
+			n.SetAttributeString("id", current.Anchor)
+			a.Sections = append(a.Sections, current)
+			a.Title = cmp.Or(a.Title, title)
+		case *ast.Link:
+			n.Destination = []byte(resolve(files, file, string(n.Destination)))
+			current.links = append(current.links, string(n.Destination))
+		case *ast.Image:
+			n.Destination = []byte(resolve(files, file, string(n.Destination)))
+		}
+	}
+
+	var body strings.Builder
+	if err := markdown.Renderer().Render(&body, source, document); err != nil {
+		return nil, fmt.Errorf("render %s: %w", file, err)
+	}
+	a.Body = template.HTML(accessible.Replace(body.String())) //nolint:gosec // the renderer has escaped it
+	return a, nil
+}
+
+// descendants returns a node and all nodes in it, in the order of the text.
+func descendants(parent ast.Node) iter.Seq[ast.Node] {
+	return func(yield func(ast.Node) bool) {
+		_ = ast.Walk(parent, func(n ast.Node, entering bool) (ast.WalkStatus, error) { // only the function could fail
+			if entering && !yield(n) {
+				return ast.WalkStop, nil
+			}
+			return ast.WalkContinue, nil
+		})
+	}
+}
+
+// textBelow returns the text between a heading and the next one.
+func textBelow(heading ast.Node, source []byte) string {
+	var blocks []string
+	for n := heading.NextSibling(); n != nil && n.Kind() != ast.KindHeading; n = n.NextSibling() {
+		blocks = append(blocks, plainText(n, source))
+	}
+	return strings.Join(blocks, " ")
+}
+
+// plainText returns what a reader sees of a node.
+func plainText(parent ast.Node, source []byte) string {
+	var b strings.Builder
+	for n := range descendants(parent) {
+		if n.Type() == ast.TypeBlock {
+			b.WriteByte(' ')
+		}
+
+		switch n := n.(type) {
+		case *ast.Text:
+			if n.IsRaw() {
+				b.Write(n.Value(source))
+			} else {
+				b.WriteString(html.UnescapeString(string(util.UnescapePunctuations(n.Value(source)))))
+			}
+			if n.SoftLineBreak() || n.HardLineBreak() {
+				b.WriteByte(' ')
+			}
+		case *ast.AutoLink:
+			b.Write(n.Label(source))
+		case *ast.CodeBlock, *ast.FencedCodeBlock:
+			b.Write(n.Lines().Value(source))
+		}
+	}
+	return strings.TrimSpace(b.String())
+}

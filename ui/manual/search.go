@@ -1,0 +1,98 @@
+package manual
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Match is a section that a search has found.
+type Match struct {
+	Label, Href string
+
+	score int
+}
+
+// Search returns the sections that have all words of a query, the best first. A word also matches the
+// beginning of longer ones.
+func Search(query string, limit int) ([]Match, error) {
+	b, err := builtIn()
+	if err != nil {
+		return nil, err
+	}
+	return b.search(query, limit), nil
+}
+
+// fillers are left out of a query, so that it can be a question.
+var fillers = strings.Fields("an and are can do does for how in is it my of on or the to what when where why with")
+
+const (
+	maxTerms    = 8 // words of a query; each is a pass over the manual
+	maxMentions = 5 // of a word in a section's text; more don't raise its score
+
+	headingScore = 20
+	titleScore   = 10
+)
+
+func (b *book) search(query string, limit int) (matches []Match) {
+	terms := termsOf(query)
+	if len(terms) == 0 {
+		return nil
+	}
+
+	for _, a := range b.articles {
+		for _, s := range a.Sections {
+			m := Match{Label: a.Title + ": " + s.Title, Href: withAnchor(a.Href, s.Anchor), score: score(a, s, terms)}
+			if s.Level == 1 {
+				m.Label, m.Href = a.Title, a.Href
+			}
+			if m.score > 0 {
+				matches = append(matches, m)
+			}
+		}
+	}
+
+	// Equal matches keep the order of the navigation.
+	slices.SortStableFunc(matches, func(a, b Match) int { return cmp.Compare(b.score, a.score) })
+	return matches[:min(len(matches), limit)]
+}
+
+// termsOf returns the words of a query, each after a space, as in [wordsOf].
+func termsOf(query string) (terms []string) {
+	for word := range strings.FieldsSeq(wordsOf(query)) {
+		if len(word) > 1 && !slices.Contains(fillers, word) && len(terms) < maxTerms {
+			terms = append(terms, " "+word)
+		}
+	}
+	return terms
+}
+
+// score returns how well a section matches, or zero if it lacks a term.
+func score(a *article, s *section, terms []string) (total int) {
+	title, heading := wordsOf(a.Title), wordsOf(s.Title)
+	for _, term := range terms {
+		points := min(strings.Count(s.words, term), maxMentions)
+		if strings.Contains(heading, term) {
+			points += headingScore
+		}
+		if strings.Contains(title, term) {
+			points += titleScore
+		}
+		if points == 0 {
+			return 0
+		}
+		total += points
+	}
+
+	if len(terms) > 1 && strings.Contains(s.words, strings.Join(terms, "")) {
+		total += headingScore // such as the name of a flag, or a pasted message
+	}
+	return total
+}
+
+// wordsOf returns the letters and digits of a text in lower case, with a space before each word.
+func wordsOf(text string) string {
+	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	return " " + strings.Join(words, " ")
+}

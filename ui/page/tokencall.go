@@ -1,0 +1,20 @@
+package page
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// TokenCall returns a first call of the API with a new token, or nil if its scopes allow none that only reads.
+func (s *Site) TokenCall(r *http.Request, token string, scopes []catalog.Scope) *Command {
+	if !slices.Contains(scopes, catalog.ScopeRead) {
+		return nil
+	}
+	return &Command{
+		ID:    "first-call",
+		Label: "A call of the API",
+		Text:  "curl -H " + Quote("Authorization: Bearer "+token) + " " + Quote(s.BaseURL(r)+"/v1/whoami"),
+	}
+}
