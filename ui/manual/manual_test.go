@@ -76,6 +76,7 @@ func TestNavigationFollowsTheIndex(t *testing.T) {
 func TestSearchFindsSections(t *testing.T) {
 	b := bookOf(t, map[string]string{
 		"a.md": "# Nodes\n## Disks\nA backup needs space.\n## Flags\n| flag |\n|---|\n| `--data-dir` |\n<!-- hidden -->",
+		"c.md": "# Reports\n## Download counts\n## What counts as a download",
 		"b.md": "# Backups\nOne file.\n## Restore\n```sh\ntallygate restore --dry-run\n```",
 	})
 	for query, want := range map[string][]string{
@@ -83,6 +84,7 @@ func TestSearchFindsSections(t *testing.T) {
 		"How do I restore a backup?": {"/manual/b#restore"},
 		"TALLYGATE dry-run":          {"/manual/b#restore"},
 		"--data-dir":                 {"/manual/a#flags"},
+		"what counts as a download":  {"/manual/c#what-counts-as-a-download", "/manual/c#download-counts"},
 		"ackup":                      nil,
 		"hidden":                     nil,
 		"the":                        nil,

@@ -25,7 +25,7 @@ func Search(query string, limit int) ([]Match, error) {
 }
 
 // fillers are left out of a query, so that it can be a question.
-var fillers = strings.Fields("an and are can do does for how in is it my of on or the to what when where why with")
+var fillers = strings.Fields("an and are as at be can do does for how in is it my of on or the to what when where why with")
 
 const (
 	maxTerms    = 8 // words of a query; each is a pass over the manual
@@ -36,14 +36,15 @@ const (
 )
 
 func (b *book) search(query string, limit int) (matches []Match) {
-	terms := termsOf(query)
+	phrase := wordsOf(query)
+	terms := termsOf(phrase)
 	if len(terms) == 0 {
 		return nil
 	}
 
 	for _, a := range b.articles {
 		for _, s := range a.Sections {
-			m := Match{Label: a.Title + ": " + s.Title, Href: withAnchor(a.Href, s.Anchor), score: score(a, s, terms)}
+			m := Match{Label: a.Title + ": " + s.Title, Href: withAnchor(a.Href, s.Anchor), score: score(a, s, phrase, terms)}
 			if s.Level == 1 {
 				m.Label, m.Href = a.Title, a.Href
 			}
@@ -58,9 +59,9 @@ func (b *book) search(query string, limit int) (matches []Match) {
 	return matches[:min(len(matches), limit)]
 }
 
-// termsOf returns the words of a query, each after a space, as in [wordsOf].
-func termsOf(query string) (terms []string) {
-	for word := range strings.FieldsSeq(wordsOf(query)) {
+// termsOf returns the words of a phrase that matter, each after a space, as in [wordsOf].
+func termsOf(phrase string) (terms []string) {
+	for word := range strings.FieldsSeq(phrase) {
 		if len(word) > 1 && !slices.Contains(fillers, word) && len(terms) < maxTerms {
 			terms = append(terms, " "+word)
 		}
@@ -69,7 +70,7 @@ func termsOf(query string) (terms []string) {
 }
 
 // score returns how well a section matches, or zero if it lacks a term.
-func score(a *article, s *section, terms []string) (total int) {
+func score(a *article, s *section, phrase string, terms []string) (total int) {
 	title, heading := wordsOf(a.Title), wordsOf(s.Title)
 	for _, term := range terms {
 		points := min(strings.Count(s.words, term), maxMentions)
@@ -85,8 +86,9 @@ func score(a *article, s *section, terms []string) (total int) {
 		total += points
 	}
 
-	if len(terms) > 1 && strings.Contains(s.words, strings.Join(terms, "")) {
-		total += headingScore // such as the name of a flag, or a pasted message
+	isQuoted := strings.Contains(heading, phrase) || strings.Contains(s.words, phrase)
+	if len(terms) > 1 && isQuoted {
+		total += headingScore // such as a question, the name of a flag, or a pasted message
 	}
 	return total
 }
