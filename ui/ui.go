@@ -70,7 +70,7 @@ func New(opts Options) http.Handler {
 	}
 	mux := http.NewServeMux()
 	about.Register(mux)
-	about.ByVersion = figures.Register(mux, s, opts.Figures)
+	about.ForReleases = figures.Register(mux, s, opts.Figures)
 	manage.Register(mux, s, opts.Manage)
 	moves.Register(mux, s, opts.Manage.Editor, opts.Moves)
 	operate.Register(mux, s, opts.Operate)

@@ -270,6 +270,9 @@ func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op,
 	}
 	was := *p
 	describe(p, &b.PackageBody)
+	if p.Installer != nil && p.Installer.Main == nil && was.Installer != nil {
+		p.Installer.Main = was.Installer.Main // the catalog does this too, but after it has checked who may change paths
+	}
 	switch {
 	case p.Image != nil:
 		img := *p.Image

@@ -41,7 +41,7 @@ func (in *SummaryQuery) query(c *Call, now time.Time) (report.Query, error) {
 
 	days := ReportQuery{From: in.From, To: in.To, Zone: in.Zone, Package: in.Package, Filters: in.Filters, Measure: in.Measure}
 	if zone, ok := report.ParseZone(in.Zone); ok { // otherwise, it is reported below
-		yesterday := report.DaysAfter(now.In(zone), -1).Format(time.DateOnly)
+		yesterday := explain.LastDays(now.In(zone), 1).From.Format(time.DateOnly)
 		days.To = cmp.Or(in.To, max(yesterday, in.From))
 		last, _ := time.Parse(time.DateOnly, days.To) // checked above
 		days.From = cmp.Or(in.From, last.AddDate(0, 0, 1-in.Days).Format(time.DateOnly))
@@ -59,7 +59,7 @@ func (in *SummaryQuery) query(c *Call, now time.Time) (report.Query, error) {
 type SummaryReport struct {
 	TotalsReport
 	Measure report.Measure `json:"measure" doc:"What change, today, days and the lists count"`
-	Change  string         `json:"change,omitempty" doc:"How the measure changed since the previous period, and where. Absent: nothing to compare with"`
+	Change  string         `json:"change,omitempty" doc:"How the measure changed since the previous period, and where, or why that period is incomplete. Absent: nothing to compare with"`
 	Today   *int64         `json:"today,omitempty" doc:"Today's count so far, if the period ends with yesterday"`
 	Days    []report.Point `json:"days" nullable:"false" doc:"One point for each day of the period"`
 
@@ -85,7 +85,7 @@ func CountOf(t report.Totals, m report.Measure) int64 {
 	}
 }
 
-func (a *API) summary(ctx context.Context, _ *SummaryQuery, q report.Query) (out SummaryReport, err error) {
+func (a *API) summary(ctx context.Context, in *SummaryQuery, q report.Query) (out SummaryReport, err error) {
 	reports := a.opts.Reports
 	out.Period, out.Measure = periodOf(q), q.Measure
 	if out.Totals, err = reports.Totals(ctx, q); err != nil {
@@ -111,7 +111,7 @@ func (a *API) summary(ctx context.Context, _ *SummaryQuery, q report.Query) (out
 	if err := a.addLists(ctx, q, &out); err != nil {
 		return out, err
 	}
-	if err := a.addChange(ctx, q, &out); !errors.Is(err, report.ErrExpired) {
+	if err := a.addChange(ctx, q, in.previous(q), &out); !errors.Is(err, report.ErrExpired) {
 		return out, err
 	}
 	return out, nil // only the earlier period has expired
@@ -149,23 +149,30 @@ func (a *API) addLists(ctx context.Context, q report.Query, out *SummaryReport) 
 	return err
 }
 
-// addChange compares a period that is over with the one before, unless recording began after that one did.
-func (a *API) addChange(ctx context.Context, q report.Query, out *SummaryReport) error {
+// addChange compares a period that is over with an earlier one, or says why it can't.
+func (a *API) addChange(ctx context.Context, q report.Query, earlier report.Span, out *SummaryReport) error {
+	const than = "the previous period"
 	if q.To.After(a.opts.Now()) {
 		return nil
 	}
-	before := comparedWith(q)
-	if recorded, err := a.recordedBefore(ctx, before); err != nil || !recorded {
-		return err
-	}
 
+	before := q
+	before.From, before.To = earlier.From, earlier.To
 	totals, err := a.opts.Reports.Totals(ctx, before)
 	if err != nil {
 		return err
 	}
+	complete, err := explain.CountedBefore(ctx, a.opts.Reports, before)
+	if err != nil {
+		return err
+	}
+	if !complete {
+		out.Change = explain.Incomplete(than, CountOf(totals, q.Measure)).String()
+		return nil
+	}
 	out.Previous = &TotalsReport{Period: periodOf(before), Totals: totals}
 
-	result, err := a.explainer(q.Owner).Explain(ctx, q, report.Span{From: before.From, To: before.To}, "the previous period")
+	result, err := a.explainer(q.Owner).Explain(ctx, q, earlier, than)
 	if err != nil && !errors.Is(err, report.ErrExpired) {
 		return err
 	}
@@ -176,33 +183,13 @@ func (a *API) addChange(ctx context.Context, q report.Query, out *SummaryReport)
 	return nil
 }
 
-// comparedWith returns the query for the period that the pages compare with. It has the same weekdays, except
-// that months are compared with months.
-func comparedWith(q report.Query) report.Query {
-	from, to := q.From, q.To
-	days := report.WholeDays(from, to)
-	if days > 28 && from.Day() == 1 && to.Day() == 1 {
-		months := time.Month(to.Year()-from.Year())*12 + to.Month() - from.Month()
-		q.From, q.To = report.StartOfDay(from.Year(), from.Month()-months, 1, q.Zone), from
-		return q
+// previous returns the period to compare with. As on the pages, a number of days is never taken for a month.
+func (in *SummaryQuery) previous(q report.Query) report.Span {
+	period := report.Span{From: q.From, To: q.To}
+	if months := explain.WholeMonths(period); months > 0 && in.From != "" {
+		return explain.MonthsBefore(period, months)
 	}
-
-	back := (days + 6) / 7 * 7
-	q.From, q.To = report.DaysAfter(from, -back), report.DaysAfter(to, -back)
-	return q
-}
-
-// recordedBefore reports whether the query's owner or package has any count before its period.
-func (a *API) recordedBefore(ctx context.Context, q report.Query) (bool, error) {
-	q.From, q.To = time.Time{}, q.From
-	q.Zone, q.Filters = time.UTC, nil // lets reports use daily totals
-	for _, q.Measure = range []report.Measure{report.Downloads, report.Views, report.Events} {
-		points, err := a.opts.Reports.Series(ctx, q, report.Month)
-		if err != nil || len(points) > 0 {
-			return err == nil, err
-		}
-	}
-	return false, nil
+	return explain.Previous(period)
 }
 
 // explainer returns a reader that names only the packages that an owner still has.

@@ -19,6 +19,8 @@ func TestSummaryHasThePeriodsOfThePages(t *testing.T) {
 		"?tz=Asia/Tokyo":                 "10-28 to 11-24, after 09-30 to 10-27",
 		"?days=3":                        "11-21 to 11-23, after 11-14 to 11-16",
 		"?from=2026-10-01&to=2026-10-31": "10-01 to 10-31, after 09-01 to 09-30",
+		"?from=2026-02-01&to=2026-02-28": "02-01 to 02-28, after 01-01 to 01-31",
+		"?to=2026-02-28":                 "02-01 to 02-28, after 01-04 to 01-31",
 		"?from=2026-11-24":               "11-24 to 11-24",
 	} {
 		var s SummaryReport

@@ -369,11 +369,11 @@ func (s *allTypesNode) badge(t *testing.T, name, query string) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	figure := regexp.MustCompile(`<title>downloads[a-z ]*: (\d+)</title>`).FindSubmatch(svg)
+	figure := regexp.MustCompile(`<title>downloads[a-z ]*: ([\d,]+)</title>`).FindSubmatch(svg)
 	if figure == nil {
 		t.Fatalf("the badge of %s%s has no number: %s\n%s", name, query, resp.Status, svg)
 	}
-	n, _ := strconv.Atoi(string(figure[1]))
+	n, _ := strconv.Atoi(strings.ReplaceAll(string(figure[1]), ",", ""))
 	return n
 }
 

@@ -144,7 +144,10 @@ func companyPath(name string) string {
 }
 
 func (s *handler) companies(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	st := s.readState(r.Context(), r.URL.Query(), user, nil)
+	st, err := s.guestState(r.Context(), r.URL.Query(), user)
+	if err != nil {
+		return err
+	}
 	st.list = "/companies"
 	sorted := r.URL.Query().Get("sort")
 	inOrder := companyOrders[sorted]
@@ -154,7 +157,7 @@ func (s *handler) companies(w http.ResponseWriter, r *http.Request, user *catalo
 		st.extra = [][2]string{{"sort", sorted}}
 	}
 	page := companiesPage{
-		Layout: s.Layout(r, user, "Companies", "companies"), Bar: st.toolbar(s), Measure: st.measure,
+		Layout: s.Layout(r, user, "Companies", "companies"), Bar: s.guestToolbar(st), Measure: st.measure,
 		Files: st.files("/download/companies"), New: newDays, Quiet: quietDays, Gone: goneDays,
 		Frame: frame{ID: "companies"}, Orders: st.orders(sorted), Relabeled: s.relabeledNotice(st, r.URL.Query()),
 		Corrected: st.correctedURL(),
@@ -255,13 +258,15 @@ func (s *handler) company(w http.ResponseWriter, r *http.Request, user *catalog.
 	if !page.Readable(name) {
 		return page.ErrNotFound
 	}
-	st := s.readState(r.Context(), v, user, nil)
+	st, err := s.guestState(r.Context(), v, user)
+	if err != nil {
+		return err
+	}
 
 	var parts []report.Part
 	var successor string
-	var err error
 	s.loadPanels(r.Context(), func(ctx context.Context) {
-		q := report.Query{Owner: st.owner, Bots: st.bots, Filters: []report.Filter{{Dimension: report.ByCompany, Values: []string{name}}}}
+		q := report.Query{Owner: st.owner, PackageID: st.query().PackageID, Bots: st.bots, Filters: []report.Filter{{Dimension: report.ByCompany, Values: []string{name}}}}
 		if parts, err = s.opts.Reports.Breakdown(ctx, q, report.ByCompany, 1); err == nil && len(parts) == 0 {
 			successor = s.successor(ctx, st, name)
 		}
@@ -294,6 +299,7 @@ func (s *handler) company(w http.ResponseWriter, r *http.Request, user *catalog.
 	data.Layout, data.Back = s.Layout(r, user, name, "companies"), all.href()
 	data.Relabel, data.Relabeled = st.relabelURL(report.ByCompany, name), s.relabeledNotice(st, v)
 	data.figures = s.figures(r.Context(), st, func(ctx context.Context) { data.Days = s.calendar(ctx, st) })
+	data.Bar = s.guestToolbar(st)
 	return s.Render(w, r, http.StatusOK, "company.gohtml", data)
 }
 

@@ -47,8 +47,8 @@ type erasePage struct {
 	Values   string // URL of the list of the variable's values
 	Back     string
 	Note     string
-	Found    []string       // sentences about the events that have the variable
-	Account  access.Account // how the user proves to be present
+	Found    []string // sentences about the events that have the variable
+	Presence page.Presence
 	No       *page.Refused
 }
 
@@ -82,7 +82,7 @@ func (s *handler) eraseForm(w http.ResponseWriter, r *http.Request, user *catalo
 		return err
 	}
 	data.Package, data.Back = p, display.PackagePath(p)+"?tab=settings"
-	data.Account, _ = s.Access.Account(s.Session(r)) // without a session, the form is refused
+	data.Presence = s.Presence(r)
 	data.Values = display.URL(values, [][2]string{{"in", p.ID}, {"period", allTime}})
 	for e := range s.Catalog().ErasuresOf(p.ID) {
 		data.Erased = data.Erased || e.Variable == data.Variable

@@ -106,10 +106,14 @@ func eventsState(r *http.Request, st state) (_ state, columns []string) {
 	return st, columns
 }
 
-func (s *handler) events(w http.ResponseWriter, r *http.Request, st state) error {
+func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
+	st, err := s.guestState(r.Context(), r.URL.Query(), user)
+	if err != nil {
+		return err
+	}
 	st, columns := eventsState(r, st)
 	data := eventsPage{
-		Layout: s.Layout(r, st.user, "Events", "events"), Bar: st.toolbar(s),
+		Layout: s.Layout(r, st.user, "Events", "events"), Bar: s.guestToolbar(st),
 		Action: st.list, Files: st.files("/download/events"), Frame: frame{ID: "events"}, Exclusions: s.exclusionsURL(st),
 	}
 	if !s.Access.May(s.Session(r), catalog.ScopeExport) {

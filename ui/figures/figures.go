@@ -123,6 +123,7 @@ type handler struct {
 type figures struct {
 	Bar       toolbar
 	Backlog   *backlog
+	Today     *today // nil: not on this page
 	Cards     *cards
 	Summary   *summary
 	Series    *series
@@ -146,7 +147,7 @@ func (s *handler) figures(ctx context.Context, st state, more ...func(context.Co
 		func(ctx context.Context) { f.Series = s.series(ctx, st) },
 		func(ctx context.Context) { f.Countries = s.top(ctx, st, country, st.listLength(country.Key)) },
 	}, more...)
-	onPackagePage := st.pkg != nil && st.secret == ""
+	onPackagePage := st.pkg != nil && st.secret == "" && st.company == ""
 	switch {
 	case onPackagePage && st.pkg.Type == catalog.Event: // its versions are among its variables
 	case onPackagePage:
@@ -156,6 +157,9 @@ func (s *handler) figures(ctx context.Context, st state, more ...func(context.Co
 	}
 	if st.secret == "" {
 		jobs = append(jobs, func(ctx context.Context) { f.Latest = s.latest(ctx, st) })
+	}
+	if st.secret == "" && st.company == "" {
+		jobs = append(jobs, func(ctx context.Context) { f.Today = s.today(ctx, st) })
 	}
 	lists := []report.Dimension{leading.Key, country.Key, report.BySender}
 	for i, g := range st.groups() {
@@ -183,9 +187,9 @@ func (s *handler) panels() map[string]stateHandler {
 	}
 }
 
-// Register registers the pages with statistics, their panels and files. It returns the function that makes their
-// part of the page of releases.
-func Register(mux *http.ServeMux, site *page.Site, opts Options) func(*http.Request, *catalog.User, *catalog.Package) ByVersion {
+// Register registers the pages with statistics, their panels and files. It returns what the page of releases
+// has in common with them.
+func Register(mux *http.ServeMux, site *page.Site, opts Options) ForReleases {
 	opts.Reports = pageReports{opts.Reports}
 	s := &handler{Site: site, opts: opts}
 	mux.Handle("GET /packages", s.SignedIn(s.packages))
@@ -194,7 +198,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) func(*http.Requ
 	mux.Handle("POST /steps/networks", s.Operators(catalog.ScopeCluster, s.fetchNetworks))
 	mux.Handle("GET /{$}", s.SignedIn(s.overview))
 	mux.Handle("GET /search", s.SignedIn(s.search))
-	mux.Handle("GET /events", s.withState(s.events))
+	mux.Handle("GET /events", s.SignedIn(s.events))
 	mux.Handle("GET /companies", s.SignedIn(s.companies))
 	mux.Handle("GET /companies/{name}", s.SignedIn(s.company))
 	mux.Handle("GET /top/{dimension}", s.withState(s.topPage))
@@ -204,6 +208,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) func(*http.Requ
 	}
 	mux.Handle("GET /panel/packages", s.withState(s.boardPanel))
 	mux.Handle("GET /panel/first-day", s.withState(alone(s, "first-day", s.firstDay)))
+	mux.Handle("GET /panel/today", s.withState(alone(s, "today", s.today)))
 	mux.Handle("GET /panel/latest", s.withState(alone(s, "latest", s.latest)))
 	mux.Handle("GET /panel/releases", s.withState(alone(s, "recent", s.recent)))
 	mux.Handle("GET /panel/elsewhere", s.withState(alone(s, "elsewhere", s.elsewhere)))
@@ -221,7 +226,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) func(*http.Requ
 	s.mountVariables(mux)
 	s.mountTelemetry(mux)
 	s.mountRelabeling(mux)
-	return s.byVersion
+	return ForReleases{ByVersion: s.byVersion, LastDays: s.lastDays}
 }
 
 // pageReports queries the same report only once for all panels of a page.

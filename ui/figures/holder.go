@@ -158,7 +158,7 @@ func (s *handler) successor(ctx context.Context, st state, name string) string {
 		return ""
 	}
 
-	q := report.Query{Owner: st.owner, Bots: st.bots, Filters: []report.Filter{{Dimension: report.ByNetworkOwner, Contains: name}}}
+	q := report.Query{Owner: st.owner, PackageID: st.query().PackageID, Bots: st.bots, Filters: []report.Filter{{Dimension: report.ByNetworkOwner, Contains: name}}}
 	found, _ := s.opts.Reports.Networks(ctx, q, maxHeld) // without them, the page is not found
 	for _, n := range found {
 		if sameCompany(n.Owner, name) && n.Company != "" && !sameCompany(n.Company, name) {

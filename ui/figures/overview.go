@@ -21,7 +21,8 @@ type overviewPage struct {
 	Board     *board
 	Steps     *steps    // nil: the user isn't an operator
 	FirstDay  *firstDay // nil: there are enough days for charts, or the user chose what to see
-	Deleted   string    // name of the package that was just deleted
+	Presence  page.Presence
+	Deleted   string // name of the package that was just deleted
 
 	Suggestions []suggestion // commands to try if there are no downloads yet
 	MayAdd      bool         // the user may create packages
@@ -61,7 +62,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 	}
 	l := readListing(v)
 	st := s.readState(ctx, v, user, nil).listed(l)
-	data := overviewPage{Layout: s.Layout(r, user, "Overview", "overview"), Deleted: v.Get("deleted")}
+	data := overviewPage{Layout: s.Layout(r, user, "Overview", "overview"), Deleted: v.Get("deleted"), Presence: s.Presence(r)}
 	jobs := []func(context.Context){
 		func(ctx context.Context) { data.Attention = s.Attention(ctx, user, st.owner, nil) },
 		func(ctx context.Context) { data.Board = s.board(ctx, st, l) },
@@ -92,6 +93,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Bar, data.Tops = st.toolbar(s), make([]*top, 2)
 		s.loadPanels(context.WithValue(ctx, listsKey{}, []report.Dimension{report.BySender, report.ByCountry}), append(jobs,
 			func(ctx context.Context) { data.Backlog = s.backlog(ctx, st) },
+			func(ctx context.Context) { data.Today = s.today(ctx, st) },
 			func(ctx context.Context) { data.Cards = s.cards(ctx, st) },
 			func(ctx context.Context) { data.Summary = s.summary(ctx, st) },
 			func(ctx context.Context) { data.Tops[0] = s.top(ctx, st, labeled(report.ByCountry), briefList) },

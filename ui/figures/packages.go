@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -60,6 +61,19 @@ func (s *handler) packageHead(st state, saved string) packageHead {
 		h.Share = display.URL("/segments", [][2]string{{"owner", p.Owner}, {"package", p.ID}})
 	}
 	return h
+}
+
+// ForReleases has what the page of releases shares with the statistics of a package.
+type ForReleases struct {
+	ByVersion func(*http.Request, *catalog.User, *catalog.Package) ByVersion
+
+	// LastDays returns the query for the downloads of the last 28 days, and their dates for people.
+	LastDays func(*http.Request, *catalog.User, *catalog.Package) (q report.Query, dates string)
+}
+
+func (s *handler) lastDays(r *http.Request, user *catalog.User, p *catalog.Package) (report.Query, string) {
+	st := s.readState(r.Context(), url.Values{"tz": {r.FormValue("tz")}}, user, p)
+	return st.withMeasure(measures[0]).query(), st.period.String()
 }
 
 // ByVersion is the head of the page of a package's releases, and its chart.

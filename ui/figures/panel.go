@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/report/ranking"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -164,30 +165,38 @@ type card struct {
 	Change  change
 	Spark   string
 
-	of     state  // what it counts
-	sender string // empty: all
+	of       state  // what it counts
+	bySender bool   // it counts a part of the first card
+	sender   string // empty: unknown
+}
+
+// senderCards divide the main measure, so that they add up to it.
+var senderCards = []struct{ sender, label, hint string }{
+	{report.Person, "By people", "From browsers, homes, and clients that report that they don’t run in CI"},
+	{report.Automation, "By automation", "From CI, clouds, mirrors and scanners"},
+	{"", "Unknown sender", "Neither the client nor its network tells whether a person or a program asked"},
 }
 
 // newCards returns all cards that a page may have, without their counts. The first has the main measure.
 func newCards(st state) (list []card) {
 	main, all := defaultMeasure(st.pkg), st
-	divided := st.sender() == "" || st.secret == "" && st.measure == main
-	if divided && st.sender() != "" {
+	sender, oneSender := st.chosenSender()
+	divided := !oneSender || st.secret == "" && st.measure == main
+	if divided && oneSender {
 		all.filters = slices.DeleteFunc(slices.Clone(st.filters), func(f report.Filter) bool { return f.Dimension == report.BySender })
 	}
 	add := func(c card) {
-		if c.sender == "" || st.secret == "" { // readers of a link can't filter
-			c.Href, c.Current = c.of.href(), c.of.measure == st.measure && c.of.sender() == st.sender()
+		if !c.bySender || st.secret == "" { // readers of a link can't filter
+			its, itsOne := c.of.chosenSender()
+			c.Href, c.Current = c.of.href(), c.of.measure == st.measure && its == sender && itsOne == oneSender
 		}
 		list = append(list, c)
 	}
+
 	add(card{measure: main, of: all.withMeasure(main)})
-	for _, c := range []card{
-		{sender: report.Person, measure: measure{main.Key, "By people", "From browsers, homes, and clients that report that they don’t run in CI"}},
-		{sender: report.Automation, measure: measure{main.Key, "By automation", "From CI, clouds, mirrors and scanners"}},
-	} {
-		if c.of = all.withMeasure(main).from(c.sender); divided {
-			add(c)
+	for _, c := range senderCards {
+		if divided {
+			add(card{measure: measure{main.Key, c.label, c.hint}, of: all.withMeasure(main).from(c.sender), bySender: true, sender: c.sender})
 		}
 	}
 	for _, m := range measures {
@@ -212,12 +221,12 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 	})
 	for i, card := range list {
 		card.Count, card.Before = figure(t.now, card.Key), figure(t.before, card.Key)
-		if card.sender != "" {
+		if card.bySender {
 			rows := slices.Concat(senders.Rows, senders.Moved, []report.Change{{Row: report.Row{Key: card.sender}}})
 			row := rows[slices.IndexFunc(rows, func(r report.Change) bool { return r.Key == card.sender })]
 			card.Count, card.Before = row.Count, row.Before
 		}
-		usual := i == 0 || card.Key == report.UniqueSources || err != nil && card.sender != ""
+		usual := i == 0 || card.Key == report.UniqueSources || err != nil && card.bySender
 		if !usual && !card.Current && card.Count <= 0 && card.Before <= 0 {
 			continue
 		}
@@ -313,18 +322,11 @@ func (s *handler) beganAfter(ctx context.Context, q report.Query) (bool, error) 
 		return false, nil
 	}
 
-	q.From, q.To = time.Time{}, q.From
-	q.Zone, q.Filters = time.UTC, nil // lets reports use rollups
-	for _, q.Measure = range []report.Measure{report.Downloads, report.Views, report.Events} {
-		points, err := s.opts.Reports.Series(ctx, q, report.Month)
-		if err == nil && len(points) > 0 {
-			s.recorded.Store(scope, recording{before: q.To, found: s.Now()})
-		}
-		if err != nil || len(points) > 0 {
-			return false, err
-		}
+	counted, err := explain.CountedBefore(ctx, s.opts.Reports, q)
+	if counted {
+		s.recorded.Store(scope, recording{before: q.From, found: s.Now()})
 	}
-	return true, nil
+	return !counted && err == nil, err
 }
 
 // figure returns a measure from the totals.

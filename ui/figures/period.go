@@ -23,6 +23,19 @@ type period struct {
 	Step     report.Bucket
 	Stepped  bool // the user chose Step
 	Zone     *time.Location
+
+	// ended is where the period ended before [period.untilNow] added the time since then. Zero: it didn't.
+	ended time.Time
+}
+
+func (p period) span() report.Span { return report.Span{From: p.From, To: p.To} }
+
+// named returns the period that its name stands for, without the time that [period.untilNow] added.
+func (p period) named() period {
+	if !p.ended.IsZero() {
+		p.To, p.ended = p.ended, time.Time{}
+	}
+	return p
 }
 
 // preset is a period that depends on the current time.
@@ -153,7 +166,7 @@ func (p preset) whole(step report.Bucket, now time.Time) period {
 	case report.Week:
 		q.From = report.DaysAfter(q.To, -(p.days+3)/7*7)
 	default:
-		q.From = report.DaysAfter(q.To, -p.days)
+		q.From = explain.LastDays(now, p.days).From
 	}
 	return q
 }
@@ -171,14 +184,16 @@ func (p period) in(step report.Bucket, now time.Time) period {
 }
 
 // untilNow returns the period with the rest of today, if it ends earlier only to have whole days or weeks.
+// Its start stays, so that "28 days" begins on the same day on every page.
 func (p period) untilNow(now time.Time) period {
 	of := presetOf(p.Key)
 	if p.current(now) || of.days == 0 && (of.months == 0 || of.last) {
 		return p
 	}
-	if p.To = report.DaysAfter(now.In(p.Zone), 1); of.days > 0 {
-		p.From = p.Step.Next(p.From)
+	if of.days > 0 {
+		p.ended = p.To
 	}
+	p.To = report.DaysAfter(now.In(p.Zone), 1)
 	return p
 }
 
@@ -226,6 +241,7 @@ func (p period) days() int { return report.WholeDays(p.From, p.To) }
 // shifted returns the period n lengths later, or earlier for n < 0. Days stay whole when clocks
 // change.
 func (p period) shifted(n int) period {
+	p = p.named()
 	q := p
 	q.Key = customPeriod
 	if p.Key == todayPeriod {
@@ -252,10 +268,10 @@ func (p period) months() int {
 		return of.months
 	case p.Key == twelveMonths:
 		return 12
-	case p.days() == 0 || p.From.Day() != 1 || p.To.Day() != 1 || of.days > 0 && p.Step != report.Month:
+	case of.days > 0 && p.Step != report.Month:
 		return 0
 	}
-	return (p.To.Year()-p.From.Year())*12 + int(p.To.Month()-p.From.Month())
+	return explain.WholeMonths(p.named().span())
 }
 
 // comparison is what a period is compared with, as the URL parameter "compare".
@@ -270,40 +286,28 @@ const (
 // compared returns the period to compare with, and its name: "previous 28 days". It has the same
 // weekdays, except that months are compared with months. ok is false if none exists.
 func (p period) compared(with comparison) (q period, name string, ok bool) {
-	months, days := p.months(), p.days()
-	q = p
+	q = p.named()
 	q.Key = customPeriod
 	if with == withNothing || p.Key == allTime {
 		return q, "", false
 	}
-	if months > 0 {
-		name = "previous " + p.Length()
-		if with == withLastYear {
-			if name = "same months a year before"; months == 1 {
-				name = "same month a year before"
-			}
-			months = 12
-		}
-		q.From = monthsAfter(p.From, -months)
-		q.To = monthsAfter(p.To, -months)
-		if day := p.To.Day(); day > 1 { // the month isn't over, and the other may be shorter
-			q.To = timex.Earliest(report.DaysAfter(q.To, day-1), monthsAfter(q.To, 1))
-		}
-		return q, name, true
-	}
-	back := max((days+6)/7*7, 7)
-	if days == 0 {
-		back = max((int(p.To.Sub(p.From).Hours()/24)+6)/7*7, 7)
-	}
-	switch {
+
+	earlier, name := explain.Previous(p.span()), "previous "+p.Length()
+	switch months := p.months(); {
+	case months == 1 && with == withLastYear:
+		earlier, name = explain.MonthsBefore(p.span(), 12), "same month a year before"
+	case months > 1 && with == withLastYear:
+		earlier, name = explain.MonthsBefore(p.span(), 12), "same months a year before"
+	case months > 0:
+		earlier = explain.MonthsBefore(p.span(), months)
 	case with == withLastYear:
-		back, name = 364, "same weekdays a year before"
-	case days >= 7:
-		name = "previous " + p.Length()
-	default:
+		earlier, name = explain.WeeksBefore(p.span(), 52), "same weekdays a year before"
+	case !p.ended.IsZero():
+		earlier = explain.WeeksBefore(p.span(), q.days()/7)
+	case p.days() < 7:
 		name = "same time a week before"
 	}
-	q.From, q.To = daysBefore(p.From, back), daysBefore(p.To, back)
+	q.From, q.To = earlier.From, earlier.To
 	return q, name, true
 }
 
@@ -323,14 +327,6 @@ func (p period) byDate(earlier period, counts []int64) []int64 {
 		placed = append(placed, n)
 	}
 	return placed
-}
-
-// daysBefore returns the same time of day n days before.
-func daysBefore(t time.Time, n int) time.Time {
-	if t.Equal(report.DaysAfter(t, 0)) {
-		return report.DaysAfter(t, -n)
-	}
-	return t.AddDate(0, 0, -n)
 }
 
 // soFar returns the part of the period that corresponds to the part of the page's one until now.
@@ -368,6 +364,10 @@ func (p period) values() [][2]string {
 
 // String returns the period for people: "28 Oct – 24 Nov 2026".
 func (p period) String() string {
+	if !p.ended.IsZero() {
+		return p.named().String() + " and " + map[report.Bucket]string{report.Day: "today", report.Week: "this week", report.Month: "this month"}[p.Step]
+	}
+
 	first, last, layout := p.From, p.To, ", 15:04"
 	if p.days() > 0 {
 		last, layout = report.DaysAfter(last, -1), ""
@@ -383,6 +383,7 @@ func (p period) String() string {
 
 // Length returns the length of the period: "28 days".
 func (p period) Length() string {
+	p = p.named()
 	switch months, days := p.months(), p.days(); {
 	case p.Key == todayPeriod || months == 0 && days == 1:
 		return "day"

@@ -113,9 +113,6 @@ func (st state) stepLinks() (links []page.Link) {
 
 var senderSlots = map[string]int{report.Person: peopleSlot, report.Automation: automationSlot, "": greySlot}
 
-// minUnknown is the share in percent from which unknown senders have a line.
-const minUnknown = 5
-
 // bySender returns the counts of each bucket, and a line for each sender. There are no lines if the page shows
 // the total or one sender, or if no sender is known.
 func (s *handler) bySender(ctx context.Context, st state) (lines []line, all []int64, err error) {
@@ -137,7 +134,7 @@ func (s *handler) bySender(ctx context.Context, st state) (lines []line, all []i
 			lines = append(lines, l)
 		}
 	}
-	if len(lines) > 0 && 100*sum(unknown) >= minUnknown*sum(all) {
+	if len(lines) > 0 && sum(unknown) > 0 { // or the lines wouldn't add up to the total
 		lines = append(lines, line{Slot: greySlot, Label: display.Unknown, Counts: unknown})
 	}
 	return lines, all, nil

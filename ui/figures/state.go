@@ -209,7 +209,7 @@ func (st state) base() string {
 // pairs returns the state as URL parameters in a fixed order, without default values.
 func (st state) pairs() [][2]string {
 	var v [][2]string
-	if st.list != "" && st.pkg != nil && st.secret == "" {
+	if (st.list != "" || st.company != "") && st.pkg != nil && st.secret == "" {
 		v = append(v, [2]string{"in", st.pkg.ID})
 	}
 	if st.pkg == nil {
@@ -367,14 +367,20 @@ func (st state) from(sender string) state {
 	return st.withFilters(append(slices.Clip(st.filters), report.Filter{Dimension: report.BySender, Values: []string{sender}}))
 }
 
-// sender returns the known sender that the filters select, or "".
-func (st state) sender() string {
+// chosenSender returns the one sender that the filters select, which is "" for unknown ones.
+func (st state) chosenSender() (sender string, ok bool) {
 	for _, f := range st.filters {
 		if f.Dimension == report.BySender && !f.Exclude && len(f.Values) == 1 {
-			return f.Values[0]
+			return f.Values[0], true
 		}
 	}
-	return ""
+	return "", false
+}
+
+// sender returns the known sender that the filters select, or "".
+func (st state) sender() string {
+	sender, _ := st.chosenSender()
+	return sender
 }
 
 func (st state) withRelease(version string) state {

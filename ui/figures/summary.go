@@ -57,8 +57,13 @@ func (s *handler) explained(ctx context.Context, st state) (explain.Result, erro
 			return r, nil
 		}
 		began, err := s.beganAfter(ctx, before)
-		if gone, err := expired(err); began || gone || err != nil {
+		if gone, err := expired(err); gone || err != nil {
 			return r, err
+		}
+		if began {
+			totals, err := s.opts.Reports.Totals(ctx, before)
+			_, err = expired(err)
+			return explain.Incomplete("the "+st.than(), figure(totals, st.measure.Key)), err
 		}
 		if st.period.days() > 0 && !st.period.To.After(st.now) && st.measure.Key != report.UniqueSources {
 			r, err = s.explainer(st).Explain(ctx, st.query(), report.Span{From: before.From, To: before.To}, "the "+st.than())

@@ -24,7 +24,8 @@ type chip struct {
 
 func (st state) chips(names namer) []chip {
 	var chips []chip
-	if st.list == "/events" && st.pkg != nil {
+	isList := st.list == "/events" || st.list == "/companies" || st.company != ""
+	if isList && st.pkg != nil && page.ChosenOwner(names.cat, st.user, st.owner) == st.owner { // guests have a menu instead
 		all := st
 		all.pkg = nil
 		chips = append(chips, chip{Name: "Package", Value: display.PackageName(st.pkg), Remove: all.href()})
@@ -54,6 +55,7 @@ func (st state) chips(names namer) []chip {
 
 // toolbar has the filters and the period above the statistics.
 type toolbar struct {
+	Packages []page.Link // see [handler.guestToolbar]
 	Chips    []chip
 	Clear    string      // address without any filter
 	Senders  []page.Link // links to all requests, those by people and those by automation

@@ -236,7 +236,7 @@ func fieldText(e *access.FieldError) string {
 type accountPage struct {
 	page.Layout
 	*page.Refused // never nil
-	Own           access.Account
+	Own           page.Presence
 	Picture       template.HTML // QR code of the app's secret
 	Grouped       string        // the app's secret in groups
 	Sessions      []sessionRow
@@ -283,7 +283,7 @@ func (s *handler) account(w http.ResponseWriter, r *http.Request, user *catalog.
 		s.AskToSignIn(w, r)
 		return nil
 	}
-	data := accountPage{Layout: s.Layout(r, user, "Your account", "account"), Refused: cmp.Or(no, &page.Refused{}), Own: a}
+	data := accountPage{Layout: s.Layout(r, user, "Your account", "account"), Refused: cmp.Or(no, &page.Refused{}), Own: page.Presence{Account: a}}
 	data.Path = "/account"
 	if no == nil {
 		data.Done = done[r.URL.Query().Get("done")]

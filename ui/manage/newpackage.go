@@ -34,6 +34,7 @@ type packageEditPage struct {
 	Form        packageForm
 	Owners      []string
 	MayAddOwner bool     // saving can also create the owner
+	Fixed       bool     // the user may not change the name, domains and paths
 	Claimed     []string // suggested domains
 	Preview     packagePreview
 	Mistakes    mistakes
@@ -174,6 +175,7 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 	if data.Form.Version != 0 {
 		if p := s.Catalog().Package(data.Form.ID); p != nil {
 			data.Href, data.Before = display.PackagePath(p), p.Name
+			data.Fixed = !s.MayChangeAddresses(user, p)
 			title = "Edit " + display.PackageName(p)
 		}
 	} else {
@@ -189,6 +191,9 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 		data.Path = "/"
 	}
 	data.Owners = withCurrent(s.EditableOwners(user), data.Form.Owner)
+	if data.Fixed {
+		data.Owners = nil
+	}
 	data.MayAddOwner = data.Form.Version == 0 && s.mayAddOwner(user)
 	for d := range s.Catalog().DomainsOf(data.Form.Owner) {
 		if s.MayEdit(user, d.Owner) { // not for admins of only this package

@@ -80,7 +80,7 @@ func (s *handler) organization(w http.ResponseWriter, r *http.Request, user *cat
 	data := organizationPage{
 		Layout: s.Layout(r, user, org.Name, "people"), Tabs: organizationTabs(org.Name, role, organizationPath(org.Name)),
 		Refused: no, Done: peopleDone[r.URL.Query().Get("done")], Org: org, Role: role,
-		ByHand: membersByHand(org.Name, role),
+		ByHand: membersByHand(org.Name, user.Name, role),
 	}
 	data.Path = organizationPath(org.Name)
 	owners := 0
@@ -138,11 +138,11 @@ func (s *handler) organization(w http.ResponseWriter, r *http.Request, user *cat
 	return s.Render(w, r, page.StatusOf(no), "organization.gohtml", data)
 }
 
-func membersByHand(org string, role catalog.Role) []page.ByHand {
+func membersByHand(org, user string, role catalog.Role) []page.ByHand {
 	api := "/v2/organizations/" + org
 	list := []page.ByHand{{What: "List members", Command: "tallygate get member " + org, API: "GET " + api + "/members"}}
 	if !role.Includes(catalog.RoleAdmin) {
-		return append(list, page.ByHand{What: "Leave", Command: "tallygate delete member " + org + " YOU", API: "DELETE " + api + "/members/YOU"})
+		return append(list, page.ByHand{What: "Leave", Command: "tallygate delete member " + org + " " + user, API: "DELETE " + api + "/members/" + user})
 	}
 	return append(
 		list,

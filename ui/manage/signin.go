@@ -57,12 +57,30 @@ func (s *handler) signIn(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if message == "" && data.ByToken {
-		message = "This token is not valid. It may be mistyped, revoked or expired, or it lacks the scope “read”."
+		message = s.tokenRefusal(strings.TrimSpace(r.PostFormValue("token")))
 	} else if message == "" {
 		message = "The name or password is wrong."
 	}
 	data.Message = message
 	return s.Render(w, r, status, "sign-in.gohtml", data)
+}
+
+// tokenRefusal returns why a token can't open a session. Who has the secret may know that.
+func (s *handler) tokenRefusal(secret string) string {
+	view := s.Catalog()
+	token := view.TokenByHash(access.Hash(secret))
+	id, valid := s.Access.Token(secret)
+	switch {
+	case valid && !id.User.Operator:
+		return "This token works in the API and the command line, but only an operator’s token can sign in here. Sign in with your password, or ask an operator for a sign-in link."
+	case valid:
+		return "This token lacks the scope “read”. Create one that has it."
+	case token == nil:
+		return "This token is not valid. It is mistyped, or was revoked."
+	case view.IsDisabled(token.UserID):
+		return "The user of this token is disabled. Ask an operator to enable the account."
+	}
+	return "This token expired on " + token.ExpiresAt.UTC().Format("2 January 2006") + ". Create a new one."
 }
 
 // refusal returns the status and, for common errors, the message about a failed sign-in. It

@@ -17,7 +17,8 @@ import (
 type setupPage struct {
 	page.Layout
 	address.Status
-	Refused *page.Refused
+	Refused  *page.Refused
+	Presence page.Presence
 
 	ShowForm bool   // shows the question
 	Typed    string // in its field
@@ -32,7 +33,7 @@ func (s *handler) setupPage(w http.ResponseWriter, r *http.Request, user *catalo
 	if !user.Operator {
 		return &page.Error{Status: http.StatusForbidden, Title: "Only an operator can set the gateway’s address", Detail: "Ask one to open this page, or to run: tallygate setup"}
 	}
-	data := setupPage{Layout: s.Layout(r, nil, "Address", ""), Refused: no, Packages: s.Catalog().Count(catalog.KindPackage) > 0}
+	data := setupPage{Layout: s.Layout(r, nil, "Address", ""), Refused: no, Presence: s.Presence(r), Packages: s.Catalog().Count(catalog.KindPackage) > 0}
 	if err := s.Ask(r, http.MethodGet, "/v1/address", nil, &data.Status); err != nil {
 		return err
 	}

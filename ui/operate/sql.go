@@ -58,9 +58,9 @@ type sqlResult struct {
 
 // examples are additional to those of the views.
 var examples = []starter{
-	{Name: "Downloads per day", Query: "SELECT time::DATE AS day, count(*) AS downloads\nFROM downloads\nWHERE time > now()::TIMESTAMP - INTERVAL 28 DAYS\nGROUP BY day ORDER BY day"},
-	{Name: "Downloads per local day", Query: "SELECT (time AT TIME ZONE 'UTC' AT TIME ZONE 'Europe/Berlin')::DATE AS day, count(*) AS downloads\nFROM downloads\nWHERE time > now()::TIMESTAMP - INTERVAL 28 DAYS\nGROUP BY day ORDER BY day"},
-	{Name: "Versions of one package", Query: "SELECT version, count(*) AS downloads, count(DISTINCT origin_id) AS sources\nFROM downloads\nWHERE package = 'rocket'\nGROUP BY version ORDER BY downloads DESC LIMIT 20"},
+	{Name: "Downloads per day", Query: "SELECT time::DATE AS day, count(*) AS downloads\nFROM downloads\nWHERE time >= current_date - 28 AND time < current_date\nGROUP BY day ORDER BY day"},
+	{Name: "Downloads per local day", Query: "SELECT (time AT TIME ZONE 'UTC' AT TIME ZONE 'Europe/Berlin')::DATE AS day, count(*) AS downloads\nFROM downloads\nWHERE (now() AT TIME ZONE 'Europe/Berlin')::DATE - day BETWEEN 1 AND 28\nGROUP BY day ORDER BY day"},
+	{Name: "Versions by package", Query: "SELECT package, version, count(*) AS downloads, count(DISTINCT origin_id) AS sources\nFROM downloads\nGROUP BY ALL ORDER BY downloads DESC LIMIT 20"},
 	{Name: "Failed requests", Query: "SELECT status, domain, path, count(*) AS requests, max(time) AS last\nFROM events\nWHERE status >= 400\nGROUP BY ALL ORDER BY requests DESC LIMIT 50"},
 	{Name: "Events per node", Query: "SELECT region, node, count(*) AS events, max(time) AS newest\nFROM events\nWHERE time > now()::TIMESTAMP - INTERVAL 1 DAY\nGROUP BY ALL ORDER BY events DESC"},
 }
@@ -71,16 +71,30 @@ var examples = []starter{
 func (s *handler) sqlScope(r *http.Request, user *catalog.User) (scope sql.Scope, owners []string) {
 	view, owner := s.Catalog(), ""
 	if !user.Operator {
-		owners = page.OwnersOf(view, user)
-		for p := range view.PermissionsOfUser(user.ID) {
-			if pkg := view.Package(p.PackageID); pkg != nil && !slices.Contains(owners, pkg.Owner) {
-				owners = append(owners, pkg.Owner)
-			}
-		}
-		owner = owners[max(slices.Index(owners, r.FormValue("owner")), 0)]
+		owners, owner = sqlOwners(view, user, r.FormValue("owner"))
 	}
 	scope, _ = sql.ScopeOf(view, access.Identity{User: user}, owner) // if it refuses, the scope has no rows
 	return scope, owners
+}
+
+// sqlOwners returns the owners whose events a member can query, and the one to show. On other pages, shared packages
+// are part of the user's account. If it has no others, their first owner takes its place.
+func sqlOwners(view *catalog.View, user *catalog.User, asked string) (owners []string, chosen string) {
+	owners = page.OwnersOf(view, user)
+	account := len(owners) - 1
+	for p := range view.PermissionsOfUser(user.ID) {
+		if pkg := view.Package(p.PackageID); pkg != nil && !slices.Contains(owners, pkg.Owner) {
+			owners = append(owners, pkg.Owner)
+		}
+	}
+
+	if len(owners) > account+1 && !page.HasPackages(view, user.Name) {
+		owners = slices.Delete(owners, account, account+1)
+		if asked == user.Name {
+			return owners, owners[account]
+		}
+	}
+	return owners, owners[max(slices.Index(owners, asked), 0)]
 }
 
 // sqlPage shows the editor. Without JavaScript, it also runs the query.

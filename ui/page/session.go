@@ -22,6 +22,7 @@ const (
 	DeviceCookie   = "tallygate-device"    // see [access.Opened]
 	ProviderCookie = "tallygate-provider-" // prefix; state of one sign-in at the identity provider
 	VersionCookie  = "tallygate-version"   // of the catalog after the browser's last change
+	ZoneCookie     = "tallygate-zone"      // time zone of the statistics, unless it is UTC
 )
 
 // versionLifetime is how long a change of the browser may take to reach all nodes.
@@ -254,13 +255,21 @@ func OwnersOf(cat *catalog.View, user *catalog.User) []string {
 // OwnersInUse is [OwnersOf] without the user, if the user has organizations but no packages.
 func OwnersInUse(cat *catalog.View, user *catalog.User) []string {
 	owners := OwnersOf(cat, user)
-	for range cat.PackagesOf(user.Name) {
+	if HasPackages(cat, user.Name) {
 		return owners
 	}
 	for range cat.PermissionsOfUser(user.ID) {
 		return owners
 	}
 	return owners[:max(len(owners)-1, 1)]
+}
+
+// HasPackages reports whether an owner has any package.
+func HasPackages(cat *catalog.View, owner string) bool {
+	for range cat.PackagesOf(owner) {
+		return true
+	}
+	return false
 }
 
 // ImpliedOwner returns the owner that a user's links needn't name. They name every organization, so
@@ -318,6 +327,12 @@ func (s *Site) EditablePackage(user *catalog.User, id string) (*catalog.Package,
 // MayEdit reports whether a user may change an owner's objects.
 func (s *Site) MayEdit(user *catalog.User, owner string) bool {
 	return user.Operator || s.Catalog().Role(user.ID, owner).Includes(catalog.RoleAdmin)
+}
+
+// MayChangeAddresses reports whether an admin of a package may also change its name, domains and paths. The packages
+// of an organization share its domains, so the catalog leaves that to the organization's admins.
+func (s *Site) MayChangeAddresses(user *catalog.User, p *catalog.Package) bool {
+	return s.MayEdit(user, p.Owner) || s.Catalog().Organization(p.Owner) == nil
 }
 
 // EditableOwners returns the owners for whom a user may create objects, the default first. For

@@ -124,7 +124,7 @@ func (s *Site) SignedIn(h func(http.ResponseWriter, *http.Request, *catalog.User
 			s.AskToSignIn(w, r)
 			return nil
 		}
-		return h(w, s.rotate(w, r), user)
+		return h(w, s.withZone(w, s.rotate(w, r)), user)
 	})
 }
 

@@ -34,7 +34,6 @@ func (s *Pages) repository(w http.ResponseWriter, r *http.Request, user *catalog
 	for _, e := range data.Entries {
 		name = cmp.Or(name, e.Name)
 	}
-	data.Account = s.account(r)
 	data.Command, data.Taken = s.Gateway.Apt(p, name)
 	return s.Render(w, r, page.StatusOf(no), "apt.gohtml", data)
 }

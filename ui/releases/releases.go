@@ -40,8 +40,7 @@ type Pages struct {
 	Reports figures.Reports
 	Manage  manage.Options
 
-	// ByVersion returns the head and the chart of the list.
-	ByVersion func(*http.Request, *catalog.User, *catalog.Package) figures.ByVersion
+	figures.ForReleases
 
 	Wait time.Duration // for reports; then a page is shown without its figures
 }
@@ -63,7 +62,7 @@ func (s *Pages) Register(mux *http.ServeMux) {
 }
 
 const (
-	days        = 28   // of the downloads in lists
+	days        = 28   // in which a version counts as in use
 	maxVersions = 1000 // whose downloads are read
 	maxLinked   = 50   // versions in the filter of a link
 	newest      = 10   // releases that are listed at first
@@ -74,9 +73,10 @@ type frame struct {
 	page.Layout
 	Package   *catalog.Package
 	MayEdit   bool
+	MaySwitch bool // the user may also add and remove paths, such as those of the installer
 	Refused   *page.Refused
-	Unreached []string      // owners who get no messages
-	Account   *accountState // only on pages with an approval
+	Unreached []string // owners who get no messages
+	Presence  page.Presence
 }
 
 // open returns the frame of a page about the request's package.
@@ -87,7 +87,10 @@ func (s *Pages) open(r *http.Request, user *catalog.User, title string, no *page
 	}
 	_, err = s.EditablePackage(user, p.ID)
 	layout := s.Layout(r, user, title+" · "+display.PackageName(p), "overview")
-	return frame{Layout: layout, Package: p, MayEdit: err == nil, Refused: no, Unreached: s.Manage.Notify.Unreached(p)}, nil
+	return frame{
+		Layout: layout, Package: p, MayEdit: err == nil, MaySwitch: err == nil && s.MayChangeAddresses(user, p),
+		Refused: no, Unreached: s.Manage.Notify.Unreached(p), Presence: s.Presence(r),
+	}, nil
 }
 
 // link returns the URL of a page about a package.
@@ -95,7 +98,7 @@ func link(path string, p *catalog.Package, more ...[2]string) string {
 	return display.URL("/releases/"+path, append([][2]string{{"package", p.ID}}, more...))
 }
 
-// recent returns the query for the downloads of the last days, which are those of a package's page.
+// recent returns a query that includes today, for what is in use now. Lists of downloads use LastDays instead.
 func (s *Pages) recent(p *catalog.Package) report.Query {
 	end := s.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, 1)
 	return report.Query{Owner: p.Owner, PackageID: p.ID, From: end.AddDate(0, 0, -days), To: end, Measure: report.Downloads}
@@ -132,8 +135,10 @@ type listPage struct {
 	frame
 	Attention page.Attention
 	figures.ByVersion
-	Headline, Detail string // how fast the newest version spreads
-	Installations    int64  // with a vulnerable version
+	lastDays         report.Query // of the downloads in lists
+	Dates            string       // its period
+	Headline, Detail string       // how fast the newest version spreads
+	Installations    int64        // with a vulnerable version
 	Users            users
 	Count            int64 // releases
 	Open             int   // the row whose files are shown
@@ -167,6 +172,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		return err
 	}
 	p, data := f.Package, listPage{frame: f, ByVersion: s.ByVersion(r, user, f.Package), Columns: 2}
+	data.lastDays, data.Dates = s.LastDays(r, user, p)
 	all, err := s.Finder.Releases(r.Context(), p)
 	data.Missing = whyMissing(p, len(all), err)
 	for _, stop := range p.Withdrawn { // its host may have deleted it
@@ -182,7 +188,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	var weeks []report.ValueSeries
 	var reports errgroup.Group
 	reports.Go(func() (err error) {
-		downloads, err = s.Reports.Top(ctx, s.recent(p), report.ByVersion, maxVersions)
+		downloads, err = s.Reports.Top(ctx, data.lastDays, report.ByVersion, maxVersions)
 		return err
 	})
 	reports.Go(func() (err error) {

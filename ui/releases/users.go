@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -40,7 +39,7 @@ type userRow struct {
 
 // users returns who has downloaded the versions of data's package. Versions below established are old.
 func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Row, established, line string) (u users) {
-	p, q := data.Package, s.recent(data.Package)
+	p, q := data.Package, data.lastDays
 	concern := func(version string) adoption.Concern {
 		switch {
 		case s.isVulnerable(p, version):
@@ -97,9 +96,8 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 	return u
 }
 
-// filter returns the URL parameters for the recent downloads of some versions.
+// filter returns the URL parameters for the downloads of some versions. The default period is that of the lists.
 func (s *Pages) filter(p *catalog.Package, versions []string) [][2]string {
-	q := s.recent(p)
 	_, pairs := ofVersions(versions)
-	return slices.Concat([][2]string{{"in", p.ID}, {"from", q.From.Format(time.DateOnly)}, {"to", s.Now().UTC().Format(time.DateOnly)}}, pairs)
+	return slices.Concat([][2]string{{"in", p.ID}}, pairs)
 }

@@ -98,7 +98,7 @@ func (s *Pages) withdrawn(w http.ResponseWriter, r *http.Request, f frame, stop 
 	p, data := f.Package, withdrawnPage{frame: f, Withdrawal: stop}
 	ctx, cancel := context.WithTimeout(r.Context(), s.Wait)
 	defer cancel()
-	data.HasCounts, data.Account = s.countWithdrawn(ctx, &data) == nil, s.account(r)
+	data.HasCounts = s.countWithdrawn(ctx, &data) == nil
 	text := "We withdrew " + p.Name + " " + stop.Version + " on " + stop.At.UTC().Format("2 January 2006, 15:04 MST") + ".\n" + page.Sentence("", "Reason: "+stop.Reason) + "\n"
 	if data.HasCounts && data.Total.Downloads > 0 {
 		text += "It was downloaded " + display.Plural(data.Total.Downloads, "time", "times") + ", first on " + data.Total.First.Format("2 January 2006") +
@@ -142,14 +142,6 @@ func (s *Pages) countWithdrawn(ctx context.Context, data *withdrawnPage) error {
 	data.Days = slices.DeleteFunc(data.Days, func(day report.Point) bool { return day.Count == 0 })
 	slices.Reverse(data.Days)
 	return err
-}
-
-// accountState is how the user proves to be present.
-type accountState struct{ HasPassword, ByToken bool }
-
-func (s *Pages) account(r *http.Request) *accountState {
-	a, _ := s.Access.Account(s.Session(r)) // without a session, the form is refused
-	return &accountState{a.HasPassword, a.ByToken}
 }
 
 func (s *Pages) undo(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
@@ -207,7 +199,6 @@ func (s *Pages) replacement(w http.ResponseWriter, r *http.Request, user *catalo
 	ctx, cancel := context.WithTimeout(r.Context(), s.Wait)
 	defer cancel()
 	data := replacementsPage{frame: f}
-	data.Account = s.account(r)
 	for _, replaced := range problems.Unconfirmed(f.Package, s.Finder.Lists.Of(f.Package)) {
 		title, detail := s.Manage.Notify.DescribeReplaced(ctx, f.Package, replaced)
 		data.Files = append(data.Files, replacedFile{replaced, title, detail})

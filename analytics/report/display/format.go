@@ -22,30 +22,19 @@ func Number(n int64) string {
 	return sign + s
 }
 
-// Compact formats a number in at most five characters: 9,999, 12.3k, 2.21M. It rounds down, so
-// that a total never appears before it is reached.
+// Compact formats a number in at most five characters: 9,999, 12.3k, 2.21M. It rounds to the nearest, and halves up.
 func Compact(n int64) string {
 	if n < 10_000 && n > -10_000 {
 		return Number(n)
 	}
-	v, unit := float64(n), ""
-	for _, u := range []string{"k", "M", "B", "T"} {
-		if v, unit = v/1000, u; math.Abs(v) < 1000 {
-			break
-		}
+
+	// Rounding comes first, because it can lead to the next unit.
+	step := math.Pow10(len(strconv.FormatFloat(math.Abs(float64(n)), 'f', 0, 64)) - 3)
+	v, units := math.Round(float64(n)/step)*step/1000, "kMBTPE"
+	for math.Abs(v) >= 1000 {
+		v, units = v/1000, units[1:]
 	}
-	digits := 2
-	if a := math.Abs(v); a >= 100 {
-		digits = 0
-	} else if a >= 10 {
-		digits = 1
-	}
-	scale := math.Pow(10, float64(digits))
-	s := strconv.FormatFloat(math.Trunc(v*scale)/scale, 'f', digits, 64)
-	if strings.Contains(s, ".") {
-		s = strings.TrimRight(strings.TrimRight(s, "0"), ".")
-	}
-	return s + unit
+	return strconv.FormatFloat(v, 'g', 3, 64) + units[:1]
 }
 
 // Duration formats a duration with one unit.
@@ -89,13 +78,15 @@ func Capital(s string) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-// Percent formats a share. Small shares are "<1%", not 0.
+// Percent formats a share. Only none is 0%, and only all is 100%.
 func Percent(part, whole int64) string {
 	switch p := 100 * float64(part) / float64(max(whole, 1)); {
 	case part == 0:
 		return "0%"
 	case p < 1:
 		return "<1%"
+	case p > 99 && part < whole:
+		return ">99%"
 	default:
 		return strconv.FormatFloat(p, 'f', 0, 64) + "%"
 	}

@@ -1,7 +1,8 @@
 // Package explain says in a few sentences how downloads changed between two periods, and where.
 //
 // [Explain] is a pure function of daily counts and release dates. [Reader] gets those from the store.
-// It would rather name no cause than a wrong one.
+// It would rather name no cause than a wrong one. The pages and the API's summary also choose their periods
+// here, with [LastDays] and [Previous], so that both say the same.
 //
 // # Input
 //
@@ -48,7 +49,9 @@
 //
 //	Downloads are steady.
 //	Downloads fell by 7%. No single cause.
-//	Downloads fell by 19%, all of it automation.            a sender; "most of it" below 95%
+//	Downloads fell by 53%. There are too few downloads to tell why.
+//	Downloads fell by 19%, all of it automation.            a sender; "most of it" below 95%, or if people fell too
+//	Downloads fell by 19% because of automation.            if people rose
 //	Downloads fell by 19%, most of it by people.
 //	Downloads fell by 19%, all of it from Acme.             a value without a sender
 //	Automation fell by 72% when 2.4.0 came out on 24 Nov.   a sender and a release, but no value

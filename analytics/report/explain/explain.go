@@ -112,7 +112,8 @@ func Explain(in Input) Result {
 	}
 
 	sender := anySender
-	if v, found := cause(d.values(Sender, anySender), total, total.change()); found == isCause {
+	v, found := cause(d.values(Sender, anySender), total, total.change())
+	if f.tooFew = found == isTooSmall; found == isCause {
 		sender, f.Sender, f.subject, f.share = v.key, v.key, v, v.change()/total.change()
 	}
 	within := f.subject
@@ -124,6 +125,7 @@ func Explain(in Input) Result {
 		if found == isMove && dimension == Network {
 			break // its country and client would only be what is left of the move
 		}
+		f.tooFew = f.tooFew || found == isTooSmall
 		ok := found == isCause
 		if ok && dimension == Package {
 			f.releasesOf = v.key
@@ -155,8 +157,9 @@ func Explain(in Input) Result {
 type verdict int
 
 const (
-	isNoCause verdict = iota
-	isMove            // another value replaced it
+	isNoCause  verdict = iota
+	isMove             // another value replaced it
+	isTooSmall         // it would be a cause, but so few downloads can change by chance
 	isCause
 )
 
@@ -190,10 +193,15 @@ func cause(values []value, whole value, change float64) (value, verdict) {
 	usual := max(sign*rest.rate(), sign*medianRate(append(others, unlisted)))
 	beyond := sign*v.change() - usual*v.before
 	noise := math.Hypot(v.noise(), rest.noise()*v.before/rest.before)
-	if sign*v.rate() < faster*usual || beyond <= certain*noise {
+	switch {
+	case sign*v.rate() < faster*usual:
 		return v, isNoCause
+	case beyond > certain*noise:
+		return v, isCause
+	case whole.before+whole.now <= few*float64(whole.length):
+		return v, isTooSmall
 	}
-	return v, isCause
+	return v, isNoCause
 }
 
 // medianRate returns the rate of change of the typical download of the earlier period.

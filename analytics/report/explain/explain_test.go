@@ -115,6 +115,8 @@ func TestExplain(t *testing.T) {
 		"the last downloads":     {one, []effect{during(56, length, 0)}, "No downloads, after # before."},
 		"no downloads":           {one, []effect{during(0, length, 0)}, ""},
 		"unknown networks":       {one, []effect{during(56, length, 0, "")}, "Downloads fell by #%. No single cause. Downloads by people fell by #%."},
+		"people go against it":   {one, []effect{during(56, length, .5, auto), during(56, length, 1.03, people)}, "Downloads fell by #% because of automation. Downloads by people rose by 3%."},
+		"people go along":        {one, []effect{during(56, length, 3, auto), during(56, length, 1.03, people)}, "Downloads rose by #%, most of it automation. Downloads by people rose by 3%."},
 		"mostly automation":      {one, []effect{during(56, length, .5, auto), during(56, length, .9, people)}, "Downloads fell by #%, most of it automation. Downloads by people fell by 10%."},
 		"a day before a release": {one, []effect{during(release-1, length, .28, auto)}, "Automation fell by #% when 2.4.0 came out on 24 Nov." + same},
 		"two days before":        {one, []effect{during(release-2, length, .28, auto)}, "Downloads fell by #%, all of it automation." + same},
@@ -140,6 +142,24 @@ func TestTheReleaseJustBeforeAStepIsNamed(t *testing.T) {
 				t.Errorf("of %v: %s", in.Releases, got)
 			}
 			slices.Reverse(in.Releases)
+		}
+	}
+}
+
+func TestFewDownloads(t *testing.T) {
+	for days, want := range map[int]string{
+		4:  "Downloads fell by 53%. There are too few downloads to tell why.",
+		7:  "Downloads fell by 67%. There are too few downloads to tell why.",
+		28: "Downloads fell by 67%, all of it with wget. Downloads with wget stopped.",
+	} {
+		length := max(days, 7)
+		curl, wget := slices.Repeat([]int64{2}, 2*length), slices.Repeat([]int64{4}, days)
+		in := explain.Input{First: first, Before: span(0, length), Period: span(length, 2*length), Series: []explain.Series{
+			{Dimension: explain.Sender, Counts: curl}, {Dimension: explain.Client, Key: "curl", Counts: curl},
+			{Dimension: explain.Sender, Counts: wget}, {Dimension: explain.Client, Key: "wget", Counts: wget},
+		}}
+		if got := explain.Explain(in).String(); got != want {
+			t.Errorf("wget on %d days:\n got %s\nwant %s", days, got, want)
 		}
 	}
 }

@@ -45,6 +45,15 @@ func Total(noun string, now, before int64) Result {
 	return Result{Steady: IsSteady(now, before), Headline: plain(display.Capital(noun) + moved(float64(now), float64(before)) + ".")}
 }
 
+// Incomplete returns the text that replaces a comparison with a period in which counting began. See [CountedBefore].
+// than is the name of that period, and before its count. Without one, it is plain that nothing can be compared.
+func Incomplete(than string, before int64) Result {
+	if before <= 0 {
+		return Result{}
+	}
+	return Result{Headline: plain("No comparison yet."), Details: plain("Counting began during " + than + ", so its numbers may be incomplete.")}
+}
+
 // moved returns the predicate for a change: " fell by 7%".
 func moved(now, before float64) string {
 	percent := int64(math.Round(100 * math.Abs(now-before) / max(before, 1)))
@@ -68,6 +77,12 @@ type finding struct {
 	subject       value   // the cause, or else the total
 	share         float64 // of the change: that of the sender, or else of the value
 	step          *step   // of the subject; may be nil
+	tooFew        bool    // with more downloads, there might be a cause
+}
+
+// peopleDid reports whether the downloads by people changed in the direction of the total (1), or against it (-1).
+func (f finding) peopleDid(direction float64) bool {
+	return !f.people.steady() && direction*f.people.change()*f.total.change() > 0
 }
 
 var prepositions = map[report.Dimension]string{Package: " of ", Network: " from ", Country: " in ", Client: " with "}
@@ -78,7 +93,10 @@ func (f finding) worded(in Input) Result {
 	who := map[string]string{"": all, People: all + " by people", Automation: "Automated " + noun}[f.Sender]
 	name := Text{{Words: prepositions[f.Dimension]}, {f.subject.name, f.Dimension}}
 	total, share := all+moved(f.total.now, f.total.before), ", most of it"
-	if f.share >= 0.95 {
+	switch {
+	case f.Sender == Automation && f.peopleDid(-1):
+		share = " because of" // "all of it" would deny that people changed
+	case f.share >= 0.95 && (f.Sender != Automation || !f.peopleDid(1)):
 		share = ", all of it"
 	}
 	did := plain(moved(f.subject.now, f.subject.before) + ".")
@@ -108,6 +126,8 @@ func (f finding) worded(in Input) Result {
 		r.Headline = plain(total + share + " " + f.subject.name + ".")
 	case f.Dimension != "":
 		r.Headline = plain(total + share + name.String() + ".")
+	case f.tooFew:
+		r.Headline, r.Details = plain(total+"."), plain("There are too few "+noun+" to tell why.")
 	default:
 		r.Headline, r.Details = plain(total+"."), plain("No single cause.")
 	}

@@ -1,4 +1,4 @@
-// Package ranking compares packages by their downloads, for the overview. It needs five queries on daily totals,
+// Package ranking compares packages by their downloads, for the overview. It needs six queries on daily totals,
 // however many packages there are. The caller decides who may see which.
 package ranking
 
@@ -35,6 +35,7 @@ type Row struct {
 
 	// Set by [Reader.Describe].
 	People   int64
+	Unknown  int64     // part of Count whose sender is unknown
 	Weeks    []int64   // whole weeks up to the end of the period; nil: no counts, or expired
 	Version  string    // the latest; may be empty
 	Released time.Time // its release, or else its first download; zero: unknown
@@ -153,12 +154,16 @@ func (r Reader) Describe(ctx context.Context, page []*Row) error {
 		for _, p := range g.packages {
 			only.Values = append(only.Values, p.ID)
 		}
-		var people map[string]int64
+		var people, automation map[string]int64
 		var series []report.ValueSeries
 		var versions []report.Pair
 		all, ctx := errgroup.WithContext(ctx)
 		all.Go(func() (err error) {
 			people, err = r.sums(ctx, g.Where(only).Where(report.Filter{Dimension: report.BySender, Values: []string{report.Person}}))
+			return err
+		})
+		all.Go(func() (err error) {
+			automation, err = r.sums(ctx, g.Where(only).Where(report.Filter{Dimension: report.BySender, Values: []string{report.Automation}}))
 			return err
 		})
 		all.Go(func() (err error) {
@@ -183,6 +188,7 @@ func (r Reader) Describe(ctx context.Context, page []*Row) error {
 		for _, p := range g.packages {
 			row := rows[p.ID]
 			row.People = min(people[p.ID], row.Count)
+			row.Unknown = max(row.Count-row.People-automation[p.ID], 0)
 			row.Version, row.Released = r.latest(p, versions)
 		}
 	}

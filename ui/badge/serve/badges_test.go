@@ -186,16 +186,16 @@ func TestBadgeURLs(t *testing.T) {
 		status    int
 		title     string
 	}{
-		{"downloads by id", "/package/installs-badge/p1", 200, "downloads: 1.2k"},
+		{"downloads by id", "/package/installs-badge/p1", 200, "downloads: 1,234"},
 		{"companies by id", "/package/company-badge/p1", 200, "companies: 7 last month"},
-		{"downloads by name", "/installs-badge/acme/tool?package-type=python", 200, "downloads: 1.2k"},
+		{"downloads by name", "/installs-badge/acme/tool?package-type=python", 200, "downloads: 1,234"},
 		{"companies by name", "/company-badge/acme/tool?package-type=docker", 200, "companies: 7 last month"},
-		{"a name with slashes", "/installs-badge/acme/lib/with/slashes?package-type=file", 200, "downloads: 1.2k"},
-		{"a name with slashes, escaped", "/installs-badge/acme/lib%2Fwith%2Fslashes?package-type=file", 200, "downloads: 1.2k"},
-		{"an id of any characters", "/package/installs-badge/any%20id/at%20all", 200, "downloads: 1.2k"},
-		{"a name beyond ASCII", "/installs-badge/acme/%C3%A4%C3%B6%C3%BC?package-type=npm", 200, "downloads: 1.2k"},
-		{"a name without a type", "/installs-badge/acme/tool", 200, "downloads: 1.2k"},
-		{"the parameter in the spelling of shields.io", "/installs-badge/acme/tool?packageType=python", 200, "downloads: 1.2k"},
+		{"a name with slashes", "/installs-badge/acme/lib/with/slashes?package-type=file", 200, "downloads: 1,234"},
+		{"a name with slashes, escaped", "/installs-badge/acme/lib%2Fwith%2Fslashes?package-type=file", 200, "downloads: 1,234"},
+		{"an id of any characters", "/package/installs-badge/any%20id/at%20all", 200, "downloads: 1,234"},
+		{"a name beyond ASCII", "/installs-badge/acme/%C3%A4%C3%B6%C3%BC?package-type=npm", 200, "downloads: 1,234"},
+		{"a name without a type", "/installs-badge/acme/tool", 200, "downloads: 1,234"},
+		{"the parameter in the spelling of shields.io", "/installs-badge/acme/tool?packageType=python", 200, "downloads: 1,234"},
 		{"an unknown id", "/package/installs-badge/nope", 404, "404: package not found"},
 		{"an unknown owner", "/company-badge/nobody/tool?package-type=docker", 404, "404: package not found"},
 		{"a name of another type", "/company-badge/acme/tool?package-type=file", 404, "404: package not found"},
@@ -664,7 +664,7 @@ func FuzzQueries(f *testing.F) {
 		if w.Code != http.StatusOK {
 			t.Fatalf("status %d", w.Code)
 		}
-		if got := title(t, w.Result()); got != "downloads: 1.2k" && got != "DOWNLOADS: 1.2K" && got != "Downloads: 1.2k" {
+		if got := title(t, w.Result()); got != "downloads: 1,234" && got != "DOWNLOADS: 1,234" && got != "Downloads: 1,234" {
 			t.Errorf("badge text %q", got)
 		}
 	})

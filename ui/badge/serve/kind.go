@@ -2,11 +2,10 @@ package serve
 
 import (
 	"context"
-	"math"
-	"strconv"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
 )
 
 // kind is the number that a badge shows. The file of stored counts contains its text.
@@ -39,9 +38,9 @@ func (k kind) sentBy(sender string) kind {
 	return k
 }
 
-// message returns the text for a number. "1.2k+" means that the number is at least that.
+// message returns the text for a number. "12.3k+" means that the number is at least that.
 func (k kind) message(r *reading) string {
-	text := short(r.Count)
+	text := display.Compact(r.Count)
 	if r.Partial {
 		text += "+"
 	}
@@ -91,22 +90,4 @@ func (k kind) count(ctx context.Context, reports Reports, packageID string, now 
 // month returns the beginning of the calendar month, in UTC.
 func month(t time.Time) time.Time {
 	return report.Month.Start(t.UTC())
-}
-
-// short formats a number with at most four characters, like shields.io: 999, 1.2k, 12k, 3M.
-func short(n int64) string {
-	if n < 1000 {
-		return strconv.FormatInt(n, 10)
-	}
-	// A number that is rounded up to 1000 gets the next unit.
-	v, unit := float64(n), -1
-	for v >= 999.5 {
-		v /= 1000
-		unit++
-	}
-	const units = "kMGTPE"
-	if tenths := math.Round(v * 10); tenths < 100 && math.Mod(tenths, 10) != 0 {
-		return strconv.FormatFloat(tenths/10, 'f', 1, 64) + units[unit:unit+1]
-	}
-	return strconv.FormatFloat(math.Round(v), 'f', 0, 64) + units[unit:unit+1]
 }

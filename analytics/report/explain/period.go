@@ -1,0 +1,72 @@
+package explain
+
+import (
+	"context"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+)
+
+// LastDays returns the last n whole days, in the time zone of now. Today would look like a fall.
+func LastDays(now time.Time, n int) report.Span {
+	return report.Span{From: report.DaysAfter(now, -n), To: report.DaysAfter(now, 0)}
+}
+
+// WholeMonths returns the length of a period in calendar months, or zero if it doesn't consist of whole ones.
+func WholeMonths(p report.Span) int {
+	if report.WholeDays(p.From, p.To) == 0 || p.From.Day() != 1 || p.To.Day() != 1 {
+		return 0
+	}
+	return (p.To.Year()-p.From.Year())*12 + int(p.To.Month()-p.From.Month())
+}
+
+// Previous returns the latest period that ends before p and has the same weekdays.
+func Previous(p report.Span) report.Span {
+	days := report.WholeDays(p.From, p.To)
+	if days == 0 {
+		days = int(p.To.Sub(p.From).Hours() / 24)
+	}
+	return WeeksBefore(p, max((days+week-1)/week, 1))
+}
+
+// WeeksBefore returns the same weekdays and times of day, n weeks earlier.
+func WeeksBefore(p report.Span, n int) report.Span {
+	earlier := func(t time.Time) time.Time {
+		if t.Equal(report.DaysAfter(t, 0)) { // not all days begin at midnight
+			return report.DaysAfter(t, -n*week)
+		}
+		return t.AddDate(0, 0, -n*week)
+	}
+	return report.Span{From: earlier(p.From), To: earlier(p.To)}
+}
+
+// MonthsBefore returns the same dates n months earlier. p begins with a month.
+func MonthsBefore(p report.Span, n int) report.Span {
+	month := func(t time.Time, back int) time.Time {
+		return report.StartOfDay(t.Year(), t.Month()-time.Month(back), 1, t.Location())
+	}
+
+	// If the last month isn't over, the earlier one may have fewer days.
+	end := report.DaysAfter(month(p.To, n), p.To.Day()-1)
+	return report.Span{From: month(p.From, n), To: timex.Earliest(end, month(p.To, n-1))}
+}
+
+// SeriesReader returns counts over time. See [report.Reader].
+type SeriesReader interface {
+	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
+}
+
+// CountedBefore reports whether a query's owner or package has any count before its period, regardless of its filters.
+// If not, counting may have begun in the period, and a comparison with it would show growth that never happened.
+func CountedBefore(ctx context.Context, reports SeriesReader, q report.Query) (bool, error) {
+	q.From, q.To = time.Time{}, q.From
+	q.Zone, q.Filters = time.UTC, nil // lets reports use daily totals
+	for _, q.Measure = range []report.Measure{report.Downloads, report.Views, report.Events} {
+		points, err := reports.Series(ctx, q, report.Month)
+		if err != nil || len(points) > 0 {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}

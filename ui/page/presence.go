@@ -1,0 +1,30 @@
+package page
+
+import (
+	"net/http"
+
+	"github.com/tallygate/tallygate/cluster/access"
+)
+
+// Presence says how users can show that they are at the browser, which some changes require: with their password or,
+// without one, by having just signed in. Pages ask it, so that they offer no form that will be refused.
+type Presence struct{ access.Account }
+
+// Presence returns that of the request's session. Without a session, it proves nothing.
+func (s *Site) Presence(r *http.Request) Presence {
+	account, _ := s.Access.Account(s.Session(r)) // the zero value is refused
+	return Presence{account}
+}
+
+// CanProve reports whether a change that requires presence can succeed.
+func (p Presence) CanProve() bool { return !p.ByToken && (p.HasPassword || p.JustSignedIn) }
+
+// NeedsPassword reports whether the user can only sign in with an operator's link.
+func (p Presence) NeedsPassword() bool {
+	return p.User != nil && !p.ByToken && !p.HasPassword && p.Provider == ""
+}
+
+// NewLink returns the command that creates a sign-in link for the user.
+func (p Presence) NewLink() Command {
+	return Command{ID: "link-command", Label: "Command that creates a sign-in link", Text: "tallygate user sign-in-link " + Quote(p.User.Name)}
+}
