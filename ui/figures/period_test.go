@@ -231,7 +231,7 @@ func TestMonthsAreComparedAtTheirEdges(t *testing.T) {
 
 func TestListsOfEventsIncludeToday(t *testing.T) {
 	for s, want := range map[string]string{
-		"period=7d": "18 Nov – 24 Nov 2026", "period=90d": "31 Aug – 24 Nov 2026", "period=this-month": "1 Nov – 24 Nov 2026",
+		"period=7d": "17 Nov – 23 Nov 2026 and today", "period=90d": "24 Aug – 22 Nov 2026 and this week", "period=this-month": "1 Nov – 24 Nov 2026",
 		"period=last-month": "1 Oct – 31 Oct 2026", "from=2026-11-17&to=2026-11-23": "17 Nov – 23 Nov 2026",
 	} {
 		if got := stateOf(t, s).untilNow().period.String(); got != want {

@@ -369,7 +369,12 @@ func accountRefused(w http.ResponseWriter, part string, err error) error {
 	return no
 }
 
-func (s *handler) changePassword(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
+func (s *handler) changePassword(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	next := "/account?done=password"
+	if user.Operator && s.Presence(r).NeedsPassword() && s.FirstRun != nil && s.FirstRun() {
+		next = "/setup" // which has sent the operator here
+	}
+
 	opened, err := s.Access.ChangePassword(r.Context(), s.visit(r), s.Session(r), r.PostFormValue("current"), r.PostFormValue("password"))
 	if err == nil {
 		s.SetCookie(w, r, page.SessionCookie, opened.Secret, opened.Expires)
@@ -377,7 +382,7 @@ func (s *handler) changePassword(w http.ResponseWriter, r *http.Request, _ *cata
 			s.SetCookie(w, r, page.DeviceCookie, opened.Device, opened.DeviceExpires)
 		}
 	}
-	return "/account?done=password", accountRefused(w, "password", err)
+	return next, accountRefused(w, "password", err)
 }
 
 func (s *handler) beginFactor(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {

@@ -3,6 +3,8 @@ package page
 import (
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -14,10 +16,11 @@ const (
 )
 
 // withZone remembers the time zone in the URL of a page, or returns the request with the remembered one if it has
-// none. Panels are left alone: they belong to a page that may have been opened before the last choice.
+// none. Panels and files are left alone: they belong to a page that may have been opened before the last choice.
 func (s *Site) withZone(w http.ResponseWriter, r *http.Request) *http.Request {
-	isPage := r.Method == http.MethodGet && r.Header.Get("HX-Request") == "" && r.URL.Path != "/live"
-	if !isPage {
+	first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	isPart := r.Header.Get("HX-Request") != "" || slices.Contains([]string{"panel", "download", "live"}, first)
+	if isPart || r.Method != http.MethodGet {
 		return r
 	}
 

@@ -130,7 +130,7 @@ func TestEventsArePagedByTime(t *testing.T) {
 	equal(t, "link to earlier events", d.link("Earlier"), first+"&before=2026-11-24T15%3A01%3A49.37Z&id=0199-0099")
 	reports.Take()
 	d = s.see(d.link("Earlier")).lacks("Earlier")
-	equal(t, "query", reports.Take(), []string{"Events [version path owner package_id uncounted] 0199-0099 101 of downloads 2026-10-28..2026-11-25 client=docker"})
+	equal(t, "query", reports.Take(), []string{"Events [version path owner package_id uncounted] 0199-0099 101 of downloads 2026-10-27..2026-11-25 client=docker"})
 	equal(t, "rows of the last page", len(d.all("time")), 1)
 	equal(t, "link to the first page", d.link("Newest"), first)
 }

@@ -3,6 +3,7 @@ package pagetest
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"slices"
 	"testing"
 
@@ -34,7 +35,9 @@ func TestErasuresAreRefusedWithTheReason(t *testing.T) {
 	s.send(s.see(eraseEmail), http.StatusUnprocessableEntity, "typed", "email", "current", fake.Password).want("delete that exclusion first")
 
 	byToken := s.visitor().readOnly()
-	byToken.send(byToken.see(eraseEmail), http.StatusForbidden, "typed", "email", "current", fake.Password).want("A token can’t do this.")
+	byToken.see(eraseEmail).want("a token can’t do this").lacks("to confirm")
+	form := url.Values{"in": {"p-agent"}, "variable": {"email"}, "typed": {"email"}, "current": {fake.Password}}
+	byToken.submit("/erasures/new", form, http.StatusForbidden).want("A token can’t do this.")
 	equal(t, "erasures", s.erasures(), 0)
 }
 

@@ -101,12 +101,12 @@ func TestNewExclusionsHaveTheChosenPeriod(t *testing.T) {
 		"during=dates&first=2026-11-20&last=":                            {"2026-11-20", ""},
 		"during=dates&first=2026-10-25&last=2026-10-25&tz=Europe/Berlin": {"2026-10-24T22:00:00Z", "2026-10-25T23:00:00Z"},
 	} {
-		v := s.see("/exclusions/new?client=curl&" + query).fields(".fields")
+		v := s.see("/exclusions/new?client=curl&" + query + "&tz=UTC").fields(".fields")
 		equal(t, query, [2]string{v.Get("from"), v.Get("to")}, want)
 	}
 
-	// The list of events shows 28 days including today.
-	equal(t, "first day of the events", s.see(s.see("/events?client=curl").link("Exclude these…")).fields(".fields").Get("from"), "2026-10-28")
+	// The list of events shows 28 days and today.
+	equal(t, "first day of the events", s.see(s.see("/events?client=curl&tz=UTC").link("Exclude these…")).fields(".fields").Get("from"), "2026-10-27")
 }
 
 func TestRowsOfferToExcludeTheirEvents(t *testing.T) {

@@ -91,8 +91,8 @@ func TestPanelsWithUnusualData(t *testing.T) {
 		{"nor are companies", lately, "/companies", "#companies", "CERN", "▲"},
 		{"nor are the days around a release", with(fake.Released, recordedSince(fake.Now.AddDate(0, 0, -35), "")), agentPage + "?release=4.2.1", "#release", "weren’t recorded", "All"},
 		{"a release of yesterday can't be compared yet", fake.Released, agentPage + "?release=4.3.0-rc.1", "#release", "needs seven whole days", "All"},
-		{"the period includes today if recording began yesterday", recordedSince(fake.Now.AddDate(0, 0, -1), ""), chart, ".toolbar-range", "28 Oct – 24 Nov", ""},
-		{"or if that isn't known in time", slow, chart, ".toolbar-range", "28 Oct – 24 Nov", ""},
+		{"the period includes today if recording began yesterday", recordedSince(fake.Now.AddDate(0, 0, -1), ""), chart, ".toolbar-range", "27 Oct – 23 Nov 2026 and today", ""},
+		{"or if that isn't known in time", slow, chart, ".toolbar-range", "27 Oct – 23 Nov 2026 and today", ""},
 		{"but not after two days", recordedSince(fake.Now.AddDate(0, 0, -2), ""), chart, ".toolbar-range", "27 Oct – 23 Nov", ""},
 		{"only unknown values", unknown, chart, "#top-page", "The page of these downloads is unknown.", "geo update"},
 		{"only unknown countries", unknown, chart, "#top-country", "tallygate geo update", "Unknown"},
@@ -247,7 +247,7 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 		}
 	}).as(fake.Operator)
 	d := s.see("/?by=total")
-	if cards := d.within("#cards").texts(".card"); !strings.Contains(cards[0], "12") || !strings.Contains(cards[0], "No comparison") || !strings.Contains(cards[3], "–") || strings.Contains(cards[3], "-1") {
+	if cards := d.within("#cards").texts(".card"); !strings.Contains(cards[0], "12") || !strings.Contains(cards[0], "No comparison") || !strings.Contains(cards[4], "–") || strings.Contains(cards[4], "-1") {
 		t.Errorf("cards %q", cards)
 	}
 	equal(t, "note", d.within("#series").text(".note"), "The events of the previous 28 days have expired.")

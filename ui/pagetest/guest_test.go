@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -41,7 +42,7 @@ func TestGuestSeesNothingElse(t *testing.T) {
 	}).as(fake.Member)
 	paths := strings.Fields(`/?q /packages?q /packages/orbit/file/site?q /packages/orbit/file/site?tab=settings /packages/edit?package=p-site /packages/access?package=p-site
 		/packages/new?q /packages/registry?q /panel/problems?q /panel/packages?q /panel/latest?q /panel/values?dimension=package /search?q=hu /events?q /companies?q
-		/top/package?q /top/domain?q /segments?q /notes?q /domains?q /pixels?q /collections?q /notifications?q /people?q /sql?q /audit?q /account?q /cluster?q
+		/panel/today?q /companies/CERN?q		/top/package?q /top/domain?q /segments?q /notes?q /domains?q /pixels?q /collections?q /notifications?q /people?q /sql?q /audit?q /account?q /cluster?q
 		/history?package=p-site /history?package=p-other /history?domain=d-other /releases?q /releases?package=p-site /releases/apt?package=p-site
 		/releases/installer?package=p-site /badge?package=p-site /organizations/orbit?q /download/top/package?q /?package=p-other`)
 	for _, file := range []string{"files/a", "files/%2E%2E", "other/a"} {
@@ -70,4 +71,72 @@ func TestGuestSeesNothingElse(t *testing.T) {
 	s.post("/sign-out", nil)
 	s.submit("/invitation", url.Values{"secret": {secret}, "name": {"lou"}, "password": {"another long horse"}}, http.StatusForbidden)
 	s.as(fake.Organizer).see("/audit?owner=orbit").want("Changed package nova/site", "Created invitation for orbit/site")
+}
+
+// asGuest signs in the new user gil, who has nothing but a role in some packages of orbit.
+func asGuest(t *testing.T, change func(*fake.World), role catalog.Role, packages ...string) *site {
+	return open(t, func(o *fake.World) {
+		with(change)(o)
+		o.Store.Must(catalog.Op{User: &catalog.User{ID: "u-gil", Name: "gil"}})
+		for _, id := range packages {
+			v := o.Store.View()
+			o.Store.Must(catalog.Op{Permission: v.NewPermission("gil-"+id, v.Package(id), "u-gil", role)})
+		}
+	}).as("gil")
+}
+
+func TestGuestsSeeTheirPackagesEverywhere(t *testing.T) {
+	reports := new(fake.Recorder)
+	s := asGuest(t, record(reports), catalog.RoleMember, "p-site", "p-worker")
+	onlyAbout := func(id, path string) *doc {
+		t.Helper()
+		reports.Take()
+		d := s.see(path)
+		queries := reports.Take()
+		equal(t, path+" has reports", len(queries) > 0, true)
+		for _, q := range queries {
+			if !strings.Contains(q, " orbit "+id) {
+				t.Errorf("%s asks for more than %s: %s", path, id, q)
+			}
+		}
+		return d
+	}
+
+	for _, path := range []string{"/events", "/companies", "/companies/CERN"} {
+		menu := onlyAbout("p-site", path).within("#shared-packages")
+		equal(t, "packages in the menu", menu.linkTexts(), []string{"orbit/site", "orbit/worker"})
+		onlyAbout("p-worker", menu.link("orbit/worker"))
+		s.page(path+"?in=p-agent", http.StatusNotFound)
+	}
+	equal(t, "owner in SQL", s.see("/sql").link("Failed requests")[:len("/sql?owner=orbit")], "/sql?owner=orbit")
+}
+
+func TestAdminsOfOnePackageAreOfferedOnlyWhatTheyMayChange(t *testing.T) {
+	s := asGuest(t, nil, catalog.RoleAdmin, "p-site")
+	edit := s.see("/packages/edit?package=p-site").want("Only admins of orbit").lacks("Add route", "Another domain")
+	equal(t, "the name is read-only", has(edit.within("#name").root, "readonly"), true)
+
+	form := edit.fields("#package-form")
+	form.Set("description", "Our website")
+	s.submit("/packages/edit", form, http.StatusSeeOther).want("Our website")
+
+	for _, path := range []string{"/releases/installer", "/releases/apt"} {
+		s.see(path + "?package=p-site").want("Only admins of orbit").lacks("Switch on")
+	}
+}
+
+func TestAdminsOfOnePackageChangeItsInstallerByAPI(t *testing.T) {
+	s := asGuest(t, func(o *fake.World) {
+		site := *o.Store.View().Package("p-site")
+		site.Installer = &catalog.Installer{Main: new(true)}
+		o.Store.Must(catalog.Op{Package: &site})
+	}, catalog.RoleAdmin, "p-site")
+
+	for installer, want := range map[string]int{`{"program":"two"}`: http.StatusOK, `{"main":false}`: http.StatusForbidden} {
+		body := strings.NewReader(`{"name":"site","installer":` + installer + `}`)
+		request, answer := httptest.NewRequest(http.MethodPut, "/v2/packages/orbit/p-site", body), httptest.NewRecorder()
+		request.Header.Set("Content-Type", "application/json")
+		s.opts.API(s.opts.SignIn("gil")).ServeHTTP(answer, request)
+		equal(t, installer, answer.Code, want)
+	}
 }

@@ -78,7 +78,7 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 		used[pair.Keys[1]] += pair.Count
 	}
 	filter := s.filter(p, slices.SortedFunc(maps.Keys(used), func(a, b string) int { return cmp.Or(cmp.Compare(used[b], used[a]), strings.Compare(a, b)) }))
-	u.Count, u.CSV = int64(len(all)), display.URL("/download/top/company", append(filter, [2]string{"format", "csv"}))
+	u.Count, u.CSV = int64(len(all)), display.URL("/download/top/company", append(filter, [2]string{"format", "csv"}, [2]string{"tz", q.Zone.String()}))
 	for i, user := range all {
 		if user.Concern == adoption.Vulnerable {
 			u.Vulnerable++

@@ -155,8 +155,10 @@ func TestFewDownloads(t *testing.T) {
 		length := max(days, 7)
 		curl, wget := slices.Repeat([]int64{2}, 2*length), slices.Repeat([]int64{4}, days)
 		in := explain.Input{First: first, Before: span(0, length), Period: span(length, 2*length), Series: []explain.Series{
-			{Dimension: explain.Sender, Counts: curl}, {Dimension: explain.Client, Key: "curl", Counts: curl},
-			{Dimension: explain.Sender, Counts: wget}, {Dimension: explain.Client, Key: "wget", Counts: wget},
+			{Dimension: explain.Sender, Counts: curl},
+			{Dimension: explain.Client, Key: "curl", Counts: curl},
+			{Dimension: explain.Sender, Counts: wget},
+			{Dimension: explain.Client, Key: "wget", Counts: wget},
 		}}
 		if got := explain.Explain(in).String(); got != want {
 			t.Errorf("wget on %d days:\n got %s\nwant %s", days, got, want)
