@@ -37,7 +37,7 @@ Downloads rose by 20%.
 ·▁▄█  up to 800 per day
 
 VERSIONS
-  1.2 [2J  1,195  100%
+  1.2 [2J  1,195  >99%
   Unknown      5   <1%
 
 COUNTRIES

@@ -191,7 +191,7 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 		data.Path = "/"
 	}
 	data.Owners = withCurrent(s.EditableOwners(user), data.Form.Owner)
-	if data.Fixed {
+	if p := s.Catalog().Package(data.Form.ID); p != nil && !user.Operator && !s.Catalog().MayGiveAway(user.ID, p) {
 		data.Owners = nil
 	}
 	data.MayAddOwner = data.Form.Version == 0 && s.mayAddOwner(user)

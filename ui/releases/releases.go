@@ -74,6 +74,7 @@ type frame struct {
 	Package   *catalog.Package
 	MayEdit   bool
 	MaySwitch bool // the user may also add and remove paths, such as those of the installer
+	MayKeys   bool // the user may change the keys of the package's owner
 	Refused   *page.Refused
 	Unreached []string // owners who get no messages
 	Presence  page.Presence
@@ -88,7 +89,7 @@ func (s *Pages) open(r *http.Request, user *catalog.User, title string, no *page
 	_, err = s.EditablePackage(user, p.ID)
 	layout := s.Layout(r, user, title+" · "+display.PackageName(p), "overview")
 	return frame{
-		Layout: layout, Package: p, MayEdit: err == nil, MaySwitch: err == nil && s.MayChangeAddresses(user, p),
+		Layout: layout, Package: p, MayEdit: err == nil, MaySwitch: err == nil && s.MayChangeAddresses(user, p), MayKeys: s.MayEdit(user, p.Owner),
 		Refused: no, Unreached: s.Manage.Notify.Unreached(p), Presence: s.Presence(r),
 	}, nil
 }
