@@ -127,8 +127,12 @@ func writeSummary(out io.Writer, name string, s *statistics) error {
 	writeRows(w, "CLIENTS", analytics.ByClient, s.Clients, s.Count())
 	writeRows(w, "COUNTRIES", analytics.ByCountry, s.Countries, s.Count())
 	writeRows(w, "COMPANIES", analytics.ByCompany, s.TopCompanies, s.Count())
+
+	if s.Count() > 0 {
+		fmt.Fprintf(w, "\nPercentages are shares of all %s in this period.\n", s.Measure)
+	}
 	if s.Coverage != nil {
-		fmt.Fprintf(w, "\nThe company is known for %s of the %s.\n", display.Percent(s.Coverage.Company, s.Count()), s.Measure)
+		fmt.Fprintf(w, "The company is known for %s of the %s.\n", display.Percent(s.Coverage.Company, s.Count()), s.Measure)
 	}
 	return w.Flush()
 }

@@ -46,6 +46,7 @@ CLIENTS
 COUNTRIES
   Germany  1,200  100%
 
+Percentages are shares of all downloads in this period.
 The company is known for 0% of the downloads.
 `
 	var got strings.Builder
