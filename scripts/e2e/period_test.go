@@ -72,7 +72,7 @@ func TestOnePeriodHasOneTotal(t *testing.T) {
 		{"lines of the chart", sumOf(chartTable, `<td[^>]*>([\d,]+)</td>`), period},
 		{"CSV of versions", sumOfColumn(t, get("/download/top/version?owner=acme&format=csv"), 1), period},
 		{"stats", sumOf(stats, `(?m)^Downloads +([\d,]+)`), period},
-		{"the example in SQL", n.Count("SELECT sum(downloads)::INT AS n FROM (" + html.UnescapeString(example) + ")"), period},
+		{"the example in SQL", n.Count("SELECT sum(downloads)::INT AS n FROM (%s)", html.UnescapeString(example)), period},
 		{"today", sumOf(get("/panel/today?owner=acme"), `<b>([\d,]+)</b>`), today},
 		{"CSV of events, which includes today", strings.Count(get("/download/events?owner=acme&format=csv"), "\n") - 1, period + today},
 		{"tile of all time", sumOf(get("/panel/cards?owner=acme&period=all"), ">Downloads"+tile), earlier + period + today},
