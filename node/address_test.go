@@ -40,7 +40,8 @@ func linksForOthers(t *testing.T, n *testNode, b *browser, mails *safeBuffer) ma
 	texts := map[string]string{}
 	get := func(path string) response { return b.ask(n, http.MethodGet, path, nil) }
 	for path, page := range crawl(t, "href|src|hx-get", get, "/", "/pixels?owner=acme", "/badge?package=p-file", "/collections/edit?owner=acme") {
-		if !strings.HasPrefix(path, "/assets/") {
+		isExample := strings.HasPrefix(path, "/manual/") // it doesn't describe this node
+		if !strings.HasPrefix(path, "/assets/") && !isExample {
 			texts[path] = page.text
 		}
 	}

@@ -380,6 +380,7 @@ func crawl(t testing.TB, attributes string, get func(path string) response, queu
 	linkAttribute := regexp.MustCompile(`\s(?:` + attributes + `)="(/[^"]*)"`)
 	pages := map[string]response{}
 	for ; len(queue) > 0; queue = queue[1:] {
+		queue[0], _, _ = strings.Cut(queue[0], "#")
 		path, _, _ := strings.Cut(queue[0], "?")
 		if _, seen := pages[path]; seen {
 			continue

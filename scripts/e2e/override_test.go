@@ -17,7 +17,7 @@ organizations:
   - name: acme
     variable_overrides: {` + overrides + `}
 packages:
-  - {owner: acme, name: rocket, type: file, domains: [get.acme.test], routes: [{incoming_path: "/dl/{build}/{system}", outgoing_url: "https://origin.example/{build}/{system}"}]}
+  - {owner: acme, name: rocket, type: file, domains: [get.acme.test], routes: [{incoming_path: "/dl/{build}", outgoing_url: "https://origin.example/{build}"}]}
   - {owner: acme, name: events, type: event, domains: [get.acme.test], incoming_path: /events}
 pixels:
   - {owner: acme, name: home, id: p-home, domains: [get.acme.test]}
@@ -25,7 +25,7 @@ pixels:
 	}
 	sendRequests := func(mark string) {
 		t.Helper()
-		n.Get("GET", "get.acme.test", "/dl/7/darwin?mark="+mark)
+		n.Get("GET", "get.acme.test", "/dl/7?system=darwin&mark="+mark)
 		n.Get("GET", "get.acme.test", "/a.png?x-pxid=p-home&screen=/pricing&mark="+mark)
 		if _, status, err := post(http.DefaultClient, n.Gateway, "get.acme.test", "/events", `{"build": 7, "system": "darwin", "screen": "/pricing", "mark": "`+mark+`"}`); err != nil || status != 200 {
 			t.Fatalf("status %d, %v", status, err)

@@ -20,9 +20,13 @@ import (
 )
 
 func TestPagesRequireSignIn(t *testing.T) {
+	isPublic := func(path string) bool {
+		return path == "/invitation" || path == "/nothing" || strings.HasPrefix(path, "/manual/")
+	}
+
 	s := open(t, nil)
 	for _, v := range visits {
-		if path, _, _ := strings.Cut(v.path, "?"); v.user != "" && path != "/invitation" && path != "/nothing" && len(v.path) < 100 {
+		if path, _, _ := strings.Cut(v.path, "?"); v.user != "" && !isPublic(path) && len(v.path) < 100 {
 			s.leadsTo(s.get(v.path), strings.TrimSuffix("/sign-in?next="+url.QueryEscape(v.path), "?next=%2F"))
 		}
 	}
