@@ -146,14 +146,14 @@ func startWebServer(t *testing.T, format, config string) (host, log string) {
 	config = strings.ReplaceAll(config, "/var/log/"+format+"/tallygate.log", log)
 	var cmd *exec.Cmd
 	if format == "caddy" {
-		config = "{\n\tadmin off\n\tpersist_config off\n}\n" + strings.Replace(config, "\nlocalhost {", "\nhttp://localhost:"+port+" {\n\tbind 127.0.0.1", 1)
+		config = "{\n\tadmin off\n}\n" + strings.Replace(config, "\nlocalhost {", "\nhttp://localhost:"+port+" {\n\tbind 127.0.0.1", 1)
 		cmd = exec.Command(binary, "run", "--adapter", "caddyfile", "--config", file)
 	} else {
 		config = strings.NewReplacer("listen 80;", "listen "+address+";", "\tlisten [::]:80;\n", "").Replace(config)
 		config = "daemon off;\nmaster_process off;\nerror_log stderr;\npid nginx.pid;\nevents {}\nhttp {\naccess_log off;\n" + config + "}\n"
 		cmd = exec.Command(binary, "-p", dir, "-e", "stderr", "-c", file)
 	}
-	cmd.Env = append(os.Environ(), "HOME="+dir)
+	cmd.Env = append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "XDG_DATA_HOME="+dir)
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
