@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/lib/durable"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
@@ -62,18 +63,7 @@ func (l *logins) save() error {
 	if err := os.MkdirAll(filepath.Dir(l.file), 0o700); err != nil {
 		return err
 	}
-
-	temporary, err := os.CreateTemp(filepath.Dir(l.file), "logins-*.tmp") // with mode 0600
-	if err != nil {
-		return err
-	}
-	defer os.Remove(temporary.Name()) //nolint:errcheck // it is gone after the rename
-
-	_, err = temporary.Write(append(data, '\n'))
-	if err := errors.Join(err, temporary.Sync(), temporary.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temporary.Name(), l.file)
+	return durable.WriteFile(l.file, append(data, '\n'))
 }
 
 // at returns the login with exactly this URL, or zero.
