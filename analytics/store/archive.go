@@ -84,7 +84,7 @@ func (a *archive) has(lo, hi int64) bool {
 // lacks reports whether rows of a day may be in files that are missing.
 func (a *archive) lacks(day int64) bool {
 	for _, f := range a.files {
-		if f.missing && dayOf(f.oldest) <= day && day <= dayOf(f.newest) {
+		if f.missing && f.covers(day) {
 			return true
 		}
 	}

@@ -170,11 +170,13 @@ func (s *Store) expiring(ctx context.Context, limit int64, now time.Time) ([]int
 		return nil, fmt.Errorf("expire: %w", err)
 	}
 	list, err := column[int64](ctx, s.writer, fmt.Sprintf(`SELECT (day - DATE '1970-01-01')::BIGINT AS n FROM rolled_days
-		WHERE NOT expired AND day < DATE '1970-01-01' + %d AND built <= %s ORDER BY n LIMIT %d`, limit, timestamp(now.Add(-expireGrace).UnixMicro()), expireDays))
+		WHERE NOT expired AND day < DATE '1970-01-01' + %d AND built <= %s ORDER BY n`, limit, timestamp(now.Add(-expireGrace).UnixMicro())))
 	if err != nil {
 		return nil, fmt.Errorf("expire: %w", err)
 	}
-	return list, nil
+
+	list = s.withoutMissing(list)
+	return list[:min(len(list), expireDays)], nil
 }
 
 func (s *Store) expire(ctx context.Context, list []int64) error {

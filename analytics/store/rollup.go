@@ -157,9 +157,8 @@ func (s *Store) beginRoll(ctx context.Context, now time.Time, quiet time.Duratio
 		if !ok || day >= finished(now) || time.Since(written) < quiet || quiet > 0 && s.pace.delays(day) {
 			return false
 		}
-		// Totals without the rows of a missing file would remain after it is restored. But days
-		// without totals can't expire.
-		return !files.lacks(day) || s.opts.Retention > 0 && day < dayOf(now.Add(-s.opts.Retention).UnixMicro())
+		// Totals without the rows of a missing file would remain after it is restored.
+		return !files.lacks(day)
 	}
 	newest := noDay // it is asked for most
 	for day := range s.days.waiting {

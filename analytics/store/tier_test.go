@@ -300,14 +300,31 @@ func TestOwnersAreEscapedInPaths(t *testing.T) {
 	}
 }
 
-func TestDaysOfMissingFilesExpire(t *testing.T) {
+func TestDaysOfMissingFilesDontExpire(t *testing.T) {
 	s, now := openArchived(t, Options{Retention: 30 * 24 * time.Hour}, 1), time.Now().Add(48*time.Hour)
-	if err := os.Remove(s.fileName(s.Archived()[0].Path)); err != nil {
+	repeat(t, s.Roll, now)
+	f, aside := s.Archived()[0], filepath.Join(t.TempDir(), "aside")
+	name := s.fileName(f.Path)
+	if err := os.Rename(name, aside); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, when := range []string{"before a restart", "after it"} {
+		if n, err := s.Expire(t.Context(), now); n != 0 || err != nil {
+			t.Errorf("%s: %d days expired, %v", when, n, err)
+		}
+		months := s.MissingMonths()
+		if len(months) != 1 || months[0].From.Format(time.DateOnly) != f.Oldest.UTC().Format("2006-01")+"-01" {
+			t.Errorf("%s: missing months %v", when, months)
+		}
+		s = restart(t, s)
+	}
+
+	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.Rename(aside, name)); err != nil {
 		t.Fatal(err)
 	}
 	s = restart(t, s)
-	repeat(t, s.Roll, now)
-	if n, err := s.Expire(t.Context(), now); n != 1 || err != nil || s.Partial() {
-		t.Errorf("%d days expired, %v; files %+v", n, err, s.Archived())
+	if n, err := s.Expire(t.Context(), now); n != 1 || err != nil || s.MissingMonths() != nil {
+		t.Errorf("with the file: %d days expired, %v; missing months %v", n, err, s.MissingMonths())
 	}
 }

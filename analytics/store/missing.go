@@ -1,0 +1,48 @@
+package store
+
+import (
+	"slices"
+	"time"
+)
+
+// While a file of old events is missing, its rows can't be judged again, or compared with new ones. So its days
+// don't expire, which would make their totals final, and imports must leave them out.
+
+// missingFiles returns the files that were missing when the database was opened, or have disappeared since.
+func (s *Store) missingFiles() (list []file) {
+	a := s.archive.Load()
+	if a == nil {
+		return nil
+	}
+
+	for _, f := range a.files {
+		if f.missing || fileSize(s.fileName(f.path)) != f.bytes {
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+// MissingMonths returns the calendar months of which a file is missing, in order. It looks at every file, and doesn't
+// wait for writes.
+func (s *Store) MissingMonths() (months []Period) {
+	for _, f := range s.missingFiles() {
+		year, month, _ := time.UnixMicro(f.oldest).UTC().Date()
+		first := time.Date(year, month, 1, 0, 0, 0, 0, time.UTC)
+		months = append(months, Period{From: first, To: first.AddDate(0, 1, 0)})
+	}
+
+	slices.SortFunc(months, func(a, b Period) int { return a.From.Compare(b.From) })
+	return slices.Compact(months)
+}
+
+// withoutMissing removes the days of missing files from a list.
+func (s *Store) withoutMissing(days []int64) []int64 {
+	for _, f := range s.missingFiles() {
+		days = slices.DeleteFunc(days, f.covers)
+	}
+	return days
+}
+
+// covers reports whether the file may have rows of a day.
+func (f file) covers(day int64) bool { return dayOf(f.oldest) <= day && day <= dayOf(f.newest) }
