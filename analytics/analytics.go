@@ -26,6 +26,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/store/clock"
 	"github.com/tallygate/tallygate/analytics/transfer/bucket"
@@ -234,6 +235,7 @@ func Open(o Options) (_ *Analytics, err error) {
 			Passphrase:  o.Archive.Passphrase,
 			Catalog:     o.Archive.Catalog,
 			Salts:       a.salts.Backup,
+			Await:       a.awaitArchived,
 			OnRound:     o.Archive.OnRound,
 			Logger:      o.Logger,
 			Registerer:  o.Registerer,
@@ -266,24 +268,29 @@ func (a *Analytics) Recorder() *recorder.Recorder { return a.recorder }
 // Salts returns the salts of this month and, once known, the next, for a backup.
 func (a *Analytics) Salts() map[string][]byte { return a.salts.Backup() }
 
-// backupPatience is how long a backup waits for the newest events to be stored.
-const backupPatience = 10 * time.Second
+// flushPatience is how long a backup waits for this node's newest events to reach the spool.
+const flushPatience = 10 * time.Second
 
 // OpenCopy returns a copy of a store for a backup: of this node's, or of another analytics node's. It has the events
-// that were acknowledged before, unless they are slow to arrive. The caller must close it.
+// that were acknowledged before, or says which it lacks. The caller must close it.
 func (a *Analytics) OpenCopy(ctx context.Context) (*peers.Copy, error) {
 	if a.peers == nil {
 		return nil, peers.ErrNoStore
 	}
 
-	waiting, cancel := context.WithTimeout(ctx, backupPatience)
+	flushing, cancel := context.WithTimeout(ctx, flushPatience)
 	defer cancel()
-	// A backup without the newest events is better than none.
-	if a.recorder.Flush(waiting) == nil {
-		_, _ = a.AwaitRecorded(waiting)
-	}
+	_ = a.recorder.Flush(flushing) // what it can't write wasn't acknowledged
 
-	return peers.OpenCopy(ctx, a.catchUp, a.caller, a.peers.Nodes(), a.self)
+	return a.manager.BeginBackup(ctx, a.catchUp, a.caller).OpenCopy(ctx)
+}
+
+// awaitArchived implements [bucket.ArchiveOptions.Await].
+func (a *Analytics) awaitArchived(ctx context.Context) status.Shortfall {
+	if a.catchUp == nil {
+		return status.Shortfall{}
+	}
+	return a.manager.BeginBackup(ctx, a.catchUp, a.caller).AwaitArchived(ctx)
 }
 
 // Enricher adds data derived from the source of a request. It is a routing.Enricher.
@@ -372,8 +379,7 @@ func (a *Analytics) Reported(ctx context.Context, progress func(done, total uint
 // reported returns the last message of this node's stream that reports include: those of this
 // node if it has a store, else those of the analytics node that is furthest ahead.
 func (a *Analytics) reported() (sequence uint64) {
-	status := a.spool.Status()
-	for _, r := range status.Readers {
+	for _, r := range a.spool.Status().Readers {
 		if a.store != nil && r.Node == a.self {
 			return r.Stored
 		}

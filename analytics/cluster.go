@@ -66,7 +66,7 @@ func (a *Analytics) joinStores(o *Options, gaps *peers.Gaps) {
 		Announce: c.Announce, Logger: o.Logger,
 	})
 	a.services = append(a.services, a.catchUp)
-	own := &peers.Queries{Reports: a.reports, SQL: a.sql, Exports: a.exports, Coverage: a.catchUp.Coverage}
+	own := &peers.Queries{Reports: a.reports, SQL: a.sql, Exports: a.exports, Coverage: a.catchUp.Coverage, Behind: a.catchUp.Behind}
 	maps.Copy(a.handlers, a.catchUp.Handlers())
 	maps.Copy(a.handlers, own.Handlers())
 	maps.Copy(a.handlers, peers.ExpiredHandlers(a.store))
@@ -77,7 +77,7 @@ func (a *Analytics) joinStores(o *Options, gaps *peers.Gaps) {
 func (a *Analytics) askOthers(o *Options, own *peers.Queries) {
 	remote := &peers.Remote{Self: o.NodeID, Peers: o.Cluster.Peers, Caller: o.Cluster.Caller, Logger: o.Logger, Own: own}
 	if a.catchUp != nil {
-		remote.Lacks = a.catchUp.Lacks
+		remote.Lacks = a.catchUp.Incomplete
 	}
 	a.expired = &peers.Expired{Self: o.NodeID, Peers: o.Cluster.Peers, Caller: o.Cluster.Caller}
 	a.reports, a.sql, a.exports = remote, remote, peers.RemoteExports{Remote: remote}

@@ -120,25 +120,13 @@ func (a *Analytics) HasAllOf(ctx context.Context, node string) bool {
 	return false
 }
 
-// manyBatches is how many messages of a stream may wait to be read before a store counts as
-// incomplete: under load there are always some.
-const manyBatches = 1000
-
 // Incomplete describes which of the events recorded until now this node's store lacks. It
 // is empty if the store is complete, or if the node has none.
 func (a *Analytics) Incomplete() string {
 	if a.catchUp == nil {
 		return ""
 	}
-	if lacks := a.catchUp.Lacks(); lacks != "" {
-		return lacks
-	}
-	for _, s := range a.manager.Streams() {
-		if s.Pending > manyBatches {
-			return fmt.Sprintf("%d batches of events of node %s that are not stored yet", s.Pending, s.Node)
-		}
-	}
-	return ""
+	return a.catchUp.Incomplete()
 }
 
 // recordedPatience is how long [Analytics.AwaitRecorded] waits for events that are in a stream.
@@ -176,6 +164,10 @@ func (a *Analytics) AwaitRecorded(ctx context.Context) (bucket.Exports, error) {
 			return nil, errors.New("events are missing: " + missing)
 		}
 	}
+
+	settling, cancel := context.WithTimeout(ctx, peers.SettleTime)
+	defer cancel()
+	_ = loop.Until(settling, 100*time.Millisecond, func() bool { return a.ReportsLack() == "" })
 	if lacks := a.ReportsLack(); lacks != "" {
 		return nil, errors.New("events are missing: " + lacks)
 	}
@@ -196,7 +188,7 @@ func (a *Analytics) ReportsLack() string {
 	switch {
 	case a.peers == nil:
 		return ""
-	case a.store != nil && (a.catchUp.Lacks() == "" || !a.copyElsewhere()):
+	case a.store != nil && (a.Incomplete() == "" || !a.copyElsewhere()):
 		return a.Incomplete()
 	}
 	if list := peers.Nearest(a.peers.Nodes(), a.self); len(list) > 0 && list[0].Incomplete {

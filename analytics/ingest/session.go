@@ -83,7 +83,7 @@ func (r *Reader) session(ctx context.Context) error {
 	}
 	r.update(func(s *status.Stream) {
 		s.Sequence, s.Error = start.next-1, ""
-		s.Segments = segments
+		s.Segments, s.End = segments, info.State.LastSeq
 		s.Pending = info.State.LastSeq - min(info.State.LastSeq, start.next-1)
 	})
 	r.log.Debug("reading", "sequence", start.next)

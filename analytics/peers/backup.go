@@ -5,12 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// ErrNoStore is returned by [OpenCopy] if there is no store to ask.
+// ErrNoStore is returned by [Backup.OpenCopy] if there is no store to ask.
 var ErrNoStore = errors.New("no analytics node answers")
 
 // Copy is the database file of a snapshot, as it arrives. Reading fails if it is cut short.
@@ -19,72 +23,202 @@ type Copy struct {
 	io.ReadCloser
 }
 
-// copySource is a store that can be copied.
-type copySource struct {
-	node, lacks string
-	serve       func(ctx context.Context, w io.Writer) error
+const (
+	// stallTime is how long a backup waits for a store that reads nothing.
+	stallTime = 30 * time.Second
+	// SettleTime is how long a store that has read all streams may take to find and announce that it is complete.
+	SettleTime = 2*pollInterval + time.Second
+)
+
+// Backup knows which events a backup must have: all that reachable nodes had when it began.
+type Backup struct {
+	sources  []copySource // nearest first, and those that are incomplete last
+	nodes    []Peer
+	stored   []Coverage // of the stores that answered
+	recorded Recorded
 }
 
-// OpenCopy returns the copy that analytics nodes make for each other, of the nearest store that can make one.
-// Complete stores come first. own is nil on a node without a store.
-func OpenCopy(ctx context.Context, own *CatchUp, caller Caller, nodes []Peer, self string) (*Copy, error) {
-	var errs []error
-	for _, source := range copySources(own, caller, nodes, self) {
-		copied, err := source.open(ctx)
-		for isCopying(err) && loop.Sleep(ctx, pollInterval) == nil {
-			copied, err = source.open(ctx)
+// copySource is a store that can be copied.
+type copySource struct {
+	node     string // its name
+	own      bool
+	lacks    func() string // by its own account
+	coverage func(ctx context.Context) (Coverage, error)
+	serve    func(ctx context.Context, w io.Writer) error
+}
+
+// BeginBackup notes what the stores and the streams have. own is nil on a node without a store.
+func (m *Manager) BeginBackup(ctx context.Context, own *CatchUp, caller Caller) *Backup {
+	m.awaitContact(ctx)
+	b := &Backup{nodes: m.opts.Peers.Nodes()}
+
+	if own != nil {
+		b.sources = append(b.sources, own.source(labelOf(b.nodes, m.opts.Self)))
+		if ours, err := own.Coverage(ctx); err == nil { // otherwise its copy fails, and names the cause
+			b.stored = append(b.stored, ours)
 		}
+	}
+	for _, p := range Nearest(b.nodes, m.opts.Self) {
+		b.sources = append(b.sources, remoteSource(p, m.opts.Peers, caller))
+	}
+	slices.SortStableFunc(b.sources, func(x, y copySource) int { return trueFirst(x.lacks() == "", y.lacks() == "") })
+
+	// The stores first, so that none is ahead of the streams.
+	for _, other := range Survey(ctx, caller, b.nodes, m.opts.Self) {
+		b.stored = append(b.stored, other.Coverage)
+	}
+	b.recorded = m.Recorded(ctx)
+	return b
+}
+
+func (c *CatchUp) source(name string) copySource {
+	return copySource{
+		node:     name,
+		own:      true,
+		lacks:    c.Lacks,
+		coverage: c.Coverage,
+		serve: func(ctx context.Context, w io.Writer) error {
+			return c.sendCopy(ctx, w, c.opts.Store.SnapshotOfReadable)
+		},
+	}
+}
+
+func remoteSource(p Peer, peers Peers, caller Caller) copySource {
+	return copySource{
+		node: p.label(),
+		lacks: func() string {
+			latest, _ := findPeer(peers.Nodes(), p.ID)
+			if latest.Incomplete {
+				return "events that it has yet to get from other nodes"
+			}
+			return ""
+		},
+		coverage: func(ctx context.Context) (Coverage, error) {
+			ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+			defer cancel()
+			return ask[Coverage](ctx, caller, p.ID, PathPositions, nil, io.Discard)
+		},
+		serve: func(ctx context.Context, w io.Writer) error {
+			_, err := ask[struct{}](ctx, caller, p.ID, PathCopy, nil, w)
+			return err
+		},
+	}
+}
+
+// OpenCopy returns the copy that analytics nodes make for each other, of the nearest store that has all the events.
+// If none has, the copy says what it lacks.
+func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
+	if len(b.sources) == 0 {
+		return nil, ErrNoStore
+	}
+
+	var errs []error
+	var incomplete []copySource
+	for _, source := range b.sources {
+		if b.await(ctx, source) != "" {
+			incomplete = append(incomplete, source)
+			continue
+		}
+		copied, err := b.copyOf(ctx, source, "")
 		if err == nil {
 			return copied, nil
 		}
-		errs = append(errs, fmt.Errorf("node %s can't copy them: %w", source.node, err))
+		errs = append(errs, err)
 	}
 
-	if len(errs) == 0 {
-		return nil, ErrNoStore
+	for _, source := range incomplete {
+		lacks, _ := b.compare(ctx, source)
+		copied, err := b.copyOf(ctx, source, lacks)
+		if err == nil {
+			return copied, nil
+		}
+		errs = append(errs, err)
 	}
 	return nil, errors.Join(errs...)
 }
 
-// copySources returns the stores in the order in which [OpenCopy] tries them.
-func copySources(own *CatchUp, caller Caller, nodes []Peer, self string) []copySource {
-	var complete, incomplete []copySource
-	add := func(s copySource) {
-		if s.lacks == "" {
-			complete = append(complete, s)
-		} else {
-			incomplete = append(incomplete, s)
+// AwaitArchived waits for this node's store, which must exist, and returns what its archive will lack.
+func (b *Backup) AwaitArchived(ctx context.Context) status.Shortfall {
+	own := slices.IndexFunc(b.sources, func(s copySource) bool { return s.own })
+	lacks := b.await(ctx, b.sources[own])
+	if lacks == lacksFiles { // the archive keeps its copies of them
+		lacks = ""
+	}
+	return b.shortfall(lacks)
+}
+
+// await waits until a store has all the events, or gets no closer. It describes those that are still missing.
+func (b *Backup) await(ctx context.Context, source copySource) string {
+	var fewest uint64 = math.MaxUint64
+	var progressed time.Time
+	for {
+		lacks, unread := b.compare(ctx, source)
+		if unread < fewest {
+			fewest, progressed = unread, time.Now()
 		}
+
+		patience := stallTime
+		if unread == 0 {
+			patience = SettleTime
+		}
+		if lacks == "" || time.Since(progressed) > patience {
+			return lacks
+		}
+		if err := loop.Sleep(ctx, 2*waitInterval); err != nil {
+			return lacks
+		}
+	}
+}
+
+// compare describes which of the events a store lacks, and returns how many messages it can still get from streams.
+func (b *Backup) compare(ctx context.Context, source copySource) (lacks string, unread uint64) {
+	has, err := source.coverage(ctx)
+	if err != nil {
+		return "an unknown number of events (" + err.Error() + ")", 0
 	}
 
-	if own != nil {
-		name := self
-		if p, ok := findPeer(nodes, self); ok {
-			name = p.label()
+	var parts []string
+	for _, s := range b.recorded.Streams {
+		n := s.Unread(has.Positions)
+		if n > 0 {
+			unread += n
+			parts = append(parts, unreadText(n, labelOf(b.nodes, s.Node)))
 		}
-		add(copySource{
-			node:  name,
-			lacks: own.Lacks(),
-			serve: func(ctx context.Context, w io.Writer) error {
-				return own.sendCopy(ctx, w, own.opts.Store.SnapshotOfReadable)
-			},
-		})
+	}
+	if unread > 0 {
+		return strings.Join(parts, "; "), unread
 	}
 
-	for _, p := range Nearest(nodes, self) {
-		source := copySource{
-			node: p.label(),
-			serve: func(ctx context.Context, w io.Writer) error {
-				_, err := ask[struct{}](ctx, caller, p.ID, PathCopy, nil, w)
-				return err
-			},
+	for _, other := range b.stored {
+		missing := has.missing(other)
+		if len(missing) > 0 {
+			return "events of node " + labelOf(b.nodes, missing[0].Node) + " that another analytics node has", 0
 		}
-		if p.Incomplete {
-			source.lacks = "events that it has yet to get from other nodes"
-		}
-		add(source)
 	}
-	return append(complete, incomplete...)
+	return source.lacks(), 0
+}
+
+func (b *Backup) shortfall(lacks string) status.Shortfall {
+	s := status.Shortfall{Lacks: lacks}
+	for _, node := range b.recorded.Away {
+		s.Away = append(s.Away, labelOf(b.nodes, node))
+	}
+	slices.Sort(s.Away)
+	return s
+}
+
+// copyOf opens the copy of a store. It waits while that makes another one.
+func (b *Backup) copyOf(ctx context.Context, source copySource, lacks string) (*Copy, error) {
+	copied, err := source.open(ctx)
+	for isCopying(err) && loop.Sleep(ctx, pollInterval) == nil {
+		copied, err = source.open(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("node %s can't copy them: %w", source.node, err)
+	}
+
+	copied.Shortfall = b.shortfall(lacks)
+	return copied, nil
 }
 
 // open waits until the store has made its copy.
@@ -98,10 +232,10 @@ func (s copySource) open(ctx context.Context) (*Copy, error) {
 	}
 
 	info := status.CopyInfo{
-		Contents: head.Contents,
-		Bytes:    head.Size,
-		Node:     s.node,
-		Lacks:    s.lacks,
+		Contents:  head.Contents,
+		Bytes:     head.Size,
+		Node:      s.node,
+		Retention: head.Retention,
 	}
 	return &Copy{CopyInfo: info, ReadCloser: copied}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
@@ -40,6 +41,9 @@ type CatchUp struct {
 	status      status.CatchUp
 	lastAnswers map[string]lastAnswer // by node
 	storeless   map[string]bool       // nodes that had no store when they were last heard of
+
+	surveyed   atomic.Bool // the store was compared with the others since the start
+	outOfReach atomic.Bool // at the last survey, another store had more of a stream that this node can't read
 
 	copies chan struct{} // capacity 1; held while another node copies this store
 
@@ -85,10 +89,13 @@ func (c *CatchUp) setLacks(lacks string) {
 	}
 }
 
+// lacksFiles describes what a [Coverage.Partial] store lacks.
+const lacksFiles = "files of old events"
+
 // Lacks describes events that other nodes have, or may have, and this store doesn't.
 func (c *CatchUp) Lacks() string {
 	if c.opts.Store.Partial() {
-		return "files of old events"
+		return lacksFiles
 	}
 	if !HasOthers(c.opts.Peers.Nodes(), c.opts.Self) {
 		return ""
@@ -204,6 +211,8 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 		}
 	}
 
+	c.outOfReach.Store(undecided)
+
 	// A new node joins while B, which has all old events, is down. That the others have no more than the new node
 	// proves nothing, unless one of them is complete.
 	if !needed && !undecided && (matchesComplete || allAnswered) {
@@ -278,7 +287,7 @@ func (c *CatchUp) tryCopy(ctx context.Context, from Other, reason string) (copie
 // [CatchUp.incarnationLost].
 func needsCopy(ours, theirs Coverage, streams []status.Stream, abandoned, lost func(id string) bool) (reason string, known bool) {
 	if ours.Partial && !theirs.Partial {
-		return "files of old events", true
+		return lacksFiles, true
 	}
 
 	known = true
@@ -366,9 +375,10 @@ func (c *CatchUp) unknownTime(id string) time.Duration {
 	return time.Since(c.unknownSince[id])
 }
 
-// announce tells the other nodes whether this store is complete.
+// announce makes the result of a survey known: it tells the other nodes whether this store is complete.
 func (c *CatchUp) announce() {
+	c.surveyed.Store(true)
 	if c.opts.Announce != nil {
-		c.opts.Announce(c.Lacks() == "")
+		c.opts.Announce(c.Incomplete() == "")
 	}
 }

@@ -32,6 +32,8 @@ type copyHead struct {
 	Contents status.Contents `json:"contents"`
 	Gaps     []ingest.Gap    `json:"gaps"`
 	Size     int64           `json:"size"`
+
+	Retention *time.Duration `json:"retention,omitempty"` // see [status.CopyInfo]
 }
 
 // copyFrom replaces our store with a copy of another node's, to which it adds what only ours has.
@@ -205,9 +207,10 @@ func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(conte
 	}
 
 	head, err := encodeHead(copyHead{
-		Contents: contents,
-		Gaps:     joinGaps(append(gaps, c.opts.Gaps.List()...)),
-		Size:     info.Size(),
+		Contents:  contents,
+		Gaps:      joinGaps(append(gaps, c.opts.Gaps.List()...)),
+		Size:      info.Size(),
+		Retention: &c.opts.Manager.opts.Retention,
 	})
 	if err != nil {
 		return err

@@ -82,6 +82,11 @@ func (f *Failure) resolve() *Failure {
 			f.is = c.err
 		}
 	}
+
+	// It has no code of its own, because earlier releases ask the next node only after codes that they know.
+	if f.Message == ErrBehind.Error() {
+		f.is = ErrBehind
+	}
 	return f
 }
 

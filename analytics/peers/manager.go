@@ -60,6 +60,7 @@ type Manager struct {
 	readers map[string]*runningReader
 	nodes   map[string]Peer // as last seen
 	paused  bool            // no reader runs
+	started time.Time       // when the first nodes were listed
 }
 
 // runningReader is a reader, and what is needed to stop it.
@@ -109,8 +110,13 @@ func (m *Manager) String() string { return "peers" }
 func (m *Manager) Serve(ctx context.Context) error {
 	for {
 		m.reconcile()
+
+		pause := pollInterval
+		if m.starting() {
+			pause = 2 * waitInterval // queries wait for the readers
+		}
 		select {
-		case <-time.After(pollInterval):
+		case <-time.After(pause):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -126,6 +132,9 @@ func (m *Manager) reconcile() {
 	var ended []suture.ServiceToken
 	m.mu.Lock()
 	for _, p := range m.opts.Peers.Nodes() {
+		if len(m.nodes) == 0 {
+			m.started = time.Now()
+		}
 		before := m.nodes[p.ID]
 		m.nodes[p.ID] = p
 		m.registerReader(p)
@@ -259,8 +268,9 @@ func (m *Manager) connect(node string) (*nats.Conn, error) {
 		return m.opts.Owner.Connect("ingest " + m.opts.Self)
 	}
 
+	listed, _ := findPeer(m.opts.Peers.Nodes(), node)
 	m.mu.Lock()
-	address := m.nodes[node].NATSAddress
+	address := cmp.Or(listed.NATSAddress, m.nodes[node].NATSAddress)
 	m.mu.Unlock()
 	if address == "" || m.opts.TLS == nil {
 		return nil, fmt.Errorf("%w: %s", ErrNoAddress, node)

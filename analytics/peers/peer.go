@@ -62,6 +62,12 @@ func findPeer(nodes []Peer, id string) (_ Peer, ok bool) {
 	return Peer{}, false
 }
 
+// labelOf returns the name of the node with an ID, or the ID if the name is unknown.
+func labelOf(nodes []Peer, id string) string {
+	p, _ := findPeer(nodes, id)
+	return cmp.Or(p.Name, id)
+}
+
 // Peers lists the nodes of the cluster. It is safe for concurrent use.
 type Peers interface {
 	// Nodes returns the known nodes, including this one and those that left or were removed. If a

@@ -12,7 +12,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 // Recorded is what the nodes had written to their streams at one time.
@@ -44,8 +43,10 @@ func (s RecordedStream) Unread(positions []store.Position) uint64 {
 }
 
 // Recorded looks at the stream of every node that belongs to the cluster, whether this node reads it or
-// not.
+// not. Just after the start, it first waits to hear of them.
 func (m *Manager) Recorded(ctx context.Context) (all Recorded) {
+	m.awaitContact(ctx)
+
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
 	defer cancel()
 
@@ -96,7 +97,7 @@ func (r *Recorded) Missing(positions []store.Position) string {
 	for _, s := range r.Streams {
 		n := s.Unread(positions)
 		if n > 0 {
-			return fmt.Sprintf("%s of events of node %s, not stored yet", text.Count(n, "batch", "batches"), s.Node)
+			return unreadText(n, s.Node)
 		}
 	}
 	return ""

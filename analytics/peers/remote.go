@@ -20,6 +20,8 @@ type Queries struct {
 	Exports Exports
 	// Coverage returns which events the store has.
 	Coverage func(context.Context) (Coverage, error)
+	// Behind is [CatchUp.Behind]. It may be nil.
+	Behind func() bool
 }
 
 // ErrNoAnalytics is returned if this node has no analytics, or can't read them now, and no node that
@@ -51,16 +53,20 @@ func answer[Out any](ctx context.Context, r *Remote, w io.Writer, q request) (Ou
 		return askNearest[Out](ctx, r, written, q)
 	}
 
+	deadline := time.Now().Add(queryPatience)
+	completeElsewhere := func() bool { return HasComplete(r.Peers.Nodes(), r.Self) }
+	waitUntil(ctx, deadline, func() bool { return !r.Own.delays(q) || completeElsewhere() })
+
 	// A complete store elsewhere is better than an incomplete one here.
-	incomplete := r.Lacks != nil && r.Lacks() != ""
-	if incomplete && HasComplete(r.Peers.Nodes(), r.Self) {
+	incomplete := r.Own.behind() || r.Lacks != nil && r.Lacks() != ""
+	if incomplete && completeElsewhere() {
 		out, err := askNearest[Out](ctx, r, written, q)
 		if !errors.Is(err, ErrNoAnalytics) {
 			return out, err
 		}
 	}
 
-	value, err := q.run(ctx, r.Own, written)
+	value, err := r.Own.runWhenRead(ctx, deadline, q, written)
 
 	// Any other store is better than one that can't be read.
 	if errors.Is(err, store.ErrUnavailable) && written.n == 0 {
@@ -133,13 +139,13 @@ func (own *Queries) Handlers() map[string]http.Handler {
 				return nil, fmt.Errorf("%w: %w", report.ErrQuery, err)
 			}
 			in.Query.Zone = zone
-			return in.run(ctx, own, w)
+			return own.serve(ctx, in, w)
 		}),
 		PathStatement: handle(func(ctx context.Context, in sqlRequest, w io.Writer) (any, error) {
-			return in.run(ctx, own, w)
+			return own.serve(ctx, in, w)
 		}),
 		PathExport: handle(func(ctx context.Context, in exportRequest, w io.Writer) (any, error) {
-			return in.run(ctx, own, w)
+			return own.serve(ctx, in, w)
 		}),
 	}
 }

@@ -16,6 +16,9 @@ var ErrDisabled = errors.New("analytics is disabled on this node")
 // reached.
 var ErrUnreachable = errors.New("no analytics node can be reached")
 
+// ErrBehind is returned instead of a part of the figures while a node catches up.
+var ErrBehind = errors.New("the analytics node is still reading the events that were recorded while it was away; try again in a minute")
+
 // Querier runs read-only SQL on the views of the store. *store.Store and *sql.DB implement it. If
 // it is also a [Connector], reports read rollups and rows in one transaction. Otherwise, they only
 // read rows.

@@ -1,13 +1,36 @@
 package status
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // CopyInfo describes a copy of a store in a backup. Later versions must be able to read its JSON.
 type CopyInfo struct {
 	Contents Contents `json:"contents"`
 	Bytes    int64    `json:"bytes"`
-	Node     string   `json:"node"`            // name of the node that made it
-	Lacks    string   `json:"lacks,omitempty"` // events that its store was known to lack
+	Node     string   `json:"node"` // name of the node that made it
+	Shortfall
+
+	// Retention is that of the store; zero means forever. It is nil if an earlier release made the copy.
+	Retention *time.Duration `json:"retention,omitempty"`
+}
+
+// Shortfall says which acknowledged events a backup lacks, or may lack. The zero value means none.
+type Shortfall struct {
+	Lacks string   `json:"lacks,omitempty"` // events that its store was known to lack
+	Away  []string `json:"away,omitempty"`  // names of the nodes whose streams couldn't be reached
+}
+
+// Warnings describes the shortfall to people.
+func (s Shortfall) Warnings() (list []string) {
+	if s.Lacks != "" {
+		list = append(list, "the statistics are incomplete; their node lacked "+s.Lacks)
+	}
+	if len(s.Away) > 0 {
+		list = append(list, "the statistics may lack the latest events of nodes that couldn't be reached: "+strings.Join(s.Away, ", "))
+	}
+	return list
 }
 
 // Contents describes a snapshot of a store.

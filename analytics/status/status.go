@@ -62,7 +62,12 @@ type Stream struct {
 
 	// Segments are the stream's incarnations when it was last opened, or nil if it hasn't been opened yet.
 	Segments []Segment `json:"-"`
+	// End is its last sequence at that time.
+	End uint64 `json:"-"`
 }
+
+// HasBacklog reports whether messages are being read that the stream already had when it was opened.
+func (s Stream) HasBacklog() bool { return s.Error == "" && s.Pending > 0 && s.Sequence < s.End }
 
 // CatchUp describes what a store lacks, and what is done about it.
 type CatchUp struct {

@@ -215,12 +215,12 @@ func (c *backupCommand) describe(w, warnings io.Writer, header http.Header) {
 	summary.Events = copied.Contents.Rows
 	fmt.Fprintf(w, "copying the statistics took %s of temporary disk space on node %s\n", bytesText(copied.Bytes), copied.Node)
 	fmt.Fprintln(w, "it has the catalog and the statistics:", statisticsText(summary))
-	warnOfLack(warnings, copied.Lacks)
+	warnOfLack(warnings, copied.Shortfall)
 }
 
-func warnOfLack(w io.Writer, lacks string) {
-	if lacks != "" {
-		fmt.Fprintln(w, "warning: the statistics are incomplete; their node lacked", lacks)
+func warnOfLack(w io.Writer, s status.Shortfall) {
+	for _, warning := range s.Warnings() {
+		fmt.Fprintln(w, "warning:", warning)
 	}
 }
 

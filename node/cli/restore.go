@@ -111,7 +111,7 @@ func (c *restoreCommand) describeContents(env *environment, b *restore.Contents,
 		fmt.Fprintln(env.stderr, "warning: an earlier release wrote this archive: it has no totals of expired days, and missing files can't be noticed")
 	default:
 		fmt.Fprintf(env.stdout, "%s: %s; backed up at %s\n", statistics, statisticsText(s.Summary), momentText(s.Time))
-		warnOfLack(env.stderr, s.Lacks)
+		warnOfLack(env.stderr, s.Shortfall)
 		if s.MayHaveMore {
 			fmt.Fprintln(env.stdout, "a restore may find more events, because the archive also has files of an earlier database")
 		}

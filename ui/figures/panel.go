@@ -44,6 +44,8 @@ func (s *handler) settle(ctx context.Context, f *frame, err error) {
 	case err == nil:
 	case errors.Is(err, report.ErrDisabled):
 		f.Disabled = true
+	case errors.Is(err, report.ErrBehind):
+		f.Failed, f.Expired = true, page.Sentence("", report.ErrBehind.Error())
 	case errors.Is(err, report.ErrUnreachable):
 		f.Disabled, f.Away = true, true
 	case errors.Is(err, report.ErrExpired):

@@ -56,6 +56,8 @@ type ArchiveOptions struct {
 	Catalog    Catalog                  // required with a passphrase
 	Salts      func() map[string][]byte // those in use, by month; nil: none
 
+	// Await waits until the store has the events that were acknowledged by now, and returns what it still lacks. It may be nil.
+	Await func(ctx context.Context) status.Shortfall
 	// OnRound is called when the archive is up to date. It may be nil.
 	OnRound func()
 

@@ -112,6 +112,12 @@ func (b *Backup) Time() time.Time { return b.list.Time }
 // Summary returns what the node had at that time.
 func (b *Backup) Summary() status.Summary { return b.list.Summary }
 
+// Shortfall returns what the node lacked at that time.
+func (b *Backup) Shortfall() status.Shortfall { return b.list.Shortfall }
+
+// Retention returns that of the node; see [status.CopyInfo].
+func (b *Backup) Retention() *time.Duration { return b.list.Retention }
+
 // HasEarlierEvents reports whether the archive has files of a database that its node doesn't have. They may have
 // more events than [Backup.Summary] says.
 func (b *Backup) HasEarlierEvents() bool {

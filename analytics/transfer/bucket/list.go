@@ -45,6 +45,9 @@ type fileList struct {
 	Format  int            `json:"format"`
 	Time    time.Time      `json:"time"`
 	Summary status.Summary `json:"summary"` // of the node's store at that time
+	status.Shortfall
+
+	Retention *time.Duration `json:"retention,omitempty"` // see [status.CopyInfo]
 
 	// The files of the database with this suffix have every event up to these positions.
 	Suffix    string           `json:"suffix,omitempty"`

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -34,6 +35,7 @@ type round struct {
 	list       fileList
 
 	positions       []store.Position // of the store, before any file was written
+	shortfall       status.Shortfall // at these positions
 	lost            []string         // files that only the archive had
 	months          []store.ArchivedFile
 	current         map[string]bool // names of the files that the database has now
@@ -79,6 +81,10 @@ func (r *round) begin(ctx context.Context) (err error) {
 }
 
 func (r *round) copyEvents(ctx context.Context) error {
+	if r.opts.Await != nil {
+		r.shortfall = r.opts.Await(ctx)
+	}
+
 	var err error
 	if r.positions, err = r.opts.Store.Positions(ctx); err != nil {
 		return err
@@ -324,6 +330,7 @@ func (r *round) finish(ctx context.Context) (err error) {
 		return err
 	}
 	r.list.Time, r.list.Suffix, r.list.Positions = r.began.UTC(), r.suffix, r.positions
+	r.list.Shortfall, r.list.Retention = r.shortfall, &r.opts.Retention
 	if err := r.saveList(ctx); err != nil {
 		return err
 	}

@@ -56,8 +56,9 @@ type Contents struct {
 type Statistics struct {
 	status.Summary           // without days if an earlier release made the copy
 	Time           time.Time // when they were up to date; zero for the archive of an earlier release
-	Lacks          string    // events that the store was known to lack
-	MayHaveMore    bool      // than the summary says, in the files of an earlier database
+	status.Shortfall
+	Retention   *time.Duration // see [status.CopyInfo]
+	MayHaveMore bool           // than the summary says, in the files of an earlier database
 }
 
 // opened is a backup that was read up to its statistics.
@@ -151,7 +152,7 @@ func (b *opened) openFile(ctx context.Context) error {
 	}
 
 	b.database = full.Database
-	b.Statistics = &Statistics{Summary: b.copied.Contents.Summary, Time: b.CatalogTime, Lacks: b.copied.Lacks}
+	b.Statistics = &Statistics{Summary: b.copied.Contents.Summary, Time: b.CatalogTime, Shortfall: b.copied.Shortfall, Retention: b.copied.Retention}
 	b.Statistics.Events = b.copied.Contents.Rows
 	return nil
 }
@@ -222,7 +223,13 @@ func (b *opened) openArchive(ctx context.Context) (err error) {
 
 // describeArchive updates the contents. The node of an archive may finish a round while it is read.
 func (b *opened) describeArchive() {
-	b.Statistics = &Statistics{Summary: b.archive.Summary(), Time: b.archive.Time(), MayHaveMore: b.archive.HasEarlierEvents()}
+	b.Statistics = &Statistics{
+		Summary:     b.archive.Summary(),
+		Time:        b.archive.Time(),
+		Shortfall:   b.archive.Shortfall(),
+		Retention:   b.archive.Retention(),
+		MayHaveMore: b.archive.HasEarlierEvents(),
+	}
 	b.Skipped, b.OtherCatalogs = b.archive.Skipped, b.archive.OtherCatalogs()
 }
 

@@ -1,0 +1,137 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+)
+
+// A store is behind from its start until it has read what each stream had when it was opened, and again after a reader
+// has reconnected. That ends by itself, so queries go to another store or wait. A store that is only incomplete may stay so
+// for as long as a node is down, so it answers if no other can.
+
+// ErrBehind is returned if the only stores that can be reached are behind. It is also a [report.ErrBehind] and a
+// [store.ErrUnavailable].
+var ErrBehind = fmt.Errorf("%w: %w", store.ErrUnavailable, report.ErrBehind)
+
+const (
+	// contactTime is how long a node that starts may take to hear of the others. Until then, all seem to be down.
+	contactTime = 5 * time.Second
+	// queryPatience is how long a query waits for a store that is behind. A panel of a page has 30 seconds.
+	queryPatience = 20 * time.Second
+	// waitInterval is how often a caller that waits for a store checks it.
+	waitInterval = 50 * time.Millisecond
+	// manyBatches is how many messages of a stream may wait to be read before a store counts as
+	// incomplete: under load there are always some.
+	manyBatches = 1000
+)
+
+// starting reports whether the node has been in its cluster for less than contactTime.
+func (m *Manager) starting() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.nodes) == 0 || time.Since(m.started) < contactTime
+}
+
+// inContact reports whether this node has heard of all members, or has had the time for it.
+func (m *Manager) inContact() bool {
+	if !m.starting() {
+		return true
+	}
+
+	nodes := m.opts.Peers.Nodes()
+	for _, p := range nodes {
+		if !p.Alive && !p.gone() {
+			return false
+		}
+	}
+	return len(nodes) > 0
+}
+
+// awaitContact waits for [Manager.inContact], but not long for a node that can't join.
+func (m *Manager) awaitContact(ctx context.Context) {
+	waitUntil(ctx, time.Now().Add(2*contactTime), m.inContact)
+}
+
+// behind reports whether a reader has a backlog, or hasn't found out yet.
+func (m *Manager) behind() bool {
+	opened := map[string]bool{}
+	for _, s := range m.Streams() {
+		untried := s.Segments == nil && s.Error == ""
+		if untried || s.HasBacklog() {
+			return true
+		}
+		opened[s.Node] = s.Segments != nil
+	}
+
+	if !m.starting() {
+		return false
+	}
+	for _, p := range m.opts.Peers.Nodes() {
+		if !p.gone() && !opened[p.ID] {
+			return true
+		}
+	}
+	return false
+}
+
+// Behind reports whether the store has yet to read what was recorded while it was away.
+func (c *CatchUp) Behind() bool {
+	awaitsSurvey := !c.surveyed.Load() && len(Nearest(c.opts.Peers.Nodes(), c.opts.Self)) > 0
+	return awaitsSurvey || c.opts.Manager.behind()
+}
+
+// Incomplete describes the events that the store is known to lack, or returns "". Unlike [CatchUp.Lacks], it includes
+// those that a stream will provide.
+func (c *CatchUp) Incomplete() string {
+	if lacks := c.Lacks(); lacks != "" {
+		return lacks
+	}
+
+	for _, s := range c.opts.Manager.Streams() {
+		if s.HasBacklog() || s.Pending > manyBatches {
+			return unreadText(s.Pending, labelOf(c.opts.Peers.Nodes(), s.Node))
+		}
+	}
+	if c.outOfReach.Load() {
+		return "events that another node has read from a stream that this one can't reach"
+	}
+	return ""
+}
+
+func unreadText(batches uint64, node string) string {
+	return fmt.Sprintf("%s of events of node %s, not stored yet", text.Count(batches, "batch", "batches"), node)
+}
+
+func (own *Queries) behind() bool { return own.Behind != nil && own.Behind() }
+
+// waitUntil waits for a condition, and reports whether it came true in time.
+func waitUntil(ctx context.Context, deadline time.Time, done func() bool) bool {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	return loop.Until(ctx, waitInterval, done) == nil
+}
+
+// runWhenRead runs a request once the store is no longer behind. After the deadline, it returns [ErrBehind].
+func (own *Queries) runWhenRead(ctx context.Context, deadline time.Time, q request, w io.Writer) (any, error) {
+	ready := waitUntil(ctx, deadline, func() bool { return !own.delays(q) })
+	if !ready {
+		return nil, cmp.Or(ctx.Err(), ErrBehind)
+	}
+	return q.run(ctx, own, w)
+}
+
+// delays reports whether a request has to wait for the store. Its positions are true at any time.
+func (own *Queries) delays(q request) bool { return q.path() != PathPositions && own.behind() }
+
+// serve runs the request of another node.
+func (own *Queries) serve(ctx context.Context, q request, w io.Writer) (any, error) {
+	return own.runWhenRead(ctx, time.Now().Add(queryPatience), q, w)
+}
