@@ -124,9 +124,10 @@ type Stats struct {
 
 // call is a caller that waits for its events, and for all recorded before.
 type call struct {
-	encoded []byte
-	events  int
-	done    chan error // receives the result; capacity 1
+	encoded  []byte
+	events   int
+	isRecord bool       // of an import, whose pieces don't count as recorded events
+	done     chan error // receives the result; capacity 1
 }
 
 // batch is the message that is being appended to the spool.
@@ -205,7 +206,7 @@ func (r *Recorder) Store(ctx context.Context, events []*event.Event) error {
 		}
 		err := r.opts.Spool.Writable()
 		if err == nil {
-			err = r.await(ctx, r.submit(*buf, n))
+			err = r.await(ctx, r.submit(&call{encoded: *buf, events: n, isRecord: events[0].ImportRecord != ""}))
 		}
 		if err != nil {
 			return fmt.Errorf("%w: %w", event.ErrUnavailable, err) // without releasing buf, which a batch may still have
@@ -217,16 +218,16 @@ func (r *Recorder) Store(ctx context.Context, events []*event.Event) error {
 }
 
 // submit adds a call to those that wait for a batch.
-func (r *Recorder) submit(encoded []byte, events int) *call {
-	c := &call{encoded, events, make(chan error, 1)}
+func (r *Recorder) submit(c *call) *call {
+	c.done = make(chan error, 1)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.stats.Waiting += events
+	r.stats.Waiting += c.events
 	if r.closed {
 		c.done <- errors.New("the recorder is closed")
 		return c
 	}
-	if r.refusing > 0 && events > 0 {
+	if r.refusing > 0 && c.events > 0 {
 		c.done <- errors.New("the node is leaving its cluster")
 		return c
 	}
@@ -262,6 +263,10 @@ func (r *Recorder) release(buf *[]byte) {
 
 // complete fills in the fields that the caller left out, and clears those that are erased or that not all members know.
 func (r *Recorder) complete(e *event.Event) {
+	if e.ImportRecord != "" {
+		return
+	}
+
 	if e.Time.IsZero() {
 		e.Time = time.Now()
 	}
@@ -440,7 +445,8 @@ func (r *Recorder) finish(err error) {
 		r.stats.Recorded += int64(b.events)
 	}
 	for _, c := range b.calls {
-		if c.done <- err; err == nil {
+		c.done <- err
+		if err == nil && !c.isRecord {
 			r.stats.Recorded += int64(c.events)
 		}
 	}
@@ -453,7 +459,7 @@ func (r *Recorder) Flush(ctx context.Context) error {
 	if r.Stats().Waiting == 0 {
 		return nil
 	}
-	c := r.submit(nil, 0)
+	c := r.submit(new(call))
 	select {
 	case err := <-c.done:
 		return err

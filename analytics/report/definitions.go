@@ -20,7 +20,10 @@ const (
 	// and the reason if it doesn't. Rows from before reasons were stored get the usual reason for
 	// their type.
 	Counted   = `(counted AND uncounted IS NULL AND ` + included + `)`
-	Uncounted = `CASE WHEN exclusion IS NOT NULL THEN 'excluded' WHEN countable AND NOT counted THEN 'same-pull' WHEN countable OR uncounted IS NOT NULL THEN uncounted
+	Uncounted = `CASE WHEN exclusion IS NOT NULL THEN 'excluded' ELSE ` + UncountedIfIncluded + ` END`
+
+	// UncountedIfIncluded is Uncounted without regard to exclusions.
+	UncountedIfIncluded = `CASE WHEN countable AND NOT counted THEN 'same-pull' WHEN countable OR uncounted IS NOT NULL THEN uncounted
 		WHEN type = 'blob-fetch' THEN 'blob' WHEN type = 'index-fetch' THEN 'index' ELSE 'head' END`
 
 	// included selects the rows that no exclusion covers. Only lists of single events show others.

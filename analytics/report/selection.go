@@ -21,6 +21,9 @@ type Selection struct {
 	Filters   []Filter  `json:"filters,omitempty"`
 }
 
+// OfImport is [event.HasImport] for a row. Its parameter is the ID of the import.
+const OfImport = `list_contains(string_split(import_id, ' '), ?)`
+
 // Rows returns the condition for the selected rows. The dimensions of the filters must be known.
 func (s Selection) Rows(names *Names) Statement {
 	var rows Statement
@@ -28,7 +31,9 @@ func (s Selection) Rows(names *Names) Statement {
 	condition, args := names.Owned(s.Owner, RowSubject)
 	rows.Add(condition, args...)
 	rows.equal("package_id", s.PackageID)
-	rows.equal("import_id", s.ImportID)
+	if s.ImportID != "" {
+		rows.Add(" AND "+OfImport, s.ImportID)
+	}
 	rows.Between(s.From, s.To)
 	for _, f := range s.Filters {
 		rows.filter(f)
@@ -42,7 +47,7 @@ func (s *Selection) Has(e *event.Event) bool {
 	switch {
 	case e.Type == event.FileCheck,
 		s.PackageID != "" && s.PackageID != e.PackageID,
-		s.ImportID != "" && s.ImportID != e.ImportID,
+		s.ImportID != "" && !event.HasImport(e.ImportID, s.ImportID),
 		!s.From.IsZero() && at < CeilMicro(s.From),
 		!s.To.IsZero() && at >= CeilMicro(s.To):
 		return false

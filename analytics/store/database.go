@@ -93,13 +93,13 @@ func each(ctx context.Context, db database, query string, f func(*sql.Rows) erro
 }
 
 // column returns the values of a query with a single column.
-func column[T any](ctx context.Context, db database, query string) (list []T, err error) {
+func column[T any](ctx context.Context, db database, query string, args ...any) (list []T, err error) {
 	err = each(ctx, db, query, func(rows *sql.Rows) error {
 		var v T
 		err := rows.Scan(&v)
 		list = append(list, v)
 		return err
-	})
+	}, args...)
 	return list, err
 }
 

@@ -71,6 +71,8 @@ func (s *Store) addTables(ctx context.Context, conn *sql.Conn) error {
 		`DELETE FROM merged.offsets`,
 		`INSERT INTO merged.offsets FROM furthest`,
 		`INSERT INTO merged.unreadable FROM unreadable ANTI JOIN merged.unreadable o USING (incarnation, sequence)`,
+		`INSERT INTO merged.imports FROM imports ANTI JOIN merged.imports o USING (id, updated)`,
+		dropOutdatedImports("merged.imports"),
 		// Our rows have our judgement.
 		`INSERT INTO merged.unjudged FROM (FROM judged_by UNION FROM unjudged) EXCEPT FROM merged.unjudged`,
 		// Deleted packages keep their last names. An empty table is filled from the rows and totals later.
@@ -194,6 +196,9 @@ func (s *Store) writeSurplus(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+	}
+	if err := s.removeImportedTwins(ctx); err != nil {
+		return err
 	}
 	return run(ctx, db, "DROP TABLE surplus",
 		// Only one of the two nodes could read these. They would count twice when they are read again.

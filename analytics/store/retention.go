@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tallygate/tallygate/analytics/store/lookup"
 )
 
 // Rows older than the retention are deleted; rollups are kept. A day expires as a whole, after
@@ -73,10 +75,7 @@ func (s *Store) Expired(t time.Time) bool {
 }
 
 // Period is a period of whole days in UTC, without the end.
-type Period struct {
-	From time.Time `json:"from"`
-	To   time.Time `json:"to"`
-}
+type Period = lookup.Period
 
 // ExpiredPeriods returns the periods for which [Store.Expired] is true, in order. ok is false while the
 // database can't be read. It doesn't wait for writes.

@@ -10,7 +10,7 @@ import (
 
 // schemaVersion is the version of the schema below. To change the schema, increase it and add a
 // step to upgrade, because existing databases are never recreated.
-const schemaVersion = 11
+const schemaVersion = 12
 
 // schema creates missing tables: for events, positions in the streams, unreadable messages, archive
 // files and expired rows. Package report defines the tables for rollups. The views are created at
@@ -73,7 +73,7 @@ func migrate(ctx context.Context, db *sql.DB) error {
 	case version > schemaVersion:
 		return fmt.Errorf("%w: install that version again (the database has format %d, and this version reads up to %d)", ErrVersion, version, schemaVersion)
 	case version == 0:
-		statements = schema + namedTable + unrolledTable + judgingTables + companiesTable + report.RollupTables()
+		statements = schema + namedTable + unrolledTable + judgingTables + companiesTable + importsTable + report.RollupTables()
 	case version < 7:
 		return fmt.Errorf("%w: version %d was never released", ErrVersion, version)
 	case version == 7:
@@ -89,12 +89,15 @@ func migrate(ctx context.Context, db *sql.DB) error {
 		statements += unrolledTable + `INSERT INTO unrolled_days
 			FROM (SELECT time::DATE FROM events_raw UNION SELECT day FROM rollup_hours) EXCEPT SELECT day FROM rolled_days;`
 		fallthrough
-	default:
+	case version == 10:
 		for _, column := range judgingColumns {
 			statements += `ALTER TABLE events_raw ADD COLUMN ` + column + ` VARCHAR;`
 		}
 		// This comes first, because DuckDB can't alter a table whose rows the transaction has changed.
 		statements = `ALTER TABLE rolled_days ADD COLUMN excluded BIGINT; ALTER TABLE rolled_days ADD COLUMN judged UBIGINT;` + statements + judgingTables + companiesTable
+		fallthrough
+	default:
+		statements += importsTable
 	}
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {

@@ -42,6 +42,7 @@ var (
 // Options of a [Store]. Zero values take the defaults.
 type Options struct {
 	Dir string // used only by this store; created if missing
+	ID  string // see [lookup.Records.Database]
 
 	// MemoryLimit is the memory that all statements share, in bytes; default 1 GiB. A
 	// statement that needs more writes temporary files, or fails.

@@ -6,20 +6,22 @@ import (
 	"fmt"
 )
 
-// A store can be rebuilt from its rows, except for the totals of expired days and the last names of deleted
+// A store can be rebuilt from its rows, except for the totals of expired days, the records of imports and the last names of deleted
 // packages. These are copied as a database without rows, which is upgraded like any other (rebuild.go).
 
-// TotalsStamp returns 16 hexadecimal digits that change with the content of [Store.WriteTotals].
+// TotalsStamp returns 16 hexadecimal digits that change with the content of [Store.WriteTotals]. It ignores the counts of a
+// followed log, which change all the time.
 func (s *Store) TotalsStamp(ctx context.Context) (stamp string, err error) {
 	err = s.read(ctx, func(conn *sql.Conn) error {
 		return conn.QueryRowContext(ctx, `SELECT format('{:016x}', hash(
 			(SELECT sum(hash(day, downloads, views, events)) FROM rolled_days LEFT JOIN rollup_owner_hours USING (day) WHERE expired),
+			(SELECT sum(hash(id, subjects, finished, CASE WHEN resumable OR NOT finished THEN updated END)) FROM imports),
 			(SELECT sum(hash(names)) FROM names)))`).Scan(&stamp)
 	})
 	return stamp, err
 }
 
-// WriteTotals writes the totals of expired days and the names to a new file, and returns its path. The
+// WriteTotals writes the totals of expired days, the records of imports and the names to a new file, and returns its path. The
 // caller removes it.
 func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
 	ctx, done := s.Disposable(ctx)
@@ -31,7 +33,7 @@ func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
 		if err != nil {
 			return err
 		}
-		statements := []string{"INSERT INTO " + to + ".names FROM names"}
+		statements := []string{"INSERT INTO " + to + ".names FROM names", "INSERT INTO " + to + ".imports FROM imports"}
 		for _, table := range tables {
 			statements = append(statements, "INSERT INTO "+to+"."+table+" BY NAME FROM "+table+" WHERE day IN ("+expiredDays+")")
 		}

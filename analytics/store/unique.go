@@ -68,6 +68,11 @@ func (w *write) replace(ctx context.Context, tx *sql.Tx, touched map[pullKey]*sp
 	w.rows = slices.DeleteFunc(w.rows, func(r *Row) bool { return r.UniqueID != "" && winners[r.unique()] != r })
 	w.result.Replaced = before - len(w.rows) + len(gone)
 	w.store.metrics.replaced.Add(float64(w.result.Replaced))
+	return w.remove(ctx, tx, gone)
+}
+
+// remove removes stored rows from the table or from their files.
+func (w *write) remove(ctx context.Context, tx *sql.Tx, gone []storedRow) error {
 	if len(gone) == 0 {
 		return nil
 	}
@@ -104,33 +109,52 @@ func (r *Row) uniqueEntry() uniqueEntry {
 	return uniqueEntry{binary.LittleEndian.Uint32(sum[4:]), dayOf(r.order.time)}
 }
 
-// listUniques adds the unique IDs of new rows to unique_ids. It returns the days that may have other rows with
-// these IDs.
-func (w *write) listUniques(ctx context.Context, tx *sql.Tx, rows map[uniqueKey]*Row) (days dayRanges, err error) {
-	fresh := make(map[uniqueEntry]bool, len(rows))
-	hashes := make([]string, 0, len(rows))
-	for _, r := range rows {
-		e := r.uniqueEntry()
-		fresh[e] = !w.archive.expired.contains(r.order.time)
-		hashes = append(hashes, strconv.FormatUint(uint64(e.hash), 10))
-	}
-	var list []int64
-	err = each(ctx, tx, `SELECT hash, (day - DATE '1970-01-01')::BIGINT FROM unique_ids SEMI JOIN (SELECT unnest(?::UINTEGER[]) AS hash) USING (hash)`, func(rows *sql.Rows) error {
+// listedUniques returns the entries of unique_ids that have the hash of one of some entries.
+func listedUniques(ctx context.Context, db database, wanted []uniqueEntry) (listed []uniqueEntry, err error) {
+	hashes := slicesx.Join(wanted, ",", func(e uniqueEntry) string { return strconv.FormatUint(uint64(e.hash), 10) })
+
+	err = each(ctx, db, `SELECT hash, (day - DATE '1970-01-01')::BIGINT FROM unique_ids SEMI JOIN (SELECT unnest(?::UINTEGER[]) AS hash) USING (hash)`, func(rows *sql.Rows) error {
 		var e uniqueEntry
 		err := rows.Scan(&e.hash, &e.day)
-		delete(fresh, e)
-		list = append(list, e.day)
+		listed = append(listed, e)
 		return err
-	}, "["+strings.Join(hashes, ",")+"]")
+	}, "["+hashes+"]")
+	return listed, err
+}
+
+// onDaysOf returns a condition for the rows e on the days of at least one entry.
+func onDaysOf(entries []uniqueEntry) string {
+	within := func(d dayRange) string {
+		return "e.time >= " + timestamp(d.first*microDay) + " AND e.time < " + timestamp(d.end*microDay)
+	}
+
+	days := newDayRanges(slicesx.Map(entries, func(e uniqueEntry) int64 { return e.day }))
+	whole := dayRange{first: days[0].first, end: days[len(days)-1].end}
+	return within(whole) + " AND (" + slicesx.Join(days, " OR ", within) + ")"
+}
+
+// listUniques adds the unique IDs of new rows to unique_ids. It returns the entries that may be of other rows with
+// these IDs.
+func (w *write) listUniques(ctx context.Context, tx *sql.Tx, rows map[uniqueKey]*Row) ([]uniqueEntry, error) {
+	fresh := make(map[uniqueEntry]bool, len(rows))
+	for _, r := range rows {
+		fresh[r.uniqueEntry()] = !w.archive.expired.contains(r.order.time)
+	}
+
+	listed, err := listedUniques(ctx, tx, slices.Collect(maps.Keys(fresh)))
 	if err != nil {
 		return nil, err
 	}
+	for _, e := range listed {
+		delete(fresh, e)
+	}
+
 	maps.DeleteFunc(fresh, func(_ uniqueEntry, kept bool) bool { return !kept })
 	entries := slices.Collect(maps.Keys(fresh))
 	err = appendTo(w.store.writer, "", "unique_ids", len(entries), func(i int, buf []driver.Value) []driver.Value {
 		return append(buf, entries[i].hash, time.UnixMicro(entries[i].day*microDay).UTC())
 	})
-	return newDayRanges(list), err
+	return listed, err
 }
 
 // commonCondition returns a condition that is true for the rows of all keys. With it, DuckDB can
@@ -159,13 +183,11 @@ func commonCondition(keys []uniqueKey) string {
 // stored compares new rows with those in the database. It removes new rows from winners that
 // are replaced by stored ones, and returns stored rows that are replaced by new ones.
 func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*Row, touched map[pullKey]*span) (gone []storedRow, err error) {
-	days, err := w.listUniques(ctx, tx, winners)
-	if err != nil || len(days) == 0 {
+	listed, err := w.listUniques(ctx, tx, winners)
+	if err != nil || len(listed) == 0 {
 		return nil, err
 	}
-	within := slicesx.Map(days, func(d dayRange) string {
-		return "e.time >= " + timestamp(d.first*microDay) + " AND e.time < " + timestamp(d.end*microDay)
-	})
+
 	const create = `CREATE OR REPLACE TEMP TABLE wanted_unique (owner VARCHAR, package_id VARCHAR, pixel_id VARCHAR, unique_id VARCHAR)`
 	if _, err := tx.ExecContext(ctx, create); err != nil {
 		return nil, err
@@ -184,8 +206,7 @@ func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*R
 		FROM events_all e JOIN wanted_unique u ON e.unique_id = u.unique_id
 			AND coalesce(e.package_id, '') = u.package_id AND coalesce(e.pixel_id, '') = u.pixel_id
 			AND (e.package_id IS NOT NULL OR e.pixel_id IS NOT NULL OR coalesce(e.owner, '') = u.owner)
-		WHERE e.unique_id IS NOT NULL AND e.time >= `+timestamp(days[0].first*microDay)+` AND e.time < `+timestamp(days[len(days)-1].end*microDay)+`
-			AND (`+strings.Join(within, " OR ")+`)`+commonCondition(keys), func(rows *sql.Rows) error {
+		WHERE e.unique_id IS NOT NULL AND `+onDaysOf(listed)+commonCondition(keys), func(rows *sql.Rows) error {
 		var key uniqueKey
 		var id, incarnation duckdb.UUID
 		var source *duckdb.UUID

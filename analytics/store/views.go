@@ -21,7 +21,8 @@ import (
 //	events_all       the table and those, for reports
 //	events_recorded  the columns of the contract, with names as they were recorded
 //
-// The view events, for operators, has current names (names.go).
+// The view events, for operators, has current names (names.go). The view events_exported is events_recorded with what an
+// import needs to bring a row back as it was.
 //
 // Each month is a separate branch with its time range. The planner removes the branches that a
 // statement doesn't need, without opening their files.
@@ -173,6 +174,7 @@ func makeReportViews(ctx context.Context, db database, names *report.Names) erro
 	// For reports on what is after all files.
 	views := [][2]string{
 		{"events_recent", "SELECT " + strings.Join(rowColumns, ", ") + " FROM events_raw"},
+		{"events_exported", "SELECT " + report.UncountedIfIncluded + " AS uncounted_if_included, exclusion, import_id, " + contractColumns() + " FROM events_all"},
 		{"events", "SELECT * FROM " + names.Today("events_recorded", "package", "pixel")},
 	}
 	for _, v := range names.SQLViews() {

@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -93,7 +94,7 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 	}
 	w := &write{store: s, offsets: map[stream]uint64{}, touched: map[int64]bool{}, archive: s.archive.Load()}
 	fill(w)
-	if len(w.offsets)+len(w.reread)+len(w.rows) == 0 && w.stale == nil {
+	if len(w.offsets)+len(w.reread)+len(w.rows)+len(w.twins) == 0 && w.stale == nil {
 		return w.result, nil
 	}
 	err := s.transact(ctx, func(tx *sql.Tx) error { return w.run(ctx, tx) })
@@ -160,6 +161,8 @@ type write struct {
 	unreadable []Message
 	reread     []Message // set aside before, and readable now
 	rows       []*Row
+	imports    []lookup.Record
+	twins      []Row           // to remove, instead of messages
 	stale      *staleRows      // to judge again, instead of messages
 	added      map[pullKey]int // new rows by chain
 	changed    []storedRow     // stored rows whose counted has changed
@@ -194,7 +197,11 @@ func (w *write) collect(messages []Message) {
 		if m.Unreadable != nil {
 			w.unreadable = append(w.unreadable, m)
 		}
+		w.collectImports(m)
 		for i, e := range m.Events {
+			if e.ImportRecord != "" {
+				continue
+			}
 			e.SourceID, e.EndpointID = packed(e.SourceID), packed(e.EndpointID)
 			w.result.Rows = append(w.result.Rows, Row{Event: e, order: order{
 				micros(e.Time), m.Node, m.Incarnation, m.Sequence, int32(i),
@@ -216,6 +223,9 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 		}
 	} else if err := w.judgeNew(ctx, tx, touched); err != nil {
 		return err
+	}
+	if err := w.removeTwins(ctx, tx, touched); err != nil {
+		return fmt.Errorf("remove events that were imported from an export: %w", err)
 	}
 	if w.hasExpiredDays() {
 		w.dropExpired()
@@ -243,6 +253,9 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 		if err := w.setAside(ctx, tx); err != nil {
 			return fmt.Errorf("store unreadable messages: %w", err)
 		}
+	}
+	if err := w.storeImports(ctx, tx); err != nil {
+		return fmt.Errorf("store the records of imports: %w", err)
 	}
 	if err := w.storePositions(ctx, tx); err != nil {
 		return fmt.Errorf("store positions: %w", err)

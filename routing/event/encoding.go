@@ -72,7 +72,7 @@ const (
 	flagCountable
 )
 
-const textFields = 38
+const textFields = 39
 
 // texts returns the string fields in the order of their bits. Only append new ones.
 func (e *Event) texts() [textFields]*string {
@@ -82,7 +82,7 @@ func (e *Event) texts() [textFields]*string {
 		&e.Platform, &e.Arch, &e.Client, &e.ClientVersion, &e.ClientClass, &e.UserAgent, &e.Referer, &e.Page,
 		&e.Country, &e.State, &e.City, &e.NetworkType, &e.Company, &e.CompanyDomain, &e.Confidence,
 		&e.OriginHost, &e.Node, &e.Region, &e.UniqueID, &e.NetworkOwner, &e.Sender, &e.Uncounted,
-		&e.NetworkSource, &e.Exclusion, &e.ImportID, &e.Imported,
+		&e.NetworkSource, &e.Exclusion, &e.ImportID, &e.Imported, &e.ImportRecord,
 	}
 }
 

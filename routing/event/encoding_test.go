@@ -243,7 +243,7 @@ func BenchmarkAppendBatch256(b *testing.B) {
 
 // Spools and nodes of other releases have these bytes, so a round trip isn't enough.
 func TestEncodingIsStable(t *testing.T) {
-	const want = "1e4d22a4c151363ab9c2e389023e695465a4b9400aa140639c81cbda0f704c25"
+	const want = "1d02740e2d4e8e568d4b272e3af5a573e9200863f32fab2b5d8588f433cc2739"
 	if got := fmt.Sprintf("%x", sha256.Sum256(AppendBatch(nil, []*Event{full(t), {Bot: true}}))); got != want {
 		t.Errorf("got a batch with the digest %s, want %s; change it only for a new field", got, want)
 	}

@@ -129,8 +129,12 @@ type Event struct {
 	Node       string
 	Region     string
 	UniqueID   string
-	ImportID   string // of the import that the event came with
+	ImportID   string // of the import that the event came with; see also [AddImport]
 	Imported   string // when that import was sent: a time in UTC whose text sorts like it
+
+	// ImportRecord is a piece of the record of an import, which follows its events through the spool. An event that has
+	// one is no request, and becomes no row.
+	ImportRecord string
 }
 
 // The values of [Event.NetworkSource]. Events of earlier releases have none.

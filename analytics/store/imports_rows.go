@@ -1,0 +1,200 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/store/lookup"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// rowSearch is one way in which a row can be the same line as an event.
+type rowSearch struct {
+	applies func(e *event.Event) bool
+
+	// key is equal for the event and the row. keySQL computes it in the database.
+	key    func(e *event.Event) string
+	keySQL string
+
+	// narrow returns a condition with which DuckDB can skip most rows, or "" if none can match.
+	narrow func(ctx context.Context, db database, wanted []*Row) (string, error)
+}
+
+var rowSearches = []rowSearch{
+	{ // the same unique ID
+		applies: func(e *event.Event) bool { return e.UniqueID != "" },
+		key:     func(e *event.Event) string { return e.UniqueID },
+		keySQL:  "unique_id",
+		narrow:  onDaysOfUniqueIDs,
+	},
+	{ // an event of one of our exports
+		applies: func(e *event.Event) bool {
+			return e.UniqueID == event.RowPrefix+event.FormatID(e.ID) || event.Reimported(e.ImportID)
+		},
+		key:    func(e *event.Event) string { return event.FormatID(e.ID) },
+		keySQL: "id::VARCHAR",
+		narrow: inSecondsOf,
+	},
+	{ // the same line in another series
+		applies: func(e *event.Event) bool { return lineNumber(e) > 0 },
+		key:     func(e *event.Event) string { return fmt.Sprint(micros(e.Time), " ", lineNumber(e)) },
+		keySQL:  "epoch_us(time) || ' ' || split_part(unique_id, ':', 2)",
+		narrow:  inSecondsOf,
+	},
+}
+
+func lineNumber(e *event.Event) int64 {
+	_, line := event.SplitLineID(e.UniqueID)
+	return line
+}
+
+// FindRows implements [lookup.Store]. It may return a row more than once.
+func (s *Store) FindRows(ctx context.Context, events []*event.Event) (found []lookup.Row, err error) {
+	wanted := make([]*Row, len(events))
+	for i, e := range events {
+		row := Row{Event: new(*e), order: order{time: micros(e.Time)}, number: int64(i)}
+		row.Variables = slices.Clone(e.Variables)
+		row.ReplaceTexts(clean)
+		wanted[i] = &row
+	}
+
+	err = report.ReadOnly(ctx, s, func(conn *sql.Conn) error {
+		for _, search := range rowSearches {
+			rows, err := s.search(ctx, conn, search, wanted)
+			if err != nil {
+				return err
+			}
+			found = append(found, rows...)
+
+			// Nothing is a better match than the same unique ID.
+			settled := map[int64]bool{}
+			for _, r := range rows {
+				settled[int64(r.Event)] = r.UniqueID == events[r.Event].UniqueID && lineNumber(events[r.Event]) == 0
+			}
+			wanted = slices.DeleteFunc(wanted, func(r *Row) bool { return settled[r.number] })
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("look up imported lines: %w", err)
+	}
+	return found, nil
+}
+
+// search returns the stored rows that match the wanted ones in one way.
+func (s *Store) search(ctx context.Context, db database, by rowSearch, wanted []*Row) (found []lookup.Row, err error) {
+	wanted = slices.DeleteFunc(slices.Clone(wanted), func(r *Row) bool { return !by.applies(r.Event) })
+	if len(wanted) == 0 {
+		return nil, nil
+	}
+	narrowed, err := by.narrow(ctx, db, wanted)
+	if err != nil || narrowed == "" {
+		return nil, err
+	}
+
+	var keys []string
+	byKey := map[string][]*Row{}
+	for _, r := range wanted {
+		key := by.key(r.Event)
+		keys, byKey[key] = append(keys, key), append(byKey[key], r)
+	}
+
+	ofPackages := commonCondition(slicesx.Map(wanted, (*Row).unique))
+	stored, err := readRows(ctx, db, "0", "events_all e WHERE "+narrowed+ofPackages+" AND "+by.keySQL+" IN (SELECT unnest(?::VARCHAR[]))", keys)
+	if err != nil {
+		return nil, err
+	}
+
+	for i := range stored {
+		row := &stored[i]
+		for _, r := range byKey[by.key(row.Event)] {
+			if r.PackageID == row.PackageID && r.PixelID == row.PixelID {
+				found = append(found, s.compare(r, row))
+			}
+		}
+	}
+	return found, nil
+}
+
+// onDaysOfUniqueIDs selects the days that the table unique_ids has for some rows.
+func onDaysOfUniqueIDs(ctx context.Context, db database, wanted []*Row) (string, error) {
+	listed, err := listedUniques(ctx, db, slicesx.Map(wanted, (*Row).uniqueEntry))
+	if err != nil || len(listed) == 0 {
+		return "", err
+	}
+	return onDaysOf(listed), nil
+}
+
+// inSecondsOf selects the seconds of some rows. A program may have dropped the fractions of an export's times.
+func inSecondsOf(_ context.Context, _ database, wanted []*Row) (string, error) {
+	seconds := slicesx.Map(wanted, func(r *Row) int64 { return time.UnixMicro(r.order.time).Truncate(time.Second).UnixMicro() })
+	slices.Sort(seconds)
+	seconds = slices.Compact(seconds)
+
+	end := seconds[len(seconds)-1] + time.Second.Microseconds()
+	list := slicesx.Join(seconds, ",", func(us int64) string { return strconv.FormatInt(us, 10) })
+	return "e.time >= " + timestamp(seconds[0]) + " AND e.time < " + timestamp(end) +
+		" AND epoch_us(date_trunc('second', e.time)) IN (SELECT unnest('[" + list + "]'::BIGINT[]))", nil
+}
+
+// compare describes a stored row for the import of a wanted one.
+func (s *Store) compare(wanted, stored *Row) lookup.Row {
+	// An erasure or a renamed company must not make a line look corrected.
+	if rules := s.judging.wanted.Load(); rules != nil {
+		wanted.recorded = rules.Judge(wanted.Event, wanted.Owner, wanted.recorded)
+		stored.recorded = rules.Judge(stored.Event, wanted.Owner, stored.recorded)
+	}
+
+	a, b := wanted.Event, stored.Event
+	return lookup.Row{
+		Event:     int(wanted.number),
+		ID:        b.ID,
+		Time:      b.Time,
+		UniqueID:  b.UniqueID,
+		ImportID:  b.ImportID,
+		Imported:  b.Imported,
+		Differs:   !sameRequest(a, b) || canCompareSources(a, b) && !sameSource(a, b),
+		Served:    b.Status != 0,
+		ByAddress: b.Exclusion == event.ByCIDR,
+	}
+}
+
+// sameRequest reports whether two events say the same about what was requested, and when.
+func sameRequest(a, b *event.Event) bool {
+	texts := func(e *event.Event) []string {
+		return []string{e.Type, e.Domain, e.Path, e.Version, e.Platform, e.Arch, e.UserAgent, e.Referer, e.Page}
+	}
+
+	// An export states what the store has decided about the requests of a pull.
+	sameReason := a.Uncounted == b.Uncounted || a.Uncounted == event.SamePull || b.Uncounted == event.SamePull
+	return micros(a.Time) == micros(b.Time) && sameReason && slices.Equal(texts(a), texts(b)) && slices.Equal(a.Variables, b.Variables)
+}
+
+// canCompareSources reports whether the same line would give two events the same source. A table states the source. That
+// of other lines follows from an address, with the salt and the network databases of the cluster and the month.
+func canCompareSources(a, b *event.Event) bool {
+	month := func(e *event.Event) string { return event.Cut(e.Imported, len("2006-01")) }
+
+	if event.Reimported(a.ImportID) || event.Reimported(b.ImportID) {
+		return false
+	}
+	return strings.HasPrefix(a.UniqueID, event.RowPrefix) || month(a) == month(b)
+}
+
+// sameSource reports whether two events say the same about who sent the request.
+func sameSource(a, b *event.Event) bool {
+	texts := func(e *event.Event) []string {
+		return []string{e.Country, e.State, e.City, e.NetworkType, e.NetworkOwner, e.Company, e.CompanyDomain, e.Confidence}
+	}
+
+	samePseudonyms := packed(a.SourceID) == packed(b.SourceID) && packed(a.EndpointID) == packed(b.EndpointID)
+	samePlace := a.Latitude == b.Latitude && a.Longitude == b.Longitude
+	return samePseudonyms && samePlace && a.ASN == b.ASN && slices.Equal(texts(a), texts(b))
+}

@@ -1,0 +1,88 @@
+package store
+
+import (
+	"crypto/rand"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/store/lookup"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// recordPieces returns the record of one of acme's imports, with a text as its state.
+func recordPieces(t *testing.T, id string, updated int64, state string) []*event.Event {
+	t.Helper()
+	record := lookup.Record{ID: id, Owner: "acme", Updated: time.Unix(updated, 0), State: []byte(strconv.Quote(state))}
+	pieces, err := record.Pieces()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pieces
+}
+
+func expectStates(t *testing.T, s *Store, owner string, want ...string) {
+	t.Helper()
+	found, err := s.ImportRecords(t.Context(), lookup.Query{Owners: []string{owner}})
+
+	var got []string
+	for _, state := range found.States {
+		got = append(got, strings.Trim(string(state), `"`))
+	}
+	slices.Sort(got)
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("imports of %s: got %.40q and error %v, want %.40q", owner, got, err, want)
+	}
+}
+
+func TestRecordsOfImportsShareAMessageWithEvents(t *testing.T) {
+	var long strings.Builder
+	for long.Len() < 5*event.MaxString {
+		long.WriteString(rand.Text())
+	}
+	sent := slices.Concat([]*event.Event{fullEvent()}, recordPieces(t, "a", 1, long.String()), recordPieces(t, "b", 1, "short"))
+	received, err := event.DecodeBatch(event.AppendBatch(nil, sent))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	s := open(t, Options{})
+	mustWrite(t, s, message(1, received...))
+	expectRows(t, s, "SELECT count(*) FROM events", "1")
+	expectStates(t, s, "acme", long.String(), "short")
+	expectStates(t, s, "beta")
+}
+
+func TestTheLatestRecordOfAnImportStaysInAnyOrder(t *testing.T) {
+	ours, theirs := open(t, Options{}), open(t, Options{})
+	mustWrite(t, ours, message(1, recordPieces(t, "a", 3, "a done")...))
+	mustWrite(t, ours, message(2, recordPieces(t, "a", 1, "a begun")...), message(3, recordPieces(t, "b", 1, "b begun")...))
+	mustWrite(t, theirs, message(4, recordPieces(t, "a", 2, "a half")...), message(5, recordPieces(t, "b", 2, "b done")...))
+
+	if err := mergeFrom(t, ours, theirs); err != nil {
+		t.Fatal(err)
+	}
+	expectStates(t, ours, "acme", "a done", "b done")
+}
+
+func TestMergeKeepsTheOriginalOfAnExportedEvent(t *testing.T) {
+	original := pullOf("img", 1, time.Now().AddDate(0, 0, -2))
+	original.ID = event.NewID(time.Now())
+	imported := original.Clone()
+	imported.UniqueID = event.RowPrefix + event.FormatID(original.ID)
+
+	for name, events := range map[string][2]*event.Event{"ours": {original, imported}, "theirs": {imported, original}} {
+		t.Run(name, func(t *testing.T) {
+			ours, theirs := open(t, Options{}), open(t, Options{})
+			mustWrite(t, ours, message(1, events[0].Clone()))
+			mustWrite(t, theirs, message(2, events[1].Clone()))
+
+			if err := mergeFrom(t, ours, theirs); err != nil {
+				t.Fatal(err)
+			}
+			expectRows(t, ours, "SELECT counted, unique_id FROM events", "true,NULL")
+		})
+	}
+}

@@ -1,0 +1,70 @@
+// Package lookup defines what an import asks a store: which imports came before, and which of its lines are stored.
+// It doesn't import DuckDB, so the client can be built with it.
+package lookup
+
+import (
+	"context"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// Store answers the questions of imports.
+type Store interface {
+	// ImportRecords returns the records that a query selects, in no order.
+	ImportRecords(ctx context.Context, q Query) (Records, error)
+
+	// FindRows returns the rows that may be the same lines as some events. They have an event's package or pixel, and
+	// its unique ID, its ID, or its time and line number in another series.
+	FindRows(ctx context.Context, events []*event.Event) ([]Row, error)
+
+	// CountImported returns the number of an import's rows, by [event.Event.Subject].
+	CountImported(ctx context.Context, importID string) (map[string]int64, error)
+}
+
+// Query selects the imports that an owner has made, and those into packages and pixels that it has today.
+type Query struct {
+	Owners []string `json:"owners"` // its names, the current one first
+
+	// Target leaves out the imports into other targets, and ID all other imports. Both may be empty.
+	Target string `json:"target,omitempty"`
+	ID     string `json:"id,omitempty"`
+
+	// KeyID selects the imports with this key even if they aren't among the [Newest].
+	KeyID string `json:"key_id,omitempty"`
+}
+
+// Newest is the number of imports with one owner and target that a [Query] selects.
+const Newest = 1000
+
+// Records is the result of a [Query].
+type Records struct {
+	States [][]byte `json:"states"` // see [Record.State]
+
+	// Database identifies the database that answered. A lost or restored one gets a new ID.
+	Database string `json:"database"`
+}
+
+// Row is what an import needs to know of a stored row.
+type Row struct {
+	Event int `json:"event"` // index of the event for which it was found
+
+	ID       [16]byte  `json:"id"`
+	Time     time.Time `json:"time"`
+	UniqueID string    `json:"unique_id"`
+	ImportID string    `json:"import_id"`
+	Imported string    `json:"imported"`
+
+	Differs   bool `json:"differs"`    // the event says something else
+	Served    bool `json:"served"`     // it is a request that a gateway or a web server has answered
+	ByAddress bool `json:"by_address"` // it is excluded for good: see [event.ByCIDR]
+}
+
+// Period is a span of time, [From, To).
+type Period struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+}
+
+// Contains reports whether a time is in the period.
+func (p Period) Contains(t time.Time) bool { return !t.Before(p.From) && t.Before(p.To) }

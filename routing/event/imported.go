@@ -1,0 +1,68 @@
+package event
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// ImportRecordsFormat is the catalog format of the first release whose stores keep the records of imports, and know
+// events that belong to several imports.
+const ImportRecordsFormat = 8
+
+// RowPrefix begins the unique ID of a table's row. The row's id follows.
+const RowPrefix = "export:"
+
+// Subject returns the ID that decides who owns the event today: that of its package, or else of its pixel.
+func (e *Event) Subject() string { return cmp.Or(e.PackageID, e.PixelID) }
+
+// LineID returns the unique ID of a line that has none of its own. A series is a UUID.
+func LineID(series string, line int64) string { return series + ":" + strconv.FormatInt(line, 10) }
+
+// SplitLineID is the reverse of [LineID]. For other unique IDs, it returns "" and 0.
+func SplitLineID(uniqueID string) (series string, line int64) {
+	const uuidLength = 36
+	series, number, _ := strings.Cut(uniqueID, ":")
+	if len(series) != uuidLength {
+		return "", 0
+	}
+
+	line, err := strconv.ParseInt(number, 10, 64)
+	if err != nil || line <= 0 {
+		return "", 0
+	}
+	return series, line
+}
+
+// A log is imported, its rows are exported, and another cluster imports the export. There, people may want to undo
+// either import. So [Event.ImportID] is a list, separated by spaces, with the first import first.
+
+// maxImports limits that list.
+const maxImports = 8
+
+// AddImport adds an import to a list of them.
+func AddImport(list, id string) string {
+	if list == "" {
+		return id
+	}
+
+	ids := append(strings.Fields(list), id)
+	if len(ids) > maxImports {
+		ids = slices.Delete(ids, 1, 1+len(ids)-maxImports)
+	}
+	return strings.Join(ids, " ")
+}
+
+// HasImport reports whether a list of imports has an ID.
+func HasImport(list, id string) bool {
+	for listed := range strings.FieldsSeq(list) {
+		if listed == id {
+			return true
+		}
+	}
+	return false
+}
+
+// Reimported reports whether a list of imports is that of an event that was imported, exported and imported again.
+func Reimported(list string) bool { return strings.Contains(list, " ") }
