@@ -29,6 +29,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/store/clock"
+	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -118,6 +119,7 @@ type Analytics struct {
 	reports peers.Reports
 	sql     peers.Statements
 	exports peers.Exports
+	lookup  lookup.Store // nil: no store, and no other nodes
 
 	unusedStore bool // the node has a database from before --no-analytics
 
@@ -203,7 +205,7 @@ func Open(o Options) (_ *Analytics, err error) {
 		storeFault = func(step string) error { o.Fault("store " + step); return nil }
 	}
 	a.store, err = store.Open(store.Options{
-		Dir: storeDir, MemoryLimit: o.StoreMemory,
+		Dir: storeDir, ID: database, MemoryLimit: o.StoreMemory,
 		Retention: o.Retention, ArchiveAfter: o.ArchiveAfter, MinFree: o.MinFree, Clock: a.clock.Time,
 		Logger: o.Logger, Registerer: o.Registerer,
 		Clustered: func() bool { return a.peers != nil && peers.HasOthers(a.peers.Nodes(), a.self) },
@@ -242,7 +244,7 @@ func Open(o Options) (_ *Analytics, err error) {
 		})
 		a.services = append(a.services, service{"ship", a.archive.Serve})
 	}
-	a.reports = report.New(a.store)
+	a.reports, a.lookup = report.New(a.store), a.store
 	a.exports = exports.New(exports.Options{Store: a.store, Dir: a.store.ExportDir()})
 	a.sql = sql.New(sql.Options{Store: a.store, Dir: a.store.ExportDir(), Registerer: o.Registerer})
 	if o.Cluster != nil {

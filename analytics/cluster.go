@@ -66,10 +66,11 @@ func (a *Analytics) joinStores(o *Options, gaps *peers.Gaps) {
 		Announce: c.Announce, Logger: o.Logger,
 	})
 	a.services = append(a.services, a.catchUp)
-	own := &peers.Queries{Reports: a.reports, SQL: a.sql, Exports: a.exports, Coverage: a.catchUp.Coverage, Behind: a.catchUp.Behind}
+	own := &peers.Queries{Reports: a.reports, SQL: a.sql, Exports: a.exports, Lookup: a.store, Coverage: a.catchUp.Coverage, Behind: a.catchUp.Behind}
 	maps.Copy(a.handlers, a.catchUp.Handlers())
 	maps.Copy(a.handlers, own.Handlers())
 	maps.Copy(a.handlers, peers.ExpiredHandlers(a.store))
+	maps.Copy(a.handlers, peers.LookupHandlers(own, a.store))
 	a.askOthers(o, own)
 }
 
@@ -81,4 +82,5 @@ func (a *Analytics) askOthers(o *Options, own *peers.Queries) {
 	}
 	a.expired = &peers.Expired{Self: o.NodeID, Peers: o.Cluster.Peers, Caller: o.Cluster.Caller}
 	a.reports, a.sql, a.exports = remote, remote, peers.RemoteExports{Remote: remote}
+	a.lookup = remote
 }

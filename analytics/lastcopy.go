@@ -140,18 +140,11 @@ func (a *Analytics) AwaitRecorded(ctx context.Context) (bucket.Exports, error) {
 	if !shared && a.store == nil {
 		return nil, exports.ErrDisabled
 	}
-	stored := func(ctx context.Context) (c peers.Coverage, err error) {
-		if shared {
-			return remote.Stored(ctx)
-		}
-		c.Positions, err = a.store.Positions(ctx)
-		return c, err
-	}
 	recorded := a.manager.Recorded(ctx)
 	waiting, cancel := context.WithTimeout(ctx, recordedPatience)
 	defer cancel()
 	for {
-		has, err := stored(waiting)
+		has, err := a.reportedCoverage(waiting)
 		if err != nil {
 			return nil, fmt.Errorf("find out which events are stored: %w", err)
 		}
@@ -179,6 +172,16 @@ func (a *Analytics) AwaitRecorded(ctx context.Context) (bucket.Exports, error) {
 		return from, fmt.Errorf("%w: %s", bucket.ErrAway, strings.Join(recorded.Away, ", "))
 	}
 	return from, nil
+}
+
+// reportedCoverage returns which events the store has that answers reports.
+func (a *Analytics) reportedCoverage(ctx context.Context) (c peers.Coverage, err error) {
+	if remote, ok := a.exports.(peers.RemoteExports); ok {
+		return remote.Stored(ctx)
+	}
+
+	c.Positions, err = a.store.Positions(ctx)
+	return c, err
 }
 
 // ReportsLack describes which events are missing from the results of [Analytics.Reports], or

@@ -41,6 +41,9 @@ func (n *gatewayLayer) startGatewayActors(regions *uptime.Service, badges *serve
 	n.supervise("badge actors", badges)
 }
 
+// startImportRecords starts the actor that sends the states of imports to the stores.
+func (n *adminLayer) startImportRecords() { n.supervise("imports", n.imports) }
+
 // startListeners starts the accept loop of each listener.
 func (n *listenerLayer) startListeners() {
 	var listeners []suture.Service

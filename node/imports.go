@@ -1,22 +1,35 @@
 package node
 
 import (
+	"context"
 	"path/filepath"
 
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/node/api/transfer"
+	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 )
 
 // openImports opens the state of this node's imports, including unfinished ones.
 func (n *storageLayer) openImports() (*imports.Manager, error) {
 	return imports.Open(imports.Options{
-		Dir:        filepath.Join(n.settings.DataDir, "imports"),
-		Store:      n.analytics.Recorder().Store,
-		Logger:     n.logger,
-		Registerer: n.registry,
+		Dir:           filepath.Join(n.settings.DataDir, "imports"),
+		Store:         n.analytics.Recorder().Store,
+		CanShare:      func() bool { return n.commonFormat() >= event.ImportRecordsFormat },
+		CountImported: n.countImported,
+		Logger:        n.logger,
+		Registerer:    n.registry,
 	})
+}
+
+// countImported implements [imports.Options].CountImported.
+func (n *storageLayer) countImported(ctx context.Context, importID string) (map[string]int64, error) {
+	store := n.analytics.Lookup()
+	if store == nil {
+		return map[string]int64{}, nil
+	}
+	return store.CountImported(ctx, importID)
 }
 
 // newTransfer returns the handler for the API's imports and exports, and lets the nodes see each other's imports.
@@ -39,6 +52,8 @@ func (n *gatewayLayer) newTransfer(own *imports.Manager) *transfer.Handler {
 		View:     n.cluster.View,
 		Imports:  own,
 		States:   all,
+		Stores:   n.analytics,
+		CatchUp:  n.cluster.CatchUp,
 		Exports:  n.analytics.Exports(),
 		Expired:  n.analytics.Expired,
 		Reported: n.analytics.Reported,

@@ -317,6 +317,7 @@ func buildAdmin(gateway *gatewayLayer) (_ *adminLayer, err error) {
 	if err != nil {
 		return nil, err
 	}
+	n.startImportRecords()
 	n.handlers = n.newAdminHandlers(n.newTransfer(n.imports))
 	return n, nil
 }

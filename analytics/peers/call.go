@@ -27,6 +27,8 @@ const (
 	PathStatement = "/v1/analytics/statement"
 	PathExport    = "/v1/analytics/export"
 	PathImports   = "/v1/analytics/imports"
+	PathLookup    = "/v1/analytics/lookup"
+	PathMissing   = "/v1/analytics/missing-months"
 	PathExpired   = "/v1/analytics/expired"
 	PathPositions = "/v1/analytics/positions"
 	PathTotals    = "/v1/analytics/totals"
@@ -80,7 +82,12 @@ func writeFrame(w io.Writer, kind byte, payload []byte) error {
 // handle returns a handler that calls fn, and sends what fn writes and then the value that it
 // returns.
 func handle[In any](fn func(ctx context.Context, in In, w io.Writer) (any, error)) http.Handler {
-	return rpc.StreamFunc(maxRequest, func(ctx context.Context, in In, w rpc.StreamWriter) error {
+	return handleUpTo(maxRequest, fn)
+}
+
+// handleUpTo is handle for requests of up to limit bytes.
+func handleUpTo[In any](limit int64, fn func(ctx context.Context, in In, w io.Writer) (any, error)) http.Handler {
+	return rpc.StreamFunc(limit, func(ctx context.Context, in In, w rpc.StreamWriter) error {
 		if err := errors.Join(writeFrame(w, frameBegin, nil), w.Flush()); err != nil {
 			return err
 		}

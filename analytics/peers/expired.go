@@ -40,7 +40,7 @@ func (e *Expired) Contains(t time.Time) bool {
 		e.next = time.Now().Add(wait)
 	}
 
-	return slices.ContainsFunc(e.periods, func(p store.Period) bool { return !t.Before(p.From) && t.Before(p.To) })
+	return slices.ContainsFunc(e.periods, func(p store.Period) bool { return p.Contains(t) })
 }
 
 // update gets the periods from the first node that answers, if any; early versions can't. It returns

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
@@ -81,37 +80,22 @@ func (m *Imports) Get(ctx context.Context, owner, id string) (imports.Import, er
 	return slices.MaxFunc(found, func(a, b imports.Import) int { return a.UpdatedAt.Compare(b.UpdatedAt) }), nil
 }
 
-// List returns a page of an owner's imports, under all of its names, on all nodes that respond. The newest
-// are first. A list of only finished imports is complete, or fails with [imports.ErrAway]: clients look there
-// for the beginning of a log, and would import it again.
-func (m *Imports) List(ctx context.Context, names []string, states []imports.Status, after string, limit int) ([]imports.Import, error) {
+// List returns the states that the nodes have of an owner's imports, under all of its names; see [imports.Latest].
+// If a node doesn't respond, it returns [imports.ErrAway] with what the others know.
+func (m *Imports) List(ctx context.Context, names []string) (list []imports.Import, away error) {
 	const all = 1 << 20
-	mustBeComplete := slices.Equal(states, []imports.Status{imports.Done})
 
-	var list []imports.Import
 	for _, owner := range names {
-		found, errs := askImports[[]imports.Import](ctx, m, importRequest{Method: "list", Owner: owner, States: states, Limit: all})
-		if err := m.awayError(errs); err != nil && mustBeComplete {
-			return nil, err
-		}
+		found, errs := askImports[[]imports.Import](ctx, m, importRequest{Method: "list", Owner: owner, Limit: all})
 		for _, err := range errs {
 			m.Logger.Warn("cannot get the imports of another node; the list is incomplete", "err", err)
 		}
+
+		away = cmp.Or(away, m.awayError(errs))
 		list = append(list, slices.Concat(found...)...)
-		list = append(list, m.Own.List(owner, states, "", all)...)
+		list = append(list, m.Own.List(owner, nil, "", all)...)
 	}
-
-	// Of an import that several nodes know, the latest state is sorted first, and stays.
-	slices.SortFunc(list, func(a, b imports.Import) int {
-		return cmp.Or(b.CreatedAt.Compare(a.CreatedAt), strings.Compare(b.ID, a.ID), b.UpdatedAt.Compare(a.UpdatedAt))
-	})
-	list = slices.CompactFunc(list, func(a, b imports.Import) bool { return a.ID == b.ID })
-
-	previous := slices.IndexFunc(list, func(i imports.Import) bool { return i.ID == after })
-	if previous >= 0 {
-		list = list[previous+1:]
-	}
-	return list[:min(len(list), limit)], nil
+	return list, away
 }
 
 // Abort ends an import on the node where it runs.

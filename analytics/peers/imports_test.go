@@ -70,7 +70,6 @@ func TestImportsOfAllNodesAreListed(t *testing.T) {
 
 	a := &Imports{Own: own, Self: "a", Peers: list, Caller: nodes, Logger: slog.New(slog.DiscardHandler)}
 	acme := []string{"acme"}
-	done := []imports.Status{imports.Done}
 
 	t.Run("get returns the import of another node", func(t *testing.T) {
 		got, err := a.Get(t.Context(), "acme", onB.ID)
@@ -92,16 +91,8 @@ func TestImportsOfAllNodesAreListed(t *testing.T) {
 		expectImportError(t, "Get", err, imports.ErrNotFound)
 	})
 	t.Run("the list has the newest first", func(t *testing.T) {
-		page, err := a.List(t.Context(), acme, nil, "", 10)
-		expectImports(t, page, err, onB.ID, onA.ID)
-	})
-	t.Run("the second page begins after the first", func(t *testing.T) {
-		page, err := a.List(t.Context(), acme, done, onB.ID, 10)
-		expectImports(t, page, err, onA.ID)
-	})
-	t.Run("the list is filtered by status", func(t *testing.T) {
-		page, err := a.List(t.Context(), acme, []imports.Status{imports.Aborted}, "", 10)
-		expectImports(t, page, err)
+		states, err := a.List(t.Context(), acme)
+		expectImports(t, imports.Latest(states), err, onB.ID, onA.ID)
 	})
 	t.Run("the log comes from the other node", func(t *testing.T) {
 		var log bytes.Buffer
@@ -129,16 +120,16 @@ func TestImportsOfAllNodesAreListed(t *testing.T) {
 		}
 	})
 	t.Run("the list leaves an unreachable node out", func(t *testing.T) {
-		page, err := a.List(t.Context(), acme, nil, "", 10)
-		expectImports(t, page, err, onA.ID)
+		states, _ := a.List(t.Context(), acme)
+		expectImports(t, states, nil, onA.ID)
 	})
 	for name, b := range map[string]Peer{
 		"doesn't respond":  {ID: "b", Alive: true},
 		"has just stopped": {ID: "b", Since: time.Now()},
 	} {
-		t.Run("the list of finished imports fails if a node "+name, func(t *testing.T) {
+		t.Run("the list is incomplete if a node "+name, func(t *testing.T) {
 			list.Set(Peer{ID: "a", Alive: true}, b)
-			_, err := a.List(t.Context(), acme, done, "", 10)
+			_, err := a.List(t.Context(), acme)
 			expectImportError(t, "List", err, imports.ErrAway)
 		})
 	}
@@ -417,7 +408,8 @@ func TestAnswersOfNodesAboutImportsAreCombined(t *testing.T) {
 		}
 	})
 	t.Run("the list has each import once, under all names of the owner", func(t *testing.T) {
-		list, err := m.List(t.Context(), []string{"acme", "former"}, nil, "", 2)
+		list, err := m.List(t.Context(), []string{"acme", "former"})
+		list = imports.Latest(list)
 		expectImports(t, list, err, "x", "y")
 		if list[0].Lines != 5 {
 			t.Errorf("x has %d lines, want the 5 that node b knows of", list[0].Lines)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/store/lookup"
 )
 
 // Queries is what a node with a store can answer.
@@ -18,6 +19,7 @@ type Queries struct {
 	Reports Reports
 	SQL     Statements
 	Exports Exports
+	Lookup  lookup.Store
 	// Coverage returns which events the store has.
 	Coverage func(context.Context) (Coverage, error)
 	// Behind is [CatchUp.Behind]. It may be nil.

@@ -111,16 +111,16 @@ func keysOf(r io.Reader, sizes []int64) (key string, beginnings []string, err er
 	return sum(), beginnings, err
 }
 
-// importsPage is the largest page of imports that a node sends.
+// importsPage is the largest page of imports that a node of an earlier release sends.
 const importsPage = 100
 
 // imported returns the owner's finished imports.
 func (c *importCommand) imported(ctx context.Context) (all []wire.Import, err error) {
-	query := url.Values{"status": {"done"}, "per_page": {strconv.Itoa(importsPage)}}
+	query := url.Values{"status": {"done"}, "per_page": {strconv.Itoa(importsPage)}, wire.AllParam: {"true"}}
 	for {
 		page, err := c.importsOf(ctx, query)
 		all = append(all, page...)
-		if err != nil || len(page) < importsPage {
+		if err != nil || len(page) != importsPage {
 			return all, err
 		}
 		query.Set("after", page[len(page)-1].ID)

@@ -77,12 +77,21 @@ func (c *importCommand) printImport(env *environment, i wire.Import) error {
 	if i.Summary != nil && i.Status == imports.Done {
 		printSummary(env.stdout, i.Summary)
 	}
-	if i.AccessLog && i.Imported > 0 {
+
+	var known, repeated int64
+	if i.Summary != nil {
+		known, repeated = i.Summary.Known, i.Summary.LeftOut[imports.Repeated]
+	}
+	switch {
+	case known > 0:
+		fmt.Fprintf(env.stdout, "already stored: %s; these are included above, and count once in reports\n", count(int(known), "event"))
+	case i.AccessLog && i.Imported > 0:
 		fmt.Fprintln(env.stdout, "lines that were imported before are included above, and count once in reports")
 	}
-	if i.RecordedAs != "" && i.Imported > 0 {
+
+	if i.RecordedAs != "" && i.Imported > known+repeated {
 		what := "it"
-		if i.AccessLog {
+		if i.AccessLog || known > 0 {
 			what = "the new lines"
 		}
 		fmt.Fprintf(env.stdout, "to undo %s: tallygate create exclusion %s import=%s\n", what, c.Owner, i.ID)
@@ -156,6 +165,7 @@ var leftOutTexts = map[string]string{
 	routing.Redirected: "redirected, probably to the same server; if it was to the files on another, use --redirects all",
 	routing.OptedOut:   "the client asked not to be tracked",
 	routing.NoEvent:    "nothing to record, such as a registry's login, or events in a request's body",
+	imports.Repeated:   "the same line or ID occurs earlier, and counts once",
 	wire.NoRequest:     "not a request",
 	wire.Expired:       "older than --retention, and the totals of the day are final",
 }

@@ -75,6 +75,10 @@ var ownColumns = []column{
 	{name: "origin_host", expression: "origin_host"},
 	{name: "node", expression: "node"},
 	{name: "region", expression: "region"},
+	{name: "unique_id", expression: "unique_id"},
+	{name: "import_id", expression: "import_id"},
+	{name: "exclusion", expression: "exclusion"},
+	{name: "uncounted_if_included", expression: "uncounted_if_included"},
 }
 
 // confidence converts the column to a number from 0 to 1. Imported events may already have a

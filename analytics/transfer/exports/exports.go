@@ -302,7 +302,7 @@ func (s *statement) where(q *Query) {
 // from adds "FROM" the rows of a query, with today's names.
 func (s *statement) from(q *Query) {
 	var found statement
-	found.Add("(SELECT * FROM events_recorded")
+	found.Add("(SELECT * FROM events_exported")
 	found.where(q)
 	found.Add(")")
 	s.Add(" FROM "+q.names.Today(found.Text, "package", "pixel"), found.Args...)

@@ -10,6 +10,10 @@ import (
 // follow consumes the lines of an import's spans. It is the only code that skips lines or uses a series again. It
 // returns [ErrDiverged] if the body has other lines, except at a cut, from where the lines are new.
 func (r *run) follow(i *Match, spans []Span) error {
+	if len(spans) > 0 {
+		r.inherit(&i.Import)
+	}
+
 	for _, s := range spans {
 		packagesChanged := s.Series != "" && i.outdated(r.q)
 		// An import breaks off, and its package is deleted and created again. The stored events belong to the old one.
@@ -17,7 +21,7 @@ func (r *run) follow(i *Match, spans []Span) error {
 		// Lines fail because their package doesn't exist, it is created, and the file is sent again.
 		packageMayExist := packagesChanged && s.Missing > 0
 
-		storeAll := s.Pending || packageMayBeReplaced
+		storeAll := s.Pending || packageMayBeReplaced && s.fitsInMemory()
 		readAgain := storeAll || packageMayExist
 
 		// Other lines must not replace the span's events, so compare before storing. A cut is compared before it is
@@ -38,9 +42,9 @@ func (r *run) follow(i *Match, spans []Span) error {
 		var err error
 		switch {
 		case storeAll:
-			err = r.importLines(s.Series, s.Lines, nil)
+			err = r.importLines(s.Series, s.Lines, nil, nil)
 		case readAgain:
-			err = r.importLines(s.Series, s.Lines, s.Stored)
+			err = r.importLines(s.Series, s.Lines, s.Stored, r.recheckOf(i))
 		default:
 			err = r.skip(i, s)
 		}
@@ -54,7 +58,10 @@ func (r *run) follow(i *Match, spans []Span) error {
 // skip consumes the lines of a span that is stored, and compares them afterwards.
 func (r *run) skip(i *Match, s Span) error {
 	first := r.body.last.line + 1
-	r.body.skip = s.Lines
+	check := r.recheckOf(i)
+	if check == nil {
+		r.body.skip = s.Lines
+	}
 
 	s.Records, s.Bytes = 0, 0
 	for r.body.last.line < s.Lines {
@@ -68,6 +75,10 @@ func (r *run) skip(i *Match, s Span) error {
 		r.body.consume()
 		s.Records++
 		s.Bytes += len(next.text)
+
+		if err := check.add(next); err != nil {
+			return err
+		}
 	}
 
 	differs := i.Marked && !r.matchesMark(i, s, r.body.last)
@@ -75,6 +86,9 @@ func (r *run) skip(i *Match, s Span) error {
 	if differs || endsEarly {
 		r.conflict = i.ID
 		return ErrDiverged
+	}
+	if err := check.flush(); err != nil {
+		return err
 	}
 
 	// The span's failed lines count for this run, too, so it shows their errors.

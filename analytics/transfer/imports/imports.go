@@ -10,7 +10,9 @@
 //
 // A line is skipped, or replaces a stored event, only if the body up to the end of the line's [Span] has
 // that span's mark. Every other line gets a unique ID that no other line has had. If a body turns out to
-// differ after lines were skipped, it is refused. Access logs need none of this: see [Manager.RunStream] and analytics/DESIGN.md.
+// differ after lines were skipped, it is refused. Access logs need none of this: see [Manager.RunStream].
+//
+// stored.go has the rule for lines that another import has brought, and analytics/DESIGN.md the whole design.
 package imports
 
 import (
@@ -18,6 +20,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -52,9 +55,21 @@ var (
 	// ErrAway: a node that may know an earlier import of the body doesn't respond, so its events might
 	// count twice (HTTP 503).
 	ErrAway = fmt.Errorf("a node that may know this import is not responding: %w", event.ErrUnavailable)
+	// ErrNoStore: no complete store says which lines exist, so they might count twice (HTTP 503).
+	ErrNoStore = fmt.Errorf("no analytics node can say which lines are stored: %w", event.ErrUnavailable)
 	// ErrStopped: the node stops; the body may be sent again, to any node (HTTP 503).
 	ErrStopped = fmt.Errorf("the node stops: %w", event.ErrUnavailable)
 )
+
+// MissingMonthError is returned for a line in one of [Request.MissingMonths] (HTTP 503).
+type MissingMonthError struct{ Month time.Time }
+
+func (e *MissingMonthError) Error() string {
+	return "an analytics node lacks a file with the events of " + e.Month.UTC().Format("January 2006") +
+		", so lines of that month might count twice; put the file back first (see tallygate status)"
+}
+
+func (*MissingMonthError) Unwrap() error { return event.ErrUnavailable }
 
 // Import is the state of one import.
 type Import struct {
@@ -64,8 +79,20 @@ type Import struct {
 	Status Status `json:"status"`
 
 	// RecordedAs is the [event.Event.ImportID] of its events. It is that of the first attempt, so that one exclusion undoes
-	// all of them. It is ID, unless the import took over another one or repeats an undone one. Empty: they have none.
+	// all of them. It is ID, unless the import took over an interrupted one. Empty: they have none.
 	RecordedAs string `json:"recorded_as,omitempty"`
+
+	// KeyID identifies its key, whoever the owner is. It is empty without a key, and in states of earlier releases.
+	KeyID string `json:"key_id,omitempty"`
+
+	// Parts has the packages and pixels of its lines, by [event.Event.Subject].
+	Parts map[string]Part `json:"parts,omitempty"`
+
+	// Checked is the [Request.Checked] under which its lines were last known to count.
+	Checked string `json:"checked,omitempty"`
+
+	// Reimported is true if the body is an export with lines of other files.
+	Reimported bool `json:"reimported,omitempty"`
 
 	Total    int64 `json:"total"`    // lines that say something
 	Imported int64 `json:"imported"` // events that are durable
@@ -75,11 +102,8 @@ type Import struct {
 
 	// AccessLog is true for an import that has no spans: see [Manager.RunStream].
 	AccessLog bool `json:"access_log,omitempty"`
-	// Of such an import: the unique ID of its first event, by which a repetition is recognized, the packages of its
-	// events, and whether several requests have added to it.
-	First      string   `json:"first,omitempty"`
-	PackageIDs []string `json:"package_ids,omitempty"`
-	Appended   bool     `json:"appended,omitempty"`
+	// First is the unique ID of such an import's first event, by which a repetition is recognized.
+	First string `json:"first,omitempty"`
 
 	// Summary is nil until the import has ended. After an interruption, it has only the lines of the last attempt.
 	Summary *Summary `json:"summary,omitempty"`
@@ -94,6 +118,9 @@ type Import struct {
 	Spans  []Span `json:"shared,omitempty"`
 	Series string `json:"series,omitempty"`
 	Marked bool   `json:"marked,omitempty"`
+
+	// OtherSeries has the series under which earlier imports had stored some of these lines.
+	OtherSeries []string `json:"other_series,omitempty"`
 
 	// Extends is the ID of the finished import with whose body this one begins, and From the number of
 	// these lines. The first Settled ones are never read again, because none of their packages was missing.
@@ -113,6 +140,8 @@ type Import struct {
 	// Tag is 16 bits of a keyed hash of the body's first record.
 	Tag  uint16 `json:"tag"`
 	tags []byte // see [Match.Tags]
+
+	shared bool // the spool has this state: see share.go
 }
 
 // outdated reports whether the lines are read again because packages or pixels have changed: one that was missing
@@ -171,11 +200,22 @@ type Request struct {
 	// created, renamed or deleted.
 	Artifacts string `json:",omitempty"`
 
-	// Undone has the [Import.RecordedAs] of imports that are excluded. The body isn't compared with them.
+	// Undone has the [Import.RecordedAs] of imports that are excluded, at least in part. The run doesn't follow them.
 	Undone []string `json:"-"`
 
-	// Undos has those of them that may be access logs, for a stream.
-	Undos []Undo `json:"-"`
+	// Rules says which events are excluded. It may be nil if none are.
+	Rules Rules `json:"-"`
+
+	// Store has all events that were recorded before the request. It is nil if the cluster has none. Records
+	// are its states of the imports into the owner's packages.
+	Store   lookup.Store `json:"-"`
+	Records []Match      `json:"-"`
+
+	// Checked changes whenever stored lines may have stopped counting: with the undos, and with the store's database.
+	Checked string `json:"-"`
+
+	// MissingMonths are those of which a store lacks a file. They take no lines.
+	MissingMonths []lookup.Period `json:"-"`
 
 	// AccessLog is true if a stream is one.
 	AccessLog bool `json:"-"`
@@ -199,6 +239,13 @@ type Request struct {
 
 	// Interrupt ends a blocked read of the body. It may be nil.
 	Interrupt func() `json:"-"`
+}
+
+// Rules are the exclusions of the catalog. Their methods don't change the event.
+type Rules interface {
+	// Excludes reports whether any exclusion covers an event, and IsUndone whether that of an import does.
+	Excludes(e *event.Event) bool
+	IsUndone(e *event.Event) bool
 }
 
 // ContentKey begins keys that are a hash of the body. Such a key changes when a log grows.

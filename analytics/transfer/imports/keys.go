@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // names returns the names of the owner, the current one first.
@@ -33,9 +35,48 @@ func (r *Request) idsOf(key string) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// withoutPreviousOwners removes the imports of other people who had one of the owner's names before.
-func (r *Request) withoutPreviousOwners(list []Match) []Match {
-	return slices.DeleteFunc(list, func(i Match) bool { return i.CreatedAt.Before(r.Since[i.Owner]) })
+// KeyID returns the [Import.KeyID] of a key.
+func KeyID(key string) string {
+	if key == "" {
+		return ""
+	}
+	return IDOf("", "", key)
+}
+
+// keys returns the key of the body, and those of its beginnings.
+func (r *Request) keys() []string {
+	if r.Key == "" {
+		return nil
+	}
+	return append(slicesx.Map(r.Continues, func(key string) string { return strings.TrimSuffix(key, CutLine) }), r.Key)
+}
+
+// keyMatcher returns a function that reports whether an import has one of some keys, whatever its owner and target.
+func (r *Request) keyMatcher(keys ...string) func(*Import) bool {
+	ids := map[string]bool{}
+	for _, key := range keys {
+		for _, id := range append(r.idsOf(key), KeyID(key)) {
+			ids[id] = true
+		}
+	}
+
+	return func(i *Import) bool {
+		if i.KeyID != "" {
+			return ids[i.KeyID]
+		}
+
+		// In states of earlier releases, only the ID tells.
+		isElsewhere := i.keyed() && (i.Owner != r.Owner || i.Target != r.Target)
+		givesID := func(key string) bool { return IDOf(i.Owner, i.Target, key) == i.ID }
+		return ids[i.ID] || isElsewhere && slices.ContainsFunc(keys, givesID)
+	}
+}
+
+// hasDestinationOf reports whether the lines of an import went where those of the request go: to the same package or pixel,
+// whoever owned it, or to the same owner. Other people may have had one of its names before.
+func (r *Request) hasDestinationOf(i *Import) bool {
+	sameOwner := slices.Contains(r.names(), i.Owner) && !i.CreatedAt.Before(r.Since[i.Owner])
+	return i.Target == r.Target && (r.Target != "" || sameOwner)
 }
 
 // hasContentKey reports whether the key is a hash of the body.

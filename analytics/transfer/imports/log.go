@@ -105,7 +105,13 @@ const (
 
 // abortReason returns the text for the import's log. The error's own text may contain addresses.
 func abortReason(err error) string {
+	if missing, ok := errors.AsType[*MissingMonthError](err); ok {
+		return missing.Error()
+	}
+
 	switch {
+	case errors.Is(err, ErrNoStore):
+		return "no analytics node can say which lines are stored" + retryAdvice
 	case errors.Is(err, ErrAborted):
 		return "the import was aborted"
 	case errors.Is(err, ErrStopped):

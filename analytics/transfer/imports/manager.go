@@ -26,13 +26,18 @@ type Options struct {
 	// Store returns once the events are durable. After an error, they may be stored or not.
 	Store func(ctx context.Context, events []*event.Event) error
 
+	// CanShare reports whether all nodes can read the records of imports. Nil: never. CountImported is that of a
+	// [lookup.Store], and is needed with it.
+	CanShare      func() bool
+	CountImported func(ctx context.Context, importID string) (map[string]int64, error)
+
 	Running int // imports at once, on all nodes; default 15
 	// MaxEvents and MaxBytes limit a batch; default 256 events, and lines of 128 KiB. All running
 	// imports together must leave enough of the recorder's memory for requests.
 	MaxEvents, MaxBytes int
 	// Patience is how long to wait for a full spool; default 30 s.
 	Patience time.Duration
-	// Keep is the number of imports whose state is kept, for each owner and target; default 1,000.
+	// Keep is the number of imports whose state and log this node keeps, for each owner and target; default 1,000.
 	Keep int
 
 	Now        func() time.Time
@@ -157,6 +162,7 @@ func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decod
 // begin returns a run that has a slot. The caller must call release.
 func (m *Manager) begin(ctx context.Context, q *Request) (r *run, release func(), err error) {
 	r = &run{m: m, q: q, body: new(reader), undone: knownImports{}, tally: newTally(), ended: make(chan struct{})}
+	r.corrected, r.related = map[uint64]bool{}, related{imports: knownImports{}, series: map[string]bool{}}
 	r.began = m.opts.Now().UTC().Format("2006-01-02T15:04:05.000000Z")
 	r.ctx, r.cancel = context.WithCancelCause(ctx)
 

@@ -2,15 +2,18 @@ package imports
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Match is an import whose body may be the same, with what is needed to compare it.
 type Match struct {
 	Import
 	Tags []byte `json:"tags,omitempty"`    // only in states of an earlier release: see [run.hasTags]
-	Key  []byte `json:"tag_key,omitempty"` // of the node that has the state; never written to another disk
+	Key  []byte `json:"tag_key,omitempty"` // of the node that made the marks
 }
 
 // Matching returns the imports that a request may continue: those with one of its keys and
@@ -22,40 +25,47 @@ func (m *Manager) Matching(q Request, first []byte) []Match {
 }
 
 // matching is [Manager.Matching] for a caller that holds mu.
-func (m *Manager) matching(q *Request, first []byte) (list []Match) {
-	var matches func(*Import) bool
-	if q.Key != "" {
-		matches = keyFilter(q)
-	} else {
-		matches = m.firstRecordFilter(q, first)
-	}
-
+func (m *Manager) matching(q *Request, first []byte) []Match {
+	var list []Match
 	for _, i := range m.imports {
-		if !i.AccessLog && matches(i) {
+		if q.hasDestinationOf(i) {
 			list = append(list, Match{Import: *i, Tags: i.tags, Key: m.key})
 		}
 	}
-	return q.withoutPreviousOwners(list)
+	return q.matching(list, first)
 }
 
-// keyFilter accepts the imports that have one of a request's keys, and those that extend them.
-func keyFilter(q *Request) func(*Import) bool {
-	ids := map[string]bool{}
-	for _, key := range append([]string{q.Key}, q.Continues...) {
-		for _, id := range q.idsOf(strings.TrimSuffix(key, CutLine)) {
-			ids[id] = true
+// matching is [Manager.Matching] for any states.
+func (r *Request) matching(states []Match, first []byte) (list []Match) {
+	matches := func(i *Match) bool { return i.From == 0 && i.Tag == tagOf(i.Key, first) }
+	if r.Key != "" {
+		matches = r.keyFilter(states)
+	}
+
+	for _, i := range states {
+		if !i.AccessLog && r.hasDestinationOf(&i.Import) && matches(&i) {
+			list = append(list, i)
 		}
 	}
-	return func(i *Import) bool { return ids[i.ID] || ids[i.Extends] }
+	return list
 }
 
-// firstRecordFilter accepts the imports with a request's owner and target whose own lines begin with the record first.
-func (m *Manager) firstRecordFilter(q *Request, first []byte) func(*Import) bool {
-	tag := tagOf(m.key, first)
-	return func(i *Import) bool {
-		sameDestination := slices.Contains(q.names(), i.Owner) && i.Target == q.Target
-		return sameDestination && i.Tag == tag && i.From == 0
+// keyFilter accepts the imports that have one of a request's keys, and those that may extend them.
+func (r *Request) keyFilter(states []Match) func(*Match) bool {
+	ids := map[string]bool{}
+	for _, key := range r.keys() {
+		maps.Copy(ids, slicesx.Set(r.idsOf(key)))
 	}
+
+	hasKey := r.keyMatcher(r.keys()...)
+	for at := range states {
+		if hasKey(&states[at].Import) {
+			ids[states[at].ID] = true
+		}
+	}
+
+	// Another node may have the base of a running import, with an ID that doesn't follow from this request.
+	return func(i *Match) bool { return ids[i.ID] || ids[i.Extends] || i.Status == Importing && i.Extends != "" }
 }
 
 // knownImports has the latest state of imports by their ID, because several nodes may know one.
@@ -84,7 +94,7 @@ func (r *run) queries() (list []Request) {
 	return list
 }
 
-// lookUp returns the imports of all nodes that the body may continue. If a node doesn't respond, it returns
+// lookUp returns the imports of all nodes and of the store that the body may continue. If a node doesn't respond, it returns
 // [ErrAway] with what the others know.
 func (r *run) lookUp() (all knownImports, away error) {
 	all = knownImports{}
@@ -92,19 +102,20 @@ func (r *run) lookUp() (all knownImports, away error) {
 		all.add(r.m.Matching(q, r.body.first))
 		if r.m.others != nil {
 			list, err := r.m.others.Matching(r.ctx, q, r.body.first)
-			all.add(q.withoutPreviousOwners(list))
+			all.add(slices.DeleteFunc(list, func(i Match) bool { return !q.hasDestinationOf(&i.Import) }))
 			away = cmp.Or(away, err)
 		}
+		all.add(q.matching(q.Records, r.body.first))
 	}
 	r.dropUndone(all)
 	return all, away
 }
 
-// withKey returns the import that has a key, or nil.
+// withKey returns the latest import that has a key, or nil.
 func (k knownImports) withKey(q *Request, key string) (found *Match) {
-	for _, id := range q.idsOf(key) {
-		i := k[id]
-		if i != nil && (found == nil || i.UpdatedAt.After(found.UpdatedAt)) {
+	hasKey := q.keyMatcher(key)
+	for _, i := range k {
+		if hasKey(&i.Import) && (found == nil || i.UpdatedAt.After(found.UpdatedAt)) {
 			found = i
 		}
 	}

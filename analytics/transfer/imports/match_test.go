@@ -58,13 +58,17 @@ func TestSequencesOfUploads(t *testing.T) {
 		"uploads without a key are separate imports": {{acme, amber(10), nil, 10}, {acme, amber(10), nil, 20}},
 		"other owners and targets have their own keys": {
 			{nightly, amber(10), nil, 10},
-			{Request{Owner: "beta", Target: acme.Target, Key: "nightly"}, amber(10), nil, 20},
+			{Request{Owner: "beta", Key: "nightly"}, amber(10), nil, 20},
 			{Request{Owner: "acme", Key: "nightly"}, amber(10), nil, 30},
 		},
 		"other owners and targets continue no import": {
 			{acme, amber(10), ErrBody, 10},
-			{Request{Owner: "beta", Target: acme.Target}, amber(10), nil, 20},
+			{Request{Owner: "beta"}, amber(10), nil, 20},
 			{Request{Owner: "acme"}, amber(10), nil, 30},
+		},
+		"the next owner of a package continues its imports": {
+			{nightly, amber(10), ErrBody, 10},
+			{Request{Owner: "beta", Target: acme.Target, Key: "nightly"}, amber(12), nil, 12},
 		},
 		"a key belongs to one body": {
 			{nightly, "a\nb\n", nil, 2},
@@ -278,9 +282,9 @@ func TestLogsThatContinueTheSameImportAreTwoLogs(t *testing.T) {
 
 func TestOthersWhoGetANameImportTheSameFileAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, q := newNode(t, Options{}), hashed("file")
+		n, q := newNode(t, Options{}), Request{Owner: "acme", Key: ContentKey + "file"}
 		n.send(q, logOf("amber", 5), nil, 5)
-		n.send(acme, logOf("birch", 5), ErrBody, 10)
+		n.send(Request{Owner: "acme"}, logOf("birch", 5), ErrBody, 10)
 		time.Sleep(time.Hour)
 		q.Since = map[string]time.Time{q.Owner: time.Now()}
 		n.send(q, logOf("amber", 5), nil, 15)

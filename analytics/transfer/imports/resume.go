@@ -30,8 +30,7 @@ func (r *run) resume() (repeated *Import, err error) {
 	for r.awaitInterrupted(all.withKey(r.q, r.q.Key)) {
 		all, away = r.lookUp()
 	}
-	r.chooseID()
-	r.chooseRecordedAs()
+	r.chooseID(all)
 
 	same := all.withKey(r.q, r.q.Key)
 	finished := same != nil && same.Status == Done
@@ -53,12 +52,19 @@ func (r *run) resume() (repeated *Import, err error) {
 		return nil, away
 	}
 
+	if err := r.findRelated(all); err != nil {
+		return nil, err
+	}
+
 	if keyIsUsed && !r.earlierTable(same) {
+		if finished && !same.outdated(r.q) {
+			return r.repeat(same, all)
+		}
+
+		r.becomeRetryOf(same)
+		r.state.RecordedAs = same.RecordedAs
 		if err := r.followSameKey(same, all); err != nil {
 			return nil, err
-		}
-		if finished && !same.outdated(r.q) {
-			return &same.Import, nil
 		}
 		return nil, r.register(all)
 	}
@@ -75,8 +81,24 @@ func (r *run) resume() (repeated *Import, err error) {
 	return nil, r.register(all)
 }
 
-// chooseID sets the ID and the series that the run has unless it continues another import.
-func (r *run) chooseID() {
+// repeat compares the body with the finished import that has its key, and returns that. If lines had to be stored
+// again, the run is registered as their import instead.
+func (r *run) repeat(same *Match, all knownImports) (repeated *Import, err error) {
+	if err := r.followSameKey(same, all); err != nil {
+		return nil, err
+	}
+	if r.retaken == 0 {
+		return &same.Import, nil
+	}
+
+	r.state.Spans = uncounted(r.state.Spans)
+	r.state.Errors, r.state.Warnings = nil, nil
+	r.state.UpdatedAt = same.UpdatedAt
+	return nil, r.register(all)
+}
+
+// chooseID sets the IDs and the series that the run has unless it continues another import.
+func (r *run) chooseID(all knownImports) {
 	switch {
 	case r.q.Key == "":
 		r.state.ID = uuid.Must(uuid.NewV7()).String() // crypto/rand never fails
@@ -90,6 +112,11 @@ func (r *run) chooseID() {
 		r.state.ID = r.q.idOf(r.q.Owner, r.q.Key)
 		r.state.Series = uuid.NewString()
 	}
+
+	r.state.ID = r.unusedID(r.state.ID, all)
+	if !r.q.Untraced {
+		r.state.RecordedAs = r.state.ID
+	}
 }
 
 // becomeRetryOf makes the run a further attempt of an import, whose state it will replace.
@@ -98,13 +125,11 @@ func (r *run) becomeRetryOf(i *Match) {
 	r.state.CreatedAt = i.CreatedAt
 	r.state.UpdatedAt = i.UpdatedAt
 	r.state.Logged += i.Logged
+	r.inherit(&i.Import)
 }
 
 // followSameKey follows the import that has the request's key. It returns [ErrOtherBody] if the body isn't the same.
 func (r *run) followSameKey(same *Match, all knownImports) error {
-	r.becomeRetryOf(same)
-	r.state.RecordedAs = same.RecordedAs
-
 	spans := same.Spans
 	if !same.Marked {
 		var err error
@@ -362,6 +387,8 @@ func (r *run) register(before knownImports) error {
 
 	r.state.Owner = r.q.Owner
 	r.state.Target = r.q.Target
+	r.state.KeyID = KeyID(r.q.Key)
+	r.state.Checked = r.q.Checked
 	r.state.Artifacts = r.q.Artifacts
 	r.state.Status = Importing
 	r.state.Marked = true

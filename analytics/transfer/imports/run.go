@@ -9,7 +9,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -34,6 +33,7 @@ type run struct {
 	state    Import       // without a status until the run is registered
 	conflict string       // ID of the import because of which the body is refused
 	undone   knownImports // those that the body isn't compared with
+	related  related
 	unsaved  []Log
 	saved    time.Time
 	reported time.Time
@@ -41,8 +41,12 @@ type run struct {
 	tally    *tally
 	earlier  *Summary // of the import that a stream appends to; may be nil
 	lacksIDs bool     // an event had no unique ID of its own
+	hasIDs   bool     // an event had one
 
-	batch   []*event.Event
+	retaken   int64           // lines that a [recheck] has stored again
+	corrected map[uint64]bool // [hashOf] the events that have replaced a different row
+
+	batch   []entry
 	pending Span // the lines of the batch, and those between them that have no event
 }
 
@@ -51,11 +55,11 @@ func (r *run) registered() bool { return r.state.Status == Importing }
 
 // importRest imports the lines after those that the run has followed.
 func (r *run) importRest() error {
-	if err := r.importLines(r.state.Series, math.MaxInt64, nil); err != nil {
+	if err := r.importLines(r.state.Series, math.MaxInt64, nil, nil); err != nil {
 		return err
 	}
 
-	r.warnOfRetention()
+	r.warnOfEvents()
 	if r.lacksIDs && r.q.Key == "" {
 		r.addLog(Log{Type: Repeatable, Class: Warning, Message: repeatable})
 	}
@@ -69,8 +73,8 @@ const repeatable = "these events count twice if they are sent again, because the
 	"give `tallygate import` the files instead of a pipe, or add $unique_id"
 
 // importLines stores the events of the next lines, up to the line last or the end of the body. It only
-// counts those in stored.
-func (r *run) importLines(series string, last int64, stored bits) error {
+// counts those in stored, and passes them to check, which may be nil.
+func (r *run) importLines(series string, last int64, stored bits, check *recheck) error {
 	for n := 0; r.body.last.line < last; n++ {
 		next, err := r.body.peek(0)
 		if err != nil && !errors.Is(err, io.EOF) {
@@ -89,18 +93,36 @@ func (r *run) importLines(series string, last int64, stored bits) error {
 
 		r.body.consume()
 		r.add(series, next, stored.has(n))
+		if stored.has(n) {
+			if err := check.add(next); err != nil {
+				return err
+			}
+		}
 
-		full := len(r.batch) >= r.m.opts.MaxEvents ||
-			r.pending.Bytes >= r.m.opts.MaxBytes ||
-			r.pending.Records >= headRecords
-		if full {
+		if r.batchIsFull() {
 			if err := r.store(); err != nil {
 				return err
 			}
 		}
 	}
+
+	if err := check.flush(); err != nil {
+		return err
+	}
 	return r.store()
 }
+
+// batchIsFull reports whether the batch is to be stored. A look-up takes about as long for few lines as for many, so a
+// long body that needs them gets larger batches.
+func (r *run) batchIsFull() bool {
+	if r.body.consumed > longBody && r.mayBeStored() {
+		return r.pending.Records >= maxRecords || r.pending.Bytes >= maxHeld-MaxRecord
+	}
+	return len(r.batch) >= r.m.opts.MaxEvents || r.pending.Bytes >= r.m.opts.MaxBytes || r.pending.Records >= headRecords
+}
+
+// longBody is the number of records after which a body counts as long.
+const longBody = 2 * maxRecords
 
 // add puts a record into the batch, unless its event is stored.
 func (r *run) add(series string, next record, stored bool) {
@@ -113,12 +135,12 @@ func (r *run) add(series string, next record, stored bool) {
 		r.pending.Stored.add(r.pending.Records - 1)
 	case next.problem == Skip:
 	case next.event != nil:
-		if next.event.UniqueID == "" {
-			next.event.UniqueID = series + ":" + strconv.FormatInt(next.line, 10)
+		ownID := next.event.UniqueID != ""
+		if !ownID {
+			next.event.UniqueID = event.LineID(series, next.line)
 			r.lacksIDs = true
 		}
-		r.count(next.event)
-		r.addEvent(next.event)
+		r.addEntry(entry{Event: next.event, ownID: ownID})
 		r.pending.Imported++
 		r.pending.Stored.add(r.pending.Records - 1)
 	default:
@@ -137,10 +159,20 @@ func (r *run) add(series string, next record, stored bool) {
 	}
 }
 
-// addEvent puts an event into the batch.
-func (r *run) addEvent(e *event.Event) {
-	e.ImportID, e.Imported = r.state.RecordedAs, r.began
+// addEntry puts an event into the batch.
+func (r *run) addEntry(e entry) {
+	r.trace(e.Event)
+	r.hasIDs = r.hasIDs || e.ownID
 	r.batch = append(r.batch, e)
+}
+
+// trace marks an event as one of this import. One from an export also keeps the imports that it had.
+func (r *run) trace(e *event.Event) {
+	if e.ImportID != "" {
+		series, _ := event.SplitLineID(e.UniqueID)
+		r.state.Reimported = r.state.Reimported || series != ""
+	}
+	e.ImportID, e.Imported = event.AddImport(e.ImportID, r.state.RecordedAs), r.began
 }
 
 // store makes the batch durable. Its span is saved as pending before, so that the state names every line
@@ -148,6 +180,11 @@ func (r *run) addEvent(e *event.Event) {
 func (r *run) store() error {
 	if r.pending.Records == 0 {
 		return nil
+	}
+
+	events, err := r.settle()
+	if err != nil {
+		return err
 	}
 
 	registered := r.registered()
@@ -160,10 +197,8 @@ func (r *run) store() error {
 		}
 	}
 
-	if len(r.batch) > 0 {
-		if err := r.write(); err != nil {
-			return err
-		}
+	if err := r.write(events); err != nil {
+		return err
 	}
 
 	r.m.metrics.events.Add(float64(r.pending.Imported))
@@ -182,13 +217,25 @@ func (r *run) store() error {
 	return nil
 }
 
-// write passes the batch to [Options.Store], also after an interruption. It waits if the spool is full.
-func (r *run) write() error {
+// write passes events to [Options.Store]. It waits if the spool is full.
+func (r *run) write(events []*event.Event) error {
+	if len(events) == 0 || r.q.DryRun {
+		return nil
+	}
+
+	if err := r.retry(func(ctx context.Context) error { return r.m.opts.Store(ctx, events) }); err != nil {
+		return fmt.Errorf("store a batch of imported events: %w", errors.Join(err, event.ErrUnavailable))
+	}
+	return nil
+}
+
+// retry repeats an attempt for up to [Options.Patience]. After an interruption, it makes only one.
+func (r *run) retry(attempt func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), r.m.opts.Patience)
 	defer cancel()
 
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
-		err := r.m.opts.Store(ctx, r.batch)
+		err := attempt(ctx)
 		if err == nil {
 			return nil
 		}
@@ -200,7 +247,7 @@ func (r *run) write() error {
 		case <-r.ctx.Done(): // the client has disconnected
 		case <-ctx.Done():
 		}
-		return fmt.Errorf("store a batch of imported events: %w", errors.Join(err, event.ErrUnavailable))
+		return err
 	}
 }
 
@@ -215,6 +262,7 @@ func (r *run) snapshot() *Import {
 	}
 
 	i := r.state
+	i.Parts, i.shared = maps.Clone(r.tally.parts), false
 	if i.AccessLog || r.q.DryRun { // a stream has its counts in the state
 		return &i
 	}
@@ -224,10 +272,10 @@ func (r *run) snapshot() *Import {
 		sum.join(s)
 	}
 	i.Lines = sum.Lines
-	i.Imported = sum.Imported
+	i.Imported = sum.Imported + r.retaken
 	i.Failed = sum.Failed
 	i.Missing = sum.Missing
-	i.Total = sum.Imported + sum.Failed
+	i.Total = i.Imported + i.Failed
 	if i.Status == Done {
 		i.Lines = r.body.line
 	}
@@ -271,27 +319,28 @@ func (m *Manager) finish(r *run, err error) Import {
 	}
 
 	r.state.Summary = r.tally.summary(r.earlier)
-	if r.state.AccessLog {
-		r.state.PackageIDs = slices.Sorted(maps.Keys(r.tally.packageIDs))
-	}
 	if r.q.DryRun {
 		return *r.snapshot()
 	}
 	m.metrics.imports.WithLabelValues(string(r.state.Status)).Inc()
 
 	i := r.snapshot()
-	if i.Status == Done && r.q.Key == "" { // no body continues it
-		i.Spans = nil
+	if i.Status == Done && r.q.Key == "" { // no body continues it, but one may repeat it after an undo
+		i.OtherSeries, i.Spans = i.allSeries()[1:], headSpans(i.Spans)
 	}
 	if err := r.save(i, true); err != nil {
 		// The events are stored. After a restart, the import is one that was interrupted in its last batch.
 		m.log.Error("cannot save the state of an import", "err", err)
 	}
 
+	final := *i
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.imports[i.ID] = i
 	delete(m.running, i.ID)
 	close(r.ended)
-	return *i
+	m.mu.Unlock()
+
+	// The client may make a backup next. After an error, [Manager.Serve] tries again.
+	_ = m.share(context.WithoutCancel(r.ctx), final)
+	return final
 }

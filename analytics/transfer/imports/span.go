@@ -146,6 +146,9 @@ func uncounted(spans []Span) []Span {
 	return spans
 }
 
+// fitsInMemory reports whether the lines of a span can be compared before they are stored.
+func (s *Span) fitsInMemory() bool { return s.Records <= maxRecords && s.Bytes <= maxHeld }
+
 // join adds the span that follows to s.
 func (s *Span) join(next Span) {
 	s.Lines = next.Lines
@@ -230,7 +233,7 @@ func (i *Import) joinOld() {
 // If the next attempt skipped them, they would be lost. So it stores them again, under the same IDs.
 func (i *Import) markUnsynced() {
 	for at, s := range i.Spans {
-		canBeReadAgain := s.Series != "" && s.Records <= maxRecords && s.Bytes <= maxHeld
+		canBeReadAgain := s.Series != "" && s.fitsInMemory()
 		if s.Imported > 0 && canBeReadAgain {
 			i.Spans[at].Pending = true
 		}

@@ -38,13 +38,14 @@ func readKey(path string) ([]byte, error) {
 // saved is the content of a state file.
 type saved struct {
 	*Import
-	Tags []byte `json:"tags,omitempty"`
+	Tags   []byte `json:"tags,omitempty"`
+	Shared bool   `json:"in_spool,omitempty"`
 }
 
 // save writes the state, then new log entries. A crash in between loses some of these. If
 // sync is set, the state survives a power failure.
 func (m *Manager) save(i *Import, log []Log, sync bool) error {
-	data, err := json.Marshal(saved{i, i.tags})
+	data, err := json.Marshal(saved{i, i.tags, i.shared})
 	if err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func (m *Manager) loadState(id string) error {
 		m.log.Error("moved the unreadable state file of an import aside", "file", filepath.Base(path))
 		return os.Rename(path, path+".damaged")
 	}
-	i.tags = state.Tags
+	i.tags, i.shared = state.Tags, state.Shared
 
 	if i.Status == Importing {
 		i.Status = Aborted

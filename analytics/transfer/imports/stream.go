@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -62,7 +63,7 @@ func (m *Manager) RunStream(ctx context.Context, q Request, body Stream) (Import
 	m.metrics.running.Inc()
 	defer m.metrics.running.Dec()
 	err = r.importStream(first)
-	r.warnOfRetention()
+	r.warnOfEvents()
 	if s, ok := body.(Summarizer); ok && err == nil {
 		r.addLogs(s.Summary())
 	}
@@ -130,26 +131,35 @@ func (r *run) registerStream(first string) error {
 func (r *run) chooseStreamID() error {
 	m, q := r.m, r.q
 
-	named := m.imports[q.Appends]
+	known := knownImports{}
+	for _, i := range m.imports {
+		if i.ID == q.Appends || i.First != "" && i.First == r.state.First {
+			known[i.ID] = &Match{Import: *i}
+		}
+	}
+	known.add(q.Records)
+
+	named := known[q.Appends]
 	switch {
 	case q.Appends == "" || slices.Contains(q.Undone, q.Appends):
 	case named == nil: // another node has begun it
-		r.state.ID, r.state.Appended = q.Appends, true
+		r.state.ID = q.Appends
 		return nil
 	case named.canBeContinuedBy(q) && m.running[named.ID] != nil:
 		r.conflict = named.ID
 		return ErrRunning
 	case named.canBeContinuedBy(q):
-		r.state, r.earlier = *named, named.Summary
-		r.state.Appended, r.state.Summary, r.state.Errors, r.state.Warnings = true, nil, nil, nil
+		r.state, r.earlier = named.Import, named.Summary
+		r.state.Summary, r.state.Errors, r.state.Warnings = nil, nil, nil
+		maps.Copy(r.tally.parts, named.Parts)
 		return nil
 	}
 
 	r.state.ID = uuid.Must(uuid.NewV7()).String() // crypto/rand never fails
-	for _, i := range m.imports {
-		if i.Status == Aborted && i.First != "" && i.First == r.state.First && i.canBeContinuedBy(q) {
-			r.becomeRetryOf(&Match{Import: *i})
-			r.state.Appended = true // the interrupted attempt may have had other lines
+	for _, i := range known {
+		isInterrupted := i.Status == Aborted && m.running[i.ID] == nil
+		if isInterrupted && i.First != "" && i.First == r.state.First && i.canBeContinuedBy(q) {
+			r.becomeRetryOf(i)
 			break
 		}
 	}
@@ -157,13 +167,12 @@ func (r *run) chooseStreamID() error {
 }
 
 func (i *Import) canBeContinuedBy(q *Request) bool {
-	sameDestination := i.Owner == q.Owner && i.Target == q.Target && !i.CreatedAt.Before(q.Since[i.Owner])
-	return i.AccessLog && sameDestination && !slices.Contains(q.Undone, i.ID)
+	return i.AccessLog && q.hasDestinationOf(i) && !slices.Contains(q.Undone, i.ID)
 }
 
 // importStream stores the events of all lines. It keeps those that it has read before an error.
 func (r *run) importStream(body Stream) error {
-	ids := newEventIDs(r.q.Undos, r.m.opts.Now())
+	ids := newEventIDs(r.m.opts.Now())
 
 	for r.ctx.Err() == nil {
 		line, err := body.Next()
@@ -191,15 +200,15 @@ func (r *run) addLine(line Line, ids *eventIDs) {
 
 	if e := line.Retracted; e != nil {
 		ids.setReplacing(e)
-		r.tally.retract(e)
-		r.addEvent(e)
+		r.addEntry(entry{Event: e, ownID: true, retracts: true})
 	}
 
 	switch {
 	case line.Event != nil:
-		ids.set(line.Event)
-		r.count(line.Event)
-		r.addEvent(line.Event)
+		if r.q.AccessLog {
+			ids.set(line.Event)
+		}
+		r.addEntry(entry{Event: line.Event, ownID: line.Event.UniqueID != ""})
 		r.pending.Imported++
 	case line.Problem != nil:
 		line.Problem.Line = line.Number
@@ -216,10 +225,20 @@ func (r *run) addLine(line Line, ids *eventIDs) {
 
 // storeStream makes the batch durable.
 func (r *run) storeStream() error {
-	if !r.q.DryRun && len(r.batch) > 0 {
-		if err := r.write(); err != nil {
-			return err
+	knownParts := len(r.tally.parts)
+	events, err := r.settle()
+	if err != nil {
+		return err
+	}
+
+	// If the node is killed, the state must name each package that has events.
+	if len(r.tally.parts) > knownParts && !r.q.DryRun {
+		if err := r.save(r.snapshot(), false); err != nil {
+			return errors.Join(err, event.ErrUnavailable)
 		}
+	}
+	if err := r.write(events); err != nil {
+		return err
 	}
 
 	r.state.Lines += int64(r.pending.Records)

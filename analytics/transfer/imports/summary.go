@@ -2,18 +2,19 @@ package imports
 
 import (
 	"cmp"
+	"hash/maphash"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
+	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/unmatched"
 )
 
-// Summary says what the lines of an import count as. It doesn't know which of them were imported before, nor what
-// exclusions leave out.
+// Summary says what reports show for the lines that an import has read, including those that were imported before.
 type Summary struct {
 	From time.Time `json:"from,omitzero" doc:"Time of the earliest event"`
 	To   time.Time `json:"to,omitzero" doc:"Time of the latest event"`
@@ -22,9 +23,25 @@ type Summary struct {
 	Packages  map[string]int64 `json:"downloads_by_package,omitempty"`
 	Others    int64            `json:"other_events,omitempty" doc:"Views and collected events that count"`
 	Uncounted map[string]int64 `json:"uncounted,omitempty" doc:"Events that don't count, by the reason in their column uncounted"`
-	LeftOut   map[string]int64 `json:"left_out,omitempty" doc:"Lines of an access log that have no event, by reason"`
+	LeftOut   map[string]int64 `json:"left_out,omitempty" doc:"Lines that have no event of their own, by reason"`
+
+	Known int64 `json:"already_stored,omitempty" doc:"How many of these events the cluster had before. Absent for most access logs, whose lines aren't looked up"`
 
 	Unmatched []UnmatchedPath `json:"unmatched,omitempty" doc:"The most frequent paths that no route matches"`
+}
+
+// Repeated is the reason in [Summary.LeftOut] for a line whose unique ID an earlier line of the body has.
+const Repeated = "repeated"
+
+// withoutPaths returns a summary, which may be nil, without anything that its lines say.
+func (s *Summary) withoutPaths() *Summary {
+	if s == nil {
+		return nil
+	}
+
+	c := *s
+	c.Unmatched = nil
+	return &c
 }
 
 // UnmatchedPath is a pattern of paths that no route matches.
@@ -46,8 +63,11 @@ type tally struct {
 	unmatched unmatched.Counter
 	pulls     *simplelru.LRU[pullKey, time.Time] // when one last counted
 
-	packageIDs     map[string]bool // of all events
-	oldFrom, oldTo time.Time       // of the events before [Request.RetainsFrom]
+	parts map[string]Part
+	seen  map[uint64]bool // [hashOf] the first maxSeen events whose lines have a unique ID
+
+	included       int64     // events that were exported as excluded, and aren't here
+	oldFrom, oldTo time.Time // of the events before [Request.RetainsFrom]
 }
 
 type pullKey struct {
@@ -61,22 +81,43 @@ func newTally() *tally {
 		panic(err) // the size is a positive constant
 	}
 	return &tally{
-		sum:        Summary{Packages: map[string]int64{}, Uncounted: map[string]int64{}, LeftOut: map[string]int64{}},
-		pulls:      pulls,
-		packageIDs: map[string]bool{},
+		sum:   Summary{Packages: map[string]int64{}, Uncounted: map[string]int64{}, LeftOut: map[string]int64{}},
+		pulls: pulls,
+		parts: map[string]Part{},
+		seen:  map[uint64]bool{},
 	}
 }
 
-// add counts an event.
-func (t *tally) add(e *event.Event) {
+// maxSeen limits the memory for finding repeated lines to about 20 MB. Those beyond it count once in reports, too.
+const maxSeen = 800_000
+
+var hashSeed = maphash.MakeSeed()
+
+// hashOf returns a hash of an event's unique ID and its scope.
+func hashOf(e *event.Event) uint64 {
+	return maphash.Comparable(hashSeed, [...]string{e.PackageID, e.PixelID, e.UniqueID})
+}
+
+// has reports whether an event with the same unique ID was added.
+func (t *tally) has(e *event.Event) bool { return t.seen[hashOf(e)] }
+
+// add counts an entry.
+func (t *tally) add(e entry, excluded bool) {
 	include(&t.sum.From, &t.sum.To, e.Time)
-	t.packageIDs[e.PackageID] = true
+	if e.ownID && len(t.seen) < maxSeen {
+		t.seen[hashOf(e.Event)] = true
+	}
 
 	reason := e.Uncounted
-	if reason == "" && t.continuesPull(e) {
+	if reason == "" && t.continuesPull(e.Event) {
 		reason = event.SamePull
 	}
-	t.count(e, reason, 1)
+	if excluded {
+		reason = event.Excluded
+	} else if e.Exclusion != "" {
+		t.included++
+	}
+	t.count(e.Event, reason, 1)
 }
 
 // retract moves an event that has counted to its new reason.
@@ -90,15 +131,22 @@ func (t *tally) retract(e *event.Event) {
 }
 
 func (t *tally) count(e *event.Event, reason string, n int64) {
+	part := t.parts[e.Subject()]
+	part.Events += n
+
 	switch {
 	case reason != "":
 		t.sum.Uncounted[reason] += n
 	case e.Type == event.BinaryDownload, e.Type == event.ManifestFetch, e.Type == event.PackageInstall:
 		t.sum.Downloads += n
 		t.sum.Packages[e.Package] += n
+		part.Package = e.Package
+		part.Downloads += n
 	default:
 		t.sum.Others += n
+		part.Others += n
 	}
+	t.parts[e.Subject()] = part
 }
 
 // continuesPull reports whether an earlier request of the same pull counts. The store decides that for reports.
@@ -137,6 +185,7 @@ func (t *tally) summary(earlier *Summary) *Summary {
 
 	s.Downloads += t.sum.Downloads
 	s.Others += t.sum.Others
+	s.Known += t.sum.Known
 	s.Packages = addCounts(s.Packages, t.sum.Packages)
 	s.Uncounted = addCounts(s.Uncounted, t.sum.Uncounted)
 	s.LeftOut = addCounts(s.LeftOut, t.sum.LeftOut)
@@ -170,9 +219,28 @@ func addPaths(a []UnmatchedPath, b []unmatched.Row) []UnmatchedPath {
 	return sum[:min(len(sum), maxUnmatched)]
 }
 
-// count adds an event to the summary, before it is stored. It warns of the first one that is older than the retention.
-func (r *run) count(e *event.Event) {
-	r.tally.add(e)
+// count adds an entry to the summary, before it is stored. known is true if the store has its line.
+func (r *run) count(e entry, known bool) {
+	excluded := r.q.Rules != nil && r.q.Rules.Excludes(e.Event)
+
+	switch {
+	case e.retracts:
+		if !excluded {
+			r.tally.retract(e.Event)
+		}
+	case e.ownID && r.tally.has(e.Event):
+		r.tally.sum.LeftOut[Repeated]++
+	case known:
+		r.tally.add(e, excluded)
+		r.tally.sum.Known++
+	default:
+		r.tally.add(e, excluded)
+		r.checkRetention(e.Event)
+	}
+}
+
+// checkRetention warns of the first event that is older than the retention.
+func (r *run) checkRetention(e *event.Event) {
 	if !e.Time.Before(r.q.RetainsFrom) {
 		return
 	}
@@ -183,8 +251,14 @@ func (r *run) count(e *event.Event) {
 	include(&r.tally.oldFrom, &r.tally.oldTo, e.Time)
 }
 
-// warnOfRetention names the days that [run.count] has warned of.
-func (r *run) warnOfRetention() {
+// warnOfEvents names the events that have lost their exclusion, and the days that [run.checkRetention] has warned of.
+func (r *run) warnOfEvents() {
+	if r.tally.included > 0 {
+		message := "the file marks " + text.Count(r.tally.included, "event", "events") + " as excluded that no exclusion covers here; " +
+			"to keep them out of the reports, create the exclusions again, or apply the catalog that `tallygate export` writes"
+		r.addLog(Log{Type: Ignored, Class: Warning, Message: message})
+	}
+
 	if from, to := r.tally.oldFrom, r.tally.oldTo; !from.IsZero() {
 		days := "the days from " + from.UTC().Format(time.DateOnly) + " to " + to.UTC().Format(time.DateOnly)
 		r.addLog(Log{Type: Retention, Class: Warning, Message: beyondRetention(days)})

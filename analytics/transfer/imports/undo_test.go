@@ -83,13 +83,13 @@ func TestAnUndoneFileReplacesItsEvents(t *testing.T) {
 
 	q := undoing(hashed("a"), first)
 	second := n.send(q, body(20), nil, 20)
-	if second.ID != first.ID || second.RecordedAs == first.RecordedAs {
+	if second.ID == first.ID || second.RecordedAs != second.ID {
 		t.Errorf("got %s recorded as %s after %s", second.ID, second.RecordedAs, first.ID)
 	}
 	n.send(q, body(20), nil, 20)
 	n.expectImports(map[string]int{second.RecordedAs: 20})
 
-	third := n.send(undoing(hashed("a"), second), body(20), nil, 20) // the first exclusion was deleted
+	third := n.send(undoing(hashed("a"), first, second), body(20), nil, 20)
 	if third.RecordedAs == first.RecordedAs || third.RecordedAs == second.RecordedAs {
 		t.Errorf("%s is used again", third.RecordedAs)
 	}
@@ -121,7 +121,7 @@ func (o statesOf) Matching(_ context.Context, q Request, first []byte) ([]Match,
 	return o.m.Matching(q, first), nil
 }
 
-func TestTheLatestStateOfAllNodesSaysWhetherAnImportIsUndone(t *testing.T) {
+func TestAnUndoneFileIsImportedAgainOnAnyNode(t *testing.T) {
 	a, b := newTracedNode(t), newTracedNode(t)
 	a.Join(statesOf{b.Manager})
 	b.Join(statesOf{a.Manager})
@@ -130,7 +130,7 @@ func TestTheLatestStateOfAllNodesSaysWhetherAnImportIsUndone(t *testing.T) {
 	b.send(hashed("a"), body(20), nil, 0)
 	second := b.send(undoing(hashed("a"), first), body(20), nil, 20)
 
-	third := a.send(undoing(hashed("a"), second), body(20), nil, 20) // a still has the first state, which is not undone
+	third := a.send(undoing(hashed("a"), first, second), body(20), nil, 20)
 	a.expectImports(map[string]int{third.RecordedAs: 20})
 	if third.RecordedAs == first.RecordedAs {
 		t.Error("the file was taken as imported")

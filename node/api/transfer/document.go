@@ -48,7 +48,8 @@ func Document(api *huma.OpenAPI) {
 		}
 	}
 	d.add(http.MethodGet, "/v2/imports/{owner}", "getImports", importsTag, "List imports, newest first", http.StatusOK, reflect.TypeFor[importPage](),
-		queryParam("status", "Return only imports in this state. Can be repeated", nil), queryParam("after", "Return only imports after this one, to get the next page", nil), queryParam("per_page", "Imports per page", nil))
+		queryParam("status", "Return only imports in this state. Can be repeated", nil), queryParam("after", "Return only imports after this one, to get the next page", nil), queryParam("per_page", "Imports per page", nil),
+		queryParam(wire.AllParam, "true: return all imports as one page", []string{"true", "false"}))
 	d.add(http.MethodGet, "/v2/imports/{owner}/{id}", "getImport", importsTag, "Get an import", http.StatusOK, reflect.TypeFor[wire.Import]())
 	d.add(http.MethodGet, "/v2/imports/{owner}/{id}/log", "getImportLog", importsTag, "Get all errors and warnings of an import", http.StatusOK, nil)
 	d.add(http.MethodPost, "/v2/imports/{owner}/{id}/abort", "abortImport", importsTag, "Stop an import. Events already imported are kept", http.StatusNoContent, nil)

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/event"
@@ -14,12 +17,9 @@ import (
 // about each request. An import keeps that, because it can't decide again: the method, the headers and the address
 // are gone.
 
-// The warnings about tables of events.
-const (
-	lacksOwnColumns = "the file doesn't say which requests counted, and has no sender, architecture or domain: " +
-		"HEAD requests and checksums in it become downloads, also where they replace imported rows with the same id. Tallygate's exports as Parquet or JSON lines have all that"
-	comparedWithImports = "rows are compared only with imported ones: if the file has events that this cluster has recorded itself, they count twice"
-)
+// lacksOwnColumns is the warning about other tables of events.
+const lacksOwnColumns = "the file doesn't say which requests counted, and has no sender, architecture or domain: " +
+	"HEAD requests and checksums in it become downloads. Tallygate's exports as Parquet or JSON lines have all that"
 
 // ownTexts are the columns that are copied to a field as they are.
 var ownTexts = map[string]func(*event.Event) *string{
@@ -48,7 +48,7 @@ var ownTexts = map[string]func(*event.Event) *string{
 var otherOwnColumns = []string{
 	"counted", "countable", "bot", "asn", "status", "package_id", "pixel_id", "package_name", "pixel_name",
 	"owner", "package_type", "unique_id", "stream", "incarnation", "sequence", "position",
-	"network_source", "exclusion", "import_id", "imported", "recorded",
+	"network_source", "exclusion", "import_id", "imported", "recorded", "uncounted_if_included",
 }
 
 // findOwnColumns adds Tallygate's own columns to those that were found, if the table is one of its exports.
@@ -104,12 +104,41 @@ func (r *rows) keepOwnColumns(e *event.Event) {
 		e.Confidence = cmp.Or(confidenceWords[confidence], confidence)
 	}
 
+	r.keepIdentity(e)
+	r.keepCounting(e, derivedReason)
+}
+
+// keepIdentity gives an event the unique ID and the imports of the current row. With them, its original file is
+// recognized, and an undo still applies.
+func (r *rows) keepIdentity(e *event.Event) {
+	e.UniqueID = cmp.Or(event.Cut(r.get("unique_id"), event.MaxString), e.UniqueID)
+	if !r.lines.h.keepsRecords() {
+		return
+	}
+
+	for id := range strings.FieldsSeq(r.get("import_id")) {
+		if uuid.Validate(id) == nil {
+			e.ImportID = event.AddImport(e.ImportID, id)
+		}
+	}
+}
+
+// keepCounting sets whether an event counts apart from exclusions, which the store applies again. Only those of addresses
+// are final, and those in a file that doesn't name their kind.
+func (r *rows) keepCounting(e *event.Event, derivedReason string) {
+	switch kind := r.get("exclusion"); kind {
+	case event.ByQuery, event.ByImport, event.ByCIDR:
+		e.Exclusion = kind
+	}
+
 	// A further request of a pull stays uncounted, whether or not the file has the first one.
 	counted, err := strconv.ParseBool(r.get("counted"))
 	uncounted := err == nil && !counted
 	switch {
-	case r.get("exclusion") != "": // as the archive has it
+	case e.Exclusion == event.ByImport && e.ImportID == "": // no undo could name it
 		e.Uncounted = event.Excluded
+	case e.Exclusion != "" && r.has("uncounted_if_included"):
+		e.Uncounted = event.Cut(r.get("uncounted_if_included"), variables.MaxValue)
 	case uncounted && r.get("countable") == "true": // as the archive has it
 		e.Uncounted = event.SamePull
 	case uncounted:

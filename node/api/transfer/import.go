@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -16,10 +15,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -61,6 +58,7 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 		return notFound("the owner has no package or tracking pixel with this ID")
 	}
 
+	h.catchUp(r.Context())
 	view, query := h.opts.View(), r.URL.Query()
 	q, err := h.requestOf(r, view, to)
 	if err != nil {
@@ -114,7 +112,6 @@ func (h *Handler) requestOf(r *http.Request, view *catalog.View, to artifact) (i
 		}
 	}
 
-	q.Undone = undoneImports(view, owner)
 	for _, name := range view.NamesOf(owner) {
 		if since := view.IDs().Since(name); !since.IsZero() {
 			q.Since[name] = since
@@ -138,13 +135,17 @@ func (h *Handler) run(ctx context.Context, q *imports.Request, in *upload, view 
 		return imports.Import{}, err
 	}
 
+	q.AccessLog = in.hasLogs()
+	if err := h.addHistory(ctx, q, view); err != nil {
+		return imports.Import{}, err
+	}
+
 	switch {
-	case in.hasLogs():
+	case q.AccessLog:
 		logs, err := h.openLogs(in, view, q, to)
 		if err != nil {
 			return imports.Import{}, err
 		}
-		q.AccessLog, q.Undos = true, h.undoneLogs(ctx, view, q)
 		return h.opts.Imports.RunStream(ctx, *q, logs)
 	case q.DryRun:
 		return h.opts.Imports.RunStream(ctx, *q, imports.Decoded(in, in))
@@ -161,7 +162,13 @@ func sendWarning(w http.ResponseWriter, message string) {
 
 // respondToImport sends the state of an import that has ended, or returns the error to send.
 func respondToImport(w http.ResponseWriter, state imports.Import, reported bool, err error) error {
+	missing, isMissing := errors.AsType[*imports.MissingMonthError](err)
+
 	switch {
+	case isMissing && state.ID == "": // it had not started
+		return tryLater(60, "unavailable", missing.Error())
+	case errors.Is(err, imports.ErrNoStore) && state.ID == "":
+		return noStore()
 	case err == nil, errors.Is(err, imports.ErrAborted):
 		answer := importOf(state)
 		answer.Reported = reported
@@ -269,123 +276,6 @@ func (h *Handler) admit(r *http.Request, p *catalog.Package, scope catalog.Scope
 		return refuse(http.StatusServiceUnavailable, "unavailable", "this node can't record events right now")
 	}
 	return err
-}
-
-// stateError returns the response if the state of an import can't be read, or nil for nil.
-func (h *Handler) stateError(w http.ResponseWriter, r *http.Request, err error) error {
-	switch {
-	case errors.Is(err, imports.ErrNotFound):
-		return notFound(imports.ErrNotFound.Error())
-	case err == nil || r.Context().Err() != nil: // the client has disconnected
-		return err
-	}
-	h.opts.Logger.Warn("cannot read the state of imports", "request_id", w.Header().Get("X-Request-Id"), "err", err)
-	if errors.Is(err, imports.ErrAway) {
-		return nodeAway()
-	}
-	return refuse(http.StatusServiceUnavailable, "unavailable", "a node that may have this import is not responding; try again later")
-}
-
-// ownerNames returns the names of the owner in a request, the current one first.
-func (h *Handler) ownerNames(r *http.Request) []string {
-	return h.opts.View().NamesOf(r.PathValue("owner"))
-}
-
-// find returns the import in a request, if the caller has the scope and role. It may have begun before
-// its owner was renamed.
-func (h *Handler) find(w http.ResponseWriter, r *http.Request, scope catalog.Scope, role catalog.Role) (i imports.Import, err error) {
-	if err := h.admit(r, nil, scope, role); err != nil {
-		return i, err
-	}
-	for _, owner := range h.ownerNames(r) {
-		if i, err = h.opts.States.Get(r.Context(), owner, r.PathValue("id")); !errors.Is(err, imports.ErrNotFound) {
-			break
-		}
-	}
-	if err == nil && len(h.theirs([]imports.Import{i})) == 0 {
-		err = imports.ErrNotFound
-	}
-	return i, h.stateError(w, r, err)
-}
-
-// theirs leaves out the imports of other people who had an owner's name before.
-func (h *Handler) theirs(list []imports.Import) []imports.Import {
-	ids := h.opts.View().IDs()
-	return slices.DeleteFunc(list, func(i imports.Import) bool { return i.CreatedAt.Before(ids.Since(i.Owner)) })
-}
-
-// The number of imports per page.
-const (
-	defaultPage = 30
-	maxPage     = 100
-)
-
-func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) error {
-	scope := catalog.ScopeRead
-	if identityOf(r.Context()).May(catalog.ScopeWrite) { // tallygate import needs the list to find what a log had before
-		scope = catalog.ScopeWrite
-	}
-	if err := h.admit(r, nil, scope, catalog.RoleMember); err != nil {
-		return err
-	}
-	query := r.URL.Query()
-	limit := defaultPage
-	if text := query.Get("per_page"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 1 {
-			return invalidParameter("per_page must be a number of at least 1")
-		}
-		limit = min(n, maxPage)
-	}
-	var states []imports.Status
-	for _, list := range query["status"] {
-		for _, s := range strings.Split(list, ",") {
-			switch status := imports.Status(s); status {
-			case imports.Importing, imports.Done, imports.Aborted:
-				states = append(states, status)
-			default:
-				return invalidParameter("status must be importing, done or aborted")
-			}
-		}
-	}
-	after := query.Get("after")
-	if after != "" && uuid.Validate(after) != nil {
-		return invalidParameter("after must be the ID of an import")
-	}
-	found, err := h.opts.States.List(r.Context(), h.ownerNames(r), states, after, limit)
-	if err != nil {
-		return h.stateError(w, r, err)
-	}
-	writeJSON(w, http.StatusOK, importPage{slicesx.Map(h.theirs(found), importOf)})
-	return nil
-}
-
-func (h *Handler) getImport(w http.ResponseWriter, r *http.Request) error {
-	i, err := h.find(w, r, catalog.ScopeRead, catalog.RoleMember)
-	if err == nil {
-		writeJSON(w, http.StatusOK, importOf(i))
-	}
-	return err
-}
-
-func (h *Handler) importLog(w http.ResponseWriter, r *http.Request) error {
-	i, err := h.find(w, r, catalog.ScopeRead, catalog.RoleMember)
-	if err != nil {
-		return err
-	}
-	return h.stateError(w, r, exports.Respond(w, r, h.opts.Logger, func() { w.Header().Set("Content-Type", "application/x-ndjson") },
-		func(out io.Writer) error { return h.opts.States.Log(r.Context(), i.Owner, i.ID, out) }))
-}
-
-func (h *Handler) abortImport(w http.ResponseWriter, r *http.Request) error {
-	i, err := h.find(w, r, catalog.ScopeWrite, catalog.RoleAdmin)
-	if err != nil {
-		return err
-	}
-	if err = h.opts.States.Abort(r.Context(), i.Owner, i.ID); err == nil {
-		w.WriteHeader(http.StatusNoContent)
-	}
-	return h.stateError(w, r, err)
 }
 
 // artifact is the package or pixel of an event, or neither if it is unknown.

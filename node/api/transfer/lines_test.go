@@ -13,8 +13,9 @@ import (
 
 	"golang.org/x/text/encoding/charmap"
 
-	"github.com/tallygate/tallygate/cluster/catalog"
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 func gzipped(t *testing.T, text string) string {
@@ -90,7 +91,7 @@ func TestFormatDetection(t *testing.T) {
 }
 
 // tableWarnings are those about each table without Tallygate's own columns.
-const tableWarnings = "0 " + comparedWithImports + "\n0 " + lacksOwnColumns + "\n"
+const tableWarnings = "0 " + lacksOwnColumns + "\n"
 
 func TestWarningsAboutTableValues(t *testing.T) {
 	env := newTestEnv(t)
@@ -136,7 +137,7 @@ r8;2026-11-02 09:37:00;rocket;1.10;;;;;;;;;;;more
 		}
 	}
 	const row = `{"id":"j%d","time":"2026-11-02 09:30:00","package":"rocket","channel":"stable","empty":null}` + "\n"
-	if i := env.importBody("/v2/acme/import", fmt.Sprintf(row, 1)+fmt.Sprintf(row, 2), nil); len(i.Warnings) != 3 || !strings.HasSuffix(i.Warnings[2].Message, ": channel (2)") {
+	if i := env.importBody("/v2/acme/import", fmt.Sprintf(row, 1)+fmt.Sprintf(row, 2), nil); len(i.Warnings) != 2 || !strings.HasSuffix(i.Warnings[2].Message, ": channel (2)") {
 		t.Errorf("lines of an export: got %+v", i)
 	}
 }

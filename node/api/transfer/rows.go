@@ -263,7 +263,7 @@ func (r *rows) row(to artifact, id string, when time.Time) (e *event.Event, inst
 	if u, err := uuid.Parse(id); err == nil && u != uuid.Nil {
 		e.ID = u // events exported from Tallygate keep their IDs
 	}
-	e.UniqueID = "export:" + id
+	e.UniqueID = event.RowPrefix + id
 	e.Time = when
 	if kind := r.get("type"); kind != "" {
 		e.Type = event.Cut(kind, maxType)
@@ -403,9 +403,6 @@ func (r *rows) Summary() (list []imports.Log) {
 
 	if r.decoded && !r.own {
 		warn(0, lacksOwnColumns)
-	}
-	if r.decoded {
-		warn(0, comparedWithImports)
 	}
 	return list
 }

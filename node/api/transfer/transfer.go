@@ -24,6 +24,7 @@ type Options struct {
 	View     func() *catalog.View
 	Imports  *imports.Manager // nil if this node can't record events
 	States   *peers.Imports   // of all nodes; default: only Imports
+	Stores   Stores           // nil: there are none
 	Exports  Exports
 	Enricher routing.Enricher
 	Clients  routing.Clients
@@ -44,6 +45,9 @@ type Options struct {
 	// Reported waits until reports include the events recorded so far, and returns false if that can't be expected
 	// soon. It may be nil.
 	Reported func(ctx context.Context, progress func(done, total uint64)) bool
+
+	// CatchUp waits until View has the leader's catalog. It may be nil.
+	CatchUp func(context.Context) error
 
 	// Format returns the newest format of catalog commands that all members read. Nil: that of this build.
 	Format func() int

@@ -41,6 +41,7 @@ type testEnv struct {
 	t       *testing.T
 	catalog *catalog.Store
 	store   *store.Store
+	stores  *testStores
 	imports *imports.Manager
 	handler *Handler
 	server  *httptest.Server
@@ -65,14 +66,14 @@ func newTestEnv(t *testing.T) *testEnv {
 	env.store, err = store.Open(store.Options{Dir: t.TempDir(), Threads: 1, Retention: 400 * 24 * time.Hour})
 	noError(t, err)
 	t.Cleanup(func() { _ = env.store.Close(context.Background()) })
-	env.imports, err = imports.Open(imports.Options{Dir: t.TempDir(), Store: env.put})
-	noError(t, err)
+	env.stores = &testStores{Store: env.store}
 	salts, err := enrich.OpenSalts(t.TempDir(), nil, nil)
 	noError(t, err)
 	env.handler = New(Options{
-		View: env.catalog.View, Imports: env.imports, Expired: env.store.Expired, Enricher: enrich.New(salts, nil), Clients: useragent.New(),
+		View: env.catalog.View, Stores: env.stores, Expired: env.store.Expired, Enricher: enrich.New(salts, nil), Clients: useragent.New(),
 		Exports: exports.New(exports.Options{Store: env.store, Dir: env.store.ExportDir()}), Node: "n1", Region: "test", IdleTimeout: time.Hour,
 	})
+	env.replaceNode()
 	rest := http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusTeapot) })
 	env.server = httptest.NewServer(env.handler.Wrap(rest, func(r *http.Request) access.Identity {
 		return env.identify(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))

@@ -12,7 +12,7 @@ import (
 
 func yesterday() string { return time.Now().UTC().AddDate(0, 0, -1).Format(time.DateOnly) }
 
-func TestRecordedAsFollowsTheLatestImportOfAFile(t *testing.T) {
+func TestEachImportOfAFileIsUndoneByItsOwnID(t *testing.T) {
 	env := newTestEnv(t)
 	send := func(key string) wire.Import {
 		return env.importBody("/v2/packages/acme/rocket/import", `{"$time":"`+yesterday()+`T10:00:00Z"}`+"\n", map[string]string{wire.KeyHeader: key})
@@ -34,11 +34,11 @@ func TestRecordedAsFollowsTheLatestImportOfAFile(t *testing.T) {
 
 	env.apply(catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Import: first.ID}})
 	second := send("sha256:1")
-	if second.ID != first.ID || second.RecordedAs == first.ID {
+	if second.ID == first.ID || second.RecordedAs == first.ID {
 		t.Errorf("got %+v after %+v", second, first)
 	}
 	expect("acme", second.ID, second.RecordedAs)
-	expect("acme", second.RecordedAs, second.RecordedAs)
+	expect("acme", first.ID, first.ID)
 	if got := env.query("SELECT import_id FROM events_all"); strings.TrimSpace(got) != second.RecordedAs {
 		t.Errorf("the events are of %q, want one of %s", got, second.RecordedAs)
 	}
@@ -52,15 +52,16 @@ func TestColumnsOfJudgementsAreImported(t *testing.T) {
 	const header = "id,time,package,counted,countable,uncounted,asn,network_type,network_source,exclusion,import_id,recorded\n"
 	row := func(fields string) string { return header + "1," + yesterday() + " 10:00:00,rocket," + fields + "\n" }
 
-	for fields, want := range map[string]struct{ uncounted, source string }{
-		`true,true,,64500,,list,,old,`:                      {"", ""},
-		`true,true,,64500,isp,list,,,"{""version"":""1""}"`: {"", event.FromImport},
-		`true,true,,,,,query,,`:                             {event.Excluded, ""},
-		`false,true,,,,,cidr,,`:                             {event.Excluded, ""},
-		`false,,excluded,,,,,,`:                             {event.Excluded, ""},
+	for fields, want := range map[string]struct{ uncounted, exclusion, source string }{
+		`true,true,,64500,,list,,old,`:                      {},
+		`true,true,,64500,isp,list,,,"{""version"":""1""}"`: {source: event.FromImport},
+		`true,true,,,,,query,,`:                             {exclusion: event.ByQuery},
+		`false,true,,,,,cidr,,`:                             {uncounted: event.SamePull, exclusion: event.ByCIDR},
+		`false,,excluded,,,,,,`:                             {uncounted: event.Excluded},
 	} {
 		e := env.decode(row(fields))
-		if e.Uncounted != want.uncounted || e.Countable != (want.uncounted == "") || e.NetworkSource != want.source || len(e.Variables) > 0 || e.ImportID != "" {
+		countsRight := e.Uncounted == want.uncounted && e.Countable == (want.uncounted == "") && e.Exclusion == want.exclusion
+		if !countsRight || e.NetworkSource != want.source || len(e.Variables) > 0 || e.ImportID != "" {
 			t.Errorf("%s: got %+v", fields, e)
 		}
 	}

@@ -60,3 +60,6 @@ type Import struct {
 	AccessLog bool             `json:"access_log,omitempty"`
 	Summary   *imports.Summary `json:"summary,omitempty" doc:"What the lines count as, including those that were imported before. Absent while the import runs"`
 }
+
+// AllParam asks for the whole list of imports. Nodes of earlier releases send a page.
+const AllParam = "all"
