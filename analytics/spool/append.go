@@ -22,6 +22,9 @@ func IncarnationOf(header nats.Header) string { return header.Get(incarnationHea
 // operating system's cache. After an error, the batch may be stored or not. If it is appended again
 // with the same ID, it counts once.
 func (s *Spool) Append(ctx context.Context, batchID string, payload []byte) (uint64, error) {
+	s.pause.RLock()
+	defer s.pause.RUnlock()
+
 	if err := s.Writable(); err != nil {
 		return 0, err
 	}

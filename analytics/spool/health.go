@@ -35,6 +35,9 @@ func (s *Spool) Serve(ctx context.Context) error {
 			wait = s.restart(ctx)
 		} else if err := s.inspect(ctx, run); err == nil || run.waitsForDisk(err) {
 			silent = 0
+			if err := s.trim(ctx, run); err != nil {
+				s.log.Warn("cannot remove deleted events from the spool's files; retrying", "err", err)
+			}
 		} else if ctx.Err() == nil {
 			silent++
 			if silent >= maxSilence || errors.Is(err, ErrBroken) {

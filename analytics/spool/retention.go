@@ -61,7 +61,7 @@ func (s *Spool) retain(ctx context.Context, run *session, stream jetstream.Strea
 		}
 		now, err := s.opts.Clock(time.Now())
 		if err == nil && now.Sub(state.FirstTime) > s.opts.MaxAge && time.Since(s.aged) > ageInterval {
-			s.aged = time.Now()
+			s.aged, s.trimChecked = time.Now(), time.Time{}
 			upTo, err := olderThan(ctx, stream, state, now.Add(-s.opts.MaxAge), all)
 			if err != nil || upTo < state.FirstSeq {
 				return false, err

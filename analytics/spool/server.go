@@ -229,7 +229,7 @@ func (s *Spool) listen(opts *server.Options) error {
 	if err != nil {
 		return fmt.Errorf("listen at %q: %w", s.opts.Listen, err)
 	}
-	opts.Port = cmp.Or(opts.Port, server.RANDOM_PORT)
+	opts.Port = cmp.Or(opts.Port, s.port, server.RANDOM_PORT)
 	opts.Host, opts.DontListen = host, false
 	opts.TLSConfig, opts.TLSVerify, opts.TLSHandshakeFirst = s.opts.TLS, true, true
 	opts.TLSTimeout = 5
@@ -256,6 +256,9 @@ func (s *Spool) stopSession(run *session) {
 // Connect opens a connection for a reader. It closes when the server restarts; the reader then
 // reconnects and inspects the segments again.
 func (s *Spool) Connect(name string) (*nats.Conn, error) {
+	s.pause.RLock()
+	defer s.pause.RUnlock()
+
 	run := s.running.Load()
 	if run == nil {
 		return nil, ErrBroken

@@ -52,8 +52,8 @@ type Options struct {
 	// MaxBytes limits the size of the stream; default 8 GiB. See retention.go for what is deleted
 	// near the limit, and when writes are rejected.
 	MaxBytes int64
-	// MaxAge is how long events are kept that every known reader has stored; default seven days, at
-	// least 72 h. Others are kept longer.
+	// MaxAge is how long events are kept that every known reader has stored; default six days, at
+	// least 72 h. Others are kept longer. They leave the files within another day (trim.go).
 	MaxAge time.Duration
 	// Clock returns the time by which events are old, or an error while the clock may be wrong; default:
 	// the clock is right.
@@ -125,13 +125,18 @@ type Spool struct {
 	written atomic.Int64            // bytes since the disk was checked
 	check   chan struct{}           // capacity 1; check the health now
 
+	// pause is held while the server is stopped on purpose, so that its users wait instead of failing. It is locked before lifecycle.
+	pause sync.RWMutex
+
 	lifecycle sync.Mutex // guards starting and stopping the server
 	closed    bool
 	failures  int // starts in a row that failed
+	port      int // that the server has selected before such a stop, and other nodes know
 
 	// Used by Serve alone:
-	aged      time.Time // when messages were last removed by age
-	inspected time.Time // when the stream was last inspected, or zero if that found a problem
+	aged        time.Time // when messages were last removed by age
+	trimChecked time.Time // when the first file was last checked for deleted messages
+	inspected   time.Time // when the stream was last inspected, or zero if that found a problem
 
 	mu        sync.Mutex // guards the fields below
 	readers   map[string]*reader
@@ -152,7 +157,7 @@ func Open(o Options) (*Spool, error) {
 		return nil, fmt.Errorf("open spool: directory %q or node %q not usable", o.Dir, o.Node)
 	}
 	o.MaxBytes = cmp.Or(o.MaxBytes, 8<<30)
-	o.MaxAge = cmp.Or(o.MaxAge, 7*24*time.Hour)
+	o.MaxAge = cmp.Or(o.MaxAge, 6*24*time.Hour)
 	o.MaxAge = max(o.MaxAge, minAge)
 	if o.Clock == nil {
 		o.Clock = func(now time.Time) (time.Time, error) { return now, nil }
@@ -238,6 +243,9 @@ func (s *Spool) block(err error) {
 
 // Addr returns the address that the server listens on, or "".
 func (s *Spool) Addr() string {
+	s.pause.RLock()
+	defer s.pause.RUnlock()
+
 	run := s.running.Load()
 	if run == nil || run.server == nil || s.opts.Listen == "" {
 		return ""
