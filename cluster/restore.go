@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/backup"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/replication"
 )
 
 // RestoreOptions describe a backup and the node on which it is restored.
@@ -27,6 +29,9 @@ type RestoreOptions struct {
 	Replace    bool         // move the catalog and keys in Dir to replaced-TIME there; otherwise they are an error
 	OldKeyFile string       // of the original cluster, for a backup without a passphrase; may be empty
 	Logger     *slog.Logger // nil: discarded
+
+	// Former is the [StoredCatalog], whose erasures are kept. It may be nil.
+	Former *catalog.View
 
 	// Attachments restores the backup's attachments. If it is nil, they are ignored. After an
 	// error, the restore is incomplete and can be repeated.
@@ -82,6 +87,27 @@ func CheckRestore(dir string, replace bool) error {
 		}
 	}
 	return nil
+}
+
+// StoredCatalog returns the catalog that a stopped node has last served, which is empty if there is none. With an error, it
+// returns what it could read.
+//
+// A node writes its replica only when it runs. So after a restore, finished or not, it is the one that was moved aside.
+func StoredCatalog(dir string) (*catalog.View, error) {
+	places := []string{dir}
+	entries, _ := os.ReadDir(dir) // a new directory has none
+	for _, e := range slices.Backward(entries) {
+		if strings.HasPrefix(e.Name(), replacedPrefix) {
+			places = append(places, filepath.Join(dir, e.Name()))
+		}
+	}
+
+	for _, place := range places {
+		if exists(filepath.Join(place, "replica")) {
+			return replication.ReadStored(place)
+		}
+	}
+	return catalog.NewStore().View(), nil
 }
 
 // Restore creates a new cluster from a backup in a data directory. The node must not run, and is
@@ -192,6 +218,9 @@ func (o RestoreOptions) createCluster(b *backup.Backup) (lost []string, err erro
 	made, err := b.Restore(keys.NewSealer(c.ring))
 	if err != nil {
 		return nil, err
+	}
+	if o.Former != nil {
+		made.View, _ = made.View.WithErasuresOf(o.Former)
 	}
 	return made.Lost, consensus.Begin(o.Dir, o.NodeID, o.NodeID, made.View, logger)
 }

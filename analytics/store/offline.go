@@ -9,7 +9,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
@@ -74,6 +76,20 @@ func AddTo(ctx context.Context, o Options, other string) error {
 		return fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 	return err
+}
+
+// Correct judges the rows of the store in o.Dir by a catalog, as a node would in the background.
+func Correct(ctx context.Context, o Options, view *catalog.View) error {
+	return with(ctx, o, func(s *Store) error {
+		s.Identify(view, nil)
+		s.SetRules(judge.New(view))
+		for {
+			more, err := s.Rejudge(ctx)
+			if err != nil || !more {
+				return err
+			}
+		}
+	})
 }
 
 // Summarize returns what the store in o.Dir has.

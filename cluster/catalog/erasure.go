@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"iter"
-	"slices"
 	"strings"
 )
 
@@ -79,11 +78,8 @@ func (e *Erasure) checkOthers(c *checker, p *Package) {
 	}
 	c.count("", count, MaxErasures, "erased variables", "stop sending such variables, or use a new package")
 
-	// Without the variable, "variable:env!=production" would match all events, and "variable:env=test" none.
-	emptied := append([]string{variableFilter + e.Variable}, filledFilters[e.Column()]...)
 	for x := range c.tx.ExclusionsOf(p.Owner) {
-		coversPackage := x.PackageID == "" || x.PackageID == p.ID
-		if coversPackage && slices.ContainsFunc(emptied, x.hasFilter) {
+		if e.breaks(x, p) {
 			c.fail("variable", CodeOperationInvalid, "exclusion %s filters by this variable or by what it fills, and would exclude other events without it; delete that exclusion first", quoted(x.ID))
 		}
 	}

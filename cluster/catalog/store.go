@@ -210,9 +210,21 @@ func (v *View) Try(cmd *Command) (next *View, changes []Change, errs []*Error) {
 // the new history. It is part of the digest, so that replicas of this or another branch don't
 // accept the new state as their own.
 func (v *View) Branch(seed []byte, edit func(object any) any) *View {
+	return v.branch(seed, nil, edit)
+}
+
+// branch is [View.Branch] with further objects, whose IDs must be new.
+func (v *View) branch(seed []byte, added []object, edit func(object any) any) *View {
 	next := &View{db: newDatabase(), version: v.version, audit: v.audit, remembered: v.remembered}
 	for i, kind := range kinds {
-		for obj := range v.objects(kind) {
+		all := slices.Collect(v.objects(kind))
+		for _, obj := range added {
+			if obj.kind() == kind {
+				all = append(all, obj)
+			}
+		}
+
+		for _, obj := range all {
 			after, ok := edit(obj).(object)
 			if !ok {
 				continue

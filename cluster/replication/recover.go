@@ -51,7 +51,7 @@ func (d *disk) recover(recent *Log) error {
 	}
 	aside := filepath.Join(filepath.Dir(d.dir), damagedPrefix+time.Now().UTC().Format("20060102T150405.000000000Z"))
 	for _, e := range slices.Backward(entries) {
-		if !strings.HasPrefix(e.Name(), snapshotPrefix) || strings.HasSuffix(e.Name(), ".tmp") {
+		if !isSnapshot(e.Name()) {
 			continue
 		}
 		if err = d.readSnapshot(e.Name()); err == nil {
@@ -63,7 +63,7 @@ func (d *disk) recover(recent *Log) error {
 	var size int64  // of its complete records
 	for _, e := range entries {
 		name := e.Name()
-		if !strings.HasPrefix(name, logPrefix) || name < logName(d.view.Version()) {
+		if !d.continuesWith(name) {
 			continue
 		}
 		last = ""

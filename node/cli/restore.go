@@ -141,6 +141,12 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 	if r.SetAside != "" {
 		note("the database in the data directory can't be read, and was moved to %s", r.SetAside)
 	}
+	for _, erasure := range r.Erasures {
+		note("%s", erasure)
+	}
+	if r.HasStore {
+		note("%s", retentionAdvice(r))
+	}
 	if r.Catalog == nil {
 		c.describeStatisticsAlone(env.stdout, r)
 		return
@@ -161,15 +167,44 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 		r.CatalogTime.Local().Format(time.DateTime+" MST"))
 	note("if the original cluster still runs, start this one without --acme-directory and --archive-url, " +
 		"or it takes over the account at the certificate issuer and the archive")
-	fmt.Fprintf(env.stdout, "restored the backup; start the new cluster with: tallygate run --data-dir %s\n", c.DataDir)
+	fmt.Fprintf(env.stdout, "restored the backup; start the new cluster with: %s\n", c.startCommand(r))
 }
 
 func (c *restoreCommand) describeStatisticsAlone(w io.Writer, r *restore.Result) {
 	if r.HasCatalog {
-		fmt.Fprintf(w, "restored the statistics, and kept the catalog; start the node with: tallygate run --data-dir %s\n", c.DataDir)
+		fmt.Fprintf(w, "restored the statistics, and kept the catalog; start the node with: %s\n", c.startCommand(r))
 		return
 	}
 	fmt.Fprintf(w, "restored only the statistics. Reports need the catalog that has their packages, so restore a backup file, too: tallygate restore FILE --data-dir %s\n", c.DataDir)
+}
+
+// startCommand returns the command that starts the restored node.
+func (c *restoreCommand) startCommand(r *restore.Result) string {
+	return strings.TrimSpace("tallygate run --data-dir " + c.DataDir + " " + retentionFlag(r.Statistics))
+}
+
+// retentionFlag returns the --retention of the node that has copied the statistics, or "" if it is unknown.
+func retentionFlag(s *restore.Statistics) string {
+	switch {
+	case s == nil || s.Retention == nil:
+		return ""
+	case *s.Retention == 0:
+		return "--retention 0"
+	}
+	return fmt.Sprintf("--retention %dd", *s.Retention/(24*time.Hour))
+}
+
+// retentionAdvice says how to keep the restored node from deleting events. A service isn't started with the printed command.
+func retentionAdvice(r *restore.Result) string {
+	const effect = "a shorter one deletes older events"
+	flag := retentionFlag(r.Statistics)
+	switch {
+	case flag == "":
+		return "start the node with the --retention that it had, which this backup doesn't record; " + effect
+	case r.Merged:
+		return "the backup was made with " + flag + ". If this node had a longer retention, keep that; " + effect
+	}
+	return "the backup was made with " + flag + ". Give the node the same retention; " + effect
 }
 
 // stepBars shows the progress of steps that follow each other.

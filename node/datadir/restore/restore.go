@@ -19,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 	"github.com/tallygate/tallygate/node/datadir"
 )
@@ -35,6 +36,7 @@ type Result struct {
 	Contents // with what the directory has now in the summary of the statistics
 
 	Lost       []string // secrets that can't be decrypted, with the consequence and the remedy
+	Erasures   []string // what became of the directory's erasures, for people
 	HasSalt    bool     // this month's visitors will be recognized
 	HasStore   bool     // the directory has statistics, from the backup or from before
 	Merged     bool     // the statistics include those that it had
@@ -98,8 +100,9 @@ type run struct {
 	backup            *opened
 	storeDir, staging string
 
-	staged     string // directory of the store that replaces the one in storeDir; empty: none
-	unreadable bool   // the store in storeDir
+	former     *catalog.View // of the directory
+	staged     string        // directory of the store that replaces the one in storeDir; empty: none
+	unreadable bool          // the store in storeDir
 	result     Result
 }
 
@@ -115,8 +118,10 @@ func (r *run) restore(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(r.staging), durable.SyncDir(r.Dir)) }()
+
+	erasing := r.findErasures(withCatalog)
 	if r.backup.Statistics != nil {
-		if err := r.stageStatistics(ctx); err != nil {
+		if err := r.stageStatistics(ctx, erasing); err != nil {
 			return err
 		}
 	}
@@ -130,8 +135,9 @@ func (r *run) restore(ctx context.Context) (err error) {
 	return r.installAll()
 }
 
-// stageStatistics makes a store with the statistics of the backup and those of the directory.
-func (r *run) stageStatistics(ctx context.Context) (err error) {
+// stageStatistics makes a store with the statistics of the backup and those of the directory. It corrects them by the
+// catalog erasing, unless that is nil.
+func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err error) {
 	b := r.backup
 	in := func(dir string) store.Options { return store.Options{Dir: dir, MemoryLimit: r.Memory} }
 
@@ -158,6 +164,13 @@ func (r *run) stageStatistics(ctx context.Context) (err error) {
 		}
 	}
 
+	if erasing != nil {
+		b.Progress("erasing variables", 0, -1, false)
+		if err := store.Correct(ctx, in(r.staged), erasing); err != nil {
+			return err
+		}
+	}
+
 	b.Statistics.MayHaveMore = false
 	b.Statistics.Summary, err = store.Summarize(ctx, in(r.staged))
 	return err
@@ -178,6 +191,7 @@ func (r *run) installAll() error {
 		Passphrase: b.Passphrase,
 		OldKeyFile: b.OldKeyFile,
 		Replace:    r.Replace,
+		Former:     r.former,
 		Attachments: func(map[string][]byte) (err error) {
 			// The spool would keep events for the nodes of the old cluster.
 			if err := os.RemoveAll(filepath.Join(r.Dir, "spool", "readers.json")); err != nil {

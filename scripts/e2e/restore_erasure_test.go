@@ -1,0 +1,33 @@
+package e2e
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
+)
+
+func TestErasuresAndRetentionSurviveARestore(t *testing.T) {
+	t.Parallel()
+	const client, hasPhone = "203.0.113.20", "map_contains(variables, 'phone')"
+	n := correctedNode{harness.StartNode(t, "--retention", "900d"), t}
+	n.Apply(correctionsCatalog)
+	n.download("/dl/2.0?phone=555-0142", client, 3)
+
+	file := filepath.Join(t.TempDir(), "before.backup")
+	n.Run("backup", file, "--no-passphrase", "--require-statistics")
+	n.Run("create", "erasure", "acme", "package=rocket", "variable=phone", "--yes")
+
+	// The node doesn't run between the last two restores.
+	for i, flags := range [][]string{{"--statistics-only"}, {"--replace", "--replace"}} {
+		n.Stop()
+		for _, flag := range flags {
+			n.prints("restore "+file+" "+flag, "--retention 900d")
+		}
+		changeDatabase(t, n.Node, "SELECT error('a row has the erased variable') FROM events_raw WHERE "+hasPhone)
+
+		n.Start()
+		n.download("/dl/2.0?phone=555-0199", client, 1)
+		n.awaitRows(4+i, "NOT "+hasPhone)
+	}
+}
