@@ -94,7 +94,7 @@ type Archive struct {
 	URL, Credentials string // see [bucket.Open]; without a URL, no copy is made
 	Passphrase       string
 	Catalog          bucket.Catalog
-	OnRound          func()
+	OnRound          func(status.Shortfall)
 }
 
 // Analytics records a node's events and answers queries.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
@@ -22,7 +23,32 @@ import (
 type backups struct{ n *clusterLayer }
 
 func (b backups) OpenStatistics(ctx context.Context) (*peers.Copy, error) {
-	return b.n.analytics.OpenCopy(ctx)
+	copied, err := b.n.analytics.OpenCopy(ctx)
+	switch {
+	case ctx.Err() != nil: // the client has given up
+	case err != nil:
+		b.n.noteHalfBackup(err.Error())
+	case copied.Lacks != "":
+		b.n.noteHalfBackup("node " + copied.Node + " lacked " + copied.Lacks)
+	}
+	return copied, err
+}
+
+// noteHalfBackup records why a backup couldn't have all statistics. The cause is often a full disk, so it is also kept in memory.
+func (n *clusterLayer) noteHalfBackup(cause string) {
+	half := status.HalfBackup{Time: time.Now(), Cause: cause}
+	n.halfBackup.Store(&half)
+	if err := datadir.NoteHalfBackup(n.settings.DataDir, half); err != nil {
+		n.logger.Warn("cannot record that a backup lacks statistics", "err", err)
+	}
+}
+
+// lastHalfBackup returns what [clusterLayer.noteHalfBackup] has recorded last, also before a restart.
+func (n *clusterLayer) lastHalfBackup() status.HalfBackup {
+	if half := n.halfBackup.Load(); half != nil {
+		return *half
+	}
+	return datadir.LastHalfBackup(n.settings.DataDir)
 }
 
 func (b backups) Write(ctx context.Context, w io.Writer, r wire.BackupRequest, statistics *peers.Copy) error {
@@ -72,10 +98,10 @@ func (n *process) archiveOptions() analytics.Archive {
 		Credentials: s.ArchiveCredentials,
 		Passphrase:  s.ArchivePassphrase,
 		Catalog:     archivedCatalog{n},
-		OnRound: func() {
+		OnRound: func(shortfall status.Shortfall) {
 			// The "one disk only" problem stays if the archive is on that disk.
 			elsewhere := !filepath.IsAbs(s.ArchiveURL) || !datadir.SameDisk(s.DataDir, s.ArchiveURL)
-			n.noteCopy(datadir.Copied{Catalog: s.ArchivePassphrase != "", Statistics: elsewhere})
+			n.noteCopy(datadir.Copied{Catalog: s.ArchivePassphrase != "", Statistics: elsewhere && shortfall.Lacks == ""})
 		},
 	}
 }

@@ -69,6 +69,7 @@ func (n *gatewayLayer) observed(recording *status.Recording) problems.Observed {
 	}
 
 	o.Backup, o.StatisticsBackup = datadir.LastBackup(n.settings.DataDir)
+	o.HalfBackup = n.lastHalfBackup()
 	if recording.Store != nil {
 		o.FirstDay = recording.Store.FirstDay
 		o.LastEvent = recording.Store.Newest

@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster"
@@ -83,11 +84,12 @@ func (n *Node) Start(ctx context.Context) (err error) {
 type storageLayer struct {
 	*process
 
-	id        string         // the node's, from the data directory
-	tracer    *traces.Tracer // nil without traces
-	analytics *analytics.Analytics
-	export    *bucket.Export        // nil without --export-to
-	exportErr atomic.Pointer[error] // of the last scheduled export, while this node leads
+	id         string         // the node's, from the data directory
+	tracer     *traces.Tracer // nil without traces
+	analytics  *analytics.Analytics
+	export     *bucket.Export                    // nil without --export-to
+	exportErr  atomic.Pointer[error]             // of the last scheduled export, while this node leads
+	halfBackup atomic.Pointer[status.HalfBackup] // the last one since the start
 }
 
 func openStorage(ctx context.Context, p *process) (*storageLayer, error) {

@@ -33,6 +33,12 @@ func (s Shortfall) Warnings() (list []string) {
 	return list
 }
 
+// HalfBackup is a backup that was to have the statistics, and couldn't have all of them.
+type HalfBackup struct {
+	Time  time.Time `json:"time"`
+	Cause string    `json:"cause"`
+}
+
 // Contents describes a snapshot of a store.
 type Contents struct {
 	Rows int64  `json:"rows"`

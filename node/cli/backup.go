@@ -62,13 +62,17 @@ func explainPassphrase(err error, secret string) error {
 type backupCommand struct {
 	remote
 	passphrase
-	File         string `arg:"" help:"File to create, which must not exist, or - for standard output."`
-	CatalogOnly  bool   `env:"-" help:"Leave out the statistics."`
-	NoSalt       bool   `env:"-" help:"Leave out the key of this month's pseudonyms, so that the file can be kept for long. After a restore, this month's visitors are counted again."`
-	NoPassphrase bool   `env:"-" help:"Don't encrypt the backup. To restore its secrets, you need the current cluster.key."`
+	File              string `arg:"" help:"File to create, which must not exist, or - for standard output."`
+	CatalogOnly       bool   `env:"-" help:"Leave out the statistics."`
+	RequireStatistics bool   `env:"-" help:"Fail if the statistics can't be copied, or are incomplete. Use it in scripts that delete older backups."`
+	NoSalt            bool   `env:"-" help:"Leave out the key of this month's pseudonyms, so that the file can be kept for long. After a restore, this month's visitors are counted again."`
+	NoPassphrase      bool   `env:"-" help:"Don't encrypt the backup. To restore its secrets, you need the current cluster.key."`
 }
 
-func (c *backupCommand) Run(ctx context.Context, env *environment) (err error) {
+func (c *backupCommand) Run(ctx context.Context, env *environment) error {
+	if c.RequireStatistics && c.CatalogOnly {
+		return usage("--require-statistics can't be used with --catalog-only")
+	}
 	secret, _, err := c.read()
 	if err != nil {
 		return err
@@ -84,12 +88,26 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, f.discard())
-		}
-	}()
+	size, copied, err := c.save(ctx, env, f, secret)
+	if err != nil {
+		return errors.Join(err, f.discard())
+	}
 
+	// A node of an earlier release doesn't know this request, and has counted the backup already.
+	complete := copied != nil && copied.Lacks == ""
+	saved := wire.BackupSaved{Statistics: complete}
+	_ = c.ask(ctx, "POST", "/v1/cluster/backup/saved", nil, saved, &saved)
+
+	fmt.Fprintf(f.messages, "%s: %s\n", f.name, bytesText(size))
+	describeBackup(f.messages, copied)
+	if c.RequireStatistics && !complete {
+		return errors.New("the backup was saved, but its statistics are incomplete; keep your older backups, and run `tallygate status` for the remedy")
+	}
+	return nil
+}
+
+// save writes a backup to a file, and keeps that. copied is nil if it has no statistics.
+func (c *backupCommand) save(ctx context.Context, env *environment, f *outputFile, secret string) (size int64, copied *status.CopyInfo, err error) {
 	answer, err := c.request(ctx, env, wire.BackupRequest{
 		Passphrase:   secret,
 		NoPassphrase: c.NoPassphrase,
@@ -98,25 +116,23 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) (err error) {
 		Confirm:      true,
 	})
 	if err != nil {
-		return err
+		return 0, nil, err
 	}
 	defer answer.Body.Close()
 
-	size, err := receiveBackup(env, f, answer)
+	copied = statisticsOf(answer.Header)
+	if copied == nil && c.RequireStatistics {
+		return 0, nil, errors.New("no backup was saved, because the statistics can't be copied; fix the cause above, or save the rest with --catalog-only")
+	}
+	if copied != nil && answer.Header.Get("Warning") == "" { // a node of an earlier release sends none
+		warnOfLack(env.stderr, copied.Shortfall)
+	}
+
+	size, err = receiveBackup(env, f, answer)
 	if err != nil {
-		return fmt.Errorf("the backup failed: %w", err)
+		return 0, nil, fmt.Errorf("the backup failed: %w", err)
 	}
-	if err := c.keep(f); err != nil {
-		return err
-	}
-
-	// A node of an earlier release doesn't know this request, and has counted the backup already.
-	saved := wire.BackupSaved{Statistics: answer.Header.Get(wire.BackupStatistics) != ""}
-	_ = c.ask(ctx, "POST", "/v1/cluster/backup/saved", nil, saved, &saved)
-
-	fmt.Fprintf(f.messages, "%s: %s\n", f.name, bytesText(size))
-	c.describe(f.messages, env.stderr, answer.Header)
-	return nil
+	return size, copied, c.keep(f)
 }
 
 // partialSuffix ends the name of a backup until it is complete, so that a killed command leaves nothing that looks like one.
@@ -202,11 +218,19 @@ func receiveBackup(env *environment, to io.Writer, answer *http.Response) (size 
 	return size, nil
 }
 
-// describe says what the file has.
-func (c *backupCommand) describe(w, warnings io.Writer, header http.Header) {
+// statisticsOf returns what a response says about the statistics of its backup, or nil if that has none.
+func statisticsOf(header http.Header) *status.CopyInfo {
 	var copied status.CopyInfo
 	encoded, _ := base64.StdEncoding.DecodeString(header.Get(wire.BackupStatistics))
-	if json.Unmarshal(encoded, &copied) != nil {
+	if err := json.Unmarshal(encoded, &copied); err != nil {
+		return nil
+	}
+	return &copied
+}
+
+// describeBackup says what the file has.
+func describeBackup(w io.Writer, copied *status.CopyInfo) {
+	if copied == nil {
 		fmt.Fprintln(w, "it has the catalog, and no statistics")
 		return
 	}
@@ -215,7 +239,6 @@ func (c *backupCommand) describe(w, warnings io.Writer, header http.Header) {
 	summary.Events = copied.Contents.Rows
 	fmt.Fprintf(w, "copying the statistics took %s of temporary disk space on node %s\n", bytesText(copied.Bytes), copied.Node)
 	fmt.Fprintln(w, "it has the catalog and the statistics:", statisticsText(summary))
-	warnOfLack(warnings, copied.Shortfall)
 }
 
 func warnOfLack(w io.Writer, s status.Shortfall) {

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
@@ -22,7 +24,7 @@ type Copied struct{ Catalog, Statistics bool }
 
 // NoteBackup records the time of a backup.
 func NoteBackup(dir string, copied Copied, at time.Time) error {
-	text := []byte(at.UTC().Format(time.RFC3339) + "\n")
+	text := []byte(at.UTC().Format(time.RFC3339Nano) + "\n")
 	var errs []error
 	for name, has := range map[string]bool{lastCatalogFile: copied.Catalog, lastStatisticsFile: copied.Statistics} {
 		if has {
@@ -40,6 +42,24 @@ func LastBackup(dir string) (catalog, statistics time.Time) {
 		return at
 	}
 	return read(lastCatalogFile), read(lastStatisticsFile)
+}
+
+const halfBackupFile = "last-half-backup.json"
+
+// NoteHalfBackup records a backup that lacks statistics.
+func NoteHalfBackup(dir string, half status.HalfBackup) error {
+	text, err := json.Marshal(half)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(filepath.Join(dir, halfBackupFile), text)
+}
+
+// LastHalfBackup returns that of [NoteHalfBackup]. It is zero if there is none, or its file is damaged.
+func LastHalfBackup(dir string) (half status.HalfBackup) {
+	text, _ := os.ReadFile(filepath.Join(dir, halfBackupFile))
+	_ = json.Unmarshal(text, &half)
+	return half
 }
 
 // SameDisk reports whether a directory is on the file system of the statistics, as it is while its own disk isn't mounted.

@@ -292,6 +292,11 @@ func TestNodeWithoutAnalyticsRelaysTheStatistics(t *testing.T) {
 	if got := describe(); !strings.Contains(got, "statistics: none") {
 		t.Errorf("without an analytics node:\n%s", got)
 	}
+	dir := t.TempDir()
+	_, err := edge.Try("backup", filepath.Join(dir, "half"), passphrase, "--require-statistics")
+	if left, _ := os.ReadDir(dir); err == nil || len(left) > 0 {
+		t.Errorf("with --require-statistics: %v, and the files %v", err, left)
+	}
 
 	store := harness.StartNode(t, append(clusterListeners(t), "--name", "store", "--join", listeners[1], "--cluster-key-file", filepath.Join(edge.Dir, "cluster.key"))...)
 	edge.Get("GET", "get.acme.test", "/dl/1.0/linux.tgz")

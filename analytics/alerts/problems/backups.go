@@ -4,14 +4,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
 // backupOverdue is the age of the last backup at which daily backups have clearly stopped.
 const backupOverdue = 7 * 24 * time.Hour
 
-// backupProblems returns at most one problem, because one backup solves both kinds.
+// backupProblems returns at most one problem, because one backup solves all kinds.
 func (v viewer) backupProblems(c *Cluster) List {
+	if list := v.halfBackup(c); list != nil {
+		return list
+	}
+
 	// The node that makes the backups may be one that didn't answer.
 	if slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Report == nil }) {
 		return nil
@@ -33,6 +38,29 @@ func (v viewer) backupProblems(c *Cluster) List {
 	}}
 }
 
+// halfBackup returns the problem of a backup that lacked statistics, until a later one has them. After a week without
+// another attempt, the other kinds say more.
+func (v viewer) halfBackup(c *Cluster) List {
+	mayHaveStore := func(n Node) bool { return n.Analytics || n.Report == nil }
+	if !slices.ContainsFunc(c.Nodes, mayHaveStore) {
+		return nil
+	}
+
+	last := slices.MaxFunc(c.Nodes, func(a, b Node) int { return a.HalfBackup.Time.Compare(b.HalfBackup.Time) })
+	half := last.HalfBackup
+	if !half.Time.After(c.lastStatisticsBackup()) || v.now.Sub(half.Time) > backupOverdue {
+		return nil
+	}
+	return List{{
+		Check: Backups, Kind: "backup-lacks-statistics", Severity: Warning, Since: half.Time,
+		Title:  "The last backup lacks statistics",
+		Cause:  text.Sentence(half.Cause),
+		Effect: "Downloads continue, but that backup can’t restore all statistics.",
+		Action: Action{Text: "Keep your older backups. Fix the cause, and run `tallygate backup FILE --require-statistics`."},
+		Nodes:  []string{last.Name},
+	}}
+}
+
 // singleCopy returns the problem of statistics that have had no second copy for more than a week.
 func (v viewer) singleCopy(c *Cluster) List {
 	stores := slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return !n.Analytics })
@@ -41,10 +69,7 @@ func (v viewer) singleCopy(c *Cluster) List {
 	}
 	only := stores[0]
 
-	var copied time.Time
-	for i := range c.Nodes {
-		copied = timex.Latest(copied, c.Nodes[i].StatisticsBackup)
-	}
+	copied := c.lastStatisticsBackup()
 	since := timex.Latest(copied, only.FirstDay)
 	nothingNew := !copied.IsZero() && !only.LastEvent.After(copied)
 	if v.now.Sub(since) <= backupOverdue || nothingNew {
@@ -68,6 +93,13 @@ func (v viewer) singleCopy(c *Cluster) List {
 func (c *Cluster) lastBackup() (last time.Time) {
 	for i := range c.Nodes {
 		last = timex.Latest(last, c.Nodes[i].Backup)
+	}
+	return last
+}
+
+func (c *Cluster) lastStatisticsBackup() (last time.Time) {
+	for i := range c.Nodes {
+		last = timex.Latest(last, c.Nodes[i].StatisticsBackup)
 	}
 	return last
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/origin"
 )
@@ -49,6 +50,8 @@ type Observed struct {
 	// Backup is when it last copied the catalog to a backup or archive, and StatisticsBackup the statistics.
 	Backup           time.Time `json:"backup,omitzero"`
 	StatisticsBackup time.Time `json:"statistics_backup,omitzero"`
+	// HalfBackup is its last backup that lacked statistics.
+	HalfBackup status.HalfBackup `json:"half_backup,omitzero"`
 
 	// FirstDay and LastEvent are the bounds of what its store has. They are zero without a store.
 	FirstDay  time.Time `json:"first_day,omitzero"`

@@ -396,6 +396,19 @@ func TestProblems(t *testing.T) {
 			func(w *world) { w.node(0).Backup = now.Add(-8 * day) },
 			"warning backup-old: The last backup is 8 days old | Downloads continue, but later changes can’t be restored. | ",
 		},
+		"a backup couldn't have the statistics": {
+			func(w *world) {
+				w.storeOn(0, day)
+				w.node(1).HalfBackup.Time, w.node(1).HalfBackup.Cause = now, "the disk is full"
+			},
+			"warning backup-lacks-statistics: The last backup lacks statistics | Downloads continue, but that backup can’t restore all statistics. | ",
+		},
+		"a later one of another node has them": {
+			func(w *world) {
+				w.storeOn(0, day)
+				w.node(1).HalfBackup.Time, w.node(0).StatisticsBackup = now.Add(-time.Minute), now
+			}, "",
+		},
 		"a week of statistics is on one disk": {func(w *world) { w.storeOn(0, 7*day) }, ""},
 		"more than a week is": {
 			func(w *world) { w.storeOn(0, 8*day) },

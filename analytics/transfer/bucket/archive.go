@@ -58,8 +58,8 @@ type ArchiveOptions struct {
 
 	// Await waits until the store has the events that were acknowledged by now, and returns what it still lacks. It may be nil.
 	Await func(ctx context.Context) status.Shortfall
-	// OnRound is called when the archive is up to date. It may be nil.
-	OnRound func()
+	// OnRound is called when the archive has all that the store has. It may be nil.
+	OnRound func(status.Shortfall)
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil: no metrics
@@ -142,7 +142,7 @@ func (a *Archive) Sync(ctx context.Context) error {
 		a.metrics.failures.Inc()
 	}
 	if err == nil && a.opts.OnRound != nil {
-		a.opts.OnRound()
+		a.opts.OnRound(r.shortfall)
 	}
 
 	a.mu.Lock()

@@ -14,7 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -385,6 +388,56 @@ func TestNodeRestoredFromAFileReplacesNothing(t *testing.T) {
 	fromFile.download("p", daysAgo(1), "")
 	must(t, successor(t, dir, "n2", fromFile, Succession{Nodes: []string{"n1"}}).Sync(t.Context()))
 	expectRestored(t, "both databases", dir, daysAgo(1).Format(time.DateOnly)+" p 3; rows: 1 2 3")
+}
+
+// The files of an earlier database stay until their whole month has expired.
+func TestRowsThatReturnFromAnEarlierDatabaseCountOnceAndExpireAgain(t *testing.T) {
+	short := store.Options{Retention: 10 * 24 * time.Hour}
+	lost, next := newHistory(t, "n1", short), newHistory(t, "n1", short)
+	for _, h := range []*history{lost, next} {
+		h.download("p", daysAgo(12), "")
+	}
+	to, dir := newDirectory(t)
+	must(t, newArchive(t, to, "n1", lost, 0).Sync(t.Context()))
+	next.age()
+	expired := figures(t, next.Store)
+	must(t, successor(t, dir, "n2", next, Succession{Nodes: []string{"n1"}}).Sync(t.Context()))
+
+	s, _ := restored(t, dir)
+	if got := figures(t, s); got != expired+"1" {
+		t.Errorf("restored: got %q, want %q with its row", got, expired)
+	}
+	must(t, s.Close(t.Context()))
+
+	short.Dir, short.Threads = filepath.Dir(s.Path()), 1
+	s, err := store.Open(short)
+	must(t, err)
+	defer s.Close(t.Context())
+	s.SetRules(judge.New(catalog.NewStore().View()))
+	_, err = s.Rejudge(t.Context())
+	must(t, err)
+	(&history{Store: s, t: t}).age()
+	if got := figures(t, s); got != expired {
+		t.Errorf("two days later: got %q, want %q", got, expired)
+	}
+}
+
+func TestArchiveRecordsRetentionAndShortfall(t *testing.T) {
+	const retention = 90 * 24 * time.Hour
+	h := newHistory(t, "n1", store.Options{})
+	to, dir := newDirectory(t)
+	a := newArchive(t, to, "n1", h, retention)
+	a.opts.Await = func(context.Context) status.Shortfall {
+		h.download("p", daysAgo(1), "")
+		return status.Shortfall{Away: []string{"quito"}}
+	}
+	must(t, a.Sync(t.Context()))
+
+	b, err := OpenBackup(t.Context(), dir, "")
+	must(t, err)
+	if b.Summary().Events != 1 || *b.Retention() != retention || !slices.Equal(b.Shortfall().Away, []string{"quito"}) {
+		t.Errorf("got %+v", b.list)
+	}
 }
 
 func TestLossOfAnOnlyCopyIsNotForgotten(t *testing.T) {

@@ -45,7 +45,7 @@ func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
 		var err error
 		if statistics, err = a.openStatistics(w, r); err != nil {
 			a.opts.Logger.Warn("the backup has only the catalog", "err", err)
-			w.Header().Add("Warning", "299 - "+strconv.QuoteToASCII("the backup has no statistics: "+err.Error()))
+			warnOfBackup(w, "the backup has no statistics: "+err.Error())
 		} else {
 			defer statistics.Close()
 		}
@@ -56,7 +56,7 @@ func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
 	out := &backupWriter{w: w}
 	err := a.opts.Backups.Write(r.Context(), out, in, statistics)
 	if err == nil && !in.Confirm {
-		a.opts.Backups.Saved(statistics != nil)
+		a.opts.Backups.Saved(statistics != nil && statistics.Lacks == "")
 	}
 	if err == nil || !out.begun {
 		return err
@@ -64,6 +64,10 @@ func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
 	w.Header().Set(wire.BackupFailed, base64.StdEncoding.EncodeToString([]byte(err.Error())))
 	a.opts.Logger.Error("backup interrupted", "err", err)
 	return nil
+}
+
+func warnOfBackup(w http.ResponseWriter, text string) {
+	w.Header().Add("Warning", "299 - "+strconv.QuoteToASCII(text))
 }
 
 // backupHeartbeat is how often a client that asks for progress gets the status 102 while the statistics are
@@ -97,6 +101,9 @@ func (a *API) openStatistics(w http.ResponseWriter, r *api.Call) (*peers.Copy, e
 				return nil, errors.Join(err, statistics.Close())
 			}
 			w.Header().Set(wire.BackupStatistics, base64.StdEncoding.EncodeToString(info))
+			for _, warning := range statistics.Warnings() {
+				warnOfBackup(w, warning)
+			}
 			return statistics, nil
 		}
 	}
