@@ -50,6 +50,8 @@ DEMO_DATA := $(DATA)
 FUZZTIME ?= 60s
 DATA     ?= data
 SEED     ?= 0
+SEEDS    ?= 20
+STEPS    ?= 40
 DURATION ?= 30m
 BASE     ?= main
 ARCH     := $(shell go env GOARCH 2>/dev/null)
@@ -105,7 +107,7 @@ $(SETUPS): setup-%:
 	@scripts/setup/packages.sh $*
 
 # End-to-end tests use the binary that was built, instead of linking one for each package.
-test e2e e2e-full chaos soak conformance: export TALLYGATE_E2E_BINARY := $(CURDIR)/bin/tallygate
+test e2e e2e-full chaos soak life conformance: export TALLYGATE_E2E_BINARY := $(CURDIR)/bin/tallygate
 
 # GNU ld takes twice as long as mold for a test binary with DuckDB, and -w omits the tables for
 # debuggers. `make check` vets. The slowest packages begin first, and more of them at once than
@@ -139,6 +141,11 @@ chaos: build setup-test ## The long cluster tests: kills, power and network cuts
 .PHONY: soak
 soak: build setup-test ## Half an hour of load with a fault every minute: does anything grow, get lost or count twice? As root. DURATION=2h, SEED=N
 	go test -count=1 -timeout 0 -v ./scripts/e2e/soak -duration $(DURATION) -seed $(SEED) -curves $(CURDIR)/bin/soak.csv
+
+# Nodes often wait for their timers, so more sequences run at once than there are processors.
+.PHONY: life
+life: build ## Random sequences of imports, corrections, transfers, restores and more: do the figures stay true? SEEDS=20 of STEPS=40; SEED=N or PLAY=STEP,... repeats one; KINDS=NAME,... selects steps
+	go test -count=1 -timeout 0 -v -parallel $$(($$(getconf _NPROCESSORS_ONLN) * 2)) ./scripts/e2e/life -seeds $(SEEDS) -steps $(STEPS) -seed $(SEED) -play '$(PLAY)' -kinds '$(KINDS)' -artifacts -outputdir $(CURDIR)/bin
 
 .PHONY: conformance
 conformance: build setup-test $(TOOLS)/conformance ## The OCI conformance suite, at a registry and through the gateway

@@ -215,33 +215,49 @@ func (n *Node) TryWithInput(stdin string, args ...string) (string, error) {
 // Call sends a request to the node's socket, as its commands do, and decodes the response. It takes
 // a hundredth of a command's CPU time, so use it for polling.
 func (n *Node) Call(method, path string, in, answer any) error {
-	body, err := json.Marshal(in)
+	data, err := n.Fetch(method, path, in)
 	if err != nil {
 		return err
+	}
+	return json.Unmarshal(data, answer)
+}
+
+// Fetch is [Node.Call] for a response of any format.
+func (n *Node) Fetch(method, path string, in any) ([]byte, error) {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return nil, err
 	}
 	req, err := http.NewRequest(method, "http://node"+path, bytes.NewReader(body))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	client := &http.Client{Timeout: Patience, Transport: &http.Transport{
+
+	client := &http.Client{Timeout: Patience, Transport: n.Socket()}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+
+	data, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode != http.StatusOK || resp.Trailer.Get("Tallygate-Truncated") != "" {
+		return nil, fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, data)
+	}
+	return data, nil
+}
+
+// Socket returns a transport that sends all requests to the node's socket.
+func (n *Node) Socket() *http.Transport {
+	return &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", filepath.Join(n.Dir, "admin.sock"))
 		},
 		DisableKeepAlives: true,
-	}}
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
 	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return err
-	}
-	if resp.StatusCode != http.StatusOK || resp.Trailer.Get("Tallygate-Truncated") != "" {
-		return fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, data)
-	}
-	return json.Unmarshal(data, answer)
 }
 
 // Run is [Node.Try] for a command that must succeed.

@@ -1,0 +1,155 @@
+package life
+
+import (
+	"os"
+	"slices"
+)
+
+// backup is a backup file, or a copy of an archive.
+type backup struct {
+	path        string
+	unlock      []string // flags for restore
+	isArchive   bool
+	catalogOnly bool
+	model       *model // what it should have
+}
+
+func (w *world) backUp() bool {
+	w.saveBackup(w.anyNode(), false)
+	return true
+}
+
+func (w *world) backUpCatalog() bool {
+	w.saveBackup(w.anyNode(), true)
+	return true
+}
+
+// backUpBehind makes a backup on a node that has just started, and missed events that others acknowledged.
+func (w *world) backUpBehind() bool {
+	if len(w.nodes) == 1 || len(w.model.present(eventPackage)) == 0 {
+		return false
+	}
+
+	n := w.anyAnalyticsNode()
+	w.stop(n)
+	w.telemetry()
+	w.start(n)
+	w.saveBackup(n, false)
+	return true
+}
+
+func (w *world) saveBackup(n *node, catalogOnly bool) backup {
+	b := backup{path: w.newPath("backup"), unlock: []string{"--passphrase-file", w.passphrase}, catalogOnly: catalogOnly, model: w.model.clone()}
+
+	flags := slices.Clone(b.unlock)
+	switch w.random.IntN(3) {
+	case 0:
+		flags = append(flags, "--no-salt")
+	case 1:
+		key := b.path + ".key"
+		w.copyKey(n, key)
+		flags, b.unlock = []string{"--no-passphrase"}, []string{"--old-key-file", key}
+	}
+	if catalogOnly {
+		flags, b.model = append(flags, "--catalog-only"), w.model.cloneCatalog()
+	}
+
+	w.run(n, append([]string{"backup", b.path}, flags...)...)
+	w.backups = append(w.backups, b)
+	return b
+}
+
+// archive has a node update its archive, which it does when it starts, and keeps a copy of that.
+func (w *world) archive() bool {
+	n := w.anyAnalyticsNode()
+	if n.archive == "" {
+		n.archive = w.newPath("archive")
+		w.must(os.Mkdir(n.archive, 0o700))
+	}
+	w.restart(n)
+	w.awaitStatus(n, "to update its archive", func(s status) bool { return !s.Recording.Store.Bucket.Updated.IsZero() })
+
+	b := backup{path: w.copyArchive(n.archive), unlock: []string{"--passphrase-file", w.passphrase}, isArchive: true, model: w.model.clone()}
+	w.archives = append(w.archives, b)
+	return true
+}
+
+func (w *world) copyArchive(from string) string {
+	to := w.newPath("archive")
+	w.note("%s is copied to %s", from, to)
+	w.must(os.CopyFS(to, os.DirFS(from)))
+	return to
+}
+
+// move takes the installation to a new server by a backup, just after events were acknowledged.
+func (w *world) move() bool {
+	w.telemetry()
+	return w.restore([]backup{w.saveBackup(w.anyNode(), false)})
+}
+
+// restore loses all nodes, and restores one of the backups on a new one. That node continues an archive.
+func (w *world) restore(from []backup) bool {
+	b, ok := pick(w, from)
+	if !ok {
+		return false
+	}
+
+	w.crashAll()
+	n := w.newNode()
+	if b.isArchive {
+		b.path = w.copyArchive(b.path)
+		n.archive = b.path
+	}
+	w.restoreOn(n, b)
+
+	w.model = b.model.clone()
+	return true
+}
+
+// restoreReplace returns to the catalog of a backup. Newer events and erasures stay.
+func (w *world) restoreReplace(from []backup) bool {
+	b, ok := pick(w, from)
+	if !ok {
+		return false
+	}
+
+	n := w.anyAnalyticsNode()
+	w.stop(n)
+	w.crashAll()
+	w.restoreOn(n, b, "--replace")
+
+	restored := b.model.cloneCatalog()
+	for number := range w.model.erased {
+		restored.erase(number)
+	}
+	restored.merge(w.model)
+	restored.merge(b.model)
+	w.model = restored
+	return true
+}
+
+// restoreStatistics adds the events of a backup to one node. The others get them from there.
+func (w *world) restoreStatistics(from []backup) bool {
+	b, ok := pick(w, filter(from, func(b backup) bool { return !b.catalogOnly }))
+	if !ok {
+		return false
+	}
+
+	n := w.anyAnalyticsNode()
+	w.stop(n)
+	w.restoreOn(n, b, "--statistics-only")
+
+	w.model.merge(b.model)
+	return true
+}
+
+func (w *world) restoreOn(n *node, b backup, flags ...string) {
+	w.run(n, slices.Concat([]string{"restore", b.path}, b.unlock, flags)...)
+	w.start(n)
+}
+
+func (w *world) crashAll() {
+	for _, n := range w.nodes {
+		w.crash(n)
+	}
+}

@@ -1,0 +1,61 @@
+package life
+
+import (
+	"errors"
+	"runtime"
+	"strings"
+	"time"
+)
+
+const (
+	retentionDays = 400
+
+	// firstOldDay is beyond the retention. Its events stay until a day after its totals were computed.
+	firstOldDay = 500
+)
+
+// expire lets the days beyond the retention expire, by running a node with tomorrow's clock. The clock is right
+// again afterwards, so that nothing expires during other steps.
+func (w *world) expire() bool {
+	p, ok := pick(w, w.model.present())
+	canSetClock := runtime.GOARCH == "amd64"
+	if !ok || !canSetClock {
+		return false
+	}
+
+	// A node with peers deletes nothing in its first hour of running time, which no clock shortens.
+	n := w.anyAnalyticsNode()
+	for _, other := range w.nodesBut(n) {
+		w.remove(other)
+	}
+	w.computeTotals(n, p)
+
+	w.note("a day passes")
+	n.clockAhead = 25 * time.Hour
+	w.restart(n)
+	w.model.expire()
+	w.compare()
+
+	n.clockAhead = 0
+	w.restart(n)
+	w.oldDay += 2
+	return true
+}
+
+// computeTotals waits until all old days have totals. A restart ends the pause after late events. The node then
+// works from the newest day to the oldest, so it is done when it logs a day that is older than all others.
+func (w *world) computeTotals(n *node, p pkg) {
+	w.restart(n)
+
+	oldest := w.oldDay + 1
+	f := w.newFile(jsonLines, p)
+	w.appendLine(f, oldest)
+	w.importFile(n, f)
+
+	w.await("the totals of old days", func() error {
+		if !strings.Contains(n.Log(), w.date(oldest)+" to ") {
+			return errors.New("the log doesn't name the oldest day")
+		}
+		return nil
+	})
+}

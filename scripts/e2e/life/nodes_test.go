@@ -1,0 +1,188 @@
+package life
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
+)
+
+const maxNodes = 3
+
+// node is a data directory, and the settings for its next start.
+type node struct {
+	*harness.Node
+	name       string
+	gossip     string
+	args       []string
+	join       string // gossip address of another node; may be empty
+	archive    string // directory; may be empty
+	analytics  bool
+	clockAhead time.Duration
+}
+
+// status is a part of a node's status.
+type status struct {
+	Ready     bool
+	Checks    any
+	Catalog   struct{ Version int }
+	Recording struct {
+		Salt  struct{ Local bool }
+		Store struct {
+			Bucket struct {
+				Updated time.Time
+				Error   string
+			}
+		}
+	}
+}
+
+// newNode returns a node that isn't started, with an empty data directory.
+func (w *world) newNode() *node {
+	dir := w.newPath("node")
+	w.must(os.Mkdir(dir, 0o700))
+
+	n := &node{Node: &harness.Node{Dir: dir}, name: filepath.Base(dir), gossip: harness.FreeAddress(w.t), analytics: true}
+	n.args = []string{
+		"--name", n.name, "--advertise", "127.0.0.1", "--gossip-listen", n.gossip,
+		"--cluster-listen", harness.FreeAddress(w.t), "--nats-listen", harness.FreeAddress(w.t),
+		"--trusted-proxies", "127.0.0.0/8", "--retention", fmt.Sprint(retentionDays, "d"), "--log-level", "debug",
+	}
+	return n
+}
+
+// start starts a node, and waits until it is ready.
+func (w *world) start(n *node) {
+	var args []string
+	if !n.analytics {
+		args = append(args, "--no-analytics")
+	}
+	if n.join != "" {
+		args = append(args, "--join", n.join)
+	}
+	if n.archive != "" {
+		args = append(args, "--archive-url", n.archive, "--archive-passphrase-file", w.passphrase)
+	}
+
+	w.note("%s starts %v", n.name, args)
+	n.Node = harness.StartNodeWith(w.t, harness.NodeOptions{
+		Dir:        n.Dir,
+		Args:       slices.Concat(n.args, args),
+		ClockAhead: n.clockAhead,
+		LogFile:    filepath.Join(w.logs, n.name+".log"),
+	})
+	n.join = ""
+	w.nodes = append(w.nodes, n)
+
+	// With a salt of its own, the node would take a client of another node for a new one.
+	w.awaitStatus(n, "to be ready", func(s status) bool { return s.Ready && !s.Recording.Salt.Local })
+}
+
+func (w *world) stop(n *node) {
+	w.note("%s stops", n.name)
+	n.Stop()
+	w.nodes = w.nodesBut(n)
+}
+
+func (w *world) crash(n *node) {
+	w.note("%s is killed", n.name)
+	n.Kill()
+	w.nodes = w.nodesBut(n)
+}
+
+func (w *world) restart(n *node) {
+	w.stop(n)
+	w.start(n)
+}
+
+func (w *world) anyNode() *node { return oneOf(w, w.nodes...) }
+
+func (w *world) anyAnalyticsNode() *node { return oneOf(w, filter(w.nodes, hasAnalytics)...) }
+
+func hasAnalytics(n *node) bool { return n.analytics }
+
+func (w *world) nodesBut(n *node) []*node {
+	return filter(w.nodes, func(other *node) bool { return other != n })
+}
+
+func (w *world) awaitStatus(n *node, what string, reached func(status) bool) {
+	w.await(n.name+" "+what, func() error {
+		var s status
+		if err := n.Call(http.MethodGet, "/v1/status", nil, &s); err != nil || reached(s) {
+			return err
+		}
+		return fmt.Errorf("its status is %+v", s)
+	})
+}
+
+// awaitCatalog waits until all nodes have the newest catalog.
+func (w *world) awaitCatalog() {
+	if len(w.nodes) == 1 {
+		return
+	}
+
+	newest := 0
+	for _, n := range w.nodes {
+		var s status
+		w.must(n.Call(http.MethodGet, "/v1/status", nil, &s))
+		newest = max(newest, s.Catalog.Version)
+	}
+	for _, n := range w.nodes {
+		w.awaitStatus(n, "to get the newest catalog", func(s status) bool { return s.Catalog.Version >= newest })
+	}
+}
+
+// kill kills a node just after events were acknowledged. The others serve downloads until it is back.
+func (w *world) kill() bool {
+	n := w.anyNode()
+	w.telemetry()
+	w.crash(n)
+
+	if len(w.nodes) > 0 {
+		w.download()
+	}
+	w.start(n)
+	return true
+}
+
+func (w *world) join() bool {
+	if len(w.nodes) >= maxNodes {
+		return false
+	}
+
+	member, n := w.anyNode(), w.newNode()
+	w.copyKey(member, filepath.Join(n.Dir, "cluster.key"))
+	n.join, n.analytics = member.gossip, !w.oneIn(4)
+	w.start(n)
+	return true
+}
+
+func (w *world) copyKey(from *node, to string) {
+	key, err := os.ReadFile(filepath.Join(from.Dir, "cluster.key"))
+	w.must(err)
+	w.must(os.WriteFile(to, key, 0o600))
+}
+
+// leave removes any node but the last one with analytics.
+func (w *world) leave() bool {
+	n, ok := pick(w, filter(w.nodes, func(n *node) bool { return slices.ContainsFunc(w.nodesBut(n), hasAnalytics) }))
+	if ok {
+		w.remove(n)
+	}
+	return ok
+}
+
+// remove makes a node leave. It refuses until it knows that others have its events.
+func (w *world) remove(n *node) {
+	w.note("%s leaves", n.name)
+	w.await(n.name+" to leave", func() error {
+		_, err := n.Try("leave")
+		return err
+	})
+	n.AwaitExit(0)
+	w.nodes = w.nodesBut(n)
+}
