@@ -137,7 +137,7 @@ r8;2026-11-02 09:37:00;rocket;1.10;;;;;;;;;;;more
 		}
 	}
 	const row = `{"id":"j%d","time":"2026-11-02 09:30:00","package":"rocket","channel":"stable","empty":null}` + "\n"
-	if i := env.importBody("/v2/acme/import", fmt.Sprintf(row, 1)+fmt.Sprintf(row, 2), nil); len(i.Warnings) != 2 || !strings.HasSuffix(i.Warnings[2].Message, ": channel (2)") {
+	if i := env.importBody("/v2/acme/import", fmt.Sprintf(row, 1)+fmt.Sprintf(row, 2), nil); len(i.Warnings) != 2 || !strings.HasSuffix(i.Warnings[1].Message, ": channel (2)") {
 		t.Errorf("lines of an export: got %+v", i)
 	}
 }
