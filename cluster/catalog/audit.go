@@ -267,6 +267,7 @@ func (v *View) auditOwner(o object) string {
 		if p := v.Package(o.PackageID); p != nil {
 			return p.Owner
 		}
+		return o.LastOwner
 	}
 	return ""
 }

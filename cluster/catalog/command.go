@@ -12,7 +12,7 @@ import (
 
 // Format is the newest format of commands that this build can read. [FormatOf] and the members'
 // versions decide which one it writes.
-const Format = 7
+const Format = 8
 
 // Kind is a type of objects in the catalog.
 type Kind string
@@ -228,8 +228,38 @@ func FormatOf(ops []Op) int {
 	return format
 }
 
+// FormatFor is [FormatOf] for commands that may change exclusions. Earlier formats reject some of these, depending
+// on the actor and the catalog.
+func (v *View) FormatFor(actor Actor, ops []Op) int {
+	format := FormatOf(ops)
+	c := checker{tx: &transaction{View: v, actor: actor}}
+	for i := range ops {
+		if ops[i].Package != nil {
+			break // exclusions that follow are those of [Transfers], which need no newer format
+		}
+
+		x := ops[i].Exclusion
+		if ref := ops[i].Delete; ref != nil && ref.Kind == KindExclusion {
+			x = v.Exclusion(ref.ID)
+		}
+		if x == nil {
+			continue
+		}
+
+		byPackageAdmin := !c.trusted() && !v.Role(c.tx.actorUser(), x.Owner).Includes(RoleAdmin)
+		forDeletedPackage := x.PackageID != "" && v.Package(x.PackageID) == nil && v.Exclusion(x.ID) == nil
+		if byPackageAdmin || forDeletedPackage {
+			return max(format, PackageCorrectionsFormat)
+		}
+	}
+	return format
+}
+
 // since returns the format that introduced the operation.
 func (op *Op) since() int {
+	if op.Erasure != nil && op.Erasure.LastOwner != "" {
+		return PackageCorrectionsFormat
+	}
 	deletesCorrection := op.Delete != nil && (op.Delete.Kind == KindExclusion || op.Delete.Kind == KindErasure)
 	if op.Exclusion != nil || op.Erasure != nil || deletesCorrection {
 		return CorrectionsFormat

@@ -14,11 +14,34 @@ type Erasure struct {
 	PackageID string `json:"package_id"`
 	Variable  string `json:"variable"`
 
+	// LastOwner is the owner of a package that was deleted before the erasure. Apply doesn't know such a package, so
+	// [View.NewErasure] sets this and Paths. Since format 8.
+	LastOwner string `json:"last_owner,omitempty"`
+
 	// Apply sets these from the catalog of that moment, so that all nodes erase the same, whenever they do it.
 	CountedAs string   `json:"counted_as,omitempty"` // its entry in [Organization.VariableOverrides]
 	Paths     []string `json:"paths,omitempty"`      // the incoming paths of routes that may have the variable
 
 	Meta
+}
+
+// NewErasure returns the erasure of a variable from a package, which may be one of [IDs.DeletedPackage].
+func (v *View) NewErasure(id string, p *Package, variable string) *Erasure {
+	e := &Erasure{ID: id, PackageID: p.ID, Variable: variable}
+	if v.Package(p.ID) == nil {
+		e.LastOwner, e.Paths = p.Owner, p.pathsWith(variable)
+	}
+	return e
+}
+
+// pathsWith returns [Erasure.Paths].
+func (p *Package) pathsWith(variable string) (paths []string) {
+	for _, r := range p.Routes {
+		if r.Kind != RegexpRoute && strings.Contains(r.IncomingPath, variable) {
+			paths = append(paths, r.IncomingPath)
+		}
+	}
+	return paths
 }
 
 // Column returns the name under which the variable fills a column of events, if it is one of theirs: its own, or its override.
@@ -51,19 +74,20 @@ func (e *Erasure) check(c *checker, before object) {
 	c.required("variable", e.Variable, MaxNameBytes)
 
 	p := c.tx.Package(e.PackageID)
-	if p == nil {
+	switch {
+	case p != nil:
+		e.LastOwner, e.Paths = "", p.pathsWith(e.Variable)
+	case e.LastOwner != "":
+		c.text("last_owner", e.LastOwner, MaxNameBytes)
+		p = &Package{ID: e.PackageID, Owner: e.LastOwner, Name: e.PackageID}
+	default:
 		c.fail("package_id", CodePackageNotFound, "no package has the ID %s", quoted(e.PackageID))
 		return
 	}
 
-	e.CountedAs, e.Paths = "", nil
+	e.CountedAs = ""
 	if org := c.tx.Organization(p.Owner); org != nil {
 		e.CountedAs = org.VariableOverrides[e.Variable]
-	}
-	for _, r := range p.Routes {
-		if r.Kind != RegexpRoute && strings.Contains(r.IncomingPath, e.Variable) {
-			e.Paths = append(e.Paths, r.IncomingPath)
-		}
 	}
 	e.checkOthers(c, p)
 }

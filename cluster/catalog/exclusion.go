@@ -14,6 +14,10 @@ import (
 // CorrectionsFormat is the format that introduced [Exclusion], [Erasure], [Telemetry] and the type [Other] of networks.
 const CorrectionsFormat = 7
 
+// PackageCorrectionsFormat is the format from which deleted packages can get corrections, and admins of a package can
+// undo imports into it.
+const PackageCorrectionsFormat = 8
+
 // Limits of corrections. Each new event is compared with all of its owner's.
 const (
 	MaxExclusions = 200 // of an owner
@@ -133,7 +137,9 @@ func (x *Exclusion) check(c *checker, before object) {
 
 	// A deleted package keeps its events, and so its exclusions.
 	newPackage := x.PackageID != "" && (was == nil || was.PackageID != x.PackageID)
-	if p := c.tx.Package(x.PackageID); newPackage && (p == nil || p.Owner != x.Owner) {
+	p := c.tx.Package(x.PackageID)
+	isOwners := p != nil && p.Owner == x.Owner
+	if newPackage && !isOwners && !c.tx.restoresExclusion(x) {
 		c.fail("package_id", CodePackageNotFound, "%s has no package with the ID %s", quoted(x.Owner), quoted(x.PackageID))
 	}
 
@@ -150,6 +156,17 @@ func (x *Exclusion) check(c *checker, before object) {
 	if was == nil {
 		c.count("", count, MaxExclusions, "exclusions", "delete some, or give one of them several values, such as version=a&version=b")
 	}
+}
+
+// restoresExclusion reports whether an exclusion of a deleted package returns to the catalog, as an inherited one does.
+func (tx *transaction) restoresExclusion(x *Exclusion) bool {
+	if tx.format < PackageCorrectionsFormat || tx.Package(x.PackageID) != nil {
+		return false
+	}
+	for e := range tx.before.Audit(AuditQuery{Kind: KindExclusion, ID: x.ID}) {
+		return e.Action() == "delete"
+	}
+	return false
 }
 
 // checkSelection validates the fields that select events.

@@ -19,6 +19,10 @@ type IDs struct {
 	deleted map[string]deletion // the last one, by ID
 	named   map[deletion]string // the ID of the last one
 	taken   map[string]taking   // who got a name that other people had before, by name
+
+	packages   map[string]string // deleted ones as JSON, by ID
+	exclusions *exclusionHistory
+	orphans    func() map[string][]Orphan // by kind, owner and name; may be nil
 }
 
 // taking is the creation of an owner, or its renaming.
@@ -39,6 +43,7 @@ type deletion struct {
 // IDs reads the audit log once. Deleted objects are only known while it contains them.
 func (v *View) IDs() *IDs {
 	ids := &IDs{view: v, deleted: map[string]deletion{}, named: map[deletion]string{}, taken: map[string]taking{}}
+	ids.packages, ids.exclusions = map[string]string{}, newExclusionHistory()
 	seen := map[string]bool{}
 	holders := map[string]string{} // IDs of renamed or deleted owners, by name at the time of the entry
 	heirs := map[string]string{}   // IDs of owners that have what another one had, by its ID
@@ -48,6 +53,13 @@ func (v *View) IDs() *IDs {
 		version  uint64
 		name, id string
 	}
+	holderOf := func(name string) string {
+		if id, changed := holders[name]; changed {
+			return id
+		}
+		return v.OwnerID(name)
+	}
+
 	for e := range v.AuditBefore(0) {
 		var was, is struct {
 			Name string
@@ -56,6 +68,8 @@ func (v *View) IDs() *IDs {
 		switch e.Kind {
 		case KindMembership, KindLogin:
 			people.read(e)
+		case KindExclusion:
+			ids.exclusions.read(e, holderOf(e.Owner))
 		case KindOrganization, KindUser:
 			// Empty and shortened values have no name, and neither have changes of other fields.
 			_, _ = json.Unmarshal([]byte(e.After), &is), json.Unmarshal([]byte(e.Before), &was)
@@ -74,6 +88,9 @@ func (v *View) IDs() *IDs {
 					ids.taken[was.Name] = next
 				}
 				holders[was.Name] = holder
+				if e.After == "" {
+					ids.exclusions.readDeletedOwner(e, holder)
+				}
 			}
 			if is.Name != "" {
 				takers[is.Name] = taking{e.ID, e.Version, e.Time}
@@ -87,16 +104,16 @@ func (v *View) IDs() *IDs {
 			if e.After != "" || json.Unmarshal([]byte(e.Before), &was) != nil || was.Name == "" {
 				continue
 			}
-			ownerID, changed := holders[e.Owner]
-			if !changed {
-				ownerID = v.OwnerID(e.Owner)
-			}
+			ownerID := holderOf(e.Owner)
 			d := deletion{e.Kind, was.Type, ownerID, "", was.Name}
 			if ids.named[d] == "" && ownerID != "" {
 				ids.named[d] = e.ID
 			}
 			d.owner = e.Owner
 			ids.deleted[e.ID] = d
+			if e.Kind == KindPackage {
+				ids.packages[e.ID] = e.Before
+			}
 		}
 	}
 	return ids
@@ -120,16 +137,45 @@ func (ids *IDs) View() *View { return ids.view }
 // pixel, or "" if they are unknown.
 func (ids *IDs) Deleted(id string) (owner, name string) {
 	d := ids.deleted[id]
-	if o := ids.view.OrganizationByID(d.ownerID); o != nil {
-		return o.Name, d.name
+	return ids.nameToday(d.ownerID, d.owner), d.name
+}
+
+// nameToday returns the name under which reports show an owner, which may be deleted. was is an earlier name of it.
+func (ids *IDs) nameToday(ownerID, was string) string {
+	if o := ids.view.OrganizationByID(ownerID); o != nil {
+		return o.Name
 	}
-	if u := ids.view.User(d.ownerID); u != nil {
-		return u.Name, d.name
+	if u := ids.view.User(ownerID); u != nil {
+		return u.Name
 	}
-	if ids.view.HasOwner(d.owner) {
-		return d.owner + DeletedSuffix, d.name
+	if ids.view.HasOwner(was) {
+		return was + DeletedSuffix
 	}
-	return d.owner, d.name
+	return was
+}
+
+// DeletedPackage returns a deleted package as the audit log has it, with the owner of [IDs.Deleted], or nil.
+func (ids *IDs) DeletedPackage(id string) *Package {
+	p := &Package{ID: id}
+	if json.Unmarshal([]byte(ids.packages[id]), p) != nil {
+		return nil
+	}
+	p.Owner, _ = ids.Deleted(id)
+	return p
+}
+
+// DeletedPackages returns the deleted packages of an owner, or of all for "", ordered by name.
+func (ids *IDs) DeletedPackages(owner string) (list []*Package) {
+	for id := range ids.packages {
+		if last, _ := ids.Deleted(id); owner != "" && last != owner {
+			continue
+		}
+		if p := ids.DeletedPackage(id); p != nil {
+			list = append(list, p)
+		}
+	}
+	slices.SortFunc(list, func(a, b *Package) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	return list
 }
 
 // DeletedSuffix is added to the name of a deleted owner if other people have the name now. No owner's name
@@ -149,11 +195,11 @@ func (ids *IDs) Unknown(owner string) string {
 // earlier is not theirs.
 func (ids *IDs) Since(owner string) time.Time { return ids.taken[owner].time }
 
-// Pixel returns the ID of a deleted pixel with this name, or "".
+// Pixel returns the ID of a deleted pixel or an orphan with this name, or "".
 func (ids *IDs) Pixel(owner, name string) string { return ids.former(owner, KindPixel, "", name) }
 
 // Package returns the id that a new package needs to continue existing counts: that of a
-// deleted package with its name, or the id that pulls of its image were recorded with. It
+// deleted package or an orphan with its name, or the id that pulls of its image were recorded with. It
 // returns "" if there are none.
 func (ids *IDs) Package(p *Package) string {
 	if ids.view.PackageByName(p.Owner, p.Type, p.Name) != nil {
@@ -171,7 +217,10 @@ func (ids *IDs) Package(p *Package) string {
 }
 
 func (ids *IDs) former(owner string, kind Kind, t PackageType, name string) string {
-	return ids.named[deletion{kind, t, ids.view.OwnerID(owner), "", name}]
+	if id := ids.named[deletion{kind, t, ids.view.OwnerID(owner), "", name}]; id != "" {
+		return id
+	}
+	return ids.orphan(owner, kind, t, name)
 }
 
 // Image returns the id for the package of a collection's image. Every node derives the same

@@ -277,7 +277,14 @@ func (tx *transaction) mayChange(o, before, after object) (owner string, ok bool
 	case *Domain:
 		// Admins of another user's package can claim domains for it.
 		return o.Owner, tx.Role(user, o.Owner).Includes(RoleAdmin) || tx.administersPackageOf(user, o.Owner)
-	case *Pixel, *Collection, *Segment, *Share, *Exclusion:
+	case *Exclusion:
+		p := tx.Package(o.PackageID)
+		undoesImportOfPackage := o.Import != "" && p != nil && p.Owner == o.Owner
+		if undoesImportOfPackage && tx.format >= PackageCorrectionsFormat {
+			return o.Owner, tx.PackageRole(user, p).Includes(RoleAdmin)
+		}
+		return admin(o.Owner)
+	case *Pixel, *Collection, *Segment, *Share:
 		return admin(*o.(owned).owner())
 	case *Erasure:
 		return admin(tx.auditOwner(o))

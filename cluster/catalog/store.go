@@ -127,7 +127,7 @@ func (v *View) apply(cmd *Command, encoded []byte, audit bool) (next *View, resu
 		return nil, Result{Version: version}, nil
 	}
 
-	tx := newTransaction(v.db.edit(), cmd, v.version+1)
+	tx := newTransaction(v, cmd)
 	if tx.head(cmd) {
 		tx.run(cmd.Ops)
 	}
@@ -178,7 +178,7 @@ func chainDigest(digest [32]byte, command []byte) [32]byte {
 // errors that Apply would return if they were applied in order. Each operation sees the effects
 // of earlier ones, even of those with errors. [Error.Op] is the index into ops.
 func ValidateOps(v *View, actor Actor, now time.Time, ops []Op) []*Error {
-	tx := newTransaction(v.db.edit(), &Command{Format: Format, Actor: actor, Time: now}, v.version+1)
+	tx := newTransaction(v, &Command{Format: Format, Actor: actor, Time: now})
 	tx.run(ops)
 	return tx.errors
 }
@@ -186,10 +186,23 @@ func ValidateOps(v *View, actor Actor, now time.Time, ops []Op) []*Error {
 // Preview returns the catalog as it would be after some operations, and the changes. Operations
 // with errors are included.
 func (v *View) Preview(actor Actor, now time.Time, ops []Op) (next *View, changes []Change) {
-	tx := newTransaction(v.db.edit(), &Command{Format: Format, Actor: actor, Time: now}, v.version+1)
+	tx := newTransaction(v, &Command{Format: Format, Actor: actor, Time: now})
 	tx.run(ops)
 	tx.db.freeze()
 	return &View{db: tx.db, version: tx.next}, remaining(tx.changes)
+}
+
+// With is like [View.Preview] for an operator, but the result has the audit log, which [View.IDs] needs. That gains
+// only the entries about owners and exclusions.
+func (v *View) With(ops []Op) *View {
+	cmd := &Command{Format: Format, Actor: Actor{Kind: "local", Operator: true}}
+	tx := newTransaction(v, cmd)
+	tx.run(ops)
+	tx.db.freeze()
+
+	// Invalid packages may have values that can't be encoded, and don't decide who inherits.
+	changes := slices.DeleteFunc(remaining(tx.changes), func(ch Change) bool { return !ch.ConcernsOwners() && ch.Kind != KindExclusion })
+	return &View{db: tx.db, version: tx.next, audit: v.audit.append(tx.auditOf(cmd, v, changes))}
 }
 
 // Try returns the catalog after a command, and the changes, for a preview. Its digest and audit

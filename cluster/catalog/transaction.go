@@ -58,6 +58,7 @@ func clone[T object](o T) T {
 // transaction applies one command. The embedded view includes the effects of previous operations.
 type transaction struct {
 	*View
+	before *View // the command; only this has the audit log
 	actor  Actor
 	now    time.Time
 	next   uint64 // version of the catalog after the command
@@ -68,12 +69,13 @@ type transaction struct {
 	changed map[Ref]int // index into changes
 }
 
-func newTransaction(db *database, cmd *Command, next uint64) *transaction {
+func newTransaction(before *View, cmd *Command) *transaction {
 	return &transaction{
-		View:   &View{db: db},
+		View:   &View{db: before.db.edit()},
+		before: before,
 		actor:  cmd.Actor,
 		now:    cmd.Time.UTC().Round(0), // no monotonic clock
-		next:   next,
+		next:   before.version + 1,
 		format: cmd.Format,
 	}
 }

@@ -13,10 +13,11 @@ import (
 // of this must be in one command, so that no intermediate state is visible and no request
 // fails.
 //
-// In the same way, objects that exchange names first get temporary ones.
+// In the same way, objects that exchange names first get temporary ones. Packages also get
+// the exclusions of their events: see [withExclusions].
 //
 // out contains the operations to propose, and from[i] the index in ops to which out[i] belongs.
-// errs lists domains that can't be transferred, by the index in ops.
+// errs lists domains and exclusions that can't be transferred, by the index in ops.
 func Transfers(v *View, ops []Op) (out []Op, from []int, errs []*Error) {
 	t := transfers{view: v, ops: ops, first: len(ops), detached: map[int]bool{}, moving: map[claimKey][]int{}}
 	for i := range ops {
@@ -27,9 +28,14 @@ func Transfers(v *View, ops []Op) (out []Op, from []int, errs []*Error) {
 		for i := range from {
 			from[i] = i
 		}
-		return ops, from, nil
+		return withExclusions(v, ops, from)
 	}
-	return t.complete(slices.Clone(ops))
+
+	out, from, errs = t.complete(slices.Clone(ops))
+	if len(errs) > 0 {
+		return out, from, errs
+	}
+	return withExclusions(v, out, from)
 }
 
 // claimKey identifies an owner's claim on a domain name, and its new owner.

@@ -40,11 +40,13 @@ func (p *parser) exclusion(m *syntax.Mapping) {
 // exclusions plans the entries. Others are pruned only if the file has the key, so that a file whose author doesn't
 // know of them brings no events back.
 func (p *planner) exclusions() {
+	var listed []*catalog.Exclusion
 	for _, x := range p.doc.Exclusions {
 		desired := x.Exclusion
 		desired.Owner = p.ownerOf(x.Owner, &x.Position)
 		if desired.Owner != "" && p.resolvePackages(x, &desired) {
 			p.exclusion(&desired, &x.Position)
+			listed = append(listed, &desired)
 		}
 	}
 
@@ -53,9 +55,26 @@ func (p *planner) exclusions() {
 	}
 	for _, owner := range slices.Sorted(maps.Keys(p.owners)) {
 		for x := range p.view.ExclusionsOf(owner) {
-			p.drop(catalog.KindExclusion, x.ID, exclusionName(x), x, x.Version)
+			if !copiesOneOf(x, listed) {
+				p.drop(catalog.KindExclusion, x.ID, exclusionName(x), x, x.Version)
+			}
 		}
 	}
+}
+
+// copiesOneOf reports whether an exclusion is what a transfer makes of another owner's entry. If it were pruned, applying
+// the file with the transfer a second time would bring the events back.
+func copiesOneOf(x *catalog.Exclusion, entries []*catalog.Exclusion) bool {
+	if x.PackageID == "" || x.Reason != "" {
+		return false
+	}
+	return slices.ContainsFunc(entries, func(entry *catalog.Exclusion) bool {
+		if entry.Owner == x.Owner || entry.PackageID != "" {
+			return false
+		}
+		copied := entry.CopyFor(x.Owner, x.PackageID)
+		return copied != nil && copied.SameEvents(x)
+	})
 }
 
 func (p *planner) exclusion(desired *catalog.Exclusion, pos *Position) {

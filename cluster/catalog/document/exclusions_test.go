@@ -114,3 +114,49 @@ func TestErrorsInExclusions(t *testing.T) {
 		}
 	}
 }
+
+func TestPruningKeepsTheCopiesOfATransfer(t *testing.T) {
+	file := func(owner string) string {
+		return "organizations: [{name: acme}, {name: globex}]\npackages: [{owner: " + owner + ", name: kite, type: npm, id: p-kite}]\n" +
+			"exclusions: [{owner: acme, query: version=junk}]"
+	}
+	w := newTestCatalog(t)
+	w.opts.Prune = true
+	w.apply(file("acme"))
+	w.apply(file("globex"))
+	w.applyUnchanged(file("globex"))
+	checkLines(t, w.exclusions(), "acme query=version=junk", "globex query=version=junk package_id=p-kite")
+}
+
+func TestAFileCreatesADeletedOwnerAgainWithItsCountsAndExclusions(t *testing.T) {
+	const file = "owner: acme\norganizations: [{name: acme}]\npackages: [{name: kite, type: npm}]\n"
+	w := newTestCatalog(t)
+	w.apply(file + "exclusions: [{query: version=junk}, {import: march}]")
+	id := w.store.View().PackageByName("acme", catalog.NPM, "kite").ID
+	for _, ref := range []catalog.Ref{{Kind: catalog.KindPackage, ID: id}, {Kind: catalog.KindOrganization, ID: w.store.View().OwnerID("acme")}} {
+		result, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{Delete: &ref}))
+		noError(t, result.Err())
+	}
+
+	w.apply(file + "exclusions: [{import: march}]")
+	checkLines(t, w.exclusions(), "acme import=march", "acme query=version=junk")
+	if view := w.store.View(); view.Package(id) == nil || len(view.InheritedExclusions()) > 0 {
+		t.Errorf("the package is %v, and %v are inherited", view.Package(id), view.InheritedExclusions())
+	}
+}
+
+func TestExportsNameTheErasuresOfTheirOwners(t *testing.T) {
+	w := newTestCatalog(t)
+	w.apply(rocketOfAcme)
+	erasure := catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "p-rocket", Variable: "login"}}
+	result, _ := w.store.Apply(catalog.NewCommand(now, catalog.Actor{Kind: "local", Operator: true}, erasure))
+	noError(t, result.Err())
+
+	w.applyUnchanged(w.export())
+	for _, text := range []string{w.export(), strings.Join(ErasureWarnings(w.store.View(), "acme"), "")} {
+		if !strings.Contains(text, `variable "login" of npm package "acme/rocket"`) {
+			t.Errorf("the erasure is missing in %q", text)
+		}
+	}
+	checkLines(t, ErasureWarnings(w.store.View(), "globex"))
+}

@@ -30,6 +30,9 @@ type PlanOptions struct {
 	// everything.
 	Owns func(owner string) bool
 
+	// Orphans is the argument of [catalog.IDs.WithOrphans]. It may be nil.
+	Orphans func() []catalog.Orphan
+
 	// Check returns further errors of a command, by the index of the operation: see
 	// [catalog.CheckReserved]. It may be nil.
 	Check func(cmd *catalog.Command) []*catalog.Error
@@ -91,6 +94,9 @@ func (d *Document) Plan(view *catalog.View, opts PlanOptions) (*Plan, []*Problem
 	}
 	return plan, nil
 }
+
+// Completed returns the operations with those that [catalog.Transfers] adds.
+func (p *Plan) Completed() []catalog.Op { return p.completed }
 
 // Empty reports whether there are no changes.
 func (p *Plan) Empty() bool { return len(p.Ops) == 0 }

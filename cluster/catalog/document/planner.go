@@ -75,16 +75,27 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 		packageID: make(map[packageKey]string, len(d.Packages)),
 		patterns:  make(map[string]map[[2]string]*catalog.Collection),
 		reading:   make(map[string][]string),
-		ids:       sync.OnceValue(view.IDs),
 
 		packageOwner: make(map[string]string, len(d.Packages)),
 	}
+	p.ids = sync.OnceValue(p.idsWithOwners)
 	for _, problem := range d.Problems {
 		p.incomplete = p.incomplete || problem.Path == ""
 		entry, _, _ := strings.Cut(problem.Path, ".")
 		p.reading[entry] = append(p.reading[entry], problem.Path)
 	}
 	return p
+}
+
+// idsWithOwners returns the IDs for a catalog that has the file's owners, because a new one may regain deleted packages.
+func (p *planner) idsWithOwners() *catalog.IDs {
+	var owners []catalog.Op
+	for _, s := range p.steps {
+		if s.op.Organization != nil || s.op.User != nil {
+			owners = append(owners, s.op)
+		}
+	}
+	return p.view.With(owners).IDs().WithOrphans(p.opts.Orphans)
 }
 
 func (p *planner) finish() []*Problem { return p.r.Finish() }
@@ -348,12 +359,18 @@ func (p *planner) pixels() {
 		if current != nil {
 			desired.ID, desired.Meta = current.ID, current.Meta
 		} else if desired.ID == "" {
-			if desired.ID = p.ids().Pixel(owner, desired.Name); desired.ID == "" {
-				desired.ID = p.opts.NewID()
-			}
+			desired.ID = p.freeID(catalog.KindPixel, p.ids().Pixel(owner, desired.Name))
 		}
 		p.put(catalog.Op{Pixel: &desired}, owner+"/"+desired.Name, current, &desired, desired.Version, s)
 	}
+}
+
+// freeID returns the ID that continues counts, or a new one if it is empty or another entry has it.
+func (p *planner) freeID(kind catalog.Kind, id string) string {
+	if ref := (catalog.Ref{Kind: kind, ID: id}); id == "" || p.named[ref] || p.entries[ref] {
+		return p.opts.NewID()
+	}
+	return id
 }
 
 // packageNamed returns the ID of an owner's package in the file or the view, by NAME or TYPE/NAME. If ok is false, an

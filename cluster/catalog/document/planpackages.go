@@ -76,10 +76,7 @@ func (p *planner) pkg(k *Package, owner string) {
 	} else {
 		desired.Notes = p.notes(desired.Notes, nil)
 		if desired.ID == "" {
-			desired.ID = p.ids().Package(&desired)
-			if desired.ID == "" || p.named[catalog.Ref{Kind: catalog.KindPackage, ID: desired.ID}] { // the same image on another domain
-				desired.ID = p.opts.NewID()
-			}
+			desired.ID = p.freeID(catalog.KindPackage, p.ids().Package(&desired))
 		}
 	}
 	p.packageID[key], p.packageOwner[desired.ID] = desired.ID, owner
