@@ -105,6 +105,7 @@ func (n *adminLayer) apiOptions(transfers *transfer.Handler) api.Options {
 		AwaitRelease: n.newWaiter(n.withdrawals).Wait,
 
 		Reports:       n.analytics.Reports(),
+		Lookups:       n.analytics.Reports(),
 		RecordedAs:    transfers.RecordedAs,
 		Counters:      publiccounts.New(n.releases.publicCounts).Of,
 		Problem:       n.cluster.StuckDuties,
@@ -123,7 +124,7 @@ func (n *adminLayer) apiOptions(transfers *transfer.Handler) api.Options {
 // newPages returns the admin pages. apiFor returns the API as the user of a session sees it.
 func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Handler {
 	sources := source.New(n.settings.Proxies)
-	editor := api.NewEditor(api.Options{Catalog: n.cluster, Check: n.routeChecker().Check, BaseDomain: n.settings.BaseDomain})
+	editor := api.NewEditor(api.Options{Catalog: n.cluster, Check: n.routeChecker().Check, Lookups: n.analytics.Reports(), BaseDomain: n.settings.BaseDomain})
 
 	opts := ui.Options{
 		Options: page.Options{

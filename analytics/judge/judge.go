@@ -50,7 +50,7 @@ func New(view *catalog.View) *Rules {
 			r.versions[org.Name] = names
 		}
 	}
-	for x := range view.Exclusions() {
+	for _, x := range view.ExclusionsInForce("") {
 		r.addExclusion(x)
 	}
 	return r
@@ -63,16 +63,11 @@ func versionVariables(org *catalog.Organization) []string {
 
 // Concerns reports whether a change of the catalog may change its rules.
 func Concerns(c catalog.Change) bool {
-	hasOverrides := func(o any) bool {
-		org, ok := o.(*catalog.Organization)
-		return ok && len(org.VariableOverrides) > 0
-	}
-
 	switch c.Kind {
 	case catalog.KindExclusion, catalog.KindErasure, catalog.KindNetwork:
 		return true
 	default:
-		return hasOverrides(c.Before) || hasOverrides(c.After)
+		return c.ConcernsOwners() // these have overrides, and may inherit exclusions
 	}
 }
 

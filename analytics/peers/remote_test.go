@@ -233,6 +233,7 @@ func TestReportsKeepTheirArgumentsOnOtherNodes(t *testing.T) {
 			[]report.Dimension{report.ByCountry},
 			[2]report.Dimension{report.ByType, report.ByPackage},
 			[]string{"type"},
+			[]uint32{64500},
 			report.Cursor{Time: day(9)},
 			report.Selection{Owner: "acme", From: day(10)},
 		}

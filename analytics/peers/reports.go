@@ -10,6 +10,7 @@ import (
 
 // Reports returns statistics. *report.Reader implements it for this node's store.
 type Reports interface {
+	report.Lookups
 	Totals(ctx context.Context, q report.Query) (report.Totals, error)
 	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
 	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
@@ -54,7 +55,9 @@ type reportRequest struct {
 
 	Per report.Unit `json:"per,omitempty"` // of values
 
-	Selection report.Selection `json:"selection,omitzero"` // of a preview
+	Selection report.Selection `json:"selection,omitzero"` // of a preview, and of packages
+
+	ASNs []uint32 `json:"asns,omitempty"`
 }
 
 func (reportRequest) path() string { return PathReport }
@@ -98,6 +101,12 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return r.Backlog(ctx, q.Query)
 	case "preview":
 		return r.Preview(ctx, q.Selection)
+	case "orphans":
+		return r.Orphans(ctx)
+	case "packages":
+		return r.Packages(ctx, q.Selection)
+	case "network-owners":
+		return r.NetworkOwners(ctx, q.ASNs)
 	case "networks":
 		return r.Networks(ctx, q.Query, q.Limit)
 	case "events":

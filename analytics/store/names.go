@@ -49,23 +49,14 @@ func (s *Store) Identify(view *catalog.View, changes []catalog.Change) {
 	}
 	c.all = c.all || changes == nil
 	for _, ch := range changes {
-		switch ch.Kind {
-		case catalog.KindPackage, catalog.KindPixel:
+		if ch.Kind == catalog.KindPackage || ch.Kind == catalog.KindPixel {
 			c.changed[ch.ID] = true
-		case catalog.KindOrganization, catalog.KindUser, catalog.KindFormerName:
-			c.all = true
-		case catalog.KindMembership: // counts of a deleted organization belong to its owners
-			c.all = c.all || isOwner(ch.Before) || isOwner(ch.After)
 		}
+		c.all = c.all || ch.ConcernsOwners()
 	}
 	if c.all || len(c.changed) > 0 {
 		c.waiting.Store(true)
 	}
-}
-
-func isOwner(membership any) bool {
-	m, ok := membership.(*catalog.Membership)
-	return ok && m.Role == catalog.RoleOwner
 }
 
 // take returns the changes since the last call.

@@ -22,6 +22,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -83,6 +84,9 @@ type Options struct {
 
 	// Reports returns statistics. Nil: there are no such operations.
 	Reports Reports
+
+	// Lookups tell what changes mean for stored events. It may be nil.
+	Lookups report.Lookups
 
 	// RecordedAs returns the ID that the events of an owner's import have, or an [Error] if it can't be undone.
 	// Nil: it is the import's ID.

@@ -85,6 +85,7 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 			return refused(c.op, errs)
 		}
 		cmd := catalog.NewCommand(a.opts.Now(), c.Actor(), complete...)
+		cmd.Format = c.view.FormatFor(cmd.Actor, cmd.Ops)
 		if errs := a.unservable(c.view, cmd); errs != nil {
 			return refused(c.op, errs)
 		}
@@ -98,6 +99,8 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 			}
 			before := c.view
 			c.view = a.opts.Catalog.View()
+			c.Warn(c.orphans().Warnings(before, cmd.Ops)...)
+			c.Warn(c.ExclusionEffects(before, cmd.Ops).Warnings...)
 			c.warnOfDomains(before, cmd.Ops)
 			c.warn(before, cmd.Ops)
 			return nil
@@ -145,8 +148,12 @@ func (c *Call) warn(before *catalog.View, ops []catalog.Op) {
 	}
 }
 
-// Warn adds a header field Warning to the response.
-func (c *Call) Warn(text string) { c.response.Add("Warning", "299 - "+strconv.Quote(text)) }
+// Warn adds a header field Warning to the response for each text.
+func (c *Call) Warn(texts ...string) {
+	for _, text := range texts {
+		c.response.Add("Warning", "299 - "+strconv.Quote(text))
+	}
+}
 
 // Unserved returns an error for each change that is valid in the catalog but can't be served.
 func (a *API) Unserved(view *catalog.View, cmd *catalog.Command) []*catalog.Error {

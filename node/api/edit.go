@@ -15,7 +15,7 @@ import (
 // callers know; an edit contains whole objects, and can change several at once.
 type Editor struct{ api *API }
 
-// NewEditor returns an editor. Of the options, it uses Catalog, Check, BaseDomain and Now.
+// NewEditor returns an editor. Of the options, it uses Catalog, Check, Lookups, BaseDomain and Now.
 func NewEditor(opts Options) *Editor {
 	if opts.Now == nil {
 		opts.Now = time.Now
@@ -33,7 +33,8 @@ var editable = []catalog.Kind{catalog.KindPackage, catalog.KindPixel, catalog.Ki
 // can't be changed now.
 func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string, ops ...catalog.Op) error {
 	view := e.api.opts.Catalog.View()
-	cmd, from, err := e.command(view, id, requestID, ops)
+	orphans := NewOrphanSearch(ctx, e.api.opts.Lookups, id.Actor(requestID))
+	cmd, from, err := e.command(view, id, requestID, ops, orphans.Find)
 	if err != nil {
 		return err
 	}
@@ -58,7 +59,7 @@ func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string,
 // Refused returns the error that Edit would return for ops, without applying them.
 func (e *Editor) Refused(id access.Identity, ops ...catalog.Op) error {
 	view := e.api.opts.Catalog.View()
-	cmd, from, err := e.command(view, id, "", ops)
+	cmd, from, err := e.command(view, id, "", ops, nil)
 	if err != nil {
 		return err
 	}
@@ -74,7 +75,7 @@ func (e *Editor) Refused(id access.Identity, ops ...catalog.Op) error {
 
 // command returns the command of an edit. from[i] is the index in ops to which its i-th operation
 // belongs, or -1 for an added claim to a domain.
-func (e *Editor) command(view *catalog.View, id access.Identity, requestID string, ops []catalog.Op) (cmd *catalog.Command, from []int, err error) {
+func (e *Editor) command(view *catalog.View, id access.Identity, requestID string, ops []catalog.Op, orphans func() []catalog.Orphan) (cmd *catalog.Command, from []int, err error) {
 	ops = slices.Clone(ops)
 	for i := range ops {
 		if refused := permitted(view, id, &ops[i]); refused != nil {
@@ -87,7 +88,7 @@ func (e *Editor) command(view *catalog.View, id access.Identity, requestID strin
 			claim.Domain.ID = d.ID
 			ops[i] = claim
 		}
-		again(view, &ops[i])
+		again(view, &ops[i], orphans)
 	}
 	ops, from, errs := catalog.Transfers(view, ops)
 	if len(errs) > 0 {
@@ -97,16 +98,16 @@ func (e *Editor) command(view *catalog.View, id access.Identity, requestID strin
 	return catalog.NewCommand(e.api.opts.Now(), id.Actor(requestID), append(claims, ops...)...), append(slices.Repeat([]int{-1}, len(claims)), from...), nil
 }
 
-// again reuses the ID of a deleted package or pixel with the same name.
-func again(view *catalog.View, op *catalog.Op) {
+// again reuses the ID of a deleted or orphaned package or pixel with the same name.
+func again(view *catalog.View, op *catalog.Op, orphans func() []catalog.Orphan) {
 	switch {
 	case op.Package != nil && view.Package(op.Package.ID) == nil:
 		p := *op.Package
-		p.ID = cmp.Or(view.IDs().Package(&p), p.ID)
+		p.ID = cmp.Or(view.IDs().WithOrphans(orphans).Package(&p), p.ID)
 		op.Package = &p
 	case op.Pixel != nil && view.Pixel(op.Pixel.ID) == nil:
 		p := *op.Pixel
-		p.ID = cmp.Or(view.IDs().Pixel(p.Owner, p.Name), p.ID)
+		p.ID = cmp.Or(view.IDs().WithOrphans(orphans).Pixel(p.Owner, p.Name), p.ID)
 		op.Pixel = &p
 	}
 }

@@ -161,7 +161,7 @@ func (c *Call) planEntry(section string, keys map[string]any) ([]catalog.Op, err
 
 	options := catalogfile.PlanOptions{
 		Owner: c.owner, NewID: catalog.NewID, Now: c.api.opts.Now().UTC(), Actor: c.Actor(),
-		Owns: func(owner string) bool { return owner == c.owner },
+		Owns: func(owner string) bool { return owner == c.owner }, Orphans: c.orphans().Find,
 	}
 	if c.api.opts.CommonFormat != nil {
 		options.Format = c.api.opts.CommonFormat()

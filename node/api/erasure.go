@@ -3,6 +3,7 @@ package api
 import (
 	"iter"
 	"net/http"
+	"slices"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -20,7 +21,7 @@ type Erasure struct {
 
 // ErasureBody is the request body to erase a variable.
 type ErasureBody struct {
-	Package  string `json:"package,omitempty" doc:"ID of the package, or its name if it is unique"`
+	Package  string `json:"package,omitempty" doc:"ID of the package, or its name if it is unique. It may be deleted"`
 	Variable string `json:"variable,omitempty" doc:"Name of the variable, such as email"`
 }
 
@@ -33,18 +34,18 @@ func (a *API) erasures() {
 	const tag, path = "Corrections", "/v1/owners/{owner}/erasures"
 	list(a, erasures, operation{subject: ofOwner, path: path, id: "getErasures", summary: "List the variables that are erased from an owner's packages", tag: tag, ours: true}, erasuresOfOwner)
 	register(a, operation{
-		method: http.MethodPost, status: http.StatusCreated, subject: ofOwner, path: path, id: "createErasure", tag: tag, ours: true, check: needPerson,
+		method: http.MethodPost, status: http.StatusCreated, subject: ofOwner, path: path, id: "createErasure", tag: tag, ours: true, deletedOwners: true, check: needPerson,
 		summary: "Erase a variable from all events of a package. It can't be undone, so only a person can do it, on the package's page or on a node",
 	}, createErasure)
 	register(a, operation{
-		method: http.MethodPost, scope: catalog.ScopeRead, subject: ofOwner, path: path + "/preview", id: "previewErasure", tag: tag, ours: true,
+		method: http.MethodPost, scope: catalog.ScopeRead, subject: ofOwner, path: path + "/preview", id: "previewErasure", tag: tag, ours: true, deletedOwners: true,
 		summary: "Count the stored events that have a variable, and list similar variables, without erasing it", statuses: []int{http.StatusServiceUnavailable},
 	}, previewErasure)
 }
 
 func showErasure(c *Call, e *catalog.Erasure) Erasure {
 	shown := Erasure{ID: e.ID, PackageID: e.PackageID, Variable: e.Variable, Note: display.ErasureNote, CreatedAt: Time(e.CreatedAt)}
-	if p := c.view.Package(e.PackageID); p != nil {
+	if p := c.erasedPackage(e); p != nil {
 		shown.Package = p.Name
 	}
 	return shown
@@ -52,9 +53,65 @@ func showErasure(c *Call, e *catalog.Erasure) Erasure {
 
 func erasuresOfOwner(c *Call) iter.Seq[*catalog.Erasure] {
 	return only(c.view.Erasures(), func(e *catalog.Erasure) bool {
-		p := c.view.Package(e.PackageID)
+		p := c.erasedPackage(e)
 		return p != nil && p.Owner == c.owner
 	})
+}
+
+// erasedPackage returns the package of an erasure, or nil if it is gone and wasn't the owner's.
+func (c *Call) erasedPackage(e *catalog.Erasure) *catalog.Package {
+	if p := c.view.Package(e.PackageID); p != nil {
+		return p
+	}
+	for _, p := range c.formerPackages() {
+		if p.ID == e.PackageID {
+			return p
+		}
+	}
+	return nil
+}
+
+// formerPackages returns the owner's packages that may have events, but aren't in the catalog.
+func (c *Call) formerPackages() []*catalog.Package {
+	if c.former != nil {
+		return c.former
+	}
+
+	c.former = append([]*catalog.Package{}, c.view.IDs().DeletedPackages(c.owner)...)
+	for _, o := range c.orphans().Find() {
+		if o.Kind == catalog.KindPackage && o.Owner == c.owner {
+			c.former = append(c.former, &catalog.Package{ID: o.ID, Owner: o.Owner, Name: o.Name, Type: o.Type})
+		}
+	}
+	return c.former
+}
+
+// erasablePackage returns the owner's package with an ID or a name. If the catalog has none, it may be a former one.
+func erasablePackage(c *Call, named string) (*catalog.Package, error) {
+	id, err := packageID(c, "package", named)
+	hasName := func(t catalog.PackageType) bool { return c.view.PackageByName(c.owner, t, named) != nil }
+	if err == nil || slices.ContainsFunc(catalog.PackageTypes(), hasName) {
+		return c.view.Package(id), err
+	}
+
+	var found *catalog.Package
+	for _, p := range c.formerPackages() {
+		switch {
+		case p.ID != named && p.Name != named:
+		case found != nil && found.ID != p.ID:
+			return nil, invalidParameter("package", "is the name of several deleted packages; use the ID of one, such as "+found.ID+" or "+p.ID)
+		default:
+			found = p
+		}
+	}
+
+	switch {
+	case found != nil:
+		return found, nil
+	case !c.view.HasOwner(c.owner):
+		return nil, notFound()
+	}
+	return nil, err
 }
 
 func createErasure(c *Call, in *struct{ Body ErasureBody }) (*output[Erasure], error) {
@@ -63,8 +120,11 @@ func createErasure(c *Call, in *struct{ Body ErasureBody }) (*output[Erasure], e
 	}
 
 	e, err := erasures.create(c, func(id string) (*catalog.Erasure, []catalog.Op, error) {
-		pkg, err := packageID(c, "package", in.Body.Package)
-		return &catalog.Erasure{ID: id, PackageID: pkg, Variable: in.Body.Variable}, nil, err
+		p, err := erasablePackage(c, in.Body.Package)
+		if err != nil {
+			return nil, nil, err
+		}
+		return c.view.NewErasure(id, p, in.Body.Variable), nil, nil
 	})
 	if err != nil {
 		return nil, explainOldNodes(err, "Nothing was erased")

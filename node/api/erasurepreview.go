@@ -40,7 +40,7 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 	if variable == "" {
 		return nil, invalid(catalog.CodeFieldIsMissing, "variable", "variable is missing; set it to the name of a variable, such as email")
 	}
-	pkg, err := packageID(c, "package", in.Body.Package)
+	pkg, err := erasablePackage(c, in.Body.Package)
 	if err != nil {
 		return nil, err
 	}
@@ -53,11 +53,11 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 
 	// Unlike the lists of variables, this includes requests that don't count.
 	hasValue := report.Filter{Dimension: report.Dimension("variable:" + variable), Values: []string{""}, Exclude: true}
-	stored, err := c.api.opts.Reports.Preview(ctx, report.Selection{Owner: c.owner, PackageID: pkg, Filters: []report.Filter{hasValue}})
+	stored, err := c.api.opts.Reports.Preview(ctx, report.Selection{Owner: c.owner, PackageID: pkg.ID, Filters: []report.Filter{hasValue}})
 	if err != nil {
 		return nil, c.reportError(err)
 	}
-	counts, err := countVariables(ctx, c.api.opts.Reports, report.Query{Owner: c.owner, PackageID: pkg, From: stored.KeptFrom, Bots: true})
+	counts, err := countVariables(ctx, c.api.opts.Reports, report.Query{Owner: c.owner, PackageID: pkg.ID, From: stored.KeptFrom, Bots: true})
 	if err != nil {
 		return nil, c.reportError(err)
 	}

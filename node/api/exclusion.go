@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -13,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Exclusion takes events out of all statistics of an owner.
@@ -65,29 +67,46 @@ type ExcludedCounts struct {
 }
 
 var exclusions = resource[catalog.Exclusion, Exclusion]{
-	find: named[catalog.Exclusion](catalog.KindExclusion, "exclusion_id"),
+	find: findExclusion,
 	show: showExclusion,
 	put:  func(x *catalog.Exclusion) catalog.Op { return catalog.Op{Exclusion: x} },
 }
 
 func (a *API) exclusions() {
 	op := func(id, path, summary string) operation {
-		return operation{subject: ofOwner, path: "/v1/owners/{owner}/exclusions" + path, id: id, summary: summary, tag: "Corrections", ours: true}
+		return operation{subject: ofOwner, path: "/v1/owners/{owner}/exclusions" + path, id: id, summary: summary, tag: "Corrections", ours: true, packageAdmins: true}
 	}
 	const one = "/{exclusion_id}"
 
 	list(a, exclusions, op("getExclusions", "", "List the exclusions of an owner"),
-		func(c *Call) iter.Seq[*catalog.Exclusion] { return c.view.ExclusionsOf(c.owner) })
+		func(c *Call) iter.Seq[*catalog.Exclusion] { return slices.Values(visibleExclusions(c)) })
 	get(a, exclusions, op("getExclusion", one, "Get an exclusion"))
-	remove(a, exclusions, op("deleteExclusion", one, "Delete an exclusion. Its events count again, except for those of a cidr"))
 
-	added := op("createExclusion", "", "Take stored and new events out of all statistics")
+	deleted := op("deleteExclusion", one, "Delete an exclusion. Its events count again, except for those of a cidr")
+	deleted.method = http.MethodDelete
+	register(a, deleted, deleteExclusion)
+
+	added := op("createExclusion", "", "Take stored and new events out of all statistics. Admins of a package can undo imports into it")
 	added.method, added.status = http.MethodPost, http.StatusCreated
 	register(a, added, createExclusion)
 
 	preview := op("previewExclusion", "/preview", "Count what an exclusion would take away, without creating it")
 	preview.method, preview.scope, preview.statuses = http.MethodPost, catalog.ScopeRead, []int{http.StatusServiceUnavailable}
 	register(a, preview, previewExclusion)
+}
+
+// visibleExclusions returns all of the owner's to its members, and to admins of packages those that they may delete.
+func visibleExclusions(c *Call) []*catalog.Exclusion {
+	return slices.DeleteFunc(c.view.ExclusionsInForce(c.owner), func(x *catalog.Exclusion) bool { return c.role == "" && !c.mayChangeExclusion(x) })
+}
+
+func findExclusion(c *Call) *catalog.Exclusion {
+	for _, x := range visibleExclusions(c) {
+		if x.ID == c.PathValue("exclusion_id") {
+			return x
+		}
+	}
+	return nil
 }
 
 func showExclusion(c *Call, x *catalog.Exclusion) Exclusion {
@@ -98,18 +117,57 @@ func showExclusion(c *Call, x *catalog.Exclusion) Exclusion {
 	if p := c.view.Package(x.PackageID); p != nil && p.Owner == x.Owner {
 		shown.Package = p.Name
 	}
+	if c.role == "" {
+		shown.Reason = "" // it is for members
+	}
 	return shown
 }
 
 func createExclusion(c *Call, in *struct{ Body ExclusionBody }) (*output[Exclusion], error) {
 	x, err := exclusions.create(c, func(id string) (*catalog.Exclusion, []catalog.Op, error) {
 		x, err := in.Body.exclusion(c, id)
-		return x, nil, err
+		if err != nil {
+			return nil, nil, err
+		}
+		parts, err := c.permittedExclusions(x)
+		if err != nil {
+			return nil, nil, err
+		}
+		return parts[0], slicesx.Map(parts[1:], exclusions.put), nil
 	})
 	if err != nil {
 		return nil, explainOldNodes(err, "Nothing was excluded")
 	}
 	return exclusions.respond(c, x)
+}
+
+func deleteExclusion(c *Call, _ *none) (*none, error) {
+	x := findExclusion(c)
+	if x == nil {
+		return nil, notFound()
+	}
+	if !c.mayChangeExclusion(x) {
+		return nil, c.onlyUndoing()
+	}
+
+	// An inherited exclusion is stored first, so that the audit log gets its deletion.
+	steps := []catalog.Op{{Delete: &catalog.Ref{Kind: catalog.KindExclusion, ID: x.ID}}}
+	if c.view.Exclusion(x.ID) == nil {
+		steps = slices.Insert(steps, 0, exclusions.put(x))
+	}
+
+	for _, op := range steps {
+		err := c.change(exclusions.current(c), func() ([]catalog.Op, error) {
+			if findExclusion(c) == nil {
+				return nil, notFound()
+			}
+			return []catalog.Op{op}, nil
+		})
+		if err != nil {
+			return nil, explainOldNodes(err, "Nothing was deleted")
+		}
+	}
+	return nil, nil
 }
 
 // explainOldNodes rewords the error of a change that some nodes can't read. outcome begins the sentence.
@@ -125,7 +183,11 @@ func previewExclusion(c *Call, in *struct{ Body ExclusionBody }) (*output[Exclus
 	if err != nil {
 		return nil, err
 	}
-	if errs := catalog.ValidateOps(c.view, c.Actor(), c.api.opts.Now(), []catalog.Op{exclusions.put(x)}); len(errs) > 0 {
+	parts, err := c.permittedExclusions(x)
+	if err != nil {
+		return nil, err
+	}
+	if errs := catalog.ValidateOps(c.view, c.Actor(), c.api.opts.Now(), slicesx.Map(parts, exclusions.put)); len(errs) > 0 {
 		return nil, refused(c.op, errs)
 	}
 

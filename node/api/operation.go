@@ -53,6 +53,12 @@ type operation struct {
 	// contains no others.
 	partial bool
 
+	// packageAdmins also admits admins of some packages of the owner. The operation checks what they may do.
+	packageAdmins bool
+
+	// deletedOwners lets operators name an owner that no longer exists.
+	deletedOwners bool
+
 	// check returns an error for requests that these rules admit but that can't succeed. It may be nil.
 	check func(*Call) error
 
@@ -131,6 +137,10 @@ type Call struct {
 	site string        // scheme and host, as the caller has reached them
 
 	response http.Header // of the response
+
+	// These are nil until they are needed.
+	orphanSearch *OrphanSearch
+	former       []*catalog.Package
 
 	role         catalog.Role // of the caller with the subject
 	owner        string       // its name
@@ -243,7 +253,7 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 	switch op.subject {
 	case ofOwner, ofPackage:
 		c.owner = r.PathValue("owner")
-		if !c.view.HasOwner(c.owner) {
+		if mayBeDeleted := op.deletedOwners && id.Operator(); !mayBeDeleted && !c.view.HasOwner(c.owner) {
 			return c, notFound()
 		}
 		c.role = id.Role(c.view, c.owner)
@@ -281,12 +291,14 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 			return c, &Error{Status: http.StatusForbidden, Title: "not an operator", Code: string(catalog.CodeOperatorOnly), Message: "this operation requires an operator's token or session"}
 		}
 	}
+
+	asPackageAdmin := op.packageAdmins && c.administersSome()
 	switch {
-	case !seen:
+	case !seen && !asPackageAdmin:
 		return c, notFound()
 	case !id.May(scope):
 		return c, &Error{Status: http.StatusForbidden, Title: "missing token scope", Code: "token-lacks-scope", Message: "this operation requires a token with the scope " + string(scope)}
-	case op.need != "" && !c.role.Includes(op.need) && !op.partial:
+	case op.need != "" && !c.role.Includes(op.need) && !op.partial && !asPackageAdmin:
 		return c, &Error{Status: http.StatusForbidden, Code: string(catalog.CodeForbidden), Message: "this operation requires the role " + string(op.need) + "; yours is " + string(c.role)}
 	}
 	return c, nil

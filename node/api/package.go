@@ -238,7 +238,7 @@ func newPackage(c *Call, id string, b *NewPackage) (*catalog.Package, []catalog.
 	if p.Type == catalog.File || p.Type == catalog.Event {
 		p.Routes = []catalog.Route{{ID: catalog.NewID(), IncomingPath: value(b.IncomingPath), OutgoingURL: b.OutgoingURL}}
 	}
-	p.ID = cmp.Or(c.view.IDs().Package(p), id)
+	p.ID = cmp.Or(c.ids().Package(p), id)
 	if b.Domain == nil {
 		return p, nil, nil
 	}

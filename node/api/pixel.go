@@ -40,7 +40,7 @@ func (a *API) pixels() {
 		func(c *Call, id string, b *PixelBody) (*catalog.Pixel, []catalog.Op, error) {
 			p := &catalog.Pixel{Owner: c.owner}
 			err := fillPixel(c.view, p, b)
-			p.ID = cmp.Or(c.view.IDs().Pixel(p.Owner, p.Name), id)
+			p.ID = cmp.Or(c.ids().Pixel(p.Owner, p.Name), id)
 			return p, nil, err
 		})
 	get(a, pixels, operation{subject: ofOwner, path: path + "/{tracking_pixel_id}", id: "getTrackingPixel", summary: "Get a tracking pixel", tag: tag})

@@ -77,6 +77,9 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 		fmt.Fprintln(c.warnings, "warning:", text)
 	}
 	if c.Format == "catalog" {
+		for _, text := range document.ErasureWarnings(view) {
+			fmt.Fprintln(c.warnings, "warning:", text)
+		}
 		return document.Export(view, w)
 	}
 	return serverconfig.Write(ctx, w, t, serverconfig.Options{Format: c.Format, TokenServer: container.TokenServers(http.DefaultTransport)})

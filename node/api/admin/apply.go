@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
@@ -51,6 +52,9 @@ type ApplyOptions struct {
 	// CommonFormat returns [document.PlanOptions].Format. If it is nil, that is zero.
 	CommonFormat func() int
 
+	// Lookups find restored statistics for new packages and pixels. It may be nil.
+	Lookups report.Lookups
+
 	Name     string // of the file, for messages
 	Data     []byte
 	Manifest bool   // the file is a gateway manifest instead of a catalog file
@@ -74,6 +78,9 @@ type ApplyOptions struct {
 type Applied struct {
 	Plan    *document.Plan
 	Version uint64 // of the catalog that contains the changes
+
+	Warnings []string      // about restored statistics
+	before   *catalog.View // on which the plan was made
 }
 
 // Apply makes the catalog match a file. If the file has errors, nothing is applied, and the
@@ -99,14 +106,19 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 			k.Installer.Files = releases.NormalSystems(k.Installer.Files)
 		}
 	}
+	orphans := api.NewOrphanSearch(ctx, o.Lookups, o.Actor)
 	options := document.PlanOptions{
 		Prune: o.Prune, Includes: table.PatternTakes, Owner: o.Owner, NewID: catalog.NewID, Now: o.Now.UTC(), Actor: o.Actor, Owns: o.Owns,
+		Orphans: orphans.Find,
 	}
 	if o.CommonFormat != nil {
 		options.Format = o.CommonFormat()
 	}
 	for attempt := 0; ; attempt++ {
 		applied, behind, err := o.apply(ctx, doc, options)
+		if err == nil {
+			applied.Warnings = orphans.Warnings(applied.before, applied.Plan.Ops)
+		}
 		if behind == 0 || attempt == maxReplans {
 			return applied, err
 		}
@@ -168,7 +180,7 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 	if len(problems) > 0 {
 		return nil, 0, mistakes(problems)
 	}
-	applied := &Applied{Plan: plan, Version: view.Version()}
+	applied := &Applied{Plan: plan, Version: view.Version(), before: view}
 	if o.DryRun {
 		return applied, 0, nil
 	}
@@ -236,7 +248,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		return c.Context().Err()
 	}
 	applied, err := Apply(c.Context(), ApplyOptions{
-		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, CommonFormat: a.opts.CommonFormat,
+		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, CommonFormat: a.opts.CommonFormat, Lookups: a.opts.Lookups,
 		Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: flags["dry_run"], Users: c.Caller.May(catalog.ScopeCluster), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Progress: func(done, total int) {
@@ -255,6 +267,10 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	w.Header().Set("X-Catalog-Version", strconv.FormatUint(applied.Version, 10))
 	if err := applied.Plan.WriteDiff(w, flags["color"]); err != nil {
 		return err
+	}
+	effects := c.ExclusionEffects(applied.before, applied.Plan.Completed())
+	for _, text := range slices.Concat(applied.Warnings, effects.Warnings) {
+		fmt.Fprintln(w, "warning:", text)
 	}
 	a.warn(w, applied.Plan)
 	if !flags["dry_run"] && a.opts.Routes.Table() != nil {
@@ -357,10 +373,9 @@ func (a *API) export(w http.ResponseWriter, c *api.Call) error {
 	if format == "" || format == "catalog" {
 		w.Header().Set("Content-Type", "application/yaml")
 		if t := a.opts.Routes.Table(); t != nil {
-			for _, text := range t.ExportWarnings(owners) {
-				c.Warn(text)
-			}
+			c.Warn(t.ExportWarnings(owners)...)
 		}
+		c.Warn(document.ErasureWarnings(view, owners...)...)
 		return document.Export(view, w, owners...)
 	}
 	if !slices.Contains(serverconfig.Formats, format) {
@@ -378,6 +393,9 @@ func (a *API) export(w http.ResponseWriter, c *api.Call) error {
 type commandResult struct {
 	ID      string `json:"id"`
 	Version uint64 `json:"version"` // of the catalog that contains the changes
+
+	Warnings   []string `json:"warnings,omitempty"`
+	Exclusions []string `json:"exclusions,omitempty"` // IDs of those that the warnings name
 }
 
 // command applies operations on catalog objects, either all or none. It is for programs that
@@ -388,7 +406,7 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 	if cmd.ID == "" {
 		cmd.ID = catalog.NewID()
 	}
-	cmd.Format, cmd.Time, cmd.Actor = catalog.FormatOf(cmd.Ops), time.Now().UTC(), c.Actor()
+	cmd.Time, cmd.Actor = time.Now().UTC(), c.Actor()
 	var refused []*catalog.Error
 	for i := range cmd.Ops {
 		if cmd.Ops[i].Approve != nil && cmd.Actor.Kind != access.Local.Actor("").Kind {
@@ -406,7 +424,8 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 	}
 	view := a.opts.Catalog.View()
 	ops, _, errs := catalog.Transfers(view, cmd.Ops)
-	cmd.Ops, refused = ops, append(refused, errs...)
+	cmd.Ops, cmd.Format = ops, catalog.FormatOf(ops)
+	refused = append(refused, errs...)
 	refused = append(refused, a.public.Unserved(view, cmd)...)
 	if len(refused) > 0 {
 		return out, api.Rejected(refused)
@@ -422,7 +441,9 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 		}
 		return out, e
 	}
-	return commandResult{cmd.ID, result.Version}, nil
+
+	effects := c.ExclusionEffects(view, cmd.Ops)
+	return commandResult{cmd.ID, result.Version, effects.Warnings, effects.Named}, nil
 }
 
 // configurable has the kinds of objects that commands may create, update and delete.

@@ -1,0 +1,227 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// ExclusionEffects is what transfers and changes of networks do to exclusions.
+type ExclusionEffects struct {
+	Warnings []string
+	Named    []string // IDs of the exclusions that the warnings name
+}
+
+// ExclusionEffects describes the completed operations of a valid change, whether or not it is applied yet.
+func (c *Call) ExclusionEffects(before *catalog.View, ops []catalog.Op) ExclusionEffects {
+	ctx, cancel := context.WithTimeout(c.Context(), lookupTimeout)
+	defer cancel()
+
+	f := effectFinder{caller: c.Caller, lookups: c.api.opts.Lookups, before: before}
+	f.after = sync.OnceValue(func() *catalog.View { return before.With(ops) })
+
+	networks := map[string]bool{} // by name
+	for i := range ops {
+		op := &ops[i]
+		from, to := before.Handover(op)
+		isTransfer := from != "" && before.OwnerID(from) != f.after().OwnerID(to)
+
+		switch ref, _ := op.Target(); {
+		case isTransfer && op.Package != nil:
+			f.transferredPackage(ctx, op.Package, from)
+		case isTransfer && op.Pixel != nil:
+			f.transferredPixel(op.Pixel, from)
+		case ref.Kind == catalog.KindNetwork:
+			for _, view := range []*catalog.View{before, f.after()} {
+				if n, ok := view.Object(ref.Kind, ref.ID).(*catalog.Network); ok {
+					networks[n.Name()] = true
+				}
+			}
+		}
+	}
+
+	if len(networks) > 0 {
+		f.relabeled(ctx, slices.Sorted(maps.Keys(networks)))
+	}
+	return f.ExclusionEffects
+}
+
+type effectFinder struct {
+	ExclusionEffects
+	caller  access.Identity
+	lookups report.Lookups // may be nil
+	before  *catalog.View
+	after   func() *catalog.View
+}
+
+func (f *effectFinder) transferredPackage(ctx context.Context, p *catalog.Package, from string) {
+	name := p.Owner + "/" + p.Name
+
+	var ranges, brought, met []*catalog.Exclusion
+	var needed []*catalog.Exclusion // to keep the figures
+	for _, x := range covering(f.before, from, p.ID) {
+		if x.CIDR != "" {
+			ranges = append(ranges, x)
+		} else {
+			needed = append(needed, x.CopyFor(p.Owner, p.ID))
+		}
+	}
+	for _, x := range covering(f.after(), p.Owner, p.ID) {
+		wasExcluded := x.CIDR == "" && slices.ContainsFunc(needed, x.CopyFor(p.Owner, p.ID).SameEvents)
+		switch {
+		case wasExcluded && x.PackageID != "":
+			brought = append(brought, x)
+		case !wasExcluded && f.mayMatch(ctx, x, p, from):
+			met = append(met, x)
+		}
+	}
+
+	f.warn(brought, name+" brings along", "`tallygate get exclusions "+p.Owner+"` lists them")
+	f.warn(met, "matching events of "+name+" stop counting, because its new owner has",
+		"to count them, replace each by one that leaves this package out, as with package!="+p.Name+" in its query")
+	f.warn(ranges, "new events of "+name+" from excluded addresses count again, because "+from+" keeps", "exclude these addresses for "+p.Owner+" too")
+
+	if !maps.Equal(overridesOf(f.before, from), overridesOf(f.after(), p.Owner)) {
+		byVersion := slices.DeleteFunc(brought, func(x *catalog.Exclusion) bool { return !strings.Contains(x.Query, "version") })
+		f.warn(byVersion, "the owners have different variable_overrides, so "+name+" may get other versions than those in", "give "+p.Owner+" the same overrides")
+	}
+}
+
+// mayMatch is false for the undo of an import that is known to have no events of a transferred package.
+func (f *effectFinder) mayMatch(ctx context.Context, x *catalog.Exclusion, p *catalog.Package, from string) bool {
+	if x.Import == "" || f.lookups == nil {
+		return true
+	}
+
+	// The store may not know of the transfer yet.
+	return slices.ContainsFunc([]string{from, p.Owner}, func(owner string) bool {
+		found, err := f.lookups.Packages(ctx, report.Selection{Owner: owner, PackageID: p.ID, ImportID: x.Import})
+		return err != nil || len(found) > 0
+	})
+}
+
+// transferredPixel only warns, because no exclusion can be narrowed to a pixel. Views that have a package follow that.
+func (f *effectFinder) transferredPixel(x *catalog.Pixel, from string) {
+	if f.before.Pixel(x.ID).PackageID != "" && x.PackageID != "" {
+		return
+	}
+
+	name := "pixel " + x.Owner + "/" + x.Name
+	f.warn(covering(f.before, from, ""), "excluded views of "+name+" count again, because "+from+" keeps", "create those that it needs for "+x.Owner)
+	f.warn(covering(f.after(), x.Owner, ""), "matching views of "+name+" stop counting, because its new owner has", "narrow those that shouldn't apply")
+}
+
+func covering(view *catalog.View, owner, packageID string) []*catalog.Exclusion {
+	return slices.DeleteFunc(view.ExclusionsInForce(owner), func(x *catalog.Exclusion) bool { return !x.CoversPackage(packageID) })
+}
+
+func overridesOf(view *catalog.View, owner string) map[string]string {
+	if org := view.Organization(owner); org != nil {
+		return org.VariableOverrides
+	}
+	return nil
+}
+
+// relabeled warns of exclusions that select other events after the entries of networks have changed.
+func (f *effectFinder) relabeled(ctx context.Context, networks []string) {
+	changes := sync.OnceValue(func() []judge.Relabeling { return f.relabelings(ctx, networks) })
+
+	var stop, begin []*catalog.Exclusion
+	for _, x := range f.after().ExclusionsInForce("") {
+		filters := judge.LabelFilters(x)
+		if isNew := x.Version > f.before.Version(); isNew || len(filters) == 0 {
+			continue
+		}
+
+		stops, begins := false, false
+		for _, change := range changes() {
+			before, after := change.Passes(filters)
+			stops, begins = stops || before && !after, begins || after && !before
+		}
+		if stops {
+			stop = append(stop, x)
+		}
+		if begins {
+			begin = append(begin, x)
+		}
+	}
+
+	f.warn(stop, "events of the changed networks count again, because they no longer match", "exclude them by their new company or type, or by network_owner")
+	f.warn(begin, "events of the changed networks stop counting, because they begin to match", "to count them, exclude by network_owner instead")
+}
+
+// relabelings returns a change for each name that the networks have in events. Without an entry, that name decides the company.
+func (f *effectFinder) relabelings(ctx context.Context, networks []string) (all []judge.Relabeling) {
+	var changes []judge.Relabeling
+	var asns []uint32
+	for _, name := range networks {
+		before, after := f.before.NetworkByName(name), f.after().NetworkByName(name)
+		asn := cmp.Or(before, after).Number
+		changes, asns = append(changes, judge.Relabeling{ASN: asn, Before: before, After: after}), append(asns, asn)
+	}
+	if f.lookups == nil {
+		return changes
+	}
+
+	owners, err := f.lookups.NetworkOwners(ctx, asns)
+	if err != nil {
+		f.Warnings = append(f.Warnings, "statistics can't be read, so some former companies of these networks are unknown; check the exclusions by company")
+	}
+	for _, change := range changes {
+		if len(owners[change.ASN]) == 0 {
+			all = append(all, change)
+		}
+		for _, change.Owner = range owners[change.ASN] {
+			all = append(all, change)
+		}
+	}
+	return all
+}
+
+// Limits of a warning, which must fit into a header field.
+const (
+	maxNamedExclusions = 10
+	maxNamedQuery      = 80 // characters
+)
+
+// warn adds a warning about exclusions, if there are any. It names only those that the caller may read.
+func (f *effectFinder) warn(list []*catalog.Exclusion, beginning, remedy string) {
+	if len(list) == 0 {
+		return
+	}
+
+	var names []string
+	for _, x := range list {
+		mayRead := f.caller.May(catalog.ScopeRead) && f.caller.Role(f.after(), x.Owner) != ""
+		if mayRead && len(names) < maxNamedExclusions {
+			names, f.Named = append(names, describeExclusion(x)), append(f.Named, x.ID)
+		}
+	}
+
+	text := beginning + " " + display.Plural(int64(len(list)), "exclusion", "exclusions")
+	switch {
+	case len(names) == len(list):
+		text += ": "
+	case len(names) > 0:
+		text += ", such as "
+	}
+	f.Warnings = append(f.Warnings, text+strings.Join(names, ", ")+"; "+remedy)
+}
+
+func describeExclusion(x *catalog.Exclusion) string {
+	events := cmp.Or(x.Query, x.CIDR, "all events")
+	if x.Import != "" {
+		events = "import " + x.Import
+	}
+	return fmt.Sprintf("%s of %s (%.*s)", x.ID, x.Owner, maxNamedQuery, events)
+}

@@ -1,0 +1,92 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+)
+
+// lookupTimeout is how long a change of the catalog waits for statistics that it can do without.
+const lookupTimeout = 10 * time.Second
+
+// OrphanSearch finds the restored statistics that the new packages and pixels of one request continue.
+type OrphanSearch struct {
+	ask   func() ([]catalog.Orphan, error) // nil: done, or not allowed
+	found []catalog.Orphan
+	err   error
+}
+
+// NewOrphanSearch returns a search that asks when it is first needed. It finds nothing if lookups is nil or the actor is
+// no operator: the catalog can't tell whether other people had the owner's name in the history that a restore has dropped.
+func NewOrphanSearch(ctx context.Context, lookups report.Lookups, actor catalog.Actor) *OrphanSearch {
+	if lookups == nil || !actor.Operator {
+		return &OrphanSearch{}
+	}
+	return &OrphanSearch{ask: func() ([]catalog.Orphan, error) {
+		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+		defer cancel()
+		return lookups.Orphans(ctx)
+	}}
+}
+
+// Find is the argument of [catalog.IDs.WithOrphans]. Packages can be created without statistics, so an error is only a warning.
+func (s *OrphanSearch) Find() []catalog.Orphan {
+	if s.ask != nil {
+		s.found, s.err = s.ask()
+		s.ask = nil
+	}
+	return s.found
+}
+
+// Warnings says which new packages and pixels continue restored statistics, and which might have.
+func (s *OrphanSearch) Warnings(before *catalog.View, ops []catalog.Op) (warnings []string) {
+	if s.err != nil && !errors.Is(s.err, report.ErrDisabled) {
+		return []string{"statistics can't be read, so new packages and pixels don't continue restored counts; " +
+			"if one should, delete it, and create it with the id that its events have"}
+	}
+	if len(s.found) == 0 {
+		return nil
+	}
+
+	ids := before.IDs().WithOrphans(s.Find)
+	for i := range ops {
+		var created catalog.Orphan
+		switch p, x := ops[i].Package, ops[i].Pixel; {
+		case p != nil && before.Package(p.ID) == nil:
+			created = catalog.Orphan{Kind: catalog.KindPackage, ID: p.ID, Owner: p.Owner, Name: p.Name, Type: p.Type}
+		case x != nil && before.Pixel(x.ID) == nil:
+			created = catalog.Orphan{Kind: catalog.KindPixel, ID: x.ID, Owner: x.Owner, Name: x.Name}
+		default:
+			continue
+		}
+
+		name := fmt.Sprintf("%s %s/%s", created.Kind, created.Owner, created.Name)
+		possible := slicesx.Map(ids.Orphans(created.Owner, created.Kind, created.Type, created.Name), func(o catalog.Orphan) string { return o.ID })
+		switch {
+		case slices.Contains(possible, created.ID):
+			warnings = append(warnings, name+" takes the ID "+created.ID+" of restored events with its name, and continues their counts")
+		case len(possible) > 0:
+			warnings = append(warnings, name+" doesn't continue restored counts with its name, because the match isn't certain; "+
+				"to continue them, delete it, and create it with the id "+strings.Join(possible, " or "))
+		}
+	}
+	return warnings
+}
+
+// orphans returns the search of this request.
+func (c *Call) orphans() *OrphanSearch {
+	if c.orphanSearch == nil {
+		c.orphanSearch = NewOrphanSearch(c.Context(), c.api.opts.Lookups, c.Actor())
+	}
+	return c.orphanSearch
+}
+
+// ids chooses the IDs of new packages and pixels.
+func (c *Call) ids() *catalog.IDs { return c.view.IDs().WithOrphans(c.orphans().Find) }
