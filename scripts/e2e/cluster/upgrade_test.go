@@ -103,7 +103,7 @@ func buildNextFormat(t *testing.T) (binary, format string) {
 }
 
 // released are the commits of the released versions, the oldest first.
-var released = []string{"bc6605d", "3cc15e95", "2710faf9", "be5570c5", "f9e569ee", "e35abb70"}
+var released = []string{"bc6605d", "3cc15e95", "2710faf9", "be5570c5", "f9e569ee", "e35abb70", "9c62e965"}
 
 // buildReleased returns the path of a released version's binary, which it builds once.
 func buildReleased(t *testing.T, commit string) string {
