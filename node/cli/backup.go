@@ -101,7 +101,7 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 	fmt.Fprintf(f.messages, "%s: %s\n", f.name, bytesText(size))
 	describeBackup(f.messages, copied)
 	if c.RequireStatistics && !complete {
-		return errors.New("the backup was saved, but its statistics are incomplete; keep your older backups, and run `tallygate status` for the remedy")
+		return errors.New("the backup was saved, but its statistics are incomplete; keep your older backups, and run `tallygate health` for the remedy")
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ func TestErrorsHaveAStatusAndAreLoggedWithoutSecrets(t *testing.T) {
 	}{
 		{fmt.Errorf("panel: %w", ErrNotFound), http.StatusNotFound, "Page not found"},
 		{report.ErrUnreachable, http.StatusServiceUnavailable, "No analytics node can be reached"},
+		{report.ErrBehind, http.StatusServiceUnavailable, "Statistics are catching up"},
 		{report.ErrExpired, http.StatusUnprocessableEntity, "These events have expired"},
 		{report.ErrMemory, http.StatusServiceUnavailable, "Not enough memory"},
 		{context.Canceled, http.StatusInternalServerError, "Something went wrong"}, // not by the client
