@@ -75,7 +75,7 @@ func (m *Manager) behind() bool {
 		return false
 	}
 	for _, p := range m.opts.Peers.Nodes() {
-		if !p.gone() && !opened[p.ID] {
+		if p.ID != m.opts.Self && !p.gone() && !opened[p.ID] {
 			return true
 		}
 	}
@@ -84,6 +84,10 @@ func (m *Manager) behind() bool {
 
 // Behind reports whether the store has yet to read what was recorded while it was away.
 func (c *CatchUp) Behind() bool {
+	if c.opts.Store.Err() != nil { // waiting wouldn't help
+		return false
+	}
+
 	awaitsSurvey := !c.surveyed.Load() && len(Nearest(c.opts.Peers.Nodes(), c.opts.Self)) > 0
 	return awaitsSurvey || c.opts.Manager.behind()
 }

@@ -252,9 +252,16 @@ func (o *Operations) downloadStep(ctx context.Context) firststeps.Step {
 	if s.Done {
 		return s
 	}
+
+	// Reports wait for a store that catches up, but the status and the first page must not.
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+
 	// By month and in UTC, so that daily totals can answer.
 	points, err := o.opts.Analytics.Reports().Series(ctx, report.Query{To: time.Now().Add(time.Hour), Zone: time.UTC, Measure: report.Downloads}, report.Month)
 	switch {
+	case err != nil && ctx.Err() != nil:
+		s.Detail = "Statistics aren’t ready yet."
 	case err != nil:
 		s.Detail = "Statistics can’t be read: " + err.Error() + "."
 	case len(points) > 0:
