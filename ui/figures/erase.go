@@ -43,6 +43,7 @@ type erasePage struct {
 	Variable string
 	Package  *catalog.Package // nil: the user chooses one first
 	Packages []page.Choice
+	Deleted  bool   // the package is, so it has no pages
 	Erased   bool   // it is already
 	Values   string // URL of the list of the variable's values
 	Back     string
@@ -54,6 +55,10 @@ type erasePage struct {
 
 // erasablePackage returns a package whose variables the user may erase. Access to the package alone isn't enough.
 func (s *handler) erasablePackage(user *catalog.User, id string) (*catalog.Package, error) {
+	if p := s.Catalog().IDs().DeletedPackage(id); p != nil && s.MayEdit(user, p.Owner) {
+		return p, nil
+	}
+
 	p, err := page.VisiblePackage(s.Catalog(), user, id)
 	if err == nil && !s.MayEdit(user, p.Owner) {
 		return nil, page.ErrReadOnly
@@ -84,6 +89,11 @@ func (s *handler) eraseForm(w http.ResponseWriter, r *http.Request, user *catalo
 	data.Package, data.Back = p, display.PackagePath(p)+"?tab=settings"
 	data.Presence = s.Presence(r)
 	data.Values = display.URL(values, [][2]string{{"in", p.ID}, {"period", allTime}})
+	if s.Catalog().Package(p.ID) == nil {
+		data.Values = display.URL(values, [][2]string{{"owner", p.Owner}, {"package", p.ID}, {"period", allTime}})
+		data.Deleted, data.Back = true, data.Values
+	}
+
 	for e := range s.Catalog().ErasuresOf(p.ID) {
 		data.Erased = data.Erased || e.Variable == data.Variable
 	}
@@ -119,6 +129,12 @@ func (s *handler) erasablePackages(user *catalog.User, owner string) (choices []
 			break
 		}
 	}
+
+	for _, p := range s.Catalog().IDs().DeletedPackages(owner) {
+		if s.MayEdit(user, p.Owner) && len(choices) < 2*page.MaxListed {
+			choices = append(choices, page.Choice{Value: p.ID, Text: display.PackageName(p) + " (" + display.TypeName(p.Type) + ", deleted)"})
+		}
+	}
 	return choices
 }
 
@@ -133,10 +149,14 @@ func (s *handler) erase(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	}
 
 	// The API refuses this, because a session may be stolen. Approve checks the password.
-	op := catalog.Op{Erasure: &catalog.Erasure{ID: catalog.NewID(), PackageID: p.ID, Variable: variable}}
+	op := catalog.Op{Erasure: s.Catalog().NewErasure(catalog.NewID(), p, variable)}
 	err = s.Access.Approve(r.Context(), access.Visit{Source: s.opts.Address(r)}, s.Session(r), r.PostFormValue("current"), op)
 	if err != nil {
 		return "", erasureRefused(w, err)
+	}
+
+	if s.Catalog().Package(p.ID) == nil {
+		return display.URL(erasePath, [][2]string{{"in", p.ID}, {"variable", variable}}), nil
 	}
 	return display.PackagePath(p) + "?tab=settings&done=erased#corrections", nil
 }

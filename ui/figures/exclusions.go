@@ -2,7 +2,6 @@ package figures
 
 import (
 	"context"
-	"iter"
 	"net/http"
 	"net/url"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -111,19 +111,11 @@ func exclusionsByHand(owner string) []page.ByHand {
 	}
 }
 
-// exclusionsOf returns the exclusions of an owner, or all for "".
-func exclusionsOf(cat *catalog.View, owner string) iter.Seq[*catalog.Exclusion] {
-	if owner == "" {
-		return cat.Exclusions()
-	}
-	return cat.ExclusionsOf(owner)
-}
-
 // exclusionRows returns the page's exclusions, the newest first.
 func (s *handler) exclusionRows(st state) (rows []exclusionRow) {
 	cat := s.Catalog()
 	by := creators(cat, catalog.KindExclusion, st.owner)
-	for x := range exclusionsOf(cat, st.owner) {
+	for _, x := range cat.ExclusionsInForce(st.owner) {
 		from, to := x.Period()
 		row := exclusionRow{
 			Exclusion: x, What: DescribeExclusion(cat, x), Period: periodInWords(from, to, st.period.Zone),
@@ -234,7 +226,7 @@ func (s *handler) appliedExclusions(st state) page.Link {
 	}
 
 	var count int64
-	for x := range exclusionsOf(s.Catalog(), st.owner) {
+	for _, x := range s.Catalog().ExclusionsInForce(st.owner) {
 		if st.overlaps(x) && st.sharesPackage(x) {
 			count++
 		}
@@ -265,15 +257,46 @@ func (st state) sharesPackage(x *catalog.Exclusion) bool {
 	if st.pkg == nil {
 		return x.PackageID == "" || !leavesOut(st.filters, x.PackageID)
 	}
-	return (x.PackageID == "" || x.PackageID == st.pkg.ID) && !leavesOut(judge.Selection(x).Filters, st.pkg.ID)
+	return x.CoversPackage(st.pkg.ID)
 }
 
 // lastExcluded returns when an owner's exclusions were last added to or changed, or zero.
 func (s *handler) lastExcluded(owner string) (last time.Time) {
-	for x := range exclusionsOf(s.Catalog(), owner) {
+	for _, x := range s.Catalog().ExclusionsInForce(owner) {
 		if x.UpdatedAt.After(last) {
 			last = x.UpdatedAt
 		}
 	}
 	return last
+}
+
+// exclusionLink describes an exclusion, and leads to its owner's list.
+func exclusionLink(cat *catalog.View, x *catalog.Exclusion) page.Link {
+	label := DescribeExclusion(cat, x)
+	if x.PackageID == "" {
+		label = x.Owner + ": " + label
+	}
+	return page.Link{Label: label, Href: display.URL(exclusionsPath, [][2]string{{"owner", x.Owner}})}
+}
+
+// transferNotice names the exclusions that apply to a package at its new owner.
+type transferNotice struct{ Brought, Met []page.Link }
+
+// transferNotice returns nil unless the page follows a transfer, and the user may read the exclusions.
+func (s *handler) transferNotice(st state, saved string) *transferNotice {
+	if saved != manage.Transferred || s.exclusionsURL(st) == "" {
+		return nil
+	}
+
+	cat, notice := s.Catalog(), new(transferNotice)
+	for _, x := range cat.ExclusionsInForce(st.pkg.Owner) {
+		switch {
+		case !x.CoversPackage(st.pkg.ID):
+		case x.PackageID != "" && x.CIDR == "":
+			notice.Brought = append(notice.Brought, exclusionLink(cat, x))
+		default:
+			notice.Met = append(notice.Met, exclusionLink(cat, x))
+		}
+	}
+	return notice
 }

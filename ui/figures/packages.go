@@ -43,8 +43,9 @@ type packagePage struct {
 // packageHead is the data of the template "package-head", together with the page's Package and Bar.
 type packageHead struct {
 	manage.PackageLinks
-	Share                          string // URL of the page that creates a shared link; empty: the user may not
-	Statistics, Releases, Settings string // URLs of the tabs; Releases may be empty
+	Transfer                       *transferNotice // may be nil
+	Share                          string          // URL of the page that creates a shared link; empty: the user may not
+	Statistics, Releases, Settings string          // URLs of the tabs; Releases may be empty
 	InReleases, InSettings         bool
 }
 
@@ -52,6 +53,7 @@ func (s *handler) packageHead(st state, saved string) packageHead {
 	p := st.pkg
 	h := packageHead{
 		PackageLinks: s.opts.Links(st.user, p, saved),
+		Transfer:     s.transferNotice(st, saved),
 		Statistics:   st.href(), Settings: display.URL(st.base(), append(st.pairs(), [2]string{"tab", "settings"})),
 	}
 	if display.HasReleases(p) {

@@ -27,6 +27,7 @@ const (
 const (
 	correctedParameter = "corrected" // the ASNs, with commas
 	undoneParameter    = "undone"
+	affectedParameter  = "affects" // the ID of an exclusion that selects other events; may be repeated
 )
 
 func (s *handler) mountRelabeling(mux *http.ServeMux) {
@@ -166,12 +167,13 @@ func (s *handler) relabel(_ http.ResponseWriter, r *http.Request, user *catalog.
 		entry := n.labeled(label)
 		ops, entries = append(ops, catalog.Op{Network: entry}), append(entries, entry)
 	}
-	if err := s.command(r, ops); err != nil {
+	affected, err := s.command(r, ops)
+	if err != nil {
 		return "", page.RefusedAt(err, part, "The name")
 	}
 
 	st := s.relabelState(r, user)
-	st.extra = [][2]string{{correctedParameter, joinASNs(entries)}}
+	st.extra = append([][2]string{{correctedParameter, joinASNs(entries)}}, affected...)
 	if st.company = company.Name(label.Company); st.company == "" {
 		st.list = "/companies"
 	}
@@ -191,9 +193,14 @@ func (n heldNetwork) labeled(label catalog.Network) *catalog.Network {
 	return &label
 }
 
-// command applies all operations or none.
-func (s *handler) command(r *http.Request, ops []catalog.Op) error {
-	return s.Ask(r, http.MethodPost, "/v1/commands", map[string]any{"ops": ops}, nil)
+// command applies all operations or none. It returns the URL parameters for the exclusions that they affect.
+func (s *handler) command(r *http.Request, ops []catalog.Op) (affected [][2]string, err error) {
+	var result struct{ Exclusions []string }
+	err = s.Ask(r, http.MethodPost, "/v1/commands", map[string]any{"ops": ops}, &result)
+	for _, id := range result.Exclusions {
+		affected = append(affected, [2]string{affectedParameter, id})
+	}
+	return affected, err
 }
 
 // newLabel loads the holder's networks, and returns the type, the company and the domain that the form gives them.
@@ -282,7 +289,10 @@ func (s *handler) undoRelabeling(_ http.ResponseWriter, r *http.Request, user *c
 	if len(ops) == 0 {
 		return st.href(), nil
 	}
-	return st.href(), page.RefusedAt(s.command(r, ops), "undo", "The correction")
+
+	affected, err := s.command(r, ops)
+	st.extra = append(st.extra, affected...)
+	return st.href(), page.RefusedAt(err, "undo", "The correction")
 }
 
 // undoRefused shows the reason on a page of its own, because several pages have the form.
@@ -314,6 +324,8 @@ type relabeled struct {
 	Label  string // follows Text; may be empty
 	Reload string // URL of the page
 	Undo   undoForm
+
+	Affected []page.Link // exclusions that select other events than before
 }
 
 // relabeledNotice returns nil unless URL parameters say that an operator has made or undone a correction.
@@ -322,7 +334,7 @@ func (s *handler) relabeledNotice(st state, v url.Values) *relabeled {
 		return nil
 	}
 	if v.Has(undoneParameter) {
-		return &relabeled{Text: "The correction is undone.", Reload: st.href()}
+		return &relabeled{Text: "The correction is undone.", Reload: st.href(), Affected: s.affectedExclusions(v)}
 	}
 
 	entries := entriesFor(s.Catalog(), v.Get(correctedParameter))
@@ -337,5 +349,15 @@ func (s *handler) relabeledNotice(st state, v url.Values) *relabeled {
 	label := cmp.Or(company.Name(entries[0].Company), s.namer(st).label(report.ByNetworkType, string(entries[0].Type)))
 
 	st.extra = [][2]string{{correctedParameter, joinASNs(entries)}}
-	return &relabeled{Text: subject + " as", Label: label, Reload: st.href(), Undo: st.undoForm(entries)}
+	return &relabeled{Text: subject + " as", Label: label, Reload: st.href(), Undo: st.undoForm(entries), Affected: s.affectedExclusions(v)}
+}
+
+func (s *handler) affectedExclusions(v url.Values) (links []page.Link) {
+	cat := s.Catalog()
+	for _, x := range cat.ExclusionsInForce("") {
+		if slices.Contains(v[affectedParameter], x.ID) {
+			links = append(links, exclusionLink(cat, x))
+		}
+	}
+	return links
 }

@@ -247,7 +247,7 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 	}
 	err = s.change(r, catalog.Op{Package: p, IfVersion: &f.Version})
 	if err == nil {
-		q := [][2]string{{"saved", strconv.FormatBool(f.Version != 0)}}
+		q := [][2]string{{"saved", s.savedAs(base, p, f.Version == 0)}}
 		if f.Version == 0 && s.serves(user, f, p) {
 			q = append(q, [2]string{"try", f.Sample})
 		}
@@ -290,11 +290,27 @@ func (s *handler) checkPath(f *packageForm, base *catalog.Package) string {
 	return path
 }
 
+// Transferred is the URL parameter "saved" after a package got another owner.
+const Transferred = "transferred"
+
+// savedAs returns the URL parameter "saved" for the package of a form. base may be nil.
+func (s *handler) savedAs(base, p *catalog.Package, isNew bool) string {
+	switch {
+	case isNew && s.Catalog().Package(p.ID) == nil: // it got the ID of earlier events
+		return "continued"
+	case base != nil && base.Owner != p.Owner:
+		return Transferred
+	}
+	return strconv.FormatBool(!isNew)
+}
+
 // savedMessage returns the message after saving, by the URL parameter "saved".
 func savedMessage(p *catalog.Package, word string) string {
 	switch {
-	case word == "true":
+	case word == "true", word == Transferred:
 		return "Saved. The changes are live."
+	case word == "continued":
+		return "The package is created. It continues the counts that were recorded under its name."
 	case word != "false":
 		return ""
 	case p.Type == catalog.NPM:

@@ -132,9 +132,10 @@ func (s *handler) pixelFormOf(user *catalog.User, id string) *pixelForm {
 
 // pixelDone has the messages about finished changes, by the parameter "done" of the URL.
 var pixelDone = map[string]string{
-	"made":    "The pixel is created. Copy one of the snippets below into your pages.",
-	"saved":   "The pixel is saved. Pages that include it need no change.",
-	"deleted": "The pixel is deleted. Pages that still include it get an empty image, and their views aren’t counted.",
+	"made":      "The pixel is created. Copy one of the snippets below into your pages.",
+	"continued": "The pixel is created. It has the ID of an earlier one with this name, and continues its counts.",
+	"saved":     "The pixel is saved. Pages that include it need no change.",
+	"deleted":   "The pixel is deleted. Pages that still include it get an empty image, and their views aren’t counted.",
 }
 
 func (s *handler) savePixel(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
@@ -181,6 +182,9 @@ func (s *handler) deletePixel(w http.ResponseWriter, r *http.Request, user *cata
 func (s *handler) changePixel(w http.ResponseWriter, r *http.Request, user *catalog.User, f *pixelForm, done string, op catalog.Op) error {
 	err := s.change(r, op)
 	if err == nil {
+		if gotEarlierID := done == "made" && s.Catalog().Pixel(op.Pixel.ID) == nil; gotEarlierID {
+			done = "continued"
+		}
 		return page.SeeOther(w, r, "/pixels?"+url.Values{"owner": {f.Owner}, "done": {done}}.Encode())
 	}
 	refused := s.readRefusal(err)

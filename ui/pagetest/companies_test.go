@@ -208,3 +208,8 @@ func TestRowsOfNetworksLeadOperatorsToTheCorrection(t *testing.T) {
 	equal(t, "link", s.see("/top/network_owner").link("Correct this network…"), correctHetzner)
 	s.visitor().as(fake.Member).see("/top/network_owner").lacks("Correct this network")
 }
+
+func TestCorrectionsNameTheExclusionsThatTheyAffect(t *testing.T) {
+	s := open(t, excluding(catalog.Exclusion{ID: "x", Query: "company=Tidal+Labs"})).as(fake.Operator)
+	s.sendIn(s.see(correctCERN), "#rename", http.StatusSeeOther, "name", "Tidal Labs").want("which events these exclusions match", "acme: All packages · Company Tidal Labs")
+}

@@ -60,3 +60,12 @@ func TestErasuresFirstSayWhichEventsHaveTheVariable(t *testing.T) {
 	form := s.see("/erasures/new?in=p-agent&variable=emial").want("No stored event", `not erased: "email"`)
 	s.send(form, http.StatusSeeOther, "typed", "emial", "current", fake.Password).want("is being erased")
 }
+
+func TestAdminsEraseAVariableOfADeletedPackage(t *testing.T) {
+	s := open(t, applying(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p-agent"}})).as(fake.Member)
+	s.see("/erasures/new?owner=acme&variable=email").want(", deleted)")
+
+	form := s.see(eraseEmail).want("acme/agent (deleted)")
+	s.send(form, http.StatusSeeOther, "typed", "email", "current", fake.Password).want("is erased from acme/agent")
+	equal(t, "erasures", s.erasures(), 1)
+}

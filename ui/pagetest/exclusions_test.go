@@ -248,3 +248,14 @@ func TestPagesForgetOldEventsThatWereExcluded(t *testing.T) {
 func TestExclusionsSayHowToUndoAnImport(t *testing.T) {
 	open(t, nil).as(fake.Member).see("/exclusions").within("section").want("To undo an import, run tallygate create exclusion acme import=ID")
 }
+
+func TestTransfersNameTheExclusionsOfBothOwners(t *testing.T) {
+	s := open(t, with(
+		applying(catalog.Op{Package: &catalog.Package{ID: "p-kite", Owner: fake.Member, Name: "kite", Type: catalog.NPM}}),
+		excluding(catalog.Exclusion{ID: "old", Query: "version=junk"}),
+		excluding(catalog.Exclusion{ID: "new", Owner: "orbit", Query: "client=wget"}),
+	)).as(fake.Operator)
+
+	s.send(s.see("/packages/edit?package=p-kite"), http.StatusSeeOther, "owner", "orbit").
+		want("came with it", "orbit/kite · Version junk", "of the new owner apply too", "All packages · Client")
+}

@@ -269,6 +269,7 @@ func TestPages(t *testing.T) {
 	moveImages(openWith(t, copied, watched).as(fake.Member))
 	openWith(t, fake.Released, watched).as(fake.Member).see("/releases/withdraw?package=p-agent&version=4.2.0")
 	openWith(t, withExclusions, watched).as(fake.Member).see("/")
+	openWith(t, withExclusions, watched).as(fake.Member).see(agentPage + "?saved=transferred")
 	lingering(openWith(t, nil, watched)).see("/account")
 	counts := openWith(t, publicCounts, watched).as(fake.Operator)
 	counts.see("/packages/acme/docker/server")
