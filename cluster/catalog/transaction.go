@@ -58,7 +58,7 @@ func clone[T object](o T) T {
 // transaction applies one command. The embedded view includes the effects of previous operations.
 type transaction struct {
 	*View
-	before *View // the command; only this has the audit log
+	before *View // the state before the command; only this has the audit log
 	actor  Actor
 	now    time.Time
 	next   uint64 // version of the catalog after the command

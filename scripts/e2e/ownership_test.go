@@ -1,0 +1,83 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
+)
+
+// applies applies a catalog file, and checks that the output has a text.
+func (n correctedNode) applies(file, want string, flags ...string) {
+	n.t.Helper()
+	out, err := n.TryWithInput(file, append([]string{"apply", "-f", "-"}, flags...)...)
+	if err != nil || !strings.Contains(out, want) {
+		n.t.Fatalf("apply: %v; want %q in\n%s", err, want, out)
+	}
+}
+
+func TestCorrectionsFollowThePackage(t *testing.T) {
+	t.Parallel()
+	const user = "203.0.113.7"
+	n := correctedNode{harness.StartNode(t, "--trusted-proxies", "127.0.0.1"), t}
+	backup := filepath.Join(t.TempDir(), "backup")
+	passphrase := filepath.Join(t.TempDir(), "passphrase")
+	if err := os.WriteFile(passphrase, []byte("a passphrase of the test"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n.Run("backup", backup, "--passphrase-file", passphrase)
+	n.Apply(correctionsCatalog)
+	n.download("/dl/1.0", user, 2)
+	n.download("/nightly/kim/rocket.tgz", user, 1)
+	n.download("/dl/junk", user, 4)
+
+	t.Log("a package that a restore has dropped continues its counts")
+	n.Stop()
+	n.Run("restore", backup, "--replace", "--passphrase-file", passphrase)
+	n.Start()
+	n.applies(correctionsCatalog, "acme/rocket takes the ID")
+	n.awaitDownloads("rocket", 7)
+
+	t.Log("a transfer copies exclusions")
+	original := firstID(n.prints("create exclusion acme query=version=junk"))
+	n.prints("create organization name=meadow")
+	n.prints("delete package acme/skates") // it shares the domain
+	n.prints("update package acme/rocket owner=meadow")
+	n.prints("delete exclusion acme " + original)
+	n.download("/dl/junk", user, 1)
+	n.awaitRows(5, "owner = 'meadow' and uncounted = 'excluded'")
+
+	t.Log("a variable is erased after its package and owner were deleted, and their exclusions still apply")
+	n.applies("organizations: [{name: meadow}]", "2 to delete", "--prune")
+	n.prints("delete organization meadow")
+	n.prints("create erasure meadow package=rocket variable=build --yes")
+	n.awaitRows(1, "path = '/nightly/{build}/rocket.tgz' and variables['build'] is null")
+	n.awaitRows(5, "uncounted = 'excluded'")
+
+	t.Log("the owner regains the exclusion, and can delete it")
+	n.prints("create organization name=meadow")
+	n.prints("get erasures meadow", "rocket", "build")
+	n.prints("delete exclusion meadow " + firstID(n.prints("get exclusions meadow", "version=junk")))
+	n.awaitRows(8, "owner = 'meadow' and counted")
+}
+
+func TestRenamingACompanyNamesExclusionsOfItsRecordedName(t *testing.T) {
+	t.Parallel()
+	n := correctedNode{harness.StartNode(t), t}
+	n.Apply(correctionsCatalog + "networks: [{asn: 64500, network_type: business}]")
+	table := filepath.Join(t.TempDir(), "events.csv")
+	rows := "id,time,counted,asn,network_owner\none," + time.Now().UTC().Format(time.DateTime) + ",true,64500,Tidal Labs Inc.\n"
+	if err := os.WriteFile(table, []byte(rows), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n.Run("import", table, "--owner", "acme", "--package", "rocket")
+	n.awaitDownloads("rocket", 1)
+
+	id := firstID(n.Run("create", "exclusion", "acme", "query=company=Tidal Labs"))
+	n.awaitDownloads("rocket", 0)
+
+	n.applies("networks: [{asn: 64500, network_type: business, company: Reef}]", "no longer match 1 exclusion: "+id, "--dry-run")
+}
