@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tallygate/tallygate/analytics/store/lookup"
 )
 
 // Rows older than the retention are deleted; rollups are kept. A day expires as a whole, after
@@ -73,10 +75,7 @@ func (s *Store) Expired(t time.Time) bool {
 }
 
 // Period is a period of whole days in UTC, without the end.
-type Period struct {
-	From time.Time `json:"from"`
-	To   time.Time `json:"to"`
-}
+type Period = lookup.Period
 
 // ExpiredPeriods returns the periods for which [Store.Expired] is true, in order. ok is false while the
 // database can't be read. It doesn't wait for writes.
@@ -170,11 +169,13 @@ func (s *Store) expiring(ctx context.Context, limit int64, now time.Time) ([]int
 		return nil, fmt.Errorf("expire: %w", err)
 	}
 	list, err := column[int64](ctx, s.writer, fmt.Sprintf(`SELECT (day - DATE '1970-01-01')::BIGINT AS n FROM rolled_days
-		WHERE NOT expired AND day < DATE '1970-01-01' + %d AND built <= %s ORDER BY n LIMIT %d`, limit, timestamp(now.Add(-expireGrace).UnixMicro()), expireDays))
+		WHERE NOT expired AND day < DATE '1970-01-01' + %d AND built <= %s ORDER BY n`, limit, timestamp(now.Add(-expireGrace).UnixMicro())))
 	if err != nil {
 		return nil, fmt.Errorf("expire: %w", err)
 	}
-	return list, nil
+
+	list = s.withoutMissing(list)
+	return list[:min(len(list), expireDays)], nil
 }
 
 func (s *Store) expire(ctx context.Context, list []int64) error {
