@@ -36,15 +36,15 @@ func (f figures) addRows(at figure, counted, email bool, n int) {
 func (w *world) compare() {
 	w.awaitCatalog()
 
-	rows, days, versions := w.expected()
+	rows := w.model.expectedRows()
 	sources := []struct {
 		name string
 		read func(*node) (figures, error)
-		want figures
+		want expectation
 	}{
 		{"the SQL view events", w.readEvents, rows},
-		{"the SQL view daily", w.readDaily, days},
-		{"the reports", w.readReports, versions},
+		{"the SQL view daily", w.readDaily, w.model.expectedTotals(byDay)},
+		{"the reports", w.readReports, w.model.expectedTotals(byOwnerAndVersion)},
 		{"the exports", w.readExports, rows},
 	}
 
@@ -55,36 +55,63 @@ func (w *world) compare() {
 				if err != nil {
 					return err
 				}
-				return difference(got, source.want)
+				return source.want.check(got)
 			})
 		}
 	}
 }
 
-// expected returns the model's figures: those of single events, and the totals by day and by version.
-func (w *world) expected() (rows, days, versions figures) {
-	m := w.model
-	rows, days, versions = figures{}, figures{}, figures{}
-	for _, e := range m.events {
-		p, day := m.packages[e.pkg], dayName(e.day)
-		if !slices.Contains(m.owners, p.owner) {
-			continue
-		}
+// expectation is what a source should show.
+type expectation struct {
+	exact    figures
+	optional figures // how much greater a figure may be
+}
 
-		if !m.expired[e.day] {
-			rows.addRows(figure{pkg: p.String(), day: day, version: e.version}, m.counts(e), e.email, 1)
-		}
-		if !m.counts(e) {
-			continue
-		}
-
-		days[figure{pkg: p.String(), day: day, measure: p.measure()}]++
-		versions[figure{pkg: p.owner, measure: p.measure()}]++
-		if !p.absent {
-			versions[figure{pkg: p.String(), version: e.version, measure: p.measure()}]++
+// expectedRows returns the figures of the stored events.
+func (m *model) expectedRows() expectation {
+	want := expectation{figures{}, figures{}}
+	for _, e := range m.visibleEvents() {
+		at := figure{pkg: m.packages[e.pkg].String(), day: dayName(e.day), version: e.version}
+		switch {
+		case m.mixed[e.day]:
+			want.optional.addRows(at, e.optional || m.counts(e), e.email, 1)
+		case !m.expired[e.day]:
+			want.exact.addRows(at, m.counts(e), e.email, 1)
 		}
 	}
-	return rows, days, versions
+	return want
+}
+
+// expectedTotals adds each event that counts to the figures that group returns for it.
+func (m *model) expectedTotals(group func(event, pkg) []figure) expectation {
+	want := expectation{figures{}, figures{}}
+	for _, e := range m.visibleEvents() {
+		for _, f := range group(e, m.packages[e.pkg]) {
+			switch {
+			case e.optional:
+				want.optional[f]++
+			case m.counts(e):
+				want.exact[f]++
+			}
+		}
+	}
+	return want
+}
+
+func (m *model) visibleEvents() []event {
+	return m.eventsWhere(func(e event) bool { return slices.Contains(m.owners, m.packages[e.pkg].owner) })
+}
+
+func byDay(e event, p pkg) []figure {
+	return []figure{{pkg: p.String(), day: dayName(e.day), measure: p.measure()}}
+}
+
+func byOwnerAndVersion(e event, p pkg) []figure {
+	list := []figure{{pkg: p.owner, measure: p.measure()}}
+	if !p.absent {
+		list = append(list, figure{pkg: p.String(), version: e.version, measure: p.measure()})
+	}
+	return list
 }
 
 func (p pkg) measure() string {
@@ -94,14 +121,15 @@ func (p pkg) measure() string {
 	return "downloads"
 }
 
-func difference(got, want figures) error {
+func (want expectation) check(got figures) error {
 	all := maps.Clone(got)
-	maps.Copy(all, want)
+	maps.Copy(all, want.exact)
 
 	var lines []string
 	for f := range all {
-		if got[f] != want[f] {
-			lines = append(lines, fmt.Sprintf("\n%s %s %s: %d %s, want %d", f.pkg, f.day, f.version, got[f], f.measure, want[f]))
+		surplus := got[f] - want.exact[f]
+		if surplus < 0 || surplus > want.optional[f] {
+			lines = append(lines, fmt.Sprintf("\n%s %s %s: %d %s, want %d", f.pkg, f.day, f.version, got[f], f.measure, want.exact[f]))
 		}
 	}
 	if lines == nil {
@@ -183,7 +211,7 @@ func (w *world) readReports(n *node) (figures, error) {
 func (w *world) readExports(n *node) (figures, error) {
 	got := figures{}
 	for _, owner := range w.model.owners {
-		data, err := w.fetchExport(n, owner, "ndjson")
+		data, err := w.fetchExport(n, owner, "ndjson", w.oldDay+1)
 		if err != nil {
 			return nil, err
 		}
@@ -203,9 +231,9 @@ func (w *world) readExports(n *node) (figures, error) {
 	return got, nil
 }
 
-// fetchExport returns all events of OWNER or OWNER/ID.
-func (w *world) fetchExport(n *node, of, format string) ([]byte, error) {
-	path := fmt.Sprintf("/v2/packages/%s/events?format=%s&start_date=%s&end_date=%s", of, format, w.date(w.oldDay+1), w.date(-1))
+// fetchExport returns the events of OWNER or OWNER/ID since a day.
+func (w *world) fetchExport(n *node, of, format string, since int) ([]byte, error) {
+	path := fmt.Sprintf("/v2/packages/%s/events?format=%s&start_date=%s&end_date=%s", of, format, w.date(since), w.date(-1))
 	return n.Fetch(http.MethodGet, path, nil)
 }
 

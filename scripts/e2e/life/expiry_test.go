@@ -45,7 +45,9 @@ func (w *world) expire() bool {
 // computeTotals waits until all old days have totals. A restart ends the pause after late events. The node then
 // works from the newest day to the oldest, so it is done when it logs a day that is older than all others.
 func (w *world) computeTotals(n *node, p pkg) {
+	n.debug = true
 	w.restart(n)
+	n.debug = false
 
 	oldest := w.oldDay + 1
 	f := w.newFile(jsonLines, p)

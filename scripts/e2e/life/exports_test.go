@@ -8,10 +8,15 @@ type export struct {
 	events []event
 }
 
-// export saves the events of a package, or of its owner.
+// export saves the events of a package, or of its owner. The period has no expired day.
 func (w *world) export() bool {
 	m := w.model
-	rows := m.eventsWhere(func(e event) bool { return !m.expired[e.day] })
+	since := w.oldDay + 1
+	if len(m.expired) > 0 {
+		since = retentionDays
+	}
+
+	rows := m.eventsWhere(func(e event) bool { return e.day <= since })
 	some, ok := pick(w, filter(rows, func(e event) bool { return m.has(e.pkg) }))
 	if !ok {
 		return false
@@ -24,7 +29,7 @@ func (w *world) export() bool {
 	}
 
 	n, format := w.anyNode(), oneOf(w, "parquet", "ndjson")
-	data, err := w.fetchExport(n, of, format)
+	data, err := w.fetchExport(n, of, format, since)
 	w.must(err)
 
 	path := w.write(w.newName("export")+"."+format, data)

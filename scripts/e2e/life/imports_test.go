@@ -80,6 +80,10 @@ func (w *world) importChanged() bool {
 	}
 
 	row := &f.lines[w.random.IntN(min(len(f.lines), 50))]
+	if row.day > retentionDays { // the model has one version of a row, and nodes may have two on a mixed day
+		return false
+	}
+
 	row.version = w.newName("3.")
 	w.note("row%d of %s gets the version %s", row.number, dayName(row.day), row.version)
 	w.importFile(w.anyNode(), f)

@@ -17,6 +17,7 @@ type model struct {
 	events  map[int]event  // by their number, so none can count twice
 	imports map[int]string // printed IDs of the imports that brought lines, by their number
 	expired map[int]bool   // days that have only totals
+	mixed   map[int]bool   // those of them whose events some node may still have
 }
 
 // pkg is a package. Its number never changes.
@@ -38,9 +39,12 @@ type event struct {
 	version  string
 	email    bool // it has the variable email
 	noCount  bool // it doesn't count by "What counts", such as a HEAD request
-	blocked  bool // it is excluded for good: by its address, or when its day expired
+	blocked  bool // its address was excluded when it arrived
 	imported int  // number of the import that it belongs to; 0 for live requests
 	replaces bool // that import took it over, or changed it
+
+	wasExcluded bool // when its day expired
+	optional    bool // it may count or not, because it changed on a mixed day
 }
 
 // exclusion selects events of an owner. Fields with a zero value select all.
@@ -60,6 +64,7 @@ func newModel() *model {
 		events:   map[int]event{},
 		imports:  map[int]string{},
 		expired:  map[int]bool{},
+		mixed:    map[int]bool{},
 	}
 }
 
@@ -72,7 +77,8 @@ func (m *model) cloneCatalog() *model {
 
 func (m *model) clone() *model {
 	c := m.cloneCatalog()
-	c.events, c.imports, c.expired = maps.Clone(m.events), maps.Clone(m.imports), maps.Clone(m.expired)
+	c.events, c.imports = maps.Clone(m.events), maps.Clone(m.imports)
+	c.expired, c.mixed = maps.Clone(m.expired), maps.Clone(m.mixed)
 	return c
 }
 
@@ -83,8 +89,12 @@ func (m *model) counts(e event) bool {
 
 func (m *model) excluded(e event) bool {
 	if m.expired[e.day] {
-		return e.blocked
+		return e.wasExcluded
 	}
+	return m.covered(e)
+}
+
+func (m *model) covered(e event) bool {
 	return e.blocked || slices.ContainsFunc(m.exclusions, func(x exclusion) bool { return m.covers(x, e) })
 }
 
@@ -119,7 +129,11 @@ func (m *model) importLines(number int, id string, lines []event) {
 	for _, line := range lines {
 		stored, exists := m.events[line.number]
 		stays := exists && stored.version == line.version && !m.undone(stored)
-		if stays || m.expired[line.day] {
+		if stays {
+			continue
+		}
+		if m.expired[line.day] {
+			m.arriveLate(line)
 			continue
 		}
 
@@ -132,7 +146,12 @@ func (m *model) importLines(number int, id string, lines []event) {
 // importExported brings back the events that are missing, as they were.
 func (m *model) importExported(events []event) {
 	for _, e := range events {
-		if _, ok := m.events[e.number]; !ok && !m.expired[e.day] {
+		_, exists := m.events[e.number]
+		switch {
+		case exists:
+		case m.expired[e.day]:
+			m.arriveLate(e)
+		default:
 			m.store(e)
 		}
 	}
@@ -179,18 +198,6 @@ func (m *model) renameOwner(from, to string) {
 	}
 }
 
-// expire fixes the totals of the days beyond the retention.
-func (m *model) expire() {
-	old := m.eventsWhere(func(e event) bool { return e.day > retentionDays })
-	for _, e := range old {
-		e.blocked = m.excluded(e)
-		m.store(e)
-	}
-	for _, e := range old {
-		m.expired[e.day] = true
-	}
-}
-
 // merge adds the statistics of another model.
 func (m *model) merge(other *model) {
 	hasTotals := maps.Clone(m.expired)
@@ -222,25 +229,6 @@ func (e event) supersedes(other event) bool {
 		return e.replaces || e.version != other.version
 	}
 	return e.imported < other.imported && !other.supersedes(e)
-}
-
-// mergeExpired keeps the version of a day that has more events, because totals can't be merged.
-func (m *model) mergeExpired(other *model, day int) {
-	inTotals := func(e event) bool { return e.day == day && !e.noCount }
-	ours, theirs := m.eventsWhere(inTotals), other.eventsWhere(inTotals)
-	if len(ours) > len(theirs) || len(ours) == len(theirs) && m.expired[day] {
-		return
-	}
-
-	maps.DeleteFunc(m.events, func(_ int, e event) bool { return e.day == day })
-	delete(m.expired, day)
-
-	for _, e := range other.eventsWhere(func(e event) bool { return e.day == day }) {
-		m.store(e)
-	}
-	if other.expired[day] {
-		m.expired[day] = true
-	}
 }
 
 func (m *model) eventsWhere(keep func(event) bool) []event { return filter(inOrder(m.events), keep) }

@@ -1,6 +1,7 @@
 package life
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -22,13 +23,12 @@ type node struct {
 	join       string // gossip address of another node; may be empty
 	archive    string // directory; may be empty
 	analytics  bool
+	debug      bool
 	clockAhead time.Duration
 }
 
 // status is a part of a node's status.
 type status struct {
-	Ready     bool
-	Checks    any
 	Catalog   struct{ Version int }
 	Recording struct {
 		Salt  struct{ Local bool }
@@ -50,7 +50,7 @@ func (w *world) newNode() *node {
 	n.args = []string{
 		"--name", n.name, "--advertise", "127.0.0.1", "--gossip-listen", n.gossip,
 		"--cluster-listen", harness.FreeAddress(w.t), "--nats-listen", harness.FreeAddress(w.t),
-		"--trusted-proxies", "127.0.0.0/8", "--retention", fmt.Sprint(retentionDays, "d"), "--log-level", "debug",
+		"--trusted-proxies", "127.0.0.0/8", "--retention", fmt.Sprint(retentionDays, "d"),
 	}
 	return n
 }
@@ -60,6 +60,9 @@ func (w *world) start(n *node) {
 	var args []string
 	if !n.analytics {
 		args = append(args, "--no-analytics")
+	}
+	if n.debug {
+		args = append(args, "--log-level", "debug")
 	}
 	if n.join != "" {
 		args = append(args, "--join", n.join)
@@ -72,14 +75,22 @@ func (w *world) start(n *node) {
 	n.Node = harness.StartNodeWith(w.t, harness.NodeOptions{
 		Dir:        n.Dir,
 		Args:       slices.Concat(n.args, args),
+		Env:        []string{"GOMAXPROCS=1"}, // with so few events, more threads only cost time
 		ClockAhead: n.clockAhead,
 		LogFile:    filepath.Join(w.logs, n.name+".log"),
 	})
 	n.join = ""
 	w.nodes = append(w.nodes, n)
 
+	w.await(n.name+" to be ready", func() error {
+		if code, body := n.GetAdmin("/readyz"); code != http.StatusOK {
+			return errors.New(body)
+		}
+		return nil
+	})
+
 	// With a salt of its own, the node would take a client of another node for a new one.
-	w.awaitStatus(n, "to be ready", func(s status) bool { return s.Ready && !s.Recording.Salt.Local })
+	w.awaitStatus(n, "to get the cluster's salt", func(s status) bool { return !s.Recording.Salt.Local })
 }
 
 func (w *world) stop(n *node) {
@@ -125,15 +136,18 @@ func (w *world) awaitCatalog() {
 		return
 	}
 
-	newest := 0
-	for _, n := range w.nodes {
-		var s status
-		w.must(n.Call(http.MethodGet, "/v1/status", nil, &s))
-		newest = max(newest, s.Catalog.Version)
-	}
-	for _, n := range w.nodes {
-		w.awaitStatus(n, "to get the newest catalog", func(s status) bool { return s.Catalog.Version >= newest })
-	}
+	w.await("all nodes to have the same catalog", func() error {
+		var seen []int
+		for _, n := range w.nodes {
+			var s status
+			w.must(n.Call(http.MethodGet, "/v1/status", nil, &s))
+			seen = append(seen, s.Catalog.Version)
+		}
+		if slices.Min(seen) != slices.Max(seen) {
+			return fmt.Errorf("they have the versions %v", seen)
+		}
+		return nil
+	})
 }
 
 // kill kills a node just after events were acknowledged. The others serve downloads until it is back.

@@ -83,6 +83,7 @@ func (w *world) step(k kind, seed uint64) bool {
 		return false
 	}
 
+	w.model.trackMixedDays(len(filter(w.nodes, hasAnalytics)))
 	w.compare()
 	return true
 }

@@ -1,0 +1,85 @@
+package life
+
+import "maps"
+
+// An expired day has only totals, so the rule ends there: the day takes no lines and no corrections.
+//
+// Each node deletes events by itself. One that joins reads those of an expired day from the spools, and has them
+// for another day. On such a mixed day, a later change applies on some nodes only, so the model accepts both
+// results for the events that it concerns. All others must still count exactly once.
+
+// expire fixes the totals of the days beyond the retention.
+func (m *model) expire() {
+	old := m.eventsWhere(func(e event) bool { return e.day > retentionDays })
+	for _, e := range old {
+		e.wasExcluded = m.excluded(e)
+		m.store(e)
+	}
+	for _, e := range old {
+		m.expired[e.day] = true
+	}
+}
+
+// trackMixedDays follows each step. stores is the number of nodes with analytics.
+func (m *model) trackMixedDays(stores int) {
+	if stores > 1 {
+		maps.Copy(m.mixed, m.expired)
+	}
+	for _, e := range m.events {
+		if m.mixed[e.day] && m.covered(e) != e.wasExcluded {
+			e.optional = true
+			m.store(e)
+		}
+	}
+}
+
+// arriveLate takes a new or changed event of an expired day.
+func (m *model) arriveLate(e event) {
+	if m.mixed[e.day] {
+		e.optional = true
+		m.store(e)
+	}
+}
+
+// mergeExpired keeps the version of a day that has more events, because totals can't be merged. If both have as
+// many, events win over totals.
+func (m *model) mergeExpired(other *model, day int) {
+	inTotals := func(e event) bool { return e.day == day && !e.noCount }
+	ours, theirs := len(m.eventsWhere(inTotals)), len(other.eventsWhere(inTotals))
+	isTie := ours == theirs && m.expired[day] && other.expired[day]
+
+	switch {
+	case ours > 0 && theirs > 0 && (isTie || m.mixed[day] || other.mixed[day]):
+		m.mixDay(other, day)
+	case theirs > ours || theirs == ours && m.expired[day]:
+		m.takeDay(other, day)
+	}
+}
+
+func (m *model) takeDay(other *model, day int) {
+	maps.DeleteFunc(m.events, func(_ int, e event) bool { return e.day == day })
+	for _, e := range other.eventsWhere(func(e event) bool { return e.day == day }) {
+		m.store(e)
+	}
+
+	delete(m.expired, day)
+	if other.expired[day] {
+		m.expired[day] = true
+	}
+	m.mixed[day] = other.mixed[day]
+}
+
+// mixDay accepts either version of a day.
+func (m *model) mixDay(other *model, day int) {
+	onDay := func(e event) bool { return e.day == day }
+	both := map[int]event{}
+	for _, e := range append(m.eventsWhere(onDay), other.eventsWhere(onDay)...) {
+		ours, theirs := m.events[e.number], other.events[e.number]
+		differs := ours.imported != theirs.imported || m.excluded(ours) != other.excluded(theirs)
+		e.optional, e.wasExcluded = differs || ours.optional || theirs.optional, m.excluded(ours)
+		both[e.number] = e
+	}
+
+	maps.Copy(m.events, both)
+	m.expired[day], m.mixed[day] = true, true
+}
