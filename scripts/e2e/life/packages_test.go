@@ -18,9 +18,9 @@ func (w *world) createPackage(p pkg) string {
 	args := []string{"create", "package", p.owner, "type=" + p.kind, "name=" + p.name, "domains=" + p.domain()}
 	switch p.kind {
 	case filePackage:
-		args = append(args, "incoming_path="+p.path("{version}"), "outgoing_url=http://"+w.registry+"/{version}.tgz")
+		args = append(args, "incoming_path="+p.path("{version}"), "outgoing_url=http://"+w.origin+"/{version}.tgz")
 	case imagePackage:
-		args = append(args, "backend_registry="+w.registry, "repository_name="+repository, "plain_http=true")
+		args = append(args, "backend_registry="+w.origin, "repository_name="+repository, "plain_http=true")
 	case eventPackage:
 		args = append(args, "incoming_path="+p.path("{version}"))
 	}

@@ -24,9 +24,13 @@ const (
 
 var versions = []string{"1.0", "2.0", "6.6"}
 
-// startRegistry returns the address of a registry with an image for each version.
-func startRegistry(t *testing.T) string {
-	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+// startOrigin returns the address of a server with an image for each version, and with every file. Nodes
+// record an event if a file is missing.
+func startOrigin(t *testing.T) string {
+	origin := http.NewServeMux()
+	origin.Handle("/v2/", registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	origin.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "a file") })
+	server := httptest.NewServer(origin)
 	t.Cleanup(server.Close)
 
 	address := server.Listener.Addr().String()

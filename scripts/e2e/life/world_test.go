@@ -23,7 +23,7 @@ type world struct {
 	dir        string
 	logs       string    // directory for the nodes' logs
 	today      time.Time // start of the day on which the test began
-	registry   string    // address of the origin of images
+	origin     string    // address
 	passphrase string    // path
 
 	files             []*file
@@ -53,7 +53,7 @@ func newWorld(t *testing.T) *world {
 		dir:        dir,
 		logs:       t.ArtifactDir(),
 		today:      time.Now().UTC().Truncate(24 * time.Hour),
-		registry:   startRegistry(t),
+		origin:     startOrigin(t),
 		recordedAs: map[int]string{},
 		oldDay:     firstOldDay,
 	}
