@@ -63,7 +63,6 @@ func (n *clusterLayer) importManifest(ctx context.Context) error {
 	applied, err := admin.Apply(ctx, admin.ApplyOptions{
 		Catalog:      n.cluster,
 		CommonFormat: n.cluster.CommonFormat,
-		Lookups:      n.analytics.Reports(),
 		BaseDomain:   n.settings.BaseDomain,
 		Name:         filepath.Base(path),
 		Data:         data,
@@ -76,9 +75,6 @@ func (n *clusterLayer) importManifest(ctx context.Context) error {
 		return fmt.Errorf("import %s: %w", path, err)
 	}
 
-	for _, warning := range applied.Warnings {
-		n.logger.Warn("manifest imported with a warning", "warning", warning)
-	}
 	n.logger.Info("manifest imported", "changes", len(applied.Plan.Changes), "unchanged", applied.Plan.Unchanged)
 	return nil
 }

@@ -75,8 +75,10 @@ func (s *Store) addTables(ctx context.Context, conn *sql.Conn) error {
 		dropOutdatedImports("merged.imports"),
 		// Our rows have our judgement.
 		`INSERT INTO merged.unjudged FROM (FROM judged_by UNION FROM unjudged) EXCEPT FROM merged.unjudged`,
-		// Deleted packages keep their last names. An empty table is filled from the rows and totals later.
-		`INSERT INTO merged.names FROM names n WHERE EXISTS (FROM merged.names) AND NOT EXISTS (FROM merged.names o
+		// Deleted packages keep their last names. If the copy has events but no names, the table is filled from the rows and totals later.
+		`INSERT INTO merged.names FROM names n WHERE (EXISTS (FROM merged.names) OR NOT (
+				EXISTS (FROM merged.events_raw) OR EXISTS (FROM merged.archive_files) OR EXISTS (FROM merged.rollup_package)))
+			AND NOT EXISTS (FROM merged.names o
 			WHERE (o.owner, o.package_id, o.package, o.pixel_id, o.pixel) IS NOT DISTINCT FROM (n.owner, n.package_id, n.package, n.pixel_id, n.pixel))`)
 }
 

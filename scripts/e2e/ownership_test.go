@@ -29,10 +29,12 @@ func TestCorrectionsFollowThePackage(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Run("backup", backup, "--passphrase-file", passphrase)
-	n.Apply(correctionsCatalog)
+	n.Apply(strings.Replace(correctionsCatalog, "name: rocket", "name: draft", 1))
 	n.download("/dl/1.0", user, 2)
 	n.download("/nightly/kim/rocket.tgz", user, 1)
 	n.download("/dl/junk", user, 4)
+	n.prints("update package acme/draft name=rocket")
+	n.awaitDownloads("rocket", 7)
 
 	t.Log("a package that a restore has dropped continues its counts")
 	n.Stop()
