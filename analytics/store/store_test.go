@@ -17,6 +17,7 @@ import (
 
 	"github.com/duckdb/duckdb-go/v2"
 
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -439,7 +440,8 @@ func TestUniqueIDsAreSearchedOnTheirDays(t *testing.T) {
 		w := &write{store: s, archive: s.archive.Load()}
 		var got dayRanges
 		err := s.transact(t.Context(), func(tx *sql.Tx) (err error) {
-			got, err = w.listUniques(t.Context(), tx, map[uniqueKey]*Row{{}: {Event: &event.Event{UniqueID: id}, order: order{time: now.UnixMicro()}}})
+			listed, err := w.listUniques(t.Context(), tx, map[uniqueKey]*Row{{}: {Event: &event.Event{UniqueID: id}, order: order{time: now.UnixMicro()}}})
+			got = newDayRanges(slicesx.Map(listed, func(e uniqueEntry) int64 { return e.day }))
 			return err
 		})
 		s.dirty = false

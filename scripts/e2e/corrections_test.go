@@ -169,7 +169,7 @@ func (n correctedNode) undoAndRepeatImport() {
 	first := firstID(n.prints(undo, "takes away 2 downloads", "$unique_id"))
 	n.awaitDownloads("skates", 0)
 
-	n.prints(command, undo)
+	_, undo, _ = strings.Cut(n.prints(command, "3 events imported"), "to undo it: tallygate ")
 	n.awaitDownloads("skates", 2)
 	second := firstID(n.prints(undo, "takes away 2 downloads"))
 	n.awaitDownloads("skates", 0)

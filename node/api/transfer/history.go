@@ -102,7 +102,7 @@ func (h *Handler) askForRecords(ctx context.Context, store lookup.Store, q looku
 // addHistory tells a request what was imported and excluded before.
 func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *catalog.View) error {
 	checked := sha256.New()
-	for x := range view.ExclusionsOf(q.Owner) {
+	for _, x := range view.ExclusionsInForce(q.Owner) {
 		if x.Import != "" {
 			q.Undone = append(q.Undone, x.Import)
 			fmt.Fprintln(checked, x.ID, x.Version)
