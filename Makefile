@@ -145,7 +145,7 @@ soak: build setup-test ## Half an hour of load with a fault every minute: does a
 # Nodes often wait for their timers, so more sequences run at once than there are processors.
 .PHONY: life
 life: build ## Random sequences of imports, corrections, transfers, restores and more: do the figures stay true? SEEDS=20 of STEPS=40; SEED=N or PLAY=STEP,... repeats one; KINDS=NAME,... selects steps
-	go test -count=1 -timeout 0 -v -parallel $$(($$(getconf _NPROCESSORS_ONLN) * 2)) ./scripts/e2e/life -seeds $(SEEDS) -steps $(STEPS) -seed $(SEED) -play '$(PLAY)' -kinds '$(KINDS)' -artifacts -outputdir $(CURDIR)/bin
+	go test -count=1 -timeout 0 -v -parallel $$(($$(getconf _NPROCESSORS_ONLN) * 2)) ./scripts/e2e/life -seeds $(SEEDS) -steps $(STEPS) -seed $(SEED) -play '$(PLAY)' -kinds '$(KINDS)' $(if $(PATIENCE),-patience $(PATIENCE)) -artifacts -outputdir $(CURDIR)/bin
 
 .PHONY: conformance
 conformance: build setup-test $(TOOLS)/conformance ## The OCI conformance suite, at a registry and through the gateway

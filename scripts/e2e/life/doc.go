@@ -12,7 +12,7 @@
 //	make life PLAY=import-log:4,undo:9 # these steps, each with the seed of its choices
 //
 // A failed sequence prints its steps, and a value for PLAY. Remove steps from that to find the ones that matter.
-// The nodes' logs are in bin/_artifacts.
+// PATIENCE=20s shortens the wait for figures that stay wrong. The nodes' logs are in bin/_artifacts.
 //
 // To add a kind of step, write a method of world that changes both the nodes and the model, and list it in
 // kinds. It must take all its choices from world.random, and never from the order of a map.
