@@ -19,8 +19,12 @@ type file struct {
 	name, format string
 	packages     []pkg // several only in a log; their owners and names are those at its creation
 	lines        []event
+	edits        int   // changes other than growth
 	importedOn   *node // last
 }
+
+// edition names a file until it is edited.
+func (f *file) edition() string { return fmt.Sprint(f.name, "#", f.edits) }
 
 func (w *world) newFile(format string, packages ...pkg) *file {
 	f := &file{name: w.newName("history") + format, format: format, packages: packages}

@@ -85,6 +85,7 @@ func (w *world) importChanged() bool {
 	}
 
 	row.version = w.newName("3.")
+	f.edits++
 	w.note("row%d of %s gets the version %s", row.number, dayName(row.day), row.version)
 	w.importFile(w.anyNode(), f)
 	return true
@@ -114,7 +115,7 @@ func (w *world) importAs(n *node, f *file, p pkg) {
 	lines := filter(f.lines, func(e event) bool { return m.has(e.pkg) && m.packages[e.pkg].owner == p.owner })
 
 	id := w.runImport(n, lines, w.importCommand(f, p))
-	m.importLines(w.number(), id, lines)
+	m.importLines(w.number(), id, f.edition(), lines)
 	f.importedOn = n
 }
 

@@ -16,6 +16,7 @@ type model struct {
 	// The statistics.
 	events  map[int]event  // by their number, so none can count twice
 	imports map[int]string // printed IDs of the imports that brought lines, by their number
+	known   map[string]int // how many lines were imported, by the edition of their file
 	expired map[int]bool   // days that have only totals
 	mixed   map[int]bool   // those of them whose events some node may still have
 }
@@ -63,6 +64,7 @@ func newModel() *model {
 		erased:   map[int]bool{},
 		events:   map[int]event{},
 		imports:  map[int]string{},
+		known:    map[string]int{},
 		expired:  map[int]bool{},
 		mixed:    map[int]bool{},
 	}
@@ -77,7 +79,7 @@ func (m *model) cloneCatalog() *model {
 
 func (m *model) clone() *model {
 	c := m.cloneCatalog()
-	c.events, c.imports = maps.Clone(m.events), maps.Clone(m.imports)
+	c.events, c.imports, c.known = maps.Clone(m.events), maps.Clone(m.imports), maps.Clone(m.known)
 	c.expired, c.mixed = maps.Clone(m.expired), maps.Clone(m.mixed)
 	return c
 }
@@ -124,11 +126,16 @@ func (m *model) store(e event) {
 	m.events[e.number] = e
 }
 
-// importLines gives an import the lines that are new, changed or undone.
-func (m *model) importLines(number int, id string, lines []event) {
-	for _, line := range lines {
+// importLines gives an import the lines that are new, changed or undone. The known beginning of a file
+// changes nothing, even if another file has corrected its rows.
+func (m *model) importLines(number int, id, edition string, lines []event) {
+	known := m.known[edition]
+	m.known[edition] = len(lines)
+
+	for i, line := range lines {
 		stored, exists := m.events[line.number]
-		stays := exists && stored.version == line.version && !m.undone(stored)
+		changed := i >= known && stored.version != line.version
+		stays := exists && !changed && !m.undone(stored)
 		if stays {
 			continue
 		}
@@ -213,6 +220,9 @@ func (m *model) merge(other *model) {
 		}
 	}
 	maps.Copy(m.imports, other.imports)
+	for edition, lines := range other.known {
+		m.known[edition] = max(m.known[edition], lines)
+	}
 
 	for _, e := range m.events {
 		if _, ok := m.packages[e.pkg]; !ok {
