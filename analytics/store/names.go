@@ -65,8 +65,14 @@ func (c *identities) take() (view *catalog.View, changed map[string]bool, all bo
 	defer c.mu.Unlock()
 	view, changed, all = c.view, c.changed, c.all
 	c.changed, c.all = nil, false
-	c.waiting.Store(false)
 	return view, changed, all
+}
+
+// done follows take when the names are updated. Until then, other readers have to wait for them too.
+func (c *identities) done() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.waiting.Store(c.all || len(c.changed) > 0)
 }
 
 // updateAll makes the next reader update all names.
@@ -109,7 +115,10 @@ func (s *Store) updateNames(ctx context.Context) error {
 	if !s.identities.waiting.Load() {
 		return nil
 	}
+
 	view, changed, all := s.identities.take()
+	defer s.identities.done()
+
 	differ := subjects{}
 	deleted := sync.OnceValue(view.IDs)
 	for was, is := range s.subjects {

@@ -91,5 +91,9 @@ func TestChangesOfOwnersUpdateAllNames(t *testing.T) {
 		if _, _, all := s.identities.take(); all != c.all || waiting != c.all {
 			t.Errorf("change %d: all %v, waiting %v, want %v", i, all, waiting, c.all)
 		}
+		if s.identities.waiting.Load() != waiting {
+			t.Errorf("change %d: a second reader wouldn't wait for the names that the first one updates", i)
+		}
+		s.identities.done()
 	}
 }
