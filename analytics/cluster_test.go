@@ -344,6 +344,7 @@ func compareReports(t *testing.T, got, want peers.Reports) {
 			[]report.Dimension{report.ByType},
 			[2]report.Dimension{report.ByType, report.ByPackage},
 			[]string{"type"},
+			[]uint32{64500},
 			report.Cursor{},
 			report.Selection{Owner: "acme"},
 		}

@@ -160,7 +160,7 @@ func (s *Store) compare(wanted, stored *Row) lookup.Row {
 		UniqueID:  b.UniqueID,
 		ImportID:  b.ImportID,
 		Imported:  b.Imported,
-		Differs:   !sameRequest(a, b) || canCompareSources(a, b) && !sameSource(a, b),
+		Differs:   !sameRequest(a, b) || sourcesDiffer(a, b),
 		Served:    b.Status != 0,
 		ByAddress: b.Exclusion == event.ByCIDR,
 	}
@@ -177,24 +177,23 @@ func sameRequest(a, b *event.Event) bool {
 	return micros(a.Time) == micros(b.Time) && sameReason && slices.Equal(texts(a), texts(b)) && slices.Equal(a.Variables, b.Variables)
 }
 
-// canCompareSources reports whether the same line would give two events the same source. A table states the source. That
-// of other lines follows from an address, with the salt and the network databases of the cluster and the month.
-func canCompareSources(a, b *event.Event) bool {
-	month := func(e *event.Event) string { return event.Cut(e.Imported, len("2006-01")) }
-
-	if event.Reimported(a.ImportID) || event.Reimported(b.ImportID) {
+// sourcesDiffer reports whether two events are known to name different senders.
+func sourcesDiffer(a, b *event.Event) bool {
+	if event.Reimported(a.ImportID) || event.Reimported(b.ImportID) { // another cluster has looked up the address
 		return false
 	}
-	return strings.HasPrefix(a.UniqueID, event.RowPrefix) || month(a) == month(b)
-}
 
-// sameSource reports whether two events say the same about who sent the request.
-func sameSource(a, b *event.Event) bool {
+	// A table states its pseudonyms. Those of other lines follow from the salt of the month in which they were imported.
+	month := func(e *event.Event) string { return event.Cut(e.Imported, len("2006-01")) }
+	sameSalt := strings.HasPrefix(a.UniqueID, event.RowPrefix) || month(a) == month(b)
+	samePseudonyms := packed(a.SourceID) == packed(b.SourceID) && packed(a.EndpointID) == packed(b.EndpointID)
+	if sameSalt && !samePseudonyms {
+		return true
+	}
+
 	texts := func(e *event.Event) []string {
 		return []string{e.Country, e.State, e.City, e.NetworkType, e.NetworkOwner, e.Company, e.CompanyDomain, e.Confidence}
 	}
-
-	samePseudonyms := packed(a.SourceID) == packed(b.SourceID) && packed(a.EndpointID) == packed(b.EndpointID)
 	samePlace := a.Latitude == b.Latitude && a.Longitude == b.Longitude
-	return samePseudonyms && samePlace && a.ASN == b.ASN && slices.Equal(texts(a), texts(b))
+	return !samePlace || a.ASN != b.ASN || !slices.Equal(texts(a), texts(b))
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -84,5 +86,53 @@ func TestMergeKeepsTheOriginalOfAnExportedEvent(t *testing.T) {
 			}
 			expectRows(t, ours, "SELECT counted, unique_id FROM events", "true,NULL")
 		})
+	}
+}
+
+func TestMergeKeepsALineOnceThatEachStoreHasImported(t *testing.T) {
+	midnight := time.Now().AddDate(0, 0, -2).Truncate(24 * time.Hour)
+	file := func(version string, lines int, step time.Duration) (events []*event.Event) {
+		series := uuid.NewString()
+		for n := range lines {
+			events = append(events, &event.Event{
+				ID: event.NewID(time.Now()), Time: midnight.Add(time.Duration(n) * step), Type: event.BinaryDownload,
+				Owner: "acme", PackageID: "p", Version: version, Countable: true, UniqueID: event.LineID(series, int64(n+1)),
+			})
+		}
+		return events
+	}
+
+	for name, c := range map[string]struct {
+		both, ours, theirs []*event.Event
+		want               string
+	}{
+		"the file has grown":     {ours: file("1", 3, time.Second), theirs: file("1", 5, time.Second), want: "5"},
+		"other requests":         {ours: file("1", 3, time.Second), theirs: file("2", 5, time.Second), want: "8"},
+		"dates without a time":   {ours: file("1", 3, 0), theirs: file("1", 5, 0), want: "8"},
+		"a repetition by choice": {both: file("1", 3, time.Second), ours: file("1", 3, time.Second), want: "6"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ours, theirs := open(t, Options{}), open(t, Options{})
+			mustWrite(t, ours, message(1, c.both...), message(2, c.ours...))
+			mustWrite(t, theirs, message(1, c.both...), message(3, c.theirs...))
+
+			if err := mergeFrom(t, ours, theirs); err != nil {
+				t.Fatal(err)
+			}
+			expectRows(t, ours, "SELECT count(*) FROM events", c.want)
+		})
+	}
+}
+
+func TestANewSaltChangesNoLineButAnotherNetworkDoes(t *testing.T) {
+	stored := event.Event{UniqueID: "a", Imported: "2026-03-31", SourceID: [16]byte{1}, Country: "PT"}
+	again := event.Event{UniqueID: "a", Imported: "2026-04-01", SourceID: [16]byte{2}, Country: "PT"}
+	if sourcesDiffer(&again, &stored) {
+		t.Error("the same line looks corrected in the next month")
+	}
+
+	again.Country = "ES"
+	if !sourcesDiffer(&again, &stored) {
+		t.Error("an address in another country isn't noticed in the next month")
 	}
 }

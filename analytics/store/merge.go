@@ -66,6 +66,7 @@ func (s *Store) addTables(ctx context.Context, conn *sql.Conn) error {
 		return err
 	}
 	return run(ctx, conn,
+		findTwinLines,
 		`CREATE TEMP TABLE furthest AS SELECT node, incarnation, max(sequence) AS sequence, max(updated) AS updated
 			FROM (FROM offsets UNION ALL FROM merged.offsets) GROUP BY ALL`,
 		`DELETE FROM merged.offsets`,

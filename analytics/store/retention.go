@@ -86,7 +86,7 @@ func (s *Store) ExpiredPeriods() (list []Period, ok bool) {
 	}
 	list = []Period{}
 	for _, r := range a.expired {
-		list = append(list, Period{time.UnixMicro(r.first * microDay).UTC(), time.UnixMicro(r.end * microDay).UTC()})
+		list = append(list, Period{From: time.UnixMicro(r.first * microDay).UTC(), To: time.UnixMicro(r.end * microDay).UTC()})
 	}
 	return list, true
 }

@@ -82,7 +82,7 @@ func TestRowsInFilesExpireDayByDay(t *testing.T) {
 		expectRows(t, s, `SELECT day(time), counted FROM events ORDER BY time`, days)
 	}
 	expire(now, "10,true; 31,true", 1)
-	if periods, ok := s.ExpiredPeriods(); !ok || !slices.Equal(periods, []Period{{march(1), march(2)}}) {
+	if periods, ok := s.ExpiredPeriods(); !ok || !slices.Equal(periods, []Period{{From: march(1), To: march(2)}}) {
 		t.Errorf("expired: %v, %v", periods, ok)
 	}
 	for day, want := range map[int]bool{0: false, 1: true, 2: false} {

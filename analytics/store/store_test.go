@@ -44,6 +44,7 @@ func fullEvent() *event.Event {
 	}
 	e.ID, e.SourceID, e.EndpointID = [16]byte{1}, [16]byte{2, 15: 2}, [16]byte{3} // one long pseudonym, two short ones
 	e.Time = time.Date(2026, 11, 30, 23, 59, 59, 123456789, time.FixedZone("", 3600))
+	e.ImportRecord = "" // or it would be no event
 	e.Latitude, e.Longitude, e.ASN, e.Status = 52.5, -13.25, 4294967295, 302
 	e.Variables = []event.Variable{{Name: "a", Value: "1"}, {Name: "b", Value: ""}, {Name: "ü", Value: "é"}}
 	return e

@@ -60,6 +60,10 @@ type Row struct {
 	ByAddress bool `json:"by_address"` // it is excluded for good: see [event.ByCIDR]
 }
 
+// TellsFilesApart reports whether two lines with this time, the same number and the same request show that their files are
+// the same. A date alone doesn't: the files of two mirrors may differ only in addresses, which aren't stored.
+func TellsFilesApart(t time.Time) bool { return !t.Equal(t.Truncate(24 * time.Hour)) }
+
 // Period is a span of time, [From, To).
 type Period struct {
 	From time.Time `json:"from"`

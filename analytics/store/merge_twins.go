@@ -1,0 +1,72 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// A server is lost, and its last hours are imported again. Then its disk or a newer backup turns up, and is merged.
+// The importer couldn't find these events, so some have two rows with different unique IDs. The merge removes one.
+
+// exportedTwins selects the rows from exports whose originals are stored too.
+const exportedTwins = `SELECT i.rowid FROM events_raw i SEMI JOIN events_raw o
+	ON o.id = i.id AND o.package_id IS NOT DISTINCT FROM i.package_id AND o.pixel_id IS NOT DISTINCT FROM i.pixel_id
+		AND o.unique_id IS DISTINCT FROM i.unique_id
+	WHERE i.unique_id = '` + event.RowPrefix + `' || i.id::VARCHAR`
+
+// findTwinLines finds the lines that each of the two databases has under a series of its own, and puts the rows that were
+// received first into the table twin_lines of the copy. It takes two series for one file as an import does: see
+// [lookup.TellsFilesApart]. Variables aren't compared, because only one of the two may have erased some.
+var findTwinLines = `CREATE TABLE merged.twin_lines AS
+	WITH ours AS (` + linesIn("merged.surplus") + `),
+	theirs AS (FROM (` + linesIn("merged.events_raw") + `) SEMI JOIN ours USING (time, line)
+		ANTI JOIN events_all USING (time, incarnation, sequence, position))
+	SELECT unnest(least(o.place, t.place)) FROM ours o JOIN theirs t USING (time, line, request) WHERE o.series <> t.series
+	QUALIFY bool_or(o.time <> date_trunc('day', o.time)) OVER (PARTITION BY o.series, t.series)`
+
+// linesIn returns a query for the rows of a table whose unique ID is an [event.LineID].
+func linesIn(table string) string {
+	return `SELECT time, incarnation, sequence, position, struct_pack(id, incarnation, sequence, position) AS place,
+			split_part(unique_id, ':', 1) AS series, split_part(unique_id, ':', 2) AS line,
+			hash(package_id, pixel_id, type, domain, version, platform, arch, user_agent, referer) AS request
+		FROM ` + table + ` WHERE regexp_full_match(unique_id, '[0-9a-f-]{36}:[0-9]+')`
+}
+
+const importedTwins = exportedTwins + ` UNION SELECT e.rowid FROM events_raw e SEMI JOIN twin_lines USING (incarnation, sequence, position)`
+
+// removeImportedTwins removes them from a store without files.
+func (s *Store) removeImportedTwins(ctx context.Context) error {
+	// A database that is rebuilt from the archive has no second one.
+	if err := run(ctx, s.instance(), "CREATE TABLE IF NOT EXISTS twin_lines AS SELECT incarnation, sequence, position FROM events_raw WHERE false"); err != nil {
+		return err
+	}
+
+	for {
+		twins, err := readRows(ctx, s.instance(), "0", fmt.Sprintf("events_raw WHERE rowid IN (%s LIMIT %d)", importedTwins, mergeBatch))
+		if err != nil {
+			return err
+		}
+		if len(twins) == 0 {
+			return run(ctx, s.instance(), "DROP TABLE twin_lines")
+		}
+
+		if _, err := s.apply(ctx, func(w *write) { w.twins = twins }); err != nil {
+			return err
+		}
+	}
+}
+
+// removeTwins removes those of the write. It adds the chains of pulls that they leave to touched.
+func (w *write) removeTwins(ctx context.Context, tx *sql.Tx, touched map[pullKey]*span) error {
+	var gone []storedRow
+	for _, r := range w.twins {
+		gone = append(gone, storedRow{order: r.order})
+		if chain, ok := r.pull(); ok {
+			touch(touched, chain, r.order.time)
+		}
+	}
+	return w.remove(ctx, tx, gone)
+}
