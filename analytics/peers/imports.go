@@ -93,7 +93,7 @@ func (m *Imports) List(ctx context.Context, names []string) (list []imports.Impo
 
 		away = cmp.Or(away, m.awayError(errs))
 		list = append(list, slices.Concat(found...)...)
-		list = append(list, m.Own.List(owner, nil, "", all)...)
+		list = append(list, m.Own.List(owner, nil, all)...)
 	}
 	return list, away
 }
@@ -172,7 +172,7 @@ func ImportHandlers(own *imports.Manager) map[string]http.Handler {
 			case "get":
 				return own.Get(in.Owner, in.ID)
 			case "list":
-				return own.List(in.Owner, in.States, "", in.Limit), nil
+				return own.List(in.Owner, in.States, in.Limit), nil
 			case "running":
 				return own.Running(in.Before), nil
 			case "matching":

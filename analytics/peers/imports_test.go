@@ -410,7 +410,7 @@ func TestAnswersOfNodesAboutImportsAreCombined(t *testing.T) {
 	t.Run("the list has each import once, under all names of the owner", func(t *testing.T) {
 		list, err := m.List(t.Context(), []string{"acme", "former"})
 		list = imports.Latest(list)
-		expectImports(t, list, err, "x", "y")
+		expectImports(t, list, err, "x", "y", "z")
 		if list[0].Lines != 5 {
 			t.Errorf("x has %d lines, want the 5 that node b knows of", list[0].Lines)
 		}

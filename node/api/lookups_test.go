@@ -28,9 +28,9 @@ func (s storedRows) NetworkOwners(context.Context, []uint32) (map[uint32][]strin
 }
 
 // warns checks that the warnings have all parts, and none of those that begin with "!".
-func (r response) warns(t *testing.T, parts ...string) {
+func (a response) warns(t *testing.T, parts ...string) {
 	t.Helper()
-	text := strings.Join(r.Header().Values("Warning"), "\n")
+	text := strings.Join(a.Header().Values("Warning"), "\n")
 	for _, part := range parts {
 		if part, absent := strings.CutPrefix(part, "!"); strings.Contains(text, part) == absent {
 			t.Errorf("%q (absent: %t) in the warnings %s", part, absent, text)

@@ -123,6 +123,9 @@ func printSummary(w io.Writer, s *imports.Summary) {
 
 	printCounts(w, "recorded, but not counted:\n", s.Uncounted, func(reason string) string { return display.Name("uncounted", reason) })
 	printCounts(w, "left out:\n", s.LeftOut, describeLeftOut)
+	if s.TakenOver > 0 {
+		fmt.Fprintf(w, "back from undone imports: %s, included above\n", count(int(s.TakenOver), "event"))
+	}
 
 	if len(s.Unmatched) > 0 {
 		fmt.Fprintln(w, "the most frequent paths without a route:")

@@ -21,7 +21,7 @@ func ExclusionNotes(x *catalog.Exclusion, preview report.Preview) (notes []strin
 	switch {
 	case x.Import != "":
 		notes = append(notes, "The same file or another can be imported afterwards.",
-			"Events that this import replaced through $unique_id don't return, unless you import their file again with a new --key.")
+			"Events that this import replaced through $unique_id don't return, unless you import their file again.")
 	case x.To == "":
 		notes = append(notes, "New events that match are excluded too.")
 	}

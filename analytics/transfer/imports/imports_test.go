@@ -57,7 +57,7 @@ func TestImportsCountLines(t *testing.T) {
 	}
 	_, err := n.Get("other", i.ID)
 	for _, err := range []error{err, n.Log("other", i.ID, io.Discard), n.Abort("other", i.ID)} {
-		if !errors.Is(err, ErrNotFound) || len(n.List("other", nil, "", 10)) > 0 {
+		if !errors.Is(err, ErrNotFound) || len(n.List("other", nil, 10)) > 0 {
 			t.Errorf("another owner got the error %v", err)
 		}
 	}
@@ -109,7 +109,7 @@ func TestRunningImportsShowTheirProgress(t *testing.T) {
 			fmt.Fprintln(u, "b")
 		}
 		synctest.Wait()
-		if list := n.List("acme", []Status{Importing}, "", 10); len(list) != 1 || list[0].Imported != 4 {
+		if list := n.List("acme", []Status{Importing}, 10); len(list) != 1 || list[0].Imported != 4 {
 			t.Errorf("got the list %+v", list)
 		}
 		n.expectLog(u.finish(), "3 info: 3 events imported, 0 failed", "0 warning: "+repeatable, "4 info: 4 events imported, 0 failed")
@@ -263,7 +263,7 @@ func TestRepeatedUploadsCountOnce(t *testing.T) {
 				n := newNode(t, Options{MaxEvents: 10, Patience: time.Nanosecond})
 				tt.interrupt(n, q)
 				n.restart()
-				list := n.List("acme", []Status{Aborted}, "", 10)
+				list := n.List("acme", []Status{Aborted}, 10)
 				if len(list) != 1 || len(list[0].Errors) != 1 || !strings.HasSuffix(list[0].Errors[0].Message, retryAdvice) || !slices.Contains(n.logOf(list[0]), list[0].Errors[0]) {
 					t.Fatalf("imports %+v", list)
 				}
@@ -434,7 +434,7 @@ func TestOversizedBodiesAreBounded(t *testing.T) {
 	}
 }
 
-func TestListsHaveTheNewestImportsInPages(t *testing.T) {
+func TestListsHaveTheNewestImports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, Options{Keep: 7})
 		running := n.start(keyed("oldest"), "a\n")
@@ -445,25 +445,14 @@ func TestListsHaveTheNewestImportsInPages(t *testing.T) {
 			time.Sleep(time.Second)
 			want = slices.Insert(want, 0, n.send(acme, "d\n", nil, 3+i).ID)
 		}
-		for page := n.List("acme", []Status{Done}, "", 3); len(page) > 0; page = n.List("acme", []Status{Done}, got[len(got)-1], 3) {
-			for _, i := range page {
-				got = append(got, i.ID)
-			}
-			if len(page) > 3 || len(got) > 7 {
-				t.Fatalf("a page has %d imports, and all have %d", len(page), len(got))
-			}
+		for _, i := range n.List("acme", []Status{Done}, 20) {
+			got = append(got, i.ID)
 		}
-		if !slices.Equal(got, want[:7]) || len(n.List("acme", nil, "", 20)) != 9 || len(n.List("beta", nil, "", 20)) != 1 {
+		if !slices.Equal(got, want[:7]) || len(n.List("acme", nil, 20)) != 9 || len(n.List("beta", nil, 20)) != 1 {
 			t.Errorf("got %v, want %v and three others", got, want[:7])
 		}
 		if files, _ := filepath.Glob(filepath.Join(n.options.Dir, want[7]+"*")); len(files) > 0 {
 			t.Errorf("a forgotten import has the files %v", files)
-		}
-		if page := n.List("acme", []Status{Importing}, want[0], 3); len(page) != 1 {
-			t.Errorf("after an import with another status: %+v", page)
-		}
-		if page := n.List("acme", []Status{Done}, IDOf("acme", acme.Target, "oldest"), 3); len(page) > 0 {
-			t.Errorf("after the oldest import: %+v", page)
 		}
 		if log := n.logOf(Import{Owner: "acme", ID: IDOf("acme", acme.Target, "oldest")}); len(log) > 0 || n.Running(time.Now()) != 1 || n.Running(time.Now().Add(-time.Hour)) != 0 {
 			t.Errorf("the running import has the log %v, or isn't counted from its start", log)
@@ -479,7 +468,7 @@ func TestDamagedStateFilesAreSetAside(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.restart()
-	if _, err := os.Stat(path + ".damaged"); err != nil || len(n.List("acme", nil, "", 1)) > 0 {
+	if _, err := os.Stat(path + ".damaged"); err != nil || len(n.List("acme", nil, 1)) > 0 {
 		t.Errorf("the state is listed, or lost: %v", err)
 	}
 	if _, err := os.Stat(unfinished); err == nil {

@@ -243,9 +243,9 @@ func withoutSpans(i Import) Import {
 	return i
 }
 
-// List returns at most limit imports of an owner, the newest first, beginning after the one with
-// the ID after. If states are given, it returns only imports in one of them. They have no spans.
-func (m *Manager) List(owner string, states []Status, after string, limit int) []Import {
+// List returns at most limit imports of an owner, the newest first. If states are given, it returns only
+// imports in one of them. They have no spans.
+func (m *Manager) List(owner string, states []Status, limit int) []Import {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -256,14 +256,6 @@ func (m *Manager) List(owner string, states []Status, after string, limit int) [
 		}
 	}
 	slices.SortFunc(list, newestFirst)
-
-	if last, ok := m.imports[after]; ok {
-		at, _ := slices.BinarySearchFunc(list, *last, newestFirst)
-		if at < len(list) && list[at].ID == after {
-			at++
-		}
-		list = list[at:]
-	}
 	return list[:min(len(list), limit)]
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // When an import ends, all lines of its file count. That stays so until an import is undone, or the database is
-// replaced by one that may lack rows: see [Request.Checked]. After that, a run looks up the lines that it skips, once.
+// replaced by one that may lack rows: see [Request.Checked]. After that, a run looks up the lines that it skips.
 // It stores those that are undone or missing, and leaves the others alone, because they may have been corrected.
 
 // recheck looks up the lines of a span that a run skips.

@@ -105,13 +105,37 @@ func (rel *related) has(row lookup.Row) bool {
 	return rel.series[series]
 }
 
-// isSameLine reports whether a row that the store has found for an event is of the same line.
+// isSameLine reports whether a row that the store has found for an event is known to be of the same line.
 func (r *run) isSameLine(e *event.Event, row lookup.Row) bool {
-	if row.UniqueID == e.UniqueID || row.ID == e.ID || r.related.has(row) {
-		return true
+	return row.UniqueID == e.UniqueID || row.ID == e.ID || r.related.has(row)
+}
+
+// rowsOfSameLines returns those of the rows found for some events that are of the same lines.
+func (r *run) rowsOfSameLines(events []*event.Event, rows []lookup.Row) (same []lookup.Row) {
+	bothSeries := func(row lookup.Row) (both [2]string) {
+		both[0], _ = event.SplitLineID(events[row.Event].UniqueID)
+		both[1], _ = event.SplitLineID(row.UniqueID)
+		return both
 	}
 
-	// An export doesn't say which file a series is of, so the line itself has to be the same.
+	var alike []lookup.Row
+	sameFile := map[[2]string]bool{}
+	for _, row := range rows {
+		switch e := events[row.Event]; {
+		case r.isSameLine(e, row):
+			same = append(same, row)
+		case r.looksLikeSameLine(e, row):
+			alike = append(alike, row)
+			sameFile[bothSeries(row)] = sameFile[bothSeries(row)] || lookup.TellsFilesApart(row.Time)
+		}
+	}
+
+	return append(same, slices.DeleteFunc(alike, func(row lookup.Row) bool { return !sameFile[bothSeries(row)] })...)
+}
+
+// looksLikeSameLine compares an event and a row of which one came with an export. That doesn't say which file a series is
+// of, so the line itself has to be the same.
+func (r *run) looksLikeSameLine(e *event.Event, row lookup.Row) bool {
 	isUnknown := func(uniqueID string) bool {
 		series, _ := event.SplitLineID(uniqueID)
 		_, known := r.related.series[series]

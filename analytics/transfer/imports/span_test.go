@@ -35,7 +35,7 @@ func TestOnlyMissingLinesAreStoredAgain(t *testing.T) {
 			clear(n.byID)
 			state = n.send(q, log, nil, []int{22, 1, 1, 4, 1, 1}[i])
 		}
-		if len(state.Spans) != 2 || len(n.List("acme", nil, "", 1)[0].Spans) > 0 {
+		if len(state.Spans) != 2 || len(n.List("acme", nil, 1)[0].Spans) > 0 {
 			t.Errorf("got the spans %v, want one for the old lines and one for the new one, and none in a list", state.Spans)
 		}
 	}

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -39,7 +41,13 @@ func (r *run) settle() (events []*event.Event, err error) {
 		}
 	}
 
+	outdated := r.outdatedEntries(stored)
 	for i, e := range r.batch {
+		if outdated[i] {
+			r.tally.sum.LeftOut[Repeated]++
+			continue
+		}
+
 		row, exists := stored[i]
 		if exists && !r.replaces(e.Event, row) {
 			e.Event = asStored(e.Event, row)
@@ -54,6 +62,29 @@ func (r *run) settle() (events []*event.Event, err error) {
 		events = append(events, e.Event)
 	}
 	return events, nil
+}
+
+// outdatedEntries returns the indexes of the stored entries that another one of the batch replaces. Only the last
+// version of a line is compared with its row, or an unchanged file would take the row from its first import.
+func (r *run) outdatedEntries(stored map[int]lookup.Row) map[int]bool {
+	if r.q.AccessLog {
+		return nil
+	}
+
+	outdated, latest := map[int]bool{}, map[uint64]int{}
+	for _, i := range slices.Sorted(maps.Keys(stored)) {
+		key := hashOf(r.batch[i].Event)
+		other, repeats := latest[key]
+		switch {
+		case !repeats:
+			latest[key] = i
+		case isGreater(r.batch[other].ID, r.batch[i].ID):
+			outdated[i] = true
+		default:
+			outdated[other], latest[key] = true, i
+		}
+	}
+	return outdated
 }
 
 // mayBeStored reports whether the store has to be asked for the lines of the batch.
@@ -92,11 +123,11 @@ func (r *run) findStored(batch []entry) (map[int]lookup.Row, error) {
 
 	// A line may have several rows, if it was imported with a new key. One that counts is enough.
 	stored := map[int]lookup.Row{}
-	for _, row := range rows {
+	for _, row := range r.rowsOfSameLines(events, rows) {
 		e := events[row.Event]
 		other, found := stored[row.Event]
 		isBetter := !found || r.isUndone(e, other) && !r.isUndone(e, row)
-		if isBetter && r.isSameLine(e, row) {
+		if isBetter {
 			stored[row.Event] = row
 			r.noteSeries(e, row)
 		}
@@ -112,7 +143,7 @@ func (r *run) replaces(e *event.Event, row lookup.Row) bool {
 	switch {
 	case foundByIDAlone: // an export of the row, which knows less than the row
 		return false
-	case event.HasImport(row.ImportID, r.state.RecordedAs), r.corrected[hashOf(e)]:
+	case r.hasWritten(row), r.corrected[hashOf(e)]:
 		return true // the body has the unique ID twice, and the store may not have read the first one yet
 	case r.isUndone(e, row):
 		exportedAsExcluded := r.q.Rules.IsUndone(e) || e.Uncounted == event.Excluded
@@ -127,7 +158,10 @@ func (r *run) replaces(e *event.Event, row lookup.Row) bool {
 
 // supersede changes an event so that every store keeps it instead of a row: see store.Row.isLater.
 func (r *run) supersede(e *event.Event, row lookup.Row) {
-	isOurs := event.HasImport(row.ImportID, r.state.RecordedAs)
+	isOurs := r.hasWritten(row)
+	if r.isUndone(e, row) {
+		r.tally.sum.TakenOver++
+	}
 	if row.Differs && !isOurs && !r.q.AccessLog {
 		r.corrected[hashOf(e)] = true
 	}
@@ -142,6 +176,12 @@ func (r *run) supersede(e *event.Event, row lookup.Row) {
 	if e.Imported < row.Imported { // by another node's clock
 		e.Imported = row.Imported + "+"
 	}
+}
+
+// hasWritten reports whether this import is the last that a row came with. An earlier one may have had the same ID in
+// another cluster.
+func (r *run) hasWritten(row lookup.Row) bool {
+	return r.state.RecordedAs != "" && strings.HasSuffix(row.ImportID, r.state.RecordedAs)
 }
 
 func isGreater(a, b [16]byte) bool { return bytes.Compare(a[:], b[:]) > 0 }

@@ -25,7 +25,8 @@ type Summary struct {
 	Uncounted map[string]int64 `json:"uncounted,omitempty" doc:"Events that don't count, by the reason in their column uncounted"`
 	LeftOut   map[string]int64 `json:"left_out,omitempty" doc:"Lines that have no event of their own, by reason"`
 
-	Known int64 `json:"already_stored,omitempty" doc:"How many of these events the cluster had before. Absent for most access logs, whose lines aren't looked up"`
+	Known     int64 `json:"already_stored,omitempty" doc:"How many of these events the cluster had before. Absent for most access logs, whose lines aren't looked up"`
+	TakenOver int64 `json:"taken_over,omitempty" doc:"How many of these events were undone, and belong to this import instead"`
 
 	Unmatched []UnmatchedPath `json:"unmatched,omitempty" doc:"The most frequent paths that no route matches"`
 }
@@ -186,6 +187,7 @@ func (t *tally) summary(earlier *Summary) *Summary {
 	s.Downloads += t.sum.Downloads
 	s.Others += t.sum.Others
 	s.Known += t.sum.Known
+	s.TakenOver += t.sum.TakenOver
 	s.Packages = addCounts(s.Packages, t.sum.Packages)
 	s.Uncounted = addCounts(s.Uncounted, t.sum.Uncounted)
 	s.LeftOut = addCounts(s.LeftOut, t.sum.LeftOut)

@@ -162,6 +162,9 @@ func TestALineBelongsToItsFirstImportUntilThatIsUndone(t *testing.T) {
 		env.expectCounted(12)
 		thursday := send(20)
 		env.expectCounted(20)
+		if got := thursday.Summary.TakenOver; got != 5 {
+			env.t.Errorf("the summary names %d lines of undone imports, want 5", got)
+		}
 		redoTuesday()
 		env.expectCounted(20)
 
@@ -309,13 +312,41 @@ func TestOnlyChangedRowsMoveToALaterImport(t *testing.T) {
 
 func TestTheLastLineWithAUniqueIDStaysIfAFileIsRepeated(t *testing.T) {
 	env, line := newTestEnv(t), growingFiles["JSON with IDs"](1)
+	var i wire.Import
 	for range 2 {
-		i := env.importBody(rocketPath, line+strings.Replace(line, "1.0", "2.0", 1), nil)
+		i = env.importBody(rocketPath, line+strings.Replace(line, "1.0", "2.0", 1), nil)
 		env.expectDownloads("2.0")
 		if i.Summary.Downloads != 1 || i.Summary.LeftOut[imports.Repeated] != 1 {
 			t.Errorf("got %+v, want one download and one repeated line", i.Summary)
 		}
 	}
+
+	env.undo("acme", i) // it has brought nothing
+	env.expectCounted(1)
+}
+
+func TestTheOriginalFileTakesNoLinesFromItsExport(t *testing.T) {
+	forEachFormat(t, func(old *testEnv, file growingFile) {
+		old.sendFile(rocketPath, file(3))
+
+		env := newTestEnv(old.t)
+		moved := env.sendFile(importPath, old.exportAs("ndjson"))
+		env.sendFile(rocketPath, file(3))
+		env.undo("acme", moved)
+		env.expectCounted(0)
+	})
+}
+
+func TestAnotherMirrorsFileIsNotTakenForTheOriginalOfAnExport(t *testing.T) {
+	mirror := func(address string) string {
+		return strings.Repeat(`{"$time":"`+yesterday()+`T00:00:00Z","$remote_address":"`+address+`"}`+"\n", 3)
+	}
+	old, env := newTestEnv(t), newTestEnv(t)
+	old.sendFile(rocketPath, mirror("198.51.100.4"))
+
+	env.sendFile(importPath, old.exportAs("ndjson"))
+	env.sendFile(rocketPath, mirror("203.0.113.9"))
+	env.expectCounted(6)
 }
 
 func TestSummariesNameExcludedLines(t *testing.T) {

@@ -199,7 +199,7 @@ func TestDryRunsOnlySummarize(t *testing.T) {
 		t.Errorf("got %+v", events)
 	}
 
-	if list := env.imports.List("acme", nil, "", 1); len(list) > 0 || env.query("SELECT count(*) FROM events") != "0" {
+	if list := env.imports.List("acme", nil, 1); len(list) > 0 || env.query("SELECT count(*) FROM events") != "0" {
 		t.Errorf("a dry run has stored something: %+v", list)
 	}
 }

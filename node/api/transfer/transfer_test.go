@@ -158,7 +158,7 @@ func (env *testEnv) importBody(path, text string, header map[string]string) wire
 
 func (env *testEnv) awaitRunning(count int) {
 	env.t.Helper()
-	for end := time.Now().Add(2 * time.Minute); len(env.imports.List("acme", []imports.Status{imports.Importing}, "", 100)) != count; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(2 * time.Minute); len(env.imports.List("acme", []imports.Status{imports.Importing}, 100)) != count; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			env.t.Fatalf("timed out waiting for %d imports", count)
 		}
@@ -426,7 +426,7 @@ func TestActiveImportsAreLimited(t *testing.T) {
 		t.Errorf("import above the limit: got %d %s, want 422", status, body)
 	}
 	// Imports can be aborted while the client sends nothing.
-	id := env.imports.List("acme", nil, "", 1)[0].ID
+	id := env.imports.List("acme", nil, 1)[0].ID
 	if status, _, _ := env.ask("POST", "/v2/imports/acme/"+id+"/abort", "ada", nil, nil); status != http.StatusNoContent {
 		t.Errorf("abort: got status %d, want 204", status)
 	}
