@@ -141,8 +141,8 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 	if r.SetAside != "" {
 		note("the database in the data directory can't be read, and was moved to %s", r.SetAside)
 	}
-	for _, erasure := range r.Erasures {
-		note("%s", erasure)
+	for _, correction := range r.Corrections {
+		note("%s", correction)
 	}
 	if r.HasStore {
 		note("%s", retentionAdvice(r))

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 )
 
 // Listener is an open port of a node.
@@ -66,19 +67,9 @@ func (n Node) Text() string {
 
 func (n Node) command(args string) string {
 	if n.DataDir != "" {
-		args += " --data-dir " + quote(n.DataDir)
+		args += " --data-dir " + shell.Quote(n.DataDir)
 	}
-	return quote(n.Program) + " " + args
-}
-
-var plainWord = regexp.MustCompile(`^[\w./:@+-]+$`)
-
-// quote returns a word for a POSIX shell.
-func quote(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return shell.Quote(n.Program) + " " + args
 }
 
 // openTo returns who can use the port, if no firewall prevents it.

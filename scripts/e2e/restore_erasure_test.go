@@ -31,3 +31,16 @@ func TestErasuresAndRetentionSurviveARestore(t *testing.T) {
 		n.awaitRows(4+i, "NOT "+hasPhone)
 	}
 }
+
+func TestRestoreNamesTheExclusionsThatItEnds(t *testing.T) {
+	t.Parallel()
+	n := correctedNode{harness.StartNode(t), t}
+	n.Apply(correctionsCatalog)
+
+	file := filepath.Join(t.TempDir(), "before.backup")
+	n.Run("backup", file, "--no-passphrase")
+	n.Run("create", "exclusion", "acme", "query=client=curl&version=0.0", "--yes")
+
+	n.Stop()
+	n.prints("restore "+file+" --replace", "tallygate create exclusion acme query='client=curl&version=0.0'")
+}

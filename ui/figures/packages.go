@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -176,7 +177,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	}
 	if file := r.URL.Query().Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {
 		// Use the pasted file, so that nothing has to be replaced.
-		data.Commands[0].Text, data.Commands[0].Hint = "curl -fLO "+page.Quote(s.Gateway.URLScheme()+"://"+s.Gateway.Host(p)+file), ""
+		data.Commands[0].Text, data.Commands[0].Hint = "curl -fLO "+shell.Quote(s.Gateway.URLScheme()+"://"+s.Gateway.Host(p)+file), ""
 	}
 	for _, d := range p.Domains {
 		row := domainRow{Name: d.Name}

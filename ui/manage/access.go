@@ -9,6 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -69,7 +70,7 @@ func (s *handler) packageAccess(w http.ResponseWriter, r *http.Request, user *ca
 	if err != nil {
 		return err
 	}
-	view, of := s.Catalog(), p.Owner+" "+page.Quote(p.Name)
+	view, of := s.Catalog(), p.Owner+" "+shell.Quote(p.Name)
 	data := packageAccessPage{
 		Layout: s.Layout(r, user, "Access to "+display.PackageName(p), "overview"), Package: p, Href: display.PackagePath(p), Refused: no,
 		OfUser: view.Organization(p.Owner) == nil, Guests: guestsOf(view, p), Roles: allRoles[:2], Done: accessDone[r.URL.Query().Get("done")],

@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -202,7 +203,7 @@ func (s *handler) showNode(w http.ResponseWriter, r *http.Request, user *catalog
 	if node.State == cluster.StateDraining {
 		data.Drain.Text += " --off"
 	}
-	data.Remove = page.Command{ID: "remove-command", Label: "Or run this on any other node", Text: "tallygate remove " + page.Quote(node.Name)}
+	data.Remove = page.Command{ID: "remove-command", Label: "Or run this on any other node", Text: "tallygate remove " + shell.Quote(node.Name)}
 	return s.Render(w, r, status, "node.gohtml", data)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/table"
@@ -116,7 +117,7 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 	switch p.Type {
 	case catalog.Docker:
 		if p.Image != nil {
-			name := Quote(host + "/" + p.Image.PublicName())
+			name := shell.Quote(host + "/" + p.Image.PublicName())
 			cs = append(cs, Command{Label: "Pull the image", Text: "docker pull " + name})
 			if maybeChart(p.Image.Repository) {
 				command := "helm pull "
@@ -128,22 +129,22 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 		}
 	case catalog.Python:
 		if p.Index != nil {
-			text := "pip install --extra-index-url " + Quote(base+"/simple/") + " "
+			text := "pip install --extra-index-url " + shell.Quote(base+"/simple/") + " "
 			if g.URLScheme() == "http" {
-				text = "pip install --trusted-host " + Quote(host) + " --extra-index-url " + Quote(base+"/simple/") + " "
+				text = "pip install --trusted-host " + shell.Quote(host) + " --extra-index-url " + shell.Quote(base+"/simple/") + " "
 			}
-			cs = append(cs, Command{Label: "Install the project", Text: text + Quote(p.Index.Project)})
+			cs = append(cs, Command{Label: "Install the project", Text: text + shell.Quote(p.Index.Project)})
 		}
 	case catalog.NPM:
 		cs = append(cs, g.installScript(p))
 	case catalog.Event:
 		for _, route := range p.Routes {
 			path, hint := example(route, nil)
-			text := "curl -d " + Quote(exampleEvent(p)) + " -H " + Quote("Content-Type: application/json")
+			text := "curl -d " + shell.Quote(exampleEvent(p)) + " -H " + shell.Quote("Content-Type: application/json")
 			if p.Events != nil && p.Events.Restricted {
-				text += " -H " + Quote("Authorization: Bearer TOKEN")
+				text += " -H " + shell.Quote("Authorization: Bearer TOKEN")
 			}
-			cs = append(cs, Command{Label: "Post an event", Text: text + " " + Quote(g.routeBase(p, route)+path), Hint: hint})
+			cs = append(cs, Command{Label: "Post an event", Text: text + " " + shell.Quote(g.routeBase(p, route)+path), Hint: hint})
 		}
 	default:
 		for _, route := range readableFirst(p.Routes) {
@@ -151,15 +152,15 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 				continue
 			}
 			path, hint := example(route, nil)
-			c := Command{Label: "Download the file", Text: "curl -fLO " + Quote(g.routeBase(p, route)+path), Hint: hint}
+			c := Command{Label: "Download the file", Text: "curl -fLO " + shell.Quote(g.routeBase(p, route)+path), Hint: hint}
 			if route.OutgoingURL == nil {
-				c.Label, c.Text = "Send a request", "curl -i "+Quote(g.routeBase(p, route)+path)
+				c.Label, c.Text = "Send a request", "curl -i "+shell.Quote(g.routeBase(p, route)+path)
 			} else if strings.HasSuffix(path, "/") || route.Kind == catalog.CatchAllRoute {
-				c.Text = "curl -fL " + Quote(g.routeBase(p, route)+path)
+				c.Text = "curl -fL " + shell.Quote(g.routeBase(p, route)+path)
 			}
 			cs = append(cs, c)
 			if newest, hint := example(route, map[string]string{"version": latest.Name}); newest != path && route.OutgoingURL != nil && latest.HasReleases(*route.OutgoingURL) {
-				cs = append(cs, Command{Label: "Download the latest version", Text: "curl -fLO " + Quote(g.routeBase(p, route)+newest), Hint: hint})
+				cs = append(cs, Command{Label: "Download the latest version", Text: "curl -fLO " + shell.Quote(g.routeBase(p, route)+newest), Hint: hint})
 			}
 		}
 	}
@@ -224,7 +225,7 @@ func (g Gateway) Apt(p *catalog.Package, name string) (c Command, taken bool) {
 	file, url := p.Owner+".sources", g.URLScheme()+"://"+g.Host(p)+"/apt/"
 	return Command{
 		ID: "apt", Label: "Install on Debian or Ubuntu", Hint: "For pre-releases too, use " + url + "next/" + file + ".",
-		Text: "sudo " + g.curl() + "o /etc/apt/sources.list.d/" + file + " " + url + file + "\nsudo apt update && sudo apt install " + Quote(cmp.Or(name, p.Name)),
+		Text: "sudo " + g.curl() + "o /etc/apt/sources.list.d/" + file + " " + url + file + "\nsudo apt update && sudo apt install " + shell.Quote(cmp.Or(name, p.Name)),
 	}, g.Table().RouteHidesInstaller(g.HostName(p), "/apt/"+file) || g.Table().RouteHidesInstaller(g.HostName(p), "/apt/stable/InRelease")
 }
 
@@ -398,17 +399,6 @@ func example(route catalog.Route, given map[string]string) (path, hint string) {
 		hint = "Replace " + display.Enumerate(names, "and")
 	}
 	return path, hint
-}
-
-// Quote quotes a word for a POSIX shell, if needed.
-func Quote(s string) string {
-	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_./:@%+=,", r)
-	}
-	if s != "" && strings.IndexFunc(s, func(r rune) bool { return !plain(r) }) < 0 {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // Address returns the public address of a package: its image, index or first route.

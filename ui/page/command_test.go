@@ -156,9 +156,9 @@ func FuzzQuote(f *testing.F) {
 		if strings.ContainsRune(s, 0) {
 			t.Skip("arguments can't contain NUL")
 		}
-		out, err := exec.CommandContext(t.Context(), shell, "-c", "printf %s "+Quote(s)).Output()
+		out, err := exec.CommandContext(t.Context(), shell, "-c", "printf %s "+shell.Quote(s)).Output()
 		if err != nil || string(out) != s {
-			t.Fatalf("the shell reads %q as %q: %v", Quote(s), out, err)
+			t.Fatalf("the shell reads %q as %q: %v", shell.Quote(s), out, err)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 )
 
 // Presence says how users can show that they are at the browser, which some changes require: with their password or,
@@ -26,5 +27,5 @@ func (p Presence) NeedsPassword() bool {
 
 // NewLink returns the command that creates a sign-in link for the user.
 func (p Presence) NewLink() Command {
-	return Command{ID: "link-command", Label: "Command that creates a sign-in link", Text: "tallygate user sign-in-link " + Quote(p.User.Name)}
+	return Command{ID: "link-command", Label: "Command that creates a sign-in link", Text: "tallygate user sign-in-link " + shell.Quote(p.User.Name)}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 )
 
 // TokenCall returns a first call of the API with a new token, or nil if its scopes allow none that only reads.
@@ -15,6 +16,6 @@ func (s *Site) TokenCall(r *http.Request, token string, scopes []catalog.Scope) 
 	return &Command{
 		ID:    "first-call",
 		Label: "A call of the API",
-		Text:  "curl -H " + Quote("Authorization: Bearer "+token) + " " + Quote(s.BaseURL(r)+"/v1/whoami"),
+		Text:  "curl -H " + shell.Quote("Authorization: Bearer "+token) + " " + shell.Quote(s.BaseURL(r)+"/v1/whoami"),
 	}
 }

@@ -35,13 +35,13 @@ type Target struct {
 type Result struct {
 	Contents // with what the directory has now in the summary of the statistics
 
-	Lost       []string // secrets that can't be decrypted, with the consequence and the remedy
-	Erasures   []string // what became of the directory's erasures, for people
-	HasSalt    bool     // this month's visitors will be recognized
-	HasStore   bool     // the directory has statistics, from the backup or from before
-	Merged     bool     // the statistics include those that it had
-	SetAside   string   // where its unreadable database was moved, if it had one
-	HasCatalog bool     // the directory has a catalog, from the backup or from before
+	Lost        []string // secrets that can't be decrypted, with the consequence and the remedy
+	Corrections []string // what became of the directory's erasures and exclusions, for people
+	HasSalt     bool     // this month's visitors will be recognized
+	HasStore    bool     // the directory has statistics, from the backup or from before
+	Merged      bool     // the statistics include those that it had
+	SetAside    string   // where its unreadable database was moved, if it had one
+	HasCatalog  bool     // the directory has a catalog, from the backup or from before
 }
 
 // stagingFolder exists in a data directory, or in its folder for the store, while a restore reads its backup.
@@ -120,6 +120,10 @@ func (r *run) restore(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(r.staging), durable.SyncDir(r.Dir)) }()
 
 	erasing := r.findErasures(withCatalog)
+	if withCatalog {
+		r.noteEndedExclusions()
+	}
+
 	if r.backup.Statistics != nil {
 		if err := r.stageStatistics(ctx, erasing); err != nil {
 			return err

@@ -2,9 +2,12 @@ package restore
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 )
 
 // An erasure can't be undone, not even by a backup from before it. The new catalog gets the directory's erasures, and the
@@ -23,10 +26,7 @@ func (r *run) findErasures(withCatalog bool) *catalog.View {
 		r.note("if you erased variables after the backup, erase them again")
 	}
 
-	restored := catalog.NewStore().View()
-	if r.backup.Catalog != nil {
-		restored = r.backup.Catalog.View()
-	}
+	restored := r.restoredCatalog()
 	later := r.former.ErasuresMissingIn(restored)
 	if len(later) == 0 {
 		return nil
@@ -50,6 +50,37 @@ func (r *run) findErasures(withCatalog bool) *catalog.View {
 	return restored
 }
 
+// noteEndedExclusions names the directory's exclusions that the backup lacks. Their events stay, and count again.
+func (r *run) noteEndedExclusions() {
+	restored := r.restoredCatalog()
+	for x := range r.former.Exclusions() {
+		stays := restored.Exclusion(x.ID) != nil || slices.ContainsFunc(restored.ExclusionsInForce(x.Owner), x.SameEvents)
+		if !stays {
+			r.note("an exclusion that the backup lacks has ended; to keep its events out: %s", commandFor(x))
+		}
+	}
+}
+
+// commandFor returns the command that creates an exclusion.
+func commandFor(x *catalog.Exclusion) string {
+	words := []string{"tallygate create exclusion", x.Owner}
+	fields := [][2]string{{"query", x.Query}, {"import", x.Import}, {"cidr", x.CIDR}, {"package", x.PackageID}, {"from", x.From}, {"to", x.To}}
+	for _, f := range fields {
+		if key, value := f[0], f[1]; value != "" {
+			words = append(words, key+"="+shell.Quote(value))
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+// restoredCatalog returns the backup's catalog, or an empty one.
+func (r *run) restoredCatalog() *catalog.View {
+	if r.backup.Catalog == nil {
+		return catalog.NewStore().View()
+	}
+	return r.backup.Catalog.View()
+}
+
 func (r *run) note(format string, args ...any) {
-	r.result.Erasures = append(r.result.Erasures, fmt.Sprintf(format, args...))
+	r.result.Corrections = append(r.result.Corrections, fmt.Sprintf(format, args...))
 }
