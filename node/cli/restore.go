@@ -14,6 +14,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/datadir/restore"
 )
@@ -180,7 +181,7 @@ func (c *restoreCommand) describeStatisticsAlone(w io.Writer, r *restore.Result)
 
 // startCommand returns the command that starts the restored node.
 func (c *restoreCommand) startCommand(r *restore.Result) string {
-	return strings.TrimSpace("tallygate run --data-dir " + c.DataDir + " " + retentionFlag(r.Statistics))
+	return strings.TrimSpace("tallygate run --data-dir " + shell.Quote(c.DataDir) + " " + retentionFlag(r.Statistics))
 }
 
 // retentionFlag returns the --retention of the node that has copied the statistics, or "" if it is unknown.

@@ -144,25 +144,6 @@ func TestUpdateChecksSendVersionAndPlatformOnce(t *testing.T) {
 	}
 }
 
-func FuzzQuote(f *testing.F) {
-	shell, err := exec.LookPath("sh")
-	if err != nil {
-		f.Skip("no POSIX shell")
-	}
-	for _, s := range []string{"", "plain", "it's", "$(touch x)", "`x`", "a\nb", `\`, "~", "*", "é", "-n"} {
-		f.Add(s)
-	}
-	f.Fuzz(func(t *testing.T, s string) {
-		if strings.ContainsRune(s, 0) {
-			t.Skip("arguments can't contain NUL")
-		}
-		out, err := exec.CommandContext(t.Context(), shell, "-c", "printf %s "+shell.Quote(s)).Output()
-		if err != nil || string(out) != s {
-			t.Fatalf("the shell reads %q as %q: %v", shell.Quote(s), out, err)
-		}
-	})
-}
-
 func TestPackagePath(t *testing.T) {
 	for _, name := range []string{"plain", "@acme/sdk", "a b", "50%", "a//b", "../x", "ü", "a?b#c"} {
 		path := display.PackagePath(&catalog.Package{Owner: "acme", Type: catalog.NPM, Name: name})

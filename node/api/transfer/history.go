@@ -135,5 +135,5 @@ func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *cata
 // noStore returns the response for [imports.ErrNoStore].
 func noStore() error {
 	return tryLater(10, "unavailable", "no analytics node can say what was imported before, so events might count twice; "+
-		"try again when one with this version runs and has caught up (see tallygate status)")
+		"try again when one with this version runs and has caught up, and remove nodes that won't return (see tallygate status)")
 }
