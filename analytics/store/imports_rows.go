@@ -30,8 +30,8 @@ type rowSearch struct {
 var rowSearches = []rowSearch{
 	{ // the same unique ID
 		applies: func(e *event.Event) bool { return e.UniqueID != "" },
-		key:     func(e *event.Event) string { return e.UniqueID },
-		keySQL:  "unique_id",
+		key:     func(e *event.Event) string { return comparableID(e.UniqueID) },
+		keySQL:  comparableIDOfRow,
 		narrow:  onDaysOfUniqueIDs,
 	},
 	{ // an event of one of our exports
@@ -71,12 +71,15 @@ func (s *Store) FindRows(ctx context.Context, events []*event.Event) (found []lo
 			if err != nil {
 				return err
 			}
-			found = append(found, rows...)
 
-			// Nothing is a better match than the same unique ID.
+			// Nothing is a better match than the same unique ID, in either of its forms.
 			settled := map[int64]bool{}
 			for _, r := range rows {
-				settled[int64(r.Event)] = r.UniqueID == events[r.Event].UniqueID && lineNumber(events[r.Event]) == 0
+				if e := events[r.Event]; comparableID(r.UniqueID) == comparableID(e.UniqueID) {
+					r.UniqueID = e.UniqueID
+					settled[int64(r.Event)] = lineNumber(e) == 0
+				}
+				found = append(found, r)
 			}
 			wanted = slices.DeleteFunc(wanted, func(r *Row) bool { return settled[r.number] })
 		}

@@ -120,7 +120,7 @@ func (s *Store) setAsideCorrections(ctx context.Context) error {
 	for part := range parts {
 		// Two different IDs with the same hash only make a row take the slower way.
 		statements = append(statements, fmt.Sprintf(`INSERT INTO corrections SELECT row FROM (
-				SELECT rowid AS row, hash(unique_id, package_id, pixel_id) AS key FROM events_raw WHERE unique_id IS NOT NULL AND key %% %d = %d)
+				SELECT rowid AS row, hash(`+comparableIDOfRow+`, package_id, pixel_id) AS key FROM events_raw e WHERE unique_id IS NOT NULL AND key %% %d = %d)
 			QUALIFY row_number() OVER (PARTITION BY key ORDER BY row) > 1`, parts, part))
 	}
 	statements = append(statements,

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/md5"
 	"database/sql"
 	"database/sql/driver"
 	"encoding/binary"
@@ -31,12 +30,27 @@ import (
 type uniqueKey struct{ owner, packageID, pixelID, uniqueID string }
 
 func (r *Row) unique() uniqueKey {
-	key := uniqueKey{"", clean(r.PackageID), clean(r.PixelID), clean(r.UniqueID)}
+	key := uniqueKey{"", clean(r.PackageID), clean(r.PixelID), comparableID(r.UniqueID)}
 	if key.packageID == "" && key.pixelID == "" {
 		key.owner = clean(r.Owner)
 	}
 	return key
 }
+
+// comparableID returns a text that is equal for a unique ID and its [event.HashedID]. The many IDs of logged lines are never hashed.
+func comparableID(uniqueID string) string {
+	if strings.HasPrefix(uniqueID, event.LoggedPrefix) {
+		return clean(uniqueID)
+	}
+	return event.HashedID(clean(uniqueID))
+}
+
+// Expressions about the unique ID of a row e. comparableIDOfRow is its comparableID.
+const (
+	hasHashedID       = `regexp_full_match(e.unique_id, '` + event.HashedPrefix + `[0-9a-f]{32}')`
+	comparableIDOfRow = `(CASE WHEN starts_with(e.unique_id, '` + event.LoggedPrefix + `') OR ` + hasHashedID + ` THEN e.unique_id
+		ELSE '` + event.HashedPrefix + `' || md5(e.unique_id) END)`
+)
 
 // isLater reports whether a row was received after another with the same unique ID.
 func (r *Row) isLater(other *Row) bool {
@@ -95,8 +109,11 @@ func (w *write) remove(ctx context.Context, tx *sql.Tx, gone []storedRow) error 
 // finished month, so that DuckDB can skip most of them.
 
 // uniqueTable makes unique_ids from the rows, when a database is upgraded.
-const uniqueTable = `CREATE TABLE unique_ids AS SELECT DISTINCT (md5_number_upper(unique_id) >> 32)::UINTEGER AS hash, time::DATE AS day
-	FROM events_all WHERE unique_id IS NOT NULL ORDER BY ALL`
+// The hash is that of [Row.uniqueEntry].
+const uniqueTable = `CREATE TABLE unique_ids AS SELECT DISTINCT CASE WHEN ` + hasHashedID + `
+		THEN regexp_replace(unique_id, '.*:.{8}(..)(..)(..)(..).*', '0x\4\3\2\1')::UINTEGER
+		ELSE (md5_number_upper(unique_id) >> 32)::UINTEGER END AS hash, time::DATE AS day
+	FROM events_all e WHERE unique_id IS NOT NULL ORDER BY ALL`
 
 // uniqueEntry is a row of unique_ids. The day is in days since 1970.
 type uniqueEntry struct {
@@ -105,7 +122,7 @@ type uniqueEntry struct {
 }
 
 func (r *Row) uniqueEntry() uniqueEntry {
-	sum := md5.Sum([]byte(clean(r.UniqueID)))
+	sum := event.SumOfID(clean(r.UniqueID))
 	return uniqueEntry{binary.LittleEndian.Uint32(sum[4:]), dayOf(r.order.time)}
 }
 
@@ -203,7 +220,7 @@ func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*R
 	err = each(ctx, tx, `SELECT u.owner, u.package_id, u.pixel_id, u.unique_id, coalesce(e.id, '00000000-0000-0000-0000-000000000000'),
 			coalesce(e.imported, ''), epoch_us(e.time), e.stream, e.incarnation, e.sequence, e.position,
 			e.origin_id, (`+isPull+`)
-		FROM events_all e JOIN wanted_unique u ON e.unique_id = u.unique_id
+		FROM events_all e JOIN wanted_unique u ON `+comparableIDOfRow+` = u.unique_id
 			AND coalesce(e.package_id, '') = u.package_id AND coalesce(e.pixel_id, '') = u.pixel_id
 			AND (e.package_id IS NOT NULL OR e.pixel_id IS NOT NULL OR coalesce(e.owner, '') = u.owner)
 		WHERE e.unique_id IS NOT NULL AND `+onDaysOf(listed)+commonCondition(keys), func(rows *sql.Rows) error {
