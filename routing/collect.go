@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"net/netip"
@@ -9,10 +8,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -130,7 +127,7 @@ func (c *collector) addBody() *collect.Fault {
 	body := collect.ReadBody(c.rq.r, limits.Bytes)
 	defer body.Release()
 
-	objects, fault := collect.Parse(body.Bytes, body.Partial, limits, c.rq.now)
+	objects, fault := body.Objects(c.rq.r.Header, limits, c.rq.now)
 	if len(objects) == 0 && fault == nil {
 		if len(body.Bytes) == 0 {
 			c.addRequest()
@@ -150,7 +147,8 @@ func (c *collector) addRequest() {
 	e := c.newEvent()
 	c.rq.setCaptures(e, c.match, c.match.File(c.rq.path, ""))
 	src := c.requestSource()
-	c.add(e, &src)
+	c.rq.enrich(e, c.match.Rule, &src)
+	c.events = append(c.events, e)
 }
 
 func (c *collector) newEvent() *event.Event {
@@ -162,63 +160,26 @@ func (c *collector) newEvent() *event.Event {
 	return e
 }
 
-// add enriches an event and adds it to the list.
-func (c *collector) add(e *event.Event, src *Source) {
-	c.rq.enrich(e, c.match.Rule, src)
-	c.events = append(c.events, e)
-}
-
 // addObject creates an event from an object in the body.
 func (c *collector) addObject(o *collect.Object) {
-	if source.OptedOut(o.Headers) {
+	if o.OptedOut() {
 		return
 	}
 
-	e := c.newEvent()
-	e.UniqueID = o.UniqueID
-	e.Type = cmp.Or(o.Type, e.Type)
-	if !o.Time.IsZero() {
-		e.Time = o.Time
-	}
+	g, rule, e := c.rq.gateway, c.match.Rule, c.newEvent()
+	dropped := g.builder().Build(e, o, Entrance{
+		Package:        rule.Package,
+		Overrides:      rule.Overrides,
+		Trusted:        c.trusted,
+		Sender:         c.requestSource(),
+		PathVariables:  c.match.Vars,
+		QueryVariables: c.match.Extra,
+		Counts:         routeCounts(rule, true),
+	})
+	g.metrics.dropped.Add(float64(dropped))
 
-	o.Referrer = cmp.Or(o.Referrer, o.Headers.Get("Referer"))
-	if o.Referrer != "" {
-		e.Referer = variables.Referer(o.Referrer)
-	}
-
-	if o.Domain != "" {
-		e.Domain = source.Host(o.Domain)
-		if e.Domain == "" {
-			e.Domain = event.Cut(o.Domain, maxDomain)
-		}
-	}
-
-	o.UserAgent = cmp.Or(o.UserAgent, o.Headers.Get("User-Agent"))
-	if o.UserAgent != "" {
-		e.UserAgent = event.Cut(o.UserAgent, maxUserAgent)
-		c.rq.setClient(e)
-	}
-
-	var set variables.Set
-	set.Grow(len(c.match.Vars) + len(o.Variables) + len(c.match.Extra))
-	set.AddAll(c.match.Vars)
-	set.AddAll(o.Variables)
-	set.AddAll(c.match.Extra)
-	c.rq.setVariables(e, &set, c.match.Rule.Overrides)
-	if o.Version != "" {
-		e.Version = event.Cut(o.Version, variables.MaxValue)
-	}
-
-	src := c.requestSource()
-	if c.trusted {
-		if o.RemoteAddress.IsValid() {
-			src.Addr = o.RemoteAddress
-		}
-		if o.Headers != nil {
-			src.Header = o.Headers
-		}
-	}
-	c.add(e, &src)
+	setPathOfTelemetry(e, rule)
+	c.events = append(c.events, e)
 }
 
 // sourceHeader is the header in which a server sends the address of its client. It is only used if

@@ -28,6 +28,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 
 	if rq.kind == kindCheck {
 		rq.setInstallation(e, m)
+		rq.unrecorded = m.Extra
 		rq.enrich(e, m.Rule, nil)
 		e.UserAgent = "" // programs may identify the installation in it
 		g.opts.Recorder.Record(e)

@@ -1,11 +1,12 @@
 package routing
 
 import (
-	"cmp"
 	"net/http"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/stacktrace"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/privacy"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
@@ -14,9 +15,8 @@ import (
 
 // Limits of an event's columns, in bytes.
 const (
-	maxDomain    = 253
-	maxPath      = 2048
-	maxUserAgent = 1024
+	MaxDomain = 253
+	maxPath   = 2048
 )
 
 // newEvent returns the event of a request, with the data that doesn't depend on the rule's kind. rule
@@ -36,7 +36,7 @@ func (rq *clientRequest) fillEvent(e *event.Event, rule *table.Rule) {
 		Time:      rq.now.UTC(),
 		Domain:    rq.client.Host,
 		Path:      event.Cut(rq.path, maxPath),
-		UserAgent: event.Cut(first(rq.r.Header["User-Agent"]), maxUserAgent),
+		UserAgent: variables.UserAgent(first(rq.r.Header["User-Agent"])),
 		Referer:   variables.Referer(first(rq.r.Header["Referer"])),
 		Status:    http.StatusOK,
 		Node:      g.opts.Node,
@@ -46,7 +46,7 @@ func (rq *clientRequest) fillEvent(e *event.Event, rule *table.Rule) {
 	if rule != nil {
 		setRule(e, rule)
 	}
-	rq.setClient(e)
+	rq.gateway.builder().setClient(e)
 }
 
 func setRule(e *event.Event, rule *table.Rule) {
@@ -59,13 +59,6 @@ func setRule(e *event.Event, rule *table.Rule) {
 	case rule.Collection != nil:
 		e.Owner = rule.Collection.Owner
 	}
-}
-
-// setClient sets the client of e from the User-Agent.
-func (rq *clientRequest) setClient(e *event.Event) {
-	c := rq.gateway.opts.Clients.Recognize(e.UserAgent)
-	e.Client, e.ClientVersion, e.ClientClass = c.Name, c.Version, string(c.Class)
-	e.Platform, e.Arch, e.Bot = c.Platform, c.Arch, c.Bot
 }
 
 // setCaptures sets the variables of e from a match and the other query parameters, and the columns
@@ -109,30 +102,30 @@ func (rq *clientRequest) setVariables(e *event.Event, set *variables.Set, overri
 // its User-Agent and whether it counts may change. rule may be nil.
 // src is the source of a collected event, and nil for others, which have that of the request.
 func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source) {
-	g := rq.gateway
-	e.Page = cmp.Or(e.Page, e.Referer)
-
-	client := g.opts.Clients.Recognize(e.UserAgent)
-	if len(client.Extra) > 0 {
-		e.Variables = merge(e.Variables, client.Extra)
+	var p *catalog.Package
+	if rule != nil {
+		p = rule.Package
 	}
 
 	collected := src != nil
 	if !collected {
-		src = &Source{Addr: rq.client.Addr, Header: rq.r.Header}
+		src = &Source{Addr: rq.client.Addr, Header: rq.r.Header, Unrecorded: rq.unrecorded}
+		rq.unrecorded = nil
 	}
 
-	isTelemetry := rule != nil && telemetry.Concerns(e)
-	if isTelemetry {
-		src.Installation = telemetry.Apply(e, rule.Package, client)
-	}
+	b := rq.gateway.builder()
+	b.addClientDetails(e, p)
 	rq.setCountable(e, rule, collected)
-	if isTelemetry && restrictsTelemetry(rule) {
+	b.Protect(e, p, privacy.Client{Source: *src})
+	setPathOfTelemetry(e, rule)
+	e.Sender = useragent.Sender(e)
+}
+
+// setPathOfTelemetry gives an event the template of its route if its path may have values that aren't recorded. rule may be nil.
+func setPathOfTelemetry(e *event.Event, rule *table.Rule) {
+	if rule != nil && telemetry.Concerns(e) && restrictsTelemetry(rule) {
 		e.Path = rule.Route.PathTemplate()
 	}
-
-	g.opts.Enricher.Enrich(e, *src)
-	e.Sender = useragent.Sender(e)
 }
 
 // restrictsTelemetry reports whether the paths of a rule's events or update checks may have values that must not be recorded.
@@ -151,14 +144,7 @@ func (rq *request) loggedPath() string {
 
 // setCountable decides whether an event counts.
 func (rq *clientRequest) setCountable(e *event.Event, rule *table.Rule, collected bool) {
-	var counts *bool
-	if rule != nil && rule.Route != nil {
-		counts = rule.Route.Counts
-	}
-	if collected && counts == nil {
-		counts = new(true) // a route without a file exists only to be counted
-	}
-
+	counts := routeCounts(rule, collected)
 	takesBody := collected || e.Type == event.UpdateCheck && rule.Route.OutgoingURL == nil
 	if takesBody && rq.r.Method == http.MethodPost {
 		e.SetCountable(nil, counts) // the body describes what happened elsewhere
@@ -167,13 +153,15 @@ func (rq *clientRequest) setCountable(e *event.Event, rule *table.Rule, collecte
 	}
 }
 
-// merge adds extra variables to list, unless it has one with the same name.
-func merge(list, extra []event.Variable) []event.Variable {
-	var set variables.Set
-	set.Grow(len(list) + len(extra))
-	set.AddAll(list)
-	set.AddAll(extra)
-	return set.List()
+// routeCounts returns whether a rule's requests count, or nil if their files decide. rule may be nil.
+func routeCounts(rule *table.Rule, collected bool) *bool {
+	switch {
+	case rule != nil && rule.Route != nil && rule.Route.Counts != nil:
+		return rule.Route.Counts
+	case collected:
+		return new(true) // a route without a file exists only to be counted
+	}
+	return nil
 }
 
 // recoverPanic is deferred while an event is created and recorded, so that a panic there doesn't

@@ -264,30 +264,6 @@ func (r *repeats) foldPythonFile(e *event.Event, h http.Header) (standsForDownlo
 	return r.foldInstallation(e, h, e.Path, "")
 }
 
-// ImportedRequests decides whether imported events count, by the headers of their requests. Its zero value is ready to
-// use. It is not safe for concurrent use.
-type ImportedRequests struct {
-	repeats *repeats // nil until there is a request for a part
-}
-
-// Count decides whether an enriched event counts, as for a GET request with these headers.
-func (i *ImportedRequests) Count(e *event.Event, h http.Header) {
-	e.Uncounted = ""
-	e.SetCountable(&http.Request{Method: http.MethodGet, Header: h}, nil)
-	if len(h["Range"]) == 0 {
-		return
-	}
-
-	if i.repeats == nil {
-		i.repeats = newRepeats()
-	}
-	file := e.Version + " " + e.Platform + " " + e.Arch // the event has no path
-	if standsForDownload := i.repeats.foldInstallation(e, h, "", file); standsForDownload {
-		e.Uncounted = ""
-		e.SetCountable(nil, nil)
-	}
-}
-
 // exclude keeps an event from counting.
 func exclude(e *event.Event, reason string) {
 	e.Uncounted, e.Countable = reason, false

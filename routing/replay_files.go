@@ -67,6 +67,7 @@ func (r *Replayer) recordFile(*table.Rule) {
 	}
 
 	if rq.kind != kindCheck {
+		rq.unrecorded = slices.Clone(rq.match.Extra)
 		rq.match.Extra = slices.DeleteFunc(rq.match.Extra, func(v table.Var) bool { return !isKnownParameter(v.Name, rq.match.Rule) })
 		r.addRangeHeader()
 		r.addDestinationHeader()

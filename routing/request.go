@@ -24,6 +24,8 @@ type clientRequest struct {
 	tracked bool   // false: nothing is recorded
 	kind    kind
 	status  int
+
+	unrecorded []event.Variable // see [event.Source]; of the next event
 }
 
 // request is the state of a request. It is reused, so it must not be used after ServeHTTP returns.

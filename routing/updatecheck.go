@@ -16,7 +16,6 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -76,12 +75,12 @@ func (g *Gateway) serveUpdateCheck(rq *request) {
 // maxCheckBytes limits the body of an update check. It has room for all variables of an event.
 const maxCheckBytes = 4 * variables.MaxBytes
 
-// addCheckBody reads a JSON object, and adds its values to the request's variables, between those of the path and of the query.
+// addCheckBody reads a JSON object or a form, and adds its values to the request's variables, between those of the path and of the query.
 func (rq *request) addCheckBody() *collect.Fault {
 	body := collect.ReadBody(rq.r, maxCheckBytes)
 	defer body.Release()
 
-	objects, fault := collect.Parse(body.Bytes, body.Partial, bodyLimits(rq.match.Rule), rq.now)
+	objects, fault := body.Objects(rq.r.Header, bodyLimits(rq.match.Rule), rq.now)
 	if fault == nil && len(objects) > 1 {
 		fault = &collect.Fault{Status: http.StatusBadRequest, Reason: "expected one JSON object; send several events to an event package"}
 	}
@@ -94,7 +93,7 @@ func (rq *request) addCheckBody() *collect.Fault {
 		o.Variables = slices.Insert(o.Variables, 0, event.Variable{Name: variables.Version, Value: o.Version})
 	}
 	rq.match.Extra = slices.Insert(rq.match.Extra, 0, o.Variables...)
-	rq.tracked = rq.tracked && !source.OptedOut(o.Headers)
+	rq.tracked = rq.tracked && !o.OptedOut()
 	return nil
 }
 
@@ -111,8 +110,8 @@ func isNewer(offered, installed string) *bool {
 
 // installedVersion returns the version that an update check names, or "".
 func (rq *request) installedVersion() string {
-	e := &event.Event{UserAgent: event.Cut(first(rq.r.Header["User-Agent"]), maxUserAgent)}
-	rq.setClient(e)
+	e := &event.Event{UserAgent: variables.UserAgent(first(rq.r.Header["User-Agent"]))}
+	rq.gateway.builder().setClient(e)
 	rq.setInstallation(e, &rq.match)
 	return strings.ReplaceAll(e.Version, " ", "+") // which programs forget to escape
 }

@@ -1,5 +1,5 @@
-// Package enrich adds what can be derived from the source of a request, and is the last to see
-// the client's address. It replaces the address with two pseudonyms: keyed hashes whose salt
+// Package enrich adds what can be derived from the source of a request. It replaces
+// the client's address with two pseudonyms: keyed hashes whose salt
 // exists for one calendar month (UTC) only. Anyone with the salt could try all addresses, so it
 // is kept in a single file that only the node's user can read, is only in backups with a
 // passphrase, and is destroyed when the month ends. Pseudonyms of different months can't be
@@ -17,7 +17,6 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +25,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 )
 
 // identifyingHeaders are hashed with the address to distinguish clients that share it. A client
@@ -58,13 +58,19 @@ func New(salts *Salts, networks Networks) *Enricher {
 }
 
 // Enrich sets SourceID, EndpointID, and the fields derived from location and network. Without a
-// valid address or an installation, they stay unknown. It removes variables that contain an address.
+// valid address or an installation, they stay unknown.
 func (n *Enricher) Enrich(e *event.Event, src event.Source) {
-	RemoveAddresses(e, src.Addr)
 	addr := src.Addr.Unmap().WithZone("")
 	if addr.IsValid() || src.Installation != "" {
 		n.setPseudonyms(e, addr, src)
 	}
+
+	// The recorder erases variables, but would come too late for an undeclared one whose value is also in other texts.
+	if telemetry.Concerns(e) {
+		n.Erase(e)
+	}
+	n.judge.Load().HideErased(e, src.Unrecorded)
+
 	if !addr.IsValid() {
 		return
 	}
@@ -92,7 +98,6 @@ func (n *Enricher) setPseudonyms(e *event.Event, addr netip.Addr, src event.Sour
 	case src.Installation != "":
 		e.SourceID = h.sum(appendInstallationID(key.prefix(h, 'd', e.Time), e.PackageID, src.Installation))
 		e.EndpointID = e.SourceID
-		e.UniqueID = strings.ReplaceAll(e.UniqueID, src.Installation, event.FormatID(e.SourceID))
 	case e.Type == event.UpdateCheck:
 		e.SourceID = h.sum(appendInstallation(key.prefix(h, 'i', e.Time), addr, e))
 		e.EndpointID = h.sum(appendEndpoint(key.prefix(h, 'e', e.Time), addr))

@@ -215,32 +215,6 @@ func BenchmarkEnrich(b *testing.B) {
 	})
 }
 
-func TestVariablesWithTheAddressAreRemoved(t *testing.T) {
-	n := enricher(t)
-	vars := []event.Variable{
-		{Name: "build", Value: "198.51.100.7"},
-		{Name: "client", Value: "198.51.100.7:4711"},
-		{Name: "remote_addr", Value: "203.0.113.1"},
-		{Name: "X-Forwarded-For", Value: " 203.0.113.1"},
-		{Name: "ip", Value: "2001:db8::1"},
-		{Name: "version", Value: "1.2.3.4"},
-		{Name: "zip", Value: "28195"},
-		{Name: "server", Value: "192.0.2.1"},
-		{Name: "peer", Value: "::ffff:198.51.100.7"},
-		{Name: "ClientIP", Value: "::1"},
-	}
-	e := event.Event{Variables: vars}
-	n.Enrich(&e, source("::ffff:198.51.100.7"))
-	if len(e.Variables) != 2 || e.Variables[0].Name != "version" || e.Variables[1].Name != "zip" {
-		t.Errorf("got %v, want only version and zip", e.Variables)
-	}
-	e = event.Event{Variables: vars[2:6]}
-	n.Enrich(&e, source(""))
-	if len(e.Variables) != 1 || vars[2].Name != "remote_addr" {
-		t.Errorf("without an address of the client: got %v of %v, want only version", e.Variables, vars)
-	}
-}
-
 func TestHashersKeepNoAddress(t *testing.T) {
 	h := newKey(NewSalt(), time.Now()).hashes.New().(*hasher)
 	if h.sum([]byte{192, 0, 2, 1}); slices.ContainsFunc(h.data, func(b byte) bool { return b != 0 }) {
@@ -252,7 +226,7 @@ func TestInstallationsHaveOnePseudonymPerPackageAndMonth(t *testing.T) {
 	n := enricher(t)
 	now := time.Now()
 	enriched := func(packageID, installation, addr string, at time.Time) event.Event {
-		e := event.Event{PackageID: packageID, Time: at, UniqueID: installation + "-17"}
+		e := event.Event{PackageID: packageID, Time: at}
 		src := event.Source{Installation: installation}
 		src.Addr, _ = netip.ParseAddr(addr) // an imported line may have none
 		n.Enrich(&e, src)
@@ -262,9 +236,6 @@ func TestInstallationsHaveOnePseudonymPerPackageAndMonth(t *testing.T) {
 	first := enriched("p1", "secret-one", "192.0.2.1", now)
 	if first.SourceID == [16]byte{} || first.EndpointID != first.SourceID {
 		t.Errorf("source %x and endpoint %x should be one pseudonym", first.SourceID, first.EndpointID)
-	}
-	if want := event.FormatID(first.SourceID) + "-17"; first.UniqueID != want {
-		t.Errorf("the unique ID is %q, want %q", first.UniqueID, want)
 	}
 
 	for name, test := range map[string]struct {

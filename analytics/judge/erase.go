@@ -7,6 +7,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/privacy"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/table/template"
 )
@@ -46,6 +47,21 @@ func (r *Rules) Erase(e *event.Event) {
 			e.Path = x.pathWithout(e, value)
 			x.clearColumns(e, value)
 			e.Referer, e.Page = variables.WithoutParameter(e.Referer, value), variables.WithoutParameter(e.Page, value)
+			privacy.HideValue(e, x.Variable, value)
+		}
+	}
+}
+
+// HideErased hides the values of erased variables that a request had, but that its event doesn't record.
+func (r *Rules) HideErased(e *event.Event, sent []event.Variable) {
+	if r == nil {
+		return
+	}
+
+	for _, v := range sent {
+		isErased := slices.ContainsFunc(r.erasures[e.PackageID], func(x erasure) bool { return x.Variable == v.Name })
+		if isErased && e.Variable(v.Name) == "" {
+			privacy.HideValue(e, v.Name, v.Value)
 		}
 	}
 }

@@ -231,4 +231,7 @@ type Source struct {
 	// Installation is the ID that a program has sent, or "". If there is one, the event gets its pseudonym as both SourceID
 	// and EndpointID. Reports know such events by that, and nothing links the installation to an address.
 	Installation string
+
+	// Unrecorded has variables of the request that the event may lack. If one is erased, its value must still leave the other texts.
+	Unrecorded []Variable
 }

@@ -2,10 +2,10 @@ package transfer
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -16,27 +16,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/event/useragent"
-	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
-	"github.com/tallygate/tallygate/routing/source"
 )
-
-// Maximum lengths of an event's columns in bytes, as on the gateway.
-const (
-	maxUserAgent = 1024
-	maxDomain    = 253
-	maxType      = 64
-)
-
-// importLimits are the limits of a line. Events may have any time in the past.
-func importLimits() collect.Limits {
-	l := collect.DefaultLimits()
-	l.Bytes, l.Objects = imports.MaxRecord, 2
-	l.Past = 200 * 365 * 24 * time.Hour
-	return l
-}
 
 // lines decodes lines of JSON to events. It implements [imports.Decoder] for one body, and is not safe for
 // concurrent use.
@@ -50,8 +32,16 @@ type lines struct {
 	overrides map[string]string
 	found     map[string]artifact // by the IDs and names in lines; at most maxFound
 
-	requests routing.ImportedRequests
+	builder  *routing.Builder
 	exported *rows // decodes lines of an export; nil until there is one
+}
+
+func (h *Handler) newLines(owner string, to artifact) *lines {
+	return &lines{
+		h: h, owner: owner, to: to,
+		limits:  collect.ImportLimits(imports.MaxRecord),
+		builder: routing.NewBuilder(h.opts.Clients, h.opts.Enricher),
+	}
 }
 
 // maxFound is the maximum number of cached artifacts for one body.
@@ -92,8 +82,10 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 	if line = element(line); len(line) == 0 {
 		return nil, imports.Skip
 	}
+
+	l.refresh()
 	now := l.h.opts.Now()
-	objects, fault := collect.Parse(line, nil, l.limits, now)
+	objects, fault := l.parse(line, now)
 	if fault != nil || len(objects) != 1 {
 		// With its variables, a row of our own exports can have more keys than an event.
 		if r := l.exportedRow(line); r != nil && r.own && json.Valid(line) {
@@ -101,6 +93,7 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 		}
 		return nil, undecodable(noObject(line, len(objects), fault))
 	}
+
 	o := &objects[0]
 	if o.Time.IsZero() {
 		if r := l.exportedRow(line); r != nil {
@@ -114,34 +107,46 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 	if problem := optedOut(append(o.Headers["Dnt"], o.Headers["Sec-Gpc"]...)...); problem != nil {
 		return nil, problem
 	}
-	l.refresh()
+
 	to, rest, problem := l.artifact(o.Variables)
 	if problem != nil {
 		return nil, problem
 	}
+	o.Variables = rest
+
 	e := l.event(to, now)
-	e.Time, e.UniqueID = o.Time, o.UniqueID
-	if o.Type != "" {
-		e.Type = event.Cut(o.Type, maxType)
-		if e.PackageType != string(catalog.Event) {
-			e.Type = event.KnownType(e.Type)
-		}
-	}
-	e.Referer = variables.Referer(cmp.Or(o.Referrer, o.Headers.Get("Referer")))
-	e.UserAgent = event.Cut(cmp.Or(o.UserAgent, o.Headers.Get("User-Agent")), maxUserAgent)
-	if o.Domain != "" {
-		e.Domain = cmp.Or(source.Host(o.Domain), event.Cut(o.Domain, maxDomain))
-	}
-	var set variables.Set
-	for _, v := range rest {
-		set.Add(v.Name, v.Value)
-	}
-	installation := l.complete(e, &set)
-	if o.Version != "" {
-		e.Version = event.Cut(o.Version, variables.MaxValue)
-	}
-	l.enrich(e, event.Source{Addr: o.RemoteAddress, Header: o.Headers, Installation: installation})
+	l.builder.Build(e, o, l.entrance(e))
 	return e, nil
+}
+
+// parse parses a line. As on the gateway, the variables that its package doesn't record can't make it too large.
+func (l *lines) parse(line []byte, now time.Time) ([]collect.Object, *collect.Fault) {
+	objects, fault := collect.Parse(line, nil, l.limits, now)
+	if fault == nil || fault.Status != http.StatusRequestEntityTooLarge {
+		return objects, fault
+	}
+
+	// Only the line may name its package.
+	limits := l.limits
+	limits.Needs = func(name string) bool { return name == "$package" }
+	named, _ := collect.Parse(line, nil, limits, now)
+	if len(named) == 0 {
+		return objects, fault
+	}
+
+	to, _, _ := l.artifact(named[0].Variables)
+	needs := telemetry.Needs(to.pkg, l.overrides)
+	if needs == nil {
+		return objects, fault
+	}
+
+	limits.Needs = func(name string) bool { return name == "$package" || needs(name) }
+	return collect.Parse(line, nil, limits, now)
+}
+
+// entrance returns that of an imported event.
+func (l *lines) entrance(e *event.Event) routing.Entrance {
+	return routing.Entrance{Package: l.view.Package(e.PackageID), Overrides: l.overrides, Trusted: true}
 }
 
 // exportedRow returns the decoder of a line that has the columns of an events export: those of the API
@@ -180,13 +185,12 @@ func (l *lines) Summary() []imports.Log {
 // have: these are the values of Do Not Track and Global Privacy Control.
 func optedOut(values ...string) *imports.Log {
 	for _, v := range values {
-		switch strings.ToLower(strings.TrimSpace(v)) { // spreadsheets translate true and false
-		case "", "0", "f", "false", "n", "no", "off", "falsch", "nein", "faux", "falso":
-		case "1", "t", "true", "y", "yes", "on", "wahr", "ja", "vrai", "verdadero", "vero":
+		switch out, known := collect.ReadOptOut(v); {
+		case out:
 			l := undecodable("skipped because the client asked not to be tracked")
 			l.Class = imports.Warning
 			return l
-		default:
+		case !known: // unlike a request, a file can be corrected
 			return undecodable("Do Not Track (DNT) must be true or false")
 		}
 	}
@@ -275,38 +279,4 @@ func (l *lines) event(to artifact, now time.Time) *event.Event {
 	e := &event.Event{ID: event.NewID(now), Node: l.h.opts.Node, Region: l.h.opts.Region}
 	to.mark(e, l.view)
 	return e
-}
-
-// complete recognizes the client, and fills columns from variables. It returns the ID of an installation, which it has
-// removed from the event.
-func (l *lines) complete(e *event.Event, set *variables.Set) (installation string) {
-	var c useragent.Client
-	if l.h.opts.Clients != nil && e.UserAgent != "" {
-		c = l.h.opts.Clients.Recognize(e.UserAgent)
-		e.Client, e.ClientVersion, e.ClientClass = c.Name, c.Version, string(c.Class)
-		e.Platform, e.Arch, e.Bot = c.Platform, c.Arch, c.Bot
-		for _, v := range c.Extra {
-			set.Add(v.Name, v.Value)
-		}
-	}
-	e.Variables = set.List()
-	if len(e.Variables) > 0 {
-		variables.Fill(e, l.overrides)
-	}
-	e.Page = cmp.Or(e.Page, e.Referer)
-
-	installation = telemetry.Apply(e, l.view.Package(e.PackageID), c)
-	e.SetCountable(nil, nil)
-	return installation
-}
-
-// enrich adds data about the address, and applies the rules for the request's headers. The address isn't used afterwards.
-func (l *lines) enrich(e *event.Event, src event.Source) {
-	if l.h.opts.Enricher != nil {
-		l.h.opts.Enricher.Enrich(e, src)
-	}
-	if len(src.Header) > 0 {
-		l.requests.Count(e, src.Header)
-	}
-	e.Sender = useragent.Sender(e)
 }

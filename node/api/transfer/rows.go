@@ -17,14 +17,16 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/privacy"
 	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/protocol/collect"
 )
 
 // rows decodes the rows of a table: an events export of the hosted service or of Tallygate, or
@@ -197,18 +199,35 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 	}
 
 	r.decoded = true
-	e, installation := r.row(to, id, when)
+	e := r.row(to, id, when)
 	if r.own {
 		r.keepOwnColumns(e)
-	}
-	enrich.RemoveAddresses(e, netip.Addr{})
-	if installation != "" {
-		r.lines.enrich(e, event.Source{Installation: installation})
 	}
 	if e.NetworkType != "" || e.Company != "" {
 		e.NetworkSource = event.FromImport
 	}
+
+	client := privacy.Client{Others: r.addresses(), Vetted: r.own && r.get("origin_id") != ""}
+	r.lines.builder.Protect(e, r.lines.entrance(e).Package, client)
 	return e, nil
+}
+
+// addresses returns those in the columns of the current row that aren't stored as they are. One may be the client's.
+func (r *rows) addresses() (list []netip.Addr) {
+	values := []string{r.get("origin_id"), r.get("endpoint_id")}
+	for _, i := range r.unknown {
+		if i < len(r.fields) {
+			values = append(values, strings.TrimSpace(r.fields[i]))
+		}
+	}
+
+	for _, value := range values {
+		addr, err := netip.ParseAddr(value)
+		if err == nil && value != r.get("version") {
+			list = append(list, addr)
+		}
+	}
+	return list
 }
 
 // Patterns of long numbers, and of versions such as 1.10 and 1-2, after English and German spreadsheets have changed them.
@@ -257,28 +276,28 @@ func (r *rows) belongs(pkg, px string) (artifact, *imports.Log) {
 	return to, problem
 }
 
-// row returns a new event for a row, and the ID of its installation.
-func (r *rows) row(to artifact, id string, when time.Time) (e *event.Event, installation string) {
-	e = r.lines.event(to, r.lines.h.opts.Now())
+// row returns a new event for a row.
+func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
+	e := r.lines.event(to, r.lines.h.opts.Now())
 	if u, err := uuid.Parse(id); err == nil && u != uuid.Nil {
 		e.ID = u // events exported from Tallygate keep their IDs
 	}
-	e.UniqueID = event.RowPrefix + id
-	e.Time = when
-	if kind := r.get("type"); kind != "" {
-		e.Type = event.Cut(kind, maxType)
-	}
-	e.Referer = variables.Referer(r.get("referer"))
-	e.UserAgent = event.Cut(r.get("user_agent"), maxUserAgent)
 
 	set := r.variables()
-	installation = r.lines.complete(e, &set)
-	if v := r.get("version"); v != "" {
-		if decimalComma.MatchString(v) {
-			v = decimalPoint(v)
-		}
-		e.Version = event.Cut(v, variables.MaxValue)
+	o := collect.Object{
+		UniqueID:  event.RowPrefix + id,
+		Time:      when,
+		Version:   r.get("version"),
+		Referrer:  r.get("referer"),
+		UserAgent: r.get("user_agent"),
+		Variables: set.List(),
 	}
+	if decimalComma.MatchString(o.Version) {
+		o.Version = decimalPoint(o.Version)
+	}
+
+	e.Type = cmp.Or(event.Cut(r.get("type"), collect.MaxType), e.Type) // an export has the types as they were stored
+	r.lines.builder.Describe(e, &o, r.lines.entrance(e))
 	if p := r.get("platform"); p != "" {
 		variables.SetPlatform(e, p)
 	}
@@ -297,10 +316,10 @@ func (r *rows) row(to artifact, id string, when time.Time) (e *event.Event, inst
 	e.NetworkType = cmp.Or(geo.NetworkType(r.get("origin_connection_type")), event.Cut(r.get("origin_connection_type"), 64))
 	e.NetworkOwner = event.Cut(r.get("origin_company"), 256)
 	if e.NetworkType != geo.Hosting && e.NetworkType != geo.ISP {
-		e.Company, e.CompanyDomain = e.NetworkOwner, event.Cut(r.get("origin_domain"), maxDomain)
+		e.Company, e.CompanyDomain = e.NetworkOwner, event.Cut(r.get("origin_domain"), routing.MaxDomain)
 		e.Confidence = event.Cut(decimalPoint(r.get("confidence")), 32)
 	}
-	return e, installation
+	return e
 }
 
 // isoCountry maps common codes that aren't those of ISO 3166-1.

@@ -39,7 +39,7 @@ type upload struct {
 
 // newUpload returns the reader of a body. It only uses the headers for the character encoding and for parts.
 func (h *Handler) newUpload(header http.Header, body io.Reader, owner string, to artifact) (*upload, error) {
-	u := &upload{from: body, lines: &lines{h: h, owner: owner, to: to, limits: importLimits()}}
+	u := &upload{from: body, lines: h.newLines(owner, to)}
 	switch strings.ToLower(strings.TrimSpace(header.Get("Content-Encoding"))) {
 	case "", "identity", "zstd":
 	case "gzip", "x-gzip":

@@ -4,13 +4,13 @@ import "testing"
 
 func TestWithoutClickIDs(t *testing.T) {
 	for url, want := range map[string]string{
-		"https://acme.test/guide":                                      "https://acme.test/guide",
-		"https://acme.test/guide?fbclid=IwAR1":                         "https://acme.test/guide",
-		"https://acme.test/guide?gclid=a&page=2&MSCLKID=b#install":     "https://acme.test/guide?page=2#install",
-		"https://acme.test/guide?utm_source=news&q=a%20b&mc_eid=12":    "https://acme.test/guide?utm_source=news&q=a%20b",
-		"https://acme.test/guide?_bhlid=3f&__s=x1&page=2":              "https://acme.test/guide?page=2",
-		"https://acme.test/guide?x=gclid&flag":                         "https://acme.test/guide?x=gclid&flag",
-		"https://acme.test/guide?#fbclid=in-a-fragment-that-is-no-ref": "https://acme.test/guide?#fbclid=in-a-fragment-that-is-no-ref",
+		"https://acme.test/guide":                                    "https://acme.test/guide",
+		"https://acme.test/guide?fbclid=IwAR1":                       "https://acme.test/guide",
+		"https://acme.test/guide?gclid=a&page=2&MSCLKID=b#install":   "https://acme.test/guide?page=2#install",
+		"https://acme.test/guide?utm_source=news&q=a%20b&mc_eid=12":  "https://acme.test/guide?utm_source=news&q=a%20b",
+		"https://acme.test/guide?_bhlid=3f&__s=x1&page=2":            "https://acme.test/guide?page=2",
+		"https://acme.test/guide?x=gclid&flag":                       "https://acme.test/guide?x=gclid&flag",
+		"https://acme.test/guide?#part=in-a-fragment-that-is-no-ref": "https://acme.test/guide?#part=in-a-fragment-that-is-no-ref",
 		"": "",
 	} {
 		if got := WithoutClickIDs(url); got != want {

@@ -4,7 +4,6 @@ package variables
 
 import (
 	"cmp"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -49,7 +48,7 @@ func (s *Set) Grow(n int) {
 // captured from the path before those from the query. Empty names are ignored; empty values are
 // kept, because the client did send the name.
 func (s *Set) Add(name, value string) {
-	if name == "" || clickIDs[strings.ToLower(name)] {
+	if name == "" || isClickID(name) {
 		return
 	}
 	if len(name) > MaxName || len(s.list) >= MaxCount {
@@ -179,75 +178,6 @@ func SetPlatform(e *event.Event, name string) {
 	}
 	e.Arch = cmp.Or(arch, e.Arch)
 }
-
-// clickIDs are query parameters by which advertisers, newsletters and trackers mark a
-// single click or reader. They identify people, and make one page look like many, so they
-// are not recorded.
-var clickIDs = map[string]bool{
-	"fbclid": true, "igsh": true, "igshid": true, // Meta
-	"gclid": true, "gclsrc": true, "dclid": true, "gbraid": true, "wbraid": true, "_gl": true, "srsltid": true, // Google
-	"msclkid": true, "cvid": true, // Microsoft
-	"twclid": true, "ttclid": true, "li_fat_id": true, "epik": true, "sccid": true, "rdt_cid": true, // X, TikTok, LinkedIn, Pinterest, Snapchat, Reddit
-	"yclid": true, "ysclid": true, "_openstat": true, // Yandex
-	"mc_eid": true, "mkt_tok": true, "vero_id": true, "vero_conv": true, "_kx": true, "ml_subscriber": true, "ml_subscriber_hash": true, // newsletters
-	"__s": true, "_bhlid": true, "ck_subscriber_id": true, "bsft_uid": true, "bsft_clkid": true, "dm_i": true, "elqtrackid": true, // newsletters, too
-	"_hsenc": true, "_hsmi": true, "__hssc": true, "__hstc": true, "__hsfp": true, "hsctatracking": true, // HubSpot
-	"oly_anon_id": true, "oly_enc_id": true, "rb_clickid": true, "s_cid": true, "wickedid": true, "irclickid": true, "ef_id": true,
-	"_branch_match_id": true, "cjevent": true, "mibextid": true, "qclid": true, "tblci": true, "unicorn_click_id": true,
-}
-
-// WithoutClickIDs removes the identifiers of clicks from the query of a URL, and leaves
-// the rest as it was written.
-func WithoutClickIDs(address string) string {
-	base, query, found := strings.Cut(address, "?")
-	if !found || !strings.Contains(query, "=") {
-		return address
-	}
-	query, fragment, hasFragment := strings.Cut(query, "#")
-	kept, removed := make([]string, 0, 8), false
-	for part := range strings.SplitSeq(query, "&") {
-		if name, _, _ := strings.Cut(part, "="); clickIDs[strings.ToLower(name)] {
-			removed = true
-		} else {
-			kept = append(kept, part)
-		}
-	}
-	if !removed {
-		return address
-	}
-	if len(kept) > 0 {
-		base += "?" + strings.Join(kept, "&")
-	}
-	if hasFragment {
-		base += "#" + fragment
-	}
-	return base
-}
-
-// WithoutParameter removes the parameters with a value from the query of a URL. A page that has an e-mail address in its own
-// URL often passes it on.
-func WithoutParameter(address, value string) string {
-	page, query, found := strings.Cut(address, "?")
-	if !found {
-		return address
-	}
-
-	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
-		_, written, _ := strings.Cut(parameter, "=")
-		plain, _ := url.QueryUnescape(written)
-		return written == value || plain == value
-	})
-	if len(kept) == 0 {
-		return page
-	}
-	return page + "?" + strings.Join(kept, "&")
-}
-
-// maxReferer is the length of the longest recorded referrer, in bytes.
-const maxReferer = 2048
-
-// Referer returns a referrer in the form in which it is recorded.
-func Referer(s string) string { return event.Cut(WithoutClickIDs(s), maxReferer) }
 
 // HasShape reports whether [Shape] can rate values of a variable with this name.
 func HasShape(name string) bool {

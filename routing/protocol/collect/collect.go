@@ -1,5 +1,5 @@
 // Package collect reads collected events: a request's body with one or more JSON objects,
-// concatenated, newline-separated or in an array, each of which becomes one event. Nested
+// concatenated, newline-separated or in an array, each of which becomes one event, or with a form. Nested
 // values are flattened with dots. The properties $version, $type, $remote_address, $user_agent,
 // $domain, $referrer, $headers, $time and $unique_id of an object describe the event itself.
 //
@@ -88,6 +88,14 @@ type Object struct {
 	// token or a trusted proxy's address, and never store them.
 	RemoteAddress netip.Addr
 	Headers       http.Header
+}
+
+// ImportLimits returns the limits of an imported line of some size. Its event may have any time in the past.
+func ImportLimits(bytes int) Limits {
+	l := DefaultLimits()
+	l.Bytes, l.Objects = bytes, 2 // a second one is reported as such
+	l.Past = 200 * 365 * 24 * time.Hour
+	return l
 }
 
 // Fault is the first error in a body.

@@ -18,7 +18,7 @@ import (
 
 // Limits of single properties, in bytes.
 const (
-	maxType     = 64
+	MaxType     = 64
 	maxUniqueID = 256
 )
 

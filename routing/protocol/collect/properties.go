@@ -19,7 +19,7 @@ func (p *parser) eventProperty(name string) (known bool, f *Fault) {
 	case "$version":
 		p.object.Version, f = p.property(variables.MaxValue)
 	case "$type":
-		p.object.Type, f = p.property(maxType)
+		p.object.Type, f = p.property(MaxType)
 	case "$user_agent":
 		p.object.UserAgent, f = p.property(variables.MaxValue)
 	case "$domain":

@@ -32,7 +32,7 @@ func RecognizeProgram(e *event.Event, p *catalog.Package, client useragent.Clien
 // isOwnProgram reports whether program is that of the package. Real monitors and crawlers also request its URLs, but have
 // other names, and know nothing about an installation.
 func isOwnProgram(e *event.Event, p *catalog.Package, program, client useragent.Client) bool {
-	if isNamedLike(p, program.Name) || installationOf(e, p.Telemetry) != "" {
+	if isNamedLike(p, program.Name) || Installation(e, p.Telemetry) != "" {
 		return true
 	}
 

@@ -1,4 +1,4 @@
-package enrich
+package privacy
 
 import (
 	"net/netip"
@@ -7,18 +7,29 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// RemoveAddresses removes the variables that contain an IP address. Any address may be a client's: logs store it
-// under any name, in lists of proxies and within whole lines. client is the known address of the client, and may be invalid.
+// dropVariablesWithAddresses removes the variables that contain an IP address. Any address may be a client's: logs store it
+// under any name, in lists of proxies and within whole lines.
 //
 // A version such as 1.2.3.4 looks like an address. It stays where it is clearly a version, unless it is the client's address.
-func RemoveAddresses(e *event.Event, client netip.Addr) {
-	client = client.Unmap().WithZone("")
-	hasAddress := func(v event.Variable) bool { return containsAddress(v, e.Version, client) }
-	if slices.ContainsFunc(e.Variables, hasAddress) {
-		e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), hasAddress)
+// It also stays in a declared variable, if the client's address is known to be another.
+func dropVariablesWithAddresses(e *event.Event, t *catalog.Telemetry, c Client) {
+	client := c.Addr.Unmap().WithZone("")
+	knowsClient := client.IsValid() || c.Vetted
+
+	dropVariables(e, func(v event.Variable) bool {
+		expected := knowsClient && t != nil && slices.Contains(t.Variables, v.Name)
+		return containsAddress(v, e.Version, expected, client)
+	})
+}
+
+// dropVariables doesn't change the list itself, which copies of the event may share.
+func dropVariables(e *event.Event, drop func(event.Variable) bool) {
+	if slices.ContainsFunc(e.Variables, drop) {
+		e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), drop)
 	}
 }
 
@@ -34,8 +45,9 @@ var (
 	afterVersion  = regexp.MustCompile(`^[-_+.]?[[:alpha:]]`)
 )
 
-// containsAddress reports whether a variable has an address. version is that of its event.
-func containsAddress(v event.Variable, version string, client netip.Addr) bool {
+// containsAddress reports whether a variable has an address. version is that of its event. If the variable is
+// expected, four numbers in it are a version.
+func containsAddress(v event.Variable, version string, expected bool, client netip.Addr) bool {
 	text := v.Value
 	if strings.Contains(text, "%") {
 		if plain, err := url.PathUnescape(text); err == nil {
@@ -58,7 +70,7 @@ func containsAddress(v event.Variable, version string, client netip.Addr) bool {
 
 		before, after := text[max(at[0]-2, 0):at[0]], text[at[1]:]
 		isInName := beforeVersion.MatchString(before) || afterVersion.MatchString(after)
-		isVersion := addr.Is4() && (found == version || v.Value == version || versionName.MatchString(v.Name))
+		isVersion := addr.Is4() && (expected || found == version || v.Value == version || versionName.MatchString(v.Name))
 		if !isInName && !isVersion {
 			return true
 		}

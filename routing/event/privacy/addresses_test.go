@@ -1,4 +1,4 @@
-package enrich
+package privacy
 
 import (
 	"net/netip"
@@ -43,7 +43,7 @@ func TestNoVariableKeepsAnAddress(t *testing.T) {
 		{"type", "std::vector, Cafe::Add, a1::bar", kept},
 	} {
 		e := &event.Event{Version: "7.7.7.7", Variables: []event.Variable{{Name: test.name, Value: test.value}, {Name: "other", Value: "x"}}}
-		RemoveAddresses(e, netip.MustParseAddr("::ffff:192.0.2.1"))
+		Apply(e, nil, Client{Source: event.Source{Addr: netip.MustParseAddr("::ffff:192.0.2.1")}})
 		if got := len(e.Variables) == 1; got != test.want || e.Variable("other") != "x" {
 			t.Errorf("%s=%s: %v are left", test.name, test.value, e.Variables)
 		}

@@ -1,0 +1,141 @@
+package privacy
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
+)
+
+// shortestHidden is the length from which a value is looked for in other texts. A shorter one, such as 7, is in them by chance.
+const shortestHidden = 8
+
+// HideValue replaces the value of a variable by {name} in all texts of an event, unless it is short.
+func HideValue(e *event.Event, name, value string) {
+	value = strings.TrimSpace(value)
+	if len(value) >= shortestHidden {
+		secret{value: normalized(value), placeholder: "{" + name + "}"}.hideIn(e)
+	}
+}
+
+// secret is a text that must not be stored: in any case of its letters, and however often a URL has escaped it.
+type secret struct {
+	value       string // normalized, and not empty
+	placeholder string
+
+	// digits are the characters that make it a part of a longer number if they are next to it.
+	digits string
+}
+
+// hideIn replaces the secret in an event. A new column is covered unless [keepOurTexts] names it.
+func (s secret) hideIn(e *event.Event) {
+	before := *e
+	e.Variables = slices.Clone(e.Variables)
+	e.ReplaceTexts(s.replaceIn)
+	keepOurTexts(e, &before)
+
+	if e.UniqueID != before.UniqueID { // events that differ only by the secret must stay apart
+		e.UniqueID = event.HashedID(before.UniqueID)
+	}
+	if !slices.Equal(e.Variables, before.Variables) { // their names must stay sorted and distinct
+		var set variables.Set
+		set.AddAll(e.Variables)
+		e.Variables = set.List()
+	}
+}
+
+// keepOurTexts restores the texts that no client has written, and those that decide what counts. The erased value
+// "business" is also a type of network.
+func keepOurTexts(e, before *event.Event) {
+	e.Owner, e.PackageID, e.Package, e.PackageType = before.Owner, before.PackageID, before.Package, before.PackageType
+	e.PixelID, e.Pixel, e.Node, e.Region = before.PixelID, before.Pixel, before.Node, before.Region
+	e.ClientClass, e.Sender, e.Uncounted, e.Exclusion = before.ClientClass, before.Sender, before.Uncounted, before.Exclusion
+	e.NetworkType, e.NetworkSource, e.ImportID, e.Imported = before.NetworkType, before.NetworkSource, before.ImportID, before.Imported
+
+	if isLookedUp := before.NetworkSource != "" && before.NetworkSource != event.FromImport; isLookedUp {
+		e.State, e.City = before.State, before.City
+		e.NetworkOwner, e.Company, e.CompanyDomain = before.NetworkOwner, before.Company, before.CompanyDomain
+	}
+
+	for _, known := range event.TypeNames {
+		if before.Type == known {
+			e.Type = known
+		}
+	}
+	if e.Type == event.ManifestFetch { // the requests of a pull are joined by it
+		e.Version = before.Version
+	}
+}
+
+func (s secret) isIn(text string) bool { return s.replaceIn(text) != text }
+
+func (s secret) replaceIn(text string) string {
+	if len(text) < len(s.value) {
+		return text
+	}
+
+	plain := normalized(text)
+	if !strings.Contains(plain, s.value) {
+		return text
+	}
+
+	var out strings.Builder
+	for {
+		before, after, found := strings.Cut(plain, s.value)
+		if !found {
+			return out.String() + text
+		}
+
+		start, end := writtenLength(text, len(before)), writtenLength(text, len(before)+len(s.value))
+		continuesNumber := strings.TrimRight(before, s.digits) != before || strings.TrimLeft(after, s.digits) != after
+		if continuesNumber {
+			out.WriteString(text[:end])
+		} else {
+			out.WriteString(text[:start] + s.placeholder)
+		}
+		text, plain = text[end:], after
+	}
+}
+
+// normalized returns a text in the form in which texts are compared.
+func normalized(text string) string {
+	var plain strings.Builder
+	plain.Grow(len(text))
+	for text != "" {
+		c, size := nextByte(text)
+		plain.WriteByte(c)
+		text = text[size:]
+	}
+	return plain.String()
+}
+
+// writtenLength returns how much of a text gives the first n bytes of its normalized form.
+func writtenLength(text string, n int) (length int) {
+	for range n {
+		_, size := nextByte(text[length:])
+		length += size
+	}
+	return length
+}
+
+// nextByte returns the first byte of a text's normalized form, and how long it is written: "@", "%40" and "%2540" are the same.
+func nextByte(text string) (c byte, size int) {
+	c, size = text[0], 1
+	for c == '%' && size+2 <= len(text) {
+		n, err := strconv.ParseUint(text[size:size+2], 16, 8)
+		if err != nil {
+			break
+		}
+		c, size = byte(n), size+2
+	}
+
+	switch {
+	case c == '+':
+		return ' ', size
+	case 'A' <= c && c <= 'Z':
+		return c + 'a' - 'A', size
+	}
+	return c, size
+}

@@ -1,0 +1,84 @@
+package privacy
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// hideAddress drops the variables that have a client's address, and replaces it in the other texts. addr may be invalid.
+func hideAddress(e *event.Event, addr netip.Addr) {
+	addr = addr.Unmap().WithZone("")
+	if !identifies(addr) || !mayMention(e, addr) {
+		return
+	}
+
+	digits := "0123456789"
+	if addr.Is6() {
+		digits += "abcdef"
+	}
+
+	for _, written := range spellings(addr) {
+		s := secret{value: written, placeholder: "{address}", digits: digits}
+		dropVariables(e, func(v event.Variable) bool { return s.isIn(v.Name) || s.isIn(v.Value) })
+		s.hideIn(e)
+	}
+}
+
+var localhost = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+
+// identifies reports whether an address tells a client from others. An anonymized log has 140.0.0.0, which is also in
+// Chrome/140.0.0.0.
+func identifies(addr netip.Addr) bool {
+	if !addr.IsValid() || addr.IsUnspecified() || addr == localhost || addr == netip.IPv6Loopback() {
+		return false
+	}
+
+	b := addr.As16()
+	return addr.Is6() || b[14] != 0 || b[15] != 0
+}
+
+// mayMention reports whether a text of an event has all numbers of an address. It spares most requests the search, and
+// doesn't allocate.
+func mayMention(e *event.Event, addr netip.Addr) (found bool) {
+	var buffer [len("ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff")]byte
+	written := addr.AppendTo(buffer[:0])
+
+	e.ReplaceTexts(func(text string) string {
+		found = found || len(text) >= len(written) && hasNumbersOf(text, written)
+		return text
+	})
+	return found
+}
+
+// hasNumbersOf reports whether a text has each run of decimal digits of an address. All spellings have these.
+func hasNumbersOf(text string, address []byte) bool {
+	start := 0
+	for i, c := range address {
+		if '0' <= c && c <= '9' {
+			continue
+		}
+		if !strings.Contains(text, string(address[start:i])) {
+			return false
+		}
+		start = i + 1
+	}
+	return strings.Contains(text, string(address[start:]))
+}
+
+// spellings returns the ways in which programs write an address. Names of hosts have it with hyphens.
+func spellings(addr netip.Addr) []string {
+	if addr.Is4() {
+		return []string{addr.String(), strings.ReplaceAll(addr.String(), ".", "-"), strings.ReplaceAll(addr.String(), ".", "_")}
+	}
+
+	var groups []string // as Java writes them
+	for group := range slices.Chunk(addr.AsSlice(), 2) {
+		groups = append(groups, strconv.FormatUint(uint64(binary.BigEndian.Uint16(group)), 16))
+	}
+	return []string{addr.String(), addr.StringExpanded(), strings.Join(groups, ":"), strings.ReplaceAll(addr.String(), ":", "-")}
+}

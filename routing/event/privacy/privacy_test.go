@@ -1,0 +1,90 @@
+package privacy
+
+import (
+	"net/netip"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+func TestOnlyTheClientsAddressLeavesAText(t *testing.T) {
+	for _, c := range []struct{ addr, text, want string }{
+		{"192.0.2.7", "/ip/192.0.2.7:80,192.0.2.7.", "/ip/{address}:80,{address}."},
+		{"192.0.2.7", "?next=%2Fa%253Fip%253D192%2E0%2e2.7%26b&for%20192.0.2.7", "?next=%2Fa%253Fip%253D{address}%26b&for%20{address}"},
+		{"::ffff:192.0.2.7", "host-192-0-2-7.example", "host-{address}.example"},
+		{"92.0.2.7", "192.0.2.7 92.0.2.77 92.0.2.7", "192.0.2.7 92.0.2.77 {address}"},
+		{"2001:db8::a", "[2001:DB8::A]:443 2001%3Adb8%3A%3Aa 2001:db8::ab", "[{address}]:443 {address} 2001:db8::ab"},
+		{"2001:db8::a", "2001:db8:0:0:0:0:0:a 2001:0db8:0000:0000:0000:0000:0000:000a", "{address} {address}"},
+		{"140.0.0.0", "Chrome/140.0.0.0", "Chrome/140.0.0.0"},
+		{"127.0.0.1", "http://127.0.0.1:4000/", "http://127.0.0.1:4000/"},
+	} {
+		e := event.Event{UserAgent: c.text}
+		Apply(&e, nil, Client{Source: event.Source{Addr: netip.MustParseAddr(c.addr)}})
+		if e.UserAgent != c.want {
+			t.Errorf("%s from %s: got %s, want %s", c.text, c.addr, e.UserAgent, c.want)
+		}
+	}
+}
+
+func TestHidingAValueChangesNoCount(t *testing.T) {
+	for value, e := range map[string]event.Event{
+		"download":   {Type: event.BinaryDownload, Package: "downloader"},
+		"2026.12.01": {Type: event.ManifestFetch, Version: "2026.12.01"},
+		"business":   {NetworkType: "business", Company: "Business Machines", NetworkSource: event.FromList},
+		"automation": {Sender: event.Automation, ClientClass: "automation"},
+		"seven-7":    {UserAgent: "seven-7"},
+	} {
+		got := e
+		HideValue(&got, "plan", value)
+		if !reflect.DeepEqual(got, e) {
+			t.Errorf("%s: got %+v, want %+v", value, got, e)
+		}
+	}
+}
+
+func TestADeclaredVariableKeepsFourNumbersThatAreNotTheClients(t *testing.T) {
+	declared := &catalog.Telemetry{Declared: true, Variables: []string{"runtime"}}
+	other, own := netip.MustParseAddr("192.0.2.7"), netip.MustParseAddr("8.0.4.1")
+
+	for name, c := range map[string]struct {
+		settings *catalog.Telemetry
+		client   Client
+		want     string
+	}{
+		"another address":    {declared, Client{Source: event.Source{Addr: other}}, "8.0.4.1"},
+		"our own export":     {declared, Client{Vetted: true}, "8.0.4.1"},
+		"its own address":    {declared, Client{Source: event.Source{Addr: own}}, ""},
+		"a claimed address":  {declared, Client{Source: event.Source{Addr: other}, Others: []netip.Addr{own}}, ""},
+		"an unknown address": {declared, Client{}, ""},
+		"no declaration":     {nil, Client{Source: event.Source{Addr: other}}, ""},
+	} {
+		e := event.Event{Variables: []event.Variable{{Name: "runtime", Value: "8.0.4.1"}}}
+		Apply(&e, c.settings, c.client)
+		if got := e.Variable("runtime"); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestVisitorIDsLeaveQueriesAndFragments(t *testing.T) {
+	e := event.Event{Referer: "https://a.example/?_ga=2.1&q=x#pk_vid=ab", Page: "/#/docs?ampDeviceId=1&tab=2&_ga_X1=GS"}
+	Apply(&e, nil, Client{})
+	if e.Referer != "https://a.example/?q=x" || e.Page != "/#/docs?tab=2" {
+		t.Errorf("got the referrer %s and the page %s", e.Referer, e.Page)
+	}
+}
+
+func FuzzHideValue(f *testing.F) {
+	f.Add("a%2", "Kim+1@example.org", "%25")
+	f.Fuzz(func(t *testing.T, before, value, after string) {
+		value = "<<<<" + value + ">>>>"
+		e := event.Event{Page: before + value + after}
+		HideValue(&e, "x", value)
+		if !strings.Contains(e.Page, "{x}") {
+			t.Errorf("%q is still in %q", value, e.Page)
+		}
+	})
+}

@@ -1,0 +1,94 @@
+package variables
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// clickIDs are query parameters by which advertisers, newsletters and trackers mark a
+// single click or reader. They identify people, and make one page look like many, so they
+// are not recorded.
+var clickIDs = map[string]bool{
+	"fbclid": true, "igsh": true, "igshid": true, // Meta
+	"gclid": true, "gclsrc": true, "dclid": true, "gbraid": true, "wbraid": true, "_gl": true, "srsltid": true, // Google
+	"msclkid": true, "cvid": true, // Microsoft
+	"twclid": true, "ttclid": true, "li_fat_id": true, "epik": true, "sccid": true, "rdt_cid": true, // X, TikTok, LinkedIn, Pinterest, Snapchat, Reddit
+	"yclid": true, "ysclid": true, "_openstat": true, // Yandex
+	"mc_eid": true, "mkt_tok": true, "vero_id": true, "vero_conv": true, "_kx": true, "ml_subscriber": true, "ml_subscriber_hash": true, // newsletters
+	"__s": true, "_bhlid": true, "ck_subscriber_id": true, "bsft_uid": true, "bsft_clkid": true, "dm_i": true, "elqtrackid": true, // newsletters, too
+	"_hsenc": true, "_hsmi": true, "__hssc": true, "__hstc": true, "__hsfp": true, "hsctatracking": true, // HubSpot
+	"oly_anon_id": true, "oly_enc_id": true, "rb_clickid": true, "s_cid": true, "wickedid": true, "irclickid": true, "ef_id": true,
+	"_branch_match_id": true, "cjevent": true, "mibextid": true, "qclid": true, "tblci": true, "unicorn_click_id": true,
+
+	// The analytics of a website pass a visitor's ID on to other domains. It lasts for years.
+	"_ga": true, "_gid": true, "_gac": true, "_gcl_au": true, "_gcl_aw": true, // Google
+	"__utma": true, "__utmb": true, "__utmc": true, "__utmk": true, "__utmv": true, "__utmx": true, "__utmz": true, // Google, before 2014
+	"pk_vid": true, "_pk_id": true, // Matomo
+	"ajs_aid": true, "ajs_uid": true, "ajs_anonymous_id": true, "ajs_user_id": true, // Segment and RudderStack
+	"ampdeviceid": true, "ampsessionid": true, "amp_device_id": true, // Amplitude
+	"adobe_mc": true, "adobe_aa_vid": true, "s_vi": true, "_sp": true, "ph_distinct_id": true, // Adobe, Snowplow, PostHog
+	"_fbp": true, "_fbc": true, "_uetvid": true, "_uetsid": true, "_ym_uid": true, "hubspotutk": true, // Meta, Microsoft, Yandex, HubSpot
+}
+
+func isClickID(name string) bool {
+	return clickIDs[strings.ToLower(name)] || strings.HasPrefix(name, "_ga_") // Google has one for each website
+}
+
+// WithoutClickIDs removes the identifiers of clicks from the query and the fragment of a URL, and leaves
+// the rest as it was written.
+func WithoutClickIDs(address string) string {
+	page, _, _ := strings.Cut(address, "#")
+	fragment := address[len(page):]
+
+	cleanPage := withoutClickIDsAfter("?", page)
+	cleanFragment := withoutClickIDsAfter("#", withoutClickIDsAfter("?", fragment))
+	if cleanPage == page && cleanFragment == fragment {
+		return address
+	}
+	return cleanPage + cleanFragment
+}
+
+// withoutClickIDsAfter removes them from the parameters that follow a separator.
+func withoutClickIDsAfter(separator, text string) string {
+	base, parameters, _ := strings.Cut(text, separator)
+	if !strings.Contains(parameters, "=") {
+		return text
+	}
+
+	kept, removed := make([]string, 0, 8), false
+	for part := range strings.SplitSeq(parameters, "&") {
+		if name, _, _ := strings.Cut(part, "="); isClickID(name) {
+			removed = true
+		} else {
+			kept = append(kept, part)
+		}
+	}
+
+	switch {
+	case !removed:
+		return text
+	case len(kept) == 0:
+		return base
+	}
+	return base + separator + strings.Join(kept, "&")
+}
+
+// WithoutParameter removes the parameters with a value from the query of a URL. A page that has an e-mail address in its own
+// URL often passes it on.
+func WithoutParameter(address, value string) string {
+	page, query, found := strings.Cut(address, "?")
+	if !found {
+		return address
+	}
+
+	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
+		_, written, _ := strings.Cut(parameter, "=")
+		plain, _ := url.QueryUnescape(written)
+		return written == value || plain == value
+	})
+	if len(kept) == 0 {
+		return page
+	}
+	return page + "?" + strings.Join(kept, "&")
+}

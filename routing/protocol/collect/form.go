@@ -1,0 +1,49 @@
+package collect
+
+import (
+	"bytes"
+	"encoding/json"
+	"mime"
+	"net/http"
+	"regexp"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/table/template"
+)
+
+// firstField matches the beginning of a form. curl and many libraries declare JSON as a form too.
+var firstField = regexp.MustCompile(`^[^\s"'{\[<=&\x{FEFF}][^\s"{=&]*=`)
+
+// Objects is [Parse] for the body of a request, which may also be a form. That is one object.
+func (b *Body) Objects(h http.Header, limits Limits, now time.Time) ([]Object, *Fault) {
+	if !firstField.Match(b.Bytes) || !declaresForm(h) {
+		return Parse(b.Bytes, b.Partial, limits, now)
+	}
+	if b.Partial != nil { // its last value may be cut
+		return nil, b.Partial
+	}
+
+	objects, fault := Parse(formAsJSON(b.Bytes), nil, limits, now)
+	if fault != nil {
+		fault.At = 0 // the client hasn't sent that text
+	}
+	return objects, fault
+}
+
+func declaresForm(h http.Header) bool {
+	mediaType, _, _ := mime.ParseMediaType(h.Get("Content-Type"))
+	return mediaType == "application/x-www-form-urlencoded"
+}
+
+// formAsJSON returns an object with the fields of a form, which are decoded like a query.
+func formAsJSON(form []byte) []byte {
+	var fields template.Subject
+	fields.Reset("", string(bytes.TrimRight(form, "\r\n")))
+
+	var members [][]byte
+	fields.Params(func(name, value string) {
+		member, _ := json.Marshal(map[string]string{name: value}) // strings can't fail
+		members = append(members, member[1:len(member)-1])
+	})
+	return []byte("{" + string(bytes.Join(members, []byte(","))) + "}")
+}
