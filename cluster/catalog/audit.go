@@ -500,13 +500,13 @@ func (p *people) read(e *AuditEntry) {
 // same reports whether the next owner of a name is the same people as the one that an entry deletes: one
 // of the last owners and admins has owned the next one. Operators are in many organizations, which they
 // create for others, so they only count if nobody else owns the next one.
-func (p *people) same(deleted *AuditEntry, nextID string) bool {
+func (p *people) same(deleted *AuditEntry, nextKind Kind, nextID string) bool {
 	before := []string{deleted.ID} // a user
 	if deleted.Kind == KindOrganization {
 		before = p.left[departure{deleted.ID, deleted.Version}]
 	}
 	after := map[string]bool{nextID: true}
-	if o := p.view.OrganizationByID(nextID); o != nil || p.owners[nextID] != nil {
+	if nextKind == KindOrganization {
 		after = maps.Clone(p.owners[nextID])
 		if after == nil {
 			after = map[string]bool{}

@@ -138,3 +138,17 @@ func TestOrphansAreContinuedOnlyIfTheMatchIsCertain(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOwnerWithoutMembersRegainsItsCountsEachTime(t *testing.T) {
+	s := NewStore()
+	mustApply(t, s, harbor, kiteOf("harbor"))
+	mustApply(t, s, deleting(KindPackage, "kite"))
+
+	for _, ids := range [][2]string{{"harbor-1", "harbor-2"}, {"harbor-2", "harbor-3"}} {
+		mustApply(t, s, deleting(KindOrganization, ids[0]))
+		mustApply(t, s, Op{Organization: &Organization{ID: ids[1], Name: "harbor"}})
+		if owner, _ := s.View().IDs().Deleted("kite"); owner != "harbor" {
+			t.Errorf("as %s: %s has the counts, want harbor", ids[1], owner)
+		}
+	}
+}

@@ -28,6 +28,7 @@ type IDs struct {
 // taking is the creation of an owner, or its renaming.
 type taking struct {
 	id      string // of the owner
+	kind    Kind
 	version uint64
 	time    time.Time
 }
@@ -80,7 +81,7 @@ func (v *View) IDs() *IDs {
 				next := takers[was.Name]
 				if e.Kind == KindUser && made.version == e.Version && made.name == was.Name { // a [Conversion]
 					heirs[e.ID] = made.id
-				} else if e.After == "" && next.id != "" && people.same(e, next.id) {
+				} else if e.After == "" && next.id != "" && people.same(e, next.kind, next.id) {
 					heirs[e.ID] = cmp.Or(heirs[next.id], next.id)
 				}
 				holder := cmp.Or(heirs[e.ID], e.ID)
@@ -93,7 +94,7 @@ func (v *View) IDs() *IDs {
 				}
 			}
 			if is.Name != "" {
-				takers[is.Name] = taking{e.ID, e.Version, e.Time}
+				takers[is.Name] = taking{e.ID, e.Kind, e.Version, e.Time}
 				holders[is.Name] = ""
 			}
 		case KindPackage, KindPixel:
