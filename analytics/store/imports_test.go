@@ -91,12 +91,12 @@ func TestMergeKeepsTheOriginalOfAnExportedEvent(t *testing.T) {
 
 func TestMergeKeepsALineOnceThatEachStoreHasImported(t *testing.T) {
 	midnight := time.Now().AddDate(0, 0, -2).Truncate(24 * time.Hour)
-	file := func(version string, lines int, step time.Duration) (events []*event.Event) {
+	file := func(mirror string, lines int, step time.Duration) (events []*event.Event) {
 		series := uuid.NewString()
 		for n := range lines {
 			events = append(events, &event.Event{
 				ID: event.NewID(time.Now()), Time: midnight.Add(time.Duration(n) * step), Type: event.BinaryDownload,
-				Owner: "acme", PackageID: "p", Version: version, Countable: true, UniqueID: event.LineID(series, int64(n+1)),
+				Owner: "acme", PackageID: "p", Variables: []event.Variable{{Name: "mirror", Value: mirror}}, Countable: true, UniqueID: event.LineID(series, int64(n+1)),
 			})
 		}
 		return events
@@ -107,8 +107,8 @@ func TestMergeKeepsALineOnceThatEachStoreHasImported(t *testing.T) {
 		want               string
 	}{
 		"the file has grown":     {ours: file("1", 3, time.Second), theirs: file("1", 5, time.Second), want: "5"},
-		"other requests":         {ours: file("1", 3, time.Second), theirs: file("2", 5, time.Second), want: "8"},
-		"dates without a time":   {ours: file("1", 3, 0), theirs: file("1", 5, 0), want: "8"},
+		"other variables":        {ours: file("1", 3, time.Second), theirs: file("2", 5, time.Second), want: "8"},
+		"whole hours":            {ours: file("1", 3, time.Hour), theirs: file("1", 5, time.Hour), want: "8"},
 		"a repetition by choice": {both: file("1", 3, time.Second), ours: file("1", 3, time.Second), want: "6"},
 	} {
 		t.Run(name, func(t *testing.T) {

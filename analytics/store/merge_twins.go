@@ -19,18 +19,24 @@ const exportedTwins = `SELECT i.rowid FROM events_raw i SEMI JOIN events_raw o
 
 // findTwinLines finds the lines that each of the two databases has under a series of its own, and puts the rows that were
 // received first into the table twin_lines of the copy. It takes two series for one file as an import does: see
-// [lookup.TellsFilesApart]. Variables aren't compared, because only one of the two may have erased some.
+// [lookup.TellsFilesApart]. Also, most of the lines that both have must agree. One may have erased some variables.
 var findTwinLines = `CREATE TABLE merged.twin_lines AS
-	WITH ours AS (` + linesIn("merged.surplus") + `),
-	theirs AS (FROM (` + linesIn("merged.events_raw") + `) SEMI JOIN ours USING (time, line)
-		ANTI JOIN events_all USING (time, incarnation, sequence, position))
-	SELECT unnest(least(o.place, t.place)) FROM ours o JOIN theirs t USING (time, line, request) WHERE o.series <> t.series
-	QUALIFY bool_or(o.time <> date_trunc('day', o.time)) OVER (PARTITION BY o.series, t.series)`
+	WITH ours AS NOT MATERIALIZED (` + linesIn("merged.surplus") + `),
+	theirs AS NOT MATERIALIZED (` + linesIn("merged.events_raw") + `),
+	bounds AS (SELECT series, min(line) AS low, max(line) AS high FROM (FROM ours UNION ALL FROM theirs) GROUP BY series),
+	only_theirs AS (FROM theirs SEMI JOIN ours USING (time, line) ANTI JOIN events_all USING (time, incarnation, sequence, position))
+	SELECT unnest(least(o.place, t.place))
+	FROM ours o JOIN only_theirs t USING (time, line, request) JOIN bounds a ON a.series = o.series JOIN bounds b ON b.series = t.series
+	WHERE o.series <> t.series AND (list_has_all(o.hashes, t.hashes) OR list_has_all(t.hashes, o.hashes))
+	WINDOW pair AS (PARTITION BY o.series, t.series)
+	QUALIFY bool_or(o.time <> date_trunc('hour', o.time)) OVER pair
+		AND 2 * count(*) OVER pair > least(a.high, b.high) - greatest(a.low, b.low) + 1`
 
 // linesIn returns a query for the rows of a table whose unique ID is an [event.LineID].
 func linesIn(table string) string {
 	return `SELECT time, incarnation, sequence, position, struct_pack(id, incarnation, sequence, position) AS place,
-			split_part(unique_id, ':', 1) AS series, split_part(unique_id, ':', 2) AS line,
+			split_part(unique_id, ':', 1) AS series, try_cast(split_part(unique_id, ':', 2) AS BIGINT) AS line,
+			coalesce([hash(v) FOR v IN map_entries(variables)], []) AS hashes,
 			hash(package_id, pixel_id, type, domain, version, platform, arch, user_agent, referer) AS request
 		FROM ` + table + ` WHERE regexp_full_match(unique_id, '[0-9a-f-]{36}:[0-9]+')`
 }

@@ -61,8 +61,8 @@ type Row struct {
 }
 
 // TellsFilesApart reports whether two lines with this time, the same number and the same request show that their files are
-// the same. A date alone doesn't: the files of two mirrors may differ only in addresses, which aren't stored.
-func TellsFilesApart(t time.Time) bool { return !t.Equal(t.Truncate(24 * time.Hour)) }
+// the same. A whole day or hour doesn't: the files of two mirrors may differ only in addresses, which aren't stored.
+func TellsFilesApart(t time.Time) bool { return !t.Equal(t.Truncate(time.Hour)) }
 
 // Period is a span of time, [From, To).
 type Period struct {
