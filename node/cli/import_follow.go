@@ -226,6 +226,10 @@ func (f *follower) sendLines(ctx context.Context, lines tail.Lines) error {
 		return err
 	}
 
+	if f.state != nil && hasForgottenLines(*f.state, i, lines.Text) {
+		f.warnOnce(imports.Log{Message: "warning: the cluster may have lost lines of this import, as in a restore; restart this command to send the files again"})
+	}
+
 	f.state = &i
 	f.warnOnce(imports.Log{Message: "new lines go to the import " + i.ID})
 	for _, l := range i.Errors {
@@ -236,6 +240,17 @@ func (f *follower) sendLines(ctx context.Context, lines tail.Lines) error {
 		f.warnOnce(l)
 	}
 	return nil
+}
+
+// hasForgottenLines reports whether an import has grown by less than the requests that were sent to it.
+func hasForgottenLines(before, after wire.Import, sent []byte) bool {
+	atLeast := before.Total
+	for line := range bytes.Lines(sent) {
+		if bytes.Contains(line, []byte("GET")) { // other lines may be comments, which aren't counted
+			atLeast++
+		}
+	}
+	return before.ID == after.ID && after.Total < atLeast
 }
 
 // columnsOf returns the line that names the columns of a log in the W3C's format, or nothing.

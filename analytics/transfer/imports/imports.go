@@ -223,6 +223,9 @@ type Request struct {
 	// Appends is the ID of an import that a stream adds its lines to, on any node. If that was undone, a new one begins.
 	Appends string `json:"-"`
 
+	// IsTransferred reports whether a package has another owner than Owner. It may be nil.
+	IsTransferred func(packageID string) bool `json:"-"`
+
 	// DryRun makes a stream store nothing.
 	DryRun bool `json:"-"`
 

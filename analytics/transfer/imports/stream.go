@@ -64,10 +64,21 @@ func (m *Manager) RunStream(ctx context.Context, q Request, body Stream) (Import
 	defer m.metrics.running.Dec()
 	err = r.importStream(first)
 	r.warnOfEvents()
+	r.warnOfTransfers()
 	if s, ok := body.(Summarizer); ok && err == nil {
 		r.addLogs(s.Summary())
 	}
 	return m.finish(r, err), err
+}
+
+// warnOfTransfers tells the follower of a log that no route of the owner matches the lines of a package any more.
+func (r *run) warnOfTransfers() {
+	for id, part := range r.tally.parts {
+		if r.q.IsTransferred != nil && r.q.IsTransferred(id) {
+			message := "the package " + cmp.Or(part.Package, id) + " has another owner, so its new lines are left out; import the log for that owner too"
+			r.addLog(Log{Type: Ignored, Class: Warning, Message: message})
+		}
+	}
 }
 
 // peeked is a stream whose first lines can be looked at.

@@ -108,7 +108,12 @@ func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *cata
 			fmt.Fprintln(checked, x.ID, x.Version)
 		}
 	}
+
 	q.Rules = judge.New(view)
+	q.IsTransferred = func(id string) bool {
+		p := view.Package(id)
+		return p != nil && p.Owner != q.Owner
+	}
 	if h.store() == nil {
 		return nil
 	}

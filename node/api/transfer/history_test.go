@@ -432,3 +432,14 @@ func TestImportsThatMightCountTwiceAreRefused(t *testing.T) {
 	expect("access log", http.StatusOK, "done")
 	env.expectCounted(2)
 }
+
+func TestTheFollowerOfALogHearsOfATransfer(t *testing.T) {
+	env := newTestEnv(t)
+	first := env.importBody(importPath, logLine(1, "1.0", 200), nil)
+	env.transferRocket("other")
+
+	next := env.importBody(importPath+"?"+wire.AppendParam+"="+first.ID, logLine(2, "1.0", 200), nil)
+	if got := fmt.Sprint(next.Warnings); !strings.Contains(got, "rocket has another owner") {
+		t.Errorf("got the warnings %s, want one about the transfer", got)
+	}
+}
