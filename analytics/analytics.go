@@ -217,7 +217,7 @@ func Open(o Options) (_ *Analytics, err error) {
 	writer := ingest.NewWriter(a.store, o.Logger)
 	a.services = append(a.services, service{"store", a.store.Serve}, service{"ingest writer", writer.Serve})
 	managed.Store, managed.Feed, managed.Metrics = writer, &a.feed, ingest.NewMetrics(o.Registerer)
-	if managed.Gaps, err = peers.OpenGaps(filepath.Join(storeDir, "gaps.json")); err != nil {
+	if managed.Gaps, err = peers.OpenGaps(filepath.Join(storeDir, peers.GapsFile)); err != nil {
 		return nil, err
 	}
 	a.manager = peers.NewManager(managed)

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
@@ -128,6 +130,10 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 
 	for _, source := range incomplete {
 		lacks, _ := b.compare(ctx, source)
+		if lacks != "" && len(errs) > 0 {
+			lacks += ", and " + errs[0].Error()
+		}
+
 		copied, err := b.copyOf(ctx, source, lacks)
 		if err == nil {
 			return copied, nil
@@ -210,6 +216,9 @@ func (b *Backup) shortfall(lacks string) status.Shortfall {
 // copyOf opens the copy of a store. It waits while that makes another one.
 func (b *Backup) copyOf(ctx context.Context, source copySource, lacks string) (*Copy, error) {
 	copied, err := source.open(ctx)
+	if err != nil && !source.own && loop.Sleep(ctx, pollInterval) == nil { // connections break while nodes join
+		copied, err = source.open(ctx)
+	}
 	for isCopying(err) && loop.Sleep(ctx, pollInterval) == nil {
 		copied, err = source.open(ctx)
 	}
@@ -217,7 +226,7 @@ func (b *Backup) copyOf(ctx context.Context, source copySource, lacks string) (*
 		return nil, fmt.Errorf("node %s can't copy them: %w", source.node, err)
 	}
 
-	copied.Shortfall = b.shortfall(lacks)
+	copied.Shortfall = b.shortfall(cmp.Or(lacks, copied.Lacks))
 	return copied, nil
 }
 
@@ -237,5 +246,13 @@ func (s copySource) open(ctx context.Context) (*Copy, error) {
 		Node:      s.node,
 		Retention: head.Retention,
 	}
+	if slices.ContainsFunc(head.Gaps, func(g ingest.Gap) bool { return g.From <= 1 }) {
+		info.Lacks = lacksBeginning
+	}
 	return &Copy{CopyInfo: info, ReadCloser: copied}, nil
 }
+
+// lacksBeginning describes a store that was lost, and has begun again with what the spools had left. Its backups must not
+// replace those that have the history.
+const lacksBeginning = "the events from before its database was created; bring them back with `tallygate restore --statistics-only`, " +
+	"or give them up: stop the analytics nodes, and delete analytics/gaps.json in their data directories"

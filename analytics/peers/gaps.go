@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
@@ -27,6 +28,9 @@ type Gaps struct {
 	list  []ingest.Gap
 	lacks string // events that other nodes have, or may have, and this store doesn't
 }
+
+// GapsFile is next to a store.
+const GapsFile = "gaps.json"
 
 // OpenGaps reads the files, if they exist.
 func OpenGaps(path string) (*Gaps, error) {
@@ -117,6 +121,18 @@ func (g *Gaps) Set(list []ingest.Gap) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.set(joinGaps(slices.Clone(list)))
+}
+
+// Fill removes the messages up to the positions of a backup that was merged into the store.
+func (g *Gaps) Fill(positions []store.Position) error {
+	var restored, left []ingest.Gap
+	for _, p := range positions {
+		restored = append(restored, ingest.Gap{Node: p.Node, From: 1, To: p.Sequence + 1})
+	}
+	for _, gap := range g.List() {
+		left = append(left, without(gap, restored)...)
+	}
+	return g.Set(left)
 }
 
 func (g *Gaps) set(list []ingest.Gap) error {

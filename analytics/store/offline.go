@@ -101,6 +101,15 @@ func Summarize(ctx context.Context, o Options) (summary status.Summary, err erro
 	return summary, err
 }
 
+// PositionsOf returns the positions of the store in o.Dir.
+func PositionsOf(ctx context.Context, o Options) (positions []Position, err error) {
+	err = with(ctx, o, func(s *Store) error {
+		positions, err = s.Positions(ctx)
+		return err
+	})
+	return positions, err
+}
+
 // Install moves the database of one directory, which has all its rows in it, to another one on the same file
 // system. A store there must have been closed properly. After a crash, that has either its old rows or the new ones.
 func Install(from, to string) error {

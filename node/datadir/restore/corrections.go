@@ -45,7 +45,7 @@ func (r *run) findErasures(withCatalog bool) *catalog.View {
 
 	restored, dropped := restored.WithErasuresOf(r.former)
 	for _, x := range dropped {
-		r.note("exclusion %s of %s is not restored, because it filters by an erased variable", x.ID, x.Owner)
+		r.note("exclusion %s of %s is not restored, because it filters by an erased variable; for other packages, add package=NAME to: %s", x.ID, x.Owner, commandFor(x))
 	}
 	return restored
 }
@@ -53,8 +53,17 @@ func (r *run) findErasures(withCatalog bool) *catalog.View {
 // noteEndedExclusions names the directory's exclusions that the backup lacks. Their events stay, and count again.
 func (r *run) noteEndedExclusions() {
 	restored := r.restoredCatalog()
-	for x := range r.former.Exclusions() {
-		stays := restored.Exclusion(x.ID) != nil || slices.ContainsFunc(restored.ExclusionsInForce(x.Owner), x.SameEvents)
+	for _, x := range r.former.ExclusionsInForce("") {
+		if p := restored.Package(x.PackageID); p != nil { // it may have been transferred since
+			x = new(*x)
+			x.Owner = p.Owner
+		}
+
+		covers := func(other *catalog.Exclusion) bool {
+			narrowed := other.CopyFor(x.Owner, x.PackageID)
+			return x.SameEvents(other) || x.PackageID != "" && narrowed != nil && x.SameEvents(narrowed)
+		}
+		stays := restored.Exclusion(x.ID) != nil || slices.ContainsFunc(restored.ExclusionsInForce(x.Owner), covers)
 		if !stays {
 			r.note("an exclusion that the backup lacks has ended; to keep its events out: %s", commandFor(x))
 		}

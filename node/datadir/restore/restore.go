@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/enrich"
+	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/cluster"
@@ -100,9 +101,10 @@ type run struct {
 	backup            *opened
 	storeDir, staging string
 
-	former     *catalog.View // of the directory
-	staged     string        // directory of the store that replaces the one in storeDir; empty: none
-	unreadable bool          // the store in storeDir
+	former     *catalog.View    // of the directory
+	staged     string           // directory of the store that replaces the one in storeDir; empty: none
+	positions  []store.Position // of the backup, if the store in storeDir has gaps
+	unreadable bool             // the store in storeDir
 	result     Result
 }
 
@@ -155,6 +157,12 @@ func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err e
 	}
 	if err != nil {
 		return err
+	}
+
+	if exists(filepath.Join(r.storeDir, peers.GapsFile)) {
+		if r.positions, err = store.PositionsOf(ctx, in(r.staged)); err != nil {
+			return err
+		}
 	}
 
 	if exists(r.storeDir) {
@@ -240,11 +248,27 @@ func (r *run) installStatistics() (err error) {
 	if err := succession.Save(r.storeDir); err != nil {
 		return err
 	}
+	if err := r.fillGaps(); err != nil {
+		return err
+	}
 
 	if made := r.backup.Statistics.Time; !made.IsZero() {
 		return datadir.NoteBackup(r.Dir, datadir.Copied{Statistics: true}, made)
 	}
 	return nil
+}
+
+// fillGaps notes that the store no longer lacks what the backup has brought.
+func (r *run) fillGaps() error {
+	if len(r.positions) == 0 {
+		return nil
+	}
+
+	gaps, err := peers.OpenGaps(filepath.Join(r.storeDir, peers.GapsFile))
+	if err != nil {
+		return err
+	}
+	return gaps.Fill(r.positions)
 }
 
 // setStoreAside moves the files of the store to a folder beside them. Its directory stays, which may be a mount point.

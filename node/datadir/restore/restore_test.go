@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/transfer/bucket"
@@ -191,5 +192,21 @@ func TestNodeDoesNotStartInPlaceOfAnInterruptedRestore(t *testing.T) {
 	write(t, left, "half")
 	if err := CheckFinished(dir); err != nil || exists(left) {
 		t.Errorf("in the directory of a node: got %v; the remains exist: %t", err, exists(left))
+	}
+}
+
+func TestRestoredEventsAreNoLongerMissing(t *testing.T) {
+	dir := t.TempDir()
+	must(t, storeWith(t, filepath.Join(dir, "analytics"), 9).Close(t.Context()))
+	path := filepath.Join(dir, "analytics", peers.GapsFile)
+	write(t, path, `[{"node":"n1","from":1,"to":9}]`)
+
+	_, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir, Replace: true})
+	must(t, err)
+
+	gaps, err := peers.OpenGaps(path)
+	must(t, err)
+	if got := gaps.List(); len(got) != 1 || got[0].From != 3 || got[0].To != 9 {
+		t.Errorf("got the gaps %+v, want the messages 3 to 8", got)
 	}
 }

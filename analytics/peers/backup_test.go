@@ -1,0 +1,39 @@
+package peers
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+)
+
+func TestABackupNamesTheHistoryThatItsStoreHasLost(t *testing.T) {
+	for first, want := range map[uint64]string{1: lacksBeginning, 40: ""} {
+		broken := false
+		source := copySource{serve: func(_ context.Context, w io.Writer) error {
+			if !broken {
+				broken = true
+				return net.ErrClosed
+			}
+
+			head := fmt.Sprintf(`{"gaps":[{"node":"a","from":%d,"to":50}]}`, first)
+			_, err := w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...))
+			return err
+		}}
+
+		synctest.Test(t, func(t *testing.T) {
+			copied, err := new(Backup).copyOf(t.Context(), source, "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer copied.Close()
+
+			if copied.Lacks != want {
+				t.Errorf("with a gap from message %d, it lacks %q, want %q", first, copied.Lacks, want)
+			}
+		})
+	}
+}
