@@ -578,7 +578,9 @@ func FuzzLines(f *testing.F) {
 	c := catalog.NewStore()
 	c.Apply(catalog.NewCommand(time.Now(), nodeActor, catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}},
 		catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "p", Type: catalog.NPM}}))
-	h := New(Options{View: c.View})
+	salts, err := enrich.OpenSalts(f.TempDir(), nil, nil)
+	noError(f, err)
+	h := New(Options{View: c.View, Clients: useragent.New(), Enricher: enrich.New(salts, nil)})
 	f.Fuzz(func(t *testing.T, line []byte) {
 		for name, body := range map[string]string{"lines": "{}\n" + string(line), "rows": "id,time,package,variables\n" + string(line)} {
 			in, _ := h.newUpload(http.Header{}, strings.NewReader(body), "acme", artifact{})
