@@ -37,8 +37,8 @@ const (
 	// MaxVariableBytes limits the total size of an event's variables. The first one that exceeds
 	// it, and all after it, are omitted.
 	MaxVariableBytes = 64 << 10
-	// MaxEventBytes is the maximum size of an encoded event.
-	MaxEventBytes = 384 << 10
+	// MaxEventBytes is the maximum size of an encoded event: its texts, its variables, and room for lengths and numbers.
+	MaxEventBytes = textFields*MaxString + MaxVariableBytes + 8<<10
 	// MaxBatchEvents is the largest number of events in a batch.
 	MaxBatchEvents = 1 << 16
 	// MaxBatchBytes is the size of the largest batch that [DecodeBatch] accepts.
@@ -72,6 +72,7 @@ const (
 	flagCountable
 )
 
+// textFields is the length of [Event.texts].
 const textFields = 39
 
 // texts returns the string fields in the order of their bits. Only append new ones.

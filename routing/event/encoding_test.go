@@ -89,15 +89,16 @@ func TestUnknownFieldsAreSkipped(t *testing.T) {
 	}
 }
 
-// Releases read formats of catalog commands up to 1 and 3. A new field needs a newer format, which
-// textFieldsOf compares: see the comment on catalog.FormatOf.
+// Releases read formats of catalog commands up to 1, 3 and 7. A new field needs a newer format, which
+// textFieldsOf compares: see the comment on catalog.FormatOf. The 39th, ImportRecord, is no column:
+// imports wait for format 8 before they send it.
 func TestFieldsUnknownToOlderMembersAreCleared(t *testing.T) {
-	for format, known := range map[int]int{1: 32, 3: 34} {
+	for format, known := range map[int]int{1: 32, 3: 34, 7: 39} {
 		e := full(t)
 		e.Restrict(format)
 		for i, text := range e.texts() {
 			if (*text != "") != (i < known) {
-				t.Errorf("format %d, field %d: got %q; members with this format know the first %d", format, i, *text, known)
+				t.Errorf("format %d, field %d: got %q; textFieldsOf in encoding.go must return %d for this format", format, i, *text, known)
 			}
 		}
 	}

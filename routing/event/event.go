@@ -1,5 +1,5 @@
-// Package event defines recorded requests and their encoding. An event never contains a client's
-// address, only keyed hashes of it.
+// Package event defines recorded requests, their columns and their encoding. An event never contains a
+// client's address, only keyed hashes of it.
 //
 // It imports the standard library only, so that routing and analytics can share
 // it without knowing each other.
@@ -63,7 +63,7 @@ func KnownType(name string) string {
 }
 
 // Event is one recorded request or one collected object. The zero value of a
-// field means unknown (NULL in SQL).
+// field means unknown (NULL in SQL). [Columns] says how it is stored.
 type Event struct {
 	ID   [16]byte // UUID version 7
 	Time time.Time
