@@ -5,8 +5,10 @@ import (
 	"database/sql"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // Copies are the files from which [Rebuild] makes a store. They may be from different moments. So a row may be in
@@ -72,8 +74,10 @@ func (s *Store) insertFile(ctx context.Context, name string, cut bool) (whole bo
 		return false, err
 	}
 	var version int64
-	for _, c := range columns {
-		version = max(version, addedIn(c))
+	for _, c := range event.Columns {
+		if slices.Contains(columns, c.Name) {
+			version = max(version, c.Since)
+		}
 	}
 
 	// With a constant period, DuckDB compares the file with a small part of the table.

@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // testdata/schema-7.sql has the tables of the first release. They have no column for the sender or
@@ -31,21 +32,15 @@ func TestStoresOfTheFirstReleaseAreUpgraded(t *testing.T) {
 		return fmt.Sprintf(`INSERT INTO events_raw (time, type, owner, package_id, bot, counted, countable, stream, incarnation, sequence, position)
 			VALUES ('%s', '%s', 'acme', 'p1', %v, %v, %v, 'n', '0198c5a8-0000-7000-8000-000000000001', 1, %d)`, at, kind, bot, counted, countable, position)
 	}
-	var columns []string
-	for _, c := range rowColumns {
-		if t, ok := fileTypes[c]; ok {
-			columns = append(columns, c+"::"+t.file+" AS "+c)
-		} else if c != "owner" && addedIn(c) == 0 {
-			columns = append(columns, c)
-		}
-	}
+	const columns = `* EXCLUDE (owner) REPLACE (id::BLOB AS id, origin_id::BLOB AS origin_id, endpoint_id::BLOB AS endpoint_id,
+		incarnation::BLOB AS incarnation, asn::BIGINT AS asn, sequence::BIGINT AS sequence)`
 	size := "(SELECT size FROM read_blob(" + literal(file) + "))"
 	for _, statement := range []string{
 		string(schema),
 		`CREATE TABLE IF NOT EXISTS schema_migrations (version INTEGER NOT NULL, applied TIMESTAMP NOT NULL)`,
 		`INSERT INTO schema_migrations VALUES (7, now()::TIMESTAMP)`,
 		row("2026-03-01", "binary-download", false, true, true, 0),
-		"COPY (SELECT " + strings.Join(columns, ", ") + " FROM events_raw) TO " + literal(file) + " (FORMAT parquet)",
+		"COPY (SELECT " + columns + " FROM events_raw) TO " + literal(file) + " (FORMAT parquet)",
 		"INSERT INTO archive_files VALUES (" + literal(archived) + ", 'acme', '2026-03-01', '2026-03-01', 1, " + size + ", now()::TIMESTAMP)",
 		`DELETE FROM events_raw`,
 		row("2026-11-01", "manifest-fetch", false, true, true, 1),
@@ -80,7 +75,7 @@ func TestStoresOfTheFirstReleaseAreUpgraded(t *testing.T) {
 		t.Errorf("days without rollups: %s, want %s", got, want)
 	}
 	expectRows(t, s, `SELECT owner, package_id, owner_today FROM names`, "acme,p1,acme")
-	const tables = `SELECT table_name, column_name, data_type FROM duckdb_columns() WHERE NOT internal ORDER BY table_name, column_index`
+	const tables = `SELECT table_name, column_name, data_type, is_nullable FROM duckdb_columns() WHERE NOT internal ORDER BY table_name, column_index`
 	if got, want := query(t, s, tables), query(t, open(t, Options{}), tables); got != want {
 		t.Errorf("tables:\n%s\nwant\n%s", got, want)
 	}
@@ -94,8 +89,10 @@ func TestUpgradeFromVersion9(t *testing.T) {
 	repeat(t, s.Roll, time.Now())
 	// The only event of a day was replaced, and the day has outdated rollups.
 	mustExec(t, s, `DELETE FROM events_raw WHERE package_id = 'gone'; DELETE FROM rolled_days`)
-	for _, column := range judgingColumns {
-		mustExec(t, s, `ALTER TABLE events_raw DROP COLUMN `+column)
+	for _, c := range event.Columns {
+		if c.Since > 9 {
+			mustExec(t, s, `ALTER TABLE events_raw DROP COLUMN `+c.Name)
+		}
 	}
 	mustExec(t, s, `ALTER TABLE rolled_days DROP COLUMN excluded; ALTER TABLE rolled_days DROP COLUMN judged`)
 	mustExec(t, s, `DROP TABLE unique_ids; DROP TABLE unrolled_days; UPDATE schema_migrations SET version = 9`)

@@ -8,13 +8,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // A node that lacks events which are no longer in any stream copies the whole database of
@@ -302,7 +301,7 @@ func removeAll(path string) error {
 // rowHash is an expression for a hash of all values of a row and its position. DuckDB's hash is the
 // same on all machines with the same version. The columns are those of version 7 of the schema, so
 // that copies from nodes of that version can be verified.
-var rowHash = "hash(" + strings.Join(slices.DeleteFunc(slices.Clone(rowColumns), func(c string) bool { return addedIn(c) > 0 }), ", ") + ")"
+var rowHash = "hash(" + columnNames(columnsWhere(rowColumns, func(c *event.Column) bool { return c.Since == 0 })) + ")"
 
 // Hash returns a hash of all rows that doesn't depend on their order. It consists of the number of
 // rows, and the sum and exclusive or of their hashes. It reads the whole table.

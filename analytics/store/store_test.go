@@ -75,7 +75,7 @@ func TestFieldsAreStoredInTheirColumns(t *testing.T) {
 func TestUnknownValuesAreNull(t *testing.T) {
 	s := open(t, Options{})
 	mustWrite(t, s, message(1, &event.Event{Time: time.UnixMicro(0)}))
-	expectRows(t, s, `SELECT * EXCLUDE (time, bot, counted, uncounted), bot, counted, uncounted FROM events`, strings.Repeat("NULL,", len(EventColumns)-4)+"false,false,head")
+	expectRows(t, s, `SELECT * EXCLUDE (time, bot, counted, uncounted), bot, counted, uncounted FROM events`, strings.Repeat("NULL,", len(publicColumns)-4)+"false,false,head")
 }
 
 func TestInvalidValuesAreCorrected(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // Rows are stored in the table events_raw and, for old months, in Parquet files. Three views
@@ -27,43 +29,37 @@ import (
 // Each month is a separate branch with its time range. The planner removes the branches that a
 // statement doesn't need, without opening their files.
 
-// rowColumns are all columns of a row: the documented ones, then its position, and those for judging it again.
-var rowColumns = slices.Concat(EventColumns, []string{"countable", "stream", "incarnation", "sequence", "position"}, judgingColumns)
+// publicColumns are the columns of the view events.
+var publicColumns = columnsWhere(event.Columns, (*event.Column).Public)
 
-// judgingColumns are those of version 11 of the schema. recorded is the result of [judge.Rules.Judge].
-var judgingColumns = []string{"network_source", "exclusion", "import_id", "imported", "recorded"}
+// rowColumns are all columns in the order of views and files: the public ones first.
+var rowColumns = slices.Concat(publicColumns, columnsWhere(event.Columns, func(c *event.Column) bool { return !c.Public() }))
 
-// fileTypes are the columns whose type in files isn't that of the table. Spark reads
-// neither Parquet's UUID nor, as a number, its unsigned 64-bit integers.
-var fileTypes = map[string]struct{ file, table string }{
-	"id": {"BLOB", "UUID"}, "origin_id": {"BLOB", "UUID"}, "endpoint_id": {"BLOB", "UUID"}, "incarnation": {"BLOB", "UUID"},
-	"asn": {"BIGINT", "UINTEGER"}, "sequence": {"BIGINT", "UBIGINT"},
+func columnsWhere(columns []*event.Column, keep func(*event.Column) bool) []*event.Column {
+	return slices.DeleteFunc(slices.Clone(columns), func(c *event.Column) bool { return !keep(c) })
 }
+
+// columnNames returns a select list.
+func columnNames(columns []*event.Column) string {
+	return slicesx.Join(columns, ", ", func(c *event.Column) string { return c.Name })
+}
+
+// fileTypes has the types that files have in place of those of the table. Spark reads
+// neither Parquet's UUID nor, as a number, its unsigned 64-bit integers.
+var fileTypes = map[string]string{"UUID": "BLOB", "UINTEGER": "BIGINT", "UBIGINT": "BIGINT"}
 
 // toFile returns the select list for the columns of a file. The owner is part of the path, as in
 // Hive.
 func toFile() string {
 	var list []string
 	for _, c := range rowColumns {
-		if t, ok := fileTypes[c]; ok {
-			list = append(list, c+"::"+t.file+" AS "+c)
-		} else if c != "owner" {
-			list = append(list, c)
+		if fileType, ok := fileTypes[c.Type]; ok {
+			list = append(list, c.Name+"::"+fileType+" AS "+c.Name)
+		} else if c.Name != "owner" {
+			list = append(list, c.Name)
 		}
 	}
 	return strings.Join(list, ", ")
-}
-
-// addedIn returns the version of the schema that added a column, or 0 for those of the first release.
-func addedIn(column string) int64 {
-	switch {
-	case column == "sender" || column == "uncounted":
-		return 8
-	case slices.Contains(judgingColumns, column):
-		return 11
-	default:
-		return 0
-	}
 }
 
 // hiveOptions make read_parquet take the owner and the month from the names of folders.
@@ -77,31 +73,30 @@ func parquetFile(name string) string {
 // fromFile returns the select list that converts the columns of files back to those of the table,
 // for a version of the schema.
 func fromFile(version int64) string {
-	var list []string
-	for _, c := range rowColumns {
-		if version < addedIn(c) {
-			list = append(list, "NULL::VARCHAR AS "+c)
-		} else if t, ok := fileTypes[c]; ok {
-			list = append(list, c+"::"+t.table+" AS "+c)
-		} else {
-			list = append(list, c)
+	return slicesx.Join(rowColumns, ", ", func(c *event.Column) string {
+		switch {
+		case version < c.Since:
+			return "NULL::" + c.Type + " AS " + c.Name
+		case fileTypes[c.Type] != "":
+			return c.Name + "::" + c.Type + " AS " + c.Name
+		default:
+			return c.Name
 		}
-	}
-	return strings.Join(list, ", ")
+	})
 }
 
 // contractColumns returns the select list of the view events_recorded.
 func contractColumns() string {
-	list := slices.Clone(EventColumns)
-	for i, c := range list {
-		switch c {
+	return slicesx.Join(publicColumns, ", ", func(c *event.Column) string {
+		switch c.Name {
 		case "counted":
-			list[i] = report.Counted + " AS counted"
+			return report.Counted + " AS counted"
 		case "uncounted":
-			list[i] = report.Uncounted + " AS uncounted"
+			return report.Uncounted + " AS uncounted"
+		default:
+			return c.Name
 		}
-	}
-	return strings.Join(list, ", ")
+	})
 }
 
 // monthBounds returns the first microsecond of a month and of the next one.
@@ -114,7 +109,7 @@ func timestamp(us int64) string { return fmt.Sprintf("make_timestamp(%d)", us) }
 
 // viewStatements returns the statements that create the views of an archive.
 func (a *archive) viewStatements(dir string) []string {
-	columns := strings.Join(rowColumns, ", ")
+	columns := columnNames(rowColumns)
 	type branch struct{ month, version int64 }
 	branches := map[branch][]file{}
 	for _, f := range a.files {
@@ -173,7 +168,7 @@ func (a *archive) viewStatements(dir string) []string {
 func makeReportViews(ctx context.Context, db database, names *report.Names) error {
 	// For reports on what is after all files.
 	views := [][2]string{
-		{"events_recent", "SELECT " + strings.Join(rowColumns, ", ") + " FROM events_raw"},
+		{"events_recent", "SELECT " + columnNames(rowColumns) + " FROM events_raw"},
 		{"events_exported", "SELECT " + report.UncountedIfIncluded + " AS uncounted_if_included, exclusion, import_id, " + contractColumns() + " FROM events_all"},
 		{"events", "SELECT * FROM " + names.Today("events_recorded", "package", "pixel")},
 	}
