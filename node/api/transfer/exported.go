@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
@@ -23,33 +24,15 @@ const lacksOwnColumns = "the file doesn't say which requests counted, and has no
 	"Tallygate's exports as Parquet or JSON lines have all that"
 
 // ownTexts are the columns that are copied to a field as they are.
-var ownTexts = map[string]func(*event.Event) *string{
-	"uncounted":      func(e *event.Event) *string { return &e.Uncounted },
-	"sender":         func(e *event.Event) *string { return &e.Sender },
-	"version":        func(e *event.Event) *string { return &e.Version },
-	"platform":       func(e *event.Event) *string { return &e.Platform },
-	"arch":           func(e *event.Event) *string { return &e.Arch },
-	"domain":         func(e *event.Event) *string { return &e.Domain },
-	"path":           func(e *event.Event) *string { return &e.Path },
-	"reference":      func(e *event.Event) *string { return &e.Reference },
-	"digest":         func(e *event.Event) *string { return &e.Digest },
-	"client":         func(e *event.Event) *string { return &e.Client },
-	"client_version": func(e *event.Event) *string { return &e.ClientVersion },
-	"client_class":   func(e *event.Event) *string { return &e.ClientClass },
-	"page":           func(e *event.Event) *string { return &e.Page },
-	"network_owner":  func(e *event.Event) *string { return &e.NetworkOwner },
-	"origin_company": func(e *event.Event) *string { return &e.Company },
-	"origin_domain":  func(e *event.Event) *string { return &e.CompanyDomain },
-	"origin_host":    func(e *event.Event) *string { return &e.OriginHost },
-	"node":           func(e *event.Event) *string { return &e.Node },
-	"region":         func(e *event.Event) *string { return &e.Region },
-}
+var ownTexts = slices.DeleteFunc(slices.Clone(event.Columns), func(c *event.Column) bool {
+	return c.Text == nil || !c.Public() || slices.Contains(interpretedTexts, c.Name)
+})
 
-// otherOwnColumns are read by keepOwnColumns, or follow from the package and from the import itself.
-var otherOwnColumns = []string{
-	"counted", "countable", "bot", "asn", "status", "package_id", "pixel_id", "package_name", "pixel_name",
-	"owner", "package_type", "unique_id", "stream", "incarnation", "sequence", "position",
-	"network_source", "exclusion", "import_id", "imported", "recorded", "uncounted_if_included",
+// interpretedTexts are the public text columns that an import doesn't just copy.
+var interpretedTexts = []string{
+	"owner", "package_id", "package", "package_type", "pixel_id", "pixel", // from the catalog
+	"type", "user_agent", "referer", "country", "state", "city", "network_type", // checked as in any table
+	"confidence", "unique_id", // see keepOwnColumns
 }
 
 // findOwnColumns adds Tallygate's own columns to those that were found, if the table is one of its exports.
@@ -62,12 +45,11 @@ func findOwnColumns(header []string, found map[string]int) (own bool) {
 		return false
 	}
 
-	names := slices.Clone(otherOwnColumns)
-	for name := range ownTexts {
-		names = append(names, name)
-	}
+	// In the view events and in the archive, package and pixel are names, and the IDs have columns of their own.
+	names := append(slicesx.Map(event.Columns, (*event.Column).ExportName), "package_id", "pixel_id", "uncounted_if_included")
 	for _, name := range names {
-		if i := index(name); i >= 0 {
+		_, isFound := found[name]
+		if i := index(name); i >= 0 && !isFound {
 			found[name] = i
 		}
 	}
@@ -81,9 +63,10 @@ var confidenceWords = map[string]string{"0.9": "high", "0.6": "medium", "0.3": "
 func (r *rows) keepOwnColumns(e *event.Event) {
 	derivedReason := e.Uncounted
 	e.Uncounted = ""
-	for name, field := range ownTexts {
+	for _, c := range ownTexts {
+		name := c.ExportName()
 		if r.has(name) {
-			*field(e) = event.Cut(r.get(name), variables.MaxValue)
+			*c.Text(e) = event.Cut(r.get(name), variables.MaxValue)
 		}
 	}
 

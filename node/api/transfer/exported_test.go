@@ -1,0 +1,41 @@
+package transfer
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+func TestPublicColumnsSurviveExportAndImport(t *testing.T) {
+	at, err := time.Parse(time.DateOnly, yesterday())
+	noError(t, err)
+	e := &event.Event{
+		ID: event.NewID(at), Time: at, Owner: "acme", PackageID: "p-file", Package: "rocket", PackageType: "file",
+		Referer: "https://blog.example/post", Variables: []event.Variable{{Name: "edition", Value: "small"}},
+		SourceID: [16]byte{1}, EndpointID: [16]byte{2}, Country: "NO", Latitude: 60.5, Longitude: 5.25,
+		NetworkType: "business", ASN: 64500, Confidence: "high", Bot: true, Status: 302,
+	}
+	for _, c := range event.Columns {
+		if c.Public() && c.Text != nil && *c.Text(e) == "" {
+			*c.Text(e) = "some-" + c.Name
+		}
+	}
+	e.PixelID, e.Pixel = "", "" // or it would be a view
+
+	from, to := newTestEnv(t), newTestEnv(t)
+	noError(t, from.put(t.Context(), []*event.Event{e}))
+	to.sendFile(rocketPath, from.exportAs("ndjson"))
+
+	for _, c := range event.Columns {
+		if !c.Public() {
+			continue
+		}
+
+		statement := "SELECT coalesce(" + c.Name + "::VARCHAR, 'NULL') FROM events"
+		got, want := to.query(statement), from.query(statement)
+		if got != want {
+			t.Errorf("%s is %s, want %s: see ownColumns in package exports, and keepOwnColumns", c.Name, got, want)
+		}
+	}
+}
