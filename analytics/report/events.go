@@ -9,17 +9,28 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tallygate/tallygate/routing/event"
 )
 
-// eventColumns are the columns of the view events with which single events are shown and
-// exported. They don't include a source's pseudonym, which isn't needed to read a row; SQL has
-// it.
-var eventColumns = []string{
+// menuOrder puts related columns next to each other. Those that it doesn't name come last.
+var menuOrder = []string{
 	"time", "type", "owner", "package", "package_type", "package_id", "pixel", "version", "reference", "digest", "platform", "arch",
 	"client", "client_version", "client_class", "user_agent", "referer", "page", "variables", "country", "state", "city",
-	"network_type", "asn", "company", "company_domain", "confidence", "bot", "counted", "uncounted", "sender", "domain", "path", "status", "origin_host",
-	"region", "node", "id",
+	"network_type", "asn", "network_owner", "company", "company_domain", "confidence", "bot", "counted", "uncounted", "sender",
+	"domain", "path", "status", "origin_host", "region", "node", "id",
 }
+
+// eventColumns are the columns of the view events with which single events are shown and exported.
+var eventColumns = func() []string {
+	names := slices.Clone(menuOrder)
+	for _, c := range event.Columns {
+		if !slices.Contains(names, c.Name) {
+			names = append(names, c.Name)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return event.ColumnNamed(name).Visibility != event.Everywhere })
+}()
 
 // EventColumns returns the columns of single events, in the order of menus.
 func EventColumns() []string { return slices.Clone(eventColumns) }

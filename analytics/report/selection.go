@@ -76,32 +76,12 @@ func (d Dimension) of(e *event.Event) string {
 		return e.Variable(name)
 	}
 	if !d.combinesVersions() {
-		return fields[d](e)
+		return *event.ColumnNamed(columns[d]).Text(e)
 	}
 	if groups := versionPatterns[d].FindStringSubmatch(e.Version); groups != nil {
 		return groups[1]
 	}
 	return e.Version
-}
-
-// fields has the values of [columns] in an event.
-var fields = map[Dimension]func(*event.Event) string{
-	ByPackage:      func(e *event.Event) string { return e.PackageID },
-	ByVersion:      func(e *event.Event) string { return e.Version },
-	ByPlatform:     func(e *event.Event) string { return e.Platform },
-	ByArch:         func(e *event.Event) string { return e.Arch },
-	ByClient:       func(e *event.Event) string { return e.Client },
-	ByCountry:      func(e *event.Event) string { return e.Country },
-	ByCompany:      func(e *event.Event) string { return e.Company },
-	ByRegion:       func(e *event.Event) string { return e.Region },
-	ByDomain:       func(e *event.Event) string { return e.Domain },
-	ByPage:         func(e *event.Event) string { return e.Page },
-	ByType:         func(e *event.Event) string { return e.Type },
-	ByState:        func(e *event.Event) string { return e.State },
-	ByCity:         func(e *event.Event) string { return e.City },
-	ByNetworkOwner: func(e *event.Event) string { return e.NetworkOwner },
-	ByNetworkType:  func(e *event.Event) string { return e.NetworkType },
-	BySender:       func(e *event.Event) string { return e.Sender },
 }
 
 // Preview is what an exclusion would take out of the reports.

@@ -56,7 +56,7 @@ type cell struct {
 // eventLabels are the headings of columns whose name isn't one.
 var eventLabels = map[string]string{
 	"package_id": "Package ID", "reference": "Tag or digest", "arch": "Architecture", "client_class": "Client type", "referer": "Referrer",
-	"asn": "ASN", "uncounted": "Why not counted", "sender": "Requested by", "origin_host": "Origin", "id": "Event ID",
+	"asn": "ASN", "network_owner": "Network", "uncounted": "Why not counted", "sender": "Requested by", "origin_host": "Origin", "id": "Event ID",
 }
 
 func eventLabel(column string) string {
@@ -69,12 +69,13 @@ var defaultColumns = []string{"type", "package", "version", "platform", "client"
 // wideColumns hold long texts, which are shortened.
 var wideColumns = []string{"path", "user_agent", "referer", "page", "variables", "digest", "reference"}
 
-// filterColumns are the columns whose values are those of a dimension.
-var filterColumns = map[string]report.Dimension{
-	"type": report.ByType, "version": report.ByVersion, "platform": report.ByPlatform, "arch": report.ByArch, "client": report.ByClient,
-	"country": report.ByCountry, "state": report.ByState, "city": report.ByCity, "network_type": report.ByNetworkType,
-	"company": report.ByCompany, "domain": report.ByDomain, "region": report.ByRegion, "page": report.ByPage,
-	"package": report.ByPackage, "package_id": report.ByPackage, "sender": report.BySender,
+// columnDimension returns the dimension that has the values of a column, if there is one.
+func columnDimension(column string) (_ report.Dimension, ok bool) {
+	if column == "package_id" {
+		return report.ByPackage, true
+	}
+	d := report.Dimension(column)
+	return d, d.Known()
 }
 
 const eventsPerPage = 100
@@ -168,7 +169,7 @@ func newSingleEvent(st state, columns []string, e report.Event) singleEvent {
 		if name == "package" && key != "" && hasHidden {
 			c.Text, key = e.Values[len(columns)]+"/"+key, e.Values[len(columns)+1]
 		}
-		if d, ok := filterColumns[name]; ok && key != "" {
+		if d, ok := columnDimension(name); ok && key != "" {
 			c.Href = st.withFilters(with(st.filters, d, key)).href()
 		}
 		c.Text = display.Name(name, c.Text)
