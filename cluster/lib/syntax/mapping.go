@@ -282,8 +282,16 @@ func (m *Mapping) Inner(key string) *Mapping {
 // Unknown reports a key that is probably a typo of another one.
 func (m *Mapping) Unknown(key, meant string) {
 	if p := m.find(key); p != nil {
-		m.report(p.key, m.sub(key), fmt.Sprintf("unknown key %q", key), fmt.Sprintf("did you mean %q?", meant))
+		m.reportUnknown(p.key, fmt.Sprintf("did you mean %q?", meant))
 	}
+}
+
+func (m *Mapping) reportUnknown(key *Node, fix string) {
+	m.broken = true
+	m.r.Add(&Problem{
+		Line: key.Line, Column: key.Column, Path: m.sub(key.Value),
+		Message: fmt.Sprintf("unknown key %q", key.Value), Fix: fix, UnknownKey: true,
+	})
 }
 
 // Adopt marks the mapping as having errors if an inner one has.
@@ -348,7 +356,7 @@ func (m *Mapping) Close(instead map[string]string) {
 		} else {
 			fix = DidYouMean(p.key.Value, m.known)
 		}
-		m.report(p.key, m.sub(p.key.Value), fmt.Sprintf("unknown key %q", p.key.Value), fix)
+		m.reportUnknown(p.key, fix)
 	}
 }
 

@@ -21,6 +21,9 @@ type Problem struct {
 	Message string `json:"message"`       // the problem, in lower case
 	Fix     string `json:"fix,omitempty"` // what to write instead, lower case
 
+	// UnknownKey is true if the problem is a key that its [Mapping] can't have.
+	UnknownKey bool `json:"-"`
+
 	// More is the number of errors after this one that are left out. Only the last of a list has it.
 	More int `json:"more,omitempty"`
 }
