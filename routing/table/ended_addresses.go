@@ -1,0 +1,203 @@
+package table
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// address is one place at which clients request an object.
+type address struct {
+	addressKey
+	remedy string // how to keep it while the object stays on the host
+
+	// ends reports whether a request for it is served by the first table, but not by the second.
+	ends func(before, after *Table) bool
+}
+
+type addressKey struct {
+	host, path string
+	syntax     catalog.RouteKind // of a route's path
+}
+
+// addressesOf returns the addresses of a package, collection or pixel, whether they are served or not.
+func (t *Table) addressesOf(object any) (addresses []address) {
+	if p, ok := object.(*catalog.Package); ok && p.Type == catalog.NPM {
+		return []address{npmAddress(p)}
+	}
+
+	for _, host := range t.hostNames(object) {
+		switch o := object.(type) {
+		case *catalog.Package:
+			addresses = append(addresses, packageAddresses(host, o)...)
+		case *catalog.Collection:
+			addresses = append(addresses, collectionAddress(host, o))
+		case *catalog.Pixel:
+			addresses = append(addresses, pixelAddress(host, o))
+		}
+	}
+	return addresses
+}
+
+// hostNames returns the domains of a package, collection or pixel, or else its default host.
+func (t *Table) hostNames(object any) []string {
+	owner, names := catalog.Served(object)
+	if len(names) > 0 {
+		return names
+	}
+
+	switch o := object.(type) {
+	case *catalog.Package:
+		newChange(t).hostsOf(o, func(name string) { names = append(names, name) })
+	case *catalog.Collection:
+		names = []string{owner + ".docker." + t.base}
+	case *catalog.Pixel:
+		names = []string{"static." + t.base}
+	}
+	return names
+}
+
+func packageAddresses(host string, p *catalog.Package) (addresses []address) {
+	if p.Image != nil {
+		addresses = append(addresses, imageAddress(host, p))
+	}
+	if p.Index != nil && (&Rule{Kind: PythonRule, Package: p}).at(host) {
+		addresses = append(addresses, pythonAddress(host, p))
+	}
+	for i := range p.Routes {
+		if r := &p.Routes[i]; r.Domain == "" || r.Domain == host {
+			addresses = append(addresses, routeAddress(host, p, r))
+		}
+	}
+
+	if p.Installer != nil {
+		addresses = append(addresses, installerAddress(host, "/install/"+p.Name+".sh", "keep the installer and the name "+p.Name, p))
+		if main := p.Installer.Main; main != nil && *main {
+			addresses = append(addresses, installerAddress(host, "/install.sh", "keep the installer, with main: true", p))
+		}
+	}
+	if p.Apt {
+		addresses = append(addresses, aptAddress(host, p))
+	}
+	return addresses
+}
+
+// servedFor returns a host if it is served with the rules of an owner, or nil.
+func (t *Table) servedFor(name, owner string) *Host {
+	if h := t.Host(name); h != nil && (h.owner == owner || h.kind == StaticHost) {
+		return h
+	}
+	return nil
+}
+
+// fixedAddress returns an owner's address without variables. serves reports whether a host has it.
+func fixedAddress(owner, host, path, remedy string, serves func(*Table, *Host) bool) address {
+	return address{addressKey{host: host, path: path}, remedy, func(before, after *Table) bool {
+		was, is := before.servedFor(host, owner), after.Host(host)
+		servedBefore, servedAfter := was != nil && serves(before, was), is != nil && serves(after, is)
+		return servedBefore && !servedAfter
+	}}
+}
+
+func imageAddress(host string, p *catalog.Package) address {
+	name := p.Image.PublicName()
+	return fixedAddress(p.Owner, host, "/"+name, "set public_name to "+name, func(_ *Table, h *Host) bool {
+		r := h.Image(name)
+		if r != nil && r.Kind == CollectionRule { // it may lead to another image
+			return r.Collection.Registry == p.Image.Registry && name == p.Image.Repository
+		}
+		return r != nil
+	})
+}
+
+func pythonAddress(host string, p *catalog.Package) address {
+	project := p.Index.Project
+	return fixedAddress(p.Owner, host, "/simple/"+project+"/", "set project to "+project, func(_ *Table, h *Host) bool {
+		return h.Python(project) != nil
+	})
+}
+
+// installerAddress returns the address of an install script. A route with exactly its path replaces it.
+func installerAddress(host, path, remedy string, p *catalog.Package) address {
+	return fixedAddress(p.Owner, host, path, remedy, func(t *Table, h *Host) bool {
+		return h.HasRoute(path) || t.Installer(h, path, h.matchTarget(path).Rule) != nil
+	})
+}
+
+// aptAddress returns the address of an apt repository. A transfer ends it: clients don't trust the new owner's key.
+func aptAddress(host string, p *catalog.Package) address {
+	const path = "/apt/"
+	return fixedAddress(p.Owner, host, path, "keep apt: true and the owner "+p.Owner+", whose key clients trust", func(t *Table, h *Host) bool {
+		listed := t.Apt(h, path, h.matchTarget(path).Rule)
+		return slices.ContainsFunc(listed, func(o *catalog.Package) bool { return o.ID == p.ID && o.Owner == p.Owner })
+	})
+}
+
+func pixelAddress(host string, x *catalog.Pixel) address {
+	return fixedAddress(x.Owner, host, "", "", func(t *Table, h *Host) bool { return h.HasPixels() && t.Pixel(x.ID) != nil })
+}
+
+// npmAddress returns the name by which installs report themselves if they don't send the package's ID.
+func npmAddress(p *catalog.Package) address {
+	return address{addressKey{path: "npm:" + p.Name}, "keep the name " + p.Name + ", unless all install scripts have the package's ID", func(_, after *Table) bool {
+		return after.NPM("", p.Name) == nil
+	}}
+}
+
+func collectionAddress(host string, c *catalog.Collection) address {
+	return address{addressKey{host: host, path: "/" + c.Pattern}, "add a collection with this pattern", func(before, after *Table) bool {
+		was, is := before.servedFor(host, c.Owner), after.Host(host)
+		return was != nil && slices.ContainsFunc(sampleImages(c.Pattern), func(name string) bool {
+			return is == nil || is.Image(name) == nil
+		})
+	}}
+}
+
+func routeAddress(host string, p *catalog.Package, route *catalog.Route) address {
+	key := addressKey{host, route.IncomingPath, cmp.Or(route.Kind, catalog.TemplateRoute)}
+	if route.Kind == catalog.RegexpRoute {
+		key.path = "/" + strings.TrimLeft(key.path, "^/")
+	}
+
+	return address{key, "add a route with this path", func(before, after *Table) bool {
+		was, is := before.servedFor(host, p.Owner), after.Host(host)
+		rule, errs := compileRoute(p.Type, route)
+		if was == nil || errs != nil {
+			return false
+		}
+
+		return slices.ContainsFunc(rule.sampleTargets(), func(target string) bool {
+			old := was.matchTarget(target)
+			if old.Rule == nil || old.Rule.id() != p.ID || old.Rule.routeID() != route.ID {
+				return false // another route hides this one
+			}
+			return is == nil || !is.matchTarget(target).continues(old)
+		})
+	}}
+}
+
+// matchTarget matches a path with its query. The result's Rule may be nil.
+func (h *Host) matchTarget(target string) *Match {
+	m := new(Match)
+	path, query, _ := strings.Cut(target, "?")
+	h.Match(path, query, m)
+	return m
+}
+
+// continues reports whether a match replaces an earlier one of the same request. A download that falls through
+// to the /* of a website still gets a redirect, but not its file.
+func (m *Match) continues(old *Match) bool {
+	if m.Rule == nil {
+		return false
+	}
+
+	location, _, _ := m.Location(0) // empty for routes that only count
+	oldLocation, _, _ := old.Location(0)
+	sameFile := location != "" && location == oldLocation
+	samePath := m.Rule.Route.IncomingPath == old.Rule.Route.IncomingPath
+	fallsThrough := m.Rule.Kind == CatchAllRule && m.Rule.prefix() < old.Rule.prefix()
+	staysInPackage := m.Rule.id() == old.Rule.id() && !fallsThrough
+	return sameFile || samePath || staysInPackage
+}
