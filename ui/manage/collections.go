@@ -36,6 +36,7 @@ type collectionEditPage struct {
 	Claimed  []string
 	Mistakes mistakes
 	Conflict []difference
+	Ending   *ending // what the user has to confirm; may be nil
 
 	Taken   []string // matching images of the owner
 	Left    int64    // number of other images
@@ -213,7 +214,14 @@ func (s *handler) saveCollection(w http.ResponseWriter, r *http.Request, user *c
 		base = s.Catalog().Collection(f.ID)
 	}
 	c := f.collectionOf(base)
-	err := s.change(r, catalog.Op{Collection: c, IfVersion: &f.Version})
+
+	op := catalog.Op{Collection: c, IfVersion: &f.Version}
+	data.Ending = s.unconfirmedEnding(r, op)
+	if data.Ending != nil {
+		return s.showCollection(w, r, user, http.StatusConflict, &data)
+	}
+
+	err := s.change(r, op)
 	if err == nil {
 		return page.SeeOther(w, r, "/collections?done=saved")
 	}

@@ -56,6 +56,9 @@ type Editor interface {
 
 	// Refused returns the error that Edit would return, without changing anything.
 	Refused(id access.Identity, ops ...catalog.Op) error
+
+	// EndedAddresses returns the addresses that Edit would end. There are none if it would refuse ops.
+	EndedAddresses(id access.Identity, ops ...catalog.Op) []table.EndedAddress
 }
 
 // Origins checks whether the origins of a package have it. sample is the tag of an image or the

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -38,6 +39,7 @@ type packageEditPage struct {
 	Claimed     []string // suggested domains
 	Preview     packagePreview
 	Mistakes    mistakes
+	Ending      *ending // what the user has to confirm; may be nil
 
 	// Conflict has the differences if someone else saved the package in the meantime.
 	Conflict []difference
@@ -49,6 +51,11 @@ func (p *packageEditPage) Filled() bool { return p.Form.Type != "" }
 
 // Wrong returns the error of a field, or nil.
 func (p *packageEditPage) Wrong(field string) *mistake { return p.Mistakes.At(field) }
+
+// WrongPublicName returns the error of the published name, or nil.
+func (p *packageEditPage) WrongPublicName() *mistake {
+	return cmp.Or(p.Wrong("image.name"), p.Wrong("image"), p.Wrong("index.project"))
+}
 
 // WrongRoute returns the error of a field of the i-th route, or nil.
 func (p *packageEditPage) WrongRoute(i int, field string) *mistake {
@@ -245,7 +252,14 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 			return s.showPackageForm(w, r, user, http.StatusUnprocessableEntity, &data)
 		}
 	}
-	err = s.change(r, catalog.Op{Package: p, IfVersion: &f.Version})
+
+	op := catalog.Op{Package: p, IfVersion: &f.Version}
+	data.Ending = s.unconfirmedEnding(r, op)
+	if data.Ending != nil {
+		return s.showPackageForm(w, r, user, http.StatusConflict, &data)
+	}
+
+	err = s.change(r, op)
 	if err == nil {
 		q := [][2]string{{"saved", s.savedAs(base, p, f.Version == 0)}}
 		if f.Version == 0 && s.serves(user, f, p) {

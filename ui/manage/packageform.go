@@ -31,9 +31,10 @@ type packageForm struct {
 	Domains     []string
 	Routes      []routeForm // of file and event packages
 
+	PulledAs string // published name of an image or Python project; empty: the saved one, or else the package's name
+
 	Registry   string // for images, like the next fields
 	Repository string
-	PulledAs   string // public name; empty: the package's name
 	Registries string // failover registries, separated by spaces
 	Proxied    bool
 
@@ -83,12 +84,13 @@ func formOf(p *catalog.Package) packageForm {
 		}
 		f.Routes = append(f.Routes, row)
 	}
+	hasOwnName := p.Image != nil && p.PublishedName() != p.Name
+	if saved := p.Version != 0; saved || hasOwnName {
+		f.PulledAs = p.PublishedName()
+	}
 	if p.Image != nil {
 		f.Registry, f.Repository, f.Proxied, f.Plain = p.Image.Registry, p.Image.Repository, p.Image.AlwaysProxy, p.Image.PlainHTTP
 		f.Registries, f.Mirrors = strings.Join(p.Image.FailoverRegistries, " "), mirrorLines(p.Image.Mirrors)
-		if name := p.Image.PublicName(); name != p.Name {
-			f.PulledAs = name
-		}
 	}
 	if p.Index != nil {
 		f.Index, f.Indexes, f.Plain = p.Index.RepositoryURL, strings.Join(p.Index.FailoverIndexes, " "), p.Index.PlainHTTP
@@ -166,7 +168,7 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 	if base != nil {
 		p = new(*base)
 	}
-	before := p.Name
+	published := cmp.Or(f.PulledAs, p.PublishedName(), f.Name)
 	p.Owner, p.Name, p.ShortDescription, p.LongDescription, p.Website = f.Owner, f.Name, f.Description, f.About, f.Website
 	p.Domains = f.domains(p.Domains)
 	p.Routes = nil
@@ -177,24 +179,19 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 		image := *cmp.Or(p.Image, &catalog.Image{})
 		image.Registry, image.Repository, image.AlwaysProxy = f.Registry, f.Repository, f.Proxied
 		image.FailoverRegistries, image.Mirrors = strings.Fields(f.Registries), readMirrors(f.Mirrors)
-		if image.Name = cmp.Or(f.PulledAs, f.Name); image.Name == image.Repository {
-			image.Name = ""
-		}
 		if f.PlainToTell {
 			image.PlainHTTP = f.Plain
 		}
 		p.Image = &image
 	case catalog.Python:
 		index := *cmp.Or(p.Index, &catalog.PythonProject{})
-		if base == nil || index.Project == catalog.NormalizePythonProject(before) {
-			index.Project = catalog.NormalizePythonProject(f.Name)
-		}
 		index.RepositoryURL, index.FailoverIndexes, index.Mirrors = f.Index, strings.Fields(f.Indexes), readMirrors(f.Mirrors)
 		if f.PlainToTell {
 			index.PlainHTTP = f.Plain
 		}
 		p.Index = &index
 	}
+	p.SetPublishedName(published)
 	if p.Type == catalog.Event {
 		events := catalog.EventAccess{Restricted: f.Restricted}
 		if p.Events != nil && f.Restricted && !f.Forget {
@@ -296,7 +293,7 @@ func packageFacts(p *catalog.Package) []fact {
 	image, index, events := cmp.Or(p.Image, &catalog.Image{}), cmp.Or(p.Index, &catalog.PythonProject{}), cmp.Or(p.Events, &catalog.EventAccess{})
 	add("Registry", append([]string{image.Registry}, image.FailoverRegistries...)...)
 	add("Repository", image.Repository)
-	add("Pulled as", image.PublicName())
+	add("Public name", p.PublishedName())
 	add("Always proxied", text.YesNo(image.AlwaysProxy))
 	add("Package index", append([]string{index.RepositoryURL}, index.FailoverIndexes...)...)
 	add("Mirrors", mirrorLines(image.Mirrors)+mirrorLines(index.Mirrors))

@@ -26,7 +26,7 @@ type packagePreview struct {
 	Base     string   // host that domains must point to
 	Target   string   // default host of the owner
 	Wildcard bool     // Target is below the gateway's address, whose own record doesn't cover it
-	Leaves   string   // default host, if the change stops serving the package there
+	Ending   *ending  // may be nil
 
 	Tried  string // tested URL; may be empty
 	Result *explanation
@@ -65,8 +65,8 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 	bare.Domains = nil
 	o.Base, o.Target = s.Gateway.Base(), s.Gateway.HostName(&bare)
 	o.Wildcard = s.Catalog().Address().Has(o.Base)
-	if base != nil && len(base.Domains) == 0 && len(p.Domains) > 0 && len(o.Commands) > 0 && p.Type != catalog.NPM {
-		o.Leaves = s.Gateway.HostName(base)
+	if base != nil {
+		o.Ending = s.endingOf(r, catalog.Op{Package: p})
 	}
 	for _, d := range p.Domains {
 		if claim := s.Catalog().ServingDomain(d.Name); claim == nil || claim.Owner != p.Owner {

@@ -143,7 +143,7 @@ func TestPagesAboutPackages(t *testing.T) {
 	unverified := editing("p-cli", func(p *catalog.Package) { p.Domains = []catalog.PackageDomain{{ID: "d", Name: images}} })
 	checkCases(t, []pageCase{
 		{"a domain that another owner has", fake.Member, "/packages/acme/docker/server?tab=settings", taken, []string{images + " Not verified"}},
-		{"it needs records", fake.Member, "/packages/edit?package=p-server", taken, []string{"At the DNS provider of " + images, "!no longer serves"}},
+		{"it needs records", fake.Member, "/packages/edit?package=p-server", taken, []string{"At the DNS provider of " + images, "!no longer served"}},
 		{"saved with a verified domain", fake.Member, "/packages/acme/docker/server?saved=true", nil, []string{"The changes are live"}},
 		{"an unverified domain, not saved", fake.Member, "/packages/acme/python/acme-cli", unverified, []string{"!is saved"}},
 		{"a path to try, not saved", fake.Member, agentPage + "?tab=settings&try=/tried", nil, []string{"!/tried"}},

@@ -74,6 +74,7 @@ var submissions = map[string][]submission{
 		{"preview a collection", fake.Organizer, "/collections/edit?owner=orbit", "/collections/edit", "pattern={tools,apps}/*&registry=ghcr.io&names=tools/a%0Aother/b&do=preview"},
 		{"create a collection", fake.Organizer, "/collections/edit?owner=orbit", "/collections/edit", "pattern=tools/*&registry=ghcr.io&proxied=on&domain=GET.orbit.example"},
 		{"change a collection", fake.Organizer, "/collections/edit?collection=c", "/collections/edit", "registry=quay.io"},
+		{"narrow a collection", fake.Organizer, "/collections/edit?collection=c", "/collections/edit", "pattern=orbit/tool-*"},
 		{"change a collection that has changed", fake.Organizer, "/collections/edit?collection=c", "/collections/edit", "registry=quay.io&proxied=on&version!=1"},
 		{"change a collection that is gone", fake.Organizer, "/collections/edit?collection=c", "/collections/edit", "id!=gone"},
 		{"preview a collection on a domain", fake.Member, "/collections/edit", "/collections/edit", "pattern=*&domain=registry.acme.example&do=preview"},
@@ -179,6 +180,7 @@ func (c submission) run(t *testing.T) string {
 		statuses = append(statuses, other.post(action, values).StatusCode)
 	}
 	s.opts.Store.Fail = cluster.ErrNoLeader
+	warning := confirmEnding(s, action, values)
 	leaderless := s.post(action, values).StatusCode
 	s.opts.Store.Fail = nil
 	if made := changes(); made != "" {
@@ -196,7 +198,22 @@ func (c submission) run(t *testing.T) string {
 	equal(t, c.name+" again on an outdated catalog", s.post(action, values).StatusCode, http.StatusServiceUnavailable)
 	outdated = nil
 
-	return fmt.Sprintf("%s%sagain: %s%svisitor, stranger, reader, read-only token: %v\n", first, made, describe(s, s.post(action, values)), changes(), statuses)
+	return warning + fmt.Sprintf("%s%sagain: %s%svisitor, stranger, reader, read-only token: %v\n", first, made, describe(s, s.post(action, values)), changes(), statuses)
+}
+
+// confirmEnding submits a form. If that warns of addresses that end, it adds the confirmation to values and returns the warning.
+func confirmEnding(s *site, action string, values url.Values) string {
+	if !strings.HasSuffix(action, "/edit") {
+		return ""
+	}
+
+	d := parsed(s.t, s.post(action, values))
+	digest := fieldsOf(d.root).Get("ending")
+	if digest == "" {
+		return ""
+	}
+	values.Set("ending", digest)
+	return d.text(".mistakes") + "\n"
 }
 
 // fill returns the URL and the values that a browser would submit.

@@ -121,10 +121,20 @@ func TestAddingADomainWarnsAboutTheGatewayHost(t *testing.T) {
 	s.submit("/packages/new", v, http.StatusSeeOther)
 	v = s.see("/packages/edit?package=" + v.Get("id")).fields("#package-form")
 	v.Set("domain", "get.rocket.example")
-	s.submit("/packages/outlook", v, http.StatusOK).within("#outlook").want("acme.gateway.tallygate.example no longer serves the package")
+	s.submit("/packages/outlook", v, http.StatusOK).within("#outlook").want("no longer served at acme.gateway.tallygate.example/")
 	s.see("/domains").want("the gateway’s own host stops serving it immediately")
-	d := s.submit("/packages/edit", v, http.StatusSeeOther)
+	d := s.send(s.submit("/packages/edit", v, http.StatusConflict).want("Save anyway"), http.StatusSeeOther)
 	d.within(".notice").want("served once its domain is verified").lacks("Try")
+}
+
+func TestConfirmationCoversOnlyTheAddressesThatItShowed(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	v := s.see("/packages/edit?package=p-agent").fields("#package-form")
+	for i := range 2 {
+		v["route_path"][i] = "/new" + v["route_path"][i]
+		v = s.submit("/packages/edit", v, http.StatusConflict).want("Save anyway").fields("#package-form")
+	}
+	s.submit("/packages/edit", v, http.StatusSeeOther)
 }
 
 func TestPackagesCanBeCreatedByType(t *testing.T) {
@@ -225,7 +235,7 @@ func TestEditRoutesWithoutScript(t *testing.T) {
 	if got := d.text("#outlook"); !strings.Contains(got, "This package serves it.") {
 		t.Error(got)
 	}
-	s.submit("/packages/edit", d.fields("#package-form"), http.StatusSeeOther)
+	s.send(s.submit("/packages/edit", d.fields("#package-form"), http.StatusConflict), http.StatusSeeOther)
 	routes := s.view().Package("p-agent").Routes
 	if len(routes) != before || routes[before-1].IncomingPath != "/new/{version}" || routes[0].IncomingPath != "/install.sh" || routes[0].RedirectStatus != 301 {
 		t.Errorf("%+v", routes)
@@ -386,7 +396,7 @@ func TestFormsCanBeSavedAgainAfterAConflict(t *testing.T) {
 	s.opts.Store.Must(catalog.Op{Collection: new(collection)})
 	form.Set("pattern", "tools/*")
 	form = s.submit("/collections/edit", form, http.StatusConflict).fields("#collection-form")
-	s.submit("/collections/edit", form, http.StatusSeeOther)
+	s.send(s.submit("/collections/edit", form, http.StatusConflict).want("Save anyway"), http.StatusSeeOther)
 	saved := s.view().Collection("c")
 	equal(t, "collection", []any{saved.Pattern, saved.PrivatePulls}, []any{"tools/*", collection.PrivatePulls})
 	s.opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindCollection, ID: "c"}})

@@ -191,7 +191,7 @@ func Sample() *World {
 		},
 		Figures: figures.Options{Reports: w.Reports, Live: w.Live, Setup: w.Cluster},
 		Manage: manage.Options{
-			Editor: api.NewEditor(api.Options{Catalog: w.Store, BaseDomain: baseDomain, Now: Clock}),
+			Editor: api.NewEditor(api.Options{Catalog: w.Store, Table: w.Store.table, BaseDomain: baseDomain, Now: Clock}),
 			Table:  w.Store.table, Origins: Origins{{Origin: "ghcr.io", Asked: "acme/server", Found: true, Text: "Image found, with the tag 1.18.0."}}, Badges: http.HandlerFunc(serveBadge), PixelBase: func() string { return baseDomain },
 			Domains: domains.New(domains.Options{View: w.Store.View, Propose: w.Store.Propose, Base: baseDomain, Now: Clock}),
 			Notify:  w.notifications(),
