@@ -124,7 +124,9 @@ func (n *adminLayer) apiOptions(transfers *transfer.Handler) api.Options {
 // newPages returns the admin pages. apiFor returns the API as the user of a session sees it.
 func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Handler {
 	sources := source.New(n.settings.Proxies)
-	editor := api.NewEditor(api.Options{Catalog: n.cluster, Check: n.routeChecker().Check, Lookups: n.analytics.Reports(), BaseDomain: n.settings.BaseDomain})
+	editor := api.NewEditor(api.Options{
+		Catalog: n.cluster, Check: n.routeChecker().Check, Table: n.publisher.Table, Lookups: n.analytics.Reports(), BaseDomain: n.settings.BaseDomain,
+	})
 
 	opts := ui.Options{
 		Options: page.Options{

@@ -64,6 +64,7 @@ func (n *clusterLayer) importManifest(ctx context.Context) error {
 		Catalog:      n.cluster,
 		CommonFormat: n.cluster.CommonFormat,
 		BaseDomain:   n.settings.BaseDomain,
+		Table:        n.publisher.Table,
 		Name:         filepath.Base(path),
 		Data:         data,
 		Manifest:     true,
@@ -75,6 +76,9 @@ func (n *clusterLayer) importManifest(ctx context.Context) error {
 		return fmt.Errorf("import %s: %w", path, err)
 	}
 
+	for _, warning := range applied.Warnings {
+		n.logger.Warn("check the imported manifest", "warning", warning)
+	}
 	n.logger.Info("manifest imported", "changes", len(applied.Plan.Changes), "unchanged", applied.Plan.Unchanged)
 	return nil
 }

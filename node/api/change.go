@@ -89,6 +89,7 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 		if errs := a.unservable(c.view, cmd); errs != nil {
 			return refused(c.op, errs)
 		}
+		ended := a.EndedAddresses(c.view, cmd)
 		result, err := a.opts.Catalog.Propose(ctx, cmd)
 		if err != nil {
 			return err
@@ -99,6 +100,7 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 			}
 			before := c.view
 			c.view = a.opts.Catalog.View()
+			c.Warn(EndedWarnings(ended, maxEndedInHeader)...)
 			c.Warn(c.orphans().Warnings(before, cmd.Ops)...)
 			c.Warn(c.ExclusionEffects(before, cmd.Ops).Warnings...)
 			c.warnOfDomains(before, cmd.Ops)

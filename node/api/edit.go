@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // Editor changes the catalog for pages, with the API's rules for permissions, validation and
@@ -15,7 +16,7 @@ import (
 // callers know; an edit contains whole objects, and can change several at once.
 type Editor struct{ api *API }
 
-// NewEditor returns an editor. Of the options, it uses Catalog, Check, Lookups, BaseDomain and Now.
+// NewEditor returns an editor. Of the options, it uses Catalog, Check, Table, Lookups, BaseDomain and Now.
 func NewEditor(opts Options) *Editor {
 	if opts.Now == nil {
 		opts.Now = time.Now
@@ -71,6 +72,21 @@ func (e *Editor) Refused(id access.Identity, ops ...catalog.Op) error {
 		return nil
 	}
 	return refusal(errs, from)
+}
+
+// EndedAddresses returns the addresses that Edit would end. There are none if it would refuse ops.
+func (e *Editor) EndedAddresses(id access.Identity, ops ...catalog.Op) []table.EndedAddress {
+	view := e.api.opts.Catalog.View()
+	cmd, _, err := e.command(view, id, "", ops, nil)
+	if err != nil {
+		return nil
+	}
+
+	ended := e.api.EndedAddresses(view, cmd)
+	if len(ended) == 0 || e.Refused(id, ops...) != nil {
+		return nil
+	}
+	return ended
 }
 
 // command returns the command of an edit. from[i] is the index in ops to which its i-th operation

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	catalogfile "github.com/tallygate/tallygate/cluster/catalog/document"
-	"github.com/tallygate/tallygate/routing/releases"
 )
 
 // Entry is an object as a catalog file has it.
@@ -21,7 +20,7 @@ type Entry struct {
 
 // EntryBody is the request body to create or change an entry.
 type EntryBody struct {
-	Keys map[string]any `json:"keys" doc:"Keys of the entry in a catalog file. A change keeps the others; null leaves a key out"`
+	Keys map[string]any `json:"keys" doc:"Keys of the entry in a catalog file. A change keeps the others, and the published name unless it has public_name or project; null leaves a key out"`
 }
 
 // CodeUnknownKey is the code of the error for a key that entries of a kind don't have.
@@ -47,10 +46,7 @@ func entriesOf[O any](a *API, kind catalog.Kind, of subject, name, parameter str
 	}
 
 	register(a, op(http.MethodGet, "Get"), func(c *Call, _ *none) (*output[Entry], error) {
-		if find(c) == nil {
-			return nil, notFound()
-		}
-		return c.showEntry(section, c.PathValue(parameter))
+		return c.showEntry(kind, c.PathValue(parameter))
 	})
 
 	create := op(http.MethodPost, "Create")
@@ -58,7 +54,11 @@ func entriesOf[O any](a *API, kind catalog.Kind, of subject, name, parameter str
 	register(a, create, func(c *Call, in *struct{ Body EntryBody }) (*output[Entry], error) {
 		var id string
 		err := c.change(nil, func() ([]catalog.Op, error) {
-			ops, err := c.planEntry(section, in.Body.Keys)
+			doc, err := c.parseEntry(section, in.Body.Keys)
+			if err != nil {
+				return nil, err
+			}
+			ops, err := c.planEntry(section, doc)
 			if err != nil {
 				return nil, err
 			}
@@ -73,43 +73,38 @@ func entriesOf[O any](a *API, kind catalog.Kind, of subject, name, parameter str
 		if err != nil {
 			return nil, err
 		}
-		return c.showEntry(section, id)
+		return c.showEntry(kind, id)
 	})
 
 	register(a, op(http.MethodPatch, "Update"), func(c *Call, in *struct{ Body EntryBody }) (*output[Entry], error) {
 		id := c.PathValue(parameter)
 		err := c.change(nil, func() ([]catalog.Op, error) {
-			if find(c) == nil {
+			object := find(c)
+			if object == nil {
 				return nil, notFound()
 			}
-			keys, err := exportedKeys(c.view, c.owner, section, id)
-			if err != nil {
-				return nil, err
-			}
-			if err := changeKeys(keys, in.Body.Keys); err != nil {
-				return nil, err
-			}
-			return c.planEntry(section, keys)
+			return c.planChangedEntry(section, object, in.Body.Keys)
 		})
 		if err != nil {
 			return nil, err
 		}
-		return c.showEntry(section, id)
+		return c.showEntry(kind, id)
 	})
 }
 
-func (c *Call) showEntry(section, id string) (*output[Entry], error) {
-	keys, err := exportedKeys(c.view, c.owner, section, id)
-	if err != nil {
-		return nil, err
+func (c *Call) showEntry(kind catalog.Kind, id string) (*output[Entry], error) {
+	object := c.view.Object(kind, id)
+	if object == nil || c.view.OwnerOf(object) != c.owner {
+		return nil, notFound()
 	}
+
+	keys := catalogfile.ExportEntry(c.view, object)
 	if !c.role.Includes(catalog.RoleAdmin) {
 		delete(keys, "token_hashes")
 	}
 
 	entry := Entry{ID: id, Keys: keys}
-	if section == "packages" {
-		p := c.view.Package(id)
+	if p, ok := object.(*catalog.Package); ok {
 		for _, host := range c.showDomains(p) {
 			if len(p.Domains) == 0 {
 				entry.DefaultHost = host.Name
@@ -142,8 +137,26 @@ func addressesAt(host string, p *catalog.Package) (addresses []string) {
 	return addresses
 }
 
-// planEntry returns the operations that apply a catalog file with one entry of the call's owner.
-func (c *Call) planEntry(section string, keys map[string]any) ([]catalog.Op, error) {
+// planChangedEntry returns the operations that change some keys of an object.
+func (c *Call) planChangedEntry(section string, object any, changes map[string]any) ([]catalog.Op, error) {
+	keys := catalogfile.ExportEntry(c.view, object)
+	if err := changeKeys(keys, changes); err != nil {
+		return nil, err
+	}
+
+	doc, err := c.parseEntry(section, keys)
+	if err != nil {
+		return nil, err
+	}
+	if p, ok := object.(*catalog.Package); ok {
+		keepPublishedName(doc, p, changes)
+	}
+	keepUnverified(doc, c.view, object, changes)
+	return c.planEntry(section, doc)
+}
+
+// parseEntry returns a catalog file with one entry of the call's owner.
+func (c *Call) parseEntry(section string, keys map[string]any) (*catalogfile.Document, error) {
 	if owner, ok := keys["owner"]; ok && owner != c.owner {
 		return nil, invalid(catalog.CodeFieldNotForType, "owner", "must be "+c.owner+", or left out")
 	}
@@ -153,19 +166,16 @@ func (c *Call) planEntry(section string, keys map[string]any) ([]catalog.Op, err
 	}
 
 	doc, _ := catalogfile.Parse("", file) // the plan reports its problems
-	for _, p := range doc.Packages {
-		if p.Installer != nil {
-			p.Installer.Files = releases.NormalSystems(p.Installer.Files)
-		}
-	}
+	return doc, nil
+}
 
-	options := catalogfile.PlanOptions{
-		Owner: c.owner, NewID: catalog.NewID, Now: c.api.opts.Now().UTC(), Actor: c.Actor(),
-		Owns: func(owner string) bool { return owner == c.owner }, Orphans: c.orphans().Find,
-	}
-	if c.api.opts.CommonFormat != nil {
-		options.Format = c.api.opts.CommonFormat()
-	}
+// planEntry returns the operations that apply the result of [Call.parseEntry].
+func (c *Call) planEntry(section string, doc *catalogfile.Document) ([]catalog.Op, error) {
+	options := Planning{
+		Owner: c.owner, Actor: c.Actor(), Now: c.api.opts.Now(), Orphans: c.orphans(), CommonFormat: c.api.opts.CommonFormat,
+		Owns: func(owner string) bool { return owner == c.owner },
+	}.Prepare(doc)
+
 	plan, problems := doc.Plan(c.view, options)
 	if len(problems) > 0 {
 		return nil, entryError(section, problems)
@@ -177,7 +187,7 @@ func (c *Call) planEntry(section string, keys map[string]any) ([]catalog.Op, err
 func entryError(section string, problems []*catalogfile.Problem) error {
 	first, code := problems[0], catalog.Code("invalid-request")
 	for _, p := range problems {
-		if strings.HasPrefix(p.Message, "unknown key") {
+		if p.UnknownKey {
 			first, code = p, CodeUnknownKey
 			break
 		}

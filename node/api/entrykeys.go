@@ -1,62 +1,13 @@
 package api
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"slices"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/tallygate/tallygate/cluster/catalog"
 	catalogfile "github.com/tallygate/tallygate/cluster/catalog/document"
 )
-
-// exportedKeys returns the keys that an object has in the export of its owner.
-func exportedKeys(view *catalog.View, owner, section, id string) (map[string]any, error) {
-	var file bytes.Buffer
-	if err := catalogfile.Export(view, &file, owner); err != nil {
-		return nil, err
-	}
-	var sections map[string][]yaml.Node
-	if err := yaml.Unmarshal(file.Bytes(), &sections); err != nil {
-		return nil, fmt.Errorf("read the export of %s: %w", owner, err)
-	}
-
-	for i := range sections[section] {
-		keys, _ := nodeValue(&sections[section][i]).(map[string]any)
-		if fmt.Sprint(keys["id"]) == id {
-			return keys, nil
-		}
-	}
-	return nil, notFound()
-}
-
-// nodeValue returns a value of an export as JSON has it. Dates and versions stay text.
-func nodeValue(n *yaml.Node) any {
-	switch n.ShortTag() {
-	case "!!map":
-		keys := map[string]any{}
-		for pair := range slices.Chunk(n.Content, 2) {
-			keys[pair[0].Value] = nodeValue(pair[1])
-		}
-		return keys
-	case "!!seq":
-		list := []any{}
-		for _, element := range n.Content {
-			list = append(list, nodeValue(element))
-		}
-		return list
-	case "!!null":
-		return nil
-	case "!!bool", "!!int":
-		var value any
-		if n.Decode(&value) == nil && fmt.Sprint(value) == n.Value {
-			return value
-		}
-	}
-	return n.Value
-}
 
 // replacedKeys has the keys of an export that can't stay beside another key.
 var replacedKeys = map[string][]string{
@@ -97,4 +48,34 @@ func changeKeys(keys, changes map[string]any) error {
 		}
 	}
 	return nil
+}
+
+// keepPublishedName gives the changed entry of a package the name under which it is published, unless the changes
+// have a key for that. In a file, the name would follow the repository or the package's name.
+func keepPublishedName(doc *catalogfile.Document, was *catalog.Package, changes map[string]any) {
+	_, namesImage := changes["public_name"]
+	_, namesProject := changes["project"]
+	if namesImage || namesProject {
+		return
+	}
+
+	for _, p := range doc.Packages {
+		p.SetPublishedName(was.PublishedName())
+	}
+}
+
+// keepUnverified adds the unverified domains of an object to its changed entry, as an export does, unless the changes
+// name domains. Otherwise, an operator who changes any other key would have them served without a DNS check.
+func keepUnverified(doc *catalogfile.Document, view *catalog.View, object any, changes map[string]any) {
+	if changes["domains"] != nil || changes["public_domain"] != nil {
+		return
+	}
+
+	owner, names := catalog.Served(object)
+	for _, name := range names {
+		if claim := view.Claim(owner, name); claim != nil && !claim.State.Serves() {
+			pending := catalog.Domain{Owner: owner, Name: name, State: catalog.Pending, HSTS: claim.HSTS}
+			doc.Domains = append(doc.Domains, &catalogfile.Domain{Domain: pending})
+		}
+	}
 }

@@ -268,7 +268,7 @@ func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op,
 	if err := (&NewPackage{PackageBody: b.PackageBody}).fit(p.Type); err != nil {
 		return nil, err
 	}
-	was := *p
+	was, keepsName := *p, c.prefers(PreferPublishedName)
 	describe(p, &b.PackageBody)
 	if p.Installer != nil && p.Installer.Main == nil && was.Installer != nil {
 		p.Installer.Main = was.Installer.Main // the catalog does this too, but after it has checked who may change paths
@@ -277,18 +277,11 @@ func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op,
 	case p.Image != nil:
 		img := *p.Image
 		img.Registry = value(b.BackendRegistry)
-		follows := img.PublicName() == was.Name
 		switch {
 		case b.RepositoryName != nil:
 			img.Repository = *b.RepositoryName
-		case img.Repository == was.Name:
+		case img.Repository == was.Name && !keepsName:
 			img.Repository = p.Name
-		}
-		if img.Name = was.Image.PublicName(); follows {
-			img.Name = p.Name
-		}
-		if img.Name == img.Repository {
-			img.Name = ""
 		}
 		if b.Mirrors != nil {
 			img.Mirrors = mirrorsOf(b.Mirrors)
@@ -296,9 +289,6 @@ func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op,
 		p.Image = &img
 	case p.Index != nil:
 		index := *p.Index
-		if index.Project == catalog.NormalizePythonProject(was.Name) {
-			index.Project = catalog.NormalizePythonProject(p.Name)
-		}
 		if b.RepositoryURL == nil {
 			return nil, invalid(catalog.CodeRepositoryURLInvalid, "repository_url", "must be the URL of the origin's simple index, such as "+catalog.PyPI)
 		}
@@ -311,7 +301,23 @@ func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op,
 		}
 		p.Index = &index
 	}
+
+	p.SetPublishedName(was.PublishedName())
+	if isPublishedByName(&was) && !keepsName {
+		p.SetPublishedName(p.Name)
+	}
 	return nil, nil
+}
+
+// PreferPublishedName in the header Prefer keeps the published name of a package that PUT renames. By default, that
+// follows the package's name if both were the same, because the request has no other field for it.
+const PreferPublishedName = "published-name=keep"
+
+// isPublishedByName reports whether clients request an image or a Python project by the name of its package.
+func isPublishedByName(p *catalog.Package) bool {
+	named := *p
+	named.SetPublishedName(p.Name)
+	return named.PublishedName() == p.PublishedName()
 }
 
 func transferPackage(c *Call, p *catalog.Package, b *struct {

@@ -105,6 +105,7 @@ func (c *remote) do(ctx context.Context, method, path string, query url.Values, 
 	req.Header.Set("Prefer", "handling=strict") // reject unknown fields instead of ignoring them
 	if c.changing {
 		req.Header.Add("Prefer", api.PreferCurrent)
+		req.Header.Add("Prefer", api.PreferPublishedName)
 	}
 	for i := 0; i+1 < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])

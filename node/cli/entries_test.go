@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -74,6 +76,25 @@ func TestKeysOfTheCatalogFile(t *testing.T) {
 
 	expect(t, "create pixel acme name=home package=app domains=px.acme.test", exitDone, "home app")
 	expect(t, "create collection acme pattern=tools/* backend_domain=ghcr.io always_proxy=true -o yaml", exitDone, "always_proxy: true")
+}
+
+func TestOnePackageCostsTheSameAmongMany(t *testing.T) {
+	store := withAcme(t)
+	expect(t, "create package acme type=npm name=kite", exitDone, "kite")
+	read := func() { expect(t, "get package acme/kite -o yaml", exitDone, "kite") }
+	alone := testing.AllocsPerRun(3, read)
+
+	var ops []catalog.Op
+	for i := range 2000 {
+		name := fmt.Sprint("p", i)
+		ops = append(ops, catalog.Op{Package: &catalog.Package{ID: name, Owner: "acme", Name: name, Type: catalog.NPM}})
+	}
+	result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
+	noError(t, result.Err())
+
+	if among := testing.AllocsPerRun(3, read); among > alone+float64(len(ops)) {
+		t.Errorf("got %.0f allocations among %d packages, want about %.0f as alone", among, len(ops), alone)
+	}
 }
 
 func TestWhatWasReadCanBeSentBack(t *testing.T) {

@@ -21,7 +21,6 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/protocol/container"
-	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
 	"github.com/tallygate/tallygate/routing/tools/serverconfig"
@@ -34,6 +33,9 @@ const (
 
 	// maxMistakes is the number of errors of a file that are listed.
 	maxMistakes = 20
+
+	// maxEnded is the number of ended addresses that are listed.
+	maxEnded = 100
 
 	// uploadTime is the maximum duration of an upload.
 	uploadTime = 10 * time.Minute
@@ -51,6 +53,9 @@ type ApplyOptions struct {
 
 	// CommonFormat returns [document.PlanOptions].Format. If it is nil, that is zero.
 	CommonFormat func() int
+
+	// Table returns the routing table, for warnings about addresses that end. It may be nil.
+	Table func() *table.Table
 
 	// Lookups find restored statistics for new packages and pixels. It may be nil.
 	Lookups report.Lookups
@@ -79,7 +84,7 @@ type Applied struct {
 	Plan    *document.Plan
 	Version uint64 // of the catalog that contains the changes
 
-	Warnings []string      // about restored statistics
+	Warnings []string      // about addresses that end, and restored statistics
 	before   *catalog.View // on which the plan was made
 }
 
@@ -93,31 +98,25 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}
+
+	// The plan reports the errors of reading the file again, in the file's order and together
+	// with those of the catalog.
 	var doc *document.Document
 	if o.Manifest {
 		doc, _ = manifest.Parse(o.Name, o.Data, manifest.Options{Owner: o.Owner})
 	} else {
 		doc, _ = document.Parse(o.Name, o.Data)
 	}
-	// The plan reports the errors of reading the file again, in the file's order and together
-	// with those of the catalog.
-	for _, k := range doc.Packages {
-		if k.Installer != nil {
-			k.Installer.Files = releases.NormalSystems(k.Installer.Files)
-		}
-	}
+
 	orphans := api.NewOrphanSearch(ctx, o.Lookups, o.Actor)
-	options := document.PlanOptions{
-		Prune: o.Prune, Includes: table.PatternTakes, Owner: o.Owner, NewID: catalog.NewID, Now: o.Now.UTC(), Actor: o.Actor, Owns: o.Owns,
-		Orphans: orphans.Find,
-	}
-	if o.CommonFormat != nil {
-		options.Format = o.CommonFormat()
-	}
+	options := api.Planning{
+		Owner: o.Owner, Prune: o.Prune, Actor: o.Actor, Now: o.Now, Owns: o.Owns, Orphans: orphans, CommonFormat: o.CommonFormat,
+	}.Prepare(doc)
+
 	for attempt := 0; ; attempt++ {
 		applied, behind, err := o.apply(ctx, doc, options)
 		if err == nil {
-			applied.Warnings = orphans.Warnings(applied.before, applied.Plan.Ops)
+			applied.Warnings = append(applied.Warnings, orphans.Warnings(applied.before, applied.Plan.Ops)...)
 		}
 		if behind == 0 || attempt == maxReplans {
 			return applied, err
@@ -181,6 +180,10 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 		return nil, 0, mistakes(problems)
 	}
 	applied := &Applied{Plan: plan, Version: view.Version(), before: view}
+	if o.Table != nil {
+		whole := &catalog.Command{Time: options.Now, Actor: o.Actor, Ops: plan.Completed()}
+		applied.Warnings = api.EndedWarnings(o.Table().EndedAddresses(view, whole), maxEnded)
+	}
 	if o.DryRun {
 		return applied, 0, nil
 	}
@@ -249,7 +252,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	}
 	applied, err := Apply(c.Context(), ApplyOptions{
 		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, CommonFormat: a.opts.CommonFormat, Lookups: a.opts.Lookups,
-		Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
+		Table: a.opts.Routes.Table, Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: flags["dry_run"], Users: c.Caller.May(catalog.ScopeCluster), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Progress: func(done, total int) {
 			if flags["progress"] { // some clients mistake a 102 for the response
@@ -430,6 +433,7 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 	if len(refused) > 0 {
 		return out, api.Rejected(refused)
 	}
+	ended := api.EndedWarnings(a.public.EndedAddresses(view, cmd), maxEnded)
 	result, err := a.opts.Catalog.Propose(c.Context(), cmd)
 	if err != nil {
 		return out, err
@@ -443,7 +447,7 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 	}
 
 	effects := c.ExclusionEffects(view, cmd.Ops)
-	return commandResult{cmd.ID, result.Version, effects.Warnings, effects.Named}, nil
+	return commandResult{cmd.ID, result.Version, append(ended, effects.Warnings...), effects.Named}, nil
 }
 
 // configurable has the kinds of objects that commands may create, update and delete.

@@ -1,0 +1,41 @@
+package api
+
+import (
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	catalogfile "github.com/tallygate/tallygate/cluster/catalog/document"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// Planning describes a request to apply a catalog file or a single entry. See [catalogfile.PlanOptions] for its fields.
+type Planning struct {
+	Owner   string
+	Prune   bool
+	Actor   catalog.Actor
+	Now     time.Time
+	Owns    func(owner string) bool
+	Orphans *OrphanSearch
+
+	CommonFormat func() int // may be nil
+}
+
+// Prepare normalizes a document, and returns the options for its plan. It adds the rules that package document can't
+// import, so that files and entries have the same ones.
+func (p Planning) Prepare(doc *catalogfile.Document) catalogfile.PlanOptions {
+	for _, k := range doc.Packages {
+		if k.Installer != nil {
+			k.Installer.Files = releases.NormalSystems(k.Installer.Files)
+		}
+	}
+
+	options := catalogfile.PlanOptions{
+		Owner: p.Owner, Prune: p.Prune, Actor: p.Actor, Now: p.Now.UTC(), Owns: p.Owns, Orphans: p.Orphans.Find,
+		NewID: catalog.NewID, Includes: table.PatternTakes,
+	}
+	if p.CommonFormat != nil {
+		options.Format = p.CommonFormat()
+	}
+	return options
+}
