@@ -10,7 +10,7 @@ func TestUnverifiedDomainsAreNamed(t *testing.T) {
 	env := newTestEnv(t)
 	const entry, lack = "/v1/entries/acme/packages/file", "xn--bcher-kva.test is not served, because its DNS records aren't verified"
 
-	added := env.as("ann", "PATCH", entry, `{"keys":{"domains":["get.acme.dev","xn--bcher-kva.test"]}}`).expect(t, http.StatusOK)
+	added := env.as("ann", "PATCH", entry, `{"keys":{"domains":["get.acme.dev","dl.acme.dev","xn--bcher-kva.test"]}}`).expect(t, http.StatusOK)
 	if got := added.Header().Values("Warning"); len(got) != 1 || !strings.Contains(got[0], lack) {
 		t.Errorf("got the warnings %q, want one with %q", got, lack)
 	}
