@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -183,40 +182,13 @@ func (r *Replayer) countsRedirect(rule *table.Rule) bool {
 func (r *Replayer) read() {
 	line, rq := r.line, &r.rq
 
-	if line.Addr.IsValid() {
-		address := line.Addr.String()
-		if path, query, ok := strings.Cut(line.Target, "?"); ok {
-			line.Target = path + "?" + withoutAddress(query, address)
-		}
-		for _, values := range line.Header {
-			values[0] = withoutAddress(values[0], address)
-		}
-	}
+	line.RemoveAddresses()
 
 	r.http.Method, r.http.RequestURI, r.http.Header = line.Method, line.Target, line.Header
 	rq.now, rq.status = line.Time, line.Status
 	rq.client = source.Client{Addr: line.Addr}
 	rq.tracked = !source.OptedOut(line.Header)
 }
-
-// withoutAddress removes an address from a text, where proxies and scanners put it. It stays where it is a part of a longer
-// number or the version of a product: the address 140.0.0.0 of an anonymized log is in Chrome/140.0.0.0.
-func withoutAddress(text, address string) string {
-	before, after, found := strings.Cut(text, address)
-	if !found {
-		return text
-	}
-
-	if continuesBefore.MatchString(before) || continuesAfter.MatchString(after) {
-		before += address
-	}
-	return before + withoutAddress(after, address)
-}
-
-var (
-	continuesBefore = regexp.MustCompile(`(?:[0-9]|[A-Za-z]/)$`)
-	continuesAfter  = regexp.MustCompile(`^\.?[0-9]`)
-)
 
 // addConditionalHeader adds the header that a request with the status 304 has had. Most logs lack it.
 func (r *Replayer) addConditionalHeader() {

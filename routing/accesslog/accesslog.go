@@ -11,15 +11,13 @@ import (
 	"regexp"
 	"strings"
 	"time"
-
-	"github.com/tidwall/gjson"
 )
 
 // Request is what a line says about one request. Unknown values are zero.
 type Request struct {
 	Time   time.Time
-	Addr   netip.Addr
-	Host   string // in lower case, without a port
+	Addr   netip.Addr // of the client
+	Host   string     // in lower case, without a port
 	Method string
 	Target string // the path and the query, as the client sent them
 	Status int
@@ -27,15 +25,24 @@ type Request struct {
 	Header http.Header // those that the log has, and that decide what a request counts as
 	ID     string      // that a CDN gave to the request
 
+	// Length is the size that the whole body has, however much of it was sent.
+	Length int64
+	// Proxy is the address of the CDN's server, if Addr is that of the client which it has named.
+	Proxy netip.Addr
+
 	// LogsRanges reports whether the line would have the header Range if the client had sent one.
 	LogsRanges bool
 	// LeadsBack reports whether the line has a Location on the host of the request.
 	LeadsBack bool
 	// Forwarded reports whether the line has another public address than Addr for the client, which isn't trusted.
 	Forwarded bool
+	// HiddenByCloudflare reports whether Addr is Cloudflare's, and the line doesn't name the client.
+	HiddenByCloudflare bool
 
 	// ClientName is what the line has in place of an address, such as a host name. It must not be stored.
 	ClientName string
+
+	identity identity
 }
 
 // IsRedirect reports whether the status is that of a redirect.
@@ -63,7 +70,7 @@ var ErrNoRequest = errors.New("the line has no request")
 
 // The other errors of [Parser.Parse]. None quotes the line, because it has an address.
 var (
-	errUnknown    = errors.New("not in a known format; describe the format with --log-format")
+	errUnknown    = errors.New("unknown format of an access log; describe it with --log-format")
 	errIncomplete = errors.New("the line is incomplete")
 	errEvent      = errors.New("this is an event, not a line of an access log; import files of events separately")
 )
@@ -89,8 +96,7 @@ func NewParser(f Format) *Parser {
 // Parse returns the request of a line without its line break. The result is valid until the next call, but its
 // strings may be kept. cut is true for a last line that has no line break, which the server may still be writing.
 func (p *Parser) Parse(line string, cut bool) (*Request, error) {
-	p.values = values{}
-	if err := p.split(unwrap(line)); err != nil {
+	if err := p.readWrapped(unwrapContainer(line)); err != nil {
 		return nil, err
 	}
 
@@ -101,10 +107,16 @@ func (p *Parser) Parse(line string, cut bool) (*Request, error) {
 	}
 	p.hadAgent = hasAgent
 
-	if err := p.convert(); err != nil {
-		return nil, err
-	}
 	return &p.request, nil
+}
+
+// read sets p.values and p.request.
+func (p *Parser) read(line string) error {
+	p.values = values{}
+	if err := p.split(line); err != nil {
+		return err
+	}
+	return p.convert()
 }
 
 // split sets p.values.
@@ -143,18 +155,3 @@ func (p *Parser) split(line string) error {
 
 // otherMessage matches what servers in containers write between their requests: errors of nginx and Apache, and logfmt.
 var otherMessage = regexp.MustCompile(`^(?:\d{4}/\d\d/\d\d \d\d:\d\d:\d\d[ .]|\[\w{3} \w{3} \d\d |time=)`)
-
-// unwrap returns the line that a container has written, if a line is from the files of Docker or Kubernetes.
-func unwrap(line string) string {
-	if strings.HasPrefix(line, `{"log":"`) {
-		return strings.TrimSpace(gjson.Get(line, "log").Str)
-	}
-
-	const longestPrefix = len("2026-11-02T09:30:00.123456789+01:00 stdout F ")
-	for _, mark := range []string{" stdout F ", " stderr F "} {
-		if at := strings.Index(line[:min(len(line), longestPrefix)], mark); at >= 0 {
-			return line[at+len(mark):]
-		}
-	}
-	return line
-}

@@ -37,12 +37,18 @@ const (
 	when     = "[02/Nov/2026:10:30:00 +0100]"
 	combined = when + ` "GET /dl/1.2.tgz HTTP/1.1" 200 4000 "-" "curl/8"`
 
+	bare        = "2026-11-02T09:30:00Z invalid IP GET  /a 200 -1"
 	withoutHost = "2026-11-02T09:30:00Z 198.51.100.4 GET  /dl/1.2.tgz 200 4000 [User-Agent: curl/8]"
 	withHost    = "2026-11-02T09:30:00Z 198.51.100.4 GET get.acme.test /dl/1.2.tgz 200 4000 [User-Agent: curl/8]"
 
 	cloudFront = "#Version: 1.0\n#Fields: date time sc-bytes c-ip cs-method cs(Host) cs-uri-stem sc-status cs(User-Agent) cs-uri-query x-host-header sc-range-start sc-range-end\n"
 	s3         = "0a1b get.acme.test " + when + " 198.51.100.4 - 3E57 "
 )
+
+// inJournal returns a line of journalctl with a message, which is JSON.
+func inJournal(message string) string {
+	return `{"_HOSTNAME":"web","MESSAGE":` + message + `,"__REALTIME_TIMESTAMP":"1793612340000000"}`
+}
 
 var recognized = []struct{ name, text, want string }{
 	{"combined", "198.51.100.4 - - " + combined, withoutHost},
@@ -71,6 +77,19 @@ var recognized = []struct{ name, text, want string }{
 	{"time without an offset", `198.51.100.4 - - [02/Nov/2026:09:30:00.000] "GET /dl/1.2.tgz HTTP/1.1" 200 4000 "-" "curl/8"`, withoutHost},
 	{"Kubernetes", "2026-11-02T09:30:00.123456789Z stdout F 198.51.100.4 - - " + combined, withoutHost},
 	{"Docker", `{"log":` + strconv.Quote("198.51.100.4 - - "+combined+"\n") + `,"stream":"stdout","time":"2026-11-02T09:39:00Z"}`, withoutHost},
+	{"RFC 5424", "<190>1 2026-11-02T09:39:00Z web nginx - - -  198.51.100.4 - - " + combined, withoutHost},
+	{"RFC 5424 with data", `99 <190>1 - 10.0.0.1 nginx 7 a [x@1 a="b\] \"c"][y@1] ` + "\uFEFFget.acme.test 198.51.100.4 - - " + combined, withHost},
+	{"another message of syslog", "<30>1 2026-11-02T09:39:00Z web systemd 1 - - Started nginx.service", ErrNoRequest.Error()},
+	{"unknown request in syslog", "Nov  2 10:30:00 web app[7]: GET /a 200", errUnknown.Error()},
+	{"journald", inJournal(strconv.Quote("198.51.100.4 - - " + combined)), withoutHost},
+	{"journald's bytes", inJournal(strings.ReplaceAll(fmt.Sprint([]byte("198.51.100.4 - - "+combined)), " ", ",")), withoutHost},
+	{"journald without --all", inJournal("null"), errOmitted.Error()},
+	{"JSON in journald", inJournal(strconv.Quote(`{"ts":1793611800,"path":"/a","status":200}`)), bare},
+	{"another message of journald", inJournal(`"Journal started"`), ErrNoRequest.Error()},
+
+	{"dashes in JSON", `{"ts":1793611800,"path":"/a","status":200,"request":{"headers":{"User-Agent":["-"],"Referer":[" - "]}}}`, bare},
+	{"quoted dashes", "#Fields: time cs-uri-stem sc-status cs(User-Agent) cs(Referer)\n" + `1793611800 /a 200 "-" "-"`, bare},
+	{"encoded dash", "#Fields: time cs-uri-stem sc-status cs(User-Agent) cs(Referer)\n1793611800\t/a\t200\t%2D\t-", bare},
 	{
 		"Caddy's console", "2026/11/02 09:30:00.000\tINFO\thttp.log.access.log0\thandled request\t" + `{"request": {"remote_ip": "198.51.100.4", "method": "GET", ` +
 			`"host": "get.acme.test", "uri": "/dl/1.2.tgz", "headers": {"User-Agent": ["curl/8"]}}, "size": 4000, "status": 200}`, withHost,
@@ -161,6 +180,12 @@ func TestDescribedFormats(t *testing.T) {
 			line:      "1793611800.000\t198.51.100.4\thttps://get.acme.test/dl/1.2.tgz\t200\t4000\tcurl/8",
 			want:      withHost,
 		},
+		{
+			logFormat: `$time_iso8601 $host $program: $remote_addr "$request" $status $bytes_sent "$http_user_agent"`,
+			line:      `2026-11-02T09:30:00Z get.acme.test nginx: 198.51.100.4 "GET /dl/1.2.tgz HTTP/1.1" 200 4000 "curl/8"`,
+			want:      withHost,
+		},
+		{fields: "address=x_forwarded_for", line: "203.0.113.1 - - " + combined + ` "198.51.100.4"`, want: withoutHost},
 		{logFormat: `[$time_local] "$request" $status`, line: "another format", want: errMismatch.Error()},
 		{
 			fields: "time=started, path=req.URL, status=res.code, size=res.n, address=req.headers.CF-Connecting-IP, user-agent=ua",

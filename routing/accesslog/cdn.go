@@ -3,6 +3,8 @@ package accesslog
 import (
 	"net/url"
 	"strings"
+
+	"github.com/tallygate/tallygate/routing/source"
 )
 
 // splitS3 splits a line of Amazon S3's server access log. Further fields may follow.
@@ -41,6 +43,7 @@ func splitS3(line string, v *values) error {
 	v.set(request, firstLine)
 	v.set(status, f[6])
 	v.set(size, f[8])
+	v.set(length, f[9])
 	v.set(referer, f[12])
 	v.set(userAgent, f[13])
 	return nil
@@ -127,4 +130,22 @@ func decodeCloudFront(v *values) {
 	} else {
 		v.text[userAgent] = strings.ReplaceAll(v.text[userAgent], "%20", " ")
 	}
+}
+
+// decodeGoogleStorage makes the bucket the host and the object the path, however the client has named them.
+func decodeGoogleStorage(v *values, r *Request) {
+	v.text[userAgent] = strings.ReplaceAll(v.text[userAgent], ",gzip(gfe)", "") // Google's servers append it
+	if !strings.HasSuffix(r.Host, ".googleapis.com") {
+		return
+	}
+
+	bucket := v.text[googleBucket]
+	object, isAPI := strings.CutPrefix(strings.TrimPrefix(r.Target, "/download"), "/storage/v1/b/"+bucket+"/o/")
+	switch {
+	case isAPI && strings.Contains(object, "alt=media"): // otherwise, it asks for metadata
+		r.Target = "/" + strings.ReplaceAll(object, "%2F", "/")
+	case r.Host == "storage.googleapis.com" && strings.HasPrefix(r.Target, "/"+bucket+"/"):
+		r.Target = r.Target[len("/"+bucket):]
+	}
+	r.Host = source.Host(bucket)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strconv"
 	"strings"
@@ -38,8 +37,20 @@ func (p *Parser) convert() (err error) {
 	}
 
 	r.ID = v.text[requestID]
+	logged := clientAddress(v.text[address], v.forwarded())
+	r.identity = identityOf(r, v.text[userAgent], logged)
+
+	// Only what follows may change without changing the IDs of lines.
+	if p.format.template != nil {
+		p.format.template.decode(v, r)
+	}
+	r.Length = 0
+	if v.text[length] != "" {
+		r.Length, _ = strconv.ParseInt(v.text[length], 10, 64) // unknown unless it is a number
+	}
+
 	r.LeadsBack = leadsBack(v.text[location], r, v.text[host])
-	p.convertClient()
+	p.convertClient(logged)
 	p.convertHeaders()
 	return nil
 }
@@ -60,20 +71,6 @@ func leadsBack(location string, r *Request, authority string) bool {
 	return source.Host(u.Host) == r.Host && sameServer
 }
 
-// convertClient sets what p.request says about the client.
-func (p *Parser) convertClient() {
-	v, r := &p.values, &p.request
-	forwarded := cmp.Or(v.text[cloudflareClient], v.text[forwardedFor])
-
-	r.Addr, r.ClientName = clientAddress(v.text[address], forwarded), ""
-	if !r.Addr.IsValid() {
-		r.ClientName = v.text[address]
-	}
-
-	other := lastPublic(forwarded)
-	r.Forwarded = other.IsValid() && other != r.Addr
-}
-
 // convertHeaders sets the headers of p.request.
 func (p *Parser) convertHeaders() {
 	v, r := &p.values, &p.request
@@ -85,7 +82,8 @@ func (p *Parser) convertHeaders() {
 
 	clear(r.Header)
 	for f := userAgent; f < fields; f++ {
-		if v.text[f] != "" {
+		isEmpty := v.text[f] == "" || strings.Trim(v.text[f], `" `) == "-" // also if it was encoded or quoted
+		if !isEmpty {
 			p.headers[f] = v.text[f]
 			r.Header[headerNames[f]] = p.headers[f : f+1 : f+1]
 		}
@@ -122,44 +120,6 @@ func requestLine(v *values) (verb, hostName, target string) {
 	verb = strings.ToUpper(strings.TrimSpace(cmp.Or(v.text[method], verb, http.MethodGet)))
 	return verb, source.Host(hostName), target
 }
-
-// clientAddress returns the client's address. logged is that of the connection, or a list that begins with the client's.
-//
-// A private address is that of a proxy, if X-Forwarded-For has a public one. The last of these is used, because a
-// client can send the earlier ones itself.
-func clientAddress(logged, forwarded string) netip.Addr {
-	var addr netip.Addr
-	for text := range strings.SplitSeq(logged, ",") {
-		if !isPublic(addr) {
-			addr = cmp.Or(parseAddress(text), addr)
-		}
-	}
-	if isPublic(addr) {
-		return addr
-	}
-	return cmp.Or(lastPublic(forwarded), addr)
-}
-
-// lastPublic returns the last public address of a list, or the zero address.
-func lastPublic(list string) (last netip.Addr) {
-	for text := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
-		if hop := parseAddress(text); isPublic(hop) {
-			last = hop
-		}
-	}
-	return last
-}
-
-// parseAddress parses an address that may have a port. The result is invalid for other text, such as a host name.
-func parseAddress(text string) netip.Addr {
-	text = strings.TrimSpace(text)
-	if addr, err := netip.ParseAddr(text); err == nil {
-		return addr.Unmap()
-	}
-	return source.Peer(text)
-}
-
-func isPublic(addr netip.Addr) bool { return addr.IsGlobalUnicast() && !addr.IsPrivate() }
 
 // clock parses times. It remembers the last one, because many lines have the same.
 type clock struct {

@@ -12,15 +12,19 @@ const (
 	timeOfDay field = iota // with the date, unless that has a field of its own
 	date
 	address
+	port
 	forwardedFor
 	cloudflareClient
+	cloudflareColumn // other names of that header, which count only if the address is Cloudflare's
 	host
+	googleBucket
 	method
 	path // may have the query, or be a whole URL
 	query
 	request // the first line of the request, or only its method
 	status
 	size
+	length // of the whole body
 	requestID
 	location
 	logger // of Caddy
@@ -69,6 +73,11 @@ var known = [fields]struct{ name, aliases string }{
 	logger:     {"", "logger"},
 	rangeStart: {"", "sc_range_start"},
 	rangeEnd:   {"", "sc_range_end"},
+
+	port:             {"", "remote_port"},
+	cloudflareColumn: {"", "cf_connecting_ip cs(cf_connecting_ip) requestheaders.cf_connecting_ip headers.cf_connecting_ip"},
+	googleBucket:     {"", "gcs_bucket"},
+	length:           {"content_length", "resp_headers.content_length downstream_content_length sc_content_len sent_http_content_length"},
 
 	userAgent:       {"user_agent", "clientrequestuseragent httprequest.useragent http.useragent request_user_agent useragent agent"},
 	referer:         {"referer", "clientrequestreferer httprequest.referer http.referer request_referer http_referrer referrer"},

@@ -12,6 +12,8 @@ type Format struct {
 	template *template
 	names    map[string]alias // of JSON fields, as the user has given them
 	named    [fields]bool
+
+	trustsForwarded bool // the user has named X-Forwarded-For as the address, which also applies to lines of text
 }
 
 // NewFormat returns the format that a user describes, by nginx's log_format or by the names of JSON fields, as in
@@ -44,6 +46,10 @@ func (f *Format) nameFields(list string) error {
 		}
 		f.names[name] = alias{field(at), bestRank}
 		f.named[at] = true
+
+		if field(at) == address {
+			f.trustsForwarded = aliases[name].field == forwardedFor
+		}
 	}
 	return nil
 }

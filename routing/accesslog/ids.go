@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
+	"net/netip"
 	"strconv"
 	"time"
 )
@@ -29,14 +30,34 @@ type IDs struct {
 }
 
 const (
-	// rankWindow is how long before the latest request a line may be, and still be ranked among the earlier lines.
+	// RankWindow is how long before the latest request a line may be, and still be ranked among the earlier lines.
 	// Apache writes a line when the download ends, with the time at which it began.
-	rankWindow = time.Hour
+	RankWindow = time.Hour
 	// maxRanks is the number of distinct lines in a generation, of about 30 bytes each.
 	maxRanks = 200_000
 
 	hashSize = 12
 )
+
+// identity is what the ID of a line is made of. For a line that any release could read, it must stay the same, or stored lines
+// would count twice. So it has the values as they were split, before the client behind a CDN is found or a header is decoded.
+type identity struct {
+	numbers                       [3]int64 // the time, the status and the size
+	host, method, path, agent, id string
+	addr                          netip.Addr // is removed from agent
+}
+
+func identityOf(r *Request, agent string, logged netip.Addr) identity {
+	return identity{
+		numbers: [...]int64{r.Time.UnixNano(), int64(r.Status), r.Size},
+		host:    r.Host,
+		method:  r.Method,
+		path:    r.Path(),
+		agent:   agent,
+		id:      r.ID,
+		addr:    logged,
+	}
+}
 
 // NewIDs returns IDs for the logs of a server. Its name may be empty.
 func NewIDs(server string) *IDs {
@@ -46,11 +67,11 @@ func NewIDs(server string) *IDs {
 // BeginFile notes that the next request is from another file.
 func (s *IDs) BeginFile() { s.newFile = true }
 
-// Next returns the ID of the next request.
+// Next returns the ID of the next request, which must be from a [Parser].
 func (s *IDs) Next(r *Request) string {
 	s.advance(r.Time)
 
-	hash := s.hash(r)
+	hash := s.hash(&r.identity)
 	rank, ok := s.ranks[hash]
 	if !ok {
 		rank = s.older[hash]
@@ -68,7 +89,7 @@ func (s *IDs) Next(r *Request) string {
 func (s *IDs) advance(t time.Time) {
 	// After a rotation, the next file begins where the last one ended. A copy or an overlapping part begins earlier.
 	overlaps := s.newFile && (t.Before(s.latest) || t.Equal(s.fileStart))
-	jumpsBack := s.latest.Sub(t) > rankWindow
+	jumpsBack := s.latest.Sub(t) > RankWindow
 	if s.newFile {
 		s.newFile, s.fileStart = false, t
 	}
@@ -77,7 +98,7 @@ func (s *IDs) advance(t time.Time) {
 	case overlaps, jumpsBack:
 		s.ranks, s.older = map[[hashSize]byte]uint32{}, map[[hashSize]byte]uint32{}
 		s.rotated, s.latest = t, t
-	case t.Sub(s.rotated) > rankWindow, len(s.ranks) >= maxRanks:
+	case t.Sub(s.rotated) > RankWindow, len(s.ranks) >= maxRanks:
 		s.ranks, s.older = map[[hashSize]byte]uint32{}, s.ranks
 		s.rotated = t
 	}
@@ -88,12 +109,18 @@ func (s *IDs) advance(t time.Time) {
 }
 
 // hash returns the hash of a request. Changing it would make stored lines count twice.
-func (s *IDs) hash(r *Request) [hashSize]byte {
+func (s *IDs) hash(line *identity) [hashSize]byte {
+	agent := line.agent
+	if line.addr.IsValid() {
+		s.data = line.addr.AppendTo(s.data[:0])
+		agent = withoutAddress(agent, string(s.data))
+	}
+
 	b := s.data[:0]
-	for _, n := range []int64{r.Time.UnixNano(), int64(r.Status), r.Size} {
+	for _, n := range line.numbers {
 		b = binary.AppendVarint(b, n)
 	}
-	for _, text := range []string{s.server, r.Host, r.Method, r.Path(), r.UserAgent(), r.ID} {
+	for _, text := range []string{s.server, line.host, line.method, line.path, agent, line.id} {
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 	}
 	s.data = b

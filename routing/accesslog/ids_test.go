@@ -1,8 +1,6 @@
 package accesslog
 
 import (
-	"net/http"
-	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -11,10 +9,12 @@ import (
 )
 
 func requestAt(second int, target string) *Request {
-	return &Request{
-		Time: time.Date(2026, 11, 2, 0, 0, second, 0, time.UTC), Host: "get.acme.test", Method: "GET", Target: target,
-		Status: 200, Size: 4000, Header: http.Header{"User-Agent": {"curl/8"}},
+	at := time.Date(2026, 11, 2, 0, 0, second, 0, time.UTC).Format(commonTime)
+	r, err := NewParser(Format{}).Parse(`get.acme.test 192.0.2.1 - - [`+at+`] "GET `+target+` HTTP/1.1" 200 4000 "-" "curl/8"`, false)
+	if err != nil {
+		panic(err)
 	}
+	return r
 }
 
 // importFiles adds the IDs of one command's files to stored.
@@ -33,12 +33,42 @@ func TestIDsNeverChange(t *testing.T) {
 	ids, r := NewIDs(""), requestAt(0, "/a")
 	first := ids.Next(r)
 
-	r.Addr, r.Target = netip.MustParseAddr("198.51.100.4"), "/a?from=198.51.100.4"
+	r = requestAt(0, "/a?from=198.51.100.4")
 	if second := ids.Next(r); first != "log:NomeYoIPrGsFqYtI" || second != first+":1" {
 		t.Errorf("got %s and %s", first, second)
 	}
 	if other := NewIDs("web2").Next(r); other == first {
 		t.Error("the name of the server doesn't enter the ID")
+	}
+}
+
+// These IDs are from a release that found another client, host or User-Agent in each line.
+func TestCorrectionsKeepTheID(t *testing.T) {
+	const (
+		request = when + ` "GET /a HTTP/1.1" 200 4000`
+		header  = "<190>1 2026-11-02T09:30:00Z web nginx - - - "
+		common  = ` [$time_local] "$request" $status $bytes_sent`
+	)
+
+	for _, tt := range []struct{ want, logFormat, line string }{
+		{"log:QGeRFykurvLi3JJR", "", "172.70.3.4 - - " + request + ` "-" "bot (198.51.100.4 via 172.70.3.4)" "198.51.100.4"`},
+		{"log:erjHq7wZPspPGCAy", "", "10.0.0.1 - - " + request + ` "-" "bot (198.51.100.4 172.70.3.4 10.0.0.1)" "198.51.100.4, 172.70.3.4"`},
+		{"log:iyGmjhgDIiPquV5-", "", "198.51.100.4 172.70.3.4 - - " + request},
+		{"log:M7oXL1RLcrXbC6x3", "", header + "198.51.100.4 - - " + request + ` "-" "bot (198.51.100.4)"`},
+		{"log:jwP2PPiS5AkZvOtU", "", "198.51.100.4 - - " + request + ` "-" "\x22-\x22"`},
+		{"log:s_O2Wc6CdJmfdBwx", "$host $remote_addr" + common, "Nov  2 10:30:00 web nginx: get.acme.test 198.51.100.4 " + request},
+		{"log:R3MUW1VzNvEx7IDg", "$remote_addr:$remote_port" + common + " {$http_user_agent}", "2001:db8::4:40100 " + request + " {#22bot#22 2001:db8::4}"},
+	} {
+		f, _ := NewFormat(tt.logFormat, "")
+		r, err := NewParser(f).Parse(tt.line, false)
+		if err != nil {
+			t.Fatal(tt.line, err)
+		}
+
+		r.RemoveAddresses()
+		if got := NewIDs("").Next(r); got != tt.want {
+			t.Errorf("%s: got %s, want %s", tt.line, got, tt.want)
+		}
 	}
 }
 

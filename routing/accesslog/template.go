@@ -11,6 +11,9 @@ import (
 type template struct {
 	prefix string
 	parts  []part
+
+	hasCaptures     bool // headers are in braces, as HAProxy writes them
+	isGoogleStorage bool
 }
 
 type part struct {
@@ -63,6 +66,9 @@ func parseTemplate(text string) (*template, error) {
 		}
 	}
 
+	t.hasCaptures = strings.Contains(text, " {$")
+	t.isGoogleStorage = has.has(googleBucket)
+
 	switch {
 	case !has.has(timeOfDay):
 		return nil, errors.New("the log format needs $time_local, $time_iso8601 or $msec")
@@ -92,6 +98,10 @@ var errMismatch = errors.New("the line doesn't match the log format")
 
 // split splits a line. Further text may follow the format's last text.
 func (t *template) split(line string, v *values) error {
+	if t.isGoogleStorage {
+		line = escapeCSV(line)
+	}
+
 	rest, ok := strings.CutPrefix(line, t.prefix)
 	if !ok {
 		return errMismatch
@@ -107,7 +117,45 @@ func (t *template) split(line string, v *values) error {
 		}
 		rest = rest[end+len(p.after):]
 	}
+
+	namesColumns := aliases[normalName(v.text[status])].field == status
+	if namesColumns {
+		return ErrNoRequest
+	}
 	return nil
+}
+
+// escapeCSV returns a row of CSV with backslashes as escapes, instead of doubled quotes.
+func escapeCSV(row string) string {
+	escaped := make([]byte, 0, len(row))
+	inQuotes := false
+	for i := 0; i < len(row); i++ {
+		switch {
+		case inQuotes && strings.HasPrefix(row[i:], `""`):
+			escaped = append(escaped, '\\')
+			i++
+		case row[i] == '\\':
+			escaped = append(escaped, '\\')
+		case row[i] == '"':
+			inQuotes = !inQuotes
+		}
+		escaped = append(escaped, row[i])
+	}
+	return string(escaped)
+}
+
+// captureEscapes undoes the escapes of printable characters in a header that HAProxy has captured.
+var captureEscapes = strings.NewReplacer("#22", `"`, "#23", "#", "#7B", "{", "#7C", "|", "#7D", "}")
+
+// decode undoes what servers other than nginx do to a request when they log it.
+func (t *template) decode(v *values, r *Request) {
+	if t.hasCaptures {
+		v.text[userAgent] = captureEscapes.Replace(v.text[userAgent])
+		v.text[referer] = captureEscapes.Replace(v.text[referer])
+	}
+	if t.isGoogleStorage {
+		decodeGoogleStorage(v, r)
+	}
 }
 
 // end returns the length of the value with which text begins, or -1.

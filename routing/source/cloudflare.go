@@ -41,7 +41,8 @@ var cloudflareRanges = []netip.Prefix{
 	netip.MustParsePrefix("2c0f:f248::/32"),
 }
 
-func isCloudflare(addr netip.Addr) bool {
+// IsCloudflare reports whether addr is in the ranges that Cloudflare publishes for its servers.
+func IsCloudflare(addr netip.Addr) bool {
 	return slices.ContainsFunc(cloudflareRanges, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 

@@ -46,7 +46,7 @@ func (p *Proxies) seePublic(r *http.Request, client netip.Addr) {
 func (p *Proxies) suspect(r *http.Request, client netip.Addr) (fault, netip.Prefix) {
 	has := func(name string) bool { return len(r.Header[name]) > 0 }
 
-	if has("Cf-Connecting-Ip") && isCloudflare(client) {
+	if has("Cf-Connecting-Ip") && IsCloudflare(client) {
 		// Other people's Workers also send requests from these addresses.
 		if p.sources.cloudflare || has("Cf-Worker") {
 			return noFault, netip.Prefix{}

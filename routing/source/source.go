@@ -49,7 +49,7 @@ func Forwarded(r *http.Request) bool {
 
 // IsProxy reports whether addr may name the client and the scheme of a request.
 func (s *Resolver) IsProxy(addr netip.Addr) bool {
-	return s.Trusted(addr) || s.cloudflare && isCloudflare(addr)
+	return s.Trusted(addr) || s.cloudflare && IsCloudflare(addr)
 }
 
 // Trusted reports whether addr is one of the trusted proxies. Cloudflare's servers are not.
@@ -88,7 +88,7 @@ func (s *Resolver) Resolve(r *http.Request) Client {
 	client := Client{Addr: Peer(r.RemoteAddr), Secure: r.TLS != nil}
 	if len(s.trusted) == 0 || !s.Trusted(client.Addr) {
 		client.Host, client.Authority = authority(r.Host)
-		if s.cloudflare && isCloudflare(client.Addr) {
+		if s.cloudflare && IsCloudflare(client.Addr) {
 			return behindCloudflare(r.Header, client)
 		}
 		return client
@@ -108,7 +108,7 @@ func (s *Resolver) Resolve(r *http.Request) Client {
 		}
 	}
 	client.Host, client.Authority = authority(host)
-	if s.cloudflare && isCloudflare(client.Addr) {
+	if s.cloudflare && IsCloudflare(client.Addr) {
 		return behindCloudflare(r.Header, client)
 	}
 	return client

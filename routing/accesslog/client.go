@@ -1,0 +1,146 @@
+package accesslog
+
+import (
+	"cmp"
+	"net/netip"
+	"regexp"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// forwarded returns the client or the list of hops that a proxy has named, or "".
+func (v *values) forwarded() string { return cmp.Or(v.text[cloudflareClient], v.text[forwardedFor]) }
+
+// convertClient sets what p.request says about the client. logged is the result of [clientAddress].
+func (p *Parser) convertClient(logged netip.Addr) {
+	v, r := &p.values, &p.request
+
+	// HAProxy writes IPv6 without brackets, so $remote_addr:$remote_port has split it at its first colon.
+	if end := strings.LastIndexByte(v.text[port], ':'); end >= 0 {
+		whole := v.text[address] + ":" + v.text[port][:end]
+		logged = clientAddress(strings.Trim(whole, "[]"), v.forwarded())
+	}
+
+	var named netip.Addr
+	viaCloudflare := source.IsCloudflare(logged)
+	switch {
+	case viaCloudflare:
+		named = behindCloudflare(v)
+	case p.format.trustsForwarded:
+		named = clientAddress(v.text[forwardedFor], "")
+	}
+
+	r.Addr, r.Proxy, r.ClientName = logged, netip.Addr{}, ""
+	switch {
+	case named.IsValid():
+		r.Addr, r.Proxy = named, logged
+	case !logged.IsValid():
+		r.ClientName = v.text[address]
+	}
+
+	beginsWithClient := named.IsValid() && v.text[host] == v.text[forwardedFor] && v.text[host] != "" // see splitClient
+	if beginsWithClient {
+		r.Host = ""
+	}
+
+	other := lastPublic(v.forwarded())
+	r.Forwarded = !named.IsValid() && !viaCloudflare && other.IsValid() && other != logged
+	r.HiddenByCloudflare = !named.IsValid() && viaCloudflare
+}
+
+// behindCloudflare returns the client of a request from Cloudflare, or the zero address. Cloudflare overwrites
+// CF-Connecting-IP, and appends to X-Forwarded-For, whose earlier hops the client can choose.
+func behindCloudflare(v *values) (client netip.Addr) {
+	connecting := lastPublic(cmp.Or(v.text[cloudflareClient], v.text[cloudflareColumn]))
+	if connecting.IsValid() {
+		return connecting
+	}
+
+	for text := range strings.SplitSeq(hopSpaces.Replace(v.text[forwardedFor]), ",") {
+		hop := parseAddress(text)
+		if isPublic(hop) && !source.IsCloudflare(hop) {
+			client = hop
+		}
+	}
+	return client
+}
+
+// hopSpaces removes the spaces of a list as IIS and CloudFront encode them.
+var hopSpaces = strings.NewReplacer("+", "", "%20", "", `\x20`, "")
+
+// clientAddress returns the client's address. logged is that of the connection, or a list that begins with the client's.
+//
+// A private address is that of a proxy, if X-Forwarded-For has a public one. The last of these is used, because a
+// client can send the earlier ones itself.
+func clientAddress(logged, forwarded string) netip.Addr {
+	var addr netip.Addr
+	for text := range strings.SplitSeq(logged, ",") {
+		if !isPublic(addr) {
+			addr = cmp.Or(parseAddress(text), addr)
+		}
+	}
+	if isPublic(addr) {
+		return addr
+	}
+	return cmp.Or(lastPublic(forwarded), addr)
+}
+
+// lastPublic returns the last public address of a list, or the zero address.
+func lastPublic(list string) (last netip.Addr) {
+	for text := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+		if hop := parseAddress(text); isPublic(hop) {
+			last = hop
+		}
+	}
+	return last
+}
+
+// parseAddress parses an address that may have a port. The result is invalid for other text, such as a host name.
+func parseAddress(text string) netip.Addr {
+	text = strings.TrimSpace(text)
+	if addr, err := netip.ParseAddr(text); err == nil {
+		return addr.Unmap()
+	}
+	return source.Peer(text)
+}
+
+func isPublic(addr netip.Addr) bool { return addr.IsGlobalUnicast() && !addr.IsPrivate() }
+
+// RemoveAddresses removes Addr and Proxy from the query and the headers.
+func (r *Request) RemoveAddresses() {
+	for _, addr := range [...]netip.Addr{r.Proxy, r.Addr} {
+		if !addr.IsValid() {
+			continue
+		}
+
+		address := addr.String()
+		if path, query, ok := strings.Cut(r.Target, "?"); ok {
+			r.Target = path + "?" + withoutAddress(query, address)
+		}
+		for _, values := range r.Header {
+			values[0] = withoutAddress(values[0], address)
+		}
+	}
+}
+
+// withoutAddress removes an address from a text, where proxies and scanners put it. It stays where it is a part of a longer
+// number or the version of a product: the address 140.0.0.0 of an anonymized log is in Chrome/140.0.0.0.
+//
+// The IDs of stored lines depend on its result.
+func withoutAddress(text, address string) string {
+	before, after, found := strings.Cut(text, address)
+	if !found {
+		return text
+	}
+
+	if continuesBefore.MatchString(before) || continuesAfter.MatchString(after) {
+		before += address
+	}
+	return before + withoutAddress(after, address)
+}
+
+var (
+	continuesBefore = regexp.MustCompile(`(?:[0-9]|[A-Za-z]/)$`)
+	continuesAfter  = regexp.MustCompile(`^\.?[0-9]`)
+)

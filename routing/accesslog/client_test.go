@@ -1,0 +1,44 @@
+package accesslog
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestClientsBehindCloudflare(t *testing.T) {
+	const (
+		object  = `{"ts":1793611800,"path":"/dl/1.2.tgz","status":200,"size":4000,"agent":"curl/8","ip":"2606:4700::1",`
+		columns = "#Fields: time cs-uri-stem sc-status sc-bytes cs(User-Agent) c-ip "
+		row     = "\n1793611800 /dl/1.2.tgz 200 4000 curl/8 172.70.3.4 "
+	)
+
+	for name, text := range map[string]string{
+		"combined":                       "172.70.3.4 - - " + combined + ` "198.51.100.4"`,
+		"a hop that the client has sent": "172.70.3.4 - - " + combined + ` "192.0.2.66, 198.51.100.4"`,
+		"and a load balancer":            "10.0.0.1 - - " + combined + ` "198.51.100.4, 172.70.3.4, 10.0.0.2"`,
+		"the header first":               "198.51.100.4 172.70.3.4 - - " + combined,
+		"Caddy":                          object + `"request":{"headers":{"X-Forwarded-For":["192.0.2.66"],"Cf-Connecting-Ip":["198.51.100.4"]}}}`,
+		"Traefik":                        object + `"request_Cf-Connecting-Ip":"198.51.100.4"}`,
+		"nginx's JSON":                   object + `"http_cf_connecting_ip":"-","http_x_forwarded_for":"198.51.100.4"}`,
+		"IIS":                            columns + "CF-Connecting-IP" + row + "198.51.100.4",
+		"IIS with a list":                columns + "X-Forwarded-For" + row + "192.0.2.66,+198.51.100.4",
+	} {
+		if got := parseLast(Format{}, text); got != withoutHost {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, withoutHost)
+		}
+	}
+}
+
+func TestAddressesOfClientAndProxyAreRemoved(t *testing.T) {
+	line := "172.70.3.4 - - " + when + ` "GET /a?page=198.51.100.4 HTTP/1.1" 200 1 "http://198.51.100.4/" "bot (172.70.3.4)" "198.51.100.4"`
+	r, err := NewParser(Format{}).Parse(line, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	r.RemoveAddresses()
+	const want = "/a?page= 200 1 [Referer: http:///] [User-Agent: bot ()]"
+	if got := describe(r); !strings.HasSuffix(got, want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

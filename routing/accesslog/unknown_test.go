@@ -1,0 +1,86 @@
+package accesslog
+
+import (
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// formatsOfReference returns the log formats that the reference prints, by the comment above each.
+func formatsOfReference(t *testing.T) map[string]string {
+	page, err := os.ReadFile("../../docs/reference/access-logs.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	formats := map[string]string{}
+	for _, m := range regexp.MustCompile(`(?m)^# (.+)\ntallygate import .* --log-format '(.+)'$`).FindAllStringSubmatch(string(page), -1) {
+		formats[m[1]] = m[2]
+	}
+	return formats
+}
+
+func usageLine(host, uri, agent string) string {
+	return `"1793611800000000","198.51.100.4","1","","GET","` + uri + `","200","0","4000","900","` + host + `","","` + agent +
+		`,gzip(gfe)","r1","GET_Object","get.acme.test","dl/1.2.tgz"`
+}
+
+func TestFormatsOfTheReference(t *testing.T) {
+	const (
+		google   = "Google Cloud Storage"
+		captured = "HAProxy with captured headers"
+		haproxy  = ":5480 [02/Nov/2026:09:30:00.000] front files/web1 0/0/0/2/104 200 4000 - - ---- 1/1/0/0/0 0/0 "
+		request  = `"GET /dl/1.2.tgz HTTP/1.1"`
+	)
+	byPip := strings.Replace(withHost, "curl/8", `pip {"a":"","b":"|#"}`, 1)
+	formats := formatsOfReference(t)
+
+	for _, tt := range []struct{ server, line, want string }{
+		{
+			"AWS Application Load Balancer", `h2 2026-11-02T09:30:00.000000Z app/front/1a 198.51.100.4:40100 10.0.0.3:80 0.001 0.009 0.000 200 200 120 4000 ` +
+				`"GET https://get.acme.test:443/dl/1.2.tgz HTTP/2.0" "curl/8" TLS_AES_128_GCM_SHA256 TLSv1.3 - "Root=1-2-3" "get.acme.test" "-" 0`, withHost,
+		},
+		{"Envoy", `[2026-11-02T09:30:00.000Z] ` + request + ` 200 - 0 4000 9 8 "198.51.100.4,172.70.3.4" "curl/8" "r1" "get.acme.test" "10.0.0.3:80"`, withHost},
+		{"HAProxy", "2001:db8::4" + haproxy + request, "2026-11-02T09:30:00Z 2001:db8::4 GET  /dl/1.2.tgz 200 4000"},
+		{captured, "172.70.3.4" + haproxy + "{get.acme.test|198.51.100.4|curl/8} " + request, withHost},
+		{captured, "198.51.100.4" + haproxy + "{get.acme.test||pip #7B#22a#22:#22#22,#22b#22:#22#7C#23#22#7D} " + request, byPip},
+		{google, usageLine("get.acme.test", "/dl/1.2.tgz", `pip {""a"":"""",""b"":""|#""}`), byPip},
+		{google, usageLine("storage.googleapis.com", "/get.acme.test/dl/1.2.tgz", "curl/8"), withHost},
+		{google, usageLine("get.acme.test.storage.googleapis.com", "/dl/1.2.tgz", "curl/8"), withHost},
+		{
+			google, usageLine("storage.googleapis.com", "/download/storage/v1/b/get.acme.test/o/dl%2F1.2.tgz?alt=media", "-"),
+			"2026-11-02T09:30:00Z 198.51.100.4 GET get.acme.test /dl/1.2.tgz?alt=media 200 4000",
+		},
+	} {
+		f, err := NewFormat(formats[tt.server], "")
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, line := range []string{
+			tt.line,
+			"Nov  2 09:39:00 web server[7]: " + tt.line,
+			"2026-11-02T09:39:00+00:00 web server[7]: " + tt.line,
+			"<134>1 2026-11-02T09:39:00+00:00 web server 7 - -  " + tt.line,
+			inJournal(strconv.Quote(tt.line)),
+		} {
+			if got := parseLast(f, line); got != tt.want {
+				t.Errorf("%s:\n got %s\nwant %s", line, got, tt.want)
+			}
+		}
+
+		server, logFormat := Suggest(tt.line)
+		if server == "" || !strings.HasPrefix(tt.server, server) || logFormat != formats[server] {
+			t.Errorf("%s: got a suggestion for %q that isn't the reference's: %s", tt.server, server, logFormat)
+		}
+	}
+}
+
+func TestNamesOfColumnsAreNoRequest(t *testing.T) {
+	f, _ := NewFormat(`"$msec","$request_uri","$status"`, "")
+	if got := parseLast(f, `"time_micros","cs_uri","sc_status"`); got != ErrNoRequest.Error() {
+		t.Errorf("got %s, want %v", got, ErrNoRequest)
+	}
+}
