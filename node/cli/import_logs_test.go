@@ -48,12 +48,14 @@ func TestLogsOfAFolderAreSentOldestFirst(t *testing.T) {
 	const response = `{"id":"i1","status":"done","events_total":9,"events_successfully_imported":4,"events_failed_to_import":1,"events_in_reports":true,
 		"error_log_sample":[{"file":"access.log.1","line":7,"human_friendly_message":"the line is incomplete"}],"access_log":true,
 		"summary":{"from":"2026-11-05T10:00:00Z","to":"2026-11-20T10:00:00Z","downloads":3,"downloads_by_package":{"rocket":3},
-		"uncounted":{"range":1},"left_out":{"no-route":3,"status-404":1},"unmatched":[{"path":"/a\u001b","count":3}]}}`
+		"broken_off_by_package":{"rocket":2},"uncounted":{"range":1},"left_out":{"no-route":3,"status-404":1},"unmatched":[{"path":"/a\u001b","count":3}]}}`
 	const want = `skipped, because they aren't access logs in a known format: error.log
 import i1: done, 4 events imported, 1 failed
 access.log.1, line 7: the line is incomplete
 3 downloads, from 2026-11-05 to 2026-11-20
         3  rocket
+counted, but the transfer looks broken off:
+        2  rocket
 recorded, but not counted:
         1  part of a download
 left out:

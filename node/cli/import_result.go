@@ -82,6 +82,10 @@ func (c *importCommand) printImport(env *environment, i wire.Import) error {
 	if i.Summary != nil {
 		known, repeated = i.Summary.Known, i.Summary.LeftOut[imports.Repeated]
 	}
+	if i.AccessLog && repeated > 0 {
+		fmt.Fprintln(env.stdout, "equal lines of several servers all count only if each log is imported with its own --server")
+	}
+
 	switch {
 	case known > 0:
 		fmt.Fprintf(env.stdout, "already stored: %s; these are included above, and count once in reports\n", count(int(known), "event"))
@@ -121,6 +125,7 @@ func printSummary(w io.Writer, s *imports.Summary) {
 		printCounts(w, "", s.Packages, func(name string) string { return name })
 	}
 
+	printCounts(w, "counted, but the transfer looks broken off:\n", s.BrokenOff, func(name string) string { return name })
 	printCounts(w, "recorded, but not counted:\n", s.Uncounted, func(reason string) string { return display.Name("uncounted", reason) })
 	printCounts(w, "left out:\n", s.LeftOut, describeLeftOut)
 	if s.TakenOver > 0 {

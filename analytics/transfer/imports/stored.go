@@ -26,6 +26,8 @@ type entry struct {
 
 	ownID    bool // its line has a unique ID, which another file may have too
 	retracts bool // see [Line.Retracted]
+
+	transfer Transfer
 }
 
 // settle counts the entries of the batch, and returns the events to write.

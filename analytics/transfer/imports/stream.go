@@ -31,6 +31,9 @@ type Line struct {
 	LeftOut string
 	Problem *Log
 
+	// Transfer is what the server has sent for the event.
+	Transfer Transfer
+
 	// Retracted replaces the event of an earlier line, which no longer counts. It may be nil.
 	Retracted *event.Event
 
@@ -208,7 +211,7 @@ func (r *run) addLine(line Line, ids *eventIDs) {
 		if r.q.AccessLog {
 			ids.set(line.Event)
 		}
-		r.addEntry(entry{Event: line.Event, ownID: line.Event.UniqueID != ""})
+		r.addEntry(entry{Event: line.Event, ownID: line.Event.UniqueID != "", transfer: line.Transfer})
 		r.pending.Imported++
 	case line.Problem != nil:
 		line.Problem.Line = line.Number

@@ -25,6 +25,8 @@ type Summary struct {
 	Uncounted map[string]int64 `json:"uncounted,omitempty" doc:"Events that don't count, by the reason in their column uncounted"`
 	LeftOut   map[string]int64 `json:"left_out,omitempty" doc:"Lines that have no event of their own, by reason"`
 
+	BrokenOff map[string]int64 `json:"broken_off_by_package,omitempty" doc:"Downloads in an access log that count, although the server seems to have sent only a part of the file"`
+
 	Known     int64 `json:"already_stored,omitempty" doc:"How many of these events the cluster had before. Absent for most access logs, whose lines aren't looked up"`
 	TakenOver int64 `json:"taken_over,omitempty" doc:"How many of these events were undone, and belong to this import instead"`
 
@@ -63,6 +65,7 @@ type tally struct {
 	sum       Summary
 	unmatched unmatched.Counter
 	pulls     *simplelru.LRU[pullKey, time.Time] // when one last counted
+	transfers *transfers
 
 	parts map[string]Part
 	seen  map[uint64]bool // [hashOf] the first maxSeen events whose lines have a unique ID
@@ -82,10 +85,11 @@ func newTally() *tally {
 		panic(err) // the size is a positive constant
 	}
 	return &tally{
-		sum:   Summary{Packages: map[string]int64{}, Uncounted: map[string]int64{}, LeftOut: map[string]int64{}},
-		pulls: pulls,
-		parts: map[string]Part{},
-		seen:  map[uint64]bool{},
+		sum:       Summary{Packages: map[string]int64{}, Uncounted: map[string]int64{}, LeftOut: map[string]int64{}},
+		pulls:     pulls,
+		transfers: newTransfers(),
+		parts:     map[string]Part{},
+		seen:      map[uint64]bool{},
 	}
 }
 
@@ -119,6 +123,10 @@ func (t *tally) add(e entry, excluded bool) {
 		t.included++
 	}
 	t.count(e.Event, reason, 1)
+
+	if reason == "" {
+		t.transfers.add(e.Event, e.transfer)
+	}
 }
 
 // retract moves an event that has counted to its new reason.
@@ -191,6 +199,7 @@ func (t *tally) summary(earlier *Summary) *Summary {
 	s.Packages = addCounts(s.Packages, t.sum.Packages)
 	s.Uncounted = addCounts(s.Uncounted, t.sum.Uncounted)
 	s.LeftOut = addCounts(s.LeftOut, t.sum.LeftOut)
+	s.BrokenOff = addCounts(s.BrokenOff, t.transfers.brokenOff())
 	s.Unmatched = addPaths(s.Unmatched, t.unmatched.Top(maxUnmatched))
 	return &s
 }

@@ -78,6 +78,7 @@ type logs struct {
 	parser *accesslog.Parser
 
 	inContext bool // the current line was imported before
+	unknown   bool // the format wasn't recognized, and no request has been read since
 
 	hints logHints
 }
@@ -89,6 +90,7 @@ func (h *Handler) openLogs(in *upload, view *catalog.View, q *imports.Request, t
 	}
 
 	l := &logs{h: h, opts: in.logOptions, ids: accesslog.NewIDs(in.logOptions.server), parts: in.parts, latest: h.opts.Now().Add(24 * time.Hour)}
+	l.unknown = in.unknownLog
 	l.hints.choseRedirects = l.opts.redirects != routing.SomeRedirects
 	if in.parts == nil {
 		l.beginFile("", in.log)
@@ -199,16 +201,24 @@ func (l *logs) Next() (imports.Line, error) {
 func (l *logs) decode(text string) imports.Line {
 	request, err := l.parser.Parse(text, l.lines.Cut())
 	switch {
+	case l.unknown && errors.Is(err, accesslog.ErrNoRequest) && accesslog.LooksLikeRequest(text):
+		return l.unreadable("unknown format of an access log; describe it with --log-format, or JSON with --fields")
 	case text == "", errors.Is(err, accesslog.ErrNoRequest):
 		return imports.Line{LeftOut: wire.NoRequest}
 	case err != nil:
+		l.hints.addUnreadable(text)
 		return l.unreadable(err.Error())
 	case request.Time.After(l.latest):
 		return l.unreadable("the time is more than a day in the future")
 	}
 
+	l.unknown = false
 	result := l.replayer.Replay(request)
 	line := imports.Line{Event: result.Event, LeftOut: result.LeftOut, Retracted: result.Retracted}
+
+	if request.Status == http.StatusOK && request.Size >= 0 {
+		line.Transfer = imports.Transfer{Path: request.Path(), Sent: request.Size, Length: request.Length}
+	}
 
 	isUnmatched := result.LeftOut == routing.NoRoute || result.LeftOut == routing.OtherHost
 	if isUnmatched && request.Status < http.StatusBadRequest { // not what scanners have tried in vain

@@ -92,6 +92,8 @@ func TestLaterImportsDoNotChangeWhatCounts(t *testing.T) {
 func TestWarningsAboutLogs(t *testing.T) {
 	env := newTestEnv(t)
 	line, later := logLine(0, "1", 200), logLine(1, "1", 200)
+	evening := logLine(20*3600, "1", 200)
+	viaCloudflare := strings.Replace(line, "198.51.100.4", "172.70.3.4", 1)
 
 	for _, tt := range []struct {
 		query string
@@ -106,11 +108,68 @@ func TestWarningsAboutLogs(t *testing.T) {
 		{"", []string{strings.Replace(line, "curl/8.5.0", "Amazon CloudFront", 1)}, "CloudFront's log"},
 		{"", []string{strings.Replace(line, "198.51.100.4", "10.0.0.1", 1)}, "no line has a public address"},
 		{"", []string{strings.Replace(line, "\n", ` "203.0.113.9"`, 1)}, "through a CDN"},
+		{"", []string{viaCloudflare}, "Cloudflare's address"},
+		{"", []string{strings.Replace(viaCloudflare, "\n", ` "203.0.113.9"`, 1)}, ""},
+		{"", []string{line + evening + line + later}, "jumps back"},
+		{"", []string{line + evening, line + later}, "files overlap"},
+		{"", []string{evening + line + evening + later}, ""}, // slow downloads
 	} {
 		body, header := form(t, tt.files...)
 		warnings := env.importBody(importPath+"?dry_run=true"+tt.query, body, header).Warnings
 		if got := fmt.Sprint(warnings); !strings.Contains(got, tt.want) || len(warnings) != min(len(tt.want), 1) {
 			t.Errorf("%q: got %s, want %q", tt.files, got, tt.want)
+		}
+	}
+}
+
+func TestBrokenTransfersCountAndAreNamed(t *testing.T) {
+	env := newTestEnv(t)
+	sent := func(version string, sizes ...int) (log string) {
+		for second, size := range sizes {
+			log += strings.Replace(logLine(second, version, 200), "500000", fmt.Sprint(size), 1)
+		}
+		return log
+	}
+	withLength := `{"ts":"` + yesterday() + `","method":"GET","uri":"/dl/1.tgz","status":200,"size":%d,"resp_headers":{"Content-Length":["900"]}}` + "\n"
+
+	for name, tt := range map[string]struct {
+		log  string
+		want int64
+	}{
+		"before and after the whole file": {sent("1", 0, 7e6, 9e6, 4e4), 3},
+		"always after one buffer":         {sent("1", 65536, 65536, 65536, 9e6), 3},
+		"headers of several sizes":        {sent("1", 9e6+200, 9e6+900) + sent("2", 300, 900), 0},
+		"a file that was replaced":        {sent("latest", 5e6, 5e6, 5e6, 9e6), 0},
+		"a logged length":                 {fmt.Sprintf(withLength+withLength, 899, 900), 1},
+	} {
+		s := env.importBody(importPath+"?dry_run=true", tt.log, nil).Summary
+		if s.BrokenOff["rocket"] != tt.want || int(s.Downloads) != strings.Count(tt.log, "\n") {
+			t.Errorf("%s: got %+v, want %d broken off", name, s, tt.want)
+		}
+	}
+}
+
+func TestUnknownLogsAreCalledThat(t *testing.T) {
+	env := newTestEnv(t)
+	for _, tt := range []struct{ body, want string }{
+		{`[2026-11-02T09:30:00Z] "GET /a HTTP/2" 200 - 0 9 1 1 "-" "curl/8" "r1" "a.test" "-"`, "of Envoy; read it with --log-format '["},
+		{"when;who;what\n1793611800;192.0.2.1;/a", "--log-format"},
+		{`{"start_time":"2026-11-02T09:30:00Z","method":"GET","path":"/a","response_code":200}`, "--fields"},
+		{`{"level":"info","verb":"GET","target":"/a","code":200}`, "--fields"},
+	} {
+		i := env.importBody(importPath, tt.body, nil)
+		if got := fmt.Sprint(i.Errors, i.Warnings); !i.AccessLog || i.Failed != i.Total || !strings.Contains(got, tt.want) {
+			t.Errorf("%s: got %+v, want %q", tt.body, i, tt.want)
+		}
+	}
+
+	for _, events := range []string{
+		`{"call":"GET /a"}` + "\n" + `{"$time":"` + yesterday() + `","call":"GET /a"}`,
+		`{"id":"1","time":"` + yesterday() + `","path":"/a","status":302,"variables":{"verb":"GET"}}`,
+	} {
+		i := env.importBody("/v2/packages/acme/rocket/import?dry_run=true", events, nil)
+		if i.AccessLog || i.Imported != 1 {
+			t.Errorf("%s: got %+v, want one event", events, i)
 		}
 	}
 }

@@ -3,8 +3,10 @@ package transfer
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"mime/multipart"
 	"net/http"
@@ -35,6 +37,8 @@ type upload struct {
 	imports.Records
 
 	imports.Decoder // of the records
+
+	unknownLog bool // no request could be read in the first lines of the log
 }
 
 // newUpload returns the reader of a body. It only uses the headers for the character encoding and for parts.
@@ -130,11 +134,26 @@ func (u *upload) chooseFormat(body *bufio.Reader) {
 	switch {
 	case imports.DetectLog(body, accesslog.Format{}).IsLog:
 		u.log = body
+	case isUnknownLog(body):
+		u.log, u.unknownLog = body, true
 	case isJSON, looksLikeJSON(body, body.Buffered()):
 		u.Records, u.Decoder = imports.NewLines(body), u.lines
 	default:
 		u.Records, u.Decoder = imports.NewLines(body), rejectLines{}
 	}
+}
+
+// isUnknownLog reports whether the buffered lines, whose format wasn't recognized, seem to be from an access log.
+func isUnknownLog(body *bufio.Reader) bool {
+	const enough = 64 << 10
+	head, _ := body.Peek(body.Buffered()) // never fails: it is in the buffer
+
+	// An exported event has a path too, and may have a method among its variables.
+	var first map[string]json.RawMessage
+	err := json.NewDecoder(bytes.NewReader(bytes.TrimLeft(head, "[ \t\r\n"))).Decode(&first)
+	isExport := err == nil && isHeader(slices.Sorted(maps.Keys(first)))
+
+	return !isExport && accesslog.LooksLikeLog(string(head[:min(len(head), enough)]))
 }
 
 func unsupportedFormat(message string) error {
