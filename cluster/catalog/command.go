@@ -223,7 +223,7 @@ func NewCommand(now time.Time, actor Actor, ops ...Op) *Command {
 func FormatOf(ops []Op) int {
 	format := 1
 	for i := range ops {
-		format = max(format, ops[i].since())
+		format = max(format, ops[i].since(), ops[i].filtersSince())
 	}
 	return format
 }

@@ -45,12 +45,6 @@ type Exclusion struct {
 	Meta
 }
 
-// FilterNames are the filters of a query, besides "variable:NAME". A new one needs a new format.
-var FilterNames = []string{
-	"arch", "city", "client", "company", "country", "domain", "major_version", "minor_version", "network_owner",
-	"network_type", "package", "page", "platform", "region", "sender", "state", "type", "version",
-}
-
 const (
 	variableFilter = "variable:"
 	maxQueryValues = 200

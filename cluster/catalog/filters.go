@@ -1,0 +1,35 @@
+package catalog
+
+import (
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// filterFormats has the filters of a query, besides "variable:NAME", each with the first format that knows it. A new one
+// needs a format that no release has: older members would reject it in an exclusion, and ignore it in a segment.
+var filterFormats = map[string]int{
+	"arch": 1, "city": 1, "client": 1, "company": 1, "country": 1, "domain": 1, "major_version": 1, "minor_version": 1, "network_owner": 1,
+	"network_type": 1, "package": 1, "page": 1, "platform": 1, "region": 1, "sender": 1, "state": 1, "type": 1, "version": 1,
+}
+
+// FilterNames are the filters of a query, besides "variable:NAME", sorted.
+var FilterNames = slices.Sorted(maps.Keys(filterFormats))
+
+// filtersSince returns the oldest format that knows all filters of an operation's exclusion or segment.
+func (op *Op) filtersSince() int {
+	var filters url.Values // of an invalid query, the valid ones
+	switch {
+	case op.Exclusion != nil:
+		filters, _ = url.ParseQuery(op.Exclusion.Query)
+	case op.Segment != nil:
+		filters, _ = url.ParseQuery(op.Segment.Query)
+	}
+
+	format := 1
+	for key := range filters {
+		format = max(format, filterFormats[strings.TrimSuffix(key, "!")])
+	}
+	return format
+}
