@@ -40,11 +40,13 @@ func (p *parser) exclusion(m *syntax.Mapping) {
 // exclusions plans the entries. Others are pruned only if the file has the key, so that a file whose author doesn't
 // know of them brings no events back.
 func (p *planner) exclusions() {
+	existing := p.existingExclusions()
 	var listed []*catalog.Exclusion
 	for _, x := range p.doc.Exclusions {
 		desired := x.Exclusion
 		desired.Owner = p.ownerOf(x.Owner, &x.Position)
-		if desired.Owner != "" && p.resolvePackages(x, &desired) {
+		valid := desired.Owner != "" && p.resolvePackages(x, &desired) && p.readQuery(&desired, existing[desired.Owner], &x.Position)
+		if valid {
 			p.exclusion(&desired, &x.Position)
 			listed = append(listed, &desired)
 		}

@@ -16,6 +16,10 @@ type PlanOptions struct {
 	// Includes reports whether a collection's pattern includes an image. Prune requires it.
 	Includes func(pattern, image string) bool
 
+	// ReadFilters returns the query of a new exclusion with the values that events have, or why they can't have
+	// one. Packages already have their IDs. If it is nil, queries stay as they are.
+	ReadFilters func(query string) (string, error)
+
 	Owner string        // default for entries; if empty, entries without an owner are errors
 	NewID func() string // returns IDs for new objects
 	Now   time.Time     // of the commands

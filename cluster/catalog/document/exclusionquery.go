@@ -1,0 +1,71 @@
+package document
+
+import (
+	"slices"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// readQuery translates the values in the query of a new exclusion. It returns false after an error.
+//
+// An entry for one of the existing exclusions keeps its text, even if that would be refused today. Otherwise, a file that
+// nobody has changed would fail after an upgrade, or exclude other events.
+func (p *planner) readQuery(desired *catalog.Exclusion, existing []*catalog.Exclusion, pos *Position) bool {
+	exists := slices.ContainsFunc(existing, func(x *catalog.Exclusion) bool { return isEntryFor(*desired, x) })
+	if exists || p.opts.ReadFilters == nil {
+		return true
+	}
+
+	query, err := p.opts.ReadFilters(desired.Query)
+	if err != nil {
+		p.problem(pos, "query", err.Error(), "")
+		return false
+	}
+	desired.Query = query
+	return true
+}
+
+// isEntryFor reports whether an entry selects the events of an exclusion, whoever owns them.
+func isEntryFor(entry catalog.Exclusion, x *catalog.Exclusion) bool {
+	isTransferred := entry.Owner != x.Owner
+	entry.Owner = x.Owner
+	if entry.SameEvents(x) {
+		return true
+	}
+	if entry.PackageID == "" {
+		return false
+	}
+
+	if isTransferred {
+		copied := x.CopyFor(x.Owner, entry.PackageID)
+		return copied != nil && copied.SameEvents(&entry)
+	}
+
+	moved := movePackageToQuery(&entry)
+	return moved && entry.SameEvents(x)
+}
+
+// existingExclusions returns for each owner its exclusions in force, and those of the owners from whom the plan
+// transfers packages to it.
+func (p *planner) existingExclusions() map[string][]*catalog.Exclusion {
+	if len(p.doc.Exclusions) == 0 {
+		return nil
+	}
+
+	receivers := map[string][]string{} // by the present owner
+	for id, to := range p.packageOwner {
+		k := p.view.Package(id)
+		if k != nil && k.Owner != to && !slices.Contains(receivers[k.Owner], to) {
+			receivers[k.Owner] = append(receivers[k.Owner], to)
+		}
+	}
+
+	existing := map[string][]*catalog.Exclusion{}
+	for _, x := range p.view.ExclusionsInForce("") {
+		existing[x.Owner] = append(existing[x.Owner], x)
+		for _, to := range receivers[x.Owner] {
+			existing[to] = append(existing[to], x)
+		}
+	}
+	return existing
+}
