@@ -10,7 +10,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/routing/origin"
-	"github.com/tallygate/tallygate/ui/figures"
 )
 
 // newNotifications returns the service that sends notifications, among them those about the finder's problems.
@@ -40,7 +39,6 @@ func (n *listenerLayer) newNotifications(finder *problems.Finder) *notify.Servic
 
 		Reports:  n.analytics.Reports(),
 		Complete: n.hasAllEvents,
-		Filters:  figures.Filters,
 		Releases: n.releases.lists,
 
 		Failures: found.ofOrigins,

@@ -1,14 +1,10 @@
 package judge
 
 import (
-	"maps"
 	"net/netip"
-	"net/url"
-	"slices"
-	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -41,16 +37,8 @@ func (r *Rules) addExclusion(x *catalog.Exclusion) {
 
 // Selection returns the events of a valid exclusion. It ignores the range of addresses.
 func Selection(x *catalog.Exclusion) report.Selection {
-	s := report.Selection{Owner: x.Owner, PackageID: x.PackageID, ImportID: x.Import}
+	s := report.Selection{Owner: x.Owner, PackageID: x.PackageID, ImportID: x.Import, Filters: filter.OfExclusion(x.Query)}
 	s.From, s.To = x.Period()
-
-	query, _ := url.ParseQuery(x.Query) // the catalog has checked it
-	for _, key := range slices.Sorted(maps.Keys(query)) {
-		name, exclude := strings.CutSuffix(key, "!")
-		for _, value := range query[key] {
-			s.Filters = report.AddFilter(s.Filters, report.Dimension(name), display.CodeOf(name, value), exclude)
-		}
-	}
 	return s
 }
 

@@ -3,8 +3,6 @@ package report
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -56,49 +54,6 @@ var measures = map[Measure]measure{
 	Events:        {isCollected, "count(*)", "events"},
 	UniqueSources: {"counted", uniqueSources, ""},
 }
-
-// columns are the columns by which dimensions group and filter.
-var columns = map[Dimension]string{
-	ByPackage: "package_id", ByVersion: "version", ByPlatform: "platform", ByArch: "arch",
-	ByClient: "client", ByCountry: "country", ByCompany: "company", ByRegion: "region",
-	ByDomain: "domain", ByPage: "page", ByType: "type", ByState: "state", ByCity: "city",
-	ByNetworkOwner: "network_owner", ByNetworkType: "network_type", BySender: "sender",
-	ByMajorVersion: shortVersion(ByMajorVersion, "version"), ByMinorVersion: shortVersion(ByMinorVersion, "version"),
-}
-
-// shortVersion returns the expression for the major or minor version of a column. Versions without
-// numbers, such as latest, stay as they are.
-func shortVersion(d Dimension, column string) string {
-	return "coalesce(nullif(regexp_extract(" + column + ", '" + versionPatterns[d].String() + "', 1), ''), " + column + ")"
-}
-
-// versionPatterns have the major and the minor version as their first group.
-var versionPatterns = map[Dimension]*regexp.Regexp{
-	ByMajorVersion: regexp.MustCompile(`^[vV]?([0-9]+)([.+-]|$)`),
-	ByMinorVersion: regexp.MustCompile(`^[vV]?([0-9]+\.[0-9]+)`),
-}
-
-// combinesVersions reports whether a dimension combines the values of ByVersion.
-func (d Dimension) combinesVersions() bool { return d == ByMajorVersion || d == ByMinorVersion }
-
-// Known reports whether reports can group and filter by a dimension.
-func (d Dimension) Known() bool {
-	name, ok := strings.CutPrefix(string(d), variablePrefix)
-	return columns[d] != "" || ok && name != ""
-}
-
-// IgnoresCase reports whether filters by a dimension ignore upper and lower case. In versions (which
-// are tags of images, too), paths and variables, it makes a difference.
-func (d Dimension) IgnoresCase() bool {
-	switch d {
-	case ByPackage, ByVersion, ByMinorVersion, ByMajorVersion, ByPage:
-		return false
-	}
-	return columns[d] != ""
-}
-
-// Dimensions returns all known dimensions except variables, sorted by name.
-func Dimensions() []Dimension { return slices.Sorted(maps.Keys(columns)) }
 
 // ErrQuery is returned for an invalid query, for example with an unknown dimension or measure, or
 // without a required end of the period.

@@ -9,38 +9,6 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Dimension is a property by which reports group and filter events.
-type Dimension string
-
-// The dimensions. A variable is "variable:NAME".
-const (
-	ByPackage  Dimension = "package"
-	ByVersion  Dimension = "version"
-	ByPlatform Dimension = "platform"
-	ByArch     Dimension = "arch"
-	ByClient   Dimension = "client"
-	ByCountry  Dimension = "country"
-	ByCompany  Dimension = "company"
-	ByRegion   Dimension = "region"
-	ByDomain   Dimension = "domain"
-	ByPage     Dimension = "page"
-	ByType     Dimension = "type"
-	ByState    Dimension = "state"
-	ByCity     Dimension = "city"
-
-	// ByNetworkOwner is the organization behind the network, ByNetworkType what it
-	// is: hosting, isp, education, government, business.
-	ByNetworkOwner Dimension = "network_owner"
-	ByNetworkType  Dimension = "network_type"
-
-	// ByMajorVersion and ByMinorVersion combine versions: 1.4.2 counts as 1 and as 1.4.
-	ByMajorVersion Dimension = "major_version"
-	ByMinorVersion Dimension = "minor_version"
-
-	// BySender is who made the request: event.Person, event.Automation, or unknown.
-	BySender Dimension = "sender"
-)
-
 // The values of BySender that are known.
 const (
 	Person     = event.Person

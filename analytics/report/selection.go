@@ -61,7 +61,7 @@ func (f Filter) passes(e *event.Event) bool {
 		return isAnyCompany(e.Company, f.Values) != f.Exclude
 	}
 
-	value := f.Dimension.of(e)
+	value := f.Dimension.Of(e)
 	equal := func(wanted string) bool { return wanted == value }
 	if f.Dimension.IgnoresCase() {
 		value = strings.ToLower(value)
@@ -70,8 +70,8 @@ func (f Filter) passes(e *event.Event) bool {
 	return slices.ContainsFunc(f.Values, equal) != f.Exclude
 }
 
-// of is [Statement.dimension] for one event. It returns "" if the value is unknown.
-func (d Dimension) of(e *event.Event) string {
+// Of returns the value of a known dimension in an event, or "". It is [Statement.dimension] for one event.
+func (d Dimension) Of(e *event.Event) string {
 	if name, ok := strings.CutPrefix(string(d), variablePrefix); ok {
 		return e.Variable(name)
 	}

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
@@ -228,9 +226,9 @@ func excludedCounts(d report.PreviewDay) ExcludedCounts {
 // exclusion returns the body as the catalog stores it. The catalog checks the rest.
 func (b *ExclusionBody) exclusion(c *Call, id string) (_ *catalog.Exclusion, err error) {
 	x := &catalog.Exclusion{ID: id, Owner: c.owner, Import: b.Import, CIDR: b.CIDR, From: b.From, To: b.To, Reason: b.Reason}
-	canonical := func(name, value string) (string, error) { return exclusionValue(c, name, value) }
-	if x.Query, err = catalog.ReplaceFilterValues(b.Query, canonical); err != nil {
-		return nil, err
+	x.Query, err = c.filterReader().Exclusion(b.Query)
+	if err != nil {
+		return nil, invalidParameter("query", err.Error())
 	}
 
 	if b.Package != "" {
@@ -245,15 +243,4 @@ func (b *ExclusionBody) exclusion(c *Call, id string) (_ *catalog.Exclusion, err
 		}
 	}
 	return x, nil
-}
-
-// exclusionValue returns a filter's value as events have it, and the ID of a package in place of its name.
-// With a value that no event can have, "sender!=human" would exclude everything.
-func exclusionValue(c *Call, name, value string) (string, error) {
-	d := report.Dimension(name)
-	isPackageName := d == report.ByPackage && value != "" && uuid.Validate(value) != nil // IDs of deleted packages are allowed
-	if isPackageName {
-		return packageID(c, "query", value)
-	}
-	return filterValue("query", d, display.CodeOf(name, value))
 }

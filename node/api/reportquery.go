@@ -8,14 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
-	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
 // ReportQuery selects what a report is about.
@@ -56,66 +53,20 @@ func (in *ReportQuery) query(c *Call, now time.Time) (q report.Query, err error)
 			return q, err
 		}
 	}
-	for _, f := range in.Filters {
-		key, value, ok := strings.Cut(f, "=")
-		if !ok {
-			return q, invalidParameter("filter", "must be DIMENSION=VALUE or DIMENSION!=VALUE")
-		}
-		name, exclude := strings.CutSuffix(key, "!")
-		d := report.Dimension(name)
-		if err := known("filter", d); err != nil {
-			return q, err
-		}
-		if d == report.ByPackage && value != "" && uuid.Validate(value) != nil { // IDs of deleted packages are allowed
-			value, err = packageID(c, "filter", value)
-		} else {
-			value, err = filterValue("filter", d, value)
-		}
-		if err != nil {
-			return q, err
-		}
-		q.Filters = report.AddFilter(q.Filters, d, value, exclude)
-		if code := event.TypeNames[value]; d == report.ByType && code != "" {
-			q.Filters = report.AddFilter(q.Filters, d, code, exclude) // imported events may have the displayed name as their type
-		}
+
+	q.Filters, err = c.filterReader().Terms(in.Filters)
+	if err != nil {
+		return q, invalidParameter("filter", err.Error())
 	}
 	return q, nil
 }
 
 func invalidParameter(name, message string) error { return invalid("invalid-request", name, message) }
 
-// filterValue returns a value as events have it. It rejects values that no event can have, because the
-// result would always be 0. field is the parameter that contains it.
-func filterValue(field string, d report.Dimension, value string) (string, error) {
-	if value == "" || value == report.Others {
-		return value, nil
-	}
-	var valid []string
-	switch d {
-	case report.BySender:
-		valid = []string{event.Person, event.Automation}
-	case report.ByNetworkType:
-		valid = slicesx.Strings(catalog.NetworkTypes())
-	case report.ByCountry:
-		code := strings.ToUpper(value)
-		if other := catalog.CountryCode(value); other != "" {
-			return "", invalidParameter(field, strconv.Quote(value)+" is not a country code; use "+other)
-		}
-		if len(value) != 2 {
-			return "", invalidParameter(field, strconv.Quote(value)+" is not a country code such as DE")
-		}
-		return code, nil
-	case report.ByPlatform:
-		if platform, arch := variables.NormalizePlatform(value); platform != "" && arch == "" {
-			return platform, nil
-		}
-	case report.ByArch:
-		return cmp.Or(variables.NormalizeArch(value), value), nil
-	}
-	if valid != nil && !slices.Contains(valid, value) {
-		return "", invalidParameter(field, string(d)+" "+strconv.Quote(value)+" is unknown; use one of "+strings.Join(valid, ", "))
-	}
-	return value, nil
+// filterReader returns the reader for filters about the owner.
+func (c *Call) filterReader() filter.Reader {
+	visible := func(p *catalog.Package) bool { return c.Caller.PackageRole(c.view, p) != "" }
+	return filter.Reader{Packages: &filter.Packages{View: c.view, Owner: c.owner, Visible: visible}}
 }
 
 // checkParameters treats unknown parameters like unknown fields of a body: see [Call.checkRepeated].
@@ -149,24 +100,9 @@ func known(field string, d report.Dimension) error {
 // packageID returns the ID of an owner's package, by ID or unique name, if the caller may see it. field is
 // the parameter that contains it.
 func packageID(c *Call, field, named string) (string, error) {
-	if p := c.view.Package(named); p != nil && p.Owner == c.owner && c.Caller.PackageRole(c.view, p) != "" {
-		return p.ID, nil
-	}
-	id := ""
-	for p := range c.view.PackagesByName(c.owner, named) {
-		if p.Name != named {
-			break
-		}
-		if c.Caller.PackageRole(c.view, p) == "" {
-			continue
-		}
-		if id != "" {
-			return "", invalidParameter(field, "is the name of several packages; use the ID of one")
-		}
-		id = p.ID
-	}
-	if id == "" {
-		return "", invalidParameter(field, c.owner+" has no package with this ID or name")
+	id, err := c.filterReader().Packages.ID(named)
+	if err != nil {
+		return "", invalidParameter(field, err.Error())
 	}
 	return id, nil
 }

@@ -5,15 +5,9 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"maps"
 	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
-
-	"github.com/google/uuid"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -21,7 +15,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
 // Reports provides statistics. *report.Reader implements it.
@@ -88,7 +81,7 @@ type CoverageReport struct {
 // RankingQuery has the parameters of reports by a dimension.
 type RankingQuery struct {
 	ReportQuery
-	By    report.Dimension `query:"by" required:"true" doc:"package, version, platform, arch, client, country, state, city, company, network_owner, network_type, region, domain, page, type, sender, or variable:NAME"`
+	By    report.Dimension `query:"by" required:"true" doc:"A dimension, such as package, version, platform, arch, client, country, state, city, company, network_owner, network_type, region, domain, page, type, sender, or variable:NAME"`
 	Limit int              `query:"limit" minimum:"1" maximum:"10000" default:"100" doc:"Most results to return"`
 }
 
@@ -276,58 +269,14 @@ func (a *API) segments() {
 			Query string `json:"query,omitempty" doc:"Filters as in the URL of the overview page, such as country=DE&client!=pip"`
 		},
 		) (*catalog.Segment, []catalog.Op, error) {
-			query, err := segmentQuery(c, b.Query)
-			return &catalog.Segment{ID: id, Owner: c.owner, Name: b.Name, Query: query}, nil, err
+			query, ignored, err := c.filterReader().Segment(b.Query, c.strict())
+			if err != nil {
+				return nil, nil, invalidParameter("query", err.Error())
+			}
+			c.warnIgnored("parameters", ignored)
+			return &catalog.Segment{ID: id, Owner: c.owner, Name: b.Name, Query: query}, nil, nil
 		})
 	remove(a, segments, operation{subject: ofOwner, path: path + "/{segment_id}", id: "deleteSegment", summary: "Delete a saved filter and its share links", tag: tag, ours: true})
-}
-
-// segmentQuery checks the filters of a segment and returns them with the IDs of packages in place of
-// their names. A misspelled filter would be ignored, and a link to the segment would show everything.
-func segmentQuery(c *Call, query string) (string, error) {
-	refuse := func(why string) (string, error) { return "", invalidParameter("query", why) }
-	v, err := url.ParseQuery(query)
-	if err != nil {
-		return refuse("is not a URL query; use one such as country=DE&client!=pip")
-	}
-	if len(v) == 0 {
-		return query, nil // the catalog reports that it is missing
-	}
-	filters, named := false, false
-	var ignored []string
-	known := slicesx.Strings(report.Dimensions())
-	for _, name := range slices.Sorted(maps.Keys(v)) {
-		d := strings.TrimSuffix(name, "!")
-		switch {
-		case report.Dimension(d).Known():
-			filters = true
-		case d != "compare" && (c.strict() || syntax.Nearest(d, known) != ""):
-			return refuse(strconv.Quote(d) + " is not a dimension; " + syntax.DidYouMean(d, known))
-		default: // other parameters of the page
-			ignored = append(ignored, name)
-		}
-		if d != string(report.ByPackage) {
-			continue
-		}
-		for i, value := range v[name] {
-			if value == "" || uuid.Validate(value) == nil {
-				continue
-			}
-			id, err := packageID(c, "query", value)
-			if err != nil {
-				return "", err
-			}
-			v[name][i], named = id, true
-		}
-	}
-	if !filters {
-		return refuse("contains no filter; use one such as country=DE. Dimensions are " + strings.Join(known, ", ") + " and variable:NAME")
-	}
-	c.warnIgnored("parameters", ignored)
-	if named {
-		query = v.Encode()
-	}
-	return query, nil
 }
 
 func (a *API) shares() {

@@ -116,7 +116,7 @@ func TestReportQueryParameters(t *testing.T) {
 	for query, field := range map[string]string{
 		"?from=yesterday": "from", "?to=2026-13-01": "to", "?from=2026-11-02&to=2026-11-01": "to", "?from=2000-01-01": "from", "?tz=Local": "tz", "?tz=Mars": "tz",
 		"?package=none": "package", "?package=private": "package", "?filter=country": "filter",
-		"?filter=package=none": "filter", "?filter=sender=human": "filter", "?filter=network_type!=home": "filter", "?filter=country=Germany": "filter", "?pakcage=rocket": "pakcage", "?country=DE": "country",
+		"?filter=package=none": "filter", "?filter=sender=human": "filter", "?filter=network_type!=home": "filter", "?filter=country=Deutschland": "filter", "?pakcage=rocket": "pakcage", "?country=DE": "country",
 		"?filter=country=D": "filter", "?from=2026-11-01T10:00:00Z&to=2026-11-01T10:00:00Z": "to",
 	} {
 		env.as("cid", "GET", "/v1/reports/acme/totals"+query, "").expect(t, http.StatusUnprocessableEntity, `"field":"`+field+`"`)
@@ -186,7 +186,7 @@ func TestReportErrors(t *testing.T) {
 		{"series?step=hour", report.ErrPoints, http.StatusUnprocessableEntity, `"field":"step","message":"the period has more than 20000 steps`},
 		{"breakdown?by=country&measure=unique_origins", fmt.Errorf("%w: measure", report.ErrQuery), http.StatusUnprocessableEntity, `"field":"measure"`},
 		{"top?by=city", fmt.Errorf("%w: start later", report.ErrExpired), http.StatusUnprocessableEntity, "start later"},
-		{"totals?filter=country=UK", nil, http.StatusUnprocessableEntity, "use GB"},
+		{"totals?filter=country=GBR", nil, http.StatusUnprocessableEntity, "such as DE"},
 		{"totals?country!=DE", nil, http.StatusUnprocessableEntity, "filter=country!=DE"},
 		{"totals?compare=true", report.ErrMemory, http.StatusServiceUnavailable, report.ErrMemory.Error()},
 		{"top?by=variable:edition", errors.New("disk"), http.StatusServiceUnavailable, "try again later"},
@@ -203,10 +203,10 @@ func TestSegmentsWithoutAnEffectAreRefused(t *testing.T) {
 	env := newTestEnv(t)
 	for query, want := range map[string]string{
 		"country=DE&client!=pip":                                 `"query":"country=DE&client!=pip"`,
-		"package=skates&compare=year":                            `"query":"compare=year&package=python"`,
+		"package=skates&compare=year":                            `"query":"package=python&compare=year"`,
 		"packages=skates":                                        `did you mean \"package\"`,
 		"package=&package!=11111111-1111-4111-8111-111111111111": `"query":"package=&package!=1111`,
-		"package!=wheels":                                        `"query":"package%21=python2"`,
+		"package!=wheels":                                        `"query":"package!=python2"`,
 		"package=scates":                                         "no package with this ID or name",
 		"period=7d":                                              "contains no filter",
 		"country=%zz":                                            "not a URL query",

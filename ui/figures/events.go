@@ -69,12 +69,12 @@ var defaultColumns = []string{"type", "package", "version", "platform", "client"
 // wideColumns hold long texts, which are shortened.
 var wideColumns = []string{"path", "user_agent", "referer", "page", "variables", "digest", "reference"}
 
-// filterColumns are the columns whose values are those of a dimension.
-var filterColumns = map[string]report.Dimension{
-	"type": report.ByType, "version": report.ByVersion, "platform": report.ByPlatform, "arch": report.ByArch, "client": report.ByClient,
-	"country": report.ByCountry, "state": report.ByState, "city": report.ByCity, "network_type": report.ByNetworkType,
-	"company": report.ByCompany, "domain": report.ByDomain, "region": report.ByRegion, "page": report.ByPage,
-	"package": report.ByPackage, "package_id": report.ByPackage, "sender": report.BySender,
+// filterOf returns the dimension that has the values of a column, if it is known.
+func filterOf(column string) report.Dimension {
+	if column == "package_id" {
+		return report.ByPackage
+	}
+	return report.Dimension(column)
 }
 
 const eventsPerPage = 100
@@ -168,7 +168,7 @@ func newSingleEvent(st state, columns []string, e report.Event) singleEvent {
 		if name == "package" && key != "" && hasHidden {
 			c.Text, key = e.Values[len(columns)]+"/"+key, e.Values[len(columns)+1]
 		}
-		if d, ok := filterColumns[name]; ok && key != "" {
+		if d := filterOf(name); d.Known() && key != "" {
 			c.Href = st.withFilters(with(st.filters, d, key)).href()
 		}
 		c.Text = display.Name(name, c.Text)

@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -37,7 +38,7 @@ func (st state) excluding() state {
 
 // excludeURL returns the URL of the page that excludes the events of this one, or "" if the user may not.
 func (st state) excludeURL() string {
-	if !st.admin || st.filtersOthers() {
+	if !st.admin || slices.ContainsFunc(st.filters, filter.HasOthers) {
 		return ""
 	}
 	if st.list == "/events" {
@@ -46,15 +47,10 @@ func (st state) excludeURL() string {
 	return st.excluding().href()
 }
 
-// filtersOthers reports whether a filter has the row that combines rare values. No single event has that value.
-func (st state) filtersOthers() bool {
-	return slices.ContainsFunc(st.filters, func(f report.Filter) bool { return slices.Contains(f.Values, report.Others) })
-}
-
 // excludeRowURL is [state.excludeURL] for the events that also have a value. It returns "" if no filter can select them.
 func (st state) excludeRowURL(d report.Dimension, value string) string {
 	// URLs lose filters beyond their limits, and the rest would select more than the row.
-	isFilter := d != report.ByVariable && page.Readable(value) && len(st.filters) < maxFilters
+	isFilter := d != report.ByVariable && page.Readable(value) && len(st.filters) < filter.MaxFilters
 	if !isFilter {
 		return ""
 	}
@@ -281,8 +277,10 @@ func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusi
 	x.From, x.To = limitText(from, 0), limitText(to, -1)
 
 	switch {
-	case st.filtersOthers():
+	case slices.ContainsFunc(st.filters, filter.HasOthers):
 		problem = "“" + report.Others + "” combines many rare values, and can’t be excluded. Remove that filter, and add the values themselves."
+	case st.wrongFilter != "":
+		problem = st.wrongFilter
 	case problem == "" && x.Query+x.PackageID+x.From+x.To == "":
 		problem = "This would exclude everything, for ever. Choose a package, a filter or a period."
 	}

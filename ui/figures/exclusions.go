@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
@@ -167,8 +167,8 @@ func DescribeExclusion(cat *catalog.View, x *catalog.Exclusion) string {
 	// The filters are read as the analytics read them, without the limits of URLs.
 	names := namer{cat: cat, user: &catalog.User{}, owner: x.Owner}
 	var chips []chip
-	for _, f := range judge.Selection(x).Filters {
-		for _, value := range f.Values {
+	for _, f := range filter.OfExclusion(x.Query) {
+		for _, value := range filter.Shown(f) {
 			chips = append(chips, chip{Name: labeled(f.Dimension).One, Value: names.label(f.Dimension, value), Exclude: f.Exclude})
 		}
 	}

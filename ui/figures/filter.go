@@ -1,46 +1,20 @@
 package figures
 
 import (
-	"cmp"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
 // dimension is a dimension of reports with its labels.
-type dimension struct {
-	Key  report.Dimension
-	One  string // "Country"
-	Many string // "Countries"
-}
-
-// dimensions are in the order of URL parameters.
-var dimensions = []dimension{
-	{Key: report.ByPackage, One: "Package", Many: "Packages"},
-	{Key: report.ByVersion, One: "Version", Many: "Versions"},
-	{Key: report.ByMinorVersion, One: "Minor version", Many: "Minor versions"},
-	{Key: report.ByMajorVersion, One: "Major version", Many: "Major versions"},
-	{Key: report.ByPlatform, One: "Platform", Many: "Platforms"},
-	{Key: report.ByClient, One: "Client", Many: "Clients"},
-	{Key: report.BySender, One: "Requests by", Many: "People and automation"},
-	{Key: report.ByCountry, One: "Country", Many: "Countries"},
-	{Key: report.ByDomain, One: "Domain", Many: "Domains"},
-	{Key: report.ByArch, One: "Architecture", Many: "Architectures"},
-	{Key: report.ByCompany, One: "Company", Many: "Companies"},
-	{Key: report.ByNetworkOwner, One: "Network", Many: "Networks"},
-	{Key: report.ByNetworkType, One: "Network type", Many: "Network types"},
-	{Key: report.ByState, One: "State", Many: "States"},
-	{Key: report.ByCity, One: "City", Many: "Cities"},
-	{Key: report.ByRegion, One: "Region", Many: "Regions"},
-	{Key: report.ByPage, One: "Page", Many: "Pages"},
-	{Key: report.ByType, One: "Type", Many: "Types"},
-	{Key: report.ByVariable, One: "Variable", Many: "Variables"},
-}
+type dimension = report.LabeledDimension
 
 // variablePrefix is the prefix of dimensions that are variables.
 const variablePrefix = "variable:"
@@ -50,7 +24,10 @@ func dimensionOf(key string) (dimension, bool) {
 	if name, ok := strings.CutPrefix(key, variablePrefix); ok && name != "" {
 		return dimension{Key: report.Dimension(key), One: "Variable " + name, Many: "Values of " + name}, true
 	}
-	d := slicesx.Find(dimensions, func(d dimension) bool { return string(d.Key) == key })
+	if key == string(report.ByVariable) { // a list, but no filter
+		return dimension{Key: report.ByVariable, One: "Variable", Many: "Variables"}, true
+	}
+	d := slicesx.Find(report.LabeledDimensions, func(d dimension) bool { return string(d.Key) == key })
 	return d, d.Key != ""
 }
 
@@ -60,69 +37,44 @@ func labeled(key report.Dimension) dimension {
 	return d
 }
 
-// Limits of filters in a URL. The pages create no URLs beyond them, so the rest is ignored.
-const (
-	maxFilters = 24
-	maxValues  = 50
-)
+// readFilters reads the filters of a page. Values that no event can have get a notice.
+func (st *state) readFilters(cat *catalog.View, v url.Values) {
+	visible := func(p *catalog.Package) bool { return cat.MaySee(st.user, p) }
+	reader := filter.Reader{Packages: &filter.Packages{View: cat, Owner: st.owner, Visible: visible}}
 
-// parseFilters reads the filters of a URL: "client=pip&client=uv" keeps rows of either,
-// "client!=pip" excludes rows. The value "" means unknown. Values are codes or their names.
+	var errs []error
+	st.filters, errs = reader.URL(withAdded(v))
+	if len(errs) > 0 {
+		st.wrongFilter = page.Sentence("", errs[0].Error())
+		st.notices = append(st.notices, st.wrongFilter)
+	}
+}
+
+// parseFilters returns the filters of a URL for links, which pass them on unchecked.
 func parseFilters(v url.Values) []report.Filter {
-	var filters []report.Filter
-	for key, values := range v {
-		name, exclude := strings.CutSuffix(key, "!")
-		d, ok := dimensionOf(name)
-		if !ok || d.Key == report.ByVariable || !page.Readable(key) {
-			continue
-		}
-		f := report.Filter{Dimension: d.Key, Exclude: exclude}
-		for _, value := range values {
-			value = display.CodeOf(name, value)
-			if page.Readable(value) && len(f.Values) < maxValues && !slices.Contains(f.Values, value) {
-				f.Values = append(f.Values, value)
-			}
-		}
-		if len(f.Values) > 0 {
-			filters = append(filters, f)
-		}
-	}
-	// Maps have no order, but URLs and chips need one.
-	slices.SortFunc(filters, func(a, b report.Filter) int {
-		return cmp.Or(rank(a.Dimension)-rank(b.Dimension), cmp.Compare(a.Dimension, b.Dimension), cmp.Compare(filterKey(a), filterKey(b)))
-	})
-	return filters[:min(len(filters), maxFilters)]
+	filters, _ := filter.Reader{}.URL(withAdded(v))
+	return filters
 }
 
-// filterKey returns the URL parameter of a filter.
-func filterKey(f report.Filter) string {
-	if f.Exclude {
-		return string(f.Dimension) + "!"
-	}
-	return string(f.Dimension)
-}
-
-// rank returns the position of a dimension in URLs. Variables come last.
-func rank(d report.Dimension) int {
-	if i := slices.IndexFunc(dimensions, func(x dimension) bool { return x.Key == d }); i >= 0 {
-		return i
-	}
-	return len(dimensions)
-}
-
-// added returns the filters with that of the toolbar's form: "add" is the dimension, "value" the
+// withAdded returns the parameters with the filter of the toolbar's form: "add" is the dimension, "value" the
 // value, and "is" is "not" to exclude it.
-func added(filters []report.Filter, v url.Values) []report.Filter {
-	d, ok := dimensionOf(v.Get("add"))
-	value := strings.TrimSpace(v.Get("value"))
-	if !ok || d.Key == report.ByVariable || !page.Readable(value) || len(filters) >= maxFilters {
-		return filters
+func withAdded(v url.Values) url.Values {
+	name, value := v.Get("add"), strings.TrimSpace(v.Get("value"))
+	if !report.Dimension(name).Known() || !page.Readable(value) {
+		return v
 	}
-	value = display.CodeOf(string(d.Key), value)
+	present, _ := filter.Reader{}.URL(v)
+	if len(present) >= filter.MaxFilters {
+		return v
+	}
+
+	out := maps.Clone(v)
 	if v.Get("is") == "not" {
-		return report.AddFilter(filters, d.Key, value, true)
+		out[name+"!"] = append(slices.Clip(v[name+"!"]), value)
+	} else {
+		out.Set(name, value) // as in [with]
 	}
-	return with(filters, d.Key, value)
+	return out
 }
 
 // with returns the filters with one more value to include.
@@ -139,10 +91,10 @@ func with(filters []report.Filter, d report.Dimension, value string) []report.Fi
 	return append(out, report.Filter{Dimension: d, Values: []string{value}})
 }
 
-// without returns the filters without one value of the i-th.
+// without returns the filters for a link without one value of the i-th.
 func without(filters []report.Filter, i int, value string) []report.Filter {
 	out := slices.Clone(filters)
-	out[i].Values = slices.DeleteFunc(slices.Clone(out[i].Values), func(v string) bool { return v == value })
+	out[i].Values = slices.DeleteFunc(filter.Shown(out[i]), func(v string) bool { return v == value })
 	if len(out[i].Values) == 0 {
 		out = slices.Delete(out, i, i+1)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -42,11 +43,11 @@ func TestFiltersAreLimited(t *testing.T) {
 		v.Add("variable:"+strings.Repeat("v", i+1), "1")
 	}
 	got := parseFilters(v)
-	if len(got) != maxFilters || !reflect.DeepEqual(got[0].Values, []string{"pip"}) || len(got[1].Values) != maxValues {
+	if len(got) != filter.MaxFilters || !reflect.DeepEqual(got[0].Values, []string{"pip"}) || len(got[1].Values) != filter.MaxValues {
 		t.Errorf("%d filters, beginning with %v", len(got), got[:2])
 	}
-	if more := added(got, query(t, "add=arch&value=arm64")); len(more) != maxFilters {
-		t.Errorf("%d filters after adding one", len(more))
+	if more := parseFilters(query(t, v.Encode()+"&add=arch&value=arm64")); !reflect.DeepEqual(more, got) {
+		t.Errorf("adding one more changed the filters to %v", more)
 	}
 }
 
@@ -60,6 +61,7 @@ func TestFilterLinks(t *testing.T) {
 		{"filter by unknown", st.withFilters(with(nil, "client", "")).href(), "/?client="},
 		{"remove one value", st.withFilters(without(st.filters, 0, "pip")).href(), "/?client=uv&country!=DE"},
 		{"remove the last value", st.withFilters(without(st.filters, 1, "DE")).href(), "/?client=pip&client=uv"},
+		{"remove a name along with its code", st.withFilters(without(stateOf(t, "type=pull&type=event").filters, 0, "pull")).href(), "/?type=event"},
 		{"invert a filter", st.withFilters(turned(st.filters, 1, "DE")).href(), "/?client=pip&client=uv&country=DE"},
 		{"invert one of several values", st.withFilters(turned(st.filters, 0, "uv")).href(), "/?client=pip&client!=uv&country!=DE"},
 		{"escape special characters", st.withFilters(with(nil, "variable:a b", "x&y=z")).href(), "/?variable%3Aa+b=x%26y%3Dz"},

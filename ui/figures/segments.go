@@ -9,16 +9,11 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
-
-// Filters returns the filters of a segment.
-func Filters(query string) []report.Filter {
-	v, _ := url.ParseQuery(query) // an invalid query has no filters
-	return parseFilters(v)
-}
 
 // segmentMenu is the menu of saved filters.
 type segmentMenu struct {
@@ -45,7 +40,7 @@ func (s *handler) segmentMenu(st state) *segmentMenu {
 		Manage: display.URL("/segments", [][2]string{{"owner", st.owner}}),
 	}
 	for segment := range cat.SegmentsOf(st.owner) {
-		chosen := Filters(segment.Query)
+		chosen := filter.OfSegment(segment.Query)
 		m.Links = append(m.Links, page.Link{
 			Label: segment.Name, Href: st.withFilters(chosen).href(), Current: display.EncodeQuery(filterPairs(chosen)) == m.Query,
 		})
@@ -98,7 +93,7 @@ func (s *handler) segments(w http.ResponseWriter, r *http.Request, user *catalog
 	}
 	names := map[string]segmentRow{}
 	for segment := range cat.SegmentsOf(data.Owner) {
-		there := st.withFilters(Filters(segment.Query))
+		there := st.withFilters(filter.OfSegment(segment.Query))
 		row := segmentRow{Segment: segment, Href: there.href(), What: inWords(there.chips(s.namer(st)))}
 		// Filters that were saved on a package's page don't include the package.
 		if !slices.ContainsFunc(there.filters, func(f report.Filter) bool { return f.Dimension == report.ByPackage }) {
@@ -237,9 +232,7 @@ func (s *handler) sharedState(r *http.Request) (state, error) {
 		now: s.Now(), framed: v.Get("embed") == "1", pkg: cat.Package(share.PackageID),
 	}
 	if segment := cat.Segment(share.SegmentID); segment != nil && share.PackageID == "" {
-		if filters, err := url.ParseQuery(segment.Query); err == nil {
-			st.segment, st.filters = segment.Name, parseFilters(filters)
-		}
+		st.segment, st.filters = segment.Name, filter.OfSegment(segment.Query)
 	}
 	if st.pkg == nil && len(st.filters) == 0 {
 		return state{}, errNoShare // the link would show everything

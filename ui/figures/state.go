@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
@@ -71,6 +72,8 @@ type state struct {
 	per     report.Unit      // what the variables of a package count
 	notices []string
 
+	wrongFilter string // the notice about a value that no event can have; may be empty
+
 	company string      // on a company's page; also one of the filters
 	extra   [][2]string // other URL parameters of the page
 	split   split       // how the chart is divided
@@ -88,7 +91,6 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 		pkg:     pkg,
 		now:     s.Now(),
 		measure: measureOf(v.Get("show"), pkg),
-		filters: added(parseFilters(v), v),
 		bots:    v.Get("bots") == "1",
 		share:   report.Dimension(v.Get("share")),
 		per:     report.PerEvent,
@@ -101,6 +103,7 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 		st.owner = pkg.Owner
 	}
 	st.home, st.admin = page.ImpliedOwner(cat, user), s.MayEdit(user, st.owner)
+	st.readFilters(cat, v)
 	s.readPeriod(ctx, &st, v)
 	s.readSplit(ctx, &st, v)
 	return st
@@ -109,7 +112,8 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 // readPeriod reads the period and the comparison. "All time" starts with the first event. Until there are
 // two whole days or weeks of events, periods include today.
 func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
-	st.period, st.notices = parsePeriod(v, st.now)
+	chosen, notices := parsePeriod(v, st.now)
+	st.period, st.notices = chosen, append(st.notices, notices...)
 	if version := v.Get("release"); st.pkg != nil && page.Readable(version) {
 		st.release = version
 	}
@@ -273,7 +277,7 @@ func Kept(u *url.URL) (statistics, others [][2]string) {
 			statistics = append(statistics, [2]string{key, value})
 		}
 	}
-	filters := filterPairs(added(parseFilters(v), v))
+	filters := filterPairs(parseFilters(v))
 	return append(slices.Clip(statistics), filters...), append(slices.Clip(statistics), packed(filters)...)
 }
 
@@ -313,7 +317,7 @@ func filterPairs(filters []report.Filter) [][2]string {
 	var v [][2]string
 	for _, f := range filters {
 		for _, value := range f.Values {
-			v = append(v, [2]string{filterKey(f), value})
+			v = append(v, [2]string{filter.Key(f), value})
 		}
 	}
 	return v

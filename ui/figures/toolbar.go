@@ -9,6 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -32,7 +33,7 @@ func (st state) chips(names namer) []chip {
 	}
 	for i, f := range st.filters {
 		d, _ := dimensionOf(string(f.Dimension))
-		for _, value := range f.Values {
+		for _, value := range filter.Shown(f) {
 			if f.Dimension == report.ByCompany && !f.Exclude && value == st.company || st.secret != "" {
 				continue // the page or link is about this value
 			}
@@ -172,9 +173,9 @@ func (st state) toolbar(s *handler) toolbar {
 		t.Shares = st.shareLinks()
 		t.FilterKeep = st.pairs()
 		t.Values = st.at("/panel/values")
-		for _, d := range dimensions {
+		for _, d := range report.LabeledDimensions {
 			// Users don't know the ids of packages, so they select them in the list.
-			if d.Key != report.ByPackage && d.Key != report.ByVariable {
+			if d.Key != report.ByPackage {
 				t.Filterable = append(t.Filterable, d)
 			}
 		}

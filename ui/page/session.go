@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -296,11 +296,11 @@ func ChosenOwner(cat *catalog.View, user *catalog.User, asked string) string {
 }
 
 // MaxValue is the size limit of a filter value in bytes.
-const MaxValue = 512
+const MaxValue = filter.MaxBytes
 
 // Readable reports whether untrusted text can be a value in a report. The database rejects
 // invalid UTF-8.
-func Readable(s string) bool { return len(s) <= MaxValue && utf8.ValidString(s) }
+func Readable(s string) bool { return filter.Readable(s) }
 
 // VisiblePackage returns a package if the user may see it.
 func VisiblePackage(cat *catalog.View, user *catalog.User, id string) (*catalog.Package, error) {

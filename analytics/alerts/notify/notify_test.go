@@ -129,10 +129,7 @@ func (w *world) node() *Service {
 		Example:  func(string, string) Failure { return Failure{Title: "registry.example.org is down."} },
 		Domains:  func(string, string) []Failure { return w.domains },
 		Complete: func(context.Context) error { return w.lacking },
-		Filters: func(query string) []report.Filter {
-			return []report.Filter{{Dimension: report.ByCountry, Values: []string{query}}}
-		},
-		Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return w.now },
+		Logger:   slog.New(slog.DiscardHandler), Now: func() time.Time { return w.now },
 	})
 }
 

@@ -46,9 +46,6 @@ type Options struct {
 	// Cluster returns the problems of the nodes. Origin is a key that stays the same, and Since may be zero.
 	Cluster func(ctx context.Context) ([]Failure, error)
 
-	// Filters returns the filters of a segment.
-	Filters func(query string) []report.Filter
-
 	// Complete returns an error while events are missing from reports.
 	Complete func(ctx context.Context) error
 

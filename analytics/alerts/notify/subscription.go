@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
@@ -192,10 +193,7 @@ func (sub *Subscription) ownerNow(view *catalog.View) string {
 
 // query returns the query for the downloads or events in a time.
 func (s *Service) query(about subject, from, to time.Time) report.Query {
-	q := report.Query{Owner: about.owner, PackageID: about.packageID, From: from, To: to, Measure: report.Downloads}
-	if about.filters != "" {
-		q.Filters = s.opts.Filters(about.filters)
-	}
+	q := report.Query{Owner: about.owner, PackageID: about.packageID, From: from, To: to, Filters: filter.OfSegment(about.filters), Measure: report.Downloads}
 	if about.events {
 		q.Measure = report.Events
 	}

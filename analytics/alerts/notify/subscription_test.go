@@ -82,7 +82,7 @@ func TestMessagesAreAboutTheirSubject(t *testing.T) {
 		{OwnerID: "o-acme"}:      "origin-failure domain-failure " + others + "; acme: 1,010 downloads in November; package 1; acme  []",
 		{PackageID: "p-rocket"}:  "origin-failure domain-failure " + others + "; acme/rocket: 1,010 downloads in November; version 1; acme p-rocket []",
 		{PackageID: "p-signups"}: "origin-failure domain-failure " + others + "; acme/signups: 1 event in November; version 1; acme p-signups []",
-		{SegmentID: "s-1"}:       others + "; Germany (acme): 1,010 downloads in November; package 1; acme  [{country [country=DE] false }]",
+		{SegmentID: "s-1"}:       others + "; Germany (acme): 1,010 downloads in November; package 1; acme  [{country [DE] false }]",
 	} {
 		sub.UserID = "u-kim"
 		list, err := s.Preview(t.Context(), sub)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
@@ -109,7 +110,7 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 	orphans := api.NewOrphanSearch(ctx, o.Lookups, o.Actor)
 	options := document.PlanOptions{
 		Prune: o.Prune, Includes: table.PatternTakes, Owner: o.Owner, NewID: catalog.NewID, Now: o.Now.UTC(), Actor: o.Actor, Owns: o.Owns,
-		Orphans: orphans.Find,
+		Orphans: orphans.Find, ReadFilters: filter.Reader{}.Exclusion,
 	}
 	if o.CommonFormat != nil {
 		options.Format = o.CommonFormat()

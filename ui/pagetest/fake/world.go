@@ -235,7 +235,6 @@ func (w *World) notifications() *notify.Service {
 			return notify.Failure{Title: "registry.example.org has been unavailable since 14:54 UTC.", Detail: "4 requests failed."}
 		},
 		Domains: func(string, string) []notify.Failure { return nil },
-		Filters: figures.Filters,
 		Logger:  slog.New(slog.DiscardHandler), Now: func() time.Time { return Now },
 	})
 }

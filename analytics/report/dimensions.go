@@ -1,0 +1,122 @@
+package report
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Dimension is a property by which reports group and filter events.
+type Dimension string
+
+// The dimensions. A variable is "variable:NAME".
+const (
+	ByPackage  Dimension = "package"
+	ByVersion  Dimension = "version"
+	ByPlatform Dimension = "platform"
+	ByArch     Dimension = "arch"
+	ByClient   Dimension = "client"
+	ByCountry  Dimension = "country"
+	ByCompany  Dimension = "company"
+	ByRegion   Dimension = "region"
+	ByDomain   Dimension = "domain"
+	ByPage     Dimension = "page"
+	ByType     Dimension = "type"
+	ByState    Dimension = "state"
+	ByCity     Dimension = "city"
+
+	// ByNetworkOwner is the organization behind the network, ByNetworkType what it
+	// is: hosting, isp, education, government, business.
+	ByNetworkOwner Dimension = "network_owner"
+	ByNetworkType  Dimension = "network_type"
+
+	// ByMajorVersion and ByMinorVersion combine versions: 1.4.2 counts as 1 and as 1.4.
+	ByMajorVersion Dimension = "major_version"
+	ByMinorVersion Dimension = "minor_version"
+
+	// BySender is who made the request: event.Person, event.Automation, or unknown.
+	BySender Dimension = "sender"
+)
+
+// LabeledDimension is a dimension with the words that pages have for it.
+type LabeledDimension struct {
+	Key  Dimension
+	One  string // "Country"
+	Many string // "Countries"
+}
+
+// LabeledDimensions has all dimensions except variables, in the order of menus and URLs. A row with the name of a text
+// column makes that a filter and a list. The catalog must know it too: see its filterFormats.
+var LabeledDimensions = []LabeledDimension{
+	{ByPackage, "Package", "Packages"},
+	{ByVersion, "Version", "Versions"},
+	{ByMinorVersion, "Minor version", "Minor versions"},
+	{ByMajorVersion, "Major version", "Major versions"},
+	{ByPlatform, "Platform", "Platforms"},
+	{ByClient, "Client", "Clients"},
+	{BySender, "Requests by", "People and automation"},
+	{ByCountry, "Country", "Countries"},
+	{ByDomain, "Domain", "Domains"},
+	{ByArch, "Architecture", "Architectures"},
+	{ByCompany, "Company", "Companies"},
+	{ByNetworkOwner, "Network", "Networks"},
+	{ByNetworkType, "Network type", "Network types"},
+	{ByState, "State", "States"},
+	{ByCity, "City", "Cities"},
+	{ByRegion, "Region", "Regions"},
+	{ByPage, "Page", "Pages"},
+	{ByType, "Type", "Types"},
+}
+
+// columns has the expressions by which dimensions group and filter.
+var columns = dimensionColumns()
+
+func dimensionColumns() map[Dimension]string {
+	all := map[Dimension]string{}
+	for _, d := range LabeledDimensions {
+		switch {
+		case d.Key == ByPackage:
+			all[d.Key] = "package_id"
+		case d.Key.combinesVersions():
+			all[d.Key] = shortVersion(d.Key, "version")
+		default:
+			all[d.Key] = string(d.Key)
+		}
+	}
+	return all
+}
+
+// shortVersion returns the expression for the major or minor version of a column. Versions without
+// numbers, such as latest, stay as they are.
+func shortVersion(d Dimension, column string) string {
+	return "coalesce(nullif(regexp_extract(" + column + ", '" + versionPatterns[d].String() + "', 1), ''), " + column + ")"
+}
+
+// versionPatterns have the major and the minor version as their first group.
+var versionPatterns = map[Dimension]*regexp.Regexp{
+	ByMajorVersion: regexp.MustCompile(`^[vV]?([0-9]+)([.+-]|$)`),
+	ByMinorVersion: regexp.MustCompile(`^[vV]?([0-9]+\.[0-9]+)`),
+}
+
+// combinesVersions reports whether a dimension combines the values of ByVersion.
+func (d Dimension) combinesVersions() bool { return d == ByMajorVersion || d == ByMinorVersion }
+
+// Known reports whether reports can group and filter by a dimension.
+func (d Dimension) Known() bool {
+	name, ok := strings.CutPrefix(string(d), variablePrefix)
+	return columns[d] != "" || ok && name != ""
+}
+
+// IgnoresCase reports whether filters by a dimension ignore upper and lower case. In versions (which
+// are tags of images, too), paths and variables, it makes a difference.
+func (d Dimension) IgnoresCase() bool {
+	switch d {
+	case ByPackage, ByVersion, ByMinorVersion, ByMajorVersion, ByPage:
+		return false
+	}
+	return columns[d] != ""
+}
+
+// Dimensions returns all known dimensions except variables, sorted by name.
+func Dimensions() []Dimension { return slices.Sorted(maps.Keys(columns)) }

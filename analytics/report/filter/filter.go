@@ -1,0 +1,155 @@
+// Package filter reads the filters of pages, reports, segments, exclusions and notifications. They have one
+// language: "client=pip&client=uv" selects either, "client!=pip" all others, and an empty value means unknown.
+//
+// A [Reader] reads new input. It translates values into those that events have, and returns an error for a value
+// that no event can have: as an exclusion, "sender!=human" would take out everything. Callers only decide whether
+// to refuse or to warn.
+//
+// [OfExclusion] and [OfSegment] read what the catalog has stored. They never learn new spellings, because
+// that would change figures and shared links with an upgrade.
+package filter
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
+)
+
+// Limits of filters in URLs and segments. The pages create no URLs beyond them, so the rest is ignored.
+const (
+	MaxFilters = 24
+	MaxValues  = 50  // of one filter
+	MaxBytes   = 512 // of a name or a value
+)
+
+// Reader reads new filters. The zero value leaves packages as they are.
+type Reader struct {
+	Packages *Packages // that filters may name
+}
+
+// Terms reads filters that aren't percent-encoded, such as "client!=pip".
+func (r Reader) Terms(terms []string) (filters []report.Filter, err error) {
+	for _, term := range terms {
+		key, text, ok := strings.Cut(term, "=")
+		if !ok {
+			return nil, errors.New("must be DIMENSION=VALUE or DIMENSION!=VALUE")
+		}
+
+		d, exclude := parseKey(key)
+		values, err := r.Values(d, text)
+		if err != nil {
+			return nil, err
+		}
+		for _, value := range values {
+			filters = report.AddFilter(filters, d, value, exclude)
+		}
+	}
+	return filters, nil
+}
+
+// URL reads the filters among the parameters of a page. A value with an error stays as it is, so that users can
+// see and remove it.
+func (r Reader) URL(parameters url.Values) (filters []report.Filter, errs []error) {
+	filters = collect(limited(parameters), func(key, text string) []string {
+		d, _ := parseKey(key)
+		values, err := r.Values(d, text)
+		if err != nil {
+			errs = append(errs, err)
+			return []string{text}
+		}
+		return values
+	})
+	return forPages(filters), errs
+}
+
+// Key returns the URL parameter of a filter.
+func Key(f report.Filter) string {
+	if f.Exclude {
+		return string(f.Dimension) + "!"
+	}
+	return string(f.Dimension)
+}
+
+func parseKey(key string) (d report.Dimension, exclude bool) {
+	name, exclude := strings.CutSuffix(key, "!")
+	return report.Dimension(name), exclude
+}
+
+func dimensionNames() []string { return slicesx.Strings(report.Dimensions()) }
+
+func notAFilter(d report.Dimension) error {
+	return fmt.Errorf("%.60q is not a filter; %s", d, syntax.DidYouMean(string(d), append(dimensionNames(), "variable:NAME")))
+}
+
+// collect returns the filters among the parameters, ordered by key. read returns the values for a text.
+func collect(parameters url.Values, read func(key, text string) []string) (filters []report.Filter) {
+	for _, key := range slices.Sorted(maps.Keys(parameters)) {
+		d, exclude := parseKey(key)
+		if !d.Known() {
+			continue
+		}
+
+		var values []string
+		for _, text := range parameters[key] {
+			values = appendNew(values, read(key, text)...)
+		}
+		if len(values) > 0 {
+			filters = append(filters, report.Filter{Dimension: d, Values: values, Exclude: exclude})
+		}
+	}
+	return filters
+}
+
+func appendNew(list []string, values ...string) []string {
+	for _, value := range values {
+		if !slices.Contains(list, value) {
+			list = append(list, value)
+		}
+	}
+	return list
+}
+
+// Readable reports whether a text can be a name or a value in a URL. The database rejects invalid UTF-8.
+func Readable(text string) bool { return len(text) <= MaxBytes && utf8.ValidString(text) }
+
+// limited returns the readable parameters, each with at most [MaxValues] values. That bounds the work for a long URL.
+func limited(parameters url.Values) url.Values {
+	out := url.Values{}
+	for key, texts := range parameters {
+		for _, text := range texts {
+			if Readable(key) && Readable(text) && len(out[key]) < MaxValues {
+				out[key] = appendNew(out[key], text)
+			}
+		}
+	}
+	return out
+}
+
+// forPages puts filters into the order of pages, and cuts them to the limits.
+func forPages(filters []report.Filter) []report.Filter {
+	slices.SortStableFunc(filters, func(a, b report.Filter) int {
+		return cmp.Or(position(a.Dimension)-position(b.Dimension), cmp.Compare(a.Dimension, b.Dimension))
+	})
+	for i, f := range filters {
+		filters[i].Values = f.Values[:min(len(f.Values), MaxValues)]
+	}
+	return filters[:min(len(filters), MaxFilters)]
+}
+
+// position returns the place of a dimension on pages. Variables come last.
+func position(d report.Dimension) int {
+	i := slices.IndexFunc(report.LabeledDimensions, func(l report.LabeledDimension) bool { return l.Key == d })
+	if i < 0 {
+		return len(report.LabeledDimensions)
+	}
+	return i
+}

@@ -1,0 +1,108 @@
+package filter
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
+)
+
+var (
+	errSyntax   = errors.New("is not a URL query; use one such as country=DE&client!=pip")
+	errTooLarge = fmt.Errorf("is too large; use at most %d filters, each with up to %d values of up to %d bytes", MaxFilters, MaxValues, MaxBytes)
+	errOthers   = fmt.Errorf("%q combines many rare values, and can't be excluded; filter by the values themselves", report.Others)
+)
+
+// Exclusion returns the query that the catalog stores for a new exclusion. The catalog refuses unknown names.
+func (r Reader) Exclusion(query string) (string, error) {
+	query, err := r.rewrite(query)
+	if err != nil {
+		return "", err
+	}
+	if slices.ContainsFunc(OfExclusion(query), HasOthers) {
+		return "", errOthers
+	}
+	return query, nil
+}
+
+// HasOthers reports whether a filter has the row that combines rare values. No single event has that value.
+func HasOthers(f report.Filter) bool { return slices.Contains(f.Values, report.Others) }
+
+// Segment returns the query that the catalog stores for a new segment. It may be copied from a page's URL, so other
+// parameters are only returned as ignored, unless strict is set. A misspelled filter is an error, because
+// a link to the segment would show more than was meant.
+func (r Reader) Segment(query string, strict bool) (stored string, ignored []string, err error) {
+	stored, err = r.rewrite(query)
+	if err != nil || stored == "" { // the catalog reports that it is missing
+		return "", nil, err
+	}
+
+	parameters, _ := url.ParseQuery(stored) // rewrite has parsed it
+	for _, key := range slices.Sorted(maps.Keys(parameters)) {
+		d, _ := parseKey(key)
+		if d.Known() {
+			continue
+		}
+		isMistake := strict || syntax.Nearest(string(d), dimensionNames()) != ""
+		if isMistake && d != "compare" { // a parameter of pages, which resembles "company"
+			return "", nil, notAFilter(d)
+		}
+		ignored = append(ignored, key)
+	}
+
+	values := countValues(readStored(parameters))
+	switch {
+	case values == 0:
+		return "", nil, fmt.Errorf("contains no filter; use one such as country=DE. Dimensions are %s and variable:NAME", strings.Join(dimensionNames(), ", "))
+	case values > countValues(OfSegment(stored)):
+		return "", nil, errTooLarge
+	}
+	return stored, ignored, nil
+}
+
+func countValues(filters []report.Filter) (n int) {
+	for _, f := range filters {
+		n += len(f.Values)
+	}
+	return n
+}
+
+// rewrite translates the values in a query. It keeps the order and all other text, because that identifies an exclusion.
+func (r Reader) rewrite(query string) (string, error) {
+	parameters, err := url.ParseQuery(query)
+	if err != nil {
+		return "", errSyntax
+	}
+
+	var parts []string
+	for part := range strings.SplitSeq(query, "&") {
+		rawKey, rawText, _ := strings.Cut(part, "=")
+		key, _ := url.QueryUnescape(rawKey) // ParseQuery has checked both
+		text, _ := url.QueryUnescape(rawText)
+		d, _ := parseKey(key)
+		if !d.Known() {
+			parts = append(parts, part)
+			continue
+		}
+
+		values, err := r.Values(d, text)
+		if err != nil {
+			return "", err
+		}
+		for _, value := range values {
+			isListedSynonym := value != values[0] && slices.Contains(parameters[key], value)
+			switch {
+			case value == text:
+				parts = append(parts, part)
+			case !isListedSynonym:
+				parts = append(parts, rawKey+"="+url.QueryEscape(value))
+			}
+		}
+	}
+	return strings.Join(parts, "&"), nil
+}

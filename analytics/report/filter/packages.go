@@ -1,0 +1,85 @@
+package filter
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Packages finds the packages that somebody names in one request. It isn't safe for concurrent use.
+type Packages struct {
+	View    *catalog.View
+	Owner   string // empty: all owners
+	Visible func(*catalog.Package) bool
+
+	ids *catalog.IDs // read when first needed
+}
+
+// ID returns the ID of the visible package with an ID, a unique name, or TYPE/NAME.
+func (ps *Packages) ID(text string) (string, error) {
+	if ps.has(ps.View.Package(text)) {
+		return text, nil
+	}
+
+	found := ps.named(text, catalog.PackageTypes()...)
+	if kind, name, ok := strings.Cut(text, "/"); ok && len(found) == 0 {
+		found = ps.named(name, catalog.PackageType(kind))
+	}
+
+	switch len(found) {
+	case 0:
+		return "", fmt.Errorf("%s has no package with this ID or name: %.60q", cmp.Or(ps.Owner, "the gateway"), text)
+	case 1:
+		return found[0].ID, nil
+	}
+	return "", fmt.Errorf("%q is the name of several packages; use the ID of one, or TYPE/NAME if their types differ", text)
+}
+
+// filterID is [Packages.ID] for filters. They may have the ID of a deleted package, because its events stay.
+func (ps *Packages) filterID(text string) (string, error) {
+	if ps == nil || uuid.Validate(text) == nil {
+		return text, nil
+	}
+
+	id, err := ps.ID(text)
+	if err != nil && ps.wasDeleted(text) {
+		return text, nil
+	}
+	return id, err
+}
+
+func (ps *Packages) wasDeleted(id string) bool {
+	if ps.ids == nil {
+		ps.ids = ps.View.IDs()
+	}
+	owner, _ := ps.ids.Deleted(id)
+	return owner != "" && ps.has(&catalog.Package{ID: id, Owner: owner})
+}
+
+func (ps *Packages) has(p *catalog.Package) bool {
+	return p != nil && cmp.Or(ps.Owner, p.Owner) == p.Owner && ps.Visible(p)
+}
+
+// named returns the visible packages with a name and one of the types.
+func (ps *Packages) named(name string, types ...catalog.PackageType) (found []*catalog.Package) {
+	if ps.Owner == "" {
+		for p := range ps.View.Packages() {
+			if p.Name == name && slices.Contains(types, p.Type) && ps.has(p) {
+				found = append(found, p)
+			}
+		}
+		return found
+	}
+
+	for _, t := range types {
+		if p := ps.View.PackageByName(ps.Owner, t, name); ps.has(p) {
+			found = append(found, p)
+		}
+	}
+	return found
+}

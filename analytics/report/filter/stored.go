@@ -1,0 +1,78 @@
+package filter
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+)
+
+// OfExclusion returns the filters of a stored exclusion.
+func OfExclusion(query string) []report.Filter {
+	parameters, _ := url.ParseQuery(query) // the catalog has checked it
+	return readStored(parameters)
+}
+
+// OfSegment returns the filters of a stored segment, in the order of pages. An invalid query has none.
+func OfSegment(query string) []report.Filter {
+	parameters, err := url.ParseQuery(query)
+	if err != nil {
+		return nil
+	}
+	return forPages(readStored(limited(parameters)))
+}
+
+// readStored translates only the names that pages show, such as Germany. So "type=install" alone means package-install.
+// Beside its code, as a [Reader] writes it, such a name also means itself.
+func readStored(parameters url.Values) []report.Filter {
+	return collect(parameters, func(key, text string) []string {
+		d, _ := parseKey(key)
+		if code := synonym(d, text); code != "" && slices.Contains(parameters[key], code) {
+			return []string{text}
+		}
+		return []string{display.CodeOf(string(d), text)}
+	})
+}
+
+// Mistake is a stored value that can never match.
+type Mistake struct {
+	Err     error // with the remedy
+	Negated bool  // it follows "!=", so all events pass
+}
+
+// ExclusionMistakes returns the values of a stored exclusion that can never match.
+func ExclusionMistakes(query string) []Mistake {
+	filters := OfExclusion(query)
+	list := mistakes(filters)
+	for _, f := range filters {
+		if HasOthers(f) {
+			list = append(list, Mistake{errOthers, f.Exclude})
+		}
+	}
+	return list
+}
+
+// SegmentMistakes returns the values of a stored segment that can never match.
+func SegmentMistakes(query string) []Mistake { return mistakes(OfSegment(query)) }
+
+func mistakes(filters []report.Filter) (list []Mistake) {
+	for _, f := range filters {
+		for _, stored := range f.Values {
+			values, err := Reader{}.Values(f.Dimension, stored)
+			if err == nil && !strings.EqualFold(values[0], stored) {
+				err = untranslated(f.Dimension, stored, values[0])
+			}
+			if err != nil {
+				list = append(list, Mistake{err, f.Exclude})
+			}
+		}
+	}
+	return list
+}
+
+func untranslated(d report.Dimension, stored, value string) error {
+	return fmt.Errorf("no event has the %s %.60q; use %s", d, stored, value)
+}

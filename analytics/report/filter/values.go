@@ -1,0 +1,133 @@
+package filter
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
+)
+
+// Values returns the values that events have for a text, or an error if they can't have any. There are two if
+// events can have the text itself as well as its translation.
+func (r Reader) Values(d report.Dimension, text string) ([]string, error) {
+	switch {
+	case !d.Known() || !utf8.ValidString(string(d)):
+		return nil, notAFilter(d)
+	case !utf8.ValidString(text):
+		return nil, impossible(d, text, "encode it as UTF-8")
+	case text == "" || text == report.Others:
+		return []string{text}, nil
+	}
+
+	own := strings.ToLower(text)
+	if other := synonym(d, own); other != "" {
+		return []string{own, other}, nil
+	}
+
+	value, err := r.translate(d, text)
+	if err != nil {
+		return nil, err
+	}
+	return []string{value}, nil
+}
+
+// translate returns a text as events spell it. A dimension with free text needs no case here.
+func (r Reader) translate(d report.Dimension, text string) (string, error) {
+	value := display.CodeOf(string(d), text)
+	switch d {
+	case report.ByPackage:
+		return r.Packages.filterID(value)
+	case report.BySender:
+		return oneOf(d, value, []string{event.Person, event.Automation})
+	case report.ByNetworkType:
+		return oneOf(d, value, slicesx.Strings(catalog.NetworkTypes()))
+	case report.ByCountry:
+		return country(value)
+	case report.ByPlatform:
+		return platform(value)
+	case report.ByArch:
+		return architecture(value)
+	case report.ByMajorVersion, report.ByMinorVersion:
+		return shortVersion(d, value)
+	}
+	return value, nil
+}
+
+// synonym returns the translation of a value that events can also have untranslated, or else "". A program may send the
+// type "install", which is also the name of package-install. Clients report solaris, but a file for it counts as sunos.
+func synonym(d report.Dimension, value string) string {
+	switch {
+	case d == report.ByType:
+		return event.TypeNames[value]
+	case d == report.ByPlatform && (value == "solaris" || value == "illumos"):
+		return "sunos"
+	}
+	return ""
+}
+
+// Shown returns the values of a filter without those that [Reader.Values] adds for another one.
+func Shown(f report.Filter) []string {
+	return slices.DeleteFunc(slices.Clone(f.Values), func(value string) bool {
+		return value != "" && slices.ContainsFunc(f.Values, func(other string) bool { return synonym(f.Dimension, other) == value })
+	})
+}
+
+func oneOf(d report.Dimension, text string, valid []string) (string, error) {
+	value := strings.ToLower(text)
+	if !slices.Contains(valid, value) {
+		return "", impossible(d, text, "use one of "+strings.Join(valid, ", "))
+	}
+	return value, nil
+}
+
+// country accepts any two letters, because databases and imports have codes that aren't assigned to a country.
+func country(text string) (string, error) {
+	code := strings.ToUpper(text)
+	if len(code) != 2 {
+		return "", impossible(report.ByCountry, text, "use an English name, or a code such as DE")
+	}
+	return code, nil
+}
+
+const emptyIfUnknown = "for events without one, leave the value empty"
+
+func platform(text string) (string, error) {
+	system, arch := variables.NormalizePlatform(text)
+	switch {
+	case system != "" && arch != "":
+		return "", impossible(report.ByPlatform, text, "filter by platform "+system+" and arch "+arch)
+	case arch != "":
+		return "", impossible(report.ByPlatform, text, "filter by arch "+arch)
+	case system == "":
+		return "", impossible(report.ByPlatform, text, emptyIfUnknown)
+	}
+	return system, nil
+}
+
+func architecture(text string) (string, error) {
+	arch := variables.NormalizeArch(text)
+	if arch == "" {
+		return "", impossible(report.ByArch, text, emptyIfUnknown)
+	}
+	return arch, nil
+}
+
+// shortVersion accepts "v1" for 1. It doesn't shorten "1.4.2", because that would select other versions too.
+func shortVersion(d report.Dimension, text string) (string, error) {
+	short := d.Of(&event.Event{Version: text})
+	if short != text && !strings.EqualFold("v"+short, text) {
+		return "", impossible(d, text, "use "+short+", or filter by version")
+	}
+	return short, nil
+}
+
+func impossible(d report.Dimension, text, remedy string) error {
+	return fmt.Errorf("the filter %s doesn't know the value %.60q; %s", d, text, remedy)
+}
