@@ -102,6 +102,9 @@ func (v *View) SegmentByName(owner, name string) *Segment {
 	return get[Segment](v, byOwner, join(owner, name))
 }
 
+// Segments returns those of all owners, ordered by ID.
+func (v *View) Segments() iter.Seq[*Segment] { return list[Segment](v, byID, "") }
+
 // SegmentsOf returns an owner's segments, ordered by name.
 func (v *View) SegmentsOf(owner string) iter.Seq[*Segment] {
 	return list[Segment](v, byOwner, join(owner, ""))

@@ -68,6 +68,7 @@ type Finder struct {
 	failures cachedCheck[failureFacts]
 	hosts    cachedCheck[hostFacts]
 	releases cachedCheck[releaseFacts]
+	filters  cachedCheck[[]wrongFilter]
 }
 
 // New returns a finder. It reads nothing until it is asked.
@@ -81,6 +82,7 @@ func New(opts Options) *Finder {
 	f.failures = cachedCheck[failureFacts]{f: f, read: func(ctx context.Context, _ failureFacts) failureFacts { return f.readFailures(ctx, Scope{}) }}
 	f.hosts = cachedCheck[hostFacts]{f: f, read: f.readHosts, ofCatalog: true}
 	f.releases = cachedCheck[releaseFacts]{f: f, read: f.readReleases, ofCatalog: true}
+	f.filters = cachedCheck[[]wrongFilter]{f: f, read: f.readFilters, ofCatalog: true}
 	return f
 }
 
@@ -103,6 +105,7 @@ type Findings struct {
 	failures failureFacts
 	hosts    hostFacts
 	releases releaseFacts
+	filters  []wrongFilter
 }
 
 // Find returns observations that are at most maxAge old. When ctx ends, it returns the last known ones,
@@ -113,13 +116,16 @@ func (f *Finder) Find(ctx context.Context, maxAge time.Duration) *Findings {
 	f.failures.start(q)
 	f.hosts.start(q)
 	f.releases.start(q)
+	f.filters.start(q)
+
 	s := &Findings{f: f}
-	var ok [4]bool
+	var ok [5]bool
 	s.nodes, ok[0] = f.nodes.get(ctx, q)
 	s.failures, ok[1] = f.failures.get(ctx, q)
 	s.hosts, ok[2] = f.hosts.get(ctx, q)
 	s.releases, ok[3] = f.releases.get(ctx, q)
-	s.Complete, s.At = ok == [4]bool{true, true, true, true}, s.nodes.at
+	s.filters, ok[4] = f.filters.get(ctx, q)
+	s.Complete, s.At = !slices.Contains(ok[:], false), s.nodes.at
 	return s
 }
 
@@ -172,6 +178,7 @@ func (s *Findings) List(ctx context.Context, scope Scope) (List, error) {
 	list = append(list, v.originProblems(failures, &s.nodes)...)
 	list = append(list, v.hostProblems(s.hosts)...)
 	list = append(list, v.releaseProblems(s.releases)...)
+	list = append(list, v.filterProblems(s.filters)...)
 	list = append(list, v.unchecked(list, s.failures.err, s.releases.err)...)
 	list.sort()
 	return list, err
