@@ -56,7 +56,7 @@ type cell struct {
 // eventLabels are the headings of columns whose name isn't one.
 var eventLabels = map[string]string{
 	"package_id": "Package ID", "reference": "Tag or digest", "arch": "Architecture", "client_class": "Client type", "referer": "Referrer",
-	"asn": "ASN", "uncounted": "Why not counted", "sender": "Requested by", "origin_host": "Origin", "id": "Event ID",
+	"asn": "ASN", "network_owner": "Network", "uncounted": "Why not counted", "sender": "Requested by", "origin_host": "Origin", "id": "Event ID",
 }
 
 func eventLabel(column string) string {
@@ -69,12 +69,13 @@ var defaultColumns = []string{"type", "package", "version", "platform", "client"
 // wideColumns hold long texts, which are shortened.
 var wideColumns = []string{"path", "user_agent", "referer", "page", "variables", "digest", "reference"}
 
-// filterOf returns the dimension that has the values of a column, if it is known.
-func filterOf(column string) report.Dimension {
+// columnDimension returns the dimension that has the values of a column, if there is one.
+func columnDimension(column string) (_ report.Dimension, ok bool) {
 	if column == "package_id" {
-		return report.ByPackage
+		return report.ByPackage, true
 	}
-	return report.Dimension(column)
+	d := report.Dimension(column)
+	return d, d.Known()
 }
 
 const eventsPerPage = 100
@@ -168,7 +169,7 @@ func newSingleEvent(st state, columns []string, e report.Event) singleEvent {
 		if name == "package" && key != "" && hasHidden {
 			c.Text, key = e.Values[len(columns)]+"/"+key, e.Values[len(columns)+1]
 		}
-		if d := filterOf(name); d.Known() && key != "" {
+		if d, ok := columnDimension(name); ok && key != "" {
 			c.Href = st.withFilters(with(st.filters, d, key)).href()
 		}
 		c.Text = display.Name(name, c.Text)
