@@ -3,6 +3,7 @@ package api
 import (
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	catalogfile "github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -32,7 +33,7 @@ func (p Planning) Prepare(doc *catalogfile.Document) catalogfile.PlanOptions {
 
 	options := catalogfile.PlanOptions{
 		Owner: p.Owner, Prune: p.Prune, Actor: p.Actor, Now: p.Now.UTC(), Owns: p.Owns, Orphans: p.Orphans.Find,
-		NewID: catalog.NewID, Includes: table.PatternTakes,
+		NewID: catalog.NewID, Includes: table.PatternTakes, ReadFilters: filter.Reader{}.Exclusion,
 	}
 	if p.CommonFormat != nil {
 		options.Format = p.CommonFormat()
