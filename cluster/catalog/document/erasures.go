@@ -9,32 +9,22 @@ import (
 )
 
 // A catalog file has no erasures: they can't be undone, so they need a person, and files are applied by programs.
-// An export names them instead.
+// An export warns of them instead.
 
-// ErasureWarnings returns a warning if the export for these owners, or for all, leaves erasures out.
-func ErasureWarnings(view *catalog.View, owners ...string) []string {
+// maxNamedErasures limits the warnings, which must fit into the header of a response.
+const maxNamedErasures = 20
+
+// ErasureWarnings returns a warning for each erasure that the export for these owners, or for all, leaves out.
+func ErasureWarnings(view *catalog.View, owners ...string) (warnings []string) {
 	erased := erasedVariables(view, owners)
-	if len(erased) == 0 {
-		return nil
+	if more := len(erased) - maxNamedErasures; more > 0 {
+		erased = append(erased[:maxNamedErasures], fmt.Sprintf("%d more, which `tallygate get erasures OWNER` lists", more))
 	}
 
-	which := erased[0]
-	if len(erased) > 1 {
-		which += fmt.Sprintf(" and %d more, which the comment at the file's end lists", len(erased)-1)
+	for _, which := range erased {
+		warnings = append(warnings, "a catalog file has no erasures, so another installation would record "+which+"; run `tallygate create erasure` there")
 	}
-	return []string{"a catalog file has no erasures, so another installation would record " + which + "; run `tallygate create erasure` there"}
-}
-
-// erasures writes a comment with the erased variables.
-func (e *exporter) erasures(erased []string) {
-	if len(erased) == 0 {
-		return
-	}
-
-	e.print("\n# Applying this file doesn't erase variables. In another installation, run \"tallygate create erasure\" for:\n")
-	for _, line := range erased {
-		e.print("#   ", line, "\n")
-	}
+	return warnings
 }
 
 // erasedVariables describes the erasures of the owners' packages, also of deleted ones.

@@ -153,10 +153,9 @@ func TestExportsNameTheErasuresOfTheirOwners(t *testing.T) {
 	noError(t, result.Err())
 
 	w.applyUnchanged(w.export())
-	for _, text := range []string{w.export(), strings.Join(ErasureWarnings(w.store.View(), "acme"), "")} {
-		if !strings.Contains(text, `variable "login" of npm package "acme/rocket"`) {
-			t.Errorf("the erasure is missing in %q", text)
-		}
+	warnings := strings.Join(ErasureWarnings(w.store.View(), "acme"), "")
+	if !strings.Contains(warnings, `variable "login" of npm package "acme/rocket"`) {
+		t.Errorf("the erasure is missing in %q", warnings)
 	}
 	checkLines(t, ErasureWarnings(w.store.View(), "globex"))
 }

@@ -61,7 +61,6 @@ func Export(view *catalog.View, w io.Writer, owners ...string) error {
 	for _, x := range owned(owners, view.Exclusions, view.ExclusionsOf) {
 		e.entry("exclusions", withPackageName(keysOf(x), view.Package(x.PackageID), x.Owner))
 	}
-	e.erasures(erasedVariables(view, owners))
 	return e.w.Flush()
 }
 
