@@ -178,11 +178,9 @@ func (r *Replayer) countsRedirect(rule *table.Rule) bool {
 	return !r.line.LeadsBack && (!isPermanent || isOfRoute)
 }
 
-// read makes the current line the request, without its client's address in other fields.
+// read makes the current line the request.
 func (r *Replayer) read() {
 	line, rq := r.line, &r.rq
-
-	line.RemoveAddresses()
 
 	r.http.Method, r.http.RequestURI, r.http.Header = line.Method, line.Target, line.Header
 	rq.now, rq.status = line.Time, line.Status

@@ -27,8 +27,6 @@ type Request struct {
 
 	// Length is the size that the whole body has, however much of it was sent.
 	Length int64
-	// Proxy is the address of the CDN's server, if Addr is that of the client which it has named.
-	Proxy netip.Addr
 
 	// LogsRanges reports whether the line would have the header Range if the client had sent one.
 	LogsRanges bool

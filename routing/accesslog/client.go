@@ -31,10 +31,10 @@ func (p *Parser) convertClient(logged netip.Addr) {
 		named = clientAddress(v.text[forwardedFor], "")
 	}
 
-	r.Addr, r.Proxy, r.ClientName = logged, netip.Addr{}, ""
+	r.Addr, r.ClientName = logged, ""
 	switch {
 	case named.IsValid():
-		r.Addr, r.Proxy = named, logged
+		r.Addr = named
 	case !logged.IsValid():
 		r.ClientName = v.text[address]
 	}
@@ -106,23 +106,6 @@ func parseAddress(text string) netip.Addr {
 }
 
 func isPublic(addr netip.Addr) bool { return addr.IsGlobalUnicast() && !addr.IsPrivate() }
-
-// RemoveAddresses removes Addr and Proxy from the query and the headers.
-func (r *Request) RemoveAddresses() {
-	for _, addr := range [...]netip.Addr{r.Proxy, r.Addr} {
-		if !addr.IsValid() {
-			continue
-		}
-
-		address := addr.String()
-		if path, query, ok := strings.Cut(r.Target, "?"); ok {
-			r.Target = path + "?" + withoutAddress(query, address)
-		}
-		for _, values := range r.Header {
-			values[0] = withoutAddress(values[0], address)
-		}
-	}
-}
 
 // withoutAddress removes an address from a text, where proxies and scanners put it. It stays where it is a part of a longer
 // number or the version of a product: the address 140.0.0.0 of an anonymized log is in Chrome/140.0.0.0.

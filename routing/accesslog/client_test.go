@@ -1,7 +1,6 @@
 package accesslog
 
 import (
-	"strings"
 	"testing"
 )
 
@@ -26,19 +25,5 @@ func TestClientsBehindCloudflare(t *testing.T) {
 		if got := parseLast(Format{}, text); got != withoutHost {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, withoutHost)
 		}
-	}
-}
-
-func TestAddressesOfClientAndProxyAreRemoved(t *testing.T) {
-	line := "172.70.3.4 - - " + when + ` "GET /a?page=198.51.100.4 HTTP/1.1" 200 1 "http://198.51.100.4/" "bot (172.70.3.4)" "198.51.100.4"`
-	r, err := NewParser(Format{}).Parse(line, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	r.RemoveAddresses()
-	const want = "/a?page= 200 1 [Referer: http:///] [User-Agent: bot ()]"
-	if got := describe(r); !strings.HasSuffix(got, want) {
-		t.Errorf("got %s, want %s", got, want)
 	}
 }

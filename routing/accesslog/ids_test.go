@@ -65,7 +65,6 @@ func TestCorrectionsKeepTheID(t *testing.T) {
 			t.Fatal(tt.line, err)
 		}
 
-		r.RemoveAddresses()
 		if got := NewIDs("").Next(r); got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.line, got, tt.want)
 		}
