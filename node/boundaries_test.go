@@ -22,7 +22,7 @@ var mayImport = map[string][]string{
 	"docs":            {},                                                                // only the files of the manual
 	"cluster/lib":     {},                                                                // helpers for all
 	"cluster/catalog": {"cluster/lib/text", "cluster/lib/slicesx", "cluster/lib/syntax"}, // the replicated state: deterministic, no I/O
-	"node/welcome":    {},                                                                // only text
+	"node/welcome":    {"cluster/lib/shell"},                                             // only text
 
 	// Tests of whole pages use the real API and a browser.
 	"ui/pagetest": {"cluster", "routing", "analytics", "ui", "node/api", "scripts/browser"},
