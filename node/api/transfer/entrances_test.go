@@ -22,6 +22,7 @@ type storeRecorder struct{ *testEnv }
 func (r storeRecorder) Store(ctx context.Context, events []*event.Event) error {
 	return r.put(ctx, events)
 }
+
 func (r storeRecorder) Record(e *event.Event) { noError(r.t, r.put(r.t.Context(), []*event.Event{e})) }
 
 // startCollecting creates the packages tool and pulse. It returns a function that posts to one as a trusted server would with curl.
