@@ -33,6 +33,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -412,6 +413,9 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 	want, err := a.Reports().Totals(t.Context(), q)
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, n := range nodes {
+		n.Identify(catalog.NewStore().View(), nil) // a store needs a catalog to know its orphans
 	}
 	compareReports(t, gateway.Reports(), report.New(a.store))
 	if _, err := gateway.Reports().Top(t.Context(), q, "nonsense", 5); !errors.Is(err, report.ErrQuery) {

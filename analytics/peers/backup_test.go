@@ -3,11 +3,12 @@ package peers
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"net"
 	"testing"
 	"testing/synctest"
+
+	"github.com/tallygate/tallygate/analytics/ingest"
 )
 
 func TestABackupNamesTheHistoryThatItsStoreHasLost(t *testing.T) {
@@ -19,8 +20,11 @@ func TestABackupNamesTheHistoryThatItsStoreHasLost(t *testing.T) {
 				return net.ErrClosed
 			}
 
-			head := fmt.Sprintf(`{"gaps":[{"node":"a","from":%d,"to":50}]}`, first)
-			_, err := w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...))
+			head, err := encoding.Marshal(copyHead{Gaps: []ingest.Gap{{Node: "a", From: first, To: 50}}})
+			if err != nil {
+				return err
+			}
+			_, err = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...))
 			return err
 		}}
 

@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -42,5 +44,10 @@ func TestRestoreNamesTheExclusionsThatItEnds(t *testing.T) {
 	n.Run("create", "exclusion", "acme", "query=client=curl&version=0.0", "--yes")
 
 	n.Stop()
-	n.prints("restore "+file+" --replace", "tallygate create exclusion acme query='client=curl&version=0.0'")
+	out, err := exec.CommandContext(t.Context(), harness.Binary(), "restore", file, "--replace", "--data-dir", n.Dir).CombinedOutput()
+
+	const want = "tallygate create exclusion acme query='client=curl&version=0.0'"
+	if err != nil || !strings.Contains(string(out), want) {
+		t.Errorf("got the error %v, want %q in\n%s", err, want, out)
+	}
 }

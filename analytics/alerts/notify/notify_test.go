@@ -469,7 +469,7 @@ func TestNewCompanies(t *testing.T) {
 			}
 			return []report.Part{{Key: "ACME", Downloads: 1, Events: 2}}
 		}
-		got, err := s.checkCompanies(t.Context(), subject{filters: "DE", events: events}, since)
+		got, err := s.checkCompanies(t.Context(), subject{filters: "country=DE", events: events}, since)
 		filters := fmt.Sprint(w.asked[0].Filters, w.asked[1].Filters)
 		if err != nil || len(got) != want || filters != "[{country [DE] false } {company [] true }] [{country [DE] false } {company [ACME] false }]" {
 			t.Errorf("events %t: got %+v, %v, with the filters %s", events, got, err, filters)
