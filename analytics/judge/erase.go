@@ -2,6 +2,7 @@ package judge
 
 import (
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -31,10 +32,13 @@ func newErasure(e *catalog.Erasure) erasure {
 
 // Erase removes the erased variables of an event's package, and their values from other fields. Nil rules erase nothing.
 func (r *Rules) Erase(e *event.Event) {
-	if r == nil {
-		return
+	if r != nil {
+		r.erase(e, e.Owner)
 	}
+}
 
+// erase is [Rules.Erase] for an event that may have another owner today.
+func (r *Rules) erase(e *event.Event, owner string) {
 	for _, x := range r.erasures[e.PackageID] {
 		isErased := func(v event.Variable) bool { return v.Name == x.Variable }
 		if !slices.ContainsFunc(e.Variables, isErased) {
@@ -46,8 +50,7 @@ func (r *Rules) Erase(e *event.Event) {
 		if value != "" {
 			e.Path = x.pathWithout(e, value)
 			x.clearColumns(e, value)
-			e.Referer, e.Page = variables.WithoutParameter(e.Referer, value), variables.WithoutParameter(e.Page, value)
-			privacy.HideValue(e, x.Variable, value)
+			r.hide(e, owner, x.Variable, value)
 		}
 	}
 }
@@ -60,10 +63,55 @@ func (r *Rules) HideErased(e *event.Event, sent []event.Variable) {
 
 	for _, v := range sent {
 		isErased := slices.ContainsFunc(r.erasures[e.PackageID], func(x erasure) bool { return x.Variable == v.Name })
-		if isErased && e.Variable(v.Name) == "" {
-			privacy.HideValue(e, v.Name, v.Value)
+		if isErased && v.Value != "" && e.Variable(v.Name) == "" {
+			r.hide(e, e.Owner, v.Name, v.Value)
 		}
 	}
+}
+
+// hide removes the value of an erased variable from the other texts of an event.
+func (r *Rules) hide(e *event.Event, owner, name, value string) {
+	e.Referer, e.Page = variables.WithoutParameter(e.Referer, value), variables.WithoutParameter(e.Page, value)
+
+	if !isCommonValue(e, value) && !r.isFilteredBy(owner, value) {
+		privacy.HideValue(e, name, value)
+	}
+}
+
+// releaseNumber matches versions such as 2026.12.1 and v1.10.0-rc1.
+var releaseNumber = regexp.MustCompile(`^v?\d+\.\d+[-+.\w]*$`)
+
+// isCommonValue reports whether a value repeats what many events have, and so identifies nobody: the name of a known
+// program, the release that was requested, or a part of the domain that has served it.
+func isCommonValue(e *event.Event, value string) bool {
+	isKnownClient := e.ClientClass != "" && !e.Bot
+	wasRequested := e.Imported == "" || strings.HasPrefix(e.UniqueID, event.LoggedPrefix)
+	hasOurDomain := wasRequested && e.Path != "" && e.PackageType != string(catalog.Event) // a sent event may name any
+
+	switch {
+	case isKnownClient && strings.EqualFold(value, e.Client):
+		return true
+	case value == e.Version && releaseNumber.MatchString(value):
+		return true
+	default:
+		return hasOurDomain && strings.Contains(e.Domain, strings.ToLower(value))
+	}
+}
+
+// isFilteredBy reports whether an exclusion of an owner has a value in its filters. Hiding it would change what
+// counts, and the catalog keeps it anyway.
+func (r *Rules) isFilteredBy(owner, value string) bool {
+	value = strings.ToLower(strings.TrimSpace(value))
+	contains := func(filtered string) bool { return strings.Contains(strings.ToLower(filtered), value) }
+
+	for _, x := range r.exclusions[owner] {
+		for _, f := range x.events.Filters {
+			if slices.ContainsFunc(f.Values, contains) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // clearColumns clears the fields that were filled from the variable.

@@ -82,7 +82,7 @@ func (r *Rules) Judge(e *event.Event, owner, recorded string) (stillRecorded str
 		facts.set(e)
 	}
 
-	r.Erase(e)
+	r.erase(e, owner)
 	facts = judgedOf(e)
 
 	// Exclusions come last, because their filters mean what reports show.
