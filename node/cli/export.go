@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
@@ -77,7 +78,7 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 		fmt.Fprintln(c.warnings, "warning:", text)
 	}
 	if c.Format == "catalog" {
-		for _, text := range document.ErasureWarnings(view) {
+		for _, text := range append(document.ErasureWarnings(view), filter.ExportWarnings(view)...) {
 			fmt.Fprintln(c.warnings, "warning:", text)
 		}
 		return document.Export(view, w)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // OfExclusion returns the filters of a stored exclusion.
@@ -53,6 +54,17 @@ func ExclusionMistakes(query string) []Mistake {
 		}
 	}
 	return list
+}
+
+// ExportWarnings says so if another installation would refuse the exported exclusions of these owners, or of all.
+func ExportWarnings(view *catalog.View, owners ...string) []string {
+	for x := range view.Exclusions() {
+		isExported := len(owners) == 0 || slices.Contains(owners, x.Owner)
+		if isExported && len(ExclusionMistakes(x.Query)) > 0 {
+			return []string{fmt.Sprintf("another installation would refuse or translate exclusions whose values never match, such as %.80q of %s; `tallygate health` lists them", x.Query, x.Owner)}
+		}
+	}
+	return nil
 }
 
 // SegmentMistakes returns the values of a stored segment that can never match.

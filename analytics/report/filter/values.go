@@ -24,6 +24,8 @@ func (r Reader) Values(d report.Dimension, text string) ([]string, error) {
 		return nil, impossible(d, text, "encode it as UTF-8")
 	case text == "" || text == report.Others:
 		return []string{text}, nil
+	case isWord(d) && strings.Contains(text, ","):
+		return nil, impossible(d, text, "for several values, repeat the filter")
 	}
 
 	own := strings.ToLower(text)
@@ -38,6 +40,11 @@ func (r Reader) Values(d report.Dimension, text string) ([]string, error) {
 	return []string{value}, nil
 }
 
+// isWord reports whether the values of a dimension are plain names, so that a comma is meant as a list.
+func isWord(d report.Dimension) bool {
+	return d == report.ByPlatform || d == report.ByArch || d == report.ByClient
+}
+
 // translate returns a text as events spell it. A dimension with free text needs no case here.
 func (r Reader) translate(d report.Dimension, text string) (string, error) {
 	value := display.CodeOf(string(d), text)
@@ -50,6 +57,11 @@ func (r Reader) translate(d report.Dimension, text string) (string, error) {
 		return oneOf(d, value, slicesx.Strings(catalog.NetworkTypes()))
 	case report.ByCountry:
 		return country(value)
+	case report.ByClient:
+		if value == display.Unknown {
+			return "", impossible(d, text, emptyIfUnknown)
+		}
+		return strings.TrimSpace(value), nil
 	case report.ByPlatform:
 		return platform(value)
 	case report.ByArch:

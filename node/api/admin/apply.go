@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
@@ -379,6 +380,7 @@ func (a *API) export(w http.ResponseWriter, c *api.Call) error {
 			c.Warn(t.ExportWarnings(owners)...)
 		}
 		c.Warn(document.ErasureWarnings(view, owners...)...)
+		c.Warn(filter.ExportWarnings(view, owners...)...)
 		return document.Export(view, w, owners...)
 	}
 	if !slices.Contains(serverconfig.Formats, format) {
