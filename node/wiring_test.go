@@ -426,9 +426,10 @@ func (w *world) gets(n *testNode, host, path string, header ...string) func() st
 
 // downloadFrom returns a function that downloads a file through a proxy, and returns a column of such downloads.
 func (w *world) downloadFrom(client, column string) func() string {
+	version := fmt.Sprintf("from-%x", client) // the address itself isn't stored
 	return func() string {
-		w.first.get(wiredHost, "/dl/from-"+client+".tgz", "X-Forwarded-For", client)
-		return w.first.selects("select distinct " + column + " as value from events where version = 'from-" + client + "'")()
+		w.first.get(wiredHost, "/dl/"+version+".tgz", "X-Forwarded-For", client)
+		return w.first.selects("select distinct " + column + " as value from events where version = '" + version + "'")()
 	}
 }
 

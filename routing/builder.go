@@ -55,7 +55,8 @@ func (b *Builder) Build(e *event.Event, o *collect.Object, in Entrance) (dropped
 	dropped = b.Describe(e, o, in)
 
 	src := in.sourceOf(o)
-	b.Protect(e, in.Package, privacy.Client{Source: src, Others: []netip.Addr{o.RemoteAddress, in.Sender.Addr}})
+	others := source.Claimed([]netip.Addr{o.RemoteAddress, in.Sender.Addr}, o.Headers)
+	b.Protect(e, in.Package, privacy.Client{Source: src, Others: others})
 	b.foldParts(e, o.Headers, in.Counts)
 	e.Sender = useragent.Sender(e)
 	return dropped
@@ -150,6 +151,7 @@ func (b *Builder) addClientDetails(e *event.Event, p *catalog.Package) {
 func (b *Builder) Protect(e *event.Event, p *catalog.Package, client privacy.Client) {
 	settings := telemetry.Settings(e, p)
 	client.Installation = telemetry.Installation(e, settings)
+	client.Others = source.Claimed(client.Others, client.Header)
 
 	b.enricher.Enrich(e, client.Source)
 	privacy.Apply(e, settings, client)

@@ -15,7 +15,9 @@ import (
 func describe(r *Request) string {
 	text := fmt.Sprintf("%s %s %s %s %s %d %d", r.Time.Format(time.RFC3339Nano), r.Addr, r.Method, r.Host, r.Target, r.Status, r.Size)
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
-		text += fmt.Sprintf(" [%s: %s]", name, r.Header[name][0])
+		if name != "X-Forwarded-For" { // it would differ between lines for the same request
+			text += fmt.Sprintf(" [%s: %s]", name, r.Header[name][0])
+		}
 	}
 	return text
 }
@@ -82,7 +84,7 @@ var recognized = []struct{ name, text, want string }{
 	{"another message of syslog", "<30>1 2026-11-02T09:39:00Z web systemd 1 - - Started nginx.service", ErrNoRequest.Error()},
 	{"unknown request in syslog", "Nov  2 10:30:00 web app[7]: GET /a 200", errUnknown.Error()},
 	{"journald", inJournal(strconv.Quote("198.51.100.4 - - " + combined)), withoutHost},
-	{"journald's bytes", inJournal(strings.ReplaceAll(fmt.Sprint([]byte("198.51.100.4 - - "+combined)), " ", ",")), withoutHost},
+	{"journald's bytes", inJournal(strings.ReplaceAll(fmt.Sprintf("%d", []byte("198.51.100.4 - - "+combined)), " ", ",")), withoutHost},
 	{"journald without --all", inJournal("null"), errOmitted.Error()},
 	{"JSON in journald", inJournal(strconv.Quote(`{"ts":1793611800,"path":"/a","status":200}`)), bare},
 	{"another message of journald", inJournal(`"Journal started"`), ErrNoRequest.Error()},

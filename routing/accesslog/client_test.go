@@ -16,6 +16,7 @@ func TestClientsBehindCloudflare(t *testing.T) {
 		"a hop that the client has sent": "172.70.3.4 - - " + combined + ` "192.0.2.66, 198.51.100.4"`,
 		"and a load balancer":            "10.0.0.1 - - " + combined + ` "198.51.100.4, 172.70.3.4, 10.0.0.2"`,
 		"the header first":               "198.51.100.4 172.70.3.4 - - " + combined,
+		"the header in parentheses":      "10.0.0.1 (198.51.100.4, 172.70.3.4) - - " + combined,
 		"Caddy":                          object + `"request":{"headers":{"X-Forwarded-For":["192.0.2.66"],"Cf-Connecting-Ip":["198.51.100.4"]}}}`,
 		"Traefik":                        object + `"request_Cf-Connecting-Ip":"198.51.100.4"}`,
 		"nginx's JSON":                   object + `"http_cf_connecting_ip":"-","http_x_forwarded_for":"198.51.100.4"}`,

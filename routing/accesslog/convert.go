@@ -88,6 +88,10 @@ func (p *Parser) convertHeaders() {
 			r.Header[headerNames[f]] = p.headers[f : f+1 : f+1]
 		}
 	}
+
+	if hops := v.forwarded(); hops != "" { // so that these addresses leave the other texts
+		r.Header["X-Forwarded-For"] = []string{hopSpaces.Replace(hops)}
+	}
 }
 
 // requestLine returns the method, the host, and the path with the query.

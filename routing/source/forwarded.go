@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -215,4 +216,18 @@ func CutValue(s, others string) (value, rest string, ok bool) {
 		b.WriteByte(s[i])
 	}
 	return "", "", false
+}
+
+// Claimed appends the addresses that the headers of proxies name, whoever has written them. Some may be invalid.
+func Claimed(list []netip.Addr, h http.Header) []netip.Addr {
+	for _, name := range [...]string{"X-Forwarded-For", "X-Real-Ip", "Cf-Connecting-Ip", "True-Client-Ip"} {
+		list = append(list, forwardedFor(h[name])...)
+	}
+	return list
+}
+
+// Address parses an address as proxies and databases write it: alone, with a port, or as a network. It may be invalid.
+func Address(text string) netip.Addr {
+	text, _, _ = strings.Cut(text, "/")
+	return hop(text)
 }

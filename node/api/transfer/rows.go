@@ -27,6 +27,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event/privacy"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/source"
 )
 
 // rows decodes the rows of a table: an events export of the hosted service or of Tallygate, or
@@ -216,14 +217,14 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 func (r *rows) addresses() (list []netip.Addr) {
 	values := []string{r.get("origin_id"), r.get("endpoint_id")}
 	for _, i := range r.unknown {
-		if i < len(r.fields) {
+		if i < len(r.fields) && !privacy.IsVersionName(r.table.Header[i]) {
 			values = append(values, strings.TrimSpace(r.fields[i]))
 		}
 	}
 
 	for _, value := range values {
-		addr, err := netip.ParseAddr(value)
-		if err == nil && value != r.get("version") {
+		addr := source.Address(value)
+		if addr.IsValid() && value != r.get("version") {
 			list = append(list, addr)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // under any name, in lists of proxies and within whole lines.
 //
 // A version such as 1.2.3.4 looks like an address. It stays where it is clearly a version, unless it is the client's address.
-// It also stays in a declared variable, if the client's address is known to be another.
+// It also stays as the whole value of a declared variable, if the client's address is known to be another.
 func dropVariablesWithAddresses(e *event.Event, t *catalog.Telemetry, c Client) {
 	client := c.Addr.Unmap().WithZone("")
 	knowsClient := client.IsValid() || c.Vetted
@@ -45,8 +45,11 @@ var (
 	afterVersion  = regexp.MustCompile(`^[-_+.]?[[:alpha:]]`)
 )
 
+// IsVersionName reports whether the name of a variable or a column says that four numbers in it are no address.
+func IsVersionName(name string) bool { return versionName.MatchString(name) }
+
 // containsAddress reports whether a variable has an address. version is that of its event. If the variable is
-// expected, four numbers in it are a version.
+// expected, four numbers alone are a version.
 func containsAddress(v event.Variable, version string, expected bool, client netip.Addr) bool {
 	text := v.Value
 	if strings.Contains(text, "%") {
@@ -70,7 +73,8 @@ func containsAddress(v event.Variable, version string, expected bool, client net
 
 		before, after := text[max(at[0]-2, 0):at[0]], text[at[1]:]
 		isInName := beforeVersion.MatchString(before) || afterVersion.MatchString(after)
-		isVersion := addr.Is4() && (expected || found == version || v.Value == version || versionName.MatchString(v.Name))
+		fillsVersion := found == version || v.Value == version
+		isVersion := addr.Is4() && (expected && found == text || fillsVersion || IsVersionName(v.Name))
 		if !isInName && !isVersion {
 			return true
 		}

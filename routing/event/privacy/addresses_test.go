@@ -4,8 +4,20 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
+
+func TestADeclaredVariableKeepsNoAddressInAText(t *testing.T) {
+	declared := &catalog.Telemetry{Declared: true, Variables: []string{"error"}}
+	for _, value := range []string{"redis://198.51.100.9/0", "198.51.100.9:6379", "no route to 198.51.100.9"} {
+		e := &event.Event{Variables: []event.Variable{{Name: "error", Value: value}}}
+		Apply(e, declared, Client{Vetted: true})
+		if len(e.Variables) > 0 {
+			t.Errorf("%s is kept", value)
+		}
+	}
+}
 
 func TestNoVariableKeepsAnAddress(t *testing.T) {
 	const removed, kept = true, false

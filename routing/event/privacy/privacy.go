@@ -39,7 +39,9 @@ func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
 	dropVariablesWithAddresses(e, t, c)
 	hideAddress(e, c.Addr)
 	for _, addr := range c.Others {
-		hideAddress(e, addr)
+		if addr != c.Addr {
+			hideAddress(e, addr)
+		}
 	}
 }
 

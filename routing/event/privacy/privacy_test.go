@@ -70,7 +70,7 @@ func TestADeclaredVariableKeepsFourNumbersThatAreNotTheClients(t *testing.T) {
 }
 
 func TestVisitorIDsLeaveQueriesAndFragments(t *testing.T) {
-	e := event.Event{Referer: "https://a.example/?_ga=2.1&q=x#pk_vid=ab", Page: "/#/docs?ampDeviceId=1&tab=2&_ga_X1=GS"}
+	e := event.Event{Referer: "https://kim:pw@a.example/?_ga=2.1&q=x&amp;_gid=3&next=%2F%3F_ga%3D2.1#pk_vid=ab", Page: "/#/docs?ampDeviceId=1&tab=2&_ga_X1=GS"}
 	Apply(&e, nil, Client{})
 	if e.Referer != "https://a.example/?q=x" || e.Page != "/#/docs?tab=2" {
 		t.Errorf("got the referrer %s and the page %s", e.Referer, e.Page)

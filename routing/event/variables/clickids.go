@@ -32,6 +32,7 @@ var clickIDs = map[string]bool{
 }
 
 func isClickID(name string) bool {
+	name = name[strings.LastIndexAny(name, ".;")+1:]                          // as in cookies._ga, and after &amp;
 	return clickIDs[strings.ToLower(name)] || strings.HasPrefix(name, "_ga_") // Google has one for each website
 }
 
@@ -58,7 +59,8 @@ func withoutClickIDsAfter(separator, text string) string {
 
 	kept, removed := make([]string, 0, 8), false
 	for part := range strings.SplitSeq(parameters, "&") {
-		if name, _, _ := strings.Cut(part, "="); isClickID(name) {
+		name, value, _ := strings.Cut(part, "=")
+		if isClickID(name) || leadsOnWithClickID(value) {
 			removed = true
 		} else {
 			kept = append(kept, part)
@@ -72,6 +74,22 @@ func withoutClickIDsAfter(separator, text string) string {
 		return base
 	}
 	return base + separator + strings.Join(kept, "&")
+}
+
+// leadsOnWithClickID reports whether the value of a parameter is a URL with one, as in next=%2Fdocs%3F_ga%3D1.
+func leadsOnWithClickID(value string) bool {
+	if !strings.Contains(value, "%") {
+		return false
+	}
+
+	plain, _ := url.QueryUnescape(value)
+	_, query, _ := strings.Cut(plain, "?")
+	for part := range strings.SplitSeq(query, "&") {
+		if name, _, _ := strings.Cut(part, "="); isClickID(name) {
+			return true
+		}
+	}
+	return false
 }
 
 // WithoutParameter removes the parameters with a value from the query of a URL. A page that has an e-mail address in its own

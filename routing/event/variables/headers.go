@@ -1,6 +1,10 @@
 package variables
 
-import "github.com/tallygate/tallygate/routing/event"
+import (
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
 
 // The lengths of the longest recorded headers, in bytes.
 const (
@@ -9,7 +13,17 @@ const (
 )
 
 // Referer returns a referrer in the form in which it is recorded.
-func Referer(s string) string { return header(WithoutClickIDs(s), maxReferer) }
+func Referer(s string) string { return header(WithoutClickIDs(withoutUser(s)), maxReferer) }
+
+// withoutUser removes the name and the password from a URL. Browsers never send them, but scripts do.
+func withoutUser(address string) string {
+	scheme, rest, _ := strings.Cut(address, "://")
+	user, afterUser, found := strings.Cut(rest, "@")
+	if !found || strings.ContainsAny(user, "/?#") {
+		return address
+	}
+	return scheme + "://" + afterUser
+}
 
 // UserAgent returns a User-Agent in the form in which it is recorded.
 func UserAgent(s string) string { return header(s, maxUserAgent) }
