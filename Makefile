@@ -197,17 +197,27 @@ fuzz: setup-build ## Every fuzz target for FUZZTIME each (60s)
 	scripts/fuzz.sh $(FUZZTIME)
 
 # What a part needs besides the binary. Parts that aren't listed get everything.
-BENCH_NEEDS        := setup-bench $(TOOLS)/caddy $(TOOLS)/goatcounter
-BENCH_NEEDS_https  := setup-bench $(TOOLS)/caddy
-BENCH_NEEDS_peers  := setup-bench $(TOOLS)/caddy
-BENCH_NEEDS_size   := setup-load
-BENCH_NEEDS_backup := setup-load
-BENCH_NEEDS_logs   := setup-logs $(TOOLS)/goatcounter
-BENCH_NEEDS_growth := setup-build
+BENCH_NEEDS                  := setup-bench $(TOOLS)/caddy $(TOOLS)/goatcounter
+BENCH_NEEDS_https            := setup-bench $(TOOLS)/caddy
+BENCH_NEEDS_peers            := setup-bench $(TOOLS)/caddy
+BENCH_NEEDS_everyday         := setup-load
+BENCH_NEEDS_size             := setup-load
+BENCH_NEEDS_backup           := setup-load
+BENCH_NEEDS_logs             := setup-logs
+BENCH_NEEDS_logs-goatcounter := $(TOOLS)/goatcounter
+BENCH_NEEDS_logs-full        := setup-build
+BENCH_NEEDS_corrections      := setup-build
+BENCH_NEEDS_restore          := setup-build
+BENCH_NEEDS_telemetry        := setup-build
+BENCH_NEEDS_growth           := setup-build
+
+comma := ,
+BENCH_PARTS := $(or $(subst $(comma), ,$(PART)),usual)
 
 .PHONY: bench
-bench: build $(or $(BENCH_NEEDS_$(PART)),$(BENCH_NEEDS)) ## Recorded redirects over HTTPS beside a bare Go server, Caddy and nginx (PART=https; BASELINE=BINARY compares with a second Tallygate, in PAIRS=40 more rounds), then the other parts. PART=NAME runs one; PART=size (a million packages), PART=growth (ten times the work), PART=backup, PART=telemetry and PART=logs (an import beside GoAccess and GoatCounter) run only on request
-	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)" -job "$(JOB)" $(if $(BASELINE),-baseline "$(BASELINE)") $(if $(PAIRS),-pairs $(PAIRS))
+bench: build $(foreach part,$(BENCH_PARTS),$(or $(BENCH_NEEDS_$(part)),$(BENCH_NEEDS))) ## Compare with a bare Go server, Caddy, nginx and others, and with BASELINE=BINARY. PART=https,everyday runs some parts; size, growth, backup, logs, logs-full, logs-goatcounter, corrections, restore and telemetry run only on request. ROUNDS, TURN, EVENTS and PAIRS set the effort
+	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)" -job "$(JOB)" -baseline "$(BASELINE)" \
+		-rounds $(or $(ROUNDS),0) -duration $(or $(TURN),0) -events $(or $(EVENTS),0) -pairs $(or $(PAIRS),0)
 
 .PHONY: guard
 guard: $(TOOLS)/benchstat ## What the hot paths allocate and events take on disk, compared with BASE (main); fails where it grew by more than 5%

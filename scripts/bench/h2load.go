@@ -4,9 +4,13 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/http"
+	"os/exec"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // Parts of h2load's report.
@@ -15,12 +19,12 @@ var (
 	h2loadOnly3xx   = regexp.MustCompile(`status codes: 0 2xx, \d+ 3xx, 0 4xx, 0 5xx`)
 )
 
-func sendOnOpenHTTP1(address string, duration time.Duration) (traffic, error) {
-	return h2load(address, "http/1.1", duration)
+func sendOnOpenHTTP1(address string, duration time.Duration, seed int) (traffic, error) {
+	return h2load(address, "http/1.1", duration, seed)
 }
 
-func sendOnOpenHTTP2(address string, duration time.Duration) (traffic, error) {
-	return h2load(address, "h2", duration)
+func sendOnOpenHTTP2(address string, duration time.Duration, seed int) (traffic, error) {
+	return h2load(address, "h2", duration, seed)
 }
 
 // h2load sends requests on 32 open connections, one at a time on each, as clients of downloads do.
@@ -28,59 +32,93 @@ func sendOnOpenHTTP2(address string, duration time.Duration) (traffic, error) {
 //
 // h2load reports only the class of each status. checkRecords confirms that each one was 302, and a
 // request at the end of the turn checks the Location.
-func h2load(address, protocol string, duration time.Duration) (traffic, error) {
-	out, err := pinned(1, "h2load",
-		"--clients=32",
-		"--max-concurrent-streams=1",
-		fmt.Sprintf("--duration=%dms", duration.Milliseconds()),
-		"--npn-list="+protocol,
-		"--groups=X25519",
-		"--header=user-agent: "+userAgent,
-		"--connect-to="+address,
-		"https://"+downloadHost+downloadPath,
-	).CombinedOutput()
+func h2load(address, protocol string, duration time.Duration, seed int) (traffic, error) {
+	// A process has only one User-Agent, and all have the same address.
+	const processes, connections, paths = 8, 32, 2000
+
+	visitors := newAudience(seed)
+	var redirects atomic.Int64
+	var working errgroup.Group
+	for range processes {
+		agent := visitors.next().agent
+		var urls strings.Builder
+		for range paths {
+			fmt.Fprintf(&urls, "https://%s%s\n", downloadHost, visitors.next().path)
+		}
+
+		cmd := pinned(1, "h2load",
+			fmt.Sprintf("--clients=%d", connections/processes),
+			"--max-concurrent-streams=1",
+			fmt.Sprintf("--duration=%dms", duration.Milliseconds()),
+			"--npn-list="+protocol,
+			"--groups=X25519",
+			"--header=user-agent: "+agent,
+			"--connect-to="+address,
+			"--input-file=-",
+		)
+		cmd.Stdin = strings.NewReader(urls.String())
+		working.Go(func() error {
+			answered, err := runH2load(cmd, protocol)
+			redirects.Add(int64(answered))
+			return err
+		})
+	}
+	if err := working.Wait(); err != nil {
+		return traffic{}, err
+	}
+
+	probe := visitors.next()
+	transport := newTransport(probe, protocol)
+	defer transport.CloseIdleConnections()
+	return traffic{Redirects: int(redirects.Load()), Elapsed: duration}, requestWith(transport, address, probe)
+}
+
+// runH2load returns the number of redirects.
+func runH2load(cmd *exec.Cmd, protocol string) (int, error) {
+	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return traffic{}, fmt.Errorf("h2load: %w\n%s", err, out)
+		return 0, fmt.Errorf("h2load: %w\n%s", err, out)
 	}
 	report := string(out)
 
 	for _, line := range []string{"TLS Protocol: TLSv1.3\n", "Application protocol: " + protocol + "\n"} {
 		if !strings.Contains(report, line) {
-			return traffic{}, fmt.Errorf("h2load did not report %q:\n%s", line, report)
+			return 0, fmt.Errorf("h2load did not report %q:\n%s", line, report)
 		}
 	}
 	if !h2loadSucceeded.MatchString(report) || !h2loadOnly3xx.MatchString(report) {
-		return traffic{}, fmt.Errorf("not all requests were redirected:\n%s", report)
+		return 0, fmt.Errorf("not all requests were redirected:\n%s", report)
 	}
 
-	if err := probeRedirect(address, protocol); err != nil {
-		return traffic{}, err
-	}
-	return traffic{Redirects: int(number(h2loadSucceeded, report)), Elapsed: duration}, nil
+	return int(number(h2loadSucceeded, report)), nil
 }
 
-// probeRedirect sends one request with a protocol, and checks the response.
-func probeRedirect(address, protocol string) error {
+// newTransport returns a transport that connects from the address of a visit.
+func newTransport(from visit, protocol string) *http.Transport {
 	var protocols http.Protocols
 	protocols.SetHTTP1(protocol == "http/1.1")
 	protocols.SetHTTP2(protocol == "h2")
-	transport := &http.Transport{
+	return &http.Transport{
+		DialContext:           from.dialer().DialContext,
 		Protocols:             &protocols,
 		TLSClientConfig:       &tls.Config{ServerName: downloadHost, InsecureSkipVerify: true}, // self-signed
 		ResponseHeaderTimeout: sendTimeout,
 	}
-	defer transport.CloseIdleConnections()
+}
 
-	req, err := http.NewRequest(http.MethodGet, "https://"+address+downloadPath, nil)
+// requestWith sends one request, and checks the response.
+func requestWith(transport *http.Transport, address string, v visit) error {
+	req, err := http.NewRequest(http.MethodGet, "https://"+address+v.path, nil)
 	if err != nil {
 		return err
 	}
 	req.Host = downloadHost
+	req.Header.Set("User-Agent", v.agent)
 
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	return checkRedirect(resp)
+	return checkRedirect(resp, v)
 }

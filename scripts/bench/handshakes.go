@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"sync/atomic"
@@ -16,26 +15,20 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// The request of the part https.
-const (
-	downloadHost = "get.acme.test"
-	downloadPath = "/dl/1.2/linux.tgz"
-	userAgent    = "curl/8.5.0"
-)
-
 // handshakePlan says how to send requests that each have a connection of their own.
 type handshakePlan struct {
 	Address  string
 	Resume   bool // TLS sessions
 	Duration time.Duration
+	Seed     int
 }
 
-func sendOnNewConnections(address string, duration time.Duration) (traffic, error) {
-	return handshakePlan{Address: address, Duration: duration}.start()
+func sendOnNewConnections(address string, duration time.Duration, seed int) (traffic, error) {
+	return handshakePlan{Address: address, Duration: duration, Seed: seed}.start()
 }
 
-func sendOnResumedSessions(address string, duration time.Duration) (traffic, error) {
-	return handshakePlan{Address: address, Duration: duration, Resume: true}.start()
+func sendOnResumedSessions(address string, duration time.Duration, seed int) (traffic, error) {
+	return handshakePlan{Address: address, Duration: duration, Seed: seed, Resume: true}.start()
 }
 
 // start runs the plan in another process, on the core for load generators, and waits for its result.
@@ -75,16 +68,9 @@ func runHandshakes(in io.Reader, out io.Writer) error {
 	var redirects atomic.Int64
 	var working errgroup.Group
 	begin := time.Now()
-	for range clients {
-		config := &tls.Config{
-			ServerName:         downloadHost,
-			InsecureSkipVerify: true, // self-signed
-			MinVersion:         tls.VersionTLS13,
-			NextProtos:         []string{"http/1.1"},
-			// Go servers would choose a post-quantum key exchange, which costs more, and which
-			// nginx lacks before OpenSSL 3.5.
-			CurvePreferences: []tls.CurveID{tls.X25519},
-		}
+	for client := range clients {
+		visitors := newAudience(plan.Seed*clients + client)
+		config := clientTLS()
 		if plan.Resume {
 			config.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 		}
@@ -92,7 +78,7 @@ func runHandshakes(in io.Reader, out io.Writer) error {
 		working.Go(func() error {
 			for sent := 0; time.Since(begin) < plan.Duration; sent++ {
 				hasSession := plan.Resume && sent > 0
-				if err := requestOnce(plan.Address, config, hasSession); err != nil {
+				if err := requestOnce(plan.Address, config, visitors.next(), hasSession); err != nil {
 					return err
 				}
 				redirects.Add(1)
@@ -107,15 +93,27 @@ func runHandshakes(in io.Reader, out io.Writer) error {
 	return json.NewEncoder(out).Encode(traffic{Redirects: int(redirects.Load()), Elapsed: time.Since(begin)})
 }
 
+func clientTLS() *tls.Config {
+	return &tls.Config{
+		ServerName:         downloadHost,
+		InsecureSkipVerify: true, // self-signed
+		MinVersion:         tls.VersionTLS13,
+		NextProtos:         []string{"http/1.1"},
+		// Go servers would choose a post-quantum key exchange, which costs more, and which
+		// nginx lacks before OpenSSL 3.5.
+		CurvePreferences: []tls.CurveID{tls.X25519},
+	}
+}
+
 // requestOnce connects, sends one request and checks the response. An http.Client would take more
 // CPU time than the servers that it measures.
-func requestOnce(address string, config *tls.Config, wantResumed bool) error {
-	const request = "GET " + downloadPath + " HTTP/1.1\r\n" +
+func requestOnce(address string, config *tls.Config, v visit, wantResumed bool) error {
+	request := "GET " + v.path + " HTTP/1.1\r\n" +
 		"Host: " + downloadHost + "\r\n" +
-		"User-Agent: " + userAgent + "\r\n" +
+		"User-Agent: " + v.agent + "\r\n" +
 		"Connection: close\r\n\r\n"
 
-	plain, err := net.DialTimeout("tcp", address, sendTimeout)
+	plain, err := v.dialer().Dial("tcp", address)
 	if err != nil {
 		return err
 	}
@@ -144,14 +142,14 @@ func requestOnce(address string, config *tls.Config, wantResumed bool) error {
 	if resp.Proto != "HTTP/1.1" {
 		return fmt.Errorf("got %s, want HTTP/1.1", resp.Proto)
 	}
-	return checkRedirect(resp)
+	return checkRedirect(resp, v)
 }
 
 // checkRedirect fails unless a response is the redirect that all servers are configured to return.
-func checkRedirect(resp *http.Response) error {
-	location := resp.Header.Get("Location")
-	if resp.StatusCode != http.StatusFound || location != target {
-		return fmt.Errorf("got %s with Location %q, want 302 with %q", resp.Status, location, target)
+func checkRedirect(resp *http.Response, v visit) error {
+	location, want := resp.Header.Get("Location"), locationOf(v.path)
+	if resp.StatusCode != http.StatusFound || location != want {
+		return fmt.Errorf("got %s with Location %q, want 302 with %q", resp.Status, location, want)
 	}
 	return nil
 }

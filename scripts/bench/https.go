@@ -12,14 +12,13 @@ import (
 type httpsOptions struct {
 	rounds   int
 	duration time.Duration // of one turn: one server under one workload
-	baseline string        // second Tallygate binary; may be empty
 	pairs    int           // additional rounds for only the two Tallygate binaries
 }
 
 // workload is a way in which clients ask for the redirect.
 type workload struct {
 	name string
-	send func(address string, duration time.Duration) (traffic, error)
+	send func(address string, duration time.Duration, seed int) (traffic, error)
 }
 
 var workloads = []workload{
@@ -39,13 +38,18 @@ type traffic struct {
 type turn struct {
 	traffic
 	cpu time.Duration // of the server, until it has recorded all requests
+
+	// untilNext is its CPU time from the start of this turn to that of its next one. That adds its
+	// timers, and the checkpoint that a node makes after two quiet seconds.
+	untilNext time.Duration
+	before    time.Duration // its CPU time at the start
 }
 
 // turns has the turns of each server under one workload, in the order of the rounds.
 type turns map[*httpsServer][]turn
 
 // https measures recorded redirects over HTTPS: a node with analytics beside a bare Go server, and
-// Caddy and nginx with their access logs. With a baseline, it then compares the two Tallygate binaries.
+// Caddy and nginx with their access logs. With a baseline and -pairs, it then compares the two Tallygate binaries.
 func (b *bench) https() error {
 	options := b.httpsOptions
 
@@ -78,12 +82,14 @@ func (b *bench) https() error {
 		return err
 	}
 
-	if servers.baseline != nil {
+	printMedianRatios(&servers, results)
+
+	if servers.baseline != nil && options.pairs > 0 {
 		results, err := takeTurns([]*httpsServer{servers.node, servers.baseline}, options.pairs, options.duration)
 		if err != nil {
 			return err
 		}
-		fmt.Printf("\nCPU time per redirect of %s, divided by that of %s, %d pairs of %v\n", b.binary, options.baseline, options.pairs, options.duration)
+		fmt.Printf("\nCPU time per redirect of %s, divided by that of %s, %d pairs of %v\n", b.binary, b.baseline, options.pairs, options.duration)
 		printPairs(&servers, results)
 	}
 
@@ -98,33 +104,50 @@ func takeTurns(servers []*httpsServer, rounds int, duration time.Duration) ([]tu
 	results := make([]turns, len(workloads))
 	for i := range results {
 		results[i] = turns{}
+		for _, server := range servers {
+			results[i][server] = make([]turn, rounds)
+		}
 	}
 
 	order := slices.Clone(servers)
-	for range rounds {
+	previous := map[*httpsServer]*turn{}
+	for round := range rounds {
 		for i, work := range workloads {
 			for _, server := range order {
-				measured, err := takeTurn(server, work, duration)
+				measured, err := takeTurn(server, work, duration, round)
 				if err != nil {
 					return nil, fmt.Errorf("%s, %s: %w", server.name, work.name, err)
 				}
-				results[i][server] = append(results[i][server], measured)
+				results[i][server][round] = measured
+
+				if last, ok := previous[server]; ok {
+					last.untilNext = measured.before - last.before
+				}
+				previous[server] = &results[i][server][round]
 			}
 		}
 
 		// A machine that is getting slower or faster must not always favor the same server.
 		slices.Reverse(order)
 	}
+
+	for server, last := range previous {
+		used, err := server.cpu()
+		if err != nil {
+			return nil, err
+		}
+		last.untilNext = used - last.before
+	}
 	return results, nil
 }
 
-func takeTurn(server *httpsServer, work workload, duration time.Duration) (turn, error) {
+func takeTurn(server *httpsServer, work workload, duration time.Duration, seed int) (turn, error) {
 	before, err := server.cpu()
 	if err != nil {
 		return turn{}, err
 	}
 
-	sent, err := work.send(server.Gateway, duration)
+	sent, err := work.send(server.Gateway, duration, seed)
 	if err != nil {
 		return turn{}, err
 	}
@@ -134,5 +157,5 @@ func takeTurn(server *httpsServer, work workload, duration time.Duration) (turn,
 	server.answered += sent.Redirects
 
 	after, err := server.finalCPU()
-	return turn{traffic: sent, cpu: after - before}, err
+	return turn{traffic: sent, cpu: after - before, before: before}, err
 }

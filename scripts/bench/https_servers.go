@@ -69,14 +69,14 @@ func (s *httpsServers) start(b *bench, certificates string) error {
 	s.bare = &httpsServer{process: bare, name: "bare Go server", finalCPU: bare.cpu}
 	s.all = append(s.all, s.bare)
 
-	s.node, err = startHTTPSNode("Tallygate", b.binary, certificates)
+	s.node, err = b.startHTTPSNode("Tallygate", b.binary, certificates)
 	if err != nil {
 		return err
 	}
 	s.all = append(s.all, s.node)
 
-	if b.httpsOptions.baseline != "" {
-		s.baseline, err = startHTTPSNode("baseline", b.httpsOptions.baseline, certificates)
+	if b.baseline != "" {
+		s.baseline, err = b.startHTTPSNode("baseline", b.baseline, certificates)
 		if err != nil {
 			return err
 		}
@@ -129,7 +129,7 @@ func (s *httpsServers) checkRecords() (summary string, err error) {
 }
 
 // startHTTPSNode starts a node with analytics, and gives it the certificate through the API.
-func startHTTPSNode(name, binary, certificates string) (*httpsServer, error) {
+func (b *bench) startHTTPSNode(name, binary, certificates string) (*httpsServer, error) {
 	certificate, err := os.ReadFile(filepath.Join(certificates, certificateFile))
 	if err != nil {
 		return nil, err
@@ -143,7 +143,7 @@ func startHTTPSNode(name, binary, certificates string) (*httpsServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	node, err := startNode(binary, 1, "--gateway-tls-listen", address)
+	node, err := startNode(binary, 1, append(b.networkFlags(), "--gateway-tls-listen", address)...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", binary, err)
 	}
@@ -160,7 +160,7 @@ func startHTTPSNode(name, binary, certificates string) (*httpsServer, error) {
 		name:    name,
 		records: "events",
 		countRecords: func() (int, error) {
-			return node.count("select count(*) from events where status = 302")
+			return node.count("select count(*) from events where status = 302 and " + located)
 		},
 		finalCPU: node.cpuOnceStored,
 	}, nil
@@ -170,36 +170,28 @@ func startHTTPSNode(name, binary, certificates string) (*httpsServer, error) {
 // events after it has answered. That work is part of the cost of a redirect, and would otherwise
 // slow down the next server on the core.
 //
-// A request for the status costs as much as a hundred redirects. So it watches the CPU time until
-// the node is idle, and asks only to confirm.
+// A node that waits for its next commit looks idle, and a request for the status costs as much as a
+// hundred redirects. So it asks only after that commit is due and the node is quiet, and leaves out
+// what the answers have cost.
 func (p *process) cpuOnceStored() (time.Duration, error) {
-	const (
-		interval = 200 * time.Millisecond
-		idle     = interval / 20
-	)
+	const commitDue = 1100 * time.Millisecond // the recorder's delay, and the time between commits
+	time.Sleep(commitDue)
 
-	var previous time.Duration
-	deadline := time.Now().Add(2 * time.Minute)
-	for time.Now().Before(deadline) {
-		used, err := p.cpu()
-		if err != nil {
-			return 0, err
+	var used, asking time.Duration
+	err := await("stored events", func() (bool, error) {
+		if err := p.awaitQuiet(200 * time.Millisecond); err != nil {
+			return false, err
 		}
 
-		if used-previous < idle {
-			status, err := p.recording()
-			if err != nil {
-				return 0, err
-			}
-			if status.caughtUp() {
-				return used, nil
-			}
-		}
+		before, beforeErr := p.cpu()
+		status, err := p.recording()
+		after, afterErr := p.cpu()
 
-		previous = used
-		time.Sleep(interval)
-	}
-	return 0, errors.New("the node is still storing events after two minutes")
+		used = before - asking
+		asking += after - before
+		return status.caughtUp(), errors.Join(beforeErr, err, afterErr)
+	})
+	return used, err
 }
 
 // startHTTPSPeer starts a peer with its access log.
@@ -214,7 +206,7 @@ func startHTTPSPeer(p peer, certificates string) (*httpsServer, error) {
 		name:    p.name,
 		records: "log lines",
 		countRecords: func() (int, error) {
-			return countLinesWith(filepath.Join(started.dir, accessLog), downloadPath, p.loggedRedirect)
+			return countLinesWith(filepath.Join(started.dir, accessLog), downloadPrefix, p.loggedRedirect)
 		},
 		finalCPU: started.cpu,
 	}, nil

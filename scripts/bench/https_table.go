@@ -72,6 +72,24 @@ func printHTTPSTable(servers *httpsServers, results []turns) error {
 	return nil
 }
 
+// printMedianRatios compares the node with each server that records its requests, round by round.
+func printMedianRatios(servers *httpsServers, results []turns) {
+	withPause := func(t turn) float64 { return float64(t.untilNext) / float64(t.Redirects) }
+
+	for _, other := range servers.all {
+		if other == servers.node || other == servers.bare {
+			continue
+		}
+
+		fmt.Printf("\nCPU time per redirect, divided by that of %s: median and range of the rounds\n", other.name)
+		for i, work := range workloads {
+			ours, theirs := results[i][servers.node], results[i][other]
+			fmt.Printf("  %-16s %s; with checkpoints and timers until the next turn %s\n",
+				work.name, pairedRatio(ours, theirs, turn.microseconds), pairedRatio(ours, theirs, withPause))
+		}
+	}
+}
+
 // printPairs prints how the node's CPU time per redirect compares with the baseline's. It compares
 // turns of the same round, which ran one after the other and so on an equally busy machine.
 func printPairs(servers *httpsServers, results []turns) {

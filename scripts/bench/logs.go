@@ -1,11 +1,11 @@
 package main
 
 import (
-	"bufio"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,94 +14,118 @@ import (
 )
 
 const (
-	logLines = 1_000_000
-	// goatcounterLimit ends GoatCounter's import, which would take much longer than the rest of this part.
+	logLines  = 1_000_000
+	importLap = "until totals are done"
+
+	// goatcounterLimit ends GoatCounter's import, which would take many minutes.
 	goatcounterLimit = 2 * time.Minute
 )
 
-// logs measures the import of an access log, beside GoAccess and GoatCounter. All have both cores.
+// logs measures the import of an access log, beside GoAccess. All have both cores.
 func (b *bench) logs() error {
-	dir, err := os.MkdirTemp("", "tallygate-bench-")
+	log, lines, err := b.writeLastMonth()
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
 
-	log, small := filepath.Join(dir, "access.log"), filepath.Join(dir, "small.log")
-	if err := errors.Join(writeAccessLog(log, logLines), writeAccessLog(small, logLines/4)); err != nil {
-		return err
+	var contenders []contender
+	for _, build := range b.builds() {
+		empty, err := b.prepare(history{binary: build.binary})
+		if err != nil {
+			return err
+		}
+		contenders = append(contenders, b.onCopies(build.name, empty, func(m *meter) ([]lap, error) { return m.importLog(log, lines) }))
 	}
+	contenders = append(contenders, contender{"GoAccess", func() ([]lap, error) { return b.runGoAccess(log, lines) }})
 
-	fmt.Printf("%d lines of the combined format, all downloads\n", logLines)
-	if err := runGoAccess(log, dir); err != nil {
-		return fmt.Errorf("GoAccess: %w", err)
-	}
-	if err := b.runGoatCounterImport(log); err != nil {
-		return fmt.Errorf("GoatCounter: %w", err)
-	}
-
-	if err := b.importIntoNewNode("Tallygate", log, logLines); err != nil {
-		return err
-	}
-	if err := b.importIntoNewNode("Tallygate, a quarter of the lines", small, logLines/4); err != nil {
-		return err
-	}
-
-	m, err := b.startWithHistory(10_000_000)
-	if err != nil {
-		return err
-	}
-	defer m.stop()
-	return m.importTwice("Tallygate with 10 million events and "+backupMemory, log, logLines)
+	return b.compare(fmt.Sprintf("Importing %d lines: command and node. GoAccess stores no line, and looks up no address", lines), contenders)
 }
 
-// writeAccessLog writes the downloads of the last 30 days.
-func writeAccessLog(path string, lines int) error {
-	f, err := os.Create(path)
+// logsIntoFullStore compares the import into a store with ten times as many lines of earlier months with that into an empty one.
+func (b *bench) logsIntoFullStore() error {
+	log, lines, err := b.writeLastMonth()
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 
-	platforms := []string{"linux-amd64", "linux-arm64", "darwin-arm64", "windows-amd64"}
-	agents := []string{
-		"curl/8.5.0", "Wget/1.21.4", "Go-http-client/1.1", "python-requests/2.32.3", "ansible-httpget",
-		"Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0",
+	earlier := history{b.binary, 10 * lines, period{days: 10 * lastMonth.days, daysAgo: lastMonth.days}}
+	full, err := b.prepare(earlier)
+	if err != nil {
+		return err
 	}
-	const period = 30 * 24 * time.Hour
-	start := time.Now().Add(-period - time.Hour)
-	random := rand.New(rand.NewPCG(1, 2))
+	empty, err := b.prepare(history{binary: b.binary})
+	if err != nil {
+		return err
+	}
 
-	w := bufio.NewWriter(f)
-	for i := range lines {
-		at := start.Add(period / time.Duration(lines) * time.Duration(i))
-		client := random.IntN(100_000) // in 198.18.0.0/15, which is for benchmarks
-		fmt.Fprintf(w, "198.%d.%d.%d - - [%s] \"GET /dl/1.%d.0/%s.tgz HTTP/1.1\" 200 4378624 \"-\" %q\n",
-			18+client>>16, client>>8&255, client&255, at.Format("02/Jan/2006:15:04:05 -0700"),
-			random.IntN(20), platforms[random.IntN(len(platforms))], agents[client%len(agents)])
-	}
-	return w.Flush()
+	job := func(m *meter) ([]lap, error) { return m.importLog(log, lines) }
+	title := fmt.Sprintf("Importing %d lines into a store with %d: command and node", lines, earlier.lines)
+	return b.compare(title, []contender{b.onCopies("full store", full, job), b.onCopies("empty store", empty, job)})
 }
 
-func cpuOf(cmd *exec.Cmd) time.Duration {
-	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+func (b *bench) writeLastMonth() (log string, lines int, err error) {
+	log, lines = filepath.Join(b.dir, accessLog), cmp.Or(b.size, logLines)
+	return log, lines, writeAccessLog(log, lines, lastMonth)
+}
+
+func (m *meter) importLog(log string, lines int) ([]lap, error) {
+	watch := startStopwatch(m.process)
+	if err := watch.run(m.importCommand(log)); err != nil {
+		return nil, err
+	}
+	if err := m.awaitTotals(); err != nil {
+		return nil, err
+	}
+	watch.idleLap(importLap)
+
+	// The pages don't mention one or two days without totals.
+	days, err := m.metric("tallygate_store_rollup_duration_seconds_count")
+	if err != nil {
+		return nil, err
+	}
+	if days < lastMonth.days {
+		return nil, fmt.Errorf("the node is idle with the totals of %d days, want %d", days, lastMonth.days)
+	}
+
+	imported := "time >= '" + lastMonth.from() + "' and " + located
+	return watch.laps, errors.Join(watch.err, m.checkDownloads(lastMonth, lines), m.checkEvents(imported, lines))
+}
+
+func (b *bench) runGoAccess(log string, lines int) ([]lap, error) {
+	output := filepath.Join(b.dir, "report.json")
+	watch := &stopwatch{started: time.Now()}
+	if err := watch.run(exec.Command("goaccess", log, "--log-format=COMBINED", "--no-progress", "--no-global-config", "-o", output)); err != nil {
+		return nil, err
+	}
+	watch.lap(importLap)
+
+	data, err := os.ReadFile(output)
+	if err != nil {
+		return nil, err
+	}
+	var report struct {
+		General struct {
+			Valid int `json:"valid_requests"`
+		}
+	}
+	if err := json.Unmarshal(data, &report); err != nil {
+		return nil, err
+	}
+	if report.General.Valid != lines {
+		return nil, fmt.Errorf("got %d requests of %d lines", report.General.Valid, lines)
+	}
+	return watch.laps, nil
 }
 
 func tenths(d time.Duration) time.Duration { return d.Round(100 * time.Millisecond) }
 
-func runGoAccess(log, dir string) error {
-	cmd := exec.Command("goaccess", log, "--log-format=COMBINED", "--no-progress", "--no-global-config", "-o", filepath.Join(dir, "report.json"))
-	start := time.Now()
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, out)
+// runGoatCounterImport reports how many lines GoatCounter stores within [goatcounterLimit].
+func (b *bench) runGoatCounterImport() error {
+	log, _, err := b.writeLastMonth()
+	if err != nil {
+		return err
 	}
 
-	fmt.Printf("  GoAccess, which stores no line: %v, %v of CPU time\n", tenths(time.Since(start)), tenths(cpuOf(cmd)))
-	return nil
-}
-
-// runGoatCounterImport reports how many lines GoatCounter stores within [goatcounterLimit].
-func (b *bench) runGoatCounterImport(log string) error {
 	c, err := b.goatcounterCollector()
 	if err != nil {
 		return err
@@ -133,39 +157,4 @@ func (b *bench) runGoatCounterImport(log string) error {
 	rows, err := c.rows()
 	fmt.Printf("  goatcounter import, for at most %v: %d lines stored in %v, %v of CPU time\n", goatcounterLimit, rows, tenths(elapsed), tenths(server+cpuOf(cmd)))
 	return errors.Join(cpuErr, err)
-}
-
-func (b *bench) importIntoNewNode(name, log string, lines int) error {
-	node, err := startNode(b.binary, 2)
-	if err != nil {
-		return err
-	}
-	defer node.stop()
-	return (&meter{process: node}).importTwice(name, log, lines)
-}
-
-// importTwice measures an import until reports include it, and its repetition.
-func (m *meter) importTwice(name, log string, lines int) error {
-	for _, what := range []string{name, "  repeated"} {
-		if err := m.awaitIdle(); err != nil {
-			return err
-		}
-
-		cmd := m.cli("import", log, "--owner", "acme", "--package", "rocket")
-		start := time.Now()
-		m.measure(what, cmd.Run)
-		elapsed := time.Since(start)
-
-		stored, err := m.count("SELECT count(*) FROM downloads WHERE unique_id LIKE 'log:%'")
-		if err = errors.Join(m.err, err); err != nil {
-			return err
-		}
-		if stored != lines {
-			return fmt.Errorf("%s: got %d downloads of %d lines", what, stored, lines)
-		}
-
-		used := m.costs[len(m.costs)-1]
-		fmt.Printf("  %s: %v, %v of CPU time, %d MB of memory in the node\n", what, tenths(elapsed), tenths(used.cpu+cpuOf(cmd)), used.memory/1e6)
-	}
-	return nil
 }

@@ -19,13 +19,15 @@ import (
 
 func main() {
 	tallygate := flag.String("tallygate", "bin/tallygate", "binary to measure")
-	baseline := flag.String("baseline", "", "second tallygate binary, which the part https compares with the first")
-	pairs := flag.Int("pairs", 40, "number of additional rounds for the comparison with -baseline")
+	baseline := flag.String("baseline", "", "second tallygate binary, to compare with in the parts https, everyday, logs, corrections, restore and telemetry")
+	pairs := flag.Int("pairs", 0, "number of additional rounds of the part https, for a confidence interval of the comparison with -baseline")
+	events := flag.Int("events", 0, "size of the parts corrections, restore and telemetry (default 500000), and lines of imports (default 1000000)")
+	inputs := flag.String("inputs", "", "write an access log, its catalog and its database of networks to this directory, instead of measuring")
 	rounds := flag.Int("rounds", 0, "number of measurements of each server (default 3; 5 in the part https)")
 	duration := flag.Duration("duration", 0, "duration of each measurement (default 5s; 2s in the part https)")
 	caddy := flag.String("caddy", "", "binary of Caddy to compare with")
 	goatcounter := flag.String("goatcounter", "", "binary of GoatCounter to compare with")
-	only := flag.String("only", "", "run only this part; an unknown name lists all")
+	only := flag.String("only", "", "run only these parts, separated by commas; an unknown name lists all")
 	job := flag.String("job", "", "of the part growth, run only the jobs whose unit starts with this, such as packages or routes")
 	profiles := flag.String("profiles", "", "write profiles and flame graphs to this directory, instead of measuring")
 	bare := flag.String("bare", "", "serve the bare handler on this address (this flag and those below are used by bench itself)")
@@ -44,6 +46,9 @@ func main() {
 		fail(serveRegistry(*registry))
 	case *reverse != "":
 		fail(serveReverse(*reverse, *to))
+	case *inputs != "":
+		fail(writeInputs(*inputs, cmp.Or(*events, logLines)))
+		return
 	case *offer:
 		fail(runSender(os.Stdin, os.Stdout))
 		return
@@ -58,12 +63,15 @@ func main() {
 		*baseline, err = filepath.Abs(*baseline)
 		fail(err)
 	}
-	if *rounds < 0 || *pairs < 1 {
-		fail(errors.New("-rounds and -pairs must be at least 1"))
+	if *rounds < 0 || *pairs < 0 || *events < 0 {
+		fail(errors.New("-rounds, -pairs and -events must not be negative"))
 	}
 
 	b := &bench{
 		binary:      binary,
+		baseline:    *baseline,
+		size:        *events,
+		prepared:    map[history]*process{},
 		caddy:       *caddy,
 		goatcounter: *goatcounter,
 		job:         *job,
@@ -73,7 +81,6 @@ func main() {
 		httpsOptions: httpsOptions{
 			rounds:   cmp.Or(*rounds, 5),
 			duration: cmp.Or(*duration, 2*time.Second),
-			baseline: *baseline,
 			pairs:    *pairs,
 		},
 	}
@@ -93,19 +100,36 @@ func fail(err error) {
 
 type bench struct {
 	binary             string
+	baseline           string // second Tallygate binary; may be empty
+	size               int    // events or lines; 0: the default of each part
 	caddy, goatcounter string
 	job                string // start of the units of the jobs for growth
 	rounds             int
 	duration           time.Duration
 	httpsOptions       httpsOptions
+
+	dir      string // temporary, for the whole run
+	prepared map[history]*process
 }
 
-func (b *bench) run(only string) error {
-	parts := []struct {
-		name string
-		run  func() error
-	}{
+const networksFile = "geo.mmdb"
+
+// networkFlags give a node the database with the networks of an [audience].
+func (b *bench) networkFlags() []string {
+	file := filepath.Join(b.dir, networksFile)
+	return []string{"--geo-country", file, "--geo-asn", file}
+}
+
+type part struct {
+	name string
+	run  func() error
+}
+
+// choose returns the parts of a list of names, or the usual ones if it is empty.
+func (b *bench) choose(only string) ([]part, error) {
+	usual := []part{
 		{"https", b.https},
+		{"everyday", b.everyday},
 		{"redirects", b.redirects},
 		{"peers", b.peers},
 		{"proxies", b.proxies},
@@ -116,28 +140,59 @@ func (b *bench) run(only string) error {
 		{"domains", b.domains},
 		{"idle", b.idle},
 		{"overload", b.overload},
+		{"start", b.startAndIdle},
+	}
+	if only == "" {
+		return usual, nil
+	}
+
+	// These take up to ten minutes each.
+	all := slices.Concat(usual, []part{
 		{"size", b.catalogSize},
 		{"growth", b.growth},
 		{"backup", b.backups},
 		{"logs", b.logs},
+		{"logs-full", b.logsIntoFullStore},
+		{"logs-goatcounter", b.runGoatCounterImport},
+		{"corrections", b.corrections},
+		{"restore", b.archiveRestores},
 		{"telemetry", b.telemetry},
-		{"start", b.startAndIdle},
-	}
+	})
 	var names []string
-	done := false
-	for _, part := range parts {
-		names = append(names, part.name)
-		onRequest := slices.Contains([]string{"size", "growth", "backup", "logs", "telemetry"}, part.name) // these take up to ten minutes each
-		if only != part.name && (only != "" || onRequest) {
-			continue
-		}
-		if err := part.run(); err != nil {
-			return fmt.Errorf("%s: %w", part.name, err)
-		}
-		done = true
+	for _, p := range all {
+		names = append(names, p.name)
 	}
-	if !done {
-		return fmt.Errorf("unknown part %q, choose one of %s", only, strings.Join(names, ", "))
+
+	var chosen []part
+	for name := range strings.SplitSeq(only, ",") {
+		i := slices.Index(names, name)
+		if i < 0 {
+			return nil, fmt.Errorf("unknown part %q, choose one of %s", name, strings.Join(names, ", "))
+		}
+		chosen = append(chosen, all[i])
+	}
+	return chosen, nil
+}
+
+func (b *bench) run(only string) error {
+	parts, err := b.choose(only)
+	if err != nil {
+		return err
+	}
+
+	b.dir, err = os.MkdirTemp("", "tallygate-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(b.dir)
+	if err := writeNetworks(filepath.Join(b.dir, networksFile)); err != nil {
+		return err
+	}
+
+	for _, p := range parts {
+		if err := p.run(); err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
 	}
 	return nil
 }

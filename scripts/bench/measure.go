@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -86,6 +85,9 @@ func (b *bench) awaitRecorded(node *process, requests int) error {
 type recordingStatus struct {
 	Recorder struct{ Recorded, Dropped, Waiting int }
 	Spool    struct{ Pending int }
+	Store    struct {
+		FileEvents int `json:"file_events"`
+	}
 }
 
 func (r recordingStatus) caughtUp() bool {
@@ -123,9 +125,4 @@ func (b *bench) startAndIdle() error {
 	}
 	fmt.Printf("warm start to ready: %v; idle memory %.0f MB resident\n", time.Duration(median(times)).Round(time.Millisecond), float64(memory)/1e6)
 	return nil
-}
-
-func median(values []float64) float64 {
-	sorted := slices.Sorted(slices.Values(values))
-	return sorted[len(sorted)/2]
 }

@@ -10,10 +10,9 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
-	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
+	"strings"
 	"time"
 )
 
@@ -68,8 +67,7 @@ func (m *meter) measure(what string, step func() error) {
 		return
 	}
 	before, err := m.cpu()
-	const resetPeak = "5" // see proc(5)
-	err = errors.Join(err, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", m.cmd.Process.Pid), []byte(resetPeak), 0), step())
+	err = errors.Join(err, m.resetPeak(), step())
 	after, cpuErr := m.cpu()
 	memory, memoryErr := m.peak()
 	m.costs = append(m.costs, cost{what, after - before, memory, m.disk()})
@@ -126,6 +124,41 @@ func (m *meter) run(args ...string) error {
 	return nil
 }
 
+// view returns an admin page, or a panel as a page's script gets it.
+func (m *meter) view(path string) (string, error) {
+	req, err := http.NewRequest(http.MethodGet, "http://"+m.Admin+path, nil)
+	if err != nil {
+		return "", err
+	}
+	if strings.HasPrefix(path, "/panel/") {
+		req.Header.Set("HX-Request", "true")
+	}
+
+	var page strings.Builder
+	err = copyResponse(&page, m.browser, req)
+	return page.String(), err
+}
+
+// metric returns the value of a counter without labels.
+func (m *meter) metric(name string) (int, error) {
+	req, err := http.NewRequest(http.MethodGet, "http://node/metrics", nil)
+	if err != nil {
+		return 0, err
+	}
+	req.Header.Set("Accept-Encoding", "identity") // costs the node less
+
+	var text strings.Builder
+	if err := copyResponse(&text, m.local(), req); err != nil {
+		return 0, err
+	}
+
+	line := regexp.MustCompile(`\n` + name + ` (\S+)`)
+	if !line.MatchString(text.String()) {
+		return 0, fmt.Errorf("the node has no metric %s", name)
+	}
+	return int(number(line, text.String())), nil
+}
+
 // lines returns the number of lines in a response of the local API.
 func (m *meter) lines(path string) (int, error) { return countLines(m.local(), "http://node"+path, "") }
 
@@ -136,17 +169,25 @@ func countLines(client *http.Client, at, host string) (int, error) {
 		return 0, err
 	}
 	req.Host = host
+
+	var lines lineCounter
+	err = copyResponse(&lines, client, req)
+	return int(lines), err
+}
+
+// copyResponse copies the body of a response with status 200.
+func copyResponse(w io.Writer, client *http.Client, req *http.Request) error {
 	resp, err := client.Do(req)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK || resp.Request.URL.Path == "/sign-in" {
-		return 0, fmt.Errorf("%s: %s", resp.Request.URL, resp.Status)
+		return fmt.Errorf("%s: %s", resp.Request.URL, resp.Status)
 	}
-	var lines lineCounter
-	_, err = io.Copy(&lines, resp.Body)
-	return int(lines), err
+	_, err = io.Copy(w, resp.Body)
+	return err
 }
 
 type lineCounter int
@@ -154,31 +195,6 @@ type lineCounter int
 func (c *lineCounter) Write(p []byte) (int, error) {
 	*c += lineCounter(bytes.Count(p, []byte{'\n'}))
 	return len(p), nil
-}
-
-// awaitIdle waits until the node has finished its background work: it hardly uses the CPU for five seconds.
-func (m *meter) awaitIdle() error {
-	var before time.Duration
-	for range 120 {
-		used, err := m.cpu()
-		if err != nil || before > 0 && used-before < 150*time.Millisecond {
-			return err
-		}
-		before = used
-		time.Sleep(5 * time.Second)
-	}
-	return errors.New("the node is still busy after ten minutes")
-}
-
-// peak returns the most memory that was resident, in bytes.
-func (m *meter) peak() (int64, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.cmd.Process.Pid))
-	found := regexp.MustCompile(`VmHWM:\s*(\d+) kB`).FindSubmatch(status)
-	if found == nil {
-		return 0, errors.Join(errors.New("no VmHWM in /proc/PID/status"), err)
-	}
-	kB, err := strconv.ParseInt(string(found[1]), 10, 64)
-	return kB << 10, err
 }
 
 // disk returns the size of the data directory, but at least 10 MB, which even small jobs may take.

@@ -18,7 +18,7 @@ type peer struct {
 	binary string
 	args   func(dir, config string) []string
 
-	// Configurations, with the placeholders that startPeer fills in. Only the one for HTTPS has an access log.
+	// Configurations, with the placeholders that startPeer fills in. Only the one for HTTPS has an access log, and the catalog's route.
 	http, https    string
 	loggedRedirect string // status 302 in a line of the access log
 }
@@ -51,7 +51,9 @@ const nginxHTTPS = nginxMain + `http {
 		ssl_protocols TLSv1.3;
 		ssl_certificate $CERTIFICATE;
 		ssl_certificate_key $KEY;
-		return 302 $TARGET;
+		location ~ ^/dl/([^/]+)/([^/]+)\.tgz$ {
+			return 302 https://origin.example/releases/$1/rocket-$2.tgz;
+		}
 	}
 }
 `
@@ -81,7 +83,8 @@ const caddyHTTPS = caddyGlobal + `:$PORT {
 			roll_disabled
 		}
 	}
-	redir $TARGET 302
+	@download path_regexp file ^/dl/([^/]+)/([^/]+)\.tgz$
+	redir @download https://origin.example/releases/{re.file.1}/rocket-{re.file.2}.tgz 302
 }
 `
 

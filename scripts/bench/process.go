@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -53,6 +55,18 @@ packages:
     domains: [get.acme.test]
     incoming_path: /events
 `
+
+// Where the catalog has its downloads.
+const (
+	downloadHost   = "get.acme.test"
+	downloadPrefix = "/dl/"
+)
+
+// locationOf returns where the catalog redirects a download to.
+func locationOf(path string) string {
+	version, file, _ := strings.Cut(strings.TrimPrefix(path, downloadPrefix), "/")
+	return "https://origin.example/releases/" + version + "/rocket-" + file
+}
 
 // startNode starts a node with the bench's catalog on this number of cores.
 func startNode(binary string, cores int, extra ...string) (*process, error) {
@@ -187,6 +201,22 @@ func (p *process) resident() (int64, error) {
 	return pages * int64(os.Getpagesize()), err
 }
 
+// peak returns the most memory that was resident, in bytes.
+func (p *process) peak() (int64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	found := regexp.MustCompile(`VmHWM:\s*(\d+) kB`).FindSubmatch(status)
+	if found == nil {
+		return 0, errors.Join(errors.New("no VmHWM in /proc/PID/status"), err)
+	}
+	kB, err := strconv.ParseInt(string(found[1]), 10, 64)
+	return kB << 10, err
+}
+
+func (p *process) resetPeak() error {
+	const reset = "5" // see proc(5)
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.cmd.Process.Pid), []byte(reset), 0)
+}
+
 // halt ends the process and keeps its data.
 func (p *process) halt() {
 	p.cmd.Process.Signal(syscall.SIGTERM) //nolint:errcheck // it may have exited
@@ -202,8 +232,8 @@ func (p *process) stop() {
 
 // serveBare serves the handler to compare with: the same redirect with only net/http.
 func serveBare(address, certificates string) error {
-	return listenAndPrint(address, certificates, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Location", target)
+	return listenAndPrint(address, certificates, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Location", locationOf(r.URL.Path))
 		w.WriteHeader(http.StatusFound)
 	}))
 }

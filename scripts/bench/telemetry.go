@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"os"
+	"html"
 	"os/exec"
-	"time"
+	"regexp"
+	"strconv"
+	"strings"
 )
 
 const telemetryCatalog = `
@@ -15,52 +18,96 @@ packages:
      variables: [status, runner, database, mode, language, nodes, task_count, seconds, uptime, run]}
 `
 
-// telemetry measures the page of an event package with five million events in 28 days, and the panels that a browser loads after it.
+const telemetryVariables = 10
+
+// Parts of a package's page.
+var (
+	lateVariables = regexp.MustCompile(`hx-get="(/panel/variables[^"]*)" hx-trigger="load`)
+	lateValues    = regexp.MustCompile(`hx-get="(/panel/values/[^"]*)"`)
+	variablePanel = regexp.MustCompile(`(?s)<section [^>]*id="(variable-[0-9a-f]+)".*?</section>`)
+)
+
+// telemetry measures the page of an event package, and the panels that a browser loads after it.
 func (b *bench) telemetry() error {
-	node, err := startNode(b.binary, 2)
-	if err != nil {
-		return err
+	events := cmp.Or(b.size, historyEvents)
+
+	var contenders []contender
+	for _, build := range b.builds() {
+		template, err := b.prepareTelemetry(build.binary, events)
+		if err != nil {
+			return err
+		}
+		contenders = append(contenders, b.onCopies(build.name, template, (*meter).viewTelemetry))
 	}
-	defer node.stop()
-	if err := node.apply(telemetryCatalog); err != nil {
-		return err
+	return b.compare(fmt.Sprintf("Telemetry with %d events in 28 days", events), contenders)
+}
+
+// prepareTelemetry returns a stopped node with events in the period of the page.
+func (b *bench) prepareTelemetry(binary string, events int) (*process, error) {
+	node, err := b.startTemplate(binary, telemetryCatalog)
+	if err != nil {
+		return nil, err
 	}
 	node.halt()
 
 	// The page's period ends with yesterday, so there is one more day.
-	fill := exec.Command("go", "run", "./scripts/synthetic", "-data-dir", node.dir, "-telemetry", "-events", "5180000", "-days", "29")
-	fill.Stderr = os.Stderr
-	if err := fill.Run(); err != nil {
-		return err
-	}
-	m := &meter{process: node}
-	if err := node.start(2); err != nil {
-		return err
-	}
-	if err := errors.Join(m.awaitIdle(), m.signIn()); err != nil {
-		return err
+	fill := exec.Command("go", "run", "./scripts/synthetic", "-data-dir", node.dir, "-telemetry", "-events", strconv.Itoa(events*29/28), "-days", "29")
+	if err := runCommand(fill); err != nil {
+		return nil, err
 	}
 
-	const failures = "&variable:status=failed&share=variable:status"
-	for _, page := range []struct{ name, path string }{
-		{"the page", "/packages/acme/event/heartbeat"},
-		{"active installations", "/panel/installations?in=telemetry"},
-		{"a word with 2 values", "/panel/values/variable:status?in=telemetry"},
-		{"a word with a million values", "/panel/values/variable:run?in=telemetry"},
-		{"a number with 50 values", "/panel/values/variable:nodes?in=telemetry"},
-		{"a number with a million values", "/panel/values/variable:uptime?in=telemetry"},
-		{"the same per installation", "/panel/values/variable:uptime?in=telemetry&per=installation"},
-		{"failure rates by version", "/panel/top/version?in=telemetry" + failures},
-	} {
-		var seconds []float64
-		for range b.rounds {
-			start := time.Now()
-			if _, err := countLines(m.browser, "http://"+m.Admin+page.path, ""); err != nil {
-				return fmt.Errorf("%s: %w", page.name, err)
-			}
-			seconds = append(seconds, time.Since(start).Seconds())
-		}
-		fmt.Printf("  %s: %.2f s\n", page.name, median(seconds))
+	if err := node.start(2); err != nil {
+		return nil, err
 	}
-	return nil
+	defer node.halt()
+	m := &meter{process: node}
+	return node, errors.Join(m.signIn(), m.awaitTotals())
+}
+
+func (m *meter) viewTelemetry() ([]lap, error) {
+	whole := startStopwatch(m.process)
+	page, err := m.view("/packages/acme/event/heartbeat")
+	if err != nil {
+		return nil, err
+	}
+	page, err = m.loadLate(page, lateVariables)
+	if err != nil {
+		return nil, err
+	}
+
+	if !lateValues.MatchString(page) {
+		return nil, errors.New("the page loads no variables later, as with few events; try more -events")
+	}
+
+	panels := startStopwatch(m.process)
+	page, err = m.loadLate(page, lateValues)
+	if err != nil {
+		return nil, err
+	}
+	panels.lap("ten panels")
+	whole.lap("with their page")
+
+	shown := map[string]bool{}
+	for _, panel := range variablePanel.FindAllStringSubmatch(page, -1) {
+		hasFigures := !strings.Contains(panel[0], `class="state"`) // which says that it is loading, has failed or is empty
+		if hasFigures {
+			shown[panel[1]] = true
+		}
+	}
+	if len(shown) != telemetryVariables {
+		return nil, fmt.Errorf("the page shows %d variables, want %d", len(shown), telemetryVariables)
+	}
+	return append(panels.laps, whole.laps...), errors.Join(panels.err, whole.err)
+}
+
+// loadLate appends the panels that a page loads later. Like the page, it requests one after the other.
+func (m *meter) loadLate(page string, urls *regexp.Regexp) (string, error) {
+	for _, found := range urls.FindAllStringSubmatch(page, -1) {
+		panel, err := m.view(html.UnescapeString(found[1]))
+		if err != nil {
+			return "", err
+		}
+		page += panel
+	}
+	return page, nil
 }

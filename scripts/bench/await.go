@@ -1,0 +1,52 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// idleAfter is longer than the pauses of a node that has work left: it merges its log two to three
+// seconds after the last write.
+const idleAfter = 3500 * time.Millisecond
+
+// await checks a condition ten times a second, until it holds.
+func await(what string, done func() (bool, error)) error {
+	const patience = 15 * time.Minute
+
+	for start := time.Now(); time.Since(start) < patience; time.Sleep(100 * time.Millisecond) {
+		ok, err := done()
+		if ok || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("still waiting for %s after %v", what, patience)
+}
+
+// awaitQuiet waits until a process has used less than 4% of a core for some time. That costs the process nothing.
+func (p *process) awaitQuiet(length time.Duration) error {
+	var since time.Time
+	var before time.Duration
+	return await("an idle node", func() (bool, error) {
+		used, err := p.cpu()
+		if since.IsZero() || used-before > length/25 {
+			since, before = time.Now(), used
+		}
+		return time.Since(since) >= length, err
+	})
+}
+
+// awaitIdle waits until the node has finished its background work.
+func (p *process) awaitIdle() error { return p.awaitQuiet(idleAfter) }
+
+// awaitTotals waits until the node is idle, and its pages no longer say that totals of the last year are missing.
+func (m *meter) awaitTotals() error {
+	return await("the totals", func() (bool, error) {
+		if err := m.awaitIdle(); err != nil {
+			return false, err
+		}
+
+		notices, err := m.view("/panel/backlog?owner=acme&period=1y")
+		return !strings.Contains(notices, "Totals for") && !strings.Contains(notices, "computed again"), err
+	})
+}
