@@ -174,8 +174,9 @@ func (a *Analytics) AwaitRecorded(ctx context.Context) (bucket.Exports, error) {
 	return from, nil
 }
 
-// reportedCoverage returns which events the store has that answers reports.
+// reportedCoverage returns which events the store has that answers reports, for a caller that waits for more.
 func (a *Analytics) reportedCoverage(ctx context.Context) (c peers.Coverage, err error) {
+	a.manager.Hurry()
 	if remote, ok := a.exports.(peers.RemoteExports); ok {
 		return remote.Stored(ctx)
 	}

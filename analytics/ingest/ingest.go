@@ -74,8 +74,8 @@ func (r *Reader) read(ctx context.Context, messages jetstream.MessagesContext, s
 		var offer chan<- *writeRequest
 		if len(batch) > 0 && answer == nil {
 			offer = r.opts.Writer.mailbox
-			if full {
-				loop.Wake(r.opts.Writer.urgent)
+			if full || p.endsImport {
+				r.opts.Writer.Hurry()
 			}
 		}
 		select {

@@ -256,11 +256,11 @@ func TestOneFailingStreamDoesNotStopTheOthers(t *testing.T) {
 		write(t.Context(), 1, 2)
 		expect(groupWait, 1, 2)
 		write(t.Context(), 3, 4)
-		expect(writeInterval-1, 1, 2)
+		expect(firstInterval-1, 1, 2)
 		expect(groupWait+1, 4, 3)
 
 		// The store may have been replaced since a reader was stopped.
-		time.Sleep(writeInterval)
+		time.Sleep(firstInterval)
 		stopped, stop := context.WithCancel(t.Context())
 		write(stopped, 5)
 		stop()

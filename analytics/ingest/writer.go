@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // Writer is a [Store] that commits the messages of several readers together. A transaction costs
@@ -20,7 +22,7 @@ type Writer struct {
 	store   Store
 	log     *slog.Logger
 	mailbox chan *writeRequest // not buffered: a batch grows until it is taken
-	urgent  chan struct{}      // capacity 1; a reader has enough for a transaction: skip the interval
+	urgent  chan struct{}      // capacity 1; see Hurry
 
 	writing sync.Mutex // held during a transaction; see Hold
 }
@@ -35,10 +37,11 @@ func (w *Writer) Hold() (release func()) {
 
 // writeRequest is one reader's write.
 type writeRequest struct {
-	ctx      context.Context
-	messages []store.Message
-	rows     int
-	answer   chan outcome // holds one
+	ctx        context.Context
+	messages   []store.Message
+	rows       int
+	endsImport bool
+	answer     chan outcome // holds one
 }
 
 type outcome struct {
@@ -53,6 +56,7 @@ func newWriteRequest(ctx context.Context) *writeRequest {
 func (r *writeRequest) add(m store.Message) {
 	r.messages = append(r.messages, m)
 	r.rows += len(m.Events)
+	r.endsImport = r.endsImport || slices.ContainsFunc(m.Events, func(e *event.Event) bool { return e.ImportRecord != "" })
 }
 
 // maxGroupRows is the number of rows at which a group is complete.
@@ -61,9 +65,16 @@ const maxGroupRows = 20_000
 // errInterrupted is returned for writes whose transaction ended with a panic. They are repeated.
 var errInterrupted = errors.New("the write was interrupted")
 
-// writeInterval is the minimum time between the starts of two transactions. After a quiet period,
-// events are written immediately.
-const writeInterval = 250 * time.Millisecond
+// The minimum times between the starts of two transactions. After a quiet period, events are written immediately, and the
+// next ones soon, for somebody who tries a few downloads and looks for them.
+const (
+	firstInterval  = 250 * time.Millisecond // after each of the firstWrites
+	firstWrites    = 4
+	steadyInterval = time.Second
+)
+
+// Hurry ends the wait for the next transaction, because somebody waits for its events or a batch is full.
+func (w *Writer) Hurry() { loop.Wake(w.urgent) }
 
 // NewWriter returns a writer. A nil logger discards.
 func NewWriter(s Store, log *slog.Logger) *Writer {
@@ -97,17 +108,29 @@ func (w *Writer) Write(ctx context.Context, messages []store.Message) (store.Res
 
 // Serve writes until ctx ends.
 func (w *Writer) Serve(ctx context.Context) error {
-	for {
+	for writes := 0; ; writes++ { // after the last quiet period
+		ready := time.Now()
+
 		// Readers add to their batch until the writer receives it.
+		var group []*writeRequest
 		select {
 		case r := <-w.mailbox:
-			group := w.collect(r)
-			next := time.Now().Add(writeInterval)
-			w.write(ctx, group)
-			pause(ctx, time.Until(next), w.urgent)
+			group = w.collect(r)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
+		begun := time.Now()
+		if begun.Sub(ready) >= steadyInterval {
+			writes = 0
+		}
+		interval := steadyInterval
+		if writes < firstWrites {
+			interval = firstInterval
+		}
+
+		w.write(ctx, group)
+		pause(ctx, interval-time.Since(begun), w.urgent)
 	}
 }
 

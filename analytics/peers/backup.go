@@ -78,7 +78,7 @@ func (c *CatchUp) source(name string) copySource {
 		node:     name,
 		own:      true,
 		lacks:    c.Lacks,
-		coverage: c.Coverage,
+		coverage: c.awaitedCoverage,
 		serve: func(ctx context.Context, w io.Writer) error {
 			return c.sendCopy(ctx, w, c.opts.Store.SnapshotOfReadable)
 		},
@@ -98,7 +98,7 @@ func remoteSource(p Peer, peers Peers, caller Caller) copySource {
 		coverage: func(ctx context.Context) (Coverage, error) {
 			ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 			defer cancel()
-			return ask[Coverage](ctx, caller, p.ID, PathPositions, nil, io.Discard)
+			return ask[Coverage](ctx, caller, p.ID, PathPositions, positionsRequest{Waits: true}, io.Discard)
 		},
 		serve: func(ctx context.Context, w io.Writer) error {
 			_, err := ask[struct{}](ctx, caller, p.ID, PathCopy, nil, w)

@@ -168,7 +168,10 @@ func readHead(r io.Reader, head *copyHead) error {
 // a time.
 func (c *CatchUp) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
-		PathPositions: handle(func(ctx context.Context, _ struct{}, _ io.Writer) (any, error) {
+		PathPositions: handle(func(ctx context.Context, q positionsRequest, _ io.Writer) (any, error) {
+			if q.Waits {
+				return c.awaitedCoverage(ctx)
+			}
 			return c.Coverage(ctx)
 		}),
 		PathTotals: handle(func(ctx context.Context, before time.Time, _ io.Writer) (any, error) {

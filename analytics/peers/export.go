@@ -48,11 +48,13 @@ func (r RemoteExports) With(events Recorded) RemoteExports {
 
 // Stored returns which events exports have now.
 func (r RemoteExports) Stored(ctx context.Context) (Coverage, error) {
-	return answer[Coverage](ctx, r.Remote, io.Discard, positionsRequest{})
+	return answer[Coverage](ctx, r.Remote, io.Discard, positionsRequest{Waits: true})
 }
 
 // positionsRequest asks for the [Coverage] of the store that answers other queries.
-type positionsRequest struct{}
+type positionsRequest struct {
+	Waits bool `json:"waits,omitempty"` // see [CatchUp.awaitedCoverage]
+}
 
 func (positionsRequest) path() string { return PathPositions }
 

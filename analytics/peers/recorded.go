@@ -122,3 +122,10 @@ func (r *Recorded) check(ctx context.Context, own *Queries) error {
 	}
 	return nil
 }
+
+// Hurry makes this node's store, if it has one, write at once what it has read.
+func (m *Manager) Hurry() {
+	if m.opts.Store != nil {
+		m.opts.Store.Hurry()
+	}
+}

@@ -59,6 +59,12 @@ func (c *CatchUp) silentMember(nodes []Peer, answered []Other) string {
 	return ""
 }
 
+// awaitedCoverage is [CatchUp.Coverage] for somebody who asks again until the store has certain events.
+func (c *CatchUp) awaitedCoverage(ctx context.Context) (Coverage, error) {
+	c.opts.Manager.Hurry()
+	return c.Coverage(ctx)
+}
+
 // Coverage returns which events this node's store has.
 func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
 	s, now := c.opts.Store, time.Now()
