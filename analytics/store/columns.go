@@ -22,6 +22,9 @@ type accessor struct {
 
 	write func(*Row) driver.Value
 	read  func(*Row) any // returns the destination for Scan
+
+	// fromText is set if write returns a text in place of the column's type. It is the expression that converts it.
+	fromText string
 }
 
 // tableColumns are the columns of events_raw, in their order.
@@ -35,7 +38,7 @@ var tableColumns = slicesx.Map(event.Columns, func(c *event.Column) tableColumn 
 // value returns what is stored for a row; nil is NULL.
 func (a accessor) value(r *Row) driver.Value {
 	if a.text != nil {
-		return text(*a.text(r))
+		return orNull(*a.text(r))
 	}
 	return a.write(r)
 }
@@ -70,8 +73,9 @@ var accessors = map[string]accessor{
 		read:  func(r *Row) any { return &r.Time },
 	},
 	"variables": {
-		write: func(r *Row) driver.Value { return variables(r.Variables) },
-		read:  func(r *Row) any { return (*scannedVariables)(&r.Variables) },
+		write:    func(r *Row) driver.Value { return variablesAsText(r.Variables) },
+		fromText: variablesFromText,
+		read:     func(r *Row) any { return (*scannedVariables)(&r.Variables) },
 	},
 	"latitude": {
 		write: func(r *Row) driver.Value { return r.coordinate(r.Latitude) },

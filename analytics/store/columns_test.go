@@ -1,7 +1,6 @@
 package store
 
 import (
-	"database/sql/driver"
 	"reflect"
 	"strings"
 	"testing"
@@ -79,7 +78,7 @@ func TestColumnsAreReadAsTheyWereWritten(t *testing.T) {
 	}
 
 	s := open(t, Options{})
-	err := appendTo(s.writer, "", "events_raw", len(want), func(i int, buf []driver.Value) []driver.Value { return want[i].appendValues(buf) })
+	err := insertRows(s.writer, []*Row{&want[0], &want[1], &want[2]})
 	if err != nil {
 		t.Fatal(err)
 	}

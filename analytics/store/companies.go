@@ -52,12 +52,11 @@ func (w *write) nameCompanies(ctx context.Context, tx *sql.Tx, rows []*Row) erro
 		if r.Company == "" {
 			continue
 		}
-		recorded := clean(r.Company)
-		if _, known := c.keys[recorded]; known {
+		if _, known := c.keys[r.Company]; known {
 			continue
 		}
 
-		recorded = strings.Clone(recorded) // don't keep the whole batch in memory
+		recorded := strings.Clone(r.Company) // don't keep the whole batch in memory
 		added = append(added, recorded)
 		key, respelled := c.add(recorded)
 		if !respelled {

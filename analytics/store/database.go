@@ -60,6 +60,9 @@ func (s *Store) dsn(path string) string {
 	// With the default of 16 MB, commits sometimes take a second. Instead, we make checkpoints when
 	// there are no writes, and always at checkpointLimit.
 	q.Set("checkpoint_threshold", "512MiB")
+	// By default, DuckDB makes files for its oldest versions, in which texts take more time and space. All our
+	// releases can read this format. An existing file keeps its own.
+	q.Set("storage_compatibility_version", "v1.5.0")
 	if s.opts.Threads > 0 {
 		q.Set("threads", strconv.Itoa(s.opts.Threads))
 	}

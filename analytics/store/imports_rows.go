@@ -75,7 +75,7 @@ func (s *Store) FindRows(ctx context.Context, events []*event.Event) (found []lo
 			// Nothing is a better match than the same unique ID, in either of its forms.
 			settled := map[int64]bool{}
 			for _, r := range rows {
-				if e := events[r.Event]; comparableID(r.UniqueID) == comparableID(e.UniqueID) {
+				if e := events[r.Event]; comparableID(r.UniqueID) == comparableID(clean(e.UniqueID)) {
 					r.UniqueID = e.UniqueID
 					settled[int64(r.Event)] = lineNumber(e) == 0
 				}

@@ -26,7 +26,6 @@ const (
 	// in memory, and the next start reads only about 80 MB of it per second.
 	checkpointQuiet = 4 << 20
 	quietTime       = 2 * time.Second
-	checkpointLimit = 48 << 20
 	// Each checkpoint creates a row group. If up to four adjacent groups fit into one group fewer,
 	// of 122,880 rows each, DuckDB rewrites them with all their rows in memory.
 	checkpointRows = 100_000
@@ -35,6 +34,9 @@ const (
 	checkpointAge = 30 * time.Minute
 	patience      = time.Minute // before failing checkpoints are logged
 )
+
+// checkpointLimit returns the greatest size of the log. If memory allows, checkpointRows imported events fit in.
+func (s *Store) checkpointLimit() int64 { return min(max(s.opts.MemoryLimit/8, 48<<20), 72<<20) }
 
 // Serve maintains the database until ctx ends. Writes work without it.
 func (s *Store) Serve(ctx context.Context) error {

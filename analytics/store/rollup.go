@@ -33,6 +33,31 @@ type pace struct {
 	attempts map[int64]attempt // the last one of this process, by day
 	late     int64             // rows of finished days that this process has written
 	rows     int64             // Options.RollRows, or fewer for a while after a failure
+
+	// The first and the last write of the latest import.
+	importBegan, importWrote time.Time
+}
+
+// maxImportWait limits how long rollups wait for the end of an import. Many days at once cost less than one after the
+// other, and the import may write to a day again.
+const maxImportWait = 2 * time.Minute
+
+// noteLate counts the rows of finished days in a write. Many of them are from an import.
+func (p *pace) noteLate(rows int64, now time.Time) {
+	p.late += rows
+	if rows < lateRows {
+		return
+	}
+
+	if now.Sub(p.importWrote) >= quietTime {
+		p.importBegan = now
+	}
+	p.importWrote = now
+}
+
+// awaitsImport reports whether rollups wait, because an import has written within the time quiet.
+func (p *pace) awaitsImport(now time.Time, quiet time.Duration) bool {
+	return now.Sub(p.importWrote) < quiet && now.Sub(p.importBegan) < maxImportWait
 }
 
 // attempt is the start of a rollup, and pace.late at that time.
@@ -151,6 +176,10 @@ func (s *Store) beginRoll(ctx context.Context, now time.Time, quiet time.Duratio
 		return nil, nil, err
 	}
 	s.days.rolling = dayRange{}
+	if s.pace.awaitsImport(time.Now(), quiet) {
+		return nil, nil, nil
+	}
+
 	files := s.archive.Load()
 	due := func(day int64) bool {
 		written, ok := s.days.waiting[day]

@@ -83,15 +83,10 @@ func monthDate(month int64) string { return "DATE '" + monthName(month) + "-01'"
 
 func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 	within := fmt.Sprintf("day >= %[1]s AND day < %[1]s + INTERVAL 1 MONTH", monthDate(month))
-	err := run(ctx, conn,
+	err := run(ctx, conn, append(sortUniques(within),
 		"DELETE FROM rollup_month_uniques WHERE month = "+monthDate(month),
 		"INSERT INTO rolled_months VALUES ("+monthDate(month)+")",
-		// Sorted, a lookup reads only a small part of the month.
-		"CREATE OR REPLACE TEMP TABLE sorted_ids AS SELECT * FROM unique_ids WHERE "+within+" ORDER BY hash",
-		"DELETE FROM unique_ids WHERE "+within,
-		"INSERT INTO unique_ids FROM sorted_ids",
-		"DROP TABLE sorted_ids",
-	)
+	)...)
 	if err != nil {
 		return err
 	}

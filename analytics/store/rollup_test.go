@@ -150,6 +150,26 @@ func TestLateEventsAreRolledUpTogether(t *testing.T) {
 	expectRows(t, s, "SELECT sum(downloads) FROM daily", "4")
 }
 
+func TestRollupsWaitForAnImportButNotForEver(t *testing.T) {
+	var p pace
+	began := time.Now()
+	p.noteLate(1, began)
+	if p.awaitsImport(began, quietTime) {
+		t.Error("one late event is taken for an import")
+	}
+
+	for elapsed := time.Duration(0); elapsed < 2*maxImportWait; elapsed += quietTime / 2 {
+		now := began.Add(elapsed)
+		p.noteLate(lateRows, now)
+		if got, want := p.awaitsImport(now, quietTime), elapsed < maxImportWait; got != want {
+			t.Fatalf("after %v of an import: waits %t, want %t", elapsed, got, want)
+		}
+		if p.awaitsImport(now.Add(quietTime), quietTime) {
+			t.Fatalf("still waits after an import of %v has ended", elapsed)
+		}
+	}
+}
+
 // A gateway without downloads has no next write that would read the state again.
 func TestRollupsContinueAfterAFailureWithoutWrites(t *testing.T) {
 	s := open(t, Options{})

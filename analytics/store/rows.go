@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -14,14 +15,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 )
-
-// appendValues appends the columns of events_raw, in their order.
-func (r *Row) appendValues(values []driver.Value) []driver.Value {
-	for _, c := range tableColumns {
-		values = append(values, c.value(r))
-	}
-	return values
-}
 
 // coordinate returns the value of the column latitude or longitude: NULL unless the row has a valid pair.
 func (r *Row) coordinate(degrees float64) driver.Value {
@@ -33,16 +26,24 @@ func (r *Row) coordinate(degrees float64) driver.Value {
 	return degrees
 }
 
-// variables returns the value of the column variables. Of a repeated name, the last value is kept.
-func variables(list []event.Variable) driver.Value {
+// The driver makes a Go map for each entry of a MAP. So variables are passed as one text: names and values in turn,
+// separated by NUL, which no [clean] text has.
+const variablesFromText = `map(string_split(variables, chr(0))[1:-1:2], string_split(variables, chr(0))[2:-1:2])`
+
+// variablesAsText returns that text, or nil. Of a repeated name, the last value is kept.
+func variablesAsText(list []event.Variable) driver.Value {
 	if len(list) == 0 {
 		return nil
 	}
-	var m duckdb.OrderedMap
-	for _, v := range list {
-		m.Set(clean(v.Name), clean(v.Value))
+
+	texts := make([]string, 0, 32)
+	for i, v := range list {
+		isRepeated := slices.ContainsFunc(list[i+1:], func(later event.Variable) bool { return later.Name == v.Name })
+		if !isRepeated {
+			texts = append(texts, v.Name, v.Value)
+		}
 	}
-	return m
+	return strings.Join(texts, "\x00")
 }
 
 // orNull returns the value of a column: NULL for the zero value.
@@ -59,6 +60,9 @@ func text(s string) driver.Value { return orNull(clean(s)) }
 
 // clean returns valid UTF-8 without NUL, which some tools can't read.
 func clean(s string) string {
+	if s == "" { // as half of an event's texts are
+		return s
+	}
 	if !utf8.ValidString(s) {
 		s = strings.ToValidUTF8(s, "\uFFFD")
 	}
@@ -78,7 +82,7 @@ func packed(id [16]byte) [16]byte {
 	return id
 }
 
-// readRows is the reverse of [Row.appendValues]. from is what follows FROM, with args as its parameters, and number the
+// readRows is the reverse of [insertRows]. from is what follows FROM, with args as its parameters, and number the
 // expression for [Row.number].
 func readRows(ctx context.Context, db database, number, from string, args ...any) (list []Row, err error) {
 	scanned := Row{Event: new(event.Event)}

@@ -35,7 +35,7 @@ CREATE TABLE IF NOT EXISTS archive_files (file VARCHAR NOT NULL, owner VARCHAR, 
 CREATE TABLE IF NOT EXISTS archive_gone (file VARCHAR NOT NULL, row BIGINT NOT NULL);
 CREATE TABLE IF NOT EXISTS fold_edges (day DATE NOT NULL, package_id VARCHAR, origin_id UUID, time TIMESTAMP, stream VARCHAR,
 	incarnation UUID, sequence UBIGINT, position INTEGER, counted BOOLEAN, version VARCHAR);
-CREATE TABLE IF NOT EXISTS unique_ids (hash UINTEGER, day DATE);
+CREATE TABLE IF NOT EXISTS unique_ids (kind UTINYINT, hash UBIGINT, day DATE);
 `
 
 // unrolledTable creates the list of days with rows but without rollups. Each write and rollup updates
@@ -93,7 +93,7 @@ func upgradeFrom(version int) (statements string) {
 	case 8:
 		statements += `ALTER TABLE fold_edges ADD COLUMN version VARCHAR;` + namedTable + report.RerollEvents + report.RerollUniques
 		fallthrough
-	case 9: // reload creates the table unique_ids
+	case 9:
 		// A day whose events have moved away may still have outdated rollups. readDays adds the days of archive files.
 		statements += unrolledTable + `INSERT INTO unrolled_days
 			FROM (SELECT time::DATE FROM events_raw UNION SELECT day FROM rollup_hours) EXCEPT SELECT day FROM rolled_days;`
@@ -105,7 +105,7 @@ func upgradeFrom(version int) (statements string) {
 		// This comes first, because DuckDB can't alter a table whose rows the transaction has changed.
 		statements = `ALTER TABLE rolled_days ADD COLUMN excluded BIGINT; ALTER TABLE rolled_days ADD COLUMN judged UBIGINT;` + statements + judgingTables + companiesTable
 		fallthrough
-	case 11:
+	case 11: // completeUniques makes the table unique_ids
 		statements += importsTable
 	}
 	return statements

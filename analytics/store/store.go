@@ -392,12 +392,8 @@ func (s *Store) reload(ctx context.Context) error {
 	if err := s.readNames(ctx); err != nil {
 		return err
 	}
-	if n, err := column[int64](ctx, s.writer, `SELECT 1 FROM duckdb_tables() WHERE database_name = current_database() AND table_name = 'unique_ids'`); err != nil {
-		return fmt.Errorf("read tables: %w", err)
-	} else if len(n) == 0 {
-		if _, err := s.writer.ExecContext(ctx, uniqueTable); err != nil {
-			return fmt.Errorf("list unique ids: %w", err)
-		}
+	if err := s.completeUniques(ctx); err != nil {
+		return fmt.Errorf("list unique ids: %w", err)
 	}
 	if s.days, err = readDays(ctx, s.writer); err != nil {
 		return fmt.Errorf("read rollups: %w", err)

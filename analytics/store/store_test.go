@@ -441,7 +441,7 @@ func TestUniqueIDsAreSearchedOnTheirDays(t *testing.T) {
 		w := &write{store: s, archive: s.archive.Load()}
 		var got dayRanges
 		err := s.transact(t.Context(), func(tx *sql.Tx) (err error) {
-			listed, err := w.listUniques(t.Context(), tx, map[uniqueKey]*Row{{}: {Event: &event.Event{UniqueID: id}, order: order{time: now.UnixMicro()}}})
+			listed, err := w.listUniques(t.Context(), tx, map[uniqueKey]*Row{{}: {Event: &event.Event{UniqueID: clean(id)}, order: order{time: now.UnixMicro()}}})
 			got = newDayRanges(slicesx.Map(listed, func(e uniqueEntry) int64 { return e.day }))
 			return err
 		})

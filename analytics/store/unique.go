@@ -6,16 +6,12 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"encoding/binary"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
 
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -29,10 +25,11 @@ import (
 // owner isn't part of the other scopes, because owners can be renamed and packages transferred.
 type uniqueKey struct{ owner, packageID, pixelID, uniqueID string }
 
+// unique returns the key of a row whose texts are [clean].
 func (r *Row) unique() uniqueKey {
-	key := uniqueKey{"", clean(r.PackageID), clean(r.PixelID), comparableID(r.UniqueID)}
+	key := uniqueKey{"", r.PackageID, r.PixelID, comparableID(r.UniqueID)}
 	if key.packageID == "" && key.pixelID == "" {
-		key.owner = clean(r.Owner)
+		key.owner = r.Owner
 	}
 	return key
 }
@@ -40,9 +37,9 @@ func (r *Row) unique() uniqueKey {
 // comparableID returns a text that is equal for a unique ID and its [event.HashedID]. The many IDs of logged lines are never hashed.
 func comparableID(uniqueID string) string {
 	if strings.HasPrefix(uniqueID, event.LoggedPrefix) {
-		return clean(uniqueID)
+		return uniqueID
 	}
-	return event.HashedID(clean(uniqueID))
+	return event.HashedID(uniqueID)
 }
 
 // Expressions about the unique ID of a row e. comparableIDOfRow is its comparableID.
@@ -64,7 +61,7 @@ func (r *Row) isLater(other *Row) bool {
 // replace keeps only the last of the new and stored rows with each unique ID. It adds the chains of
 // pulls from which rows were removed to touched.
 func (w *write) replace(ctx context.Context, tx *sql.Tx, touched map[pullKey]*span) error {
-	winners := map[uniqueKey]*Row{}
+	winners := make(map[uniqueKey]*Row, len(w.rows))
 	for _, r := range w.rows {
 		if r.UniqueID == "" {
 			continue
@@ -79,7 +76,9 @@ func (w *write) replace(ctx context.Context, tx *sql.Tx, touched map[pullKey]*sp
 		return err
 	}
 	before := len(w.rows)
-	w.rows = slices.DeleteFunc(w.rows, func(r *Row) bool { return r.UniqueID != "" && winners[r.unique()] != r })
+	if len(winners) < before {
+		w.rows = slices.DeleteFunc(w.rows, func(r *Row) bool { return r.UniqueID != "" && winners[r.unique()] != r })
+	}
 	w.result.Replaced = before - len(w.rows) + len(gone)
 	w.store.metrics.replaced.Add(float64(w.result.Replaced))
 	return w.remove(ctx, tx, gone)
@@ -102,76 +101,6 @@ func (w *write) remove(ctx context.Context, tx *sql.Tx, gone []storedRow) error 
 		AND events_raw.sequence = m.sequence AND events_raw.position = m.position
 		AND events_raw.time BETWEEN make_timestamp(?::BIGINT) AND make_timestamp(?::BIGINT)`, lo, hi)
 	return err
-}
-
-// Reading the unique IDs of all rows would take longer with each stored event. So the table unique_ids has a short
-// hash of each, with the day of the row. It may have entries whose rows are gone. RollMonth sorts the entries of a
-// finished month, so that DuckDB can skip most of them.
-
-// uniqueTable makes unique_ids from the rows, when a database is upgraded.
-// The hash is that of [Row.uniqueEntry].
-const uniqueTable = `CREATE TABLE unique_ids AS SELECT DISTINCT CASE WHEN ` + hasHashedID + `
-		THEN regexp_replace(unique_id, '.*:.{8}(..)(..)(..)(..).*', '0x\4\3\2\1')::UINTEGER
-		ELSE (md5_number_upper(unique_id) >> 32)::UINTEGER END AS hash, time::DATE AS day
-	FROM events_all e WHERE unique_id IS NOT NULL ORDER BY ALL`
-
-// uniqueEntry is a row of unique_ids. The day is in days since 1970.
-type uniqueEntry struct {
-	hash uint32
-	day  int64
-}
-
-func (r *Row) uniqueEntry() uniqueEntry {
-	sum := event.SumOfID(clean(r.UniqueID))
-	return uniqueEntry{binary.LittleEndian.Uint32(sum[4:]), dayOf(r.order.time)}
-}
-
-// listedUniques returns the entries of unique_ids that have the hash of one of some entries.
-func listedUniques(ctx context.Context, db database, wanted []uniqueEntry) (listed []uniqueEntry, err error) {
-	hashes := slicesx.Join(wanted, ",", func(e uniqueEntry) string { return strconv.FormatUint(uint64(e.hash), 10) })
-
-	err = each(ctx, db, `SELECT hash, (day - DATE '1970-01-01')::BIGINT FROM unique_ids SEMI JOIN (SELECT unnest(?::UINTEGER[]) AS hash) USING (hash)`, func(rows *sql.Rows) error {
-		var e uniqueEntry
-		err := rows.Scan(&e.hash, &e.day)
-		listed = append(listed, e)
-		return err
-	}, "["+hashes+"]")
-	return listed, err
-}
-
-// onDaysOf returns a condition for the rows e on the days of at least one entry.
-func onDaysOf(entries []uniqueEntry) string {
-	within := func(d dayRange) string {
-		return "e.time >= " + timestamp(d.first*microDay) + " AND e.time < " + timestamp(d.end*microDay)
-	}
-
-	days := newDayRanges(slicesx.Map(entries, func(e uniqueEntry) int64 { return e.day }))
-	whole := dayRange{first: days[0].first, end: days[len(days)-1].end}
-	return within(whole) + " AND (" + slicesx.Join(days, " OR ", within) + ")"
-}
-
-// listUniques adds the unique IDs of new rows to unique_ids. It returns the entries that may be of other rows with
-// these IDs.
-func (w *write) listUniques(ctx context.Context, tx *sql.Tx, rows map[uniqueKey]*Row) ([]uniqueEntry, error) {
-	fresh := make(map[uniqueEntry]bool, len(rows))
-	for _, r := range rows {
-		fresh[r.uniqueEntry()] = !w.archive.expired.contains(r.order.time)
-	}
-
-	listed, err := listedUniques(ctx, tx, slices.Collect(maps.Keys(fresh)))
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range listed {
-		delete(fresh, e)
-	}
-
-	maps.DeleteFunc(fresh, func(_ uniqueEntry, kept bool) bool { return !kept })
-	entries := slices.Collect(maps.Keys(fresh))
-	err = appendTo(w.store.writer, "", "unique_ids", len(entries), func(i int, buf []driver.Value) []driver.Value {
-		return append(buf, entries[i].hash, time.UnixMicro(entries[i].day*microDay).UTC())
-	})
-	return listed, err
 }
 
 // commonCondition returns a condition that is true for the rows of all keys. With it, DuckDB can

@@ -3,15 +3,12 @@ package store
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
 	"time"
 
-	"github.com/duckdb/duckdb-go/v2"
 	"github.com/google/uuid"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -122,7 +119,7 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 // caller holds mu.
 func (s *Store) logIsFull() bool {
 	log, err := os.Stat(s.logPath())
-	return s.logged >= checkpointRows || err == nil && log.Size() >= checkpointLimit
+	return s.logged >= checkpointRows || err == nil && log.Size() >= s.checkpointLimit()
 }
 
 // ensureOpen reopens the database if necessary. After other failures, it replaces the writer's connection
@@ -298,13 +295,16 @@ func (r *Row) subject() report.Subject {
 // wait for their rollups yet are listed in the database.
 func (w *write) markDays(ctx context.Context, tx *sql.Tx) error {
 	s, now := w.store, time.Now()
+	unfinished, late := finished(now), int64(0)
 	for _, r := range w.rows {
 		day := dayOf(r.order.time)
 		w.touched[day] = true
-		if day < finished(now) {
-			s.pace.late++
+		if day < unfinished {
+			late++
 		}
 	}
+	s.pace.noteLate(late, now)
+
 	outdated := false
 	for day := range w.touched {
 		month := monthOf(day * microDay)
@@ -326,7 +326,7 @@ func (w *write) appendRows(ctx context.Context, tx *sql.Tx, rows []*Row) error {
 	if err := w.nameCompanies(ctx, tx, rows); err != nil {
 		return err
 	}
-	return appendTo(w.store.writer, "", "events_raw", len(rows), func(i int, buf []driver.Value) []driver.Value { return rows[i].appendValues(buf) })
+	return insertRows(w.store.writer, rows)
 }
 
 func (w *write) storePositions(ctx context.Context, tx *sql.Tx) error {
@@ -401,30 +401,6 @@ func monthOf(us int64) int64 {
 
 // finished returns the first day since 1970 that can't be rolled up at now.
 func finished(now time.Time) int64 { return dayOf(now.Add(-report.RollAfter).UnixMicro()) }
-
-// appendTo adds n rows to a table.
-func appendTo(conn *sql.Conn, catalog, table string, n int, values func(i int, buf []driver.Value) []driver.Value) error {
-	if n == 0 {
-		return nil
-	}
-	return conn.Raw(func(conn any) error {
-		appender, err := duckdb.NewAppender(conn.(driver.Conn), catalog, "", table)
-		if err != nil {
-			return fmt.Errorf("append to %s: %w", table, err)
-		}
-		var buf []driver.Value
-		for i := range n {
-			buf = values(i, buf[:0])
-			if err = appender.AppendRow(buf...); err != nil {
-				break
-			}
-		}
-		if err = errors.Join(err, appender.Close()); err != nil {
-			return fmt.Errorf("append to %s: %w", table, err)
-		}
-		return nil
-	})
-}
 
 // transact runs f in a transaction of the writer. It sets dirty, because memory may differ from
 // the database after an error or a panic. After a success, the caller updates memory and resets

@@ -1,0 +1,35 @@
+package store
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+func TestATextIsStoredAlikeAsAConstantAndAsAValue(t *testing.T) {
+	s := open(t, Options{})
+	sequence := uint64(0)
+
+	// DuckDB replaces unusual spaces in a statement, outside of its strings.
+	for _, text := range []string{"", "NULL", "'); --", `\'`, "$1 ? $$ /*", "\"'\u00a0\u200b\ufeff", "a'\n'b", "\x00\xff"} {
+		for _, neighbor := range []string{text, "other"} {
+			sent := func(text string) *event.Event {
+				return &event.Event{Time: time.Now(), Path: text, UserAgent: text, Variables: []event.Variable{{Name: text, Value: "first"}, {Name: text, Value: text}}}
+			}
+			sequence++
+			mustWrite(t, s, message(sequence, sent(text), sent(neighbor)))
+
+			rows, err := readRows(t.Context(), s.writer, "0", "events_raw WHERE sequence = ? AND position = 0", sequence)
+			if err != nil || len(rows) != 1 {
+				t.Fatalf("%q: got %d rows and the error %v", text, len(rows), err)
+			}
+
+			got, want := rows[0], clean(text)
+			if got.Path != want || got.UserAgent != want || !slices.Equal(got.Variables, []event.Variable{{Name: want, Value: want}}) {
+				t.Errorf("%q beside %q: got %+v", text, neighbor, got.Event)
+			}
+		}
+	}
+}
