@@ -188,6 +188,10 @@ func (echoReports) Values(_ context.Context, q report.Query, by report.Dimension
 	return echo[report.Values](q, by, per, limit)
 }
 
+func (echoReports) ValuesOfEach(_ context.Context, q report.Query, by []report.Dimension, per report.Unit, limit int) (map[report.Dimension]report.Values, error) {
+	return echo[map[report.Dimension]report.Values](q, by, per, limit)
+}
+
 func (echoReports) Events(_ context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error) {
 	return echo[[]report.Event](q, columns, before, limit)
 }

@@ -24,6 +24,7 @@ type Reports interface {
 	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
 	Variables(ctx context.Context, q report.Query) (report.Variables, error)
 	Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error)
+	ValuesOfEach(ctx context.Context, q report.Query, by []report.Dimension, per report.Unit, limit int) (map[report.Dimension]report.Values, error)
 	Events(ctx context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error)
 	Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error)
 	Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
@@ -53,7 +54,7 @@ type reportRequest struct {
 
 	Pair [2]report.Dimension `json:"pair,omitzero"`
 
-	Per report.Unit `json:"per,omitempty"` // of values
+	Per report.Unit `json:"per,omitempty"` // of values; those of several dimensions also have Lists
 
 	Selection report.Selection `json:"selection,omitzero"` // of a preview, and of packages
 
@@ -91,6 +92,8 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return r.Variables(ctx, q.Query)
 	case "values":
 		return r.Values(ctx, q.Query, q.By, q.Per, q.Limit)
+	case "values-of-each":
+		return r.ValuesOfEach(ctx, q.Query, q.Lists, q.Per, q.Limit)
 	case "failures":
 		return r.Failures(ctx, q.Query, q.Limit)
 	case "redirects":
@@ -210,6 +213,11 @@ func (r *Remote) Variables(ctx context.Context, q report.Query) (report.Variable
 // Values implements [Reports].
 func (r *Remote) Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error) {
 	return askReport[report.Values](ctx, r, reportRequest{Method: "values", Query: q, By: by, Per: per, Limit: limit})
+}
+
+// ValuesOfEach implements [Reports].
+func (r *Remote) ValuesOfEach(ctx context.Context, q report.Query, by []report.Dimension, per report.Unit, limit int) (map[report.Dimension]report.Values, error) {
+	return askReport[map[report.Dimension]report.Values](ctx, r, reportRequest{Method: "values-of-each", Query: q, Lists: by, Per: per, Limit: limit})
 }
 
 // Failures implements [Reports].

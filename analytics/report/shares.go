@@ -35,7 +35,13 @@ func TopWithShares(ctx context.Context, r TopReader, q Query, by, of Dimension, 
 	if err != nil || of == "" {
 		return rows, err
 	}
-	return addShares(rows, func(q Query, limit int) ([]Row, error) { return r.Top(ctx, q, by, limit) }, q, by, of, limit)
+
+	list := func(q Query) ([]Row, error) { return r.Top(ctx, q, by, maxRows) }
+	totals, err := totalsOf(list, q.withoutShare(by, of), by, rows, len(rows) < limit)
+	if err != nil {
+		return nil, err
+	}
+	return addShares(rows, totals, limit), nil
 }
 
 // ValueReader has the method [Reader.Values].
@@ -54,23 +60,73 @@ func ValuesWithShares(ctx context.Context, r ValueReader, q Query, by Dimension,
 		return found, err
 	}
 
-	found.Results, err = addShares(found.Results, func(q Query, limit int) ([]Row, error) {
-		whole, err := r.Values(ctx, q, by, per, limit)
-		return whole.Results, err
-	}, q, by, of, limit)
-	return found, err
+	// A filter by the listed values would also count the installations that had one of them before their last.
+	needsOthers := len(found.Results) < limit || per == PerInstallation && found.Distinct < maxRows
+	totals, err := totalsOf(valueLister(ctx, r, by, per), q.withoutShare(by, of), by, found.Results, needsOthers)
+	if err != nil {
+		return Values{}, err
+	}
+
+	found.Results = addShares(found.Results, totals, limit)
+	return found, nil
 }
 
-// lister returns at most limit values of a dimension with the highest counts.
-type lister func(q Query, limit int) ([]Row, error)
+// EachValueReader has the methods [Reader.Values] and [Reader.ValuesOfEach].
+type EachValueReader interface {
+	ValueReader
+	ValuesOfEach(ctx context.Context, q Query, by []Dimension, per Unit, limit int) (map[Dimension]Values, error)
+}
 
-// addShares completes the rows that a list has returned for q.
-func addShares(rows []Row, list lister, q Query, by, of Dimension, limit int) ([]Row, error) {
-	totals, err := totalsOf(list, q.withoutShare(by, of), by, rows, limit)
+// ValuesOfEachWithShares is [ValuesWithShares] for several dimensions. Those that can't have the share get a list without it.
+func ValuesOfEachWithShares(ctx context.Context, r EachValueReader, q Query, by []Dimension, per Unit, of Dimension, limit int) (map[Dimension]Values, error) {
+	found, err := r.ValuesOfEach(ctx, q, by, per, limit)
+	if err != nil || of == "" {
+		return found, err
+	}
+
+	// Totals are read together if they have the same query, and may fit into a list.
+	common := q.withoutShare("", of)
+	withShares := slices.DeleteFunc(slices.Clone(by), func(d Dimension) bool { return !q.HasShare(d, of) })
+	together := slices.DeleteFunc(slices.Clone(withShares), func(d Dimension) bool {
+		keepsOwnFilter := len(q.withoutShare(d, of).Filters) > len(common.Filters)
+		return keepsOwnFilter || found[d].Distinct >= maxRows
+	})
+	wholes, err := r.ValuesOfEach(ctx, common, together, per, maxRows)
 	if err != nil {
 		return nil, err
 	}
 
+	for _, d := range withShares {
+		values, list := found[d], valueLister(ctx, r, d, per)
+
+		var totals []Row
+		if whole, ok := wholes[d]; ok {
+			totals, err = completeTotals(list, common, d, values.Results, whole.Results)
+		} else {
+			totals, err = totalsOf(list, q.withoutShare(d, of), d, values.Results, values.Distinct < maxRows)
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		values.Results = addShares(values.Results, totals, limit)
+		found[d] = values
+	}
+	return found, nil
+}
+
+// lister returns at most maxRows values of a dimension with the highest counts.
+type lister func(q Query) ([]Row, error)
+
+func valueLister(ctx context.Context, r ValueReader, by Dimension, per Unit) lister {
+	return func(q Query) ([]Row, error) {
+		found, err := r.Values(ctx, q, by, per, maxRows)
+		return found.Results, err
+	}
+}
+
+// addShares completes rows with the counts of their values without the filter.
+func addShares(rows, totals []Row, limit int) []Row {
 	at := make(map[string]int, len(rows))
 	for i, row := range rows {
 		at[row.Key] = i
@@ -89,21 +145,29 @@ func addShares(rows []Row, list lister, q Query, by, of Dimension, limit int) ([
 		row.Share = new(float64(row.Count) / float64(row.Total))
 	}
 	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(*b.Share, *a.Share) })
-	return rows, nil
+	return rows
 }
 
-// totalsOf returns the counts of the values in rows, and maybe those of others.
-func totalsOf(list lister, whole Query, by Dimension, rows []Row, limit int) ([]Row, error) {
-	if len(rows) < limit {
-		// Most dimensions have few values, so this is usually all.
-		totals, err := list(whole, maxRows)
-		if err != nil || len(totals) < maxRows || len(rows) == 0 {
-			return totals, err
-		}
+// totalsOf returns the counts of the values in rows. With others, it returns those of all values, if they fit into a list.
+func totalsOf(list lister, whole Query, by Dimension, rows []Row, others bool) ([]Row, error) {
+	if !others {
+		keys := slicesx.Map(rows, func(row Row) string { return row.Key })
+		return list(whole.Where(Filter{Dimension: by, Values: keys}))
 	}
 
-	keys := slicesx.Map(rows, func(row Row) string { return row.Key })
-	return list(whole.Where(Filter{Dimension: by, Values: keys}), maxRows)
+	totals, err := list(whole)
+	if err != nil {
+		return nil, err
+	}
+	return completeTotals(list, whole, by, rows, totals)
+}
+
+// completeTotals returns totals, the list of whole. If that was cut off, it reads the counts of the values in rows instead.
+func completeTotals(list lister, whole Query, by Dimension, rows, totals []Row) ([]Row, error) {
+	if len(totals) < maxRows || len(rows) == 0 {
+		return totals, nil
+	}
+	return totalsOf(list, whole, by, rows, false)
 }
 
 // HasShare reports whether a list by a dimension can show the share of the filters on another.

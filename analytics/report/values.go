@@ -54,56 +54,23 @@ type Range struct {
 // Values returns at most limit of the most frequent values of a variable or another dimension, and describes its numbers. All
 // figures are exact. It ignores the query's measure.
 func (r *Reader) Values(ctx context.Context, q Query, by Dimension, per Unit, limit int) (Values, error) {
-	if err := check(nil, by); err != nil {
-		return Values{}, err
-	}
-
-	q.names = r.names(ctx)
-	var last []Filter
-	if per == PerInstallation {
-		last = q.takeVersionFilters()
-	}
-
-	var result valuesResult
-	err := r.planned(ctx, q, noSummaries, func(p *plan) error {
-		// Reading the variables takes most of the time, so one statement counts the values, and derives the rest from that.
-		var s Statement
-		s.Add("WITH counts AS MATERIALIZED (SELECT key, count(*) AS n FROM (")
-		p.units(&s, by, per, last)
-		s.Add(") GROUP BY key), "+describeValues, mayBeQuantity(by), min(max(limit, 0), maxRows))
-
-		return p.each(ctx, &s, func(rows *sql.Rows) error {
-			var text []byte
-			if err := rows.Scan(&text); err != nil {
-				return err
-			}
-			return json.Unmarshal(text, &result)
-		})
-	})
-	return result.values(by, q.names), err
+	found, err := r.ValuesOfEach(ctx, q, []Dimension{by}, per, limit)
+	return found[by], err
 }
 
-// units adds a table with a row for each event or installation. Its column key has the value. last filters
-// installations by their last version.
-func (p *plan) units(s *Statement, by Dimension, per Unit, last []Filter) {
-	if per != PerInstallation {
-		s.Add("SELECT ")
-		s.dimension(by)
-		s.Add(" AS key")
-		s.from(p, p.filter)
-		s.Add(" AND " + isTelemetry)
-		return
-	}
+// describe derives the figures of a dimension from the counts of its values. s is from [plan.countValues].
+func (p *plan) describe(ctx context.Context, s Statement, by Dimension, limit int) (Values, error) {
+	s.Add(", "+describeValues, mayBeQuantity(by), min(max(limit, 0), maxRows))
 
-	s.Add("SELECT key FROM (SELECT key, last FROM (SELECT " + pseudonymMonth + " AS month, count(*) OVER (PARTITION BY month) AS total,")
-	s.Add(" arg_max(version, time) AS last, arg_max(")
-	s.dimension(by)
-	s.Add(", time) AS key")
-	s.from(p, p.filter)
-	s.Add(" AND " + isInstallation + " GROUP BY month, origin_id) QUALIFY rank() OVER (ORDER BY total DESC, month DESC) = 1) WHERE true")
-	for _, f := range last {
-		s.filterOn(f, func() { s.Add("last") })
-	}
+	var result valuesResult
+	err := p.each(ctx, &s, func(rows *sql.Rows) error {
+		var text []byte
+		if err := rows.Scan(&text); err != nil {
+			return err
+		}
+		return json.Unmarshal(text, &result)
+	})
+	return result.values(by, p.filter.names), err
 }
 
 // describeValues ends a statement with the table counts (key, n), and selects a [valuesResult] as JSON. Its parameters are whether
