@@ -98,6 +98,7 @@ type Reports interface {
 	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
 	Variables(ctx context.Context, q report.Query) (report.Variables, error)
 	Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error)
+	ValuesOfEach(ctx context.Context, q report.Query, by []report.Dimension, per report.Unit, limit int) (map[report.Dimension]report.Values, error)
 	Backlog(ctx context.Context, q report.Query) (report.Backlog, error)
 	Preview(ctx context.Context, s report.Selection) (report.Preview, error)
 }

@@ -62,7 +62,7 @@ func (s *handler) installationsOnPage(ctx context.Context, st state) *installati
 		return nil
 	}
 
-	if s.hasManyEvents(ctx, st) {
+	if s.eventsInPeriod(ctx, st) > maxEventsOnPage {
 		p.Late, p.Queued, p.Refresh = true, true, false
 		return p
 	}

@@ -38,7 +38,8 @@ type variable struct {
 	Numbers *quantity // nil for words
 	Note    string    // about what the list or the figures leave out; may be empty
 
-	Queued bool // the package has many events, so the browser loads the panel when it is seen, after the others
+	Queued  bool // the package has many events, so the browser loads the panel when it is seen, after the others
+	Grouped bool // it is late, and comes with its [variableGroup]
 
 	limit int
 }
@@ -81,7 +82,10 @@ func (s *handler) loadVariable(ctx context.Context, st state, p *variable) {
 	if s.settle(ctx, &p.frame, err); err != nil {
 		return
 	}
+	s.fillVariable(st, p, found)
+}
 
+func (s *handler) fillVariable(st state, p *variable, found report.Values) {
 	if found.Numbers != nil {
 		p.Numbers = newQuantity(found.Numbers, p.Measure)
 		p.Numbers.Files = st.files("/download/numbers/" + url.PathEscape(string(p.Dimension.Key)))
@@ -170,6 +174,9 @@ func (s *handler) variablePanel(w http.ResponseWriter, r *http.Request, st state
 	d, err := variableOf(r)
 	if err != nil {
 		return err
+	}
+	if r.URL.Query().Has(withParameter) {
+		return s.serveGroup(w, r, st, d)
 	}
 
 	limit := shortList

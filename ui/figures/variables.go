@@ -20,7 +20,7 @@ import (
 type variables struct {
 	frame
 	Versions *top // of an event package; update checks have a panel among the others
-	Panels   []*variable
+	Groups   []*variableGroup
 	Others   []page.Link // variables without a panel
 	Units    []page.Link // choose what is counted; none without installations
 	Examined int64       // events in which the variables were found; zero: all
@@ -43,8 +43,8 @@ type warning struct {
 const (
 	maxVariablePanels = 24
 
-	// maxEventsOnPage is the number of events up to which a page waits for installations and variables. Each of these panels
-	// reads all events, so with more, the browser loads them later.
+	// maxEventsOnPage is the number of events up to which a page waits for installations and variables. These panels
+	// read all events, so with more, the browser loads them later.
 	maxEventsOnPage = 200_000
 )
 
@@ -54,14 +54,14 @@ func (s *handler) mountVariables(mux *http.ServeMux) {
 	mux.Handle("GET "+valuesPath+"{dimension}", s.withState(s.variablePage))
 }
 
-// hasManyEvents reports whether an event package has more than maxEventsOnPage in the period. Daily totals tell that quickly.
+// eventsInPeriod returns the number of events of an event package, and 0 for others. Daily totals tell that quickly.
 // If they fail, the panels show why.
-func (s *handler) hasManyEvents(ctx context.Context, st state) bool {
+func (s *handler) eventsInPeriod(ctx context.Context, st state) int64 {
 	if st.pkg.Type != catalog.Event {
-		return false
+		return 0
 	}
 	totals, _ := s.opts.Reports.Totals(ctx, st.withFilters(nil).query())
-	return totals.Events > maxEventsOnPage
+	return totals.Events
 }
 
 // variables returns nil if the page has no variables to show.
@@ -82,7 +82,8 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 		return p
 	}
 
-	isLarge := s.hasManyEvents(ctx, st)
+	events := s.eventsInPeriod(ctx, st)
+	isLarge := events > maxEventsOnPage
 	p.Refresh = st.period.current(st.now) && !isLarge
 	if sent.Partial {
 		p.Examined = sent.Examined
@@ -95,12 +96,12 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 	if !isEvents {
 		shown = slices.Insert(shown, 0, labeled(report.ByVersion))
 	}
-	for i, d := range shown {
-		if i < maxVariablePanels {
-			p.Panels = append(p.Panels, newVariable(st, d, shortList))
-		} else {
-			p.Others = append(p.Others, page.Link{Label: variableName(d), Href: st.at(valuesPathOf(d))})
-		}
+	panels := min(len(shown), maxVariablePanels)
+	for _, list := range groupVariables(shown[:panels], events) {
+		p.Groups = append(p.Groups, newVariableGroup(st, list))
+	}
+	for _, d := range shown[panels:] {
+		p.Others = append(p.Others, page.Link{Label: variableName(d), Href: st.at(valuesPathOf(d))})
 	}
 
 	var group errgroup.Group
@@ -114,10 +115,11 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 			p.Versions.Refresh = false // with the others
 		})
 	}
-	for _, panel := range p.Panels {
-		panel.Late, panel.Queued = isLarge, isLarge
-		if !isLarge {
-			load(func() { s.loadVariable(ctx, st, panel) })
+	for _, g := range p.Groups {
+		if isLarge {
+			g.postpone()
+		} else {
+			load(func() { s.loadGroup(ctx, st, g) })
 		}
 	}
 	_ = group.Wait() // panels show their errors

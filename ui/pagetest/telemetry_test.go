@@ -2,8 +2,10 @@ package pagetest
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,8 +61,62 @@ func TestPageOfManyEventsLeavesVariablesToTheBrowser(t *testing.T) {
 	}
 
 	s.see(page.attr("#installations", "hx-get")).want("Last 7 days")
-	panels := page.within("#variables").all(".top")
-	s.see(attr(panels[len(panels)-1], "hx-get")).want("nodes", "95th percentile", "5 or more")
+	reports.Take()
+
+	group := page.attr(".variable-group", "hx-get")
+	s.see(group).want("status", "nodes", "95th percentile", "5 or more").lacks("Loading")
+	reads := slices.DeleteFunc(reports.Take(), func(call string) bool { return !strings.HasPrefix(call, "Values") })
+	equal(t, "reads of the variables", len(reads), 1)
+
+	tooMany := "variable:" + strings.Join(strings.Split("abcdefghijk", ""), "&with=variable:")
+	for _, more := range []string{"color", "variable", "variable:nodes", tooMany} {
+		s.page(group+"&with="+more, http.StatusNotFound)
+	}
+}
+
+// beforeGroups calls a function before it reads variables together, and fails with its error.
+type beforeGroups struct {
+	figures.Reports
+	call func(context.Context, report.Query) error
+}
+
+func (r beforeGroups) ValuesOfEach(ctx context.Context, q report.Query, by []report.Dimension, per report.Unit, limit int) (map[report.Dimension]report.Values, error) {
+	if err := r.call(ctx, q); err != nil {
+		return nil, err
+	}
+	return r.Reports.ValuesOfEach(ctx, q, by, per, limit)
+}
+
+func TestVariablesAreReadAloneIfTheirGroupFails(t *testing.T) {
+	for _, err := range []error{report.ErrMemory, context.DeadlineExceeded, errors.New("this node doesn't support values-of-each")} {
+		fail := func(context.Context, report.Query) error { return err }
+		s := open(t, func(o *fake.World) { o.Figures.Reports = beforeGroups{o.Figures.Reports, fail} }).as(fake.Member)
+		s.see(telemetryPage).want("95th percentile")
+
+		panels := s.see("/panel/values/variable:status?in=p-telemetry&with=variable:nodes").all(".top")
+		s.see(attr(panels[1], "hx-get")).want("nodes", "95th percentile").lacks("status")
+	}
+}
+
+func TestBrowserLoadsTheVariablesOfTheLastFilter(t *testing.T) {
+	hangsWithFilter := func(ctx context.Context, q report.Query) error {
+		if len(q.Filters) > 0 {
+			<-ctx.Done()
+		}
+		return ctx.Err()
+	}
+	s := open(t, func(o *fake.World) { o.Figures.Reports = millions{beforeGroups{o.Figures.Reports, hangsWithFilter}} })
+	const loaded = `!document.querySelector(".variable-group") && document.querySelector("#variables .grid > .top .figures") !== null`
+
+	b := show(t, s, telemetryPage, fake.Member)
+	b.run(`document.getElementById("variables").scrollIntoView()`)
+	b.until(loaded)
+
+	b.run(`document.querySelector("#variables a.bar").click()`)
+	b.until(`document.querySelector(".variable-group.htmx-request") !== null`)
+
+	b.run(`history.back()`)
+	b.until(loaded)
 }
 
 func TestSharedLinksShowNoShares(t *testing.T) {

@@ -127,6 +127,11 @@ func (r *Recorder) Values(ctx context.Context, q report.Query, by report.Dimensi
 	return r.Reports.Values(ctx, r.record("Values", q, by, per, limit), by, per, limit)
 }
 
+// ValuesOfEach implements figures.Reports.
+func (r *Recorder) ValuesOfEach(ctx context.Context, q report.Query, by []report.Dimension, per report.Unit, limit int) (map[report.Dimension]report.Values, error) {
+	return r.Reports.ValuesOfEach(ctx, r.record("ValuesOfEach", q, by, per, limit), by, per, limit)
+}
+
 // Networks implements figures.Reports.
 func (r *Recorder) Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error) {
 	return r.Reports.Networks(ctx, r.record("Networks", q, limit), limit)

@@ -38,3 +38,16 @@ func (r *Reports) Values(ctx context.Context, q report.Query, by report.Dimensio
 	}
 	return found, err
 }
+
+// ValuesOfEach implements figures.Reports.
+func (r *Reports) ValuesOfEach(ctx context.Context, q report.Query, by []report.Dimension, per report.Unit, limit int) (map[report.Dimension]report.Values, error) {
+	found := map[report.Dimension]report.Values{}
+	for _, d := range by {
+		values, err := r.Values(ctx, q, d, per, limit)
+		if err != nil {
+			return nil, err
+		}
+		found[d] = values
+	}
+	return found, nil
+}

@@ -66,7 +66,10 @@ function replace(page, cause) {
   const focused = document.activeElement;
   const menu = cause.closest("details[data-menu]");
 
-  for (const panel of main.querySelectorAll("[hx-get]")) htmx.trigger(panel, "htmx:abort");
+  // Queued requests belong to main. Aborting one starts the next.
+  for (const panel of main.querySelectorAll("[hx-get]")) htmx.trigger(panel.matches("[hx-sync*=queue]") ? main : panel, "htmx:abort");
+  // A panel reports only once that it is seen. Its copy does so again.
+  for (const panel of main.querySelectorAll("[hx-get][hx-trigger^=intersect]")) panel.replaceWith(panel.cloneNode(true));
   // An interactive chart can't be changed by its elements: chart.js draws a new one. Until then,
   // the server's picture takes its place.
   for (const chart of main.querySelectorAll("[data-chart].drawn")) {
