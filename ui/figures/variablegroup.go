@@ -23,18 +23,16 @@ const (
 	// A group's time and memory grow with its panels and with its values, which are panels times events.
 	maxGroupPanels = 12
 	maxGroupValues = 64_000_000
-
-	// firstRow is the number of panels beside that of the versions.
-	firstRow = 2
 )
 
 // groupVariables divides the dimensions of a period with a number of events.
 func groupVariables(list []dimension, events int64) (groups [][]dimension) {
 	size := int(min(max(maxGroupValues/max(events, 1), 1), maxGroupPanels))
 
-	// The top of a long page doesn't wait for panels that are out of sight.
-	if len(list) > maxGroupPanels && size > firstRow {
-		groups, list = append(groups, list[:firstRow]), list[firstRow:]
+	// A long page begins with small groups, so that its top doesn't wait for panels that are out of sight.
+	isLong := len(list) > maxGroupPanels
+	for n := 1; isLong && n < min(size, len(list)); n *= 2 {
+		groups, list = append(groups, list[:n]), list[n:]
 	}
 	return slices.AppendSeq(groups, slices.Chunk(list, size))
 }

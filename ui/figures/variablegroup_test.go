@@ -16,7 +16,8 @@ func TestGroupsOfVariablesShrinkWithMoreEvents(t *testing.T) {
 		{0, 0, nil},
 		{12, 0, []int{12}},
 		{10, 5_000_000, []int{10}},
-		{24, 300_000, []int{2, 12, 10}},
+		{24, 300_000, []int{1, 2, 4, 8, 9}},
+		{13, 300_000, []int{1, 2, 4, 6}},
 		{7, 20_000_000, []int{3, 3, 1}},
 		{13, 100_000_000, slices.Repeat([]int{1}, 13)},
 	} {
