@@ -51,14 +51,17 @@ func (s *Store) addTo(ctx context.Context, path string) error {
 	if err := run(ctx, conn, "ATTACH "+literal(path)+" AS "+mergedName); err != nil {
 		return err
 	}
-	err = s.inTransaction(ctx, func(conn *sql.Conn) error { return s.addTables(ctx, conn) })
+	err = s.inTransaction(ctx, func(conn *sql.Conn) error { return s.addTables(ctx, conn, filepath.Dir(path)) })
 	if err == nil {
 		err = run(ctx, conn, "CHECKPOINT "+mergedName)
 	}
 	return errors.Join(err, run(context.WithoutCancel(ctx), conn, "DETACH "+mergedName))
 }
 
-func (s *Store) addTables(ctx context.Context, conn *sql.Conn) error {
+func (s *Store) addTables(ctx context.Context, conn *sql.Conn, dir string) error {
+	if err := viewMergedRows(ctx, conn, dir); err != nil {
+		return err
+	}
 	if err := s.chooseExpiredDays(ctx, conn); err != nil {
 		return err
 	}
@@ -98,7 +101,7 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 	err := run(ctx, conn,
 		`CREATE TEMP TABLE expired_days AS SELECT day FROM rolled_days WHERE expired UNION SELECT day FROM merged.rolled_days WHERE expired`,
 		`CREATE TEMP TABLE choices AS SELECT day, o.expired, o.n > coalesce(t.n, 0) OR o.n = coalesce(t.n, 0) AND `+judgedLater+` AS ours
-			FROM (`+events("", "events_all")+`) o LEFT JOIN (`+events("merged.", "merged.events_raw")+`) t USING (day)`)
+			FROM (`+events("", "events_all")+`) o LEFT JOIN (`+events("merged.", "merged_events")+`) t USING (day)`)
 	if err != nil {
 		return err
 	}
@@ -125,7 +128,7 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 	}
 	const ours = "SELECT day FROM choices WHERE ours"
 	statements := []string{
-		"DELETE FROM merged.events_raw WHERE time::DATE IN (" + ours + ")",
+		"DELETE FROM merged.events_raw WHERE time::DATE IN (" + ours + ")", // rows in files go with loadChangedFiles
 		"DELETE FROM merged.rolled_months WHERE month IN (SELECT date_trunc('month', day) FROM (" + ours + "))",
 	}
 	for _, table := range tables {
@@ -146,7 +149,7 @@ func (s *Store) findSurplus(ctx context.Context, conn *sql.Conn) error {
 	}
 	var periods []period
 	err := each(ctx, conn, `SELECT hour, o.n + coalesce(t.n, 0), o.n IS DISTINCT FROM t.n OR o.hash IS DISTINCT FROM t.hash
-		FROM (`+hours+`events_all GROUP BY 1) o LEFT JOIN (`+hours+`merged.events_raw GROUP BY 1) t USING (hour) ORDER BY hour`, func(rows *sql.Rows) error {
+		FROM (`+hours+`events_all GROUP BY 1) o LEFT JOIN (`+hours+`merged_events GROUP BY 1) t USING (hour) ORDER BY hour`, func(rows *sql.Rows) error {
 		var p period
 		err := rows.Scan(&p.from, &p.rows, &p.differs)
 		p.to = p.from + time.Hour.Microseconds()
@@ -165,7 +168,7 @@ func (s *Store) findSurplus(ctx context.Context, conn *sql.Conn) error {
 	for _, p := range periods {
 		if within := " WHERE time >= " + timestamp(p.from) + " AND time < " + timestamp(p.to); p.differs {
 			statements = append(statements, "INSERT INTO merged.surplus FROM (FROM events_all"+within+
-				") ANTI JOIN (FROM merged.events_raw"+within+") USING (incarnation, sequence, position)")
+				") ANTI JOIN (FROM merged_events"+within+") USING (incarnation, sequence, position)")
 		}
 	}
 	return run(ctx, conn, statements...)
@@ -203,8 +206,11 @@ func (s *Store) writeSurplus(ctx context.Context) error {
 	if err := s.removeImportedTwins(ctx); err != nil {
 		return err
 	}
+	if err := s.loadChangedFiles(ctx); err != nil {
+		return err
+	}
 	return run(ctx, db, "DROP TABLE surplus",
 		// Only one of the two nodes could read these. They would count twice when they are read again.
-		"DELETE FROM unreadable USING events_raw e WHERE e.incarnation = unreadable.incarnation AND e.sequence = unreadable.sequence",
+		"DELETE FROM unreadable USING events_all e WHERE e.incarnation = unreadable.incarnation AND e.sequence = unreadable.sequence",
 		"CHECKPOINT")
 }

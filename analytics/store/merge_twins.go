@@ -12,17 +12,17 @@ import (
 // The importer couldn't find these events, so some have two rows with different unique IDs. The merge removes one.
 
 // exportedTwins selects the rows from exports whose originals are stored too.
-const exportedTwins = `SELECT i.rowid FROM events_raw i SEMI JOIN events_raw o
+const exportedTwins = `SELECT i.incarnation, i.sequence, i.position FROM events_all i SEMI JOIN events_all o
 	ON o.id = i.id AND o.package_id IS NOT DISTINCT FROM i.package_id AND o.pixel_id IS NOT DISTINCT FROM i.pixel_id
 		AND o.unique_id IS DISTINCT FROM i.unique_id
-	WHERE i.unique_id = '` + event.RowPrefix + `' || i.id::VARCHAR`
+	WHERE starts_with(i.unique_id, '` + event.RowPrefix + `') AND i.unique_id = '` + event.RowPrefix + `' || i.id::VARCHAR`
 
 // findTwinLines finds the lines that each of the two databases has under a series of its own, and puts the rows that were
 // received first into the table twin_lines of the copy. It takes two series for one file as an import does: see
 // [lookup.TellsFilesApart]. Also, most of the lines that both have must agree. One may have erased some variables.
 var findTwinLines = `CREATE TABLE merged.twin_lines AS
 	WITH ours AS NOT MATERIALIZED (` + linesIn("merged.surplus") + `),
-	theirs AS NOT MATERIALIZED (` + linesIn("merged.events_raw") + `),
+	theirs AS NOT MATERIALIZED (` + linesIn("merged_events") + `),
 	bounds AS (SELECT series, min(line) AS low, max(line) AS high FROM (FROM ours UNION ALL FROM theirs) GROUP BY series),
 	only_theirs AS (FROM theirs SEMI JOIN ours USING (time, line) ANTI JOIN events_all USING (time, incarnation, sequence, position))
 	SELECT unnest(least(o.place, t.place))
@@ -41,17 +41,18 @@ func linesIn(table string) string {
 		FROM ` + table + ` WHERE regexp_full_match(unique_id, '[0-9a-f-]{36}:[0-9]+')`
 }
 
-const importedTwins = exportedTwins + ` UNION SELECT e.rowid FROM events_raw e SEMI JOIN twin_lines USING (incarnation, sequence, position)`
-
-// removeImportedTwins removes them from a store without files.
+// removeImportedTwins removes both kinds of twins.
 func (s *Store) removeImportedTwins(ctx context.Context) error {
-	// A database that is rebuilt from the archive has no second one.
-	if err := run(ctx, s.instance(), "CREATE TABLE IF NOT EXISTS twin_lines AS SELECT incarnation, sequence, position FROM events_raw WHERE false"); err != nil {
+	err := run(ctx, s.instance(),
+		// A database that is rebuilt from the archive has no second one.
+		"CREATE TABLE IF NOT EXISTS twin_lines AS SELECT incarnation, sequence, position FROM events_raw WHERE false",
+		"INSERT INTO twin_lines BY NAME "+exportedTwins)
+	if err != nil {
 		return err
 	}
 
 	for {
-		twins, err := readRows(ctx, s.instance(), "0", fmt.Sprintf("events_raw WHERE rowid IN (%s LIMIT %d)", importedTwins, mergeBatch))
+		twins, err := readRows(ctx, s.instance(), "0", fmt.Sprintf("events_all SEMI JOIN twin_lines USING (incarnation, sequence, position) LIMIT %d", mergeBatch))
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
 // A restore works on the directories of stores that no node has open.
@@ -46,9 +45,9 @@ func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.
 	})
 }
 
-// AddTo adds what the store in o.Dir has to the one in another directory, which has all its rows in its
-// database. Both must be on the same file system. Of a day that has expired in one of them, the version with more
-// events is kept. After an error other than [ErrUnreadable], the other store is lost.
+// AddTo adds what the store in o.Dir has to the one that [Unpack] or [Rebuild] has made in another directory. Both
+// must be on the same file system. Of a day that has expired in one of them, the version with more events is kept.
+// After an error other than [ErrUnreadable], the other store is lost.
 func AddTo(ctx context.Context, o Options, other string) error {
 	o.Retention = time.Nanosecond // a retention would prefer rows to greater totals
 	opened := false
@@ -61,14 +60,13 @@ func AddTo(ctx context.Context, o Options, other string) error {
 		if err := errors.Join(os.RemoveAll(s.IncomingDir()), os.Mkdir(s.IncomingDir(), 0o700)); err != nil {
 			return err
 		}
-		outside, inside := filepath.Join(other, DatabaseFile), filepath.Join(s.IncomingDir(), DatabaseFile)
-		if err := os.Rename(outside, inside); err != nil {
+		if err := moveStore(other, s.IncomingDir()); err != nil {
 			return err
 		}
-		if err := s.Merge(ctx, inside); err != nil {
+		if err := s.Merge(ctx, filepath.Join(s.IncomingDir(), DatabaseFile)); err != nil {
 			return err
 		}
-		return errors.Join(os.Rename(inside, outside), os.RemoveAll(s.IncomingDir()))
+		return errors.Join(moveStore(s.IncomingDir(), other), os.RemoveAll(s.IncomingDir()))
 	})
 
 	damaged := err != nil && !opened && ctx.Err() == nil && mayBeDamage(err) && !errors.Is(err, ErrVersion)
@@ -78,6 +76,12 @@ func AddTo(ctx context.Context, o Options, other string) error {
 	return err
 }
 
+// moveStore moves a database and its archive files to a directory that has neither.
+func moveStore(from, to string) error {
+	move := func(name string) error { return os.Rename(filepath.Join(from, name), filepath.Join(to, name)) }
+	return errors.Join(move(DatabaseFile), move(archiveFolder))
+}
+
 // Correct judges the rows of the store in o.Dir by a catalog, as a node would in the background.
 func Correct(ctx context.Context, o Options, view *catalog.View) error {
 	return with(ctx, o, func(s *Store) error {
@@ -85,8 +89,11 @@ func Correct(ctx context.Context, o Options, view *catalog.View) error {
 		s.SetRules(judge.New(view))
 		for {
 			more, err := s.Rejudge(ctx)
-			if err != nil || !more {
+			if err != nil {
 				return err
+			}
+			if !more {
+				return s.loadChangedFiles(ctx)
 			}
 		}
 	})
@@ -108,34 +115,4 @@ func PositionsOf(ctx context.Context, o Options) (positions []Position, err erro
 		return err
 	})
 	return positions, err
-}
-
-// Install moves the database of one directory, which has all its rows in it, to another one on the same file
-// system. A store there must have been closed properly. After a crash, that has either its old rows or the new ones.
-func Install(from, to string) error {
-	if _, err := os.Stat(filepath.Join(from, DatabaseFile+".wal")); err == nil {
-		return errors.New("the restored database has changes outside its file")
-	}
-	return replaceDatabase(filepath.Join(from, DatabaseFile), to)
-}
-
-// replaceDatabase makes a copy that has the rows of files in its table the database in a directory.
-func replaceDatabase(copied, dir string) error {
-	if err := renameDatabase(copied, dir); err != nil { // the previous database needs its files until then
-		return err
-	}
-	files := filepath.Join(dir, archiveFolder)
-	return errors.Join(os.RemoveAll(files), os.Mkdir(files, 0o700))
-}
-
-// renameDatabase durably makes a file the database in a directory.
-func renameDatabase(copied, dir string) error {
-	path := filepath.Join(dir, DatabaseFile)
-	if err := os.RemoveAll(path + ".wal"); err != nil { // it would be applied to the new file
-		return err
-	}
-	if err := os.Rename(copied, path); err != nil {
-		return err
-	}
-	return durable.SyncDir(dir)
 }

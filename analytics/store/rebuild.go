@@ -4,11 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"path/filepath"
-	"slices"
 
 	"github.com/tallygate/tallygate/analytics/judge"
-	"github.com/tallygate/tallygate/routing/event"
 )
 
 // Copies are the files from which [Rebuild] makes a store. They may be from different moments. So a row may be in
@@ -16,6 +13,9 @@ import (
 type Copies struct {
 	// Paths are below [IncomingFolder], and have the folders of archive files.
 	Paths []string
+
+	// IsMonth reports whether a path is that of an archive file, not of a day. The store may take such a file away.
+	IsMonth func(path string) bool
 
 	// Until has positions up to which the files have every row. Set it if the streams still exist. The store then
 	// ends there, because it would get later rows a second time. Otherwise, it has all rows of the files.
@@ -29,21 +29,20 @@ type Copies struct {
 // Rebuild fills a store from copies of its archive files and of its recent days. o.Dir may have the result of
 // [Store.WriteTotals] as its database.
 func Rebuild(ctx context.Context, o Options, c Copies) error {
-	err := with(ctx, o, func(s *Store) error {
+	return with(ctx, o, func(s *Store) error {
 		for _, p := range c.Until {
 			if _, err := s.writer.ExecContext(ctx, `INSERT INTO offsets VALUES ($1, $2::UUID, $3, now()::TIMESTAMP)`, p.Node, p.Incarnation, p.Sequence); err != nil {
 				return err
 			}
 		}
 
-		for _, path := range c.Paths {
-			whole, err := s.insertFile(ctx, filepath.Join(s.IncomingDir(), filepath.FromSlash(path)), c.Until != nil)
-			if err != nil && (ctx.Err() != nil || !mayBeDamage(err)) {
+		for _, files := range s.byMonth(c.Paths) {
+			if err := s.rebuildMonth(ctx, c, files); err != nil {
 				return err
 			}
-			if err := c.Read(path, whole, err); err != nil {
-				return err
-			}
+		}
+		if err := s.useRecordedFiles(ctx); err != nil {
+			return err
 		}
 
 		if err := s.setAsideCorrections(ctx); err != nil {
@@ -54,30 +53,58 @@ func Rebuild(ctx context.Context, o Options, c Copies) error {
 				return err
 			}
 		}
-		return run(ctx, s.writer, derivedFromRows...)
+		if err := run(ctx, s.writer, derivedFromRows...); err != nil {
+			return err
+		}
+
+		// This also lists the unique IDs, the companies, and the days of files.
+		if err := s.reload(ctx); err != nil {
+			return err
+		}
+		return s.writeSurplus(ctx)
 	})
-	if err != nil {
+}
+
+// rebuildMonth adds the rows of a month's files to the store.
+func (s *Store) rebuildMonth(ctx context.Context, c Copies, files []*copiedFile) error {
+	endsWork := func(err error) bool { return err != nil && (ctx.Err() != nil || !mayBeDamage(err)) }
+
+	// If a file is damaged, reading one at a time shows which.
+	if err := s.takeWholeFiles(ctx, c, files); endsWork(err) {
 		return err
 	}
 
-	// Opening the store again reads what was derived, and lists the unique IDs.
-	return with(ctx, o, func(s *Store) error { return s.writeSurplus(ctx) })
+	for _, f := range files {
+		var err error
+		whole := f.taken
+		if !f.taken {
+			whole, err = s.insertFile(ctx, f, c.Until != nil)
+		}
+		if endsWork(err) {
+			return err
+		}
+		if err := c.Read(f.path, whole, err); err != nil {
+			return err
+		}
+	}
+	return nil
 }
+
+// withPositions joins the rows f of files with the store's positions, and isAfterPositions selects those to leave out.
+// A row with a unique ID stays: it may have replaced an earlier one, and counts once if it comes again.
+const (
+	withPositions    = ` LEFT JOIN offsets o ON f.incarnation::UUID = o.incarnation`
+	isAfterPositions = `f.unique_id IS NULL AND f.sequence > coalesce(o.sequence, 0)`
+)
 
 // insertFile adds the rows of a file that the table lacks. With cut, it leaves out those after the store's
 // positions, and reports whether there were none.
-func (s *Store) insertFile(ctx context.Context, name string, cut bool) (whole bool, err error) {
-	file := parquetFile(name)
+func (s *Store) insertFile(ctx context.Context, f *copiedFile, cut bool) (whole bool, err error) {
+	file := parquetFile(f.name)
 
-	columns, err := column[string](ctx, s.writer, "SELECT column_name FROM (DESCRIBE FROM "+file+")")
+	versions, err := s.versionsOf(ctx, []*copiedFile{f})
 	if err != nil {
 		return false, err
-	}
-	var version int64
-	for _, c := range event.Columns {
-		if slices.Contains(columns, c.Name) {
-			version = max(version, c.Since)
-		}
 	}
 
 	// With a constant period, DuckDB compares the file with a small part of the table.
@@ -96,9 +123,7 @@ func (s *Store) insertFile(ctx context.Context, name string, cut bool) (whole bo
 
 	var later int64
 	if cut {
-		// A row with a unique ID stays: it may have replaced an earlier one, and counts once if it comes again.
-		res, err := s.writer.ExecContext(ctx, `INSERT INTO left_out SELECT file_row_number FROM `+file+` f
-			LEFT JOIN offsets o ON f.incarnation::UUID = o.incarnation WHERE f.unique_id IS NULL AND f.sequence > coalesce(o.sequence, 0)`)
+		res, err := s.writer.ExecContext(ctx, `INSERT INTO left_out SELECT file_row_number FROM `+file+` f`+withPositions+` WHERE `+isAfterPositions)
 		if err == nil {
 			later, err = res.RowsAffected()
 		}
@@ -107,24 +132,41 @@ func (s *Store) insertFile(ctx context.Context, name string, cut bool) (whole bo
 		}
 	}
 
-	return later == 0, run(ctx, s.writer, `INSERT INTO events_raw BY NAME SELECT `+fromFile(version)+` FROM `+file+`
-		WHERE file_row_number NOT IN (FROM left_out) AND time::DATE NOT IN (`+expiredDays+`)`)
+	return later == 0, run(ctx, s.writer, `INSERT INTO events_raw BY NAME SELECT `+fromFile(versions[f.name])+` FROM `+file+`
+		WHERE file_row_number NOT IN (FROM left_out) AND `+isUnexpired)
 }
+
+// keyOfUniqueID is a hash of the unique ID of a row e. Two different IDs with the same hash only make a row take the slower way.
+const keyOfUniqueID = `hash(` + comparableIDOfRow + `, package_id, pixel_id)`
 
 // setAsideCorrections moves rows to the table surplus until no two with the same unique ID are left. Writing
 // them from there decides which one stays. To need little memory, it compares a part of the IDs at a time.
 func (s *Store) setAsideCorrections(ctx context.Context) error {
-	var rows int64
-	if err := s.writer.QueryRowContext(ctx, `SELECT count(unique_id) FROM events_raw`).Scan(&rows); err != nil {
+	repeated, err := s.findRepeated(ctx, "SELECT "+keyOfUniqueID+" AS key FROM events_all e WHERE unique_id IS NOT NULL")
+	if err != nil {
+		return err
+	}
+	if !repeated {
+		return run(ctx, s.writer, "CREATE TABLE surplus AS FROM events_raw WHERE false")
+	}
+
+	corrected, err := column[string](ctx, s.writer, `SELECT DISTINCT file FROM events_archived e
+		WHERE unique_id IS NOT NULL AND `+keyOfUniqueID+` IN (FROM repeated) ORDER BY file`)
+	if err != nil {
+		return err
+	}
+	if err := s.loadFiles(ctx, corrected); err != nil {
 		return err
 	}
 
+	parts, err := s.partsFor(ctx, "events_raw WHERE unique_id IS NOT NULL")
+	if err != nil {
+		return err
+	}
 	statements := []string{"CREATE TEMP TABLE corrections (row BIGINT)"}
-	parts := rows/(4*s.opts.RollRows) + 1
 	for part := range parts {
-		// Two different IDs with the same hash only make a row take the slower way.
 		statements = append(statements, fmt.Sprintf(`INSERT INTO corrections SELECT row FROM (
-				SELECT rowid AS row, hash(`+comparableIDOfRow+`, package_id, pixel_id) AS key FROM events_raw e WHERE unique_id IS NOT NULL AND key %% %d = %d)
+				SELECT rowid AS row, `+keyOfUniqueID+` AS key FROM events_raw e WHERE unique_id IS NOT NULL AND key %% %d = %d)
 			QUALIFY row_number() OVER (PARTITION BY key ORDER BY row) > 1`, parts, part))
 	}
 	statements = append(statements,
@@ -135,13 +177,14 @@ func (s *Store) setAsideCorrections(ctx context.Context) error {
 
 // positionsOfRows lets each stream continue after its last row.
 const positionsOfRows = `INSERT INTO offsets SELECT stream, incarnation, max(sequence), now()::TIMESTAMP
-	FROM (SELECT stream, incarnation, sequence FROM events_raw UNION ALL SELECT stream, incarnation, sequence FROM surplus) GROUP BY stream, incarnation`
+	FROM (SELECT stream, incarnation, sequence FROM events_all UNION ALL SELECT stream, incarnation, sequence FROM surplus) GROUP BY stream, incarnation`
 
 // derivedFromRows fills the tables that writes would have kept up to date.
 var derivedFromRows = []string{
 	`INSERT INTO unrolled_days SELECT DISTINCT time::DATE FROM events_raw`,
 	`INSERT INTO names SELECT *, owner, package, pixel FROM (
-		SELECT DISTINCT owner, package_id, package, pixel_id, pixel FROM events_raw EXCEPT SELECT owner, package_id, package, pixel_id, pixel FROM names)`,
+		SELECT DISTINCT owner, package_id, package, pixel_id, pixel FROM events_all EXCEPT SELECT owner, package_id, package, pixel_id, pixel FROM names)`,
 	`DROP TABLE unique_ids`,
+	`DELETE FROM company_names`, // only an empty table is filled from the files, too
 	`INSERT INTO unjudged VALUES (` + literal(encodeScope(judge.Judged)) + `)`, // the files are from different moments
 }

@@ -384,6 +384,9 @@ func (s *Store) reload(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read archive: %w", err)
 	}
+	if err := s.recoverInstall(files); err != nil {
+		return fmt.Errorf("clean up after an interrupted restore: %w", err)
+	}
 	s.inspect(files)
 	s.archive.Store(files)
 	if err := s.makeViews(ctx, s.writer, files); err != nil {

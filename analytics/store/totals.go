@@ -48,6 +48,9 @@ func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
 // expiredDays selects the days of which only totals are left.
 const expiredDays = `SELECT day FROM rolled_days WHERE expired`
 
+// isUnexpired is the condition for the rows of other days.
+const isUnexpired = `time::DATE NOT IN (` + expiredDays + `)`
+
 // dayTables returns the tables with the totals of days, and with their state.
 func dayTables(ctx context.Context, conn *sql.Conn) ([]string, error) {
 	return column[string](ctx, conn, `SELECT table_name FROM duckdb_columns() WHERE database_name = current_database() AND column_name = 'day'

@@ -374,6 +374,26 @@ func TestRestoredNodeTakesTheArchiveOver(t *testing.T) {
 	}
 }
 
+// Each restored node keeps the month's file. The second dies at any step of its first round.
+func TestKeptMonthCountsOnceInTheNextRestore(t *testing.T) {
+	former, dir, _ := archiveOfEachKind(t)
+	want := figures(t, former.Store)
+	second, b := restored(t, dir)
+
+	for last, ended := 0, false; !ended; last += 2 {
+		copied := copyOfDir(t, dir)
+		a := successor(t, copied, "n2", second, b.Succession())
+		a.opts.Destination = &stoppingDestination{Destination: directory(copied), last: last}
+		ended = a.Sync(t.Context()) == nil
+
+		third, _ := restored(t, copied)
+		if got := figures(t, third); got != want || len(third.Archived()) != 1 {
+			t.Errorf("stopped after step %d: files %v\ngot  %s\nwant %s", last/2, third.Archived(), got, want)
+		}
+		must(t, third.Close(t.Context()))
+	}
+}
+
 // The backup file is older than the archive, which has the only copy of the events after it.
 func TestNodeRestoredFromAFileReplacesNothing(t *testing.T) {
 	lost, fromFile := newHistory(t, "n1", store.Options{}), newHistory(t, "n1", store.Options{})

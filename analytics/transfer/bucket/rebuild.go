@@ -77,10 +77,7 @@ func placeTotals(file, dir string) (string, error) {
 
 // rebuildOne makes a store from the files of one database, and removes them.
 func (b *Backup) rebuildOne(ctx context.Context, o store.Options, names []string, until []store.Position) error {
-	// By month, so that reports can skip most of the table.
-	slices.SortFunc(names, func(a, b string) int {
-		return cmp.Or(strings.Compare(filepath.Base(monthDir(a)), filepath.Base(monthDir(b))), compareFiles(a, b))
-	})
+	slices.SortFunc(names, compareFiles)
 
 	done := 0
 	read := func(name string, whole bool, damage error) error {
@@ -94,7 +91,7 @@ func (b *Backup) rebuildOne(ctx context.Context, o store.Options, names []string
 		}
 		return nil
 	}
-	err := store.Rebuild(ctx, o, store.Copies{Paths: names, Until: until, Read: read})
+	err := store.Rebuild(ctx, o, store.Copies{Paths: names, IsMonth: monthFile.MatchString, Until: until, Read: read})
 	return errors.Join(err, os.RemoveAll(filepath.Join(o.Dir, store.IncomingFolder)))
 }
 

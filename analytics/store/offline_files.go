@@ -1,0 +1,119 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+// Between the steps of a restore, all rows in the files of its store are valid. A step that changes, removes or expires one
+// ends by loading the rest of that file into the table. So a merge can read the files without their views, and the restored
+// node never copies an erased value or a removed twin to the archive.
+//
+// Nothing here is crash-safe, because an interrupted restore starts again.
+
+// hidesRowsOf reports whether the views may leave out rows of a file.
+func (a *archive) hidesRowsOf(f file) bool {
+	return a.gone[f.path] || len(a.expired.within(f.oldest, f.newest+1)) > 0
+}
+
+// keepFile moves the file at name, which f describes, to the archive files. Call [Store.useRecordedFiles] afterwards.
+func (s *Store) keepFile(ctx context.Context, name string, f file) error {
+	// Even a file with the right checksum may have been damaged before it was copied.
+	readAll := "SELECT bit_xor(hash(*COLUMNS(*))) FROM (SELECT " + fromFile(f.version) + " FROM " + parquetFile(name) + ")"
+	if err := run(ctx, s.writer, readAll); err != nil {
+		return err
+	}
+
+	// The name is new, so that it tells the files of this store from those of the store that it replaces.
+	id, err := uuid.NewV7()
+	if err != nil {
+		return err
+	}
+	f.path = path.Join(part{f.owner, f.month}.dir(), id.String()+".parquet")
+	f.bytes = fileSize(name)
+	f.created = time.Now().Add(-archiveRewrite).UnixMicro() // corrections by the restored catalog needn't wait for a day
+
+	kept := s.fileName(f.path)
+	if err := os.MkdirAll(filepath.Dir(kept), 0o700); err != nil {
+		return err
+	}
+	if err := os.Rename(name, kept); err != nil {
+		return err
+	}
+
+	_, err = s.writer.ExecContext(ctx, `INSERT INTO archive_files VALUES (?, ?, make_timestamp(?::BIGINT), make_timestamp(?::BIGINT), ?, ?, make_timestamp(?::BIGINT), ?)`,
+		f.path, f.owner, f.oldest, f.newest, f.rows, f.bytes, f.created, f.version)
+	return err
+}
+
+// useRecordedFiles makes the views read the files that the database records.
+func (s *Store) useRecordedFiles(ctx context.Context) error {
+	a, err := readArchive(ctx, s.writer)
+	if err != nil {
+		return err
+	}
+
+	s.archive.Store(a)
+	return s.makeViews(ctx, s.writer, a)
+}
+
+// loadChangedFiles calls [Store.loadFiles] for the files with rows that are no longer valid.
+func (s *Store) loadChangedFiles(ctx context.Context) error {
+	a := s.archive.Load()
+	unchanged := func(path string) bool { return !a.hidesRowsOf(a.files[path]) }
+	return s.loadFiles(ctx, slices.DeleteFunc(slices.Sorted(maps.Keys(a.files)), unchanged))
+}
+
+// loadFiles moves the valid rows of archive files to the table, and deletes the files.
+func (s *Store) loadFiles(ctx context.Context, paths []string) error {
+	if len(paths) == 0 {
+		return nil
+	}
+
+	for _, path := range paths {
+		f := s.archive.Load().files[path]
+		ofFile := " WHERE file = " + literal(path)
+		err := run(ctx, s.writer,
+			"INSERT INTO events_raw BY NAME SELECT "+fromFile(f.version)+" FROM "+parquetFile(s.fileName(path))+
+				" WHERE file_row_number NOT IN (SELECT row FROM archive_gone"+ofFile+") AND "+isUnexpired,
+			"DELETE FROM archive_gone"+ofFile,
+			"DELETE FROM archive_files"+ofFile)
+		if err != nil {
+			return err
+		}
+		if err := s.discard([]file{f}); err != nil {
+			return err
+		}
+	}
+	return s.useRecordedFiles(ctx)
+}
+
+// viewMergedRows creates the temporary view merged_events, with the rows of the attached copy and of its files. dir is
+// the directory of the copy.
+func viewMergedRows(ctx context.Context, conn *sql.Conn, dir string) error {
+	byVersion := map[int64][]*copiedFile{}
+	err := each(ctx, conn, `SELECT file, coalesce(version, 0) FROM merged.archive_files`, func(rows *sql.Rows) error {
+		f := new(copiedFile)
+		err := rows.Scan(&f.path, &f.version)
+		f.name = filepath.Join(dir, archiveFolder, filepath.FromSlash(f.path))
+		byVersion[f.version] = append(byVersion[f.version], f)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	view := "CREATE TEMP VIEW merged_events AS SELECT " + columnNames(rowColumns) + " FROM merged.events_raw"
+	for version, files := range byVersion {
+		view += " UNION ALL SELECT " + fromFile(version) + " FROM " + copiedRows(files)
+	}
+	return run(ctx, conn, view)
+}
