@@ -177,7 +177,13 @@ func (s *Store) findSurplus(ctx context.Context, conn *sql.Conn) error {
 // finishCopy opens the copy as a store, and writes the rows that addTo has found.
 func (s *Store) finishCopy(ctx context.Context, path string) error {
 	return with(ctx, Options{Dir: filepath.Dir(path), MemoryLimit: s.opts.MemoryLimit, Threads: s.opts.Threads}, func(merged *Store) error {
-		return merged.writeSurplus(ctx) // it has no rules, so its own become unjudged
+		if err := merged.writeSurplus(ctx); err != nil { // it has no rules, so its own become unjudged
+			return err
+		}
+		return run(ctx, merged.instance(),
+			// Only one of the two nodes could read these. They would count twice when they are read again.
+			"DELETE FROM unreadable USING events_all e WHERE e.incarnation = unreadable.incarnation AND e.sequence = unreadable.sequence",
+			"CHECKPOINT")
 	})
 }
 
@@ -209,8 +215,5 @@ func (s *Store) writeSurplus(ctx context.Context) error {
 	if err := s.loadChangedFiles(ctx); err != nil {
 		return err
 	}
-	return run(ctx, db, "DROP TABLE surplus",
-		// Only one of the two nodes could read these. They would count twice when they are read again.
-		"DELETE FROM unreadable USING events_all e WHERE e.incarnation = unreadable.incarnation AND e.sequence = unreadable.sequence",
-		"CHECKPOINT")
+	return run(ctx, db, "DROP TABLE surplus")
 }

@@ -51,19 +51,21 @@ func (s *Store) removeImportedTwins(ctx context.Context) error {
 		return err
 	}
 
-	for {
+	var found int
+	if err := s.instance().QueryRowContext(ctx, "SELECT count(*) FROM twin_lines").Scan(&found); err != nil {
+		return err
+	}
+
+	for range (found + mergeBatch - 1) / mergeBatch {
 		twins, err := readRows(ctx, s.instance(), "0", fmt.Sprintf("events_all SEMI JOIN twin_lines USING (incarnation, sequence, position) LIMIT %d", mergeBatch))
 		if err != nil {
 			return err
 		}
-		if len(twins) == 0 {
-			return run(ctx, s.instance(), "DROP TABLE twin_lines")
-		}
-
 		if _, err := s.apply(ctx, func(w *write) { w.twins = twins }); err != nil {
 			return err
 		}
 	}
+	return run(ctx, s.instance(), "DROP TABLE twin_lines")
 }
 
 // removeTwins removes those of the write. It adds the chains of pulls that they leave to touched.

@@ -61,7 +61,10 @@ func Rebuild(ctx context.Context, o Options, c Copies) error {
 		if err := s.reload(ctx); err != nil {
 			return err
 		}
-		return s.writeSurplus(ctx)
+		if err := s.writeSurplus(ctx); err != nil {
+			return err
+		}
+		return run(ctx, s.writer, "CHECKPOINT")
 	})
 }
 
