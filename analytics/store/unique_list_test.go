@@ -19,7 +19,7 @@ func loggedLine(uniqueID string, at time.Time, n byte) *event.Event {
 }
 
 func TestALoggedLineIsFoundWhicheverWayItsIDComes(t *testing.T) {
-	setRapidChecks(t, 20)
+	setRapidChecks(t, 300)
 	s := open(t, Options{})
 	logged := time.Now().AddDate(0, 0, -20)
 	sequence := uint64(0)
