@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/netip"
+	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -151,7 +152,10 @@ func (b *Builder) addClientDetails(e *event.Event, p *catalog.Package) {
 func (b *Builder) Protect(e *event.Event, p *catalog.Package, client privacy.Client) {
 	settings := telemetry.Settings(e, p)
 	client.Installation = telemetry.Installation(e, settings)
-	client.Others = source.Claimed(client.Others, client.Header)
+
+	// The last field of a log may be a version, and not the header that it is taken for.
+	isVersion := func(hop netip.Addr) bool { return hop.String() == e.Version }
+	client.Others = append(slices.DeleteFunc(source.Claimed(nil, client.Header), isVersion), client.Others...)
 
 	b.enricher.Enrich(e, client.Source)
 	privacy.Apply(e, settings, client)

@@ -71,47 +71,38 @@ func (r *Rules) HideErased(e *event.Event, sent []event.Variable) {
 
 // hide removes the value of an erased variable from the other texts of an event.
 func (r *Rules) hide(e *event.Event, owner, name, value string) {
+	before := *e
 	e.Referer, e.Page = variables.WithoutParameter(e.Referer, value), variables.WithoutParameter(e.Page, value)
+	privacy.HideValue(e, name, value)
+	keepCommonTexts(e, &before, value)
 
-	if !isCommonValue(e, value) && !r.isFilteredBy(owner, value) {
-		privacy.HideValue(e, name, value)
+	// No count may change. The catalog has these values anyway.
+	for _, x := range r.exclusions[owner] {
+		if x.events.Has(e) != x.events.Has(&before) {
+			x.events.RestoreFiltered(e, &before)
+		}
 	}
 }
 
 // releaseNumber matches versions such as 2026.12.1 and v1.10.0-rc1.
 var releaseNumber = regexp.MustCompile(`^v?\d+\.\d+[-+.\w]*$`)
 
-// isCommonValue reports whether a value repeats what many events have, and so identifies nobody: the name of a known
-// program, the release that was requested, or a part of the domain that has served it.
-func isCommonValue(e *event.Event, value string) bool {
+// keepCommonTexts restores the columns in which a hidden value identifies nobody, because many events have it there.
+func keepCommonTexts(e, before *event.Event, value string) {
+	if releaseNumber.MatchString(value) {
+		e.Version, e.ClientVersion = before.Version, before.ClientVersion
+	}
+
 	isKnownClient := e.ClientClass != "" && !e.Bot
-	wasRequested := e.Imported == "" || strings.HasPrefix(e.UniqueID, event.LoggedPrefix)
-	hasOurDomain := wasRequested && e.Path != "" && e.PackageType != string(catalog.Event) // a sent event may name any
-
-	switch {
-	case isKnownClient && strings.EqualFold(value, e.Client):
-		return true
-	case value == e.Version && releaseNumber.MatchString(value):
-		return true
-	default:
-		return hasOurDomain && strings.Contains(e.Domain, strings.ToLower(value))
+	if isKnownClient && strings.EqualFold(value, before.Client) {
+		e.Client = before.Client
 	}
-}
 
-// isFilteredBy reports whether an exclusion of an owner has a value in its filters. Hiding it would change what
-// counts, and the catalog keeps it anyway.
-func (r *Rules) isFilteredBy(owner, value string) bool {
-	value = strings.ToLower(strings.TrimSpace(value))
-	contains := func(filtered string) bool { return strings.Contains(strings.ToLower(filtered), value) }
-
-	for _, x := range r.exclusions[owner] {
-		for _, f := range x.events.Filters {
-			if slices.ContainsFunc(f.Values, contains) {
-				return true
-			}
-		}
+	wasRequested := e.Path != "" && (e.Imported == "" || strings.HasPrefix(e.UniqueID, event.LoggedPrefix))
+	mayNameAnyDomain := e.PackageType == string(catalog.Event)
+	if wasRequested && !mayNameAnyDomain {
+		e.Domain = before.Domain
 	}
-	return false
 }
 
 // clearColumns clears the fields that were filled from the variable.

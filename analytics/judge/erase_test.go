@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-func TestAnErasureKeepsValuesThatIdentifyNobody(t *testing.T) {
+func TestAnErasureKeepsOnlyColumnsThatIdentifyNobody(t *testing.T) {
 	rules := rulesOf(t,
 		catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "p", Variable: "via"}},
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Query: "variable:env=development"}},
@@ -16,15 +16,17 @@ func TestAnErasureKeepsValuesThatIdentifyNobody(t *testing.T) {
 
 	for value, want := range map[string]event.Event{
 		"chocolatey":  {Client: "Chocolatey", ClientClass: "client"},
-		"2025.10.3":   {Version: "2025.10.3", Path: "/dl/2025.10.3"},
+		"2025.10.3":   {Version: "v2025.10.31", ClientVersion: "2025.10.3"},
 		"downloads":   {Domain: "downloads.acme.test", Path: "/dl/1"},
 		"development": {Variables: variablesOf("env", "development"), Exclusion: event.ByQuery},
 	} {
 		want.PackageID = "p"
-		want.Variables = append(want.Variables, event.Variable{Name: "version", Value: want.Version})
+		want.Variables = append(want.Variables, variablesOf("note", "other")...)
+		want.UserAgent = "tool ({via})"
 
 		got := want
 		got.Variables = append(variablesOf("via", value), want.Variables...)
+		got.UserAgent = "tool (" + value + ")"
 		rules.Judge(&got, "acme", "")
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, want %+v", value, got, want)

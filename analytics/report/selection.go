@@ -55,6 +55,24 @@ func (s *Selection) Has(e *event.Event) bool {
 	return !slices.ContainsFunc(s.Filters, func(f Filter) bool { return !f.passes(e) })
 }
 
+// RestoreFiltered gives an event the values that it had before, where a filter would otherwise treat it differently.
+func (s *Selection) RestoreFiltered(e, before *event.Event) {
+	for _, f := range s.Filters {
+		name, isVariable := strings.CutPrefix(string(f.Dimension), variablePrefix)
+		switch {
+		case f.passes(e) == f.passes(before):
+		case isVariable:
+			others := slices.DeleteFunc(slices.Clone(e.Variables), func(v event.Variable) bool { return v.Name == name })
+			at, _ := slices.BinarySearchFunc(others, name, func(v event.Variable, name string) int { return strings.Compare(v.Name, name) })
+			e.Variables = slices.Insert(others, at, event.Variable{Name: name, Value: before.Variable(name)})
+		case f.Dimension.combinesVersions():
+			e.Version = before.Version
+		default:
+			*event.ColumnNamed(columns[f.Dimension]).Text(e) = f.Dimension.Of(before)
+		}
+	}
+}
+
 // passes is [Statement.filter] for one event.
 func (f Filter) passes(e *event.Event) bool {
 	if f.Dimension == ByCompany {

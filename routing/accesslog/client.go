@@ -22,6 +22,12 @@ func (p *Parser) convertClient(logged netip.Addr) {
 		logged = clientAddress(strings.Trim(whole, "[]"), v.forwarded())
 	}
 
+	// Elastic Beanstalk writes "%h (%{X-Forwarded-For}i)", which was split like a host and an address.
+	if hops, inParentheses := strings.CutPrefix(v.text[address], "("); inParentheses {
+		v.text[forwardedFor] = strings.TrimSuffix(hops, ")")
+		logged, r.Host = clientAddress(v.text[host], v.text[forwardedFor]), ""
+	}
+
 	var named netip.Addr
 	viaCloudflare := source.IsCloudflare(logged)
 	switch {

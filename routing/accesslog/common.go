@@ -51,10 +51,6 @@ func splitClient(head string, v *values) {
 
 	head = strings.ReplaceAll(head, ", ", ",")
 	head, client := cutLastWord(head)
-	if hops, isForwarded := strings.CutPrefix(client, "("); isForwarded { // "%h (%{X-Forwarded-For}i)", as in Elastic Beanstalk
-		v.set(forwardedFor, strings.TrimSuffix(hops, ")"))
-		head, client = cutLastWord(head)
-	}
 	v.set(address, client)
 
 	_, name := cutLastWord(head)

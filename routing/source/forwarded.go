@@ -223,6 +223,11 @@ func Claimed(list []netip.Addr, h http.Header) []netip.Addr {
 	for _, name := range [...]string{"X-Forwarded-For", "X-Real-Ip", "Cf-Connecting-Ip", "True-Client-Ip"} {
 		list = append(list, forwardedFor(h[name])...)
 	}
+
+	elements, _ := ParseForwarded(h["Forwarded"]) // a malformed header names nobody
+	for _, e := range elements {
+		list = append(list, e.For)
+	}
 	return list
 }
 

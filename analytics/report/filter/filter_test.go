@@ -50,7 +50,7 @@ func TestOnlyValuesThatNeverMatchAreMistakes(t *testing.T) {
 		"country=Norway&country=se&sender=PERSON&platform=Linux&type=pull": 0,
 		"platform=solaris&platform=&package=gone&version=darwin":           0,
 		"platform=osx&arch=x64&major_version=v1":                           3,
-		"platform!=linux,macos&arch=arm,386&client=+uv&client!=Unknown":    4,
+		"platform!=linux,macos&arch=386,arm&client=+uv&platform=imac21,1":  3,
 		"sender!=robot&client=All+others":                                  2,
 	} {
 		if got := ExclusionMistakes(query); len(got) != want {

@@ -2,6 +2,7 @@ package filter
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -24,7 +25,7 @@ func (r Reader) Values(d report.Dimension, text string) ([]string, error) {
 		return nil, impossible(d, text, "encode it as UTF-8")
 	case text == "" || text == report.Others:
 		return []string{text}, nil
-	case isWord(d) && strings.Contains(text, ","):
+	case isWord(d) && listOfNames.MatchString(text):
 		return nil, impossible(d, text, "for several values, repeat the filter")
 	}
 
@@ -39,6 +40,9 @@ func (r Reader) Values(d report.Dimension, text string) ([]string, error) {
 	}
 	return []string{value}, nil
 }
+
+// listOfNames matches "linux,macos", but not the model "macbookpro18,3".
+var listOfNames = regexp.MustCompile(`,\s*[[:alpha:]]`)
 
 // isWord reports whether the values of a dimension are plain names, so that a comma is meant as a list.
 func isWord(d report.Dimension) bool {
@@ -58,9 +62,6 @@ func (r Reader) translate(d report.Dimension, text string) (string, error) {
 	case report.ByCountry:
 		return country(value)
 	case report.ByClient:
-		if value == display.Unknown {
-			return "", impossible(d, text, emptyIfUnknown)
-		}
 		return strings.TrimSpace(value), nil
 	case report.ByPlatform:
 		return platform(value)

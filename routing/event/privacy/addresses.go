@@ -46,7 +46,9 @@ var (
 )
 
 // IsVersionName reports whether the name of a variable or a column says that four numbers in it are no address.
-func IsVersionName(name string) bool { return versionName.MatchString(name) }
+func IsVersionName(name string) bool {
+	return versionName.MatchString(name) && !strings.Contains(strings.ToLower(name), "conversion")
+}
 
 // containsAddress reports whether a variable has an address. version is that of its event. If the variable is
 // expected, four numbers alone are a version.

@@ -38,6 +38,7 @@ func TestNoVariableKeepsAnAddress(t *testing.T) {
 		{"message", "refused by 2001:db8::7.", removed},
 		{"url", "http://198.51.100.9/x", removed},
 		{"query", "ip%3D198.51.100.9", removed},
+		{"conversion.ip", "198.51.100.9", removed},
 		{"server", "10.0.0.1", removed},
 
 		{"version", "192.0.2.1", removed}, // the client's own

@@ -78,7 +78,7 @@ func withoutClickIDsAfter(separator, text string) string {
 
 // leadsOnWithClickID reports whether the value of a parameter is a URL with one, as in next=%2Fdocs%3F_ga%3D1.
 func leadsOnWithClickID(value string) bool {
-	if !strings.Contains(value, "%") {
+	if !strings.ContainsAny(value, "%?") {
 		return false
 	}
 
