@@ -58,6 +58,30 @@ func (r *Rules) exclude(e *event.Event, owner string) {
 	}
 }
 
+// Exclusion is [Rules.exclude] in SQL: it returns the expression for the column exclusion of an owner's stored rows.
+func (r *Rules) Exclusion(owner string, spellings report.Spellings) report.Statement {
+	var value report.Statement
+	value.Add("CASE WHEN exclusion = '" + event.ByCIDR + "' THEN exclusion")
+	for _, kind := range []string{event.ByImport, event.ByQuery} {
+		for _, x := range r.exclusions[owner] {
+			if x.kind == kind {
+				matches := x.events.Matches(spellings)
+				value.Add(" WHEN "+matches.Text+" THEN '"+kind+"'", matches.Args...)
+			}
+		}
+	}
+	value.Add(" END")
+	return value
+}
+
+// Conditions estimates the number of conditions in [Rules.Exclusion]. It is zero for an owner without exclusions of stored events.
+func (r *Rules) Conditions(owner string) (n int64) {
+	for _, x := range r.exclusions[owner] {
+		n += 2 + int64(len(x.events.Filters))
+	}
+	return n
+}
+
 // ExcludeAddress permanently marks a new event as excluded if the client's address is in an excluded range. Nil rules exclude nothing.
 func (r *Rules) ExcludeAddress(e *event.Event, addr netip.Addr) {
 	if r == nil {

@@ -20,6 +20,9 @@ type Scope struct {
 	Condition string   `json:"condition,omitempty"`
 	Args      []string `json:"args,omitempty"`
 
+	// OnlyExcludes is true if the rule changes nothing but the column exclusion. [Rules.Exclusion] then decides in SQL.
+	OnlyExcludes bool `json:"only_excludes,omitempty"`
+
 	// Erases is true if the rows may have values that must leave the disk.
 	Erases bool `json:"erases,omitempty"`
 
@@ -38,7 +41,7 @@ func (r *Rules) Scopes(names *report.Names) []Scope {
 	scopes := []Scope{
 		{Networks: r.networksDigest()},
 		// Exclusions by company cover other rows if a release joins other names.
-		{Condition: "company IS NOT NULL AND ? <> ''", Args: []string{company.Digest()}},
+		{Condition: "company IS NOT NULL AND ? <> ''", Args: []string{company.Digest()}, OnlyExcludes: true},
 	}
 
 	for packageID, erasures := range r.erasures {
@@ -61,14 +64,19 @@ func (r *Rules) Scopes(names *report.Names) []Scope {
 
 	for _, exclusions := range r.exclusions {
 		for _, x := range exclusions {
-			scopes = append(scopes, scopeOf(x.events.Rows(names)))
+			scope := scopeOf(x.events.Rows(names))
+			scope.OnlyExcludes = true
+			scopes = append(scopes, scope)
 		}
 	}
 	return scopes
 }
 
-// Judged selects the rows that any rule has changed. It is the scope for rows whose rules are unknown.
-var Judged = Scope{Condition: "exclusion IS NOT NULL OR recorded IS NOT NULL"}
+// Judged and Excluded select the rows that any rule has changed. They are the scopes for rows whose rules are unknown.
+var (
+	Judged   = Scope{Condition: "recorded IS NOT NULL"}
+	Excluded = Scope{Condition: "exclusion IS NOT NULL", OnlyExcludes: true}
+)
 
 func (r *Rules) networksDigest() string {
 	h := sha256.New()

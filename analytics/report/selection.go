@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Selection is the events of an owner that a correction concerns, whether or not they count. [Selection.Rows]
-// and [Selection.Has] select the same ones.
+// Selection is the events of an owner that a correction concerns, whether or not they count. [Selection.Rows],
+// [Selection.Matches] and [Selection.Has] select the same ones.
 type Selection struct {
 	Owner     string    `json:"owner"`
 	PackageID string    `json:"package_id,omitempty"`
@@ -26,19 +28,70 @@ const OfImport = `list_contains(string_split(import_id, ' '), ?)`
 
 // Rows returns the condition for the selected rows. The dimensions of the filters must be known.
 func (s Selection) Rows(names *Names) Statement {
+	rows := s.unfiltered(names.Owned(s.Owner, RowSubject))
+	for _, f := range s.Filters {
+		rows.filter(f)
+	}
+	return rows
+}
+
+// unfiltered returns the condition without the filters. owned is empty, or the result of [Names.Owned].
+func (s Selection) unfiltered(owned string, args []any) Statement {
 	var rows Statement
 	rows.Add("type IS DISTINCT FROM '" + event.FileCheck + "'") // these are no requests
-	condition, args := names.Owned(s.Owner, RowSubject)
-	rows.Add(condition, args...)
+	rows.Add(owned, args...)
 	rows.equal("package_id", s.PackageID)
 	if s.ImportID != "" {
 		rows.Add(" AND "+OfImport, s.ImportID)
 	}
 	rows.Between(s.From, s.To)
+	return rows
+}
+
+// Spellings returns the names that stored rows have for a company, which may be given in any spelling.
+type Spellings func(company string) []string
+
+// Matches returns the condition under which a row of the owner is selected. One statement can have many of these.
+// With [Selection.Rows], each company and each long list of values would be a join with memory of its own.
+func (s Selection) Matches(spellings Spellings) Statement {
+	rows := s.unfiltered("", nil)
 	for _, f := range s.Filters {
-		rows.filter(f)
+		rows.Add(" AND ")
+		if f.Exclude {
+			rows.Add("NOT ")
+		}
+		rows.hasAnyValue(f, spellings)
 	}
 	return rows
+}
+
+// hasAnyValue adds the condition that a row has one of a filter's values.
+func (s *Statement) hasAnyValue(f Filter, spellings Spellings) {
+	var column Statement
+	values, fold := slices.DeleteFunc(slices.Clone(f.Values), isNeverStored), ""
+	switch {
+	case isNeverStored(string(f.Dimension)):
+		column.Add("NULL")
+	case f.Dimension == ByCompany:
+		column.Add(columns[ByCompany])
+		for _, name := range f.Values {
+			values = append(values, spellings(name)...)
+		}
+	case f.Dimension.IgnoresCase():
+		column.dimension(f.Dimension)
+		fold = "lower"
+	default:
+		column.dimension(f.Dimension)
+	}
+
+	list := slicesx.Join(values, ", ", func(string) string { return fold + "(?::VARCHAR)" })
+	s.Add("list_contains(["+list+"], ", toAny(values)...)
+	s.Add(fold+"(coalesce("+column.Text+", '')))", column.Args...)
+}
+
+// isNeverStored reports whether no row can have a text. The catalog may, but the database would reject it.
+func isNeverStored(text string) bool {
+	return !utf8.ValidString(text) || strings.Contains(text, "\x00")
 }
 
 // Has reports whether an event of the owner is selected.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
@@ -21,7 +22,7 @@ import (
 // sorted by package and time, so that the history of a package is a small part of a file. Files
 // never change. A late row is stored in the table. A changed row of a file is recorded in
 // archive_gone by its position and, unless it is deleted, stored in the table. The files of
-// such a month are rewritten at a quiet time.
+// such a month are rewritten at a quiet time. An exclusion replaces a file by a copy (exclude_files.go).
 //
 // A move is crash-safe at every step:
 //
@@ -158,7 +159,7 @@ func (s *Store) Archive(ctx context.Context, now time.Time) (moved bool, err err
 		s.maintain(ctx)
 		var f file
 		err := s.Heavy(ctx, func() (err error) {
-			f, err = s.writeFile(ctx, conn, p, c)
+			f, err = s.writeChunk(ctx, conn, p, c)
 			return err
 		})
 		if err != nil {
@@ -331,17 +332,24 @@ func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p part) (list []chun
 	return list, err
 }
 
-// writeFile writes a chunk to a new file and makes it durable.
-func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, p part, c chunk) (f file, err error) {
+// writeChunk writes a chunk to a new file.
+func (s *Store) writeChunk(ctx context.Context, conn *sql.Conn, p part, c chunk) (file, error) {
+	f := file{owner: p.owner, month: p.month, rows: c.rows, created: time.Now().UnixMicro()}
+	from := "events_all WHERE " + p.where(c)
+	if err := conn.QueryRowContext(ctx, "SELECT epoch_us(min(time)), epoch_us(max(time)) FROM "+from).Scan(&f.oldest, &f.newest); err != nil {
+		return f, err
+	}
+	return s.writeFile(ctx, conn, f, report.Statement{Text: from + " ORDER BY package_id, time"})
+}
+
+// writeFile writes the rows that f describes to a new file, and makes it durable. from is what follows FROM. It returns
+// f with the new path, size and version.
+func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from report.Statement) (_ file, err error) {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return f, err
 	}
-	lo, _ := monthBounds(p.month)
-	f = file{
-		path: path.Join(p.dir(), id.String()+".parquet"), owner: p.owner, month: p.month,
-		oldest: lo, created: time.Now().UnixMicro(), version: schemaVersion,
-	}
+	f.path, f.version = path.Join(part{f.owner, f.month}.dir(), id.String()+".parquet"), schemaVersion
 	name := s.fileName(f.path)
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return f, err
@@ -357,21 +365,20 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, p part, c chunk) 
 	if err := s.reach("archiving"); err != nil {
 		return f, err
 	}
-	where := p.where(c)
-	if err := conn.QueryRowContext(ctx, "SELECT epoch_us(min(time)), epoch_us(max(time)) FROM events_all WHERE "+where).Scan(&f.oldest, &f.newest); err != nil {
-		return f, err
-	}
-	res, err := conn.ExecContext(ctx, fmt.Sprintf(`COPY (SELECT %s FROM events_all WHERE %s ORDER BY package_id, time)
-		TO %s (FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE %d)`, toFile(), where, literal(name), max(2048, min(archiveGroup, s.opts.ArchiveRows/8))))
+
+	res, err := conn.ExecContext(ctx, fmt.Sprintf(`COPY (SELECT %s FROM %s) TO %s (FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE %d)`,
+		toFile(), from.Text, literal(name), max(2048, min(archiveGroup, s.opts.ArchiveRows/8))), from.Args...)
 	if err != nil {
 		return f, err
 	}
-	if f.rows, err = res.RowsAffected(); err != nil {
+	written, err := res.RowsAffected()
+	if err != nil {
 		return f, err
 	}
-	if f.rows != c.rows {
-		return f, fmt.Errorf("%d rows were written, not %d", f.rows, c.rows)
+	if written != f.rows {
+		return f, fmt.Errorf("%d rows were written, not %d", written, f.rows)
 	}
+
 	if f.bytes, err = syncFile(name); err != nil {
 		return f, err
 	}

@@ -129,12 +129,13 @@ type retired struct {
 	at   time.Time
 }
 
-// retireLater schedules the removal of files that are no longer recorded. The caller holds mu.
+// retireLater schedules the removal of files, unless they are recorded at that time. The caller holds mu.
 func (s *Store) retireLater(files []file) {
 	for _, f := range files {
 		if err := s.markDeletable(f); err != nil && !errors.Is(err, fs.ErrNotExist) { // its folder may be missing
 			s.log.Warn("cannot mark a replaced archive file", "file", f.path, "err", err)
 		}
+		s.retired = slices.DeleteFunc(s.retired, func(r retired) bool { return r.path == f.path })
 		s.retired = append(s.retired, retired{f.path, time.Now()})
 	}
 }
@@ -143,7 +144,16 @@ func (s *Store) retireLater(files []file) {
 func (s *Store) retire(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.dirty || s.instance() == nil { // it isn't known which files are recorded
+		return
+	}
+
+	recorded := s.archive.Load().files
 	s.retired = slices.DeleteFunc(s.retired, func(r retired) bool {
+		if f, ok := recorded[r.path]; ok {
+			s.unmarkDeletable(f)
+			return true
+		}
 		if now.Sub(r.at) < archiveGrace {
 			return false
 		}

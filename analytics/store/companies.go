@@ -8,7 +8,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/company"
 )
 
@@ -35,6 +37,18 @@ func (c *companies) add(recorded string) (key string, respelled bool) {
 	}
 	c.shown[key] = name
 	return key, known
+}
+
+// spellings looks up recorded names. The result is valid while the caller holds mu.
+func (c *companies) spellings() report.Spellings {
+	byKey := sync.OnceValue(func() map[string][]string {
+		all := map[string][]string{}
+		for recorded, key := range c.keys {
+			all[key] = append(all[key], recorded)
+		}
+		return all
+	})
+	return func(name string) []string { return byKey()[company.Key(name)] }
 }
 
 func (c *companies) appendRows(conn *sql.Conn, recorded []string) error {

@@ -283,8 +283,7 @@ func (s *Store) renewScratch() {
 // part of it.
 func (s *Store) watchDisk(ctx context.Context) {
 	for range loop.Every(ctx, maintainInterval) {
-		var disk syscall.Statfs_t
-		if err := syscall.Statfs(s.opts.Dir, &disk); err != nil || int64(disk.Bavail)*int64(disk.Bsize) >= 2*s.opts.MinFree {
+		if !s.diskIsNearlyFull() {
 			continue
 		}
 		if held := dirSize(s.spillDir()) + dirSize(s.ExportDir()) + dirSize(s.IncomingDir()); held >= s.opts.MinFree/4 {
@@ -292,6 +291,12 @@ func (s *Store) watchDisk(ctx context.Context) {
 			s.renewScratch()
 		}
 	}
+}
+
+func (s *Store) diskIsNearlyFull() bool {
+	var disk syscall.Statfs_t
+	err := syscall.Statfs(s.opts.Dir, &disk)
+	return err == nil && int64(disk.Bavail)*int64(disk.Bsize) < 2*s.opts.MinFree
 }
 
 // dirSize returns the size of the files below a directory. It ignores files that it can't read.

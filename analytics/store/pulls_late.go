@@ -83,6 +83,9 @@ func (w *write) load(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span, e
 const (
 	pullColumns = `e.package_id, e.origin_id, epoch_us(e.time), e.stream, e.incarnation, e.sequence, e.position, e.counted, coalesce(e.version, '')`
 	isPull      = `e.type = 'manifest-fetch' AND e.countable AND e.package_id IS NOT NULL AND e.origin_id IS NOT NULL AND e.exclusion IS DISTINCT FROM 'import'`
+
+	// isPullUnlessUndone is never NULL.
+	isPullUnlessUndone = `type IS NOT DISTINCT FROM 'manifest-fetch' AND countable AND package_id IS NOT NULL AND origin_id IS NOT NULL`
 )
 
 // readPulls reads rows into sorted chains.

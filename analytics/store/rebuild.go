@@ -144,4 +144,5 @@ var derivedFromRows = []string{
 		SELECT DISTINCT owner, package_id, package, pixel_id, pixel FROM events_raw EXCEPT SELECT owner, package_id, package, pixel_id, pixel FROM names)`,
 	`DROP TABLE unique_ids`,
 	`INSERT INTO unjudged VALUES (` + literal(encodeScope(judge.Judged)) + `)`, // the files are from different moments
+	`INSERT INTO unjudged VALUES (` + literal(encodeScope(judge.Excluded)) + `)`,
 }

@@ -18,11 +18,21 @@ import (
 )
 
 // A pass judges the rows of some scopes of the table unjudged again, and then removes these scopes. It finds the rows
-// without blocking the writer, and judges them in small transactions between its writes (rewrite.go). A row that already has
+// without blocking the writer, and judges them in small transactions between its writes. A row that already has
 // the right judgement isn't written, so after a crash, the pass simply starts again.
+//
+// If nothing but the column exclusion can change, SQL sets it where the row is (exclude.go). All other rows are read, judged
+// in Go and written again (rewrite.go).
 
-// maxPassScopes limits the size of a pass's condition.
-const maxPassScopes = 64
+const (
+	// maxPassScopes limits the size of a pass's condition.
+	maxPassScopes = 64
+	// scopeMemory is the memory that a thread must have for each of them, because filters may become joins.
+	scopeMemory = 16 << 20
+)
+
+// threadMemory returns the share of [Options.MemoryLimit] of one of DuckDB's threads.
+func (s *Store) threadMemory() int64 { return s.opts.MemoryLimit / int64(max(1, s.opts.Threads)) }
 
 // errReloaded ends a pass whose database has failed or was replaced. The next one starts again.
 var errReloaded = errors.New("the database was read again")
@@ -31,11 +41,13 @@ var errReloaded = errors.New("the database was read again")
 type pass struct {
 	scopes map[string]int // a part of judging.unjudged
 	rules  *judge.Rules
+	names  *report.Names
 	epoch  int
 
-	rows    report.Statement // the condition of all scopes
-	erases  bool
-	changed int // rows
+	exclusions report.Statement // the condition of the scopes with [judge.Scope.OnlyExcludes]
+	others     report.Statement // that of the other scopes
+	erases     bool
+	changed    int // rows
 }
 
 // runJudge judges rows again whenever the rules change.
@@ -109,9 +121,10 @@ func (s *Store) beginPass(ctx context.Context) (*pass, error) {
 	}
 
 	j.leftFiles = false
-	p := &pass{scopes: map[string]int{}, rules: j.rules, epoch: s.epoch}
+	p := &pass{scopes: map[string]int{}, rules: j.rules, names: j.names, epoch: s.epoch}
+	limit := min(maxPassScopes, 1+int(s.threadMemory()/scopeMemory))
 	for scope, change := range j.unjudged {
-		if len(p.scopes) < maxPassScopes {
+		if len(p.scopes) < limit {
 			p.scopes[scope] = change
 		}
 	}
@@ -119,37 +132,67 @@ func (s *Store) beginPass(ctx context.Context) (*pass, error) {
 }
 
 func (s *Store) runPass(ctx context.Context, p *pass) error {
-	var parts []slice
-	err := s.Heavy(ctx, func() error {
-		return report.ReadOnly(ctx, s, func(conn *sql.Conn) (err error) {
-			if err := p.selectRows(ctx, conn); err != nil {
-				return err
-			}
-			parts, err = s.findSlices(ctx, conn, p.rows)
-			return err
-		})
-	})
-	if err != nil || len(parts) == 0 {
+	if err := s.scan(ctx, func(conn *sql.Conn) error { return p.selectRows(ctx, conn) }); err != nil {
+		return err
+	}
+	if err := s.listUnjudgedDays(ctx, compose("%s OR %s", p.others, p.exclusions)); err != nil {
+		return err
+	}
+	if err := s.rewrite(ctx, p, p.others); err != nil {
 		return err
 	}
 
-	if err := s.listUnjudgedDays(ctx, p.rows); err != nil {
+	// Exclusions come last, because their filters mean the corrected values.
+	owners, err := s.findOwners(ctx, p)
+	if err != nil {
 		return err
 	}
-	for _, part := range parts {
-		result, err := s.apply(ctx, func(w *write) { w.stale = &staleRows{part, p.rows, p.epoch} })
-		if err != nil {
+	for _, owner := range owners {
+		if err := s.exclude(ctx, p, owner); err != nil {
 			return err
 		}
-		p.changed += result.Corrected
 	}
 	return nil
+}
+
+// scan runs statements that may read all rows. It doesn't block the writer.
+func (s *Store) scan(ctx context.Context, f func(*sql.Conn) error) error {
+	return s.Heavy(ctx, func() error { return report.ReadOnly(ctx, s, f) })
+}
+
+// compose puts statements in the place of each %s, with their parameters.
+func compose(format string, parts ...report.Statement) (whole report.Statement) {
+	var texts []any
+	for _, part := range parts {
+		texts = append(texts, part.Text)
+		whole.Args = append(whole.Args, part.Args...)
+	}
+	whole.Text = fmt.Sprintf(format, texts...)
+	return whole
+}
+
+// correction changes stored rows in a write without messages. It adds the chains of pulls that rows leave to touched.
+type correction func(w *write, tx *sql.Tx, touched map[pullKey]*span) error
+
+// correct runs one transaction of a pass.
+func (s *Store) correct(ctx context.Context, p *pass, change correction) error {
+	unlessReloaded := func(w *write, tx *sql.Tx, touched map[pullKey]*span) error {
+		if s.epoch != p.epoch {
+			return errReloaded
+		}
+		return change(w, tx, touched)
+	}
+
+	result, err := s.apply(ctx, func(w *write) { w.stale = unlessReloaded })
+	p.changed += result.Corrected
+	return err
 }
 
 // selectRows joins the conditions of the scopes.
 func (p *pass) selectRows(ctx context.Context, db database) error {
 	networks := false
-	p.rows.Add("(false")
+	p.exclusions.Add("(false")
+	p.others.Add("(false")
 	for _, text := range slices.Sorted(maps.Keys(p.scopes)) {
 		var scope judge.Scope
 		if err := json.Unmarshal([]byte(text), &scope); err != nil {
@@ -161,9 +204,14 @@ func (p *pass) selectRows(ctx context.Context, db database) error {
 			networks = true
 			continue
 		}
-		p.rows.Add(" OR (" + scope.Condition + ")")
+
+		rows := &p.others
+		if scope.OnlyExcludes {
+			rows = &p.exclusions
+		}
+		rows.Add(" OR (" + scope.Condition + ")")
 		for _, arg := range scope.Args {
-			p.rows.Args = append(p.rows.Args, arg)
+			rows.Args = append(rows.Args, arg)
 		}
 	}
 
@@ -173,10 +221,11 @@ func (p *pass) selectRows(ctx context.Context, db database) error {
 			return err
 		}
 		if len(numbers) > 0 {
-			p.rows.Add(" OR asn IN (SELECT unnest(?::UINTEGER[]))", "["+strings.Join(numbers, ",")+"]")
+			p.others.Add(" OR asn IN (SELECT unnest(?::UINTEGER[]))", "["+strings.Join(numbers, ",")+"]")
 		}
 	}
-	p.rows.Add(")")
+	p.exclusions.Add(")")
+	p.others.Add(")")
 	return nil
 }
 
@@ -201,11 +250,12 @@ func relabelledNetworks(ctx context.Context, db database, rules *judge.Rules) ([
 
 // listUnjudgedDays tells reports which days may change. Only a pass writes that table, so it needn't block the writer.
 func (s *Store) listUnjudgedDays(ctx context.Context, rows report.Statement) error {
-	return s.inTransaction(ctx, func(conn *sql.Conn) error {
+	insert := func(conn *sql.Conn) error {
 		_, err := conn.ExecContext(ctx, `INSERT INTO unjudged_days
 			SELECT time::DATE, owner, package_id, pixel_id FROM events_all WHERE `+rows.Text+` EXCEPT FROM unjudged_days`, rows.Args...)
 		return err
-	})
+	}
+	return s.Heavy(ctx, func() error { return s.inTransaction(ctx, insert) })
 }
 
 // finishPass removes the scopes that the pass has completed.

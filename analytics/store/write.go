@@ -163,7 +163,7 @@ type write struct {
 	rows       []*Row
 	imports    []lookup.Record
 	twins      []Row           // to remove, instead of messages
-	stale      *staleRows      // to judge again, instead of messages
+	stale      correction      // of stored rows, instead of messages
 	added      map[pullKey]int // new rows by chain
 	changed    []storedRow     // stored rows whose counted has changed
 	touched    map[int64]bool  // days (since 1970) whose rows change
@@ -218,7 +218,7 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 	}
 	touched := map[pullKey]*span{}
 	if w.stale != nil {
-		if err := w.judgeStale(ctx, tx, touched); err != nil {
+		if err := w.stale(w, tx, touched); err != nil {
 			return fmt.Errorf("judge again: %w", err)
 		}
 	} else if err := w.judgeNew(ctx, tx, touched); err != nil {

@@ -1,0 +1,138 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"maps"
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// Exclusions are applied in SQL, for one owner at a time: rows of the table are updated, and files are copied
+// (exclude_files.go).
+//
+// All statements use the rules and names with which the pass began. If these change meanwhile, the rows for which that makes
+// a difference are in scopes that wait for the next pass.
+
+// conditionMemory is the memory that a thread must have for each of [judge.Rules.Conditions], because DuckDB gives every
+// part of an expression a buffer. The rows of an owner with more conditions are judged in Go.
+const conditionMemory = 1 << 20
+
+// verdict is what an owner's exclusions mean for the rows of a pass.
+type verdict struct {
+	rows    report.Statement // the condition for those of the owner
+	value   report.Statement // of the column exclusion
+	inPlace report.Statement // that for rows that need only this value
+	pulls   report.Statement // that for rows that also join or leave a chain of pulls, so that other requests count
+}
+
+// verdictOn returns a verdict that is right for the rows stored so far: a later one may have a new spelling of an
+// excluded company. The caller holds mu.
+func (s *Store) verdictOn(p *pass, owner string) verdict {
+	owned, args := p.names.Owned(owner, report.RowSubject)
+	rows := compose("%s%s", p.exclusions, report.Statement{Text: owned, Args: args})
+	value := p.rules.Exclusion(owner, s.companies.spellings())
+
+	const isUndone = " IS NOT DISTINCT FROM '" + event.ByImport + "'"
+	changesChain := compose(isPullUnlessUndone+" AND (exclusion"+isUndone+") <> (%s"+isUndone+")", value)
+	return verdict{
+		rows:    rows,
+		value:   value,
+		inPlace: compose("%s AND exclusion IS DISTINCT FROM %s AND NOT (%s)", rows, value, changesChain),
+		pulls:   compose("%s AND %s", rows, changesChain),
+	}
+}
+
+// findOwners returns today's owners of the rows whose exclusion a pass may change.
+func (s *Store) findOwners(ctx context.Context, p *pass) ([]string, error) {
+	owners := map[string]bool{}
+	add := func(rows *sql.Rows) error {
+		var recorded report.Subject
+		var excluded bool
+		if err := rows.Scan(field(&recorded.Owner), field(&recorded.PackageID), field(&recorded.PixelID), &excluded); err != nil {
+			return err
+		}
+
+		owner := p.names.Owner(recorded)
+		if excluded || p.rules.Conditions(owner) > 0 {
+			owners[owner] = true
+		}
+		return nil
+	}
+
+	subjects := compose("SELECT DISTINCT owner, package_id, pixel_id, exclusion IS NOT NULL FROM events_all WHERE %s", p.exclusions)
+	err := s.scan(ctx, func(conn *sql.Conn) error { return each(ctx, conn, subjects.Text, add, subjects.Args...) })
+	return slices.Sorted(maps.Keys(owners)), err
+}
+
+// exclude applies an owner's exclusions to the rows of a pass.
+func (s *Store) exclude(ctx context.Context, p *pass, owner string) error {
+	s.mu.Lock()
+	v := s.verdictOn(p, owner)
+	s.mu.Unlock()
+
+	if p.rules.Conditions(owner)*conditionMemory > s.threadMemory() {
+		return s.rewrite(ctx, p, v.rows)
+	}
+	if err := s.rewrite(ctx, p, v.pulls); err != nil {
+		return err
+	}
+
+	parts, err := s.findSlices(ctx, v.inPlace)
+	if err != nil {
+		return err
+	}
+	sameFile := func(a, b slice) bool { return a.file != "" && a.file == b.file }
+	for _, part := range slices.CompactFunc(parts, sameFile) {
+		if part.file == "" {
+			err = s.excludeInTable(ctx, p, part, owner)
+		} else {
+			err = s.excludeInFile(ctx, p, part.file, v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// excludeInTable updates a slice of the table. As a transaction of the writer, it can't conflict with other changes of its rows.
+func (s *Store) excludeInTable(ctx context.Context, p *pass, part slice, owner string) error {
+	return s.correct(ctx, p, func(w *write, tx *sql.Tx, _ map[pullKey]*span) error {
+		v := s.verdictOn(p, owner)
+		days, err := countByDay(ctx, tx, s.rowsOf(part, v.inPlace))
+		if err != nil {
+			return err
+		}
+		w.noteCorrected(days)
+
+		update := compose("UPDATE events_raw SET exclusion = %s WHERE %s AND %s", v.value, report.Statement{Text: part.inTable()}, v.inPlace)
+		_, err = tx.ExecContext(ctx, update.Text, update.Args...)
+		return err
+	})
+}
+
+// countByDay returns the number of rows for each day since 1970. from is what follows FROM.
+func countByDay(ctx context.Context, db database, from report.Statement) (map[int64]int, error) {
+	days := map[int64]int{}
+	err := each(ctx, db, "SELECT (time::DATE - DATE '1970-01-01')::BIGINT, count(*) FROM "+from.Text+" GROUP BY 1", func(rows *sql.Rows) error {
+		var day int64
+		var n int
+		err := rows.Scan(&day, &n)
+		days[day] = n
+		return err
+	}, from.Args...)
+	return days, err
+}
+
+// noteCorrected makes the write give days new totals. An expired day keeps its totals, although a file may still have its rows.
+func (w *write) noteCorrected(days map[int64]int) {
+	for day, rows := range days {
+		if !w.archive.expired.contains(day * microDay) {
+			w.touched[day] = true
+			w.result.Corrected += rows
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"maps"
+
+	"github.com/tallygate/tallygate/analytics/report"
+)
+
+// A file with wrong exclusions is replaced by a copy, in the steps of a move (archive.go). The copy has every row at its
+// old position, also those in archive_gone. So writes may take rows out of the file meanwhile. It also keeps the
+// file's age, so that exclusions don't postpone the rewrite that removes erased values.
+
+var errNoRoomForCopies = errors.New("the disk is almost full; free some space, or wait an hour until replaced archive files are deleted")
+
+// excludeInFile replaces a file by a corrected copy. Writes wait only while the copy is recorded.
+func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdict) error {
+	old, recorded := s.archive.Load().files[path]
+	if !recorded {
+		return errReloaded
+	}
+	if s.diskIsNearlyFull() && s.retiredBytes() >= s.opts.MinFree/4 {
+		return errNoRoomForCopies
+	}
+	s.maintain(ctx) // no checkpoint is possible while a file is being written
+
+	var days map[int64]int
+	var corrected file
+	err := s.scan(ctx, func(conn *sql.Conn) (err error) {
+		days, err = countByDay(ctx, conn, s.rowsOf(slice{file: path, to: old.rows}, v.inPlace))
+		if err != nil {
+			return err
+		}
+		corrected, err = s.writeFile(ctx, conn, old, s.correctedRows(old, v))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	err = s.correct(ctx, p, func(w *write, tx *sql.Tx, _ map[pullKey]*span) error {
+		w.noteCorrected(days)
+		return w.replaceFile(ctx, tx, old, corrected)
+	})
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err != nil {
+		s.retireLater([]file{old, corrected}) // the commit may have succeeded. The recorded one stays
+		return err
+	}
+	s.retireLater([]file{old})
+	s.unmarkDeletable(corrected)
+	return nil
+}
+
+// correctedRows returns a subquery for all rows of a file in their order. Conditions may become joins, which lose that
+// order. So the new column is computed and sorted alone, and the others only pass through.
+func (s *Store) correctedRows(f file, v verdict) report.Statement {
+	rows := report.Statement{Text: s.numberedRows(f)}
+	column := compose("SELECT CASE WHEN %s THEN %s ELSE exclusion END AS corrected FROM %s ORDER BY row", v.inPlace, v.value, rows)
+	return compose("(SELECT * REPLACE (corrected AS exclusion) FROM %s POSITIONAL JOIN (%s))", rows, column)
+}
+
+// replaceFile records a copy with the same rows in the place of a file.
+func (w *write) replaceFile(ctx context.Context, tx *sql.Tx, old, corrected file) error {
+	if err := w.store.markDeletable(old); err != nil { // for a crash right after the commit
+		return err
+	}
+
+	_, err := tx.ExecContext(ctx, `UPDATE archive_files SET file = ?, bytes = ?, version = ? WHERE file = ?`,
+		corrected.path, corrected.bytes, corrected.version, old.path)
+	if err != nil {
+		return err
+	}
+	if _, err := tx.ExecContext(ctx, `UPDATE archive_gone SET file = ? WHERE file = ?`, corrected.path, old.path); err != nil {
+		return err
+	}
+
+	next := &archive{files: maps.Clone(w.archive.files), gone: maps.Clone(w.archive.gone), expired: w.archive.expired}
+	next.files[corrected.path] = corrected
+	if next.gone[old.path] {
+		next.gone[corrected.path] = true
+	}
+	delete(next.files, old.path)
+	delete(next.gone, old.path)
+	w.archive = next
+	return w.store.makeViews(ctx, tx, next)
+}
+
+// retiredBytes returns the size of the replaced files that still exist. Each exclusion may add a copy of all files.
+func (s *Store) retiredBytes() (size int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.retired {
+		size += fileSize(s.fileName(r.path))
+	}
+	return size
+}

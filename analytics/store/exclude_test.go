@@ -1,0 +1,162 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+var longAgo = time.Date(2025, 3, 10, 12, 0, 0, 0, time.UTC)
+
+// openWithFile returns a store whose file has a download of each version, which is also its unique ID.
+func openWithFile(t *testing.T, o Options, versions ...string) (*Store, testCatalog) {
+	var events []*event.Event
+	for i, version := range versions {
+		e := downloadOf(version, longAgo.Add(time.Duration(i)*time.Second))
+		e.UniqueID = version
+		events = append(events, e)
+	}
+
+	s := open(t, o)
+	mustWrite(t, s, message(1, events...))
+	repeat(t, s.Archive, time.Now().Add(time.Hour))
+	return s, newCatalog(t)
+}
+
+func (c testCatalog) applyTo(t *testing.T, s *Store, ops ...catalog.Op) {
+	t.Helper()
+	c.must(ops...)
+	c.tell(s)
+	rejudge(t, s)
+}
+
+const exclusionsInFiles = `SELECT version, exclusion FROM events_archived ORDER BY time`
+
+func TestExcludedRowsStayInFiles(t *testing.T) {
+	s, c := openWithFile(t, Options{}, "1.0", "spam")
+	c.applyTo(t, s, excluding("version=spam"))
+	expectRows(t, s, exclusionsInFiles, "1.0,NULL; spam,query")
+
+	files := s.Archived()
+	c.applyTo(t, s, excluding("version!=1.0"))
+	if !slices.Equal(files, s.Archived()) || !files[0].Current {
+		t.Errorf("an exclusion that changes no row has turned %+v into %+v", files, s.Archived())
+	}
+}
+
+func TestCorrectedFilesKeepPositionsAndAge(t *testing.T) {
+	versions := make([]string, 9000) // several row groups
+	for i := range versions {
+		versions[i] = fmt.Sprint(i)
+	}
+	s, c := openWithFile(t, Options{Threads: 4, ArchiveRows: 10_000}, versions...)
+	const others = `SELECT sum(hash(e)) FROM (SELECT * EXCLUDE (file, exclusion) FROM events_archived WHERE version <> '7000') e`
+	const age = `SELECT created FROM archive_files`
+	rows, created := query(t, s, others), query(t, s, age)
+
+	s.opts.Fault = once("archive written", func() error {
+		replacement := downloadOf("new", time.Now())
+		replacement.UniqueID = "7000"
+		mustWrite(t, s, message(2, replacement))
+		return nil
+	})
+	c.applyTo(t, s, excluding("version=1&version=2&version=3000&version=5000&version=7000&version=8999"))
+
+	expectRows(t, s, `SELECT version FROM events_all WHERE exclusion IS NOT NULL ORDER BY time`, "1; 2; 3000; 5000; 8999")
+	expectRows(t, s, others, rows)
+	expectRows(t, s, age, created)
+}
+
+func TestCorrectionOfAFileSurvivesFailuresAndCrashes(t *testing.T) {
+	for _, step := range []string{"archiving", "archive written", "written", "committed"} {
+		t.Run(step, func(t *testing.T) {
+			failed, c := openWithFile(t, Options{}, "1.0", "spam")
+			crashed := t.TempDir()
+			failed.opts.Fault = once(step, func() error { return errors.Join(os.CopyFS(crashed, os.DirFS(failed.opts.Dir)), fail()) })
+			c.must(excluding("version=spam"))
+			c.tell(failed)
+			if _, err := failed.Rejudge(t.Context()); err == nil {
+				t.Fatal("the pass wasn't interrupted")
+			}
+
+			for _, s := range []*Store{failed, open(t, Options{Dir: crashed})} {
+				s.retire(time.Now().Add(2 * archiveGrace))
+				c.tell(s)
+				rejudge(t, s)
+				s.retire(time.Now().Add(2 * archiveGrace))
+
+				expectRows(t, s, exclusionsInFiles, "1.0,NULL; spam,query")
+				aside, _ := filepath.Glob(s.ArchiveDir() + ".unrecorded-*")
+				if files := append(filesIn(t, s), aside...); len(files) != 1 {
+					t.Errorf("got the files %v, want one", files)
+				}
+			}
+		})
+	}
+}
+
+func TestReadersKeepTheirRowsDuringAnExclusion(t *testing.T) {
+	s, c := openWithFile(t, Options{}, "spam")
+	mustWrite(t, s, message(2, downloadOf("spam", time.Now())))
+	reader, err := begin(t.Context(), s.instance(), "BEGIN")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c.applyTo(t, s, excluding("version=spam"))
+	const included = `SELECT count(*) FROM events_all WHERE exclusion IS NULL`
+	if n, err := column[int](t.Context(), reader, included); err != nil || n[0] != 2 {
+		t.Errorf("the earlier reader has %v rows, %v, want 2", n, err)
+	}
+
+	discard(t.Context(), reader)
+	mustExec(t, s, "CHECKPOINT")
+	expectRows(t, s, included, "0")
+}
+
+func TestManyExclusionsNeedLittleMemory(t *testing.T) {
+	for others, inFile := range map[int]string{31: "1.0,NULL; spam,query", catalog.MaxExclusions - 1: "1.0,NULL"} {
+		t.Run(fmt.Sprint(others), func(t *testing.T) {
+			s, c := openWithFile(t, Options{MemoryLimit: 128 << 20}, "1.0", "spam")
+			mustWrite(t, s, message(2, downloadOf("spam", time.Now())))
+			for i := range others {
+				c.must(excluding(fmt.Sprintf("company=Firm%d&arch=a&arch=b&arch=c&arch=d&arch=e&arch=f", i)))
+			}
+
+			c.applyTo(t, s, excluding("version=spam"))
+			expectRows(t, s, `SELECT version FROM events WHERE counted`, "1.0")
+			expectRows(t, s, exclusionsInFiles, inFile)
+		})
+	}
+}
+
+func TestTextsThatNoRowCanHaveExcludeNothing(t *testing.T) {
+	s, c := openWithFile(t, Options{}, "1.0", "spam")
+	c.applyTo(t, s, excluding("version=%FF"), excluding("version=1.0%00"), excluding("version=spam&variable:%FF="))
+	expectRows(t, s, exclusionsInFiles, "1.0,NULL; spam,query")
+}
+
+func TestExclusionsWaitWhileReplacedFilesFillTheDisk(t *testing.T) {
+	s, c := openWithFile(t, Options{MinFree: 4 << 40}, "1.0", "spam")
+	c.applyTo(t, s, excluding("version=spam"))
+	if err := os.Truncate(s.fileName(s.retired[0].path), s.opts.MinFree/4); err != nil || !s.diskIsNearlyFull() {
+		t.Skip("needs sparse files, and less than 8 TiB of free space")
+	}
+
+	c.must(deleting(catalog.KindExclusion, "version=spam"))
+	c.tell(s)
+	if _, err := s.Rejudge(t.Context()); !errors.Is(err, errNoRoomForCopies) {
+		t.Fatalf("got %v, want %v", err, errNoRoomForCopies)
+	}
+
+	s.retire(time.Now().Add(2 * archiveGrace))
+	rejudge(t, s)
+	expectRows(t, s, exclusionsInFiles, "1.0,NULL; spam,NULL")
+}

@@ -1,0 +1,75 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+)
+
+// slice is a part of the stored rows that one transaction judges.
+type slice struct {
+	file     string // "": the table
+	from, to int64  // [from, to): times in microseconds or, in a file, numbers of rows
+	rows     int64  // that the pass selects
+
+	// An hour of the table with too many rows is divided by a hash.
+	part, parts int64
+}
+
+// findSlices divides the selected rows into slices of about [Options.JudgeRows]. Those of the table come first, so that
+// the rows that leave their files aren't read twice.
+func (s *Store) findSlices(ctx context.Context, selected report.Statement) (list []slice, err error) {
+	limit := s.opts.JudgeRows
+	var counts report.Statement
+	counts.Add(fmt.Sprintf(`SELECT '' AS file, epoch_us(date_trunc('hour', time)) AS first, first + %d, count(*) FROM events_raw WHERE %s GROUP BY first`,
+		time.Hour.Microseconds(), selected.Text), selected.Args...)
+	counts.Add(fmt.Sprintf(` UNION ALL SELECT file, row - row %% %[1]d AS first, first + %[1]d, count(*) FROM events_archived WHERE %s GROUP BY file, first
+		ORDER BY file, first`, max(1, limit/4), selected.Text), selected.Args...)
+
+	add := func(rows *sql.Rows) error {
+		var next slice
+		if err := rows.Scan(&next.file, &next.from, &next.to, &next.rows); err != nil {
+			return err
+		}
+
+		if n := len(list); n > 0 && list[n-1].file == next.file && list[n-1].rows+next.rows <= limit {
+			list[n-1].to, list[n-1].rows = next.to, list[n-1].rows+next.rows
+			return nil
+		}
+		next.parts = (next.rows + limit - 1) / limit
+		for next.part = range next.parts {
+			list = append(list, next)
+		}
+		return nil
+	}
+	err = s.scan(ctx, func(conn *sql.Conn) error { return each(ctx, conn, counts.Text, add, counts.Args...) })
+	return list, err
+}
+
+// inTable returns the condition for a slice of the table.
+func (sl slice) inTable() string {
+	return fmt.Sprintf("time >= %s AND time < %s AND hash(incarnation, sequence, position) %% %d = %d",
+		timestamp(sl.from), timestamp(sl.to), sl.parts, sl.part)
+}
+
+// numberedRows returns a subquery for all rows of a file, with their position as row. It reads the file directly, because
+// the views would compare it with all of archive_gone.
+func (s *Store) numberedRows(f file) string {
+	return "(SELECT file_row_number AS row, " + fromFile(f.version) + " FROM " + parquetFile(s.fileName(f.path)) + ")"
+}
+
+// rowsOf returns what follows FROM to read the selected rows of a slice.
+func (s *Store) rowsOf(sl slice, selected report.Statement) (from report.Statement) {
+	if sl.file == "" {
+		from.Add("events_raw WHERE " + sl.inTable())
+	} else {
+		within := fmt.Sprintf("row >= %d AND row < %d", sl.from, sl.to)
+		from.Add(s.numberedRows(s.archive.Load().files[sl.file]) + " WHERE " + within)
+		from.Add(" AND row NOT IN (SELECT row FROM archive_gone WHERE file = " + literal(sl.file) + " AND " + within + ")")
+	}
+	from.Add(" AND "+selected.Text, selected.Args...)
+	return from
+}
