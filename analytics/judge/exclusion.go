@@ -60,9 +60,17 @@ func (r *Rules) exclude(e *event.Event, owner string) {
 
 // Exclusion is [Rules.exclude] in SQL: it returns the expression for the column exclusion of an owner's stored rows.
 func (r *Rules) Exclusion(owner string, spellings report.Spellings) report.Statement {
-	var value report.Statement
+	return r.firstMatch(owner, spellings, event.ByImport, event.ByQuery)
+}
+
+// ExclusionByImport is [Rules.Exclusion] with only the undone imports.
+func (r *Rules) ExclusionByImport(owner string) report.Statement {
+	return r.firstMatch(owner, nil, event.ByImport) // they have no filters
+}
+
+func (r *Rules) firstMatch(owner string, spellings report.Spellings, kinds ...string) (value report.Statement) {
 	value.Add("CASE WHEN exclusion = '" + event.ByCIDR + "' THEN exclusion")
-	for _, kind := range []string{event.ByImport, event.ByQuery} {
+	for _, kind := range kinds {
 		for _, x := range r.exclusions[owner] {
 			if x.kind == kind {
 				matches := x.events.Matches(spellings)

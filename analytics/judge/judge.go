@@ -50,7 +50,11 @@ func New(view *catalog.View) *Rules {
 			r.versions[org.Name] = names
 		}
 	}
-	for _, x := range view.ExclusionsInForce("") {
+
+	// SQL stops at the first exclusion that matches, and stored rows are mostly judged because of the newest.
+	exclusions := view.ExclusionsInForce("")
+	slices.SortStableFunc(exclusions, func(a, b *catalog.Exclusion) int { return cmp.Compare(b.Version, a.Version) })
+	for _, x := range exclusions {
 		r.addExclusion(x)
 	}
 	return r

@@ -22,10 +22,16 @@ const conditionMemory = 1 << 20
 
 // verdict is what an owner's exclusions mean for the rows of a pass.
 type verdict struct {
+	value report.Statement // of the column exclusion
+
 	rows    report.Statement // the condition for those of the owner
-	value   report.Statement // of the column exclusion
-	inPlace report.Statement // that for rows that need only this value
-	pulls   report.Statement // that for rows that also join or leave a chain of pulls, so that other requests count
+	pulls   report.Statement // for those of them that join or leave a chain of pulls, so that other requests count
+	inPlace report.Statement // for the others
+}
+
+// outdated returns the condition for the rows that SQL changes.
+func (v verdict) outdated() report.Statement {
+	return compose("%s AND exclusion IS DISTINCT FROM %s", v.inPlace, v.value)
 }
 
 // verdictOn returns a verdict that is right for the rows stored so far: a later one may have a new spelling of an
@@ -33,15 +39,14 @@ type verdict struct {
 func (s *Store) verdictOn(p *pass, owner string) verdict {
 	owned, args := p.names.Owned(owner, report.RowSubject)
 	rows := compose("%s%s", p.exclusions, report.Statement{Text: owned, Args: args})
-	value := p.rules.Exclusion(owner, s.companies.spellings())
 
 	const isUndone = " IS NOT DISTINCT FROM '" + event.ByImport + "'"
-	changesChain := compose(isPullUnlessUndone+" AND (exclusion"+isUndone+") <> (%s"+isUndone+")", value)
+	changesChain := compose(isPullUnlessUndone+" AND (exclusion"+isUndone+") <> (%s"+isUndone+")", p.rules.ExclusionByImport(owner))
 	return verdict{
+		value:   p.rules.Exclusion(owner, s.companies.spellings()),
 		rows:    rows,
-		value:   value,
-		inPlace: compose("%s AND exclusion IS DISTINCT FROM %s AND NOT (%s)", rows, value, changesChain),
 		pulls:   compose("%s AND %s", rows, changesChain),
+		inPlace: compose("%s AND NOT (%s)", rows, changesChain),
 	}
 }
 
@@ -80,7 +85,7 @@ func (s *Store) exclude(ctx context.Context, p *pass, owner string) error {
 		return err
 	}
 
-	parts, err := s.findSlices(ctx, v.inPlace)
+	parts, err := s.findSlices(ctx, v.outdated())
 	if err != nil {
 		return err
 	}
@@ -102,13 +107,13 @@ func (s *Store) exclude(ctx context.Context, p *pass, owner string) error {
 func (s *Store) excludeInTable(ctx context.Context, p *pass, part slice, owner string) error {
 	return s.correct(ctx, p, func(w *write, tx *sql.Tx, _ map[pullKey]*span) error {
 		v := s.verdictOn(p, owner)
-		days, err := countByDay(ctx, tx, s.rowsOf(part, v.inPlace))
+		days, err := countByDay(ctx, tx, s.rowsOf(part, v.outdated()))
 		if err != nil {
 			return err
 		}
 		w.noteCorrected(days)
 
-		update := compose("UPDATE events_raw SET exclusion = %s WHERE %s AND %s", v.value, report.Statement{Text: part.inTable()}, v.inPlace)
+		update := compose("UPDATE events_raw SET exclusion = %s WHERE %s AND %s", v.value, report.Statement{Text: part.inTable()}, v.outdated())
 		_, err = tx.ExecContext(ctx, update.Text, update.Args...)
 		return err
 	})

@@ -29,7 +29,7 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 	var days map[int64]int
 	var corrected file
 	err := s.scan(ctx, func(conn *sql.Conn) (err error) {
-		days, err = countByDay(ctx, conn, s.rowsOf(slice{file: path, to: old.rows}, v.inPlace))
+		days, err = countByDay(ctx, conn, s.rowsOf(slice{file: path, to: old.rows}, v.outdated()))
 		if err != nil {
 			return err
 		}
