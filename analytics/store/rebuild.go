@@ -190,4 +190,5 @@ var derivedFromRows = []string{
 	`DROP TABLE unique_ids`,
 	`DELETE FROM company_names`, // only an empty table is filled from the files, too
 	`INSERT INTO unjudged VALUES (` + literal(encodeScope(judge.Judged)) + `)`, // the files are from different moments
+	`INSERT INTO unjudged VALUES (` + literal(encodeScope(judge.Excluded)) + `)`,
 }
