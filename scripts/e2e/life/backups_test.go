@@ -1,8 +1,13 @@
 package life
 
 import (
+	"context"
 	"os"
 	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 // backup is a backup file, or a copy of an archive.
@@ -66,12 +71,32 @@ func (w *world) archive() bool {
 		n.archive = w.newPath("archive")
 		w.must(os.Mkdir(n.archive, 0o700))
 	}
+	w.letMonthsMove(n)
 	w.restart(n)
 	w.awaitStatus(n, "to update its archive", func(s status) bool { return !s.Recording.Store.Bucket.Updated.IsZero() })
 
 	b := backup{path: w.copyArchive(n.archive), unlock: []string{"--passphrase-file", w.passphrase}, isArchive: true, model: w.model.clone()}
 	w.archives = append(w.archives, b)
 	return true
+}
+
+// letMonthsMove gives a node the chance to move old months to files, which it does after its start. It may
+// not, because a correction of a month postpones that by ten minutes.
+func (w *world) letMonthsMove(n *node) {
+	old := w.model.eventsWhere(func(e event) bool { return e.day == dayInFiles })
+	if len(old) == 0 {
+		return
+	}
+
+	w.restart(n)
+	ctx, cancel := context.WithTimeout(w.t.Context(), 8*time.Second)
+	defer cancel()
+
+	month := "month=" + w.date(dayInFiles)[:len("2006-01")]
+	err := loop.Until(ctx, 50*time.Millisecond, func() bool { return strings.Contains(n.Log(), month) })
+	if err == nil {
+		w.t.Logf("%s has moved a month to files", n.name)
+	}
 }
 
 func (w *world) copyArchive(from string) string {

@@ -10,6 +10,9 @@ import (
 const (
 	retentionDays = 400
 
+	// dayInFiles is in a month that nodes move to files.
+	dayInFiles = 150
+
 	// firstOldDay is beyond the retention. Its events stay until a day after its totals were computed.
 	firstOldDay = 500
 )

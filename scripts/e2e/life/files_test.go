@@ -35,7 +35,7 @@ func (w *world) newFile(format string, packages ...pkg) *file {
 // grow appends lines: of recent days, of a month that moves to Parquet files, and of days beyond the retention.
 func (w *world) grow(f *file, lines int) {
 	for range lines {
-		w.appendLine(f, oneOf(w, 2, 2, 3, 3, 150, 150, firstOldDay, w.oldDay))
+		w.appendLine(f, oneOf(w, 2, 2, 3, 3, dayInFiles, dayInFiles, firstOldDay, w.oldDay))
 	}
 }
 
