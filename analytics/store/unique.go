@@ -148,7 +148,7 @@ func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*R
 	}
 	err = each(ctx, tx, `SELECT u.owner, u.package_id, u.pixel_id, u.unique_id, coalesce(e.id, '00000000-0000-0000-0000-000000000000'),
 			coalesce(e.imported, ''), epoch_us(e.time), e.stream, e.incarnation, e.sequence, e.position,
-			e.origin_id, (`+isPull+`)
+			e.origin_id, coalesce(`+isPull+`, false)
 		FROM events_all e JOIN wanted_unique u ON `+comparableIDOfRow+` = u.unique_id
 			AND coalesce(e.package_id, '') = u.package_id AND coalesce(e.pixel_id, '') = u.pixel_id
 			AND (e.package_id IS NOT NULL OR e.pixel_id IS NOT NULL OR coalesce(e.owner, '') = u.owner)

@@ -15,7 +15,7 @@ import (
 
 // loggedLine returns an event as the import of a log makes it, for the nth time.
 func loggedLine(uniqueID string, at time.Time, n byte) *event.Event {
-	return &event.Event{ID: [16]byte{6: 0x80, 15: n}, Time: at, Owner: "acme", PackageID: "p", UniqueID: uniqueID, ImportID: "log"}
+	return &event.Event{ID: [16]byte{6: 0x80, 15: n}, Time: at, Owner: "acme", PackageID: "p", UniqueID: uniqueID, ImportID: "log", Countable: true, SourceID: [16]byte{1}}
 }
 
 func TestALoggedLineIsFoundWhicheverWayItsIDComes(t *testing.T) {
