@@ -253,7 +253,9 @@ func (w *walker) walk(node any) error {
 
 // node checks one node. It returns in skip the name of a child that it has already checked.
 func (w *walker) node(n map[string]any) (skip string, err error) {
-	if n["id"] == "VARIANT" { // a type: JSON becomes one by recursion, as with functions that aren't listed
+	// The tree has a type by its ID or by its name, depending on the store's storage_compatibility_version.
+	isVariant := n["id"] == "VARIANT" || strings.EqualFold(str(n["type_name"]), "variant")
+	if isVariant { // JSON becomes one by recursion, as with functions that aren't listed
 		return "", refuse("the type VARIANT is not allowed")
 	}
 	class, hasClass := n["class"].(string)
