@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -32,4 +33,14 @@ func TestATextIsStoredAlikeAsAConstantAndAsAValue(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAnErasureThatCutsACharacterLeavesAValidText(t *testing.T) {
+	s := open(t, Options{})
+	e := downloadOf("1.0", time.Now())
+	e.Page, e.Variables = "Street Café", []event.Variable{{Name: "place", Value: "Street%20Caf%C3"}}
+	mustWrite(t, s, message(1, e))
+
+	newCatalog(t).applyTo(t, s, catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: e.PackageID, Variable: "place"}})
+	expectRows(t, s, "SELECT page FROM events", "{place}\uFFFD")
 }

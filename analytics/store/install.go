@@ -73,8 +73,14 @@ func useRestoredFiles(dir string) error {
 // recoverInstall completes or undoes an interrupted [Install]. a has the files that the database records.
 func (s *Store) recoverInstall(a *archive) error {
 	restored := filepath.Join(s.opts.Dir, restoredFolder)
-	if _, err := os.Stat(restored); errors.Is(err, fs.ErrNotExist) {
+	entries, err := os.ReadDir(restored)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil
+	case err != nil:
+		return err
+	case len(entries) == 0 && len(a.files) == 0: // the previous files may have erased values
+		return useRestoredFiles(s.opts.Dir)
 	}
 
 	for path := range a.files {

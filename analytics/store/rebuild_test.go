@@ -350,3 +350,20 @@ func TestInterruptedInstallLeavesOneOfTheStoresWhole(t *testing.T) {
 	succeed(t, os.RemoveAll(previous.ArchiveDir()))
 	expectRestored(t, crash(), "1 2 3 4 5 6", "Mar Apr May")
 }
+
+func TestInterruptedInstallOfAStoreWithoutFilesDeletesThePreviousOnes(t *testing.T) {
+	previous, _ := openWithFile(t, Options{}, "1.0")
+	restored := open(t, Options{})
+	mustClose(t, previous)
+	mustClose(t, restored)
+
+	to := previous.opts.Dir
+	succeed(t, bringRestoredFiles(restored.opts.Dir, to))
+	succeed(t, renameDatabase(restored.Path(), to))
+	open(t, Options{Dir: to})
+
+	left, err := filepath.Glob(filepath.Join(to, archiveFolder+"*", "*"))
+	if err != nil || len(left) > 0 {
+		t.Errorf("got %v and the error %v, want no files", left, err)
+	}
+}

@@ -157,8 +157,17 @@ func (s *Store) replaceScopes(ctx context.Context, came, went []string) error {
 
 // judgeRow judges a row by the rules in use. Without any, the row keeps the judgement that it has.
 func (j *judging) judgeRow(r *Row) {
-	if j.rules != nil {
-		r.recorded = j.rules.Judge(r.Event, j.names.Owner(r.subject()), r.recorded)
+	if j.rules == nil {
+		return
+	}
+
+	variables := len(r.Variables)
+	r.recorded = j.rules.Judge(r.Event, j.names.Owner(r.subject()), r.recorded)
+
+	// The catalog's texts aren't clean, and an erased value may end within a character of another text.
+	hasNewTexts := r.recorded != "" || len(r.Variables) != variables
+	if hasNewTexts {
+		r.ReplaceTexts(clean)
 	}
 }
 
