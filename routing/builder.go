@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"net/netip"
-	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -56,7 +55,7 @@ func (b *Builder) Build(e *event.Event, o *collect.Object, in Entrance) (dropped
 	dropped = b.Describe(e, o, in)
 
 	src := in.sourceOf(o)
-	others := source.Claimed([]netip.Addr{o.RemoteAddress, in.Sender.Addr}, o.Headers)
+	others := append([]netip.Addr{o.RemoteAddress, in.Sender.Addr}, source.Claimed(o.Headers, src.Addr)...)
 	b.Protect(e, in.Package, privacy.Client{Source: src, Others: others})
 	b.foldParts(e, o.Headers, in.Counts)
 	e.Sender = useragent.Sender(e)
@@ -153,9 +152,11 @@ func (b *Builder) Protect(e *event.Event, p *catalog.Package, client privacy.Cli
 	settings := telemetry.Settings(e, p)
 	client.Installation = telemetry.Installation(e, settings)
 
-	// The last field of a log may be a version, and not the header that it is taken for.
-	isVersion := func(hop netip.Addr) bool { return hop.String() == e.Version }
-	client.Others = append(slices.DeleteFunc(source.Claimed(nil, client.Header), isVersion), client.Others...)
+	for _, hop := range source.Claimed(client.Header, client.Addr) {
+		if hop.String() != e.Version { // the last field of a log may be a version, and not the header that it is taken for
+			client.Others = append(client.Others, hop)
+		}
+	}
 
 	b.enricher.Enrich(e, client.Source)
 	privacy.Apply(e, settings, client)

@@ -53,8 +53,10 @@ func (s *Resolver) firstUntrusted(peer netip.Addr, addrs []netip.Addr) (client n
 
 // forwardedFor parses X-Forwarded-For, nearest hop first. Elements that aren't addresses are
 // invalid Addrs.
-func forwardedFor(values []string) []netip.Addr {
-	var addrs []netip.Addr
+func forwardedFor(values []string) []netip.Addr { return appendHops(nil, values) }
+
+// appendHops is [forwardedFor] with the caller's memory.
+func appendHops(addrs []netip.Addr, values []string) []netip.Addr {
 	for i := len(values) - 1; i >= 0; i-- {
 		rest := values[i]
 		for more := true; more && len(addrs) < maxHops; {
@@ -218,17 +220,27 @@ func CutValue(s, others string) (value, rest string, ok bool) {
 	return "", "", false
 }
 
-// Claimed appends the addresses that the headers of proxies name, whoever has written them. Some may be invalid.
-func Claimed(list []netip.Addr, h http.Header) []netip.Addr {
-	for _, name := range [...]string{"X-Forwarded-For", "X-Real-Ip", "Cf-Connecting-Ip", "True-Client-Ip"} {
-		list = append(list, forwardedFor(h[name])...)
+// Claimed returns the addresses besides a known one that the headers of proxies name, whoever has written them.
+func Claimed(h http.Header, known netip.Addr) (others []netip.Addr) {
+	add := func(addr netip.Addr) {
+		if addr.IsValid() && addr != known && len(others) < maxHops {
+			others = append(others, addr)
+		}
 	}
 
-	elements, _ := ParseForwarded(h["Forwarded"]) // a malformed header names nobody
-	for _, e := range elements {
-		list = append(list, e.For)
+	for _, name := range [...]string{"X-Forwarded-For", "X-Real-Ip", "Cf-Connecting-Ip", "True-Client-Ip"} {
+		for _, addr := range appendHops(make([]netip.Addr, 0, 4), h[name]) {
+			add(addr)
+		}
 	}
-	return list
+
+	if values := h["Forwarded"]; len(values) > 0 {
+		elements, _ := ParseForwarded(values) // a malformed header names nobody
+		for _, e := range elements {
+			add(e.For)
+		}
+	}
+	return others
 }
 
 // Address parses an address as proxies and databases write it: alone, with a port, or as a network. It may be invalid.
