@@ -227,7 +227,12 @@ func (s *Store) Verify(ctx context.Context, path string, expected status.Content
 	if _, err := db.ExecContext(ctx, `UPDATE rolled_days SET built = $1`, time.Now().UTC()); err != nil {
 		return nil, err
 	}
-	return positions(ctx, db)
+
+	stored, err := positions(ctx, db)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
+	}
+	return stored, nil
 }
 
 // Position is the last stored sequence of one incarnation of a node's stream.
