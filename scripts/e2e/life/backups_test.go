@@ -1,13 +1,10 @@
 package life
 
 import (
-	"context"
 	"os"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 // backup is a backup file, or a copy of an archive.
@@ -89,13 +86,12 @@ func (w *world) letMonthsMove(n *node) {
 	}
 
 	w.restart(n)
-	ctx, cancel := context.WithTimeout(w.t.Context(), 8*time.Second)
-	defer cancel()
-
 	month := "month=" + w.date(dayInFiles)[:len("2006-01")]
-	err := loop.Until(ctx, 50*time.Millisecond, func() bool { return strings.Contains(n.Log(), month) })
-	if err == nil {
-		w.t.Logf("%s has moved a month to files", n.name)
+	for end := time.Now().Add(8 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		if strings.Contains(n.Log(), month) {
+			w.t.Logf("%s has moved a month to files", n.name)
+			return
+		}
 	}
 }
 
