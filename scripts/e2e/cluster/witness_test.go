@@ -180,41 +180,35 @@ func (w *witness) readVersion(_ context.Context, m *member) error {
 	return nil
 }
 
+// readRows checks the node's own store. A query wouldn't: while that store catches up, another node answers, which may
+// be ahead of it or behind.
 func (w *witness) readRows(_ context.Context, m *member) error {
-	if own, err := usesOwnStore(m); !own {
-		return err
+	if !hasStore(m) {
+		return nil
 	}
 	before := w.testimonyOf(m).rows
-	result, err := m.TrySQL("SELECT count(*) n FROM events WHERE type = 'event'")
-	if err != nil {
-		return err
-	}
-	if own, err := usesOwnStore(m); !own {
-		return err
-	}
-
-	rows := int(result[0]["n"].(float64))
-	if rows < before {
-		w.wentBack(m, "it has %d events after %d", rows, before)
-	}
-	w.note(m, func(seen *testimony) { seen.rows = max(seen.rows, rows) })
-	return nil
-}
-
-// usesOwnStore reports whether a node answers queries from its own store. While it believes that this lacks
-// events, it asks another node, which may be ahead of it or behind.
-func usesOwnStore(m *member) (bool, error) {
-	if !hasStore(m) {
-		return false, nil
-	}
 
 	var status struct {
 		Recording struct {
-			CatchUp struct{ Lacks string } `json:"catch_up"`
+			Store struct {
+				Events int
+				Error  string
+			}
 		}
 	}
-	err := m.Call(http.MethodGet, "/v1/status", nil, &status)
-	return err == nil && status.Recording.CatchUp.Lacks == "", err
+	if err := m.Call(http.MethodGet, "/v1/status", nil, &status); err != nil {
+		return err
+	}
+	store := status.Recording.Store
+	if store.Error != "" {
+		return errors.New(store.Error)
+	}
+
+	if store.Events < before {
+		w.wentBack(m, "it has %d events after %d", store.Events, before)
+	}
+	w.note(m, func(seen *testimony) { seen.rows = max(seen.rows, store.Events) })
+	return nil
 }
 
 func hasStore(m *member) bool { return !slices.Contains(m.Options().Args, "--no-analytics") }
