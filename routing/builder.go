@@ -55,8 +55,7 @@ func (b *Builder) Build(e *event.Event, o *collect.Object, in Entrance) (dropped
 	dropped = b.Describe(e, o, in)
 
 	src := in.sourceOf(o)
-	others := append([]netip.Addr{o.RemoteAddress, in.Sender.Addr}, source.Claimed(o.Headers, src.Addr)...)
-	b.Protect(e, in.Package, privacy.Client{Source: src, Others: others})
+	b.Protect(e, in.Package, privacy.Client{Source: src, Others: in.addressesBesides(src.Addr, o)})
 	b.foldParts(e, o.Headers, in.Counts)
 	e.Sender = useragent.Sender(e)
 	return dropped
@@ -121,6 +120,17 @@ func (in *Entrance) sourceOf(o *collect.Object) Source {
 		return Source{Addr: in.Sender.Addr, Header: o.Headers}
 	}
 	return in.Sender
+}
+
+// addressesBesides returns the other addresses that an object's client may have.
+func (in *Entrance) addressesBesides(client netip.Addr, o *collect.Object) []netip.Addr {
+	others := source.Claimed(o.Headers, client)
+	for _, addr := range [...]netip.Addr{o.RemoteAddress, in.Sender.Addr} {
+		if addr.IsValid() && addr != client {
+			others = append(others, addr)
+		}
+	}
+	return others
 }
 
 // setClient sets the client of e from the User-Agent.

@@ -102,23 +102,23 @@ type Event struct {
 	Latitude      float64 // degrees; both zero: unknown
 	Longitude     float64
 	NetworkType   string
-	ASN           uint32
 	NetworkOwner  string // organization that uses the network, or else announces it
 	Company       string
 	CompanyDomain string
 	Confidence    string
 	NetworkSource string // where the type and the company are from, such as [FromList]
+	ASN           uint32 // beside the two flags, with which it shares a word
 
 	Bot bool
-
-	// Sender is [Person], [Automation], or "" if it is unknown who sent the request.
-	Sender string
 
 	// Countable reports whether the event may count as a download, view or collected
 	// event, once the requests of one pull are folded. Uncounted is the reason why
 	// reports leave it out. [Event.SetCountable] sets both.
 	Countable bool
 	Uncounted string
+
+	// Sender is [Person], [Automation], or "" if it is unknown who sent the request.
+	Sender string
 
 	// Exclusion is the kind of exclusion that takes the event out of reports, such as [ByQuery], or "". It
 	// doesn't change Countable and Uncounted, so that deleting the exclusion brings the event back.

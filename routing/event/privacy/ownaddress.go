@@ -55,19 +55,42 @@ func mayMention(e *event.Event, addr netip.Addr) (found bool) {
 	return found
 }
 
-// hasNumbersOf reports whether a text has each run of decimal digits of an address. All spellings have these.
+// hasNumbersOf reports whether a text has the runs of decimal digits of an address, in their order. All spellings have these.
 func hasNumbersOf(text string, address []byte) bool {
 	start := 0
 	for i, c := range address {
 		if '0' <= c && c <= '9' {
 			continue
 		}
-		if !strings.Contains(text, string(address[start:i])) {
+
+		var found bool
+		if c == '.' {
+			text, found = afterOctet(text, string(address[start:i]))
+		} else {
+			_, text, found = strings.Cut(text, string(address[start:i]))
+		}
+		if !found {
 			return false
 		}
 		start = i + 1
 	}
 	return strings.Contains(text, string(address[start:]))
+}
+
+// afterOctet returns what follows the first place where a separator ends a number. The digits of 10.0.0.1 alone are in most IDs.
+func afterOctet(text, number string) (rest string, found bool) {
+	for {
+		at := strings.Index(text, number)
+		if at < 0 {
+			return "", false
+		}
+
+		rest = text[at+len(number):]
+		if rest != "" && strings.IndexByte(".-_%", rest[0]) >= 0 {
+			return rest, true
+		}
+		text = text[at+1:]
+	}
 }
 
 // spellings returns the ways in which programs write an address. Names of hosts have it with hyphens.

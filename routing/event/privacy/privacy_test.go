@@ -15,6 +15,7 @@ func TestOnlyTheClientsAddressLeavesAText(t *testing.T) {
 		{"192.0.2.7", "/ip/192.0.2.7:80,192.0.2.7.", "/ip/{address}:80,{address}."},
 		{"192.0.2.7", "?next=%2Fa%253Fip%253D192%2E0%2e2.7%26b&for%20192.0.2.7", "?next=%2Fa%253Fip%253D{address}%26b&for%20{address}"},
 		{"::ffff:192.0.2.7", "host-192-0-2-7.example", "host-{address}.example"},
+		{"11.1.1.1", "111 %2011%2E1.1.1", "111 %20{address}"},
 		{"92.0.2.7", "192.0.2.7 92.0.2.77 92.0.2.7", "192.0.2.7 92.0.2.77 {address}"},
 		{"2001:db8::a", "[2001:DB8::A]:443 2001%3Adb8%3A%3Aa 2001:db8::ab", "[{address}]:443 {address} 2001:db8::ab"},
 		{"2001:db8::a", "2001:db8:0:0:0:0:0:a 2001:0db8:0000:0000:0000:0000:0000:000a", "{address} {address}"},
