@@ -254,6 +254,9 @@ func (r *Recorder) await(ctx context.Context, c *call) (err error) {
 }
 
 func (r *Recorder) release(buf *[]byte) {
+	if cap(*buf) > 64<<10 {
+		return // free the memory of an exceptionally large event
+	}
 	*buf = (*buf)[:0]
 	r.scratch.Put(buf)
 }
