@@ -6,13 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
@@ -345,15 +341,12 @@ func (s *Store) writeChunk(ctx context.Context, conn *sql.Conn, p part, c chunk)
 // writeFile writes the rows that f describes to a new file, and makes it durable. from is what follows FROM. It returns
 // f with the new path, size and version.
 func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from report.Statement) (_ file, err error) {
-	id, err := uuid.NewV7()
+	f.path, err = s.newPath(f)
 	if err != nil {
 		return f, err
 	}
-	f.path, f.version = path.Join(part{f.owner, f.month}.dir(), id.String()+".parquet"), schemaVersion
+	f.version = schemaVersion
 	name := s.fileName(f.path)
-	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
-		return f, err
-	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.discard([]file{f}))
@@ -408,8 +401,7 @@ func (s *Store) commitArchive(ctx context.Context, p part, epoch int, old, writt
 		for _, f := range written {
 			moved += f.rows
 			next.files[f.path] = f
-			if _, err := tx.ExecContext(ctx, `INSERT INTO archive_files VALUES (?, ?, make_timestamp(?::BIGINT), make_timestamp(?::BIGINT), ?, ?, make_timestamp(?::BIGINT), ?)`,
-				f.path, f.owner, f.oldest, f.newest, f.rows, f.bytes, f.created, f.version); err != nil {
+			if err := recordFile(ctx, tx, f); err != nil {
 				return err
 			}
 		}

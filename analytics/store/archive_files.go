@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,11 +11,31 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 // fileName returns the location of the file with a recorded path.
 func (s *Store) fileName(path string) string {
 	return filepath.Join(s.ArchiveDir(), filepath.FromSlash(path))
+}
+
+// newPath returns an unused path for a file, and creates its directory.
+func (s *Store) newPath(f file) (string, error) {
+	id, err := uuid.NewV7()
+	if err != nil {
+		return "", err
+	}
+
+	dir := part{f.owner, f.month}.dir()
+	return dir + "/" + id.String() + ".parquet", os.MkdirAll(s.fileName(dir), 0o700)
+}
+
+// recordFile adds a file to the table archive_files.
+func recordFile(ctx context.Context, db database, f file) error {
+	_, err := db.ExecContext(ctx, `INSERT INTO archive_files VALUES (?, ?, make_timestamp(?::BIGINT), make_timestamp(?::BIGINT), ?, ?, make_timestamp(?::BIGINT), ?)`,
+		f.path, f.owner, f.oldest, f.newest, f.rows, f.bytes, f.created, f.version)
+	return err
 }
 
 // inspect checks the files of the archive, and excludes those that are missing or incomplete,

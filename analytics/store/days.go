@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
 )
 
 // days is the state of the rollups in memory.
@@ -104,6 +106,18 @@ func (w *write) invalidateRollups(ctx context.Context, tx *sql.Tx) error {
 		}
 	}
 	return nil
+}
+
+// countByDay returns the number of rows for each day since 1970. from is what follows FROM.
+func countByDay(ctx context.Context, db database, from report.Statement) (map[int64]int64, error) {
+	days := map[int64]int64{}
+	err := each(ctx, db, "SELECT (time::DATE - DATE '1970-01-01')::BIGINT, count(*) FROM "+from.Text+" GROUP BY 1", func(rows *sql.Rows) error {
+		var day, n int64
+		err := rows.Scan(&day, &n)
+		days[day] = n
+		return err
+	}, from.Args...)
+	return days, err
 }
 
 // dayRange is days since 1970, [first, end).

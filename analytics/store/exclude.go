@@ -119,25 +119,12 @@ func (s *Store) excludeInTable(ctx context.Context, p *pass, part slice, owner s
 	})
 }
 
-// countByDay returns the number of rows for each day since 1970. from is what follows FROM.
-func countByDay(ctx context.Context, db database, from report.Statement) (map[int64]int, error) {
-	days := map[int64]int{}
-	err := each(ctx, db, "SELECT (time::DATE - DATE '1970-01-01')::BIGINT, count(*) FROM "+from.Text+" GROUP BY 1", func(rows *sql.Rows) error {
-		var day int64
-		var n int
-		err := rows.Scan(&day, &n)
-		days[day] = n
-		return err
-	}, from.Args...)
-	return days, err
-}
-
 // noteCorrected makes the write give days new totals. An expired day keeps its totals, although a file may still have its rows.
-func (w *write) noteCorrected(days map[int64]int) {
+func (w *write) noteCorrected(days map[int64]int64) {
 	for day, rows := range days {
 		if !w.archive.expired.contains(day * microDay) {
 			w.touched[day] = true
-			w.result.Corrected += rows
+			w.result.Corrected += int(rows)
 		}
 	}
 }

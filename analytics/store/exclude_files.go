@@ -26,7 +26,7 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 	}
 	s.maintain(ctx) // no checkpoint is possible while a file is being written
 
-	var days map[int64]int
+	var days map[int64]int64
 	var corrected file
 	err := s.scan(ctx, func(conn *sql.Conn) (err error) {
 		days, err = countByDay(ctx, conn, s.rowsOf(slice{file: path, to: old.rows}, v.outdated()))

@@ -11,7 +11,7 @@ import (
 
 // A restored store has a database and archive files, which one rename can't install together. So:
 //
-//  1. its files move to restoredFolder, beside those of the previous database;
+//  1. its files move to restoredFolder, next to those of the previous database;
 //  2. its database replaces the previous one;
 //  3. its files replace the previous ones.
 //

@@ -31,11 +31,8 @@ func mergeFrom(t *testing.T, s, other *Store) error {
 	return s.Restore(t.Context(), path, t.Context().Err)
 }
 
-// Pulls and unique IDs are decided as if one store had got all messages, wherever their rows were.
-func TestMergedStoreHasTheRowsOfBoth(t *testing.T) {
-	dice := rand.New(rand.NewPCG(7, 8))
-	messages := someMessages(dice, 300)
-	ours, theirs, whole := open(t, Options{RollRows: 50}), open(t, Options{}), open(t, Options{})
+// distribute spreads messages over several months, and assigns each to one of two stores or to both.
+func distribute(dice *rand.Rand, messages []Message, ours, theirs *Store) map[*Store][]Message {
 	parts := map[*Store][]Message{}
 	for i, m := range messages {
 		for _, e := range m.Events {
@@ -45,6 +42,15 @@ func TestMergedStoreHasTheRowsOfBoth(t *testing.T) {
 			parts[s] = append(parts[s], m)
 		}
 	}
+	return parts
+}
+
+// Pulls and unique IDs are decided as if one store had got all messages, wherever their rows were.
+func TestMergedStoreHasTheRowsOfBoth(t *testing.T) {
+	dice := rand.New(rand.NewPCG(7, 8))
+	messages := someMessages(dice, 300)
+	ours, theirs, whole := open(t, Options{RollRows: 50}), open(t, Options{}), open(t, Options{})
+	parts := distribute(dice, messages, ours, theirs)
 	detailed, newer := message(9000, fullEvent()), message(9001, pullOf("img", 1, time.Now()))
 	detailed.Events[0].Sender, detailed.Events[0].Uncounted = event.Person, "head"
 	aside := func(m Message) Message {

@@ -5,12 +5,9 @@ import (
 	"database/sql"
 	"maps"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
 )
 
 // Between the steps of a restore, all rows in the files of its store are valid. A step that changes, removes or expires one
@@ -33,25 +30,18 @@ func (s *Store) keepFile(ctx context.Context, name string, f file) error {
 	}
 
 	// The name is new, so that it tells the files of this store from those of the store that it replaces.
-	id, err := uuid.NewV7()
+	path, err := s.newPath(f)
 	if err != nil {
 		return err
 	}
-	f.path = path.Join(part{f.owner, f.month}.dir(), id.String()+".parquet")
+	f.path = path
 	f.bytes = fileSize(name)
 	f.created = time.Now().Add(-archiveRewrite).UnixMicro() // corrections by the restored catalog needn't wait for a day
 
-	kept := s.fileName(f.path)
-	if err := os.MkdirAll(filepath.Dir(kept), 0o700); err != nil {
+	if err := os.Rename(name, s.fileName(f.path)); err != nil {
 		return err
 	}
-	if err := os.Rename(name, kept); err != nil {
-		return err
-	}
-
-	_, err = s.writer.ExecContext(ctx, `INSERT INTO archive_files VALUES (?, ?, make_timestamp(?::BIGINT), make_timestamp(?::BIGINT), ?, ?, make_timestamp(?::BIGINT), ?)`,
-		f.path, f.owner, f.oldest, f.newest, f.rows, f.bytes, f.created, f.version)
-	return err
+	return recordFile(ctx, s.writer, f)
 }
 
 // useRecordedFiles makes the views read the files that the database records.

@@ -107,16 +107,13 @@ func (s *Store) describeCopies(ctx context.Context, files []*copiedFile, cut boo
 
 // versionsOf returns the versions of the schemas whose columns some files have, by their names on disk.
 func (s *Store) versionsOf(ctx context.Context, files []*copiedFile) (map[string]int64, error) {
-	since := map[string]int64{}
-	for _, c := range event.Columns {
-		since[c.Name] = c.Since
-	}
-
 	versions := map[string]int64{}
 	err := each(ctx, s.writer, "SELECT file_name, name FROM parquet_schema("+nameList(files)+")", func(rows *sql.Rows) error {
 		var name, column string
 		err := rows.Scan(&name, &column)
-		versions[name] = max(versions[name], since[column])
+		if c := event.ColumnNamed(column); c != nil { // the schema also names the parts of a map
+			versions[name] = max(versions[name], c.Since)
+		}
 		return err
 	})
 	return versions, err

@@ -273,15 +273,7 @@ func TestMergeWithKeptFilesHasTheRowsOfBoth(t *testing.T) {
 	dice := rand.New(rand.NewPCG(3, 4))
 	messages := someMessages(dice, 200)
 	ours, theirs, whole := open(t, Options{RollRows: 50}), open(t, Options{}), open(t, Options{})
-	parts := map[*Store][]Message{}
-	for i, m := range messages {
-		for _, e := range m.Events {
-			e.Time = e.Time.AddDate(0, -i%3*4, 0)
-		}
-		for _, s := range [][]*Store{{ours}, {theirs}, {ours, theirs}}[dice.IntN(3)] {
-			parts[s] = append(parts[s], m)
-		}
-	}
+	parts := distribute(dice, messages, ours, theirs)
 	mustWrite(t, whole, messages...)
 	for s, messages := range parts {
 		mustWrite(t, s, messages...)

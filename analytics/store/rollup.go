@@ -222,14 +222,9 @@ func (b *batch) limit(ctx context.Context, conn *sql.Conn) error {
 		return nil
 	}
 	first, end := b.bounds()
-	counts := map[int64]int64{}
-	err := each(ctx, conn, `SELECT (time::DATE - DATE '1970-01-01')::BIGINT, count(*) FROM events_all
-		WHERE time >= `+timestamp(first*microDay)+` AND time < `+timestamp(end*microDay)+` GROUP BY ALL`, func(rows *sql.Rows) error {
-		var day, n int64
-		err := rows.Scan(&day, &n)
-		counts[day] = n
-		return err
-	})
+	within := "events_all WHERE time >= " + timestamp(first*microDay) + " AND time < " + timestamp(end*microDay)
+	counts, err := countByDay(ctx, conn, report.Statement{Text: within})
+
 	n, rows := 1, counts[b.days[0]]
 	for ; n < len(b.days) && rows+counts[b.days[n]] < b.rows; n++ {
 		rows += counts[b.days[n]]

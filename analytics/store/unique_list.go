@@ -20,7 +20,7 @@ import (
 // Reading the unique IDs of all rows would take longer with each stored event. So the table unique_ids has a
 // hash of each, with the day of the row. It may have entries whose rows are gone, and the same entry twice.
 
-// idKind says which entries can have the same unique ID. Entries of a kind mostly stand together, so DuckDB skips the others.
+// idKind limits which entries a lookup reads. Entries of a kind are mostly adjacent, so DuckDB skips the others.
 type idKind uint8
 
 const (
@@ -31,7 +31,7 @@ const (
 	loggedID idKind = 1
 	// copiedID looks like a loggedID, but came another way, which may have changed the time.
 	copiedID idKind = 2
-	// unlisted is no ID. It says that files were missing when the table was made.
+	// unlisted marks a table that was built while files were missing.
 	unlisted idKind = 3
 )
 
