@@ -87,7 +87,7 @@ func (r *Rules) hide(e *event.Event, owner, name, value string) {
 // releaseNumber matches versions such as 2026.12.1 and v1.10.0-rc1.
 var releaseNumber = regexp.MustCompile(`^v?\d+\.\d+[-+.\w]*$`)
 
-// keepCommonTexts restores the columns in which a hidden value identifies nobody, because many events have it there.
+// keepCommonTexts restores the columns in which a hidden value isn't personal, because many events have it there.
 func keepCommonTexts(e, before *event.Event, value string) {
 	if releaseNumber.MatchString(value) {
 		e.Version, e.ClientVersion = before.Version, before.ClientVersion

@@ -220,7 +220,7 @@ func CutValue(s, others string) (value, rest string, ok bool) {
 	return "", "", false
 }
 
-// Claimed returns the addresses besides a known one that the headers of proxies name, whoever has written them.
+// Claimed returns the addresses in proxy headers, trusted or not, except for a known one.
 func Claimed(h http.Header, known netip.Addr) (others []netip.Addr) {
 	add := func(addr netip.Addr) {
 		if addr.IsValid() && addr != known && len(others) < maxHops {
@@ -235,7 +235,7 @@ func Claimed(h http.Header, known netip.Addr) (others []netip.Addr) {
 	}
 
 	if values := h["Forwarded"]; len(values) > 0 {
-		elements, _ := ParseForwarded(values) // a malformed header names nobody
+		elements, _ := ParseForwarded(values) // a malformed header is ignored
 		for _, e := range elements {
 			add(e.For)
 		}

@@ -21,7 +21,7 @@ const (
 	goatcounterLimit = 2 * time.Minute
 )
 
-// logs measures the import of an access log, beside GoAccess. All have both cores.
+// logs compares the import of an access log with GoAccess. All have both cores.
 func (b *bench) logs() error {
 	log, lines, err := b.writeLastMonth()
 	if err != nil {

@@ -56,7 +56,7 @@ func ExclusionMistakes(query string) []Mistake {
 	return list
 }
 
-// ExportWarnings says so if another installation would refuse the exported exclusions of these owners, or of all.
+// ExportWarnings returns a warning if another installation would refuse the exported exclusions of these owners, or of all.
 func ExportWarnings(view *catalog.View, owners ...string) []string {
 	for x := range view.Exclusions() {
 		isExported := len(owners) == 0 || slices.Contains(owners, x.Owner)

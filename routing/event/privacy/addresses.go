@@ -45,7 +45,7 @@ var (
 	afterVersion  = regexp.MustCompile(`^[-_+.]?[[:alpha:]]`)
 )
 
-// IsVersionName reports whether the name of a variable or a column says that four numbers in it are no address.
+// IsVersionName reports whether the name of a variable or a column indicates a version.
 func IsVersionName(name string) bool {
 	return versionName.MatchString(name) && !strings.Contains(strings.ToLower(name), "conversion")
 }
