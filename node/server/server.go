@@ -232,7 +232,7 @@ func (s *Server) startRun() (*http.Server, net.Listener, *http3Server, error) {
 	}
 
 	srv := &http.Server{
-		Handler:           withGrownStack(recovered(handler, s.opts.Logger)),
+		Handler:           recovered(handler, s.opts.Logger),
 		ConnState:         s.open.track,
 		ReadHeaderTimeout: s.opts.HeaderTime, // bounds TLS handshakes, too
 		IdleTimeout:       idleTime,
