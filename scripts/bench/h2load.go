@@ -3,7 +3,6 @@ package main
 import (
 	"crypto/tls"
 	"fmt"
-	"io"
 	"net/http"
 	"os/exec"
 	"regexp"
@@ -121,10 +120,5 @@ func requestWith(transport *http.Transport, address string, v visit) error {
 		return err
 	}
 	defer resp.Body.Close()
-
-	// The transport closes a connection of HTTP/1.1 whose body wasn't read.
-	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-		return err
-	}
 	return checkRedirect(resp, v)
 }

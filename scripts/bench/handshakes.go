@@ -136,17 +136,19 @@ func requestOnce(address string, config *tls.Config, v visit, wantResumed bool) 
 		return err
 	}
 	defer resp.Body.Close()
-	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-		return err
-	}
 	if resp.Proto != "HTTP/1.1" {
 		return fmt.Errorf("got %s, want HTTP/1.1", resp.Proto)
 	}
 	return checkRedirect(resp, v)
 }
 
-// checkRedirect fails unless a response is the redirect that all servers are configured to return.
+// checkRedirect fails unless a response is the redirect that all servers are configured to return. It reads
+// the body, because a transport otherwise closes a connection of HTTP/1.1.
 func checkRedirect(resp *http.Response, v visit) error {
+	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
+		return err
+	}
+
 	location, want := resp.Header.Get("Location"), locationOf(v.path)
 	if resp.StatusCode != http.StatusFound || location != want {
 		return fmt.Errorf("got %s with Location %q, want 302 with %q", resp.Status, location, want)
