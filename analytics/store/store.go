@@ -160,6 +160,10 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("open store: %w", err)
 	}
 	o.Dir = dir
+	if err := checkFolders(dir); err != nil {
+		return nil, fmt.Errorf("open store %q: %w", dir, err)
+	}
+
 	s := &Store{mu: make(semaphore, 1), heavy: make(semaphore, max(1, o.MemoryLimit/100_000_000)), late: map[int64]time.Time{}, moving: noMonth, opts: o, log: o.Logger.With("component", "store")}
 	s.started = time.Now()
 	s.merged = s.started

@@ -465,3 +465,14 @@ func TestUniqueIDsAreSearchedOnTheirDays(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestAFolderThatWouldReplaceAColumnIsRefused(t *testing.T) {
+	for _, folder := range []string{"version=2", "Region=eu", "owner=me", "month=1"} {
+		_, err := Open(Options{Dir: filepath.Join(t.TempDir(), folder, "data")})
+		if err == nil || !strings.Contains(err.Error(), folder) {
+			t.Errorf("below %s: got %v, want an error that names the folder", folder, err)
+		}
+	}
+
+	open(t, Options{Dir: filepath.Join(t.TempDir(), "env=prod", "version")})
+}

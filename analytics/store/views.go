@@ -65,6 +65,22 @@ func toFile() string {
 // hiveOptions make read_parquet take the owner and the month from the names of folders.
 const hiveOptions = "hive_partitioning = true, hive_types = {'owner': 'VARCHAR', 'month': 'VARCHAR'}"
 
+// checkFolders fails for a directory below a folder such as version=2. With hiveOptions, DuckDB would give every row of a
+// file that value, and has no option to read only the last folders of a path.
+func checkFolders(dir string) error {
+	addedByReader := []string{"month", "filename", "file_index", "file_row_number"}
+
+	for folder := range strings.SplitSeq(filepath.ToSlash(dir), "/") {
+		name, _, isPair := strings.Cut(strings.ToLower(folder), "=")
+		isColumn := event.ColumnNamed(name) != nil || slices.Contains(addedByReader, name)
+		if isPair && isColumn {
+			return fmt.Errorf("the folder %q in its path would be read as the %s of stored events; "+
+				"rename that folder, or give --data-dir a symbolic link whose path has no \"=\"", folder, name)
+		}
+	}
+	return nil
+}
+
 // parquetFile returns the table of one file that is in the folders of archive files.
 func parquetFile(name string) string {
 	return "read_parquet(" + literal(name) + ", " + hiveOptions + ")"
