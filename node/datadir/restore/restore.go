@@ -60,8 +60,13 @@ func CheckFinished(dir string) error {
 	return removeStaging(dir)
 }
 
+// removeStaging removes the copies of a backup that a restore has left. They may have values that were erased later.
 func removeStaging(dir string) error {
-	return errors.Join(os.RemoveAll(filepath.Join(dir, stagingFolder)), os.RemoveAll(filepath.Join(dir, storeFolder, stagingFolder)))
+	return errors.Join(
+		os.RemoveAll(filepath.Join(dir, stagingFolder)),
+		os.RemoveAll(filepath.Join(dir, storeFolder, stagingFolder)),
+		os.RemoveAll(filepath.Join(dir, storeFolder, store.IncomingFolder)), // where [store.AddTo] merges them
+	)
 }
 
 // Run restores a backup. Its catalog begins a new cluster, and its statistics are merged with those that the

@@ -195,6 +195,16 @@ func TestNodeDoesNotStartInPlaceOfAnInterruptedRestore(t *testing.T) {
 	}
 }
 
+func TestNodeRemovesTheBackupThatAKilledRestoreWasMerging(t *testing.T) {
+	dir := t.TempDir()
+	left := filepath.Join(dir, storeFolder, store.IncomingFolder, store.DatabaseFile)
+	write(t, left, "a value that was erased later")
+
+	if err := CheckFinished(dir); err != nil || exists(left) {
+		t.Errorf("got %v; the remains exist: %t", err, exists(left))
+	}
+}
+
 func TestRestoredEventsAreNoLongerMissing(t *testing.T) {
 	dir := t.TempDir()
 	must(t, storeWith(t, filepath.Join(dir, "analytics"), 9).Close(t.Context()))
