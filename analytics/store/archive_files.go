@@ -235,6 +235,10 @@ func (s *Store) Partial() bool {
 
 // escape encodes a value for a path like Hive does, but escapes more characters.
 func escape(s string) string {
+	if strings.EqualFold(s, "null") { // DuckDB would read it as NULL
+		return fmt.Sprintf("%%%02X%s", s[0], s[1:])
+	}
+
 	var b strings.Builder
 	for i := range len(s) {
 		c := s[i]

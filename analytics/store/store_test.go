@@ -476,3 +476,16 @@ func TestAFolderThatWouldReplaceAColumnIsRefused(t *testing.T) {
 
 	open(t, Options{Dir: filepath.Join(t.TempDir(), "env=prod", "version")})
 }
+
+func TestAnOwnerNamedNullKeepsItsEventsInFiles(t *testing.T) {
+	s := open(t, Options{Clock: trusted})
+	named, without := downloadOf("named", dayOf2024(3, 4)), downloadOf("without", dayOf2024(3, 4))
+	named.Owner, without.Owner, without.PackageID = "null", "", ""
+	mustWrite(t, s, message(1, named, without))
+	moveToFiles(t, s)
+
+	for _, s := range []*Store{s, open(t, newCopies(t, s).rebuild())} {
+		expectRows(t, s, `SELECT version FROM events_archived WHERE owner = 'null'`, "named")
+		expectRows(t, s, `SELECT version FROM events_archived WHERE owner IS NULL`, "without")
+	}
+}
