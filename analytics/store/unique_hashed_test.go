@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -28,5 +29,23 @@ func TestAUniqueIDAndItsHashAreTheSame(t *testing.T) {
 		if err != nil || len(found) != 2 {
 			t.Errorf("stored as %s: got %+v and the error %v, want the row for both forms", uniqueID, found, err)
 		}
+	}
+}
+
+func TestAnErasedIDCountsOnceWhateverItBeginsWith(t *testing.T) {
+	for _, prefix := range []string{"", event.RowPrefix, event.LoggedPrefix} {
+		s, at := open(t, Options{}), time.Now()
+		line := func() *event.Event {
+			e := downloadOf("1.0", at)
+			e.ID, e.UniqueID = event.NewID(time.Now()), prefix+"kim@example.org/17"
+			e.Variables = []event.Variable{{Name: "email", Value: "kim@example.org"}}
+			return e
+		}
+
+		mustWrite(t, s, message(1, line()))
+		newCatalog(t).applyTo(t, s, catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: line().PackageID, Variable: "email"}})
+		mustWrite(t, s, message(2, line()))
+
+		expectRows(t, s, "SELECT count(*) FROM events", "1")
 	}
 }

@@ -108,17 +108,19 @@ func candidatesFor(wanted []uniqueEntry) string {
 	}
 
 	ofKind := func(kind idKind) string { return fmt.Sprintf("FROM unique_ids WHERE kind = %d", kind) }
-	var parts []string
+
+	// An erasure may have replaced a copiedID by its hash, which comes again as an otherID.
+	parts := []string{ofKind(copiedID)}
 	if has[otherID] {
 		parts = append(parts, ofKind(otherID))
 	}
 
 	switch {
 	case has[copiedID]:
-		parts = append(parts, ofKind(copiedID), ofKind(loggedID))
+		parts = append(parts, ofKind(loggedID))
 	case has[loggedID]:
 		onTheirDays := fmt.Sprintf(" AND day BETWEEN DATE '1970-01-01' + %d AND DATE '1970-01-01' + %d", first, last)
-		parts = append(parts, ofKind(copiedID), ofKind(loggedID)+onTheirDays)
+		parts = append(parts, ofKind(loggedID)+onTheirDays)
 	}
 	return strings.Join(parts, " UNION ALL ")
 }
