@@ -3,6 +3,7 @@ package imports
 import (
 	"encoding/binary"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -51,4 +52,15 @@ func (s *eventIDs) next(began uint64) (id [16]byte) {
 	binary.BigEndian.PutUint64(id[:8], high>>12<<16|version|high&0xfff)
 	binary.BigEndian.PutUint64(id[8:], variant|low)
 	return id
+}
+
+// markAsCopy gives another version to the ID of a logged line that comes in a table, which may have changed its time.
+// Otherwise, stores would take it for a line straight from a log, and look for its duplicates only on its day.
+func markAsCopy(e *event.Event) {
+	const versionByte, ofLogs, ofCopies = 6, 0x80, 0x90
+
+	looksLogged := strings.HasPrefix(e.UniqueID, event.LoggedPrefix) && !event.Reimported(e.ImportID)
+	if looksLogged && e.ID[versionByte]&0xf0 == ofLogs {
+		e.ID[versionByte] |= ofCopies
+	}
 }

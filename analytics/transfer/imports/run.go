@@ -187,6 +187,12 @@ func (r *run) store() error {
 		return err
 	}
 
+	if !r.q.AccessLog {
+		for _, e := range events {
+			markAsCopy(e)
+		}
+	}
+
 	registered := r.registered()
 	if registered && (len(r.batch) > 0 || r.m.opts.Now().Sub(r.saved) >= saveEvery) {
 		i := r.snapshot()

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -37,5 +38,18 @@ func TestPublicColumnsSurviveExportAndImport(t *testing.T) {
 		if got != want {
 			t.Errorf("%s is %s, want %s: see ownColumns in package exports, and keepOwnColumns", c.Name, got, want)
 		}
+	}
+}
+
+func TestALoggedLineThatATableMovesToAnotherDayCountsOnce(t *testing.T) {
+	env := newTestEnv(t)
+	env.importBody(importPath, logLine(0, "1", 200), nil)
+
+	moved := env.query(`SELECT concat_ws(',', id, (time - INTERVAL 1 DAY)::DATE, counted, unique_id) FROM events`)
+	env.importBody(rocketPath, "id,time,counted,unique_id\n"+moved+"\n", nil)
+
+	got := env.query(`SELECT concat_ws(',', count(*), min(time)::DATE) FROM events`)
+	if want := "1," + strings.Split(moved, ",")[1]; got != want {
+		t.Errorf("rows and their day: got %s, want %s", got, want)
 	}
 }
