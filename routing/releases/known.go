@@ -9,7 +9,6 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/routing/event"
 )
 
 // Known is what is known about the releases of one product of a package.
@@ -113,12 +112,8 @@ func (k Known) Withdrawal(r *Release) *catalog.Withdrawal {
 // LatestWith returns the release to which "latest" leads for a file, or nil. name returns its name in a version.
 // A checksum or signature follows the file that it describes, so that they always fit.
 func (k Known) LatestWith(name func(version string) string) *Release {
-	full := name("1.0")
-	for i := len(full); i > 0 && event.FileReason("/"+full, "") == event.Companion; {
-		if i = strings.LastIndexByte(full[:i], '.'); i <= 0 {
-			break
-		}
-		if r := k.Latest(func(r *Release) bool { return r.File(strings.TrimSuffix(name(k.Version(r.Tag)), full[i:])) != nil }); r != nil {
+	if suffix := CompanionSuffix(name("1.0")); suffix != "" {
+		if r := k.LatestWith(func(version string) string { return strings.TrimSuffix(name(version), suffix) }); r != nil {
 			return r
 		}
 	}

@@ -47,7 +47,7 @@ func (l *Lists) AvoidWithdrawn(p *catalog.Package, link string) string {
 		}
 
 		if marked := k.List.Release(k.List.Marked); marked != nil && k.Withdrawal(marked) != nil {
-			r := cmp.Or(k.Latest(func(r *Release) bool { return r.File(name) != nil }), marked)
+			r := cmp.Or(k.LatestWith(func(string) string { return name }), marked)
 			return k.Project.URL(r, cmp.Or(r.File(name), &File{Name: name}))
 		}
 	}

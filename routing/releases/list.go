@@ -155,6 +155,9 @@ func (r *Release) start() time.Time { return timex.Latest(r.Published, r.Appeare
 // settled returns when the first hour of a release ends. After that, its files must keep their content.
 func (r *Release) settled() time.Time { return r.start().Add(uploadTime) }
 
+// MayBeNew reports whether a release is in its first hour, or its host doesn't tell when it was published.
+func (r *Release) MayBeNew(now time.Time) bool { return r.start().IsZero() || now.Before(r.settled()) }
+
 // clone returns a copy that may be changed. l may be nil.
 func (l *List) clone() *List {
 	if l == nil {

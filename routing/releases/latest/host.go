@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,38 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/table/template"
 )
-
-const (
-	// placeholder stands for the version in the URL of a file.
-	placeholder = "~VERSION~"
-	// anyValue stands for an unknown variable. The version is then that of the newest release, even
-	// if the file doesn't exist.
-	anyValue = "~ANY~"
-)
-
-// file is the URL of a file with [placeholder] as its version.
-type file string
-
-func (f file) at(version string) string {
-	return strings.ReplaceAll(string(f), placeholder, template.EncodePlus(url.PathEscape(version), ""))
-}
-
-// host returns the file's host. The rest of the URL may come from a client and isn't logged.
-func (f file) host() string {
-	u, err := url.Parse(string(f))
-	if err != nil {
-		return ""
-	}
-	return u.Host
-}
-
-// project returns the key of the file's project.
-func (f file) project() string {
-	p, _ := projectOf(f) // empty if the file has none
-	return p.key()
-}
 
 var tagLink = regexp.MustCompile(`href="([^"]+/releases/tag/[^"]+)"`)
 
@@ -132,7 +100,7 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 		}
 	}
 	marked := newest
-	if newest != "" && p.text == "" {
+	if newest != "" {
 		newest = v.release(ctx, &p, f, newest)
 	}
 	if newest != "" && newest == known {

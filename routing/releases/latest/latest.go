@@ -15,7 +15,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -68,6 +67,7 @@ type Versions struct {
 	logger    *slog.Logger
 	now       func() time.Time
 	files     *origin.Cache[file, found]
+	steps     *origin.Cache[step, time.Time] // see [Versions.incompleteSince]
 
 	saving sync.Mutex // held while path is written
 	saves  sync.WaitGroup
@@ -88,6 +88,9 @@ type found struct {
 func New(transport http.RoundTripper, path string, logger *slog.Logger) *Versions {
 	v := &Versions{transport: origin.KeepPauses(origin.NewFetcher(transport, maxPerHost)), path: path, logger: logger, now: time.Now}
 	v.files = origin.NewCache(origin.CacheOptions[file, found]{
+		Limit: maxKept, Timeout: lookupTimeout, Pause: retryAfter, Now: func() time.Time { return v.now() },
+	})
+	v.steps = origin.NewCache(origin.CacheOptions[step, time.Time]{
 		Limit: maxKept, Timeout: lookupTimeout, Pause: retryAfter, Now: func() time.Time { return v.now() },
 	})
 	v.newFiles, _ = simplelru.NewLRU[string, *rate.Limiter](maxKept, nil) // fails only for sizes below 1
@@ -232,59 +235,50 @@ func (v *Versions) ofRoute(ctx context.Context, p *catalog.Package, r *catalog.R
 }
 
 // newestOf returns the newest version of a route's file that isn't withdrawn, or else the withdrawn one. With an
-// error, the version may be outdated.
+// error, the version may be outdated. A checksum or signature gets the version of the file that it describes.
 func (v *Versions) newestOf(ctx context.Context, p *catalog.Package, r *catalog.Route, f file) (string, error) {
-	listed, current := v.listed(ctx, p, r, f)
-	if listed != "" && current {
-		return listed, nil
-	}
-	if listed != "" { // the host may hang
+	known, current := v.list(ctx, p, r, f)
+	inList, release := listed(known, f)
+	if inList != "" && !current { // the host may hang
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, nextWait/4)
 		defer cancel()
 	}
-	version, err := v.find(ctx, f)
-	if version == "" && err != nil {
-		version = v.sibling(f)
+
+	if release != nil {
+		inList = v.withChecksums(ctx, known, f, release)
 	}
-	if listed != "" && (version == "" || p.Withdrawal(version) != nil || releases.Compare(version, listed) <= 0) {
-		return listed, nil
+	if inList != "" && current {
+		return inList, nil
+	}
+
+	subject, version, err := v.findSubject(ctx, f)
+	switch {
+	case version == "" && err != nil:
+		version = v.sibling(f)
+	case version != "" && current:
+		version = v.withListedFiles(ctx, known, subject, version)
+	}
+
+	hostIsAhead := version != "" && p.Withdrawal(version) == nil && releases.Compare(version, inList) > 0
+	if inList != "" && !hostIsAhead {
+		return inList, nil
 	}
 	return cmp.Or(p.Instead(version), version), err
 }
 
-// listed returns the newest version of a route's file in the list of releases, or "", and whether the list is up
-// to date.
-func (v *Versions) listed(ctx context.Context, p *catalog.Package, r *catalog.Route, f file) (version string, current bool) {
-	of, err := projectOf(f)
-	// Clients may choose the project of a route, but can't make the leader read it.
-	if err != nil || of.text != "" || !slices.ContainsFunc(r.Origins(), func(outgoing string) bool {
-		return strings.HasPrefix(strings.ToLower(outgoing), strings.ToLower(string(of.Project))+"/")
-	}) {
-		return "", false
+// findSubject asks the host for the first of a file's [file.subjects] that it has, and returns that with its version.
+func (v *Versions) findSubject(ctx context.Context, f file) (subject file, version string, err error) {
+	for _, subject = range f.subjects() {
+		// After a failure, it is unknown whether a checksum has a file to follow, unless it was found without one before.
+		if err != nil && v.files.Entry(subject).Value.version == "" {
+			continue
+		}
+		if version, err = v.find(ctx, subject); version != "" {
+			break
+		}
 	}
-	// Also the first list is worth a short wait: without its dates, the repair of an older line would be the latest.
-	wait := nextWait
-	if v.Lists.List(of.Project) == nil {
-		wait = nextWait / 2
-	}
-	current = v.Lists.Ask(ctx, releases.Question{Project: of.Project}, wait) == nil
-	known := releases.Known{Package: p, Product: of.Product, List: v.Lists.List(of.Project)}
-	_, _, name := releases.Locate(string(f))
-	in := func(version string) string { return strings.ReplaceAll(name, placeholder, version) }
-	var found *releases.Release
-	switch literal := known.List.Release(of.Before + Name + of.After); {
-	case literal != nil && !literal.Gone && literal.File(in(Name)) != nil:
-		return Name, current
-	case name == "" || strings.Contains(name, anyValue):
-		found = known.Latest(func(r *releases.Release) bool { return name == "" || len(r.Names()) > 0 })
-	case known.Latest(func(r *releases.Release) bool { return r.File(in(known.Version(r.Tag))) != nil }) != nil:
-		found = known.LatestWith(in) // otherwise, it would lead a checksum to a release that is known to lack it
-	}
-	if found == nil {
-		return "", false
-	}
-	return known.Version(found.Tag), current
+	return subject, version, err
 }
 
 // find asks the host for the newest version of a file.
@@ -344,6 +338,7 @@ func (v *Versions) sibling(f file) string {
 // Close cancels all lookups, and waits until the known versions are stored.
 func (v *Versions) Close(context.Context) error {
 	v.files.Close()
+	v.steps.Close()
 	v.saves.Wait()
 	return nil
 }

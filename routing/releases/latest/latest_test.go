@@ -342,14 +342,20 @@ type unsealed struct{}
 func (unsealed) Seal(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
 func (unsealed) Open(_ *catalog.View, _ string, data []byte) ([]byte, error) { return data, nil }
 
-func TestListOfTheLeaderComesFirst(t *testing.T) {
-	const project = site + "/acme/rocket"
+// newStore returns the place of the leader's lists, in an empty catalog.
+func newStore() *webapi.Store {
 	c := catalog.NewStore()
 	store := &webapi.Store{View: c.View, Sealer: unsealed{}, Actor: catalog.Actor{Kind: "node"}}
 	store.ProposeAs = func(_ context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
 		result, _ := c.Apply(cmd)
 		return result, nil
 	}
+	return store
+}
+
+func TestListOfTheLeaderComesFirst(t *testing.T) {
+	const project = site + "/acme/rocket"
+	store := newStore()
 	if err := store.Save(t.Context(), 1, catalog.ReleaseLists+project, &releases.List{Marked: "1.3", Releases: []releases.Release{
 		{Tag: "1.3"},
 		{Tag: "1.2", Files: []releases.File{{Name: "linux"}}},
@@ -368,6 +374,7 @@ func TestListOfTheLeaderComesFirst(t *testing.T) {
 		"a checksum follows its file":   {project, "linux.sha256", "1.4", "", false, "1.2"},
 		"any file":                      {project, anyValue, "1.4", "", false, "1.2"},
 		"a release called latest":       {project, "nightly", "1.4", "", false, Name},
+		"its checksum":                  {project, "nightly.sha256", "1.4", "", false, Name},
 		"withdrawn":                     {project, "linux", "1.4", "1.2", false, "1.1"},
 		"a file that isn't listed":      {project, "new", "1.4", "", false, "1.4"},
 		"a project that clients choose": {site + "/acme/{name}", "linux", "1.4", "", false, "1.4"},
@@ -433,7 +440,7 @@ func TestFilesOfOneProjectHaveOneVersion(t *testing.T) {
 		check := func(when, want string, paths ...string) {
 			t.Helper()
 			for _, path := range paths {
-				if got, err := v.find(t.Context(), file(site+path)); got != want || err != nil {
+				if _, got, err := v.findSubject(t.Context(), file(site+path)); got != want || err != nil {
 					t.Errorf("%s: %s is of %q, %v; want %q", when, path, got, err, want)
 				}
 			}
@@ -456,8 +463,7 @@ func TestFilesOfOneProjectHaveOneVersion(t *testing.T) {
 		time.Sleep(maxAge)
 		check("without a checksum", "1.3", archive)
 		time.Sleep(uploadTime)
-		check("an hour later", "1.4", archive)
-		check("an hour later", "1.3", checksum)
+		check("an hour later", "1.4", archive, checksum)
 	})
 }
 

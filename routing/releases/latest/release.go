@@ -44,7 +44,7 @@ func (v *Versions) release(ctx context.Context, p *project, f file, newest strin
 		return known.version
 	}
 	next := &release{version: newest, until: now.Add(refreshAfter)}
-	if !v.complete(ctx, p, f, newest, known.version) {
+	if p.text == "" && !v.complete(ctx, p, f, newest, known.version) { // maintainers write latest.txt when they are ready
 		next.next, next.seen = newest, now
 		if known.next == newest {
 			next.seen = known.seen

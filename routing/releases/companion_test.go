@@ -1,0 +1,39 @@
+package releases
+
+import (
+	"context"
+	"testing"
+	"time"
+)
+
+func TestCompanionSuffix(t *testing.T) {
+	for name, want := range map[string]string{
+		"linux.tgz": "", "checksums.txt": "", "SHA256SUMS": "", "acme.asc": "", ".sha256": "",
+		"linux.tgz.sha256": ".sha256", "rocket.sha512": ".sha512", "linux.tgz.sha256.asc": ".asc", "checksums.txt.sig": ".sig",
+		"linux.tgz.sha256.txt": ".sha256.txt", "linux.tgz.cdx.json": ".cdx.json", "rocket-1.0.whl.metadata": ".metadata",
+		"linux.tgz.SHA256": ".SHA256", "linux.tgz.sha256sum": ".sha256sum", "SHA256SUMS.asc": ".asc",
+	} {
+		if got := CompanionSuffix(name); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestChecksumAtAHostsLatestLinkFollowsItsFile(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.release("v1.1", "linux.tgz", "linux.tgz.sha256")
+	l.release("v1.2", "linux.tgz")
+	l.release("v1.3", "linux.tgz", "linux.tgz.sha256")
+	l.now = l.now.Add(day)
+	l.after(day)
+	l.withdraw("1.3")
+
+	lists := NewLists(l.opts.Store, func(context.Context, Question) (time.Duration, error) { return time.Minute, nil })
+	defer lists.Close(t.Context())
+	for _, name := range []string{"linux.tgz", "linux.tgz.sha256"} {
+		got := lists.AvoidWithdrawn(l.known(0).Package, gitHub+"acme/rocket/releases/latest/download/"+name)
+		if want := gitHub + "acme/rocket/releases/download/v1.2/" + name; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
