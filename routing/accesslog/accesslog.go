@@ -25,6 +25,9 @@ type Request struct {
 	Header http.Header // those that the log has, and that decide what a request counts as
 	ID     string      // that a CDN gave to the request
 
+	// Location is that header of the response, as it was logged. It may be relative.
+	Location string
+
 	// Length is the size that the whole body has, however much of it was sent.
 	Length int64
 

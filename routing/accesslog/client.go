@@ -133,3 +133,49 @@ var (
 	continuesBefore = regexp.MustCompile(`(?:[0-9]|[A-Za-z]/)$`)
 	continuesAfter  = regexp.MustCompile(`^\.?[0-9]`)
 )
+
+// hiddenAddress stands for a client's address in a text.
+const hiddenAddress = "0.0.0.0"
+
+// WithoutClient returns a text of the line, such as its target, without the addresses of the client and its proxies.
+// Loopback addresses name nobody, and stay.
+func (r *Request) WithoutClient(text string) string {
+	text = hideAddress(text, r.Addr)
+	for _, hops := range r.Header["X-Forwarded-For"] {
+		for hop := range strings.SplitSeq(hops, ",") {
+			text = hideAddress(text, parseAddress(hop))
+		}
+	}
+	return text
+}
+
+// hideAddress replaces an address in a text, also if it is escaped, unless it is a part of a longer number.
+func hideAddress(text string, addr netip.Addr) string {
+	if !addr.IsValid() || addr.IsLoopback() || addr.IsUnspecified() {
+		return text
+	}
+
+	address := addr.String()
+	if addr.Is6() {
+		for _, colon := range []string{":", "%3A", "%3a"} {
+			text = strings.ReplaceAll(text, strings.ReplaceAll(address, ":", colon), hiddenAddress)
+		}
+		return text
+	}
+
+	before, after, found := strings.Cut(text, address)
+	if !found {
+		return text
+	}
+
+	followsNumber := endsWithNumber.MatchString(before) && !endsWithEscape.MatchString(before)
+	if !followsNumber && !continuesAfter.MatchString(after) {
+		address = hiddenAddress
+	}
+	return before + address + hideAddress(after, addr)
+}
+
+var (
+	endsWithNumber = regexp.MustCompile(`[0-9]\.?$`)
+	endsWithEscape = regexp.MustCompile(`%[[:xdigit:]]{2}$`)
+)

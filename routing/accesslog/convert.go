@@ -49,7 +49,8 @@ func (p *Parser) convert() (err error) {
 		r.Length, _ = strconv.ParseInt(v.text[length], 10, 64) // unknown unless it is a number
 	}
 
-	r.LeadsBack = leadsBack(v.text[location], r, v.text[host])
+	r.Location = v.text[location]
+	r.LeadsBack = leadsBack(r.Location, r, v.text[host])
 	p.convertClient(logged)
 	p.convertHeaders()
 	return nil
