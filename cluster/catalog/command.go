@@ -281,6 +281,8 @@ func (op *Op) since() int {
 	}
 	if p := op.Package; p != nil {
 		switch {
+		case p.needsMovedDomainsFormat():
+			return MovedDomainsFormat
 		case p.LatestOfHost, p.Telemetry != nil:
 			return CorrectionsFormat
 		case p.Installer != nil || p.Apt || len(p.Advisories)+len(p.Withdrawn)+len(p.Confirmed) > 0:

@@ -43,6 +43,9 @@ type Package struct {
 	Index  *PythonProject `json:"index,omitempty"`  // python packages
 	Events *EventAccess   `json:"events,omitempty"` // event packages
 
+	// FirstMatch tries the package's routes in their order, instead of the most specific one first. Since format 8.
+	FirstMatch bool `json:"first_match,omitempty"`
+
 	Notes []Note `json:"notes,omitempty"` // since format 2
 
 	// PublicCounts are sources of public download counts, in addition to those that follow from the other
@@ -175,6 +178,7 @@ func (p *Package) checkType(c *checker) {
 		}
 	}
 	only("routes", len(p.Routes) > 0, p.Type == File || p.Type == Event, CodeNotAFilePackage)
+	only("first_match", p.FirstMatch, p.Type == File || p.Type == Event, CodeNotAFilePackage)
 	only("image", p.Image != nil, p.Type == Docker, CodeFieldNotForType)
 	only("index", p.Index != nil, p.Type == Python, CodeFieldNotForType)
 	only("installer", p.Installer != nil, p.Type == File, CodeNotAFilePackage)

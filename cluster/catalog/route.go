@@ -48,6 +48,16 @@ type Route struct {
 	// Mirrors are further outgoing templates for certain clients. Since format 3.
 	Mirrors []Mirror `json:"mirrors,omitempty"`
 
+	// PlatformURLs are outgoing templates for the clients of some [RoutePlatforms], in place of all others. Since format 8.
+	PlatformURLs map[string]string `json:"platform_urls,omitempty"`
+
+	// Version fills {version} in the outgoing templates of a path that has none. It is [LatestVersion], a series such as
+	// 1.4, or a variable of the path that has one, such as {series}. Since format 8.
+	Version string `json:"version,omitempty"`
+
+	// AlwaysProxy makes the gateway send the origin's file itself, if that is small. Since format 8.
+	AlwaysProxy bool `json:"always_proxy,omitempty"`
+
 	// RedirectStatus is 301, 302, 307 or 308. Zero: 302 for GET and HEAD, 307
 	// for other methods.
 	RedirectStatus int `json:"redirect_status,omitempty"`
@@ -144,6 +154,12 @@ func (r *Route) check(c *checker, i int, p *Package) {
 	}
 
 	r.checkUpdates(c, i, p)
+	in = r.checkVersion(c, i, p, in)
+	r.checkPlatformURLs(c, i, in)
+	if r.AlwaysProxy && r.OutgoingURL == nil {
+		c.fail(at("routes", i, "always_proxy"), CodeOutgoingURLIsEmpty, "requires an outgoing URL, from which the file is fetched")
+	}
+
 	if r.OutgoingURL != nil {
 		r.checkOutgoing(c, at("routes", i, "outgoing_url"), *r.OutgoingURL, in)
 	} else if len(r.FailoverOrigins) > 0 {
@@ -293,8 +309,11 @@ func (r *Route) checkOutgoing(c *checker, field, url string, in incoming) {
 		}
 	}
 	if len(missing) > 0 {
-		c.fail(field, CodeIncomingPathMissingVariables, "uses %s, which is not in the incoming path; add %s there",
-			printable(strings.Join(missing, ", ")), pronoun(len(missing)))
+		remedy := "add " + pronoun(len(missing)) + " there"
+		if slices.Equal(missing, []string{"{version}"}) && c.tx.format >= MovedDomainsFormat {
+			remedy += ", or set the route's version to latest"
+		}
+		c.fail(field, CodeIncomingPathMissingVariables, "uses %s, which is not in the incoming path; %s", printable(strings.Join(missing, ", ")), remedy)
 	}
 }
 

@@ -18,9 +18,6 @@ var replacedKeys = map[string][]string{
 	"package":       {"package_id"},
 }
 
-// routeKeys are the keys of a route that a package with one route can have itself.
-var routeKeys = []string{"incoming_path", "outgoing_url", "kind", "failover_origins", "mirrors", "redirect_status", "counts", "latest_version"}
-
 // changeKeys applies changes to the keys of an export.
 func changeKeys(keys, changes map[string]any) error {
 	for name := range changes {
@@ -36,7 +33,7 @@ func changeKeys(keys, changes map[string]any) error {
 		switch {
 		case identifies && fmt.Sprint(value) != fmt.Sprint(keys[name]):
 			return invalid(catalog.CodeFieldNotForType, name, "can't be changed by this request; leave it out")
-		case hasRoutes && changes["routes"] == nil && slices.Contains(routeKeys, name):
+		case hasRoutes && changes["routes"] == nil && slices.Contains(catalogfile.RouteKeys, name):
 			if len(routes) != 1 {
 				return invalid(catalog.CodeFieldNotForType, name, fmt.Sprintf("belongs to a route, and the package has %d; create or update a route, or set routes", len(routes)))
 			}

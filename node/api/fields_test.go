@@ -143,6 +143,9 @@ func TestFieldsAreStored(t *testing.T) {
 		{acme + "/file/routes", acme + "/file/routes/route", `"incoming_path":"/a/{v}","outgoing_url":"https://o.example/{v}","redirect_status":308,"counts":false,"domain":"dl.acme.dev",` +
 			`"failover_origins":["https://f.example/{v}"],"mirrors":[{"for":["CN"],"origin":"https://cn.example/{v}"}]`},
 		{acme + "/file/routes", acme + "/file/routes/route", `"incoming_path":"/check","kind":"check","latest_version":"1.3"`},
+		{acme + "/file/routes", acme + "/file/routes/route", `"incoming_path":"/get","outgoing_url":"https://o.example/{version}","version":"latest","always_proxy":true,` +
+			`"platform_urls":{"windows":"https://o.example/{version}.ps1"}`},
+		{"", acme + "/file", `"name":"rocket","first_match":true`},
 		{"/v2/organizations", "/v2/organizations/acme", `"name":"apex","description":"Makers","website":"https://apex.dev","billing_email":"b@apex.dev","hide_front_page":true`},
 		{"/v2/collections/acme", "/v2/collections/acme/collection", `"type":"docker","pattern":"new/*","backend_domain":"quay.io","public_domain":"cr.acme.dev"`},
 		{"/v1/networks", "/v1/networks/network", `"asn":64501,"network_type":"business","company":"Widgets","company_domain":"widgets.com","confidence":"low"`},

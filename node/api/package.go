@@ -39,6 +39,7 @@ type Package struct {
 	Restricted *bool  `json:"restricted,omitempty" doc:"Event packages: whether sending events requires a token"`
 
 	LatestOfHost bool `json:"latest_of_host,omitempty"`
+	FirstMatch   bool `json:"first_match,omitempty" doc:"File and event packages: whether routes are tried in their order"`
 
 	Installer  *Installer         `json:"installer,omitempty"`
 	Advisories []catalog.Advisory `json:"advisories,omitempty"`
@@ -74,6 +75,7 @@ type PackageBody struct {
 	Mirrors []Mirror `json:"mirrors,omitempty" nullable:"true" doc:"Docker and Python packages: registries or indexes that certain clients use before the others. Absent or null: unchanged"`
 
 	LatestOfHost *bool `json:"latest_of_host,omitempty" doc:"File packages: latest follows the host even to the repair of an older line. Absent: unchanged"`
+	FirstMatch   *bool `json:"first_match,omitempty" doc:"File and event packages: try the routes in their order, instead of the most specific one first. Absent: unchanged"`
 
 	Installer  *Installer         `json:"installer,omitempty" doc:"File packages: the one-line installer. Absent: unchanged"`
 	Advisories []catalog.Advisory `json:"advisories,omitempty" nullable:"true" doc:"Vulnerabilities besides those published on GitHub. Absent or null: unchanged"`
@@ -197,7 +199,7 @@ func showPackage(c *Call, p *catalog.Package) Package {
 		out.RepositoryURL, out.Project = &p.Index.RepositoryURL, p.Index.Project
 		out.Mirrors = showMirrors(p.Index.Mirrors)
 	}
-	out.LatestOfHost, out.Advisories = p.LatestOfHost, p.Advisories
+	out.LatestOfHost, out.Advisories, out.FirstMatch = p.LatestOfHost, p.Advisories, p.FirstMatch
 	if p.Installer != nil {
 		out.Installer = &Installer{new(true), p.Installer.Program, p.Installer.Main, p.Installer.Files}
 	}
@@ -251,6 +253,9 @@ func newPackage(c *Call, id string, b *NewPackage) (*catalog.Package, []catalog.
 func describe(p *catalog.Package, b *PackageBody) {
 	p.Name = value(b.Name)
 	p.ShortDescription, p.LongDescription, p.Website = value(b.ShortDescription), value(b.LongDescription), value(b.Website)
+	if b.FirstMatch != nil {
+		p.FirstMatch = *b.FirstMatch
+	}
 	describeReleases(p, b)
 	p.Telemetry = catalog.TelemetryChange(b.TelemetryBody).Apply(p.TelemetrySettings())
 }

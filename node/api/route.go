@@ -25,6 +25,9 @@ type Route struct {
 	RedirectStatus  int               `json:"redirect_status,omitempty"`
 	FailoverOrigins []string          `json:"failover_origins,omitempty"`
 	Mirrors         []Mirror          `json:"mirrors,omitempty"`
+	PlatformURLs    map[string]string `json:"platform_urls,omitempty" doc:"Outgoing URLs for clients on linux, macos or windows"`
+	Version         string            `json:"version,omitempty" doc:"What fills {version} in the outgoing URL: latest, or a series"`
+	AlwaysProxy     bool              `json:"always_proxy,omitempty" doc:"Whether the gateway sends small files itself"`
 	Counts          *bool             `json:"counts,omitempty" doc:"Whether requests count as downloads. Absent: all do, except signatures, checksums and indexes, which are recognized by file name"`
 	LatestVersion   string            `json:"latest_version,omitempty" doc:"With kind check: the newest version. Absent: that of the package's files"`
 	Domain          string            `json:"domain,omitempty" doc:"Domain that the route is limited to"`
@@ -60,6 +63,10 @@ type NewRoute struct {
 	Counts          *bool    `json:"counts,omitempty" nullable:"true" doc:"Whether requests count as downloads. Absent or null: all do, except signatures, checksums and indexes, which are recognized by file name"`
 	LatestVersion   string   `json:"latest_version,omitempty" doc:"With kind check: the newest version. Default: that of the package's files"`
 	Domain          string   `json:"domain,omitempty" doc:"Limit the route to this domain of the package. Default: all its domains"`
+
+	PlatformURLs map[string]string `json:"platform_urls,omitempty" doc:"Outgoing URLs for clients on linux, macos or windows, in place of all others"`
+	Version      string            `json:"version,omitempty" doc:"Fills {version} in the outgoing URL: latest, the newest of a series such as 1.4, or of the series in a variable such as {series}"`
+	AlwaysProxy  bool              `json:"always_proxy,omitempty" doc:"Send the origin's file instead of a redirect, if it is small"`
 }
 
 var routeCodes = []string{
@@ -132,6 +139,7 @@ func (b *NewRoute) route(id string) catalog.Route {
 		ID: id, Kind: catalog.RouteKind(b.Kind).For(value(b.IncomingPath)), IncomingPath: value(b.IncomingPath), OutgoingURL: b.OutgoingURL,
 		RedirectStatus: b.RedirectStatus, FailoverOrigins: b.FailoverOrigins, Mirrors: mirrorsOf(b.Mirrors),
 		Counts: b.Counts, LatestVersion: strings.TrimSpace(b.LatestVersion), Domain: b.Domain,
+		PlatformURLs: b.PlatformURLs, Version: strings.TrimSpace(b.Version), AlwaysProxy: b.AlwaysProxy,
 	}
 }
 
@@ -148,7 +156,9 @@ func (c *Call) showRoute(p *catalog.Package, r *catalog.Route) Route {
 	return Route{
 		ID: r.ID, IncomingPath: r.IncomingPath, OutgoingURL: r.OutgoingURL, Owner: p.Owner, PackageID: p.ID, CreatedAt: Time(r.CreatedAt),
 		Links: RouteLinks{Self: c.url("/v2/packages", p.Owner, p.ID, "routes", r.ID)},
-		Kind:  cmp.Or(r.Kind, catalog.TemplateRoute), RedirectStatus: r.RedirectStatus, FailoverOrigins: r.FailoverOrigins, Mirrors: showMirrors(r.Mirrors), Counts: r.Counts, LatestVersion: r.LatestVersion, Domain: r.Domain,
+		Kind:  cmp.Or(r.Kind, catalog.TemplateRoute), RedirectStatus: r.RedirectStatus, FailoverOrigins: r.FailoverOrigins, Mirrors: showMirrors(r.Mirrors),
+		Counts: r.Counts, LatestVersion: r.LatestVersion, Domain: r.Domain,
+		PlatformURLs: r.PlatformURLs, Version: r.Version, AlwaysProxy: r.AlwaysProxy,
 	}
 }
 

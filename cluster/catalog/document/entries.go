@@ -296,10 +296,11 @@ var packageTypes = []string{"docker", "file", "python", "event", "npm", "hackage
 // typeKeys lists the package types that support a key, for keys that not all types support.
 var typeKeys = map[string]string{
 	"image": "docker", "backend_registry": "docker", "repository_name": "docker", "public_name": "docker",
-	"mirrors": "docker, file, python and event", "failover_registries": "docker", "always_proxy": "docker", "plain_http": "docker and python",
+	"mirrors": "docker, file, python and event", "failover_registries": "docker", "always_proxy": "docker, file and event", "plain_http": "docker and python",
 	"allow_private_pulls": "docker", "token_host": "docker", "serve_with_stored_credentials": "docker",
 	"routes": "file and event", "incoming_path": "file and event", "outgoing_url": "file and event",
 	"failover_origins": "file and event", "redirect_status": "file and event", "kind": "file and event", "counts": "file and event",
+	"first_match": "file and event", "platform_urls": "file and event",
 	"project": "python", "repository_url": "python", "failover_indexes": "python", "files": "python",
 	"access_tokens": "event", "token_hashes": "event", "installer": "file", "apt": "file", "latest_of_host": "file",
 	"installation_id": "file and event", "variables": "file and event", "all_variables": "file and event",
@@ -388,9 +389,16 @@ func (e entry) python(name string) *catalog.PythonProject {
 	return index
 }
 
+// RouteKeys are the keys of a route that a package with one route can have itself.
+var RouteKeys = []string{
+	"incoming_path", "outgoing_url", "kind", "failover_origins", "mirrors", "platform_urls", "version", "always_proxy",
+	"redirect_status", "counts", "latest_version",
+}
+
 // routes reads the routes of a file or event package: a list, or the keys of one route on the
 // package itself.
 func (e entry) routes(k *Package) (routes []catalog.Route) {
+	e.read(&k.Package, "first_match")
 	if e.Has("incoming_path") {
 		if e.Get("routes") != nil {
 			e.Report("incoming_path", "the package also has routes", "move it to one of the routes")
@@ -398,7 +406,7 @@ func (e entry) routes(k *Package) (routes []catalog.Route) {
 		e.field = "routes[0]."
 		return []catalog.Route{e.route()}
 	}
-	for _, key := range []string{"outgoing_url", "failover_origins", "mirrors", "redirect_status", "kind", "counts", "latest_version"} {
+	for _, key := range RouteKeys {
 		if e.Has(key) {
 			e.Get(key)
 			e.Report(key, key+" can only be set for a route", "add incoming_path, or move it to one of the routes")
@@ -430,8 +438,14 @@ func (e entry) route() (r catalog.Route) {
 		url := e.Required("outgoing_url", "use the origin's URL, or null to count requests and return status 200")
 		r.OutgoingURL = &url
 	}
-	e.read(&r, "incoming_path", "failover_origins", "redirect_status", "counts", "kind", "latest_version")
+	e.read(&r, "incoming_path", "failover_origins", "redirect_status", "counts", "kind", "latest_version", "version", "always_proxy")
 	r.Mirrors = e.mirrors()
+	e.mark("platform_urls", "platform_urls")
+	r.PlatformURLs, _ = e.Map("platform_urls")
+	if len(r.PlatformURLs) == 0 {
+		r.PlatformURLs = nil // as it is stored
+	}
+
 	r.Kind = r.Kind.For(r.IncomingPath)
 	switch r.Kind {
 	case "", catalog.TemplateRoute, catalog.RegexpRoute, catalog.CatchAllRoute, catalog.CheckRoute:

@@ -18,6 +18,11 @@ import (
 //
 // If owners are given, only their objects are written.
 func Export(view *catalog.View, w io.Writer, owners ...string) error {
+	return ExportInOrder(view, w, func(p *catalog.Package) []catalog.Route { return p.Routes }, owners...)
+}
+
+// ExportInOrder is [Export] with a function that returns the routes of a package in the order in which they are written.
+func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Package) []catalog.Route, owners ...string) error {
 	e := &exporter{w: bufio.NewWriterSize(w, 64<<10)}
 	what := "The catalog"
 	if len(owners) > 0 {
@@ -50,7 +55,11 @@ func Export(view *catalog.View, w io.Writer, owners ...string) error {
 		}
 		e.entry("domains", keysOf(&written))
 	}
-	writeAll(e, "packages", packages)
+	for _, p := range packages {
+		ordered := *p
+		ordered.Routes = routesOf(p)
+		e.entry("packages", keysOf(&ordered))
+	}
 	writeAll(e, "collections", collections)
 	for _, x := range pixels {
 		e.entry("pixels", withPackageName(keysOf(x), view.Package(x.PackageID), x.Owner))

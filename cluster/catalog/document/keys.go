@@ -124,6 +124,7 @@ func (ks *keys) pkg(k *catalog.Package) {
 		ks.flag("plain_http", index.PlainHTTP)
 		list(ks, "files", index.Files, (*keys).file)
 	}
+	ks.flag("first_match", k.FirstMatch)
 	list(ks, "routes", k.Routes, (*keys).route)
 	if k.Type == catalog.File && len(k.Routes) == 0 {
 		ks.set("routes", word("[]"))
@@ -148,6 +149,9 @@ func (ks *keys) route(r *catalog.Route) {
 		ks.text("kind", string(r.Kind))
 	}
 	ks.failovers("failover_origins", r.FailoverOrigins, r.Mirrors)
+	ks.mapping("platform_urls", r.PlatformURLs)
+	ks.text("version", r.Version)
+	ks.flag("always_proxy", r.AlwaysProxy)
 	ks.number("redirect_status", int64(r.RedirectStatus))
 	ks.optional("counts", r.Counts)
 	ks.text("latest_version", r.LatestVersion)
