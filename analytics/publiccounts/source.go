@@ -116,7 +116,7 @@ func derived(p *catalog.Package) (list []Source) {
 		}
 	}
 	for i := range p.Routes {
-		for _, outgoing := range p.Routes[i].Origins() {
+		for _, outgoing := range p.Routes[i].Targets() {
 			add(gitHub, repository(outgoing))
 		}
 	}

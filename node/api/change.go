@@ -19,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // etag returns the ETag for a version of an object.
@@ -141,6 +142,7 @@ func (c *Call) warn(before *catalog.View, ops []catalog.Op) {
 		if p == nil {
 			continue // deleted since
 		}
+		c.warnOfRoutes(before.Package(p.ID), p)
 		for _, o := range c.api.opts.Overlaps(before, p) {
 			other := c.view.Package(o.Other.PackageID)
 			if other != nil && c.Caller.PackageRole(c.view, other) != "" && len(c.response["Warning"]) < maxWarnings {
@@ -148,6 +150,16 @@ func (c *Call) warn(before *catalog.View, ops []catalog.Op) {
 			}
 		}
 	}
+}
+
+// warnOfRoutes adds the warnings about a package's own routes that a change has caused. was may be nil.
+func (c *Call) warnOfRoutes(was, p *catalog.Package) {
+	texts := table.RouteWarnings(p)
+	if len(texts) > 0 && was != nil {
+		known := table.RouteWarnings(was)
+		texts = slices.DeleteFunc(texts, func(text string) bool { return slices.Contains(known, text) })
+	}
+	c.Warn(texts[:min(len(texts), maxWarnings)]...)
 }
 
 // Warn adds a header field Warning to the response for each text.

@@ -81,7 +81,7 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 		for _, text := range append(document.ErasureWarnings(view), filter.ExportWarnings(view)...) {
 			fmt.Fprintln(c.warnings, "warning:", text)
 		}
-		return document.Export(view, w)
+		return document.ExportInOrder(view, w, table.RoutesByPrecedence)
 	}
 	return serverconfig.Write(ctx, w, t, serverconfig.Options{Format: c.Format, TokenServer: container.TokenServers(http.DefaultTransport)})
 }

@@ -316,6 +316,9 @@ func compilePackage(p *catalog.Package, overrides map[string]string) []*Rule {
 	for i := range p.Routes {
 		if r, errs := compileRoute(p.Type, &p.Routes[i]); errs == nil {
 			r.ord = uint16(min(i, 1<<16-1))
+			if p.FirstMatch {
+				r.ordered, r.more().earlier = true, slices.Clip(rules)
+			}
 			rules = append(rules, r)
 		}
 	}
@@ -327,6 +330,11 @@ func compilePackage(p *catalog.Package, overrides map[string]string) []*Rule {
 	}
 	for _, r := range rules {
 		r.Package, r.Overrides = p, overrides
+		if r.HasPlatformURLs() {
+			for _, own := range r.rest.byPlatform {
+				own.Package, own.Overrides, own.ord = p, overrides, r.ord
+			}
+		}
 	}
 	return rules
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -30,6 +31,24 @@ func PatternTakes(pattern, image string) bool {
 
 // compileRoute returns the rule of a route.
 func compileRoute(t catalog.PackageType, r *catalog.Route) (*Rule, []error) {
+	rule, errs := compileKind(t, r)
+	if errs != nil || len(r.PlatformURLs) == 0 {
+		return rule, errs
+	}
+
+	rule.more().byPlatform = make(map[string]*Rule, len(r.PlatformURLs))
+	for _, platform := range r.Platforms() {
+		own, errs := compileKind(t, r.ForPlatform(platform))
+		if errs != nil {
+			return nil, errs
+		}
+		rule.rest.byPlatform[platform] = own
+	}
+	return rule, nil
+}
+
+// compileKind returns the rule of a route, without those for platforms.
+func compileKind(t catalog.PackageType, r *catalog.Route) (*Rule, []error) {
 	switch r.Kind.For(r.IncomingPath) {
 	case "", catalog.TemplateRoute, catalog.CheckRoute:
 		return compileTemplate(t, r)
@@ -44,6 +63,7 @@ func compileRoute(t catalog.PackageType, r *catalog.Route) (*Rule, []error) {
 func newPatternRule(kind RuleKind, route *catalog.Route) *patternRule {
 	c := new(patternRule)
 	c.Kind, c.Route, c.pattern, c.mirrors = kind, route, c, uint8(len(route.Mirrors))
+	c.shortLink = route.Version != ""
 	return c
 }
 
@@ -109,10 +129,10 @@ func (r *patternRule) compileOutgoing(names []string, known bool, errs []error) 
 	outs := r.outgoing[:]
 	if len(urls) > 1 {
 		outs = make([]template.Outgoing, len(urls))
-		if r.rest == nil {
-			r.rest = new(restRule)
-		}
-		r.rest.outs = outs
+		r.more().outs = outs
+	}
+	if r.shortLink {
+		names = append(slices.Clip(names), variables.Version)
 	}
 	for i, u := range urls {
 		if !known {
@@ -202,15 +222,15 @@ func parseCatchAllOut(s string) (out catchAllOut, err error) {
 
 // append appends the URL with the rest of the path, unchanged except for [template.EncodePlus]. The query is also unchanged, unless
 // the URL has its own.
-func (o *catchAllOut) append(dst []byte, c *catchAllRule, m *Match) []byte {
+func (o *catchAllOut) append(dst []byte, c *catchAllRule, m *Match, s *template.Subject) []byte {
 	dst = append(dst, o.base...)
 	path := len(dst)
-	dst = template.AppendRaw(dst, template.EncodePlus(afterSlashes(m.rawPath, c.slashes), m.subject.RawQuery()))
+	dst = template.AppendRaw(dst, template.EncodePlus(afterSlashes(m.rawPath, c.slashes), s.RawQuery()))
 	if o.query != "" {
 		dst = append(append(dst, '?'), o.query...)
-		return m.subject.AppendExtra(dst, path, true, m.bound())
+		return s.AppendExtra(dst, path, true, m.bound())
 	}
-	if q := m.subject.RawQuery(); q != "" {
+	if q := s.RawQuery(); q != "" {
 		dst = append(dst, '?')
 		dst = template.AppendRaw(dst, q)
 	}

@@ -122,6 +122,7 @@ func (e *explainer) explain(t *Table) {
 	case DockerHost:
 		e.images(true)
 	default:
+		e.findFolder()
 		e.ownHost()
 		e.releases(t)
 	}
@@ -129,6 +130,15 @@ func (e *explainer) explain(t *Table) {
 		if o := t.src.Organization(e.out.Owner); o == nil || !o.HideFrontPage {
 			e.out.Summary, e.out.Fails = "No route matches, so the response is the front page of "+e.out.Host+".", false
 		}
+	}
+}
+
+// findFolder changes the path's last slash if the gateway does: see [Host.OtherSlash].
+func (e *explainer) findFolder() {
+	m := new(Match)
+	isServed := e.host.ServesImages(e.path, e.query, m) || e.host.ServesIndex(e.path, nil) || e.host.Match(e.path, e.query, m)
+	if !isServed {
+		e.path = cmp.Or(e.host.OtherSlash(e.path, e.query, m), e.path)
 	}
 }
 
@@ -288,7 +298,7 @@ func (e *explainer) add(r *Rule, matches bool, vars []Var) {
 // finish sorts the candidates in the order in which they are tried, explains why the first
 // match takes precedence over each of the others, and expands its location.
 func (e *explainer) finish(wins *Rule, m *Match) {
-	slices.SortFunc(e.out.Candidates, func(a, b Candidate) int { return a.rule.compare(b.rule) })
+	sortAsTried(e.out.Candidates, func(c Candidate) *Rule { return c.rule })
 	matching := 0
 	for i := range e.out.Candidates {
 		c := &e.out.Candidates[i]
@@ -322,10 +332,22 @@ func (e *explainer) finish(wins *Rule, m *Match) {
 	e.out.Summary, e.out.Package, e.out.Collection = e.selectedSummary(wins, matching), wins.Package, wins.Collection
 	if m != nil && wins == m.Rule && m.Origins() > 0 {
 		e.resolve(m)
+		e.out.Summary += deliveryOf(wins.Route)
 	} else {
 		m = nil
 	}
 	e.choose(wins, m)
+}
+
+// deliveryOf returns sentences about a route that doesn't redirect all clients to one file, each after a space.
+func deliveryOf(r *catalog.Route) (text string) {
+	if r.AlwaysProxy {
+		text += " The gateway sends the file itself, unless it is too large."
+	}
+	for _, platform := range r.Platforms() {
+		text += " Clients on " + platform + " get " + r.PlatformURLs[platform] + " instead."
+	}
+	return text
 }
 
 // choose explains which origin the client gets. m is nil if the gateway doesn't redirect by a route.
@@ -423,8 +445,13 @@ func (e *explainer) resolve(m *Match) {
 	switch version, err := e.opts.Latest(m); {
 	case version == "latest":
 		e.out.Summary += " The origin has a file at “latest”, so this isn't replaced by a version."
+	case version != "" && m.Rule.shortLink:
+		e.out.Summary += " The route fills in the version " + version + "."
 	case version != "":
 		e.out.Summary += " The latest version is " + version + "."
+	case err != nil && m.Rule.shortLink:
+		e.fail(e.out.Summary + " But the response is an error, because the version is unknown (" + err.Error() + ").")
+		e.out.Failure = "The version is unknown (" + err.Error() + ")."
 	case err != nil:
 		e.out.Summary += " The latest version is unknown (" + err.Error() + ")."
 	}

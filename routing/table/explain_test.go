@@ -175,8 +175,7 @@ func TestConflicts(t *testing.T) {
 			[]string{"/f/app-{v}.zip and /f/{v} on " + ownerHost + "/f/app-x.zip: template /f/app-{v}.zip serves it: the selected one starts with more literal text (7 bytes instead of 3)"},
 		},
 		{
-			"two routes of one package, listed once", nil, routes(route("/f/{v}"), route("/f/{w}")),
-			[]string{"/f/{v} and /f/{w} on " + ownerHost + "/f/x: template /f/{v} serves it: both are equally specific and equally old, so the smaller ID is selected"},
+			"two routes of one package", nil, routes(route("/f/{v}"), route("/f/{w}")), nil,
 		},
 		{
 			"same query parameter", routes(route("/f?k=1{&v}")), routes(route("/f?k={w}")),
@@ -195,7 +194,7 @@ func TestConflicts(t *testing.T) {
 		},
 		{
 			"template and regular expression", routes(route("/f/{v}.zip")), routes(regexpRoute("^/f/(?<v>[0-9.]+)\\.zip$")),
-			[]string{"^/f/(?<v>[0-9.]+)\\.zip$ and /f/{v}.zip on " + ownerHost + "/f/1.zip: template /f/{v}.zip serves it: template routes are tried before regexp routes"},
+			[]string{"^/f/(?<v>[0-9.]+)\\.zip$ and /f/{v}.zip on " + ownerHost + "/f/1.zip: template /f/{v}.zip serves it: template routes are tried before regexp routes; the other one is never used there"},
 		},
 		{
 			"two regular expressions", routes(regexpRoute("^/f/(?<v>[0-9]+)")), routes(regexpRoute("/(?<v>[0-9]+)")),
@@ -204,7 +203,7 @@ func TestConflicts(t *testing.T) {
 		{
 			"a catch-all conflicts with catch-alls only", routes(route("/a/{v}"), catchAll("/a/*")),
 			routes(catchAll("/a/*", "https://o.test/"), catchAll("/*")),
-			[]string{"/a/* and /a/* on " + ownerHost + "/a/: catch-all of acme/other serves it: both are equally specific and equally old, so the smaller ID is selected"},
+			[]string{"/a/* and /a/* on " + ownerHost + "/a/: catch-all of acme/other serves it: both are equally specific and equally old, so the smaller ID is selected; the other one is never used there"},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

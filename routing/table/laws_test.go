@@ -356,17 +356,12 @@ func TestConflictsEqualComparingAllRules(t *testing.T) {
 				}
 				return o.pattern != nil && slices.ContainsFunc(r.requests(values), o.pattern.matches)
 			}
-			values := sampleValues[:1]
-			if r.Package == o.Package {
-				values = sampleValues
-			}
-			if matches(r, sampleValues, o) || matches(o, values, r) {
+			if matches(r, sampleValues, o) || matches(o, sampleValues[:1], r) {
 				want = append(want, fmt.Sprint(r.ref(), o.ref()))
 			}
 		}
-		rules := compilePackage(changed, nil)
-		for i, r := range rules {
-			for _, o := range append(rules[i+1:len(rules):len(rules)], compilePackage(other, nil)...) {
+		for _, r := range compilePackage(changed, nil) {
+			for _, o := range compilePackage(other, nil) {
 				note(r, o)
 			}
 		}
@@ -394,7 +389,7 @@ func TestOverlapSearchInPairsGetsLessTime(t *testing.T) {
 		}
 		s := newOverlapSearch(maxConflicts)
 		s.start = s.start.Add(time.Hour) // it doesn't end early
-		s.packages(mustBuild(t, newFakeSource()), []*catalog.Package{p}, true)
+		s.packages(mustBuild(t, newFakeSource()), []*catalog.Package{p, file("other", nil)})
 		if got := s.timeLimit(); got != want {
 			t.Errorf("%s: the limit is %s after %d tries, want %s", pattern, got, s.request.search.tried, want)
 		}

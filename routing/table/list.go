@@ -33,7 +33,7 @@ func (h *Host) Rules() []*Rule {
 	for _, k := range []RuleKind{ImageRule, CollectionRule, PythonRule} {
 		h.allNamed(k, add)
 	}
-	slices.SortFunc(rules, (*Rule).compare)
+	sortAsTried(rules, func(r *Rule) *Rule { return r })
 	return rules
 }
 

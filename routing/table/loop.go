@@ -16,16 +16,21 @@ const (
 
 // Loop reports whether a route leads back to itself, possibly through other routes and hosts.
 // It returns an example of the URLs on the way, or nil if some request for the route leaves the
-// gateway. origin is the index of an outgoing URL in [catalog.Route.Origins]. here reports whether
+// gateway. origin is the index of an outgoing URL in [catalog.Route.Targets]. here reports whether
 // a port in a URL belongs to the gateway; it gets "" if the URL has none.
 //
 // Domains of the package's owner count as served even if their claim isn't verified yet.
 func (t *Table) Loop(p *catalog.Package, route *catalog.Route, origin int, here func(port string) bool) []string {
 	rule, errs := compileRoute(p.Type, route)
-	if errs != nil || origin >= len(route.Origins()) {
+	if errs != nil || origin >= len(route.Targets()) {
 		return nil
 	}
+
 	w := walker{t: t, p: p, route: route, origin: origin, here: here, exits: maxExits}
+	if n := origin - len(route.Origins()); n >= 0 {
+		w.origin, w.platform = 0, route.Platforms()[n]
+	}
+
 	var loop []hop
 	newChange(t).hostsOf(p, func(name string) {
 		host := t.hostFor(name, p.Owner)
@@ -146,6 +151,8 @@ type walker struct {
 	here   func(port string) bool
 	exits  int // number of rules that may still be checked
 	m      Match
+
+	platform string // of the client; empty if it gets the general URLs
 }
 
 // follow follows the redirects of a request for the route. ends is true if they end at a response
@@ -156,6 +163,7 @@ func (w *walker) follow(host *Host, target string) (hops []hop, ends bool) {
 		if !host.Match(path, query, &w.m) || host.answersBefore(path, query, w.m.Rule) {
 			return hops, hops != nil
 		}
+		w.m.ChoosePlatform(w.platform)
 		r := w.m.Rule
 		origin := 0
 		if r.Package.ID == w.p.ID && r.Route.ID == w.route.ID {

@@ -23,6 +23,9 @@ type Match struct {
 	Vars  []Var // by first appearance, decoded
 	Extra []Var // query parameters that aren't in the template, decoded, in their order
 
+	// VariesByPlatform is true if [Match.ChoosePlatform] was called for a route with URLs for platforms.
+	VariesByPlatform bool
+
 	mirrors []uint8 // those for the client, by their index among the rule's mirrors
 	rawPath string
 	subject template.Subject
@@ -31,7 +34,8 @@ type Match struct {
 }
 
 // Match finds the rule for a request among templates, event rules, regular expressions and
-// catch-alls, in the order of [Rule.compare]. It fills m, which the caller owns and may reuse, and
+// catch-alls, in the order of [Rule.compare]. If its package has first_match, it is the first of that
+// package's rules that matches. It fills m, which the caller owns and may reuse, and
 // reports whether there is a match.
 //
 // Images and Python projects have separate lookups: a caller that serves Python calls
@@ -42,7 +46,9 @@ type Match struct {
 func (h *Host) Match(escapedPath, rawQuery string, m *Match) bool {
 	m.Rule, m.Vars, m.Extra, m.mirrors = nil, m.Vars[:0], m.Extra[:0], m.mirrors[:0]
 	m.rawPath = cmp.Or(escapedPath, "/")
-	if m.subject.Reset(escapedPath, rawQuery) {
+	m.VariesByPlatform = false
+	valid := m.subject.Reset(escapedPath, rawQuery)
+	if valid {
 		m.search.reset(&m.subject)
 		if r := m.search.find(h.patterns); r != nil {
 			m.Rule = &r.Rule
@@ -58,12 +64,51 @@ func (h *Host) Match(escapedPath, rawQuery string, m *Match) bool {
 	if m.Rule == nil {
 		return false
 	}
+
+	if m.Rule.ordered {
+		m.preferEarlier(h.name, valid)
+	}
+	if m.Rule.shortLink {
+		m.bound().Add(catalog.LatestVersion)
+		m.Vars = append(m.Vars, Var{Name: variables.Version, Value: catalog.LatestVersion})
+	}
 	if m.subject.RawQuery() != "" {
 		m.bound().Extra(&m.subject, func(name, value string) {
 			m.Extra = append(m.Extra, Var{Name: name, Value: value})
 		})
 	}
 	return true
+}
+
+// preferEarlier selects the first rule of the package that matches on a host. No pattern matches an invalid path.
+func (m *Match) preferEarlier(host string, validPath bool) {
+	for _, r := range m.Rule.rest.earlier {
+		switch {
+		case !r.at(host):
+
+		case r.Kind == CatchAllRule:
+			if strings.HasPrefix(m.subject.Path(), r.key()) {
+				m.Rule, m.Vars = r, m.Vars[:0]
+				m.bound().Reset(0)
+				return
+			}
+
+		case validPath && r.pattern.match(&m.subject, &m.search.captures[1-m.search.current]):
+			m.search.current = 1 - m.search.current
+			m.Rule, m.Vars = r, r.pattern.appendVars(m.Vars[:0], m.bound())
+			return
+		}
+	}
+}
+
+// HasPlatformURLs reports whether the clients of some platforms get another outgoing URL.
+func (r *Rule) HasPlatformURLs() bool { return r.rest != nil && r.rest.byPlatform != nil }
+
+// ChoosePlatform selects the route's outgoing URL for the clients of a platform, if it has one.
+func (m *Match) ChoosePlatform(platform string) {
+	if m.Rule.HasPlatformURLs() {
+		m.Rule, m.VariesByPlatform = cmp.Or(m.Rule.rest.byPlatform[platform], m.Rule), true
+	}
 }
 
 // bound returns the captures of the selected rule.
@@ -77,11 +122,23 @@ func (m *Match) SetVariable(name, value string) {
 			m.Vars[i].Value = value
 		}
 	}
+	if m.Rule.shortLink && name == variables.Version {
+		m.bound().Replace(m.bound().Len()-1, value)
+	}
 	for i, n := range m.Rule.pattern.names() {
 		if n == name {
 			m.bound().Replace(i, value)
 		}
 	}
+}
+
+// HasClientValues reports whether the client has chosen a part of the outgoing URLs.
+func (m *Match) HasClientValues() bool {
+	own := 0
+	if m.Rule.shortLink {
+		own = 1
+	}
+	return m.Rule.Kind == CatchAllRule || len(m.Vars) > own
 }
 
 // HasMirrors reports whether the rule has outgoing URLs for certain clients.
@@ -107,7 +164,7 @@ func (m *Match) general() int {
 
 // Location expands the i-th outgoing URL, starting with the preferred one, and returns its host
 // with port. Query parameters that aren't in the template are added unchanged, unless the outgoing
-// URL has one of the same name.
+// URL has one of the same name, or the route has always_proxy: all clients share its files.
 //
 // It returns [ErrNoOrigin] if there is no such URL, and [template.ErrDotSegment] or
 // [template.ErrAuthority] if a variable would change the path's folder or the host. Callers respond
@@ -124,16 +181,21 @@ func (m *Match) Location(i int) (location, host string, err error) {
 
 // Expand expands an outgoing URL by its index in [catalog.Route.Origins], like [Match.Location].
 func (m *Match) Expand(i int) (location, host string, err error) {
+	query := &m.subject
+	if query.RawQuery() != "" && m.Rule.Route.AlwaysProxy {
+		query = new(template.Subject)
+	}
+
 	if m.Rule.Kind == CatchAllRule {
 		out := &m.Rule.rest.catchAll.outs[i]
-		m.buf = out.append(m.buf[:0], m.Rule.rest.catchAll, m)
+		m.buf = out.append(m.buf[:0], m.Rule.rest.catchAll, m, query)
 		if template.LeavesFolder(m.buf) {
 			return "", out.host, template.ErrDotSegment
 		}
 		return string(m.buf), out.host, nil
 	}
 	out := &m.Rule.pattern.outs()[i]
-	if m.buf, err = out.Append(m.buf[:0], &m.subject, m.bound()); err != nil {
+	if m.buf, err = out.Append(m.buf[:0], query, m.bound()); err != nil {
 		return "", out.Host(), fmt.Errorf("expand %q: %w", out, err)
 	}
 	return string(m.buf), out.Host(), nil
@@ -143,26 +205,38 @@ func (m *Match) Expand(i int) (location, host string, err error) {
 type File struct {
 	Path   string // escaped
 	Chosen bool   // the client chose its name
+	Target string // the escaped path at the origin; empty if it is unknown, or if Path is from there
 }
+
+// ByQuery reports whether the query selects the file, as with /get?name={name}.
+func (m *Match) ByQuery() bool { return m.Rule.byQuery }
 
 // File returns the file of a request for a path that is redirected to location, which may be empty.
 // Usually, the request's path names it. If the query selects it, the location does.
 func (m *Match) File(escapedPath, location string) File {
-	if !m.Rule.byQuery || location == "" || m.Rule.Route.OutgoingURL == nil {
-		return File{escapedPath, m.Rule.ChosenFile}
+	if location == "" || m.Rule.Route.OutgoingURL == nil {
+		return File{Path: escapedPath, Chosen: m.Rule.ChosenFile}
 	}
+
 	location, _, _ = strings.Cut(location, "?")
-	path := afterSlashes(location, 3)
-	path = location[max(0, len(location)-len(path)-1):]
+	location, _, _ = strings.Cut(location, "#")
+	path := "/"
+	if rest := afterSlashes(location, 3); rest != "" {
+		path = location[len(location)-len(rest)-1:]
+	}
+	if !m.Rule.byQuery {
+		return File{Path: escapedPath, Chosen: m.Rule.ChosenFile, Target: path}
+	}
+
 	last := wholeLastVariable(*m.Rule.Route.OutgoingURL)
 	for _, v := range m.Vars {
 		if v.Name != last || !choosesFile(last) || !variables.HasExtension(v.Value) {
 			continue // such as the ID of a file
 		}
 		if strings.HasSuffix(path, v.Value) || event.IsPackage(path) {
-			return File{path, true}
+			return File{Path: path, Chosen: true}
 		}
-		return File{v.Value, true} // as in /get.php?file={file} and /{file}/download
+		return File{Path: v.Value, Chosen: true} // as in /get.php?file={file} and /{file}/download
 	}
 	return File{Path: path}
 }

@@ -197,28 +197,29 @@ func TestEventPathTakesPrecedenceOverShorterPrefix(t *testing.T) {
 func TestFileOfARequest(t *testing.T) {
 	for _, tt := range []struct {
 		incoming, outgoing, url string
-		want                    File
+		path                    string
+		chosen                  bool
 	}{
-		{"/dl/{file}", "/files/{file}", "/dl/a.zip", File{"/dl/a.zip", true}},
-		{"/dl/{version}", "/files/{version}.zip", "/dl/1.2", File{"/dl/1.2", false}},
-		{"/dl/a.{ext}", "/a.{ext}", "/dl/a.zip", File{"/dl/a.zip", false}},
-		{"/dl/a.{extension}", "/a.{extension}", "/dl/a.zip", File{"/dl/a.zip", false}},
-		{"/dl/{file}?from={x}", "/files/{file}", "/dl/a.zip?from=1", File{"/dl/a.zip", true}},
-		{"/get?v={version}", "/a.zip", "/get?v=1.2", File{"/a.zip", false}},
-		{"/get?v={version}", "/{version}", "/get?v=1.zip", File{"/1.zip", false}},
-		{"/dl/*", "/*", "/dl/a.zip", File{"/dl/a.zip", true}},
-		{"^/dl/(?<file>.+)$", "/{file}", "/dl/a.zip", File{"/dl/a.zip", true}},
-		{"^/dl/(?<version>.+)$", "/{version}", "/dl/1.2", File{"/dl/1.2", false}},
-		{`^/dl/(?<file>.+)\.zip$`, "/{file}", "/dl/a.zip", File{"/dl/a.zip", false}},
-		{"^/dl/(app|x(?<file>.+))$", "/x", "/dl/app", File{"/dl/app", true}},
-		{"^/dl/(app|tool)$", "/x", "/dl/app", File{"/dl/app", false}},
-		{"/get?v={version}", "/files/a-{version}.zip?x=1", "/get?v=1.2", File{"/files/a-1.2.zip", false}},
-		{"/get?f={file}", "/files/{file}", "/get?f=a.zip", File{"/files/a.zip", true}},
-		{"/get?f={file}", "/files/{file}.zip", "/get?f=a.tar", File{"/files/a.tar.zip", false}},
-		{"/get?f={file}", "/files/{file}", "/get?f=1234", File{"/files/1234", false}},
-		{"/get?f={file}", "/get.php?file={file}&x=1", "/get?f=a.zip", File{"a.zip", true}},
-		{"/get?f={file}", "/{file}/download", "/get?f=a.zip", File{"a.zip", true}},
-		{"/get?f={file}", "/{file}/app.deb", "/get?f=a.zip", File{"/a.zip/app.deb", true}},
+		{"/dl/{file}", "/files/{file}", "/dl/a.zip", "/dl/a.zip", true},
+		{"/dl/{version}", "/files/{version}.zip", "/dl/1.2", "/dl/1.2", false},
+		{"/dl/a.{ext}", "/a.{ext}", "/dl/a.zip", "/dl/a.zip", false},
+		{"/dl/a.{extension}", "/a.{extension}", "/dl/a.zip", "/dl/a.zip", false},
+		{"/dl/{file}?from={x}", "/files/{file}", "/dl/a.zip?from=1", "/dl/a.zip", true},
+		{"/get?v={version}", "/a.zip", "/get?v=1.2", "/a.zip", false},
+		{"/get?v={version}", "/{version}", "/get?v=1.zip", "/1.zip", false},
+		{"/dl/*", "/*", "/dl/a.zip", "/dl/a.zip", true},
+		{"^/dl/(?<file>.+)$", "/{file}", "/dl/a.zip", "/dl/a.zip", true},
+		{"^/dl/(?<version>.+)$", "/{version}", "/dl/1.2", "/dl/1.2", false},
+		{`^/dl/(?<file>.+)\.zip$`, "/{file}", "/dl/a.zip", "/dl/a.zip", false},
+		{"^/dl/(app|x(?<file>.+))$", "/x", "/dl/app", "/dl/app", true},
+		{"^/dl/(app|tool)$", "/x", "/dl/app", "/dl/app", false},
+		{"/get?v={version}", "/files/a-{version}.zip?x=1", "/get?v=1.2", "/files/a-1.2.zip", false},
+		{"/get?f={file}", "/files/{file}", "/get?f=a.zip", "/files/a.zip", true},
+		{"/get?f={file}", "/files/{file}.zip", "/get?f=a.tar", "/files/a.tar.zip", false},
+		{"/get?f={file}", "/files/{file}", "/get?f=1234", "/files/1234", false},
+		{"/get?f={file}", "/get.php?file={file}&x=1", "/get?f=a.zip", "a.zip", true},
+		{"/get?f={file}", "/{file}/download", "/get?f=a.zip", "a.zip", true},
+		{"/get?f={file}", "/{file}/app.deb", "/get?f=a.zip", "/a.zip/app.deb", true},
 	} {
 		r := kind(catalog.RouteKind("").For(tt.incoming), route(tt.incoming, "https://o.test"+tt.outgoing))
 		if tt.incoming[0] == '^' {
@@ -226,8 +227,8 @@ func TestFileOfARequest(t *testing.T) {
 		}
 		path, query, _ := strings.Cut(tt.url, "?")
 		location, m := get(t, mustBuild(t, newFakeSource().add(file("p", routes(r)))), ownerHost, path, query)
-		if got := m.File(path, location); got != tt.want {
-			t.Errorf("%s through %s to %s: got %v, want %v", tt.url, tt.incoming, tt.outgoing, got, tt.want)
+		if got := m.File(path, location); got.Path != tt.path || got.Chosen != tt.chosen {
+			t.Errorf("%s through %s to %s: got %v, want %s and %t", tt.url, tt.incoming, tt.outgoing, got, tt.path, tt.chosen)
 		}
 	}
 }

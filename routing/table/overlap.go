@@ -40,8 +40,9 @@ const (
 	freeTries      = 100_000 // so that the result for small hosts doesn't depend on time
 )
 
-// Conflicts finds the rules that can match the same URL as one of the packages' on their hosts. The
-// packages may be in the table or about to enter it. complete is false if there may be more.
+// Conflicts finds the rules of other packages that can match the same URL as one of the packages' on their hosts. The
+// packages may be in the table or about to enter it. complete is false if there may be more. [RouteWarnings] compares
+// the routes of one package.
 //
 // It matches a few URLs of each rule with the others, like requests. So it finds routes of the same form,
 // and a fixed path below a variable one, but not every overlap of routes with variables in different
@@ -49,15 +50,14 @@ const (
 // routes that it takes precedence over, and with the same catch-all.
 func (t *Table) Conflicts(pkgs ...*catalog.Package) (found []Conflict, complete bool) {
 	s := newOverlapSearch(maxConflicts)
-	s.packages(t, pkgs, true)
+	s.include = func(a, b *Rule) bool { return a.id() != b.id() }
+	s.packages(t, pkgs)
 	return s.conflicts()
 }
 
-// ConflictsWithOthers is like Conflicts, but without overlaps between the package's own rules.
+// ConflictsWithOthers is [Table.Conflicts] for one package.
 func (t *Table) ConflictsWithOthers(pkg *catalog.Package) []Conflict {
-	s := newOverlapSearch(maxConflicts)
-	s.packages(t, []*catalog.Package{pkg}, false)
-	found, _ := s.conflicts()
+	found, _ := t.Conflicts(pkg)
 	return found
 }
 
@@ -77,7 +77,7 @@ func (t *Table) ExportWarnings(owners []string) []string {
 func (t *Table) MovedRoutes() []string {
 	moved := func(a, b *Rule) bool {
 		winner, loser := inOrder(a, b)
-		return a.Route != nil && b.Route != nil && winner.formerOrder() > loser.formerOrder()
+		return a.Route != nil && b.Route != nil && !winner.ordered && winner.formerOrder() > loser.formerOrder()
 	}
 	return t.conflictTexts(nil, moved, "")
 }
@@ -149,9 +149,8 @@ func (s *overlapSearch) timeLimit() time.Duration {
 	return maxOverlapTime
 }
 
-// packages finds the overlaps of the packages' rules with those of others and, if own is set, with each
-// other.
-func (s *overlapSearch) packages(t *Table, pkgs []*catalog.Package, own bool) {
+// packages finds the overlaps of the packages' rules with those of others, and with each other.
+func (s *overlapSearch) packages(t *Table, pkgs []*catalog.Package) {
 	given := make(map[string]bool, len(pkgs))
 	type claim struct{ name, owner string }
 	rules := make(map[claim][]*Rule)
@@ -176,7 +175,7 @@ func (s *overlapSearch) packages(t *Table, pkgs []*catalog.Package, own bool) {
 		for _, r := range rules[at] {
 			h.put(1, r, true)
 		}
-		if own {
+		if len(pkgs) > 1 {
 			s.within(h, rules[at])
 		}
 		if stored := t.claimed(at.name, at.owner); stored != nil {
@@ -342,10 +341,13 @@ func (o overlap) describe() Conflict {
 	if ref.Pattern == loser.ref().Pattern && ref.Package != "" {
 		who = fmt.Sprintf("%s of %s/%s", ref.Kind, ref.Owner, ref.Package)
 	}
-	return Conflict{
-		Host: o.host, Rule: o.rule.ref(), Other: o.other.ref(), Sample: o.host + o.sample,
-		Wins: who + " serves it: " + winner.beats(loser),
+
+	wins := who + " serves it: " + winner.beats(loser)
+	areRoutes := loser.Route != nil && winner.Route != nil
+	if areRoutes && !loser.ordered && winner.covers(loser) {
+		wins += "; the other one is never used there"
 	}
+	return Conflict{Host: o.host, Rule: o.rule.ref(), Other: o.other.ref(), Sample: o.host + o.sample, Wins: wins}
 }
 
 // inOrder returns two rules in the order in which they are tried.

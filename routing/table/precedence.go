@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
@@ -38,6 +40,34 @@ func (r *Rule) compare(o *Rule) int {
 	)
 }
 
+// sortAsTried sorts items by their rules: by [Rule.compare], except that the rules of a package with first_match take
+// their places in the package's order.
+func sortAsTried[T any](items []T, ruleOf func(T) *Rule) {
+	slices.SortFunc(items, func(a, b T) int { return ruleOf(a).compare(ruleOf(b)) })
+
+	places := map[*catalog.Package][]int{}
+	for i, item := range items {
+		if r := ruleOf(item); r.ordered {
+			places[r.Package] = append(places[r.Package], i)
+		}
+	}
+	for _, at := range places {
+		sortPlaces(items, at, func(a, b T) int { return cmp.Compare(ruleOf(a).ord, ruleOf(b).ord) })
+	}
+}
+
+// sortPlaces sorts the items at some ascending indexes, and leaves the others where they are.
+func sortPlaces[T any](items []T, at []int, compare func(a, b T) int) {
+	sorted := slicesx.Map(at, func(i int) T { return items[i] })
+	slices.SortFunc(sorted, compare)
+	for n, i := range at {
+		items[i] = sorted[n]
+	}
+}
+
+// tiesWith reports whether only their ages decide between two routes.
+func (r *Rule) tiesWith(o *Rule) bool { return r.class() == o.class() && r.rank == o.rank }
+
 // formerOrder is the order in which released versions tried the kinds of routes.
 func (r *Rule) formerOrder() int {
 	return slices.Index([]RuleKind{TemplateRule, RegexpRule, EventRule, CatchAllRule}, r.Kind)
@@ -46,6 +76,10 @@ func (r *Rule) formerOrder() int {
 // beats returns the reason why r is tried before o, as a clause.
 func (r *Rule) beats(o *Rule) string {
 	switch {
+	case r.ordered && r.id() == o.id():
+		return "the selected one comes first in the package, which has first_match"
+	case r.ordered && r.compare(o) > 0:
+		return "the selected one's package has a more specific route, and with first_match it uses the first that matches"
 	case r.Route != nil && o.Route != nil && r.prefix() != o.prefix():
 		return fmt.Sprintf("the selected one starts with more literal text (%d bytes instead of %d)", r.prefix(), o.prefix())
 	case r.class() != o.class():

@@ -49,6 +49,8 @@ type Rule struct {
 	ord        uint16              // the route's index in the package
 	ChosenFile bool                // the client chooses the name of the file, as with /* or {file}
 	byQuery    bool                // the query selects the file, as with /get?name={name}
+	ordered    bool                // the package has first_match, and rest.earlier is set
+	shortLink  bool                // the route fills {version} itself
 	Package    *catalog.Package    // nil for a collection
 	Route      *catalog.Route      // nil for images, collections and python
 	Collection *catalog.Collection // collections only
@@ -117,6 +119,17 @@ type restRule struct {
 	re       *regexpRule
 	catchAll *catchAllRule
 	image    *imagePattern
+
+	earlier    []*Rule          // the package's rules before this one, if it has first_match
+	byPlatform map[string]*Rule // see [catalog.Route.ForPlatform]
+}
+
+// more returns the rest of a rule that is being compiled.
+func (r *Rule) more() *restRule {
+	if r.rest == nil {
+		r.rest = new(restRule)
+	}
+	return r.rest
 }
 
 // Var is one captured variable.

@@ -221,8 +221,11 @@ func (c *Checker) match(ctx context.Context, f *file, m *table.Match) bool {
 		!h.Match(f.Path, "", m) || m.Rule.Package == nil || m.Rule.Package.ID != f.PackageID || m.Rule.Route == nil {
 		return false
 	}
+	client := c.clients.Recognize(f.UserAgent)
+	m.ChoosePlatform(client.Platform)
+
 	// Other variables are from the query, which may decide where clients are redirected to.
-	known := slices.Concat(m.Vars, c.clients.Recognize(f.UserAgent).Extra, []event.Variable{{Name: variables.PackageName}})
+	known := slices.Concat(m.Vars, client.Extra, []event.Variable{{Name: variables.PackageName}})
 	for _, name := range f.Variables {
 		if !slices.ContainsFunc(known, func(v event.Variable) bool { return v.Name == name }) {
 			return false

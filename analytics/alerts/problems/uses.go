@@ -47,7 +47,11 @@ func Uses(packages iter.Seq[*catalog.Package], collections iter.Seq[*catalog.Col
 // originsOf returns the URLs of a package's origins. Those in one list can replace each other.
 func originsOf(p *catalog.Package) (lists [][]string) {
 	for i := range p.Routes {
-		lists = append(lists, p.Routes[i].Origins())
+		r := &p.Routes[i]
+		lists = append(lists, r.Origins())
+		for _, platform := range r.Platforms() {
+			lists = append(lists, r.ForPlatform(platform).Origins())
+		}
 	}
 	if p.Index != nil {
 		lists = append(lists, p.Index.Indexes())

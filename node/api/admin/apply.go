@@ -286,8 +286,8 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 // maxWarnTime limits the search for redirect loops.
 const maxWarnTime = time.Second
 
-// warn returns warnings about routes of changed packages that overlap with others. This isn't an error,
-// because the more specific route applies.
+// warn writes warnings about the routes of changed packages: those that overlap with another package's, and those that
+// don't do what they seem to say.
 func (a *API) warn(w io.Writer, plan *document.Plan) {
 	t := a.opts.Routes.Table()
 	if t == nil {
@@ -305,6 +305,9 @@ func (a *API) warn(w io.Writer, plan *document.Plan) {
 	}
 	if !complete {
 		fmt.Fprintln(w, "warning: more routes may overlap; `tallygate explain URL` shows which route serves a URL")
+	}
+	for _, text := range table.RouteWarnings(changed...) {
+		fmt.Fprintln(w, "warning:", text)
 	}
 	for _, p := range changed {
 		for i := range p.Routes {
@@ -381,7 +384,7 @@ func (a *API) export(w http.ResponseWriter, c *api.Call) error {
 		}
 		c.Warn(document.ErasureWarnings(view, owners...)...)
 		c.Warn(filter.ExportWarnings(view, owners...)...)
-		return document.Export(view, w, owners...)
+		return document.ExportInOrder(view, w, table.RoutesByPrecedence, owners...)
 	}
 	if !slices.Contains(serverconfig.Formats, format) {
 		return &api.Error{Status: http.StatusBadRequest, Message: fmt.Sprintf("format: %q is not a format; use catalog, %s", format, strings.Join(serverconfig.Formats, " or "))}

@@ -59,7 +59,7 @@ func storedRoutes(view *catalog.View, p *catalog.Package) func(*catalog.Route) b
 		stored[at] = append(stored[at], &was.Routes[i])
 	}
 	return func(r *catalog.Route) bool {
-		return slices.ContainsFunc(stored[keyOf(r)], func(o *catalog.Route) bool { return slices.Equal(r.Origins(), o.Origins()) })
+		return slices.ContainsFunc(stored[keyOf(r)], func(o *catalog.Route) bool { return slices.Equal(r.Targets(), o.Targets()) })
 	}
 }
 
@@ -179,16 +179,25 @@ func (r Checker) loops(view *catalog.View, cmd *catalog.Command) (errs []*catalo
 		if urls == nil {
 			continue
 		}
-		field := fmt.Sprintf("routes[%d].outgoing_url", c.route)
-		if i := c.origin - 1 - len(p.Routes[c.route].FailoverOrigins); i >= 0 {
-			field = fmt.Sprintf("routes[%d].mirrors[%d].origin", c.route, i)
-		} else if c.origin > 0 {
-			field = fmt.Sprintf("routes[%d].failover_origins[%d]", c.route, c.origin-1)
-		}
+		field := fmt.Sprintf("routes[%d].%s", c.route, fieldOfTarget(&p.Routes[c.route], c.origin))
 		errs = append(errs, routeError(catalog.CodeOutgoingURLLoop, c.op, p, field,
 			"redirects back to this route: %s; enter the URL of the server that hosts the files", strings.Join(urls, " → ")))
 	}
 	return errs
+}
+
+// fieldOfTarget returns the field of a route that has one of its [catalog.Route.Targets].
+func fieldOfTarget(r *catalog.Route, i int) string {
+	general, origins := 1+len(r.FailoverOrigins), len(r.Origins())
+	switch {
+	case i >= origins:
+		return "platform_urls." + r.Platforms()[i-origins]
+	case i >= general:
+		return fmt.Sprintf("mirrors[%d].origin", i-general)
+	case i > 0:
+		return fmt.Sprintf("failover_origins[%d]", i-1)
+	}
+	return "outgoing_url"
 }
 
 // candidates returns the outgoing URLs of changed routes that lead to a host of this cluster.
@@ -213,7 +222,7 @@ func (r Checker) candidates(view *catalog.View, cmd *catalog.Command) (found []c
 			if !moved && stored(&p.Routes[i]) {
 				continue
 			}
-			for origin, to := range p.Routes[i].Origins() {
+			for origin, to := range p.Routes[i].Targets() {
 				name, port := hostOf(to)
 				if r.isGatewayPort(port) && (named[name] || name == base || strings.HasSuffix(name, "."+base) ||
 					view.ServingDomain(name) != nil || view.Claim(p.Owner, name) != nil) {
@@ -248,7 +257,7 @@ func (r Checker) WarnOfLoops(w io.Writer, view *catalog.View, owns func(owner st
 			continue
 		}
 		for i := range p.Routes {
-			for origin, to := range p.Routes[i].Origins() {
+			for origin, to := range p.Routes[i].Targets() {
 				name, port := hostOf(to)
 				if !r.isGatewayPort(port) || routed.Host(name) == nil {
 					continue

@@ -421,6 +421,11 @@ func (c *Captures) Replace(i int, text string) {
 	c.vars[i] = capture{text: text, from: fromQuery, set: true}
 }
 
+// Add adds a variable after those of a match, with a text that is not encoded.
+func (c *Captures) Add(text string) {
+	c.vars = append(c.vars, capture{text: text, from: fromQuery, set: true})
+}
+
 // IsSet reports whether variable i has a value. After the match of a template, all have one.
 func (c *Captures) IsSet(i int) bool { return c.vars[i].set }
 

@@ -236,6 +236,9 @@ func (o *Origins) files(ctx context.Context, host *table.Host, p *catalog.Packag
 			out = append(out, Finding{Asked: path, Text: "No route matches this path."})
 			continue
 		}
+		if m.Rule.Route.Version != "" {
+			continue // its file is only known once the releases are read
+		}
 		for i := range m.Rule.Route.Origins() {
 			location, at, err := m.Expand(i)
 			if err != nil {

@@ -1,0 +1,181 @@
+package table
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// loss is a request for one route that another one of its package serves, against the author's likely intent.
+type loss struct {
+	loser, winner *Rule
+	sample        string // path with its query
+	always        bool   // the loser gets no request
+}
+
+func (l loss) describe() string {
+	winner, isLater := l.winner.Route.IncomingPath, l.winner.ord > l.loser.ord
+	reason := strings.Replace(l.winner.beats(l.loser), "the selected one", "that route", 1)
+
+	const inOrder = "to try the routes in their order, set first_match: true"
+	switch {
+	case !l.always:
+		return fmt.Sprintf("comes first, but %s serves %s, because %s; %s, or else swap the two", winner, l.sample, reason, inOrder)
+	case l.loser.ordered:
+		return fmt.Sprintf("is never used: %s serves %s, because it comes first; move it above that route, or remove it", winner, l.sample)
+	case isLater:
+		return fmt.Sprintf("is never used: %s serves %s, because %s; %s", winner, l.sample, reason, inOrder)
+	}
+	return fmt.Sprintf("is never used: %s serves %s, because %s; remove it, or move it above that route and set first_match: true", winner, l.sample, reason)
+}
+
+// findLosses returns at most one loss for each route of a package. complete is false if the time ran out.
+func findLosses(p *catalog.Package, until time.Time) (losses []loss, complete bool) {
+	if len(p.Routes) < 2 {
+		return nil, true
+	}
+
+	rules := compilePackage(p, nil)
+	s := &lossSearch{hosts: hostsOfRules(p, rules), words: literalSegments(rules), until: until, found: map[*Rule]loss{}, harmless: map[[2]*Rule]bool{}}
+
+	// Large packages are generated, and their routes rarely overlap in part.
+	const ofPackage, ofRoute = 10_000, 50
+	s.enough = min(max(ofPackage/len(p.Routes), plainRounds), ofRoute)
+
+	for i := 0; i < len(rules) && !s.isLate(); i++ {
+		s.try(rules[i])
+	}
+
+	inOrder := func(a, b loss) int { return cmp.Compare(a.loser.ord, b.loser.ord) }
+	return slices.SortedFunc(maps.Values(s.found), inOrder), !s.isLate()
+}
+
+// hostsOfRules returns a host for each different set of rules that the package has on its domains.
+func hostsOfRules(p *catalog.Package, rules []*Rule) (hosts []*Host) {
+	var names []string
+	for _, d := range p.Domains {
+		hasOwnRoutes := slices.ContainsFunc(p.Routes, func(r catalog.Route) bool { return r.Domain == d.Name })
+		if hasOwnRoutes {
+			names = append(names, d.Name)
+		}
+	}
+	if len(names) < max(len(p.Domains), 1) {
+		names = append(names, "") // stands for all others
+	}
+
+	for _, name := range names {
+		h := &Host{name: name}
+		for _, r := range rules {
+			if r.at(name) {
+				h.put(1, r, true)
+			}
+		}
+		hosts = append(hosts, h)
+	}
+	return hosts
+}
+
+// literalSegments returns some segments without variables of the routes' paths. As values, they find that /{name}/latest and
+// /rocket/{version} overlap.
+func literalSegments(rules []*Rule) (words []string) {
+	const most = 32
+	for _, r := range rules {
+		for word := range strings.SplitSeq(r.Route.IncomingPath, "/") {
+			isLiteral := word != "" && !strings.ContainsAny(word, `{}*?^$()[]|\`)
+			if isLiteral && len(words) < most && !slices.Contains(words, word) {
+				words = append(words, word)
+			}
+		}
+	}
+	return words
+}
+
+// lossSearch sends requests for the routes of a package to its hosts.
+type lossSearch struct {
+	hosts  []*Host
+	words  []string
+	enough int // samples for a route that is known to get requests
+	until  time.Time
+
+	found    map[*Rule]loss    // by loser
+	harmless map[[2]*Rule]bool // pairs of a route and an exception to it
+
+	match, others Match
+}
+
+func (s *lossSearch) isLate() bool { return time.Now().After(s.until) }
+
+// try sends requests for a route, until it is known to get some.
+func (s *lossSearch) try(r *Rule) {
+	var first loss
+	serves, tried := false, 0
+
+	for target := range r.samples(variedSamples, s.words) {
+		for _, h := range s.hosts {
+			path, query, _ := strings.Cut(target, "?")
+			if !r.at(h.name) || !h.Match(path, query, &s.match) {
+				continue
+			}
+
+			winner := s.match.Rule
+			serves = serves || winner == r
+			if first.winner == nil {
+				first = loss{loser: r, winner: winner, sample: target, always: true}
+			}
+			if !r.ordered {
+				s.compareOrder(r, winner, target)
+				h.matching(target, &s.others, func(o *patternRule) bool {
+					s.compareOrder(&o.Rule, winner, target)
+					return false
+				})
+			}
+		}
+
+		tried++
+		isSettled := serves && (r.ordered || tried >= s.enough)
+		if isSettled || s.isLate() {
+			return
+		}
+	}
+
+	if !serves && first.winner != nil {
+		s.found[r] = first
+	}
+}
+
+// compareOrder notes if a route matches a request that a later one serves, and a web server would answer it differently.
+func (s *lossSearch) compareOrder(r, winner *Rule, target string) {
+	_, isKnown := s.found[r]
+	pair := [2]*Rule{r, winner}
+	if winner.ord <= r.ord || isKnown || s.harmless[pair] || !leadElsewhere(r, winner, target) {
+		return
+	}
+
+	// A more specific route below a general one is an exception to it. The author can't have meant their order.
+	if !winner.tiesWith(r) && r.covers(winner) {
+		s.harmless[pair] = true
+		return
+	}
+	s.found[r] = loss{loser: r, winner: winner, sample: target}
+}
+
+// leadElsewhere reports whether two routes that match a request give it different locations.
+func leadElsewhere(a, b *Rule, target string) bool {
+	path, query, _ := strings.Cut(target, "?")
+	locationOf := func(r *Rule) (location string) {
+		alone := &Host{name: r.Route.Domain}
+		alone.put(1, r, true)
+
+		var m Match
+		if alone.Match(path, query, &m) {
+			location, _, _ = m.Location(0) // empty for a route that only counts
+		}
+		return location
+	}
+	return locationOf(a) != locationOf(b) || a.Route.Version != b.Route.Version
+}

@@ -1,0 +1,184 @@
+package table
+
+import (
+	"iter"
+	"math/rand/v2"
+	"regexp/syntax"
+	"strings"
+	"unicode"
+
+	"github.com/tallygate/tallygate/routing/table/template"
+)
+
+// Whether a route can get any request is a question about regular languages. Trying many varied requests answers it well
+// enough for a warning, and uses the matcher that serves them.
+
+// variedSamples is how many requests are tried before we say that a route gets none.
+const variedSamples = 200
+
+// variedValues are values for variables, the most natural first. Few expressions take all of them.
+var variedValues = []string{"1.0.0", "x", "1", "v2.10.3-rc.1", "linux-amd64", "rocket.tgz", "Q_z~9", "a/1", "a/b/c.d"}
+
+// samples yields up to n paths, with their queries, that a route matches. They are the same in each call. Variables get
+// [variedValues] and some words.
+func (r *Rule) samples(n int, words []string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		s := sampler{dice: rand.New(rand.NewPCG(1, 2)), words: words}
+		next := s.of(r)
+		for s.round = 0; next != nil && s.round < n; s.round++ {
+			if target := next(); r.matches(target) && !yield(target) {
+				return
+			}
+		}
+	}
+}
+
+// matches reports whether a route matches a path with its query.
+func (r *Rule) matches(target string) bool {
+	if r.pattern != nil {
+		return r.pattern.matches(target)
+	}
+
+	var s template.Subject
+	path, _, _ := strings.Cut(target, "?")
+	return s.Reset(path, "") && strings.HasPrefix(s.Path(), r.key())
+}
+
+// covers reports whether a route matches all requests that another one does, as far as samples tell.
+func (r *Rule) covers(o *Rule) (all bool) {
+	for target := range o.samples(variedSamples, nil) {
+		if !r.matches(target) {
+			return false
+		}
+		all = true
+	}
+	return all
+}
+
+// sampler makes requests for a route. Those of the first rounds are plain, because warnings show them.
+type sampler struct {
+	dice  *rand.Rand
+	words []string
+	round int
+}
+
+// plainRounds is the number of samples in which all variables have the same one of [variedValues].
+const plainRounds = 3
+
+// of returns a function that makes a request for a route, which it may not match, or nil.
+func (s *sampler) of(r *Rule) func() string {
+	if r.Kind == RegexpRule {
+		return s.ofRegexp(r.rest.re.src)
+	}
+
+	in := r.asTemplate()
+	if in == nil {
+		return nil
+	}
+	return func() string {
+		values := map[string]string{}
+		for _, name := range in.Names() {
+			values[name] = s.value()
+		}
+		target, _ := in.Expand(values) // an empty one matches nothing
+		return target
+	}
+}
+
+func (s *sampler) value() string {
+	switch {
+	case s.round < plainRounds:
+		return variedValues[s.round]
+	case len(s.words) > 0 && s.dice.IntN(2) == 0:
+		return s.words[s.dice.IntN(len(s.words))]
+	}
+	return variedValues[s.dice.IntN(len(variedValues))]
+}
+
+func (s *sampler) ofRegexp(src string) func() string {
+	tree, err := syntax.Parse(src, syntax.Perl)
+	if err != nil {
+		return nil
+	}
+	tree = tree.Simplify()
+
+	return func() string {
+		var b strings.Builder
+		if s.round < plainRounds {
+			writeSample(&b, tree, s.value())
+			return template.EscapePath("/" + strings.TrimPrefix(b.String(), "/"))
+		}
+
+		// Without ^ and $, an expression also matches inside a path.
+		s.write(&b, tree)
+		before, after := []string{"", "", "/x"}[s.dice.IntN(3)], []string{"", "", "/x"}[s.dice.IntN(3)]
+		return template.EscapePath("/" + strings.TrimPrefix(before+b.String()+after, "/"))
+	}
+}
+
+// write writes a text that a simplified expression may match.
+func (s *sampler) write(b *strings.Builder, re *syntax.Regexp) {
+	switch re.Op {
+	case syntax.OpLiteral:
+		for _, r := range re.Rune {
+			if re.Flags&syntax.FoldCase != 0 && s.dice.IntN(2) == 0 {
+				r = unicode.ToLower(r)
+			}
+			b.WriteRune(r)
+		}
+
+	case syntax.OpCharClass, syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		b.WriteRune(s.character(re))
+
+	case syntax.OpStar, syntax.OpPlus, syntax.OpQuest:
+		s.writeRepeated(b, re)
+
+	case syntax.OpConcat, syntax.OpCapture:
+		for _, sub := range re.Sub {
+			s.write(b, sub)
+		}
+
+	case syntax.OpAlternate:
+		s.write(b, re.Sub[s.dice.IntN(len(re.Sub))])
+	}
+}
+
+func (s *sampler) writeRepeated(b *strings.Builder, re *syntax.Regexp) {
+	value := s.value()
+	if s.dice.IntN(3) == 0 {
+		value += "/" + s.value()
+	}
+
+	switch {
+	case re.Op != syntax.OpPlus && s.dice.IntN(3) == 0:
+	case re.Op == syntax.OpQuest:
+		s.write(b, re.Sub[0])
+	case fits(re.Sub[0], value):
+		b.WriteString(value)
+	default:
+		// Nested repetitions multiply, and no expression matches a long path.
+		for n := 1 + s.dice.IntN(3); n > 0 && b.Len() < maxRegexpPath; n-- {
+			s.write(b, re.Sub[0])
+		}
+	}
+}
+
+// character returns one that an expression for a single character matches, if possible one that paths usually have.
+func (s *sampler) character(re *syntax.Regexp) rune {
+	const usual = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.~+:@/"
+
+	var fitting []rune
+	for _, r := range usual {
+		if re.Op != syntax.OpCharClass || inClass(re.Rune, r) {
+			fitting = append(fitting, r)
+		}
+	}
+
+	switch {
+	case len(fitting) > 0:
+		return fitting[s.dice.IntN(len(fitting))]
+	case len(re.Rune) > 0:
+		return re.Rune[0]
+	}
+	return 'x'
+}

@@ -1,0 +1,84 @@
+package table
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// maxRouteWarnings limits the warnings about one package.
+const maxRouteWarnings = 20
+
+// RouteWarnings describes the routes of packages that don't do what they seem to say: those in another server's spelling,
+// those that get no request, and those that lose requests to a later one of their package.
+func RouteWarnings(pkgs ...*catalog.Package) (texts []string) {
+	until, complete := time.Now().Add(maxOverlapTime), true
+	for _, p := range pkgs {
+		var losses []loss
+		if complete {
+			losses, complete = findLosses(p, until)
+		}
+		texts = append(texts, warningsOf(p, losses)...)
+	}
+
+	if !complete {
+		texts = append(texts, "not all routes were compared with the others of their package; `tallygate explain URL` shows which route serves a URL")
+	}
+	return texts
+}
+
+func warningsOf(p *catalog.Package, losses []loss) (texts []string) {
+	warn := func(r *catalog.Route, text string) {
+		texts = append(texts, fmt.Sprintf("%s of %s/%s %s", r.IncomingPath, p.Owner, p.Name, text))
+	}
+
+	for i := range p.Routes {
+		for _, text := range misspellings(&p.Routes[i]) {
+			warn(&p.Routes[i], text)
+		}
+	}
+	for _, l := range losses {
+		warn(l.loser.Route, l.describe())
+	}
+
+	if more := len(texts) - maxRouteWarnings; more > 0 {
+		texts = append(texts[:maxRouteWarnings], fmt.Sprintf("%s/%s has %d more warnings about its routes", p.Owner, p.Name, more))
+	}
+	return texts
+}
+
+// RoutesByPrecedence returns the routes of a package in an order that gives them the same precedence in another
+// installation. There, the first of two equally specific routes is the older one.
+func RoutesByPrecedence(p *catalog.Package) []catalog.Route {
+	olderFirst := func(a, b catalog.Route) int {
+		return (&Rule{Route: &a, Package: p}).compare(&Rule{Route: &b, Package: p})
+	}
+	if p.FirstMatch || slices.IsSortedFunc(p.Routes, olderFirst) {
+		return p.Routes
+	}
+
+	// Only ties that matter change the order, which is the author's.
+	losses, complete := findLosses(p, time.Now().Add(maxOverlapTime))
+	matters := func(r *Rule) bool {
+		return !complete || slices.ContainsFunc(losses, func(l loss) bool { return l.winner.tiesWith(l.loser) && l.winner.tiesWith(r) })
+	}
+
+	type tie struct {
+		class RuleKind
+		rank  uint64
+	}
+	places := map[tie][]int{}
+	for _, r := range compilePackage(p, nil) {
+		if at := (tie{r.class(), r.rank}); matters(r) {
+			places[at] = append(places[at], int(r.ord))
+		}
+	}
+
+	routes := slices.Clone(p.Routes)
+	for _, at := range places {
+		sortPlaces(routes, at, olderFirst)
+	}
+	return routes
+}
