@@ -91,7 +91,7 @@ func TestSecurityOfAVersion(t *testing.T) {
 		"corrected":                {read(entry("A", "", "< 2", "")), []catalog.Advisory{{ID: "A", Affected: "none"}}, safe},
 		"added before a reading":   {nil, []catalog.Advisory{{ID: "X", Affected: "1.1", Fixed: "1.1.1"}}, "2 [X] 1.1.1"},
 	} {
-		k := Known{&catalog.Package{Name: "rocket", Advisories: tt.own}, Product{Project: "https://github.com/acme/rocket", Before: "v"}, tt.list}
+		k := Known{Package: &catalog.Package{Name: "rocket", Advisories: tt.own}, Product: Product{Project: "https://github.com/acme/rocket", Before: "v"}, List: tt.list}
 		s := k.Security("1.1")
 		ids := []string{}
 		for _, a := range s.Advisories {
@@ -105,11 +105,11 @@ func TestSecurityOfAVersion(t *testing.T) {
 		k    Known
 		want Verdict
 	}{
-		"own advisories at a host without any": {Known{&catalog.Package{Advisories: []catalog.Advisory{{ID: "X", Affected: "1.0"}}}, Product{Project: "https://tea.test/a/r"}, new(List)}, NotAffected},
-		"none at such a host":                  {Known{new(catalog.Package), Product{Project: "https://tea.test/a/r"}, new(List)}, Unknown},
+		"own advisories at a host without any": {Known{Package: &catalog.Package{Advisories: []catalog.Advisory{{ID: "X", Affected: "1.0"}}}, Product: Product{Project: "https://tea.test/a/r"}, List: new(List)}, NotAffected},
+		"none at such a host":                  {Known{Package: new(catalog.Package), Product: Product{Project: "https://tea.test/a/r"}, List: new(List)}, Unknown},
 		"no project":                           {Known{Package: new(catalog.Package)}, Unknown},
-		"named as the product":                 {Known{&catalog.Package{Name: "tools"}, Product{Project: gitHub + "a/r", Before: "cli@"}, read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, Affected},
-		"named as the repository":              {Known{&catalog.Package{Name: "tools"}, Product{Project: gitHub + "a/r"}, read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, NotAffected},
+		"named as the product":                 {Known{Package: &catalog.Package{Name: "tools"}, Product: Product{Project: gitHub + "a/r", Before: "cli@"}, List: read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, Affected},
+		"named as the repository":              {Known{Package: &catalog.Package{Name: "tools"}, Product: Product{Project: gitHub + "a/r"}, List: read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, NotAffected},
 	} {
 		if got := tt.k.Security("1.1").Verdict; got != tt.want {
 			t.Errorf("%s: got %d, want %d", name, got, tt.want)
@@ -131,7 +131,7 @@ func TestWithdrawnRepairIsNotRecommended(t *testing.T) {
 	}
 	list := &List{Releases: []Release{{Tag: "v1.3.0"}, {Tag: "v1.2.2"}, {Tag: "v1.2.1"}, {Tag: "v1.2.0"}}}
 
-	if got := (Known{p, Product{Before: "v"}, list}).Security("1.2.0"); got.Verdict != Affected || got.Fixed != "1.2.2" {
+	if got := (Known{Package: p, Product: Product{Before: "v"}, List: list}).Security("1.2.0"); got.Verdict != Affected || got.Fixed != "1.2.2" {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -32,7 +32,17 @@ func NormalSystems(files map[string]string) map[string]string {
 	return normal
 }
 
-// Check returns errors for the systems of installers and the ranges of advisories, which the catalog can't read.
+// lacksListForSeries reports whether a route asks for the newest of a series at a host without a list of releases.
+func lacksListForSeries(r *catalog.Route) bool {
+	if !catalog.IsSeries(r.Version) && r.SeriesVariable() == "" || r.OutgoingURL == nil {
+		return false
+	}
+
+	_, versioned := productOf(*r.OutgoingURL)
+	return !versioned
+}
+
+// Check returns errors for the systems of installers, the ranges of advisories and the series of routes, which the catalog can't read.
 func Check(cmd *catalog.Command) (errs []*catalog.Error) {
 	for op := range cmd.Ops {
 		p := cmd.Ops[op].Package
@@ -47,6 +57,12 @@ func Check(cmd *catalog.Command) (errs []*catalog.Error) {
 		for i, a := range p.Advisories {
 			if a.Affected != "" && !strings.EqualFold(a.Affected, "none") && slices.ContainsFunc(rangeParts(a.Affected), unreadable) {
 				fail(fmt.Sprintf("advisories[%d].affected", i), `%.80q is not a range of versions; write it like ">= 1.0, < 1.2 || 2.0", or all or none`, a.Affected)
+			}
+		}
+		for i := range p.Routes {
+			if r := &p.Routes[i]; lacksListForSeries(r) {
+				fail(fmt.Sprintf("routes[%d].version", i), "a series needs an outgoing URL at the releases of GitHub, GitLab, Gitea or Forgejo, with {version} in the tag; "+
+					"use latest, or write the version into the outgoing URL")
 			}
 		}
 		if p.Installer == nil {

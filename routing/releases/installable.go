@@ -98,7 +98,7 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 	if meansLatest(version) {
 		fits := func(r *Release) bool { return k.Choose(r, s) != nil }
 		if r = k.Latest(fits); r == nil { // a withdrawn one explains why
-			r = Known{new(catalog.Package), k.Product, k.List}.Latest(fits)
+			r = Known{Package: new(catalog.Package), Product: k.Product, List: k.List}.Latest(fits)
 		}
 		if r == nil {
 			return nil, nil, Refusal(fmt.Sprintf("No release of %s has a file for %s. See %s", name, s, k.Project.Page()))

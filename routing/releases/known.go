@@ -16,12 +16,15 @@ type Known struct {
 	Package *catalog.Package
 	Product       // zero if the package has none
 	List    *List // nil until it was read
+
+	// Series limits [Known.Latest] to the versions that begin with some numbers, such as 1.4. Empty: all.
+	Series string
 }
 
 // Of returns what is known about each product of a package. There is at least one, and installers use the first.
 func (l *Lists) Of(p *catalog.Package) (list []Known) {
 	for _, product := range Products(p) {
-		list = append(list, Known{p, product, l.List(product.Project)})
+		list = append(list, Known{Package: p, Product: product, List: l.List(product.Project)})
 	}
 	if list == nil {
 		return []Known{{Package: p}}
@@ -90,7 +93,17 @@ func (k Known) Latest(fits func(*Release) bool) *Release {
 		return nil
 	}
 	line := k.List.line(k.Product, k.Package.LatestOfHost)
-	return slicesx.Find(line.releases, func(r *Release) bool { return (fits == nil || fits(r)) && k.Withdrawal(r) == nil })
+	return slicesx.Find(line.releases, func(r *Release) bool { return k.inSeries(r) && (fits == nil || fits(r)) && k.Withdrawal(r) == nil })
+}
+
+// inSeries reports whether a release belongs to [Known.Series]: 1.4 has 1.4 and 1.4.2, but not 1.40.
+func (k Known) inSeries(r *Release) bool {
+	if k.Series == "" {
+		return true
+	}
+
+	rest, ok := strings.CutPrefix(catalog.BareVersion(r.Version()), catalog.BareVersion(k.Series))
+	return ok && (rest == "" || rest[0] < '0' || rest[0] > '9')
 }
 
 // LatestRule returns the rule by which [Known.Latest] chooses.

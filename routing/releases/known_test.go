@@ -57,14 +57,15 @@ func TestNodesAskTheLeaderRarely(t *testing.T) {
 func TestInstallableVersions(t *testing.T) {
 	const name, page = "rocket-linux-amd64.tgz", "https://github.com/acme/rocket/releases"
 	files := []File{{Name: name}}
-	k := Known{&catalog.Package{Name: "rocket"}, Product{Project: gitHub + "acme/rocket", Before: "v"}, &List{Marked: "v1.6", Releases: []Release{
-		{Tag: "v1.7", Files: files}, // its maintainers don't call it the latest
+	k := Known{Package: &catalog.Package{Name: "rocket"}, Product: Product{Project: gitHub + "acme/rocket", Before: "v"}, List: &List{Marked: "v1.6", Releases: []Release{
+		{Tag: "v1.7", Files: files},
 		{Tag: "v1.6", Files: []File{{Name: name, Gone: true}}},
 		{Tag: "v1.5", Files: []File{{Name: name}, {Name: "any-1.5"}, {Name: "gnu-1.5"}}},
 		{Tag: "v1.4", Files: files, Gone: true},
 		{Tag: "v1.3", Files: []File{{Name: name, Replaced: noon}}},
 		{Tag: "v1.2", Trimmed: true},
 	}}}
+
 	k.Package.Withdrawn = []catalog.Withdrawal{{Version: "1.1", Reason: "Broken"}, {Version: "1.5", UndoneAt: noon}}
 	for _, tt := range []struct {
 		version string
@@ -164,7 +165,7 @@ func TestLatestRelease(t *testing.T) {
 		"a marked backport of one of several products": {Product{Before: "cli@"}, "cli@1.9", "cli@1.9 sdk@3.0 cli@2.0", "cli@2.0"},
 		"a marked backport of the only product":        {Product{Before: "cli@"}, "cli@1.9", "cli@1.9 cli@2.0", "cli@2.0"},
 	} {
-		k := Known{new(catalog.Package), tt.product, &List{Marked: tt.marked}}
+		k := Known{Package: new(catalog.Package), Product: tt.product, List: &List{Marked: tt.marked}}
 		for tag := range strings.FieldsSeq(tt.tags) {
 			k.List.Releases = append(k.List.Releases, Release{Tag: tag})
 		}
@@ -208,11 +209,12 @@ func TestFilesAreFollowedBetweenReadings(t *testing.T) {
 }
 
 func TestDeletedReleasesAndFilesAreIgnored(t *testing.T) {
-	k := Known{new(catalog.Package), Product{Before: "v"}, &List{Releases: []Release{
+	k := Known{Package: new(catalog.Package), Product: Product{Before: "v"}, List: &List{Releases: []Release{
 		{Tag: "v1.3", Published: noon, Files: []File{{Name: "x"}}},
 		{Tag: "v1.2", Published: noon.Add(time.Minute), Gone: true, Files: []File{{Name: "y", SHA256: "a", Replaced: noon}}},
 		{Tag: "v1.1", Files: []File{{Name: "x"}, {Name: "y", SHA256: "a", Replaced: noon, Gone: true}}},
 	}}}
+
 	if k.List.settle(noon); k.List.Releases[0].Uploading || k.Unconfirmed() != nil || k.List.unsettled(noon.Add(uploadTime), noon.Add(uploadTime)) {
 		t.Errorf("got %+v, and %v to confirm", k.List.Releases, k.Unconfirmed())
 	}

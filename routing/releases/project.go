@@ -205,7 +205,7 @@ func limitProjects(all []Product) (read []Product, unread []Project) {
 func allProducts(p *catalog.Package) (list []Product) {
 	var loose []Product // whose routes don't name a version
 	for i := range p.Routes {
-		for _, outgoing := range p.Routes[i].Origins() {
+		for _, outgoing := range p.Routes[i].Targets() {
 			switch product, versioned := productOf(outgoing); {
 			case product.Project == "" || slices.Contains(list, product):
 			case versioned:
@@ -252,6 +252,9 @@ func productOf(outgoing string) (p Product, versioned bool) {
 // PathOf returns the path and query at which a route of a package may lead to a URL, or "". A route with another
 // precedence may serve it instead.
 func PathOf(r *catalog.Route, location string) string {
+	if r.Version != "" || len(r.PlatformURLs) > 0 {
+		return "" // its path may lead to another file tomorrow, or for another client
+	}
 	if path := pathOf(r, location); path != "" {
 		return path
 	}

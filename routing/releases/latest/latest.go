@@ -32,7 +32,7 @@ import (
 )
 
 // Name is what clients request instead of a version.
-const Name = "latest"
+const Name = catalog.LatestVersion
 
 const (
 	maxKept       = 1024
@@ -148,7 +148,12 @@ func (v *Versions) Resolve(ctx context.Context, m *table.Match) (version string,
 		if !strings.Contains(location, placeholder) {
 			continue
 		}
-		if version, failure = v.newestOf(ctx, m.Rule.Package, m.Rule.Route, file(location)); version != "" {
+		if series, limited := seriesOf(m); limited {
+			version, failure = v.newestInSeries(ctx, m.Rule, file(location), series)
+		} else {
+			version, failure = v.newestOf(ctx, m.Rule.Package, m.Rule.Route, file(location))
+		}
+		if version != "" {
 			return version, nil
 		}
 		err = cmp.Or(err, failure)
@@ -170,6 +175,9 @@ func (v *Versions) Newest(ctx context.Context, p *catalog.Package, known string,
 			continue
 		}
 		name, complete := "", true
+		if r.Version == Name {
+			name = variables.Version
+		}
 		file, release := map[string]string{}, map[string]string{}
 		for _, n := range template.Variables(r.IncomingPath) {
 			if n == variables.Version || overrides[n] == variables.Version {

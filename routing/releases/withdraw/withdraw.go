@@ -366,9 +366,9 @@ func routeContinues(r *catalog.Route) string {
 	if r.Kind == catalog.CheckRoute {
 		return ""
 	}
-	hasVersion := strings.Contains(r.IncomingPath, "version}") || strings.Contains(r.IncomingPath, "<version>")
+	hasVersion := r.Version != "" || strings.Contains(r.IncomingPath, "version}") || strings.Contains(r.IncomingPath, "<version>")
 
-	for _, outgoing := range r.Origins() {
+	for _, outgoing := range r.Targets() {
 		_, _, isLatest := releases.CutLatestLink(outgoing)
 		_, tag, hasTag := strings.Cut(outgoing, "/releases/download/")
 		tag, _, _ = strings.Cut(tag, "/")
