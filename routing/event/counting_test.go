@@ -90,10 +90,10 @@ func TestFileAndImageReasons(t *testing.T) {
 	const hex = "7173b809ca12ec5dee4506cd86be934c4596dd234ee82c0662eac04a8c2c71dc"
 	for reason, paths := range map[string]string{
 		"": `/dl/1.2/linux.tgz /rocket /rocket-1.2.0.tar.gz /rocket_1.2.0_amd64.deb /rpm/rocket-1.2.0-1.x86_64.rpm /charts/rocket-1.2.0.tgz
-			/acme.asc /acme-archive-keyring.gpg /data/countries.db /Packages/rocket.exe /PackagesManager.dmg /install.sh /Release-notes.pdf
+			/notes.txt /1.2.txt /stable-rocket.txt /latest /data/countries.db /Packages/rocket.exe /PackagesManager.dmg /install.sh /Release-notes.pdf
 			/checksummer-1.0.zip /Microsoft.VisualStudio.Services.VSIXPackage /release/1.2 /
 			/acme.example/rocket/@v/v1.2.0.zip /data/rocket.files /files/packages.json.zip
-			/sha256sum-1.0.tar.gz /rocket.pem /cosign.pub /key.asc /rocket.bundle /data/index.json /data-sources.jar /rocket-1.2.0-all.jar /rocket-pandoc.jar
+			/sha256sum-1.0.tar.gz /rocket.pem /rocket.bundle /data/index.json /data-sources.jar /rocket-1.2.0-all.jar /rocket-pandoc.jar
 			/dists/stable/pool/main/rocket_1.2.0-1_amd64.deb /dists/1.2/linux.tgz /dists/install.sh /dists/1.2/rocket-linux-amd64 /by-hash/ab12/rocket.zip
 			/repodata/rocket-1.2-1.x86_64.rpm /.well-known/rocket.tgz /Release.tar.gz /Sources.tar.gz /providers/rocket/download/linux/amd64.zip
 			/sha256sum-linux-amd64 /md5.js /sbom-tool-linux-x64 /1.2/sbom-operator.yaml /ca.cert /checksums-1.0.tgz /rocket.AppImage.zsync /possum.txt
@@ -107,7 +107,8 @@ func TestFileAndImageReasons(t *testing.T) {
 			/cran/src/contrib/PACKAGES.gz /cran/src/contrib/PACKAGES.rds /freebsd/packagesite.pkg /void/x86_64-repodata /conda/noarch/repodata_shards.msgpack.zst
 			/dists/stable/main/dep11/icons-64x64.tar.gz /dists/stable/main/Contents-amd64.gz /dists/stable/main/binary-amd64/Packages.diff/T-2026-01-01-0200.15.gz
 			/nuget/Packages(Id=1) /nuget/FindPackagesById() /repodata/appdata-icons.tar.gz /v1/providers/acme/rocket/1.2.0/download/linux/amd64 /v1/providers/acme/linux/versions
-			/RELEASES-arm64`,
+			/RELEASES-arm64 /acme.asc /acme-archive-keyring.gpg /cosign.pub /1.30/Release.key /RPM-GPG-KEY-acme /linux/gpg
+			/stable.txt /release/latest-1.30.txt /1.2/VERSION.txt /dist/channel-rocket-stable.toml`,
 		Companion: `/rocket-1.2.tgz.asc /rocket-1.2.tgz.sig /rocket-1.2.0.tgz.prov /rocket-1.2.tgz.sha256 /rocket.sha512 /SHA256SUMS /SHA256SUMS.txt /rocket_1.2_checksums.txt
 			/sha256sum.txt /Microsoft.VisualStudio.Code.Manifest /rocket-1.2.spdx.json /rocket-1.2.intoto.jsonl /favicon.ico /robots.txt /.well-known/security.txt /a%2Bb-1.0.tgz%2Easc
 			/SHA256SUMS.asc /SHA256SUMS.gpg /SHASUMS256.txt /rocket.tgz.SHA256 /rocket.tgz.sha256.txt /rocket.tar.xz.DIGESTS /rocket.tgz.b2sum /sha256.sum

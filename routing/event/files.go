@@ -104,10 +104,41 @@ func FileReason(escaped, client string) string {
 		return Companion
 	case client == "p2" && strings.HasSuffix(dir, "/plugins/"):
 		return Companion // Eclipse installs a feature, which counts, with its plug-ins
-	case !isPackage && onlyLooksUp(client, dir, lower):
+	case !isPackage && (onlyLooksUp(client, dir, lower) || isKey(lower) || isChannelFile(lower)):
 		return Index
 	}
 	return ""
+}
+
+// keys are the suffixes of public keys, in lower case.
+var keys = newSuffixes(".asc", ".gpg", ".pgp", ".key", ".pub")
+
+// isKey reports whether a name, in lower case, is that of a key with which clients check a repository or release.
+func isKey(name string) bool {
+	return keys.end(name) || name == "gpg" || name == "gpgkey" || strings.HasPrefix(name, "rpm-gpg-key")
+}
+
+// channels are the names of lines of releases.
+var channels = []string{"stable", "latest", "current", "lts", "beta", "alpha", "rc", "edge", "nightly", "canary", "version"}
+
+// IsChannel reports whether a name, in lower case and without extension, is that of a line of releases, such as stable-1.30.
+func IsChannel(stem string) (named bool) {
+	for word := range strings.FieldsFuncSeq(stem, func(r rune) bool { return r == '.' || r == '_' || r == '-' }) {
+		isNumber := strings.Trim(word, "vx0123456789") == ""
+		if !isNumber && !slices.Contains(channels, word) {
+			return false
+		}
+		named = named || !isNumber
+	}
+	return named
+}
+
+// isChannelFile reports whether a name, in lower case, is that of a file that names the newest version of a line.
+func isChannelFile(name string) bool {
+	if stem, ok := strings.CutSuffix(name, ".txt"); ok {
+		return IsChannel(stem)
+	}
+	return strings.HasPrefix(name, "channel-") && texts.end(name) // as rustup has them
 }
 
 // isIndex reports whether a file has the name of an index.
@@ -154,7 +185,7 @@ func isCompanion(name string) bool {
 		return asset != "services.vsixpackage" // the manifest, icon or signature of an extension
 	}
 	if signed := attached.trim(name); signed != name {
-		// rocket-1.2.tgz.asc and rocket-linux-amd64.pem are signatures, and acme.asc is a key to download.
+		// rocket-1.2.tgz.asc and rocket-linux-amd64.pem are signatures, and acme.asc is a key.
 		return strings.Contains(signed, ".") || strings.HasSuffix(signed, "64") || isCompanion(signed)
 	}
 	stem := texts.trim(name)

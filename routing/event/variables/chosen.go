@@ -17,6 +17,9 @@ var notArtifacts = setOf("htm html xhtml shtml php php5 asp aspx jsp cgi do " + 
 	"gpg asc key pub rsa repo list sources flatpakrepo " + // what adds a repository to a package manager
 	"json jsonl ndjson yml yaml toml ini conf cfg properties env csv tsv txt md log lock jlap msgpack index idx adb application")
 
+// repositoryFiles are the extensions of what adds a repository, also that of one line of versions.
+var repositoryFiles = setOf("gpg asc key pub rsa repo list sources flatpakrepo")
+
 // lists are the first words of files that list what a repository has, such as index-v1.jar.
 var lists = setOf("index entry content artifacts packages compositecontent compositeartifacts summary mirrorlist metalink gpg inrelease")
 
@@ -53,6 +56,8 @@ func IsArtifact(escapedPath, version, packageName string, data bool) bool {
 		return false
 	case event.IsPackage(name) && name[0] != '.':
 		return true
+	case repositoryFiles[extension], (extension == "" || isData) && event.IsChannel(stem):
+		return false
 	case isHash(stem), isData && extension != "yaml" && isFeed(stem): // manifest.yaml is for Kubernetes
 		return false
 	case HasVersion(escapedPath), isVersion(version) && strings.Contains(escapedPath, "/"+version+"/"):

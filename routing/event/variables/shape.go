@@ -99,28 +99,67 @@ func isBuild(name string) bool {
 // /1.2.0/rocket.dmg. The name takes precedence over the folders. If an archive has only a name and a version,
 // as in CRAN, CPAN and PyPI, it also sets [PackageName].
 func (s *Set) ReadShape(e *event.Event, escapedPath string) {
-	plain, err := url.PathUnescape(escapedPath)
-	if err != nil || len(plain) > maxFileName {
-		return
-	}
-
-	found, ok := shapes.Peek(plain)
-	if !ok {
-		plain = strings.Clone(plain) // or the cache would keep the request in memory
-		found = shapeOf(plain)
-		shapes.Add(plain, found)
-	}
-
+	found := cachedShape(shapes, escapedPath, shapeOf)
 	if found.hasName {
 		s.Add(PackageName, found.name)
 	}
 	if found.version != "" {
 		e.Version = event.Cut(found.version, MaxValue)
 	}
-	if found.platform != "" && found.platform != e.Platform {
-		e.Platform, e.Arch = found.platform, ""
+	found.setPlatform(e)
+}
+
+// ReadTarget sets platform and architecture of a download from the path of its file at the origin, and returns the version
+// there. Call it first, so that what the client has asked for takes precedence.
+func ReadTarget(e *event.Event, escapedPath string) (version string) {
+	found := cachedShape(targetShapes, escapedPath, shapeOfTarget)
+	found.setPlatform(e)
+	return event.Cut(found.version, MaxValue)
+}
+
+// shapeOfTarget is [shapeOf] for an origin's path, which begins with the names of an account and a project.
+func shapeOfTarget(plainPath string) shape {
+	dir, file := path.Split(plainPath)
+	isPage := file == "" || strings.Contains(path.Ext(file), "htm")
+	if isPage {
+		return shape{}
 	}
-	e.Arch = cmp.Or(found.arch, e.Arch)
+	if p := readFileName(plainPath); p.version != "" {
+		return shape{version: p.version, platform: p.platform, arch: p.arch}
+	}
+
+	// Only what follows the version describes the build: /linux-club/rocket/1.2/arm64/rocket.
+	found := shapeOf(plainPath)
+	_, build, inFolder := strings.Cut(dir, found.version)
+	if found.version == "" || !inFolder {
+		build = "/"
+	}
+
+	ofBuild := shapeOf(build + file)
+	return shape{version: found.version, platform: ofBuild.platform, arch: ofBuild.arch}
+}
+
+// cachedShape returns what read finds in a path. It is zero for a path that is invalid or too long.
+func cachedShape(cache *lru.Cache[string, shape], escapedPath string, read func(plainPath string) shape) shape {
+	plain, err := url.PathUnescape(escapedPath)
+	if err != nil || len(plain) > maxFileName {
+		return shape{}
+	}
+
+	found, ok := cache.Peek(plain)
+	if !ok {
+		plain = strings.Clone(plain) // or the cache would keep the request in memory
+		found = read(plain)
+		cache.Add(plain, found)
+	}
+	return found
+}
+
+func (s shape) setPlatform(e *event.Event) {
+	if s.platform != "" && s.platform != e.Platform {
+		e.Platform, e.Arch = s.platform, ""
+	}
+	e.Arch = cmp.Or(s.arch, e.Arch)
 }
 
 // shape is what the words of a path say about its file.
@@ -131,7 +170,10 @@ type shape struct {
 
 // shapes has the shapes of recent paths. Most downloads are of few files, and reading a path takes as long as the rest
 // of a redirect.
-var shapes, _ = lru.New[string, shape](4096) // fails only for sizes below 1
+var (
+	shapes, _       = lru.New[string, shape](4096) // fails only for sizes below 1
+	targetShapes, _ = lru.New[string, shape](4096)
+)
 
 func shapeOf(plainPath string) (found shape) {
 	dir, file := path.Split(strings.TrimSuffix(plainPath, ".zsync"))
