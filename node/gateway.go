@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
 	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
@@ -103,6 +104,7 @@ func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handle
 		Containers:     images,
 		Python:         index,
 		Helm:           helm.New(n.origins.Transport(), n.component("helm")),
+		SmallFiles:     smallfile.New(n.origins.Transport(), n.component("files")),
 		Latest:         n.latest,
 		Releases:       n.releases.lists,
 		Apt:            n.releases.apt,

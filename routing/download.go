@@ -22,7 +22,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	rq.fillEvent(e, m.Rule)
 	e.Status = rq.status
 	e.OriginHost = host
-	if rq.leadsBack(host) {
+	if !rq.sentFile && rq.leadsBack(host) {
 		e.Uncounted = event.Route
 	}
 
@@ -89,6 +89,9 @@ func (rq *request) setFile(e *event.Event, file table.File) {
 
 	if e.Uncounted == "" && file.Path != rq.path {
 		e.Uncounted = event.FileReason(file.Path, e.Client)
+	}
+	if e.Uncounted == "" && file.Target != "" && !file.Chosen && !variables.HasExtension(rq.path) {
+		e.Uncounted = event.FileReason(file.Target, e.Client) // a short link, such as /key
 	}
 	if e.Uncounted == "" && file.Chosen && !rq.asksForArtifact(e, file.Path) {
 		e.Uncounted = event.Index

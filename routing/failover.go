@@ -12,6 +12,9 @@ import (
 // that use HTTPS get an origin without it only if there is no other, because many refuse it.
 func (g *Gateway) chooseOrigin(rq *request) (location, host string, err error) {
 	m := &rq.match
+	if m.VariesByPlatform {
+		rq.w.Header()["Vary"] = []string{"User-Agent"}
+	}
 	if m.HasMirrors() {
 		m.Prefer(g.opts.Locate(rq.r))
 	}

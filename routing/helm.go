@@ -25,7 +25,7 @@ func isHelmIndex(rq *request) bool {
 }
 
 // serveHelmIndex serves the index of a Helm repository with links through the gateway, and without withdrawn charts.
-// If no change is needed, or the index can't be read, it redirects to the origin.
+// If no change is needed, or the index can't be read, it is served like any file.
 func (g *Gateway) serveHelmIndex(rq *request) {
 	if rq.handleCORS() {
 		return
@@ -37,9 +37,13 @@ func (g *Gateway) serveHelmIndex(rq *request) {
 		return
 	}
 
-	if index := g.rewrittenHelmIndex(rq, location); index != nil {
+	switch index := g.rewrittenHelmIndex(rq, location); {
+	case index != nil:
 		rq.sendHelmIndex(index)
-	} else {
+	case rq.wantsFile():
+		g.serveSmallFile(rq, fileSource{location, host})
+		return
+	default:
 		rq.sendRedirect(location)
 	}
 	g.recordDownload(rq, location, host)

@@ -2,11 +2,12 @@ package routing
 
 import (
 	"errors"
+	"net/http"
 
 	"github.com/tallygate/tallygate/routing/releases/latest"
 )
 
-// isLatest reports whether a request for a file has "latest" instead of a version.
+// isLatest reports whether a request for a file has "latest" instead of a version, or its route fills that in.
 func isLatest(rq *request) bool {
 	return hasOrigin(rq) && rq.kind != kindCheck && latest.Requested(&rq.match)
 }
@@ -15,6 +16,11 @@ func isLatest(rq *request) bool {
 // request for "latest".
 func (g *Gateway) serveLatest(rq *request) {
 	_, err := g.opts.Latest.Resolve(rq.r.Context(), &rq.match) // which logs errors
+
+	if err != nil && rq.match.Rule.Route.Version != "" {
+		rq.refuseShortLink(err)
+		return
+	}
 
 	// A host of releases, such as GitHub, would answer "latest" with 404, and the client wouldn't try again.
 	lookupFailed := err != nil && !errors.Is(err, latest.ErrNone)
@@ -25,4 +31,18 @@ func (g *Gateway) serveLatest(rq *request) {
 	}
 
 	g.redirect(rq)
+}
+
+// refuseShortLink responds if a route can't fill in its version. The client hasn't asked for "latest", so the origin
+// doesn't get that.
+func (rq *request) refuseShortLink(err error) {
+	switch {
+	case rq.handleCORS():
+	case errors.Is(err, latest.ErrNoSeries):
+		rq.sendMessage(http.StatusNotFound, "This series has no release.")
+	case errors.Is(err, latest.ErrNone):
+		rq.sendMessage(http.StatusNotFound, "No release has this file. The owner can see why with: tallygate explain URL")
+	default:
+		rq.unavailable("The version for this link is unknown at the moment. Try again later.")
+	}
 }

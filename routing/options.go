@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
+	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/source"
@@ -48,6 +49,9 @@ type Options struct {
 
 	// Helm fetches the indexes of Helm repositories.
 	Helm *helm.Indexes
+
+	// SmallFiles fetches the files of routes with always_proxy.
+	SmallFiles *smallfile.Files
 
 	// Apt has the indexes of apt repositories.
 	Apt *apt.Repositories
@@ -117,6 +121,7 @@ func (o *Options) missing() []string {
 	require("Containers", o.Containers != nil)
 	require("Python", o.Python != nil)
 	require("Helm", o.Helm != nil)
+	require("SmallFiles", o.SmallFiles != nil)
 	require("Apt", o.Apt != nil)
 	require("Latest", o.Latest != nil)
 	require("Releases", o.Releases != nil)

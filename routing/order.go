@@ -98,7 +98,21 @@ func (rq *request) findHandlerOfHost() *handler {
 		rq.path = doubleSlashes.ReplaceAllString(rq.path, "/")
 		h = rq.matchRoutes()
 	}
+	if h == nil {
+		h = rq.matchFolder()
+	}
 	return cmp.Or(h, noHandler)
+}
+
+// matchFolder returns the handler for a folder that a route has with or without its last slash, or nil.
+func (rq *request) matchFolder() *handler {
+	other := rq.host.OtherSlash(rq.path, rq.query, &rq.scratch)
+	if other == "" {
+		return nil
+	}
+
+	rq.path = other
+	return rq.matchRoutes()
 }
 
 var doubleSlashes = regexp.MustCompile("//+")
@@ -118,6 +132,9 @@ func (rq *request) matchRoutes() *handler {
 		return nil
 	}
 
+	if rq.match.Rule.HasPlatformURLs() {
+		rq.match.ChoosePlatform(rq.gateway.opts.Clients.Recognize(first(rq.r.Header["User-Agent"])).Platform)
+	}
 	rq.kind = ruleKind(rq.match.Rule)
 	return firstMatch(onRoute, rq)
 }

@@ -62,7 +62,7 @@ func setRule(e *event.Event, rule *table.Rule) {
 }
 
 // setCaptures sets the variables of e from a match and the other query parameters, and the columns
-// that they define. The file name of a package defines the remaining ones.
+// that they define. The file's name defines the remaining ones, or else its name at the origin.
 func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.File) {
 	set := variables.In(e.Variables)
 	if n := len(m.Vars) + len(m.Extra); n > 0 {
@@ -72,6 +72,11 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 	}
 
 	if e.Type == event.BinaryDownload {
+		var versionOfTarget string
+		if file.Target != "" && !namesVersionAndPlatform(m.Vars) {
+			versionOfTarget = variables.ReadTarget(e, file.Target)
+		}
+
 		set.ReadFileName(e, rq.path)
 		if e.Version == "" && file.Path != rq.path {
 			set.ReadFileName(e, file.Path)
@@ -80,9 +85,22 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 			set.ReadShape(e, file.Path)
 		}
 		set.ReadFlatpakRef(e, first(rq.r.Header[flatpakRef]))
+		if e.Version == "" && !rq.otherTarget {
+			e.Version = versionOfTarget
+		}
 	}
 
 	rq.setVariables(e, &set, m.Rule.Overrides)
+}
+
+// namesVersionAndPlatform reports whether a route's variables leave nothing to read from its outgoing URL.
+func namesVersionAndPlatform(vars []table.Var) bool {
+	var version, platform bool
+	for _, v := range vars {
+		version = version || v.Name == variables.Version
+		platform = platform || v.Name == variables.Platform || v.Name == variables.OS
+	}
+	return version && platform
 }
 
 // setVariables sets the variables of e, and the columns that they define.

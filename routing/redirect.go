@@ -13,7 +13,7 @@ import (
 func hasOrigin(rq *request) bool { return rq.match.Origins() > 0 }
 
 // redirect redirects the client to the first of a route's origins that is up, and records it. It
-// never blocks.
+// only blocks if the route sends the file itself.
 func (g *Gateway) redirect(rq *request) {
 	if rq.handleCORS() {
 		return
@@ -27,16 +27,26 @@ func (g *Gateway) redirect(rq *request) {
 		return
 	}
 
-	if p := rq.match.Rule.Package; p != nil && len(p.Withdrawn) > 0 {
-		location = g.opts.Releases.AvoidWithdrawn(p, location)
-	}
+	location = g.avoidWithdrawn(rq, location)
 	if w := rq.withdrawalOf(location); w != nil {
 		rq.refuseWithdrawn(w)
 		return
 	}
 
+	if rq.wantsFile() {
+		g.serveSmallFile(rq, fileSource{location, host})
+		return
+	}
 	rq.sendRedirect(g.opts.Releases.FollowLink(location))
 	g.recordDownload(rq, location, host)
+}
+
+// avoidWithdrawn returns a location that leads to the host's latest release, or to an earlier one if that is withdrawn.
+func (g *Gateway) avoidWithdrawn(rq *request, location string) string {
+	if p := rq.match.Rule.Package; p != nil && len(p.Withdrawn) > 0 {
+		return g.opts.Releases.AvoidWithdrawn(p, location)
+	}
+	return location
 }
 
 // correctSpelling lets v2.1.0 and 2.1.0 lead to the same release, and count as one version.

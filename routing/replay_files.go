@@ -62,6 +62,7 @@ func (r *Replayer) recordFile(*table.Rule) {
 			return
 		}
 	}
+	location = r.asOfThen(location)
 	if !r.line.IsRedirect() {
 		host = "" // the server had the file itself, so the request didn't lead to another route
 	}
@@ -73,6 +74,22 @@ func (r *Replayer) recordFile(*table.Rule) {
 		r.addDestinationHeader()
 	}
 	r.gateway.recordDownload(rq, location, host)
+}
+
+// asOfThen returns the location that the current request got, if the log has it, or else today's. A short link leads to another
+// version with each release, so only the logged one tells its version.
+func (r *Replayer) asOfThen(location string) string {
+	m := &r.rq.match
+	if m.Rule.Route.Version != "" {
+		m.Vars = slices.DeleteFunc(m.Vars, func(v table.Var) bool { return v.Name == variables.Version })
+	}
+
+	isLogged := r.line.IsRedirect() && strings.Contains(r.line.Location, "://") && !m.ByQuery()
+	r.rq.otherTarget = !isLogged
+	if isLogged {
+		return r.line.Location
+	}
+	return location
 }
 
 // isKnownParameter reports whether a query parameter that isn't in the route is recorded. Other servers get

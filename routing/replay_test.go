@@ -24,6 +24,13 @@ packages:
   - {owner: acme, name: site, type: file, domains: [www.acme.test], incoming_path: "/files/*", outgoing_url: "https://o.test/", redirect_status: 301}
   - {owner: acme, name: a, type: file, domains: [a.acme.test], incoming_path: "/same/{version}", outgoing_url: "https://o.test/a/{version}"}
   - {owner: acme, name: b, type: file, domains: [b.acme.test], incoming_path: "/same/{version}", outgoing_url: "https://o.test/b/{version}"}
+  - owner: acme
+    name: links
+    type: file
+    domains: [get.acme.test]
+    routes:
+      - {incoming_path: /fixed, outgoing_url: "https://o.test/3.0/rocket.exe"}
+      - {incoming_path: /newest, outgoing_url: "https://o.test/{version}/rocket.exe", version: latest}
   - {owner: acme, name: app, type: docker, domains: [get.acme.test], backend_registry: cr.test, repository_name: acme/app}
   - {owner: acme, name: py, type: python, domains: [get.acme.test], project: rocket-py, repository_url: "https://o.test/simple/"}
   - {owner: acme, name: beat, type: event, domains: [get.acme.test], incoming_path: "/beat/{version}"}
@@ -274,5 +281,23 @@ func TestLoggedWheelsFoldLikeLiveOnes(t *testing.T) {
 		93 GET get.acme.test/simple/rocket-py/rocket_py-2.0-py3-none-any.whl 302 0 uv/0.9.0`))
 	if want := "py@1.0 same-pull py@1.0 index py@2.0 py@2.0"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestALoggedShortLinkHasTheVersionOfItsTime(t *testing.T) {
+	r, err := newReplayer(t, "", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, path := range []string{"/fixed", "/newest"} {
+		for location, want := range map[string]string{"": "", "https://old.test/1.2/rocket.exe": "1.2"} {
+			e := r.Replay(&accesslog.Request{
+				Time: time.Now(), Method: "GET", Host: "get.acme.test", Target: path, Status: 302, Location: location, Header: map[string][]string{},
+			}).Event
+			if e == nil || e.Version != want || e.Platform != "windows" {
+				t.Errorf("%s to %q: got %+v, want the version %q", path, location, e, want)
+			}
+		}
 	}
 }

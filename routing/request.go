@@ -25,6 +25,9 @@ type clientRequest struct {
 	kind    kind
 	status  int
 
+	sentFile    bool // the gateway has sent a file of the origin itself
+	otherTarget bool // of a logged request: it may have got another version than its route leads to today
+
 	unrecorded []event.Variable // see [event.Source]; of the next event
 }
 

@@ -143,12 +143,15 @@ func (v Validators) Header() http.Header {
 
 // Read returns the decompressed body of a response of [Fetcher.Do]. Its memory counts toward the
 // limits until the body is closed.
-func (f *Fetcher) Read(resp *http.Response) ([]byte, error) {
+func (f *Fetcher) Read(resp *http.Response) ([]byte, error) { return f.ReadAtMost(resp, MaxBody) }
+
+// ReadAtMost is [Fetcher.Read] with a lower limit, in bytes, above which it returns [ErrTooLarge].
+func (f *Fetcher) ReadAtMost(resp *http.Response, limit int) ([]byte, error) {
 	fetched, ok := resp.Body.(*fetchedBody)
 	if !ok {
 		return nil, errors.New("the response is not from a fetcher")
 	}
-	body := io.LimitReader(fetched, MaxBody+1)
+	body := io.LimitReader(fetched, int64(limit)+1)
 	switch encoding := strings.ToLower(resp.Header.Get("Content-Encoding")); encoding {
 	case "", "identity":
 	case "gzip", "x-gzip":
@@ -162,7 +165,7 @@ func (f *Fetcher) Read(resp *http.Response) ([]byte, error) {
 	var data []byte
 	for {
 		if len(data) == cap(data) {
-			size := min(max(16<<10, 2*cap(data)), MaxBody+1)
+			size := min(max(16<<10, 2*cap(data)), limit+1)
 			if size > smallBody && !fetched.reserve(size) {
 				return nil, ErrBusy
 			}
@@ -171,7 +174,7 @@ func (f *Fetcher) Read(resp *http.Response) ([]byte, error) {
 		n, err := body.Read(data[len(data):cap(data)])
 		data = data[:len(data)+n]
 		switch {
-		case len(data) > MaxBody:
+		case len(data) > limit:
 			return nil, ErrTooLarge
 		case err == io.EOF:
 			return data, nil

@@ -22,6 +22,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
 	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/source"
@@ -67,6 +68,7 @@ func Options(tb testing.TB, rules *table.Table) routing.Options {
 		Containers: noImages{},
 		Python:     index,
 		Helm:       helm.New(noCharts, logger),
+		SmallFiles: smallfile.New(noFiles, logger),
 		Apt:        apt.New(empty),
 		Latest:     versions,
 		Releases:   lists,

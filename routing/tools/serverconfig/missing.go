@@ -12,7 +12,7 @@ var alwaysMissing = []string{
 	"That log has the addresses of clients. There are no badges. Downloads always go to the first origin.",
 	"Paths reach the origin as clients encode them. Amazon S3 reads a + in them as a space.",
 	`In URLs, "latest" isn't replaced by the newest version.`,
-	"Addresses with a doubled slash aren't served.",
+	"Addresses with a doubled slash aren't served, nor folders with variables whose last slash differs from their route.",
 	"There are no front pages, no events of npm packages, and no responses to CORS preflight requests.",
 	"Helm indexes and pages for pip --find-links come from the origin unchanged, so their links may bypass this server.",
 }
@@ -45,8 +45,36 @@ func (w *writer) missingOnHost(t *table.Table, h *table.Host) {
 
 func label(p *catalog.Package) string { return p.Owner + "/" + p.Name }
 
-// missingOnRoute lists what only the gateway does for the withdrawn versions of a route.
+// missingOnRoute lists what only the gateway does for a route.
 func (w *writer) missingOnRoute(r *table.Rule) {
+	if r.Route.AlwaysProxy {
+		w.differ(r.String(), "is a redirect, which curl without -L doesn't follow; serve a copy of the file there")
+	}
+	if platforms := r.Route.Platforms(); platforms != nil {
+		w.differ(r.String(), "clients on "+strings.Join(platforms, " and ")+" get the general file; add a redirect by User-Agent")
+	}
+	w.missingForWithdrawals(r)
+}
+
+// missingOrder names the packages with first_match whose routes alternate with those of others. The gateway chooses the
+// package first, which one list of routes can't express.
+func (w *writer) missingOrder(h *table.Host) {
+	var last *catalog.Package
+	ended := map[*catalog.Package]bool{}
+	for _, r := range h.Rules() {
+		if r.Route == nil || r.Package == last {
+			continue
+		}
+
+		if r.Package.FirstMatch && ended[r.Package] {
+			w.differ("package "+label(r.Package), "an address that a route of another package also matches may get another one; check such addresses")
+		}
+		ended[last], last = true, r.Package
+	}
+}
+
+// missingForWithdrawals lists what only the gateway does for the withdrawn versions of a route.
+func (w *writer) missingForWithdrawals(r *table.Rule) {
 	if r.Package == nil || !r.Package.HasWithdrawals() || r.Route.OutgoingURL == nil {
 		return
 	}

@@ -29,6 +29,9 @@ func (w *writer) route(r *table.Rule) ([]response, error) {
 	if r.Route.Kind == catalog.CheckRoute && r.Route.OutgoingURL == nil {
 		return nil, errors.New("not included, because the newest version changes; serve a file there that has it")
 	}
+	if r.Route.Version != "" {
+		return nil, errors.New("not included, because its version changes; add a redirect to the current one")
+	}
 	matches, err := w.matches(r)
 	if err != nil {
 		return nil, fmt.Errorf("not included, because it %w", err)
@@ -238,7 +241,7 @@ func (m *match) withoutQuery(re *syntax.Regexp) error {
 	case syntax.OpEndText:
 		return errEnd
 	case syntax.OpCapture:
-		if hasSlash(re.Sub[0]) {
+		if table.HasSlash(re.Sub[0]) {
 			m.slashes = append(m.slashes, re.Name)
 		}
 		re.Name = ""
@@ -272,23 +275,6 @@ func (m *match) withoutQuery(re *syntax.Regexp) error {
 		}
 	}
 	return nil
-}
-
-// hasSlash reports whether a slash is among the characters of an expression.
-func hasSlash(re *syntax.Regexp) bool {
-	switch re.Op {
-	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
-		return true
-	case syntax.OpLiteral:
-		return slices.Contains(re.Rune, '/')
-	case syntax.OpCharClass:
-		for i := 0; i < len(re.Rune); i += 2 {
-			if re.Rune[i] <= '/' && '/' <= re.Rune[i+1] {
-				return true
-			}
-		}
-	}
-	return slices.ContainsFunc(re.Sub, hasSlash)
 }
 
 // fileHost serves the files of PyPI at URLs that can be derived from their names.

@@ -91,6 +91,7 @@ func Write(ctx context.Context, out io.Writer, t *table.Table, o Options) error 
 		default:
 			w.host(h)
 			w.missingOnHost(t, h)
+			w.missingOrder(h)
 		}
 	}
 	b := bufio.NewWriter(out)
@@ -156,6 +157,7 @@ func (w *writer) host(h *table.Host) {
 		s.add(response{about: "tracking pixels", expr: "^/a[.]png[?](?:.*&)?x-pxid=", code: "204"})
 	}
 	var later []response // after the package index
+	var folders []response
 	index := false
 	for _, r := range h.Rules() {
 		if r.HasMirrors() {
@@ -176,6 +178,7 @@ func (w *writer) host(h *table.Host) {
 			w.differ(r.String(), err.Error())
 			continue
 		}
+		folders = append(folders, w.otherSlash(h, r)...)
 		if h.HasPython() && !r.BelowSimple() {
 			later = append(later, list...)
 		} else {
@@ -186,6 +189,7 @@ func (w *writer) host(h *table.Host) {
 		s.add(projects(h), response{about: "other Python projects", expr: "^/simple(?:[/?]|$)", code: "404"})
 	}
 	s.add(later...)
+	s.add(folders...)
 	if slices.ContainsFunc(s.images, func(i image) bool { return i.token }) {
 		s.responses = slices.Concat(s.tokens, s.responses)
 	} else {

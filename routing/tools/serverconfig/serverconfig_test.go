@@ -150,6 +150,8 @@ func TestConfigurationRespondsLikeTheGateway(t *testing.T) {
 			location, _, _ = strings.Cut(location, "?")
 		case strings.Contains(path, "//") && status == http.StatusNotFound: // a documented difference: doubled slashes
 			continue
+		case strings.HasSuffix(path, "/") && status == http.StatusNotFound: // a documented difference: the last slash after a variable
+			continue
 		case strings.HasPrefix(uri, "/rel/") && resp.Code == http.StatusNotFound: // a documented difference: Caddy can't compare variables
 			continue
 		}

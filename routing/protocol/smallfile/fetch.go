@@ -1,0 +1,110 @@
+package smallfile
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+// File is an origin's answer. It is immutable.
+type File struct {
+	// Refusal is the status with which the origin says that it has no such file for the public, or 0.
+	Refusal int
+
+	// TooLarge is true for a file of more than [MaxSize].
+	TooLarge bool
+
+	// The rest is only set if neither of the above is.
+	Body        []byte
+	ContentType string // one that no browser runs
+	ETag        string
+
+	validators origin.Validators
+}
+
+// fetch requests a file from its origin. known is the last answer, or nil.
+func fetch(ctx context.Context, fetcher *origin.Fetcher, url string, known *File) (*File, error) {
+	var validators origin.Validators
+	if known != nil {
+		validators = known.validators
+	}
+
+	header := validators.Header()
+	header.Set("Accept-Encoding", "identity")
+	header.Set("Dnt", "1") // the origin may be a gateway, where this is no download
+
+	resp, err := fetcher.Do(ctx, http.MethodGet, url, origin.Via(nil), header)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+
+	switch {
+	case resp.StatusCode == http.StatusNotModified && validators != origin.Validators{}:
+		return known, nil
+	case isRefusal(resp):
+		return &File{Refusal: resp.StatusCode}, nil
+	case resp.StatusCode != http.StatusOK:
+		return nil, fmt.Errorf("the origin answered %d", resp.StatusCode)
+	case resp.ContentLength > MaxSize:
+		return &File{TooLarge: true}, nil
+	}
+	return read(fetcher, resp, url)
+}
+
+// isRefusal reports whether an origin that works won't give out a file. S3 answers 403 for a deleted one, and GitHub for too
+// many requests.
+func isRefusal(resp *http.Response) bool {
+	status := resp.StatusCode
+	asksToWait := resp.Header.Get("Retry-After") != "" || resp.Header.Get("X-Ratelimit-Remaining") == "0"
+	isChallenge := resp.Header.Get("Cf-Mitigated") != ""
+	passes := status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || asksToWait || isChallenge
+	return status >= http.StatusBadRequest && status < http.StatusInternalServerError && !passes
+}
+
+// read returns the file of a response with the status 200.
+func read(fetcher *origin.Fetcher, resp *http.Response, url string) (*File, error) {
+	name, _, _ := strings.Cut(url, "?")
+	extension := strings.ToLower(path.Ext(name))
+
+	// Some servers call the compression of Packages.gz its encoding. Checksums are those of the compressed file.
+	if extension == ".gz" || extension == ".tgz" {
+		resp.Header.Del("Content-Encoding")
+	}
+
+	body, err := fetcher.ReadAtMost(resp, MaxSize)
+	if errors.Is(err, origin.ErrTooLarge) {
+		return &File{TooLarge: true}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	return &File{
+		Body:        bytes.Clone(body), // without the spare capacity
+		ContentType: contentTypeOf(body, extension),
+		ETag:        fmt.Sprintf(`"%.16x"`, sha256.Sum256(body)),
+		validators:  origin.ValidatorsOf(resp),
+	}, nil
+}
+
+// contentTypeOf returns a type that a browser shows as text or saves. The origin's type could make the file a page or script
+// of a host that has the admin pages.
+func contentTypeOf(body []byte, extension string) string {
+	switch {
+	case !utf8.Valid(body) || bytes.IndexByte(body, 0) >= 0:
+		return "application/octet-stream"
+	case extension == ".json" && json.Valid(body):
+		return "application/json"
+	}
+	return "text/plain; charset=utf-8"
+}

@@ -1,0 +1,176 @@
+// Package smallfile fetches and caches the files of routes with always_proxy: scripts, keys, checksums and indexes, whose
+// clients may not follow a redirect.
+//
+// All clients share a file, so a fetch has nothing of a client's request but the URL. Owners choose origins, and clients may
+// choose paths, so each owner has limits of its own.
+package smallfile
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
+
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+// Limits for fetching and caching.
+const (
+	// MaxSize is the size of the largest file that is sent, in bytes.
+	MaxSize = 2 << 20
+
+	// TTL is how long a file is used without asking its origin.
+	TTL = time.Minute
+
+	tooLargeTTL = 10 * time.Minute
+
+	maxOwnerBytes = 16 << 20
+	maxBytes      = 8 * maxOwnerBytes
+	entryBytes    = 2 << 10 // of an entry, besides its URL and body
+
+	maxOwnerFetches = 8  // at the same time
+	maxHostFetches  = 32 // likewise, for all owners
+
+	chosenPerSecond = 10 // fetches of an owner's files that a client has chosen, and that we don't have
+	chosenAtOnce    = 200
+
+	fetchTimeout = 20 * time.Second
+	retryAfter   = 5 * time.Second  // pause after a failed fetch
+	patience     = 5 * time.Second  // wait for a fetch if there is an older copy
+	firstWait    = 10 * time.Second // wait for it otherwise
+)
+
+// ErrBusy is returned if clients have asked for too many different files of an owner.
+var ErrBusy = errors.New("too many different files are requested at once")
+
+// Request asks for a file.
+type Request struct {
+	Owner string
+	URL   string
+
+	// Chosen is true if the URL has values from the client, who can then cause any number of different fetches.
+	Chosen bool
+}
+
+// Files fetches and caches files. It is safe for concurrent use.
+type Files struct {
+	fetcher *origin.Fetcher
+	logger  *slog.Logger
+
+	mu     sync.Mutex
+	owners *simplelru.LRU[string, *owner] // guarded by mu
+}
+
+// owner has the files and limits of one owner.
+type owner struct {
+	cache   *origin.Cache[string, *File] // by URL; nil until the origin has answered
+	fetches *semaphore.Weighted
+	chosen  *rate.Limiter
+}
+
+// New returns a Files that fetches through transport, which follows no redirects.
+func New(transport http.RoundTripper, logger *slog.Logger) *Files {
+	f := &Files{fetcher: origin.NewFetcher(transport, maxHostFetches), logger: logger}
+	f.owners, _ = simplelru.NewLRU[string, *owner](math.MaxInt, nil) // fails only for sizes below 1
+	return f
+}
+
+// Get returns the origin's answer of the last [TTL]. If the origin fails, it returns the error, together with the last good
+// copy if there is one.
+func (f *Files) Get(ctx context.Context, q Request) (*File, error) {
+	o := f.ownerOf(q.Owner)
+	known := o.cache.Entry(q.URL)
+	if time.Now().Before(known.Until) {
+		return known.Value, nil
+	}
+
+	hasCopy := known.Value != nil && known.Value.Refusal == 0
+	isPaused := time.Now().Before(known.Retry)
+	if q.Chosen && !hasCopy && !isPaused && !o.chosen.Allow() {
+		return nil, ErrBusy
+	}
+
+	wait := firstWait
+	if hasCopy {
+		wait = patience
+	}
+	e, err := o.cache.Refresh(ctx, q.URL, known, 0, wait, func(ctx context.Context) (*File, time.Duration, error) {
+		return f.refresh(ctx, o, q.URL, known)
+	})
+	f.trim()
+
+	if err != nil && !hasCopy {
+		return nil, err
+	}
+	return e.Value, err
+}
+
+// refresh fetches a file within its owner's limits, and returns for how long the answer is valid.
+func (f *Files) refresh(ctx context.Context, o *owner, url string, known origin.Entry[*File]) (*File, time.Duration, error) {
+	if err := o.fetches.Acquire(ctx, 1); err != nil {
+		return nil, 0, err
+	}
+	defer o.fetches.Release(1)
+
+	file, err := fetch(ctx, f.fetcher, url, known.Value)
+	if err != nil {
+		if known.Err == nil {
+			f.logger.Warn("cannot fetch the file of a route with always_proxy", "origin", origin.HostOf(url), "err", err) // the path may come from clients
+		}
+		return nil, 0, err
+	}
+
+	if file.TooLarge {
+		return file, tooLargeTTL, nil
+	}
+	return file, TTL, nil
+}
+
+func (f *Files) ownerOf(name string) *owner {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	o, ok := f.owners.Get(name)
+	if !ok {
+		o = &owner{
+			cache:   origin.NewCache(origin.CacheOptions[string, *File]{Limit: maxOwnerBytes, Size: sizeOf, Timeout: fetchTimeout, Pause: retryAfter}),
+			fetches: semaphore.NewWeighted(maxOwnerFetches),
+			chosen:  rate.NewLimiter(chosenPerSecond, chosenAtOnce),
+		}
+		f.owners.Add(name, o)
+	}
+	return o
+}
+
+func sizeOf(url string, file *File) int64 {
+	size := entryBytes + len(url)
+	if file != nil {
+		size += cap(file.Body)
+	}
+	return int64(size)
+}
+
+// trim forgets the owners whose files weren't asked for the longest, until all fit into the node's limit.
+func (f *Files) trim() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	var total int64
+	for _, o := range f.owners.Values() {
+		size, _ := o.cache.Size()
+		total += size
+	}
+
+	for total > maxBytes && f.owners.Len() > 1 {
+		_, o, _ := f.owners.RemoveOldest()
+		size, _ := o.cache.Size()
+		total -= size
+	}
+}

@@ -1,0 +1,143 @@
+package smallfile
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+// transport responds with a function, and opens no connections.
+type transport func(http.ResponseWriter, *http.Request)
+
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	t(w, r)
+
+	resp := w.Result()
+	resp.Request = r
+	return resp, nil
+}
+
+func newFiles(t transport) *Files { return New(t, slog.New(slog.DiscardHandler)) }
+
+func numbered(owner string, i int) Request {
+	return Request{Owner: owner, URL: fmt.Sprintf("https://%s.test/%d", owner, i), Chosen: true}
+}
+
+func TestClientsCannotUseUpTheFetchesOfOtherFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files := newFiles(func(http.ResponseWriter, *http.Request) {})
+		get := func(q Request) error {
+			_, err := files.Get(t.Context(), q)
+			return err
+		}
+		if err := get(numbered("acme", -1)); err != nil {
+			t.Fatal(err)
+		}
+
+		time.Sleep(TTL)
+		for i := range chosenAtOnce + 1 {
+			if err := get(numbered("acme", i)); errors.Is(err, ErrBusy) != (i == chosenAtOnce) {
+				t.Fatalf("file %d: %v", i, err)
+			}
+		}
+
+		for _, q := range []Request{numbered("acme", -1), {Owner: "acme", URL: "https://acme.test/install.sh"}, numbered("bolt", 0)} {
+			if err := get(q); err != nil {
+				t.Errorf("%s: %v", q.URL, err)
+			}
+		}
+	})
+}
+
+func TestAnOriginThatHangsOnlyDelaysItsOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hanging atomic.Int32
+		files := newFiles(func(_ http.ResponseWriter, r *http.Request) {
+			if r.URL.Host == "acme.test" {
+				hanging.Add(1)
+				<-r.Context().Done()
+			}
+		})
+
+		var clients sync.WaitGroup
+		for i := range 3 * maxOwnerFetches {
+			clients.Go(func() { _, _ = files.Get(t.Context(), numbered("acme", i)) })
+		}
+		synctest.Wait()
+
+		if _, err := files.Get(t.Context(), numbered("bolt", 0)); err != nil || hanging.Load() != maxOwnerFetches {
+			t.Errorf("got %v with %d fetches that hang", err, hanging.Load())
+		}
+		clients.Wait()
+		time.Sleep(fetchTimeout)
+	})
+}
+
+func TestMemoryIsLimitedForEachOwnerAndTheNode(t *testing.T) {
+	body := make([]byte, MaxSize)
+	files := newFiles(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) })
+
+	for owner := range 2 + maxBytes/maxOwnerBytes {
+		for i := range 1 + maxOwnerBytes/MaxSize {
+			file, err := files.Get(t.Context(), numbered(fmt.Sprint("o", owner), i))
+			if err != nil || len(file.Body) != MaxSize {
+				t.Fatalf("got %v", err)
+			}
+		}
+	}
+
+	var total int64
+	for _, o := range files.owners.Values() {
+		size, _ := o.cache.Size()
+		total += size
+		if size > maxOwnerBytes {
+			t.Errorf("an owner has %d bytes", size)
+		}
+	}
+	if total > maxBytes {
+		t.Errorf("all have %d bytes", total)
+	}
+}
+
+func TestALoopOfRedirectsIsAFailure(t *testing.T) {
+	files := newFiles(func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, r.URL.String(), http.StatusFound) })
+	if file, err := files.Get(t.Context(), numbered("acme", 0)); file != nil || !errors.Is(err, origin.ErrBadRedirect) {
+		t.Errorf("got %v and %v", file, err)
+	}
+}
+
+func TestOnlyTheEncodingOfAPlainFileIsRemoved(t *testing.T) {
+	compress := func(text string) []byte {
+		var b bytes.Buffer
+		w := gzip.NewWriter(&b)
+		_, _ = io.WriteString(w, text)
+		_ = w.Close()
+		return b.Bytes()
+	}
+	small, large := compress("text"), compress(strings.Repeat("x", MaxSize+1))
+	files := newFiles(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Encoding", "gzip")
+		_, _ = w.Write(map[bool][]byte{false: small, true: large}[r.URL.Path == "/large"])
+	})
+
+	for name, want := range map[string][]byte{"Packages": []byte("text"), "Packages.gz": small, "large": nil} {
+		file, err := files.Get(t.Context(), Request{URL: "https://o.test/" + name})
+		if err != nil || !bytes.Equal(file.Body, want) || file.TooLarge != (want == nil) {
+			t.Errorf("%s: got %+v and %v", name, file, err)
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package routing_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+)
+
+func TestARouteFillsInTheLatestVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		origin := func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Host == "down.test":
+				w.WriteHeader(http.StatusBadGateway)
+			case r.URL.Host == "empty.test", strings.HasPrefix(r.URL.Path, "/latest/"):
+				http.NotFound(w, r)
+			case r.URL.Host == "withdrawn.test":
+				fmt.Fprintln(w, "1.1")
+			default:
+				fmt.Fprintln(w, "1.3")
+			}
+		}
+		link := func(path, host string) catalog.Route {
+			return catalog.Route{IncomingPath: path, OutgoingURL: new("https://" + host + "/{version}/rocket-linux.tgz"), Version: "latest"}
+		}
+
+		g := newTestGateway(t, withLatest(t, origin), withRocket(t, catalog.Package{
+			Withdrawn: []catalog.Withdrawal{{Version: "1.1", Reason: "Broken"}},
+			Routes: []catalog.Route{
+				link("/linux", "o.test"), link("/down", "down.test"), link("/empty", "empty.test"), link("/withdrawn", "withdrawn.test"),
+				{Kind: catalog.RegexpRoute, IncomingPath: "^/rx/(?<os>[a-z]+)$", OutgoingURL: new("https://o.test/{version}/{os}.tgz"), Version: "latest"},
+				{IncomingPath: "/fixed", OutgoingURL: new("https://o.test/1.1/rocket.tgz")},
+				{IncomingPath: "/manual", OutgoingURL: new("https://o.test/1.1/guide.html")},
+			},
+		}))
+		g.expect(t, []exchange{
+			{
+				target: "/linux?version=0.1",
+				want:   "302 https://o.test/1.3/rocket-linux.tgz",
+				events: "binary-download package=rocket version=1.3 platform=linux origin=o.test counted 302 {version:1.3}",
+			},
+			{target: "/rx/macos", want: "302 https://o.test/1.3/macos.tgz"},
+			{target: "/down", want: "503 "},
+			{target: "/empty", want: "404 No release has this file"},
+			{target: "/withdrawn", want: "410 # rocket 1.1 was withdrawn"},
+			{target: "/fixed", want: "410 # rocket 1.1 was withdrawn"},
+			{target: "/manual", want: "302 "},
+		})
+	})
+}
+
+func TestPlatformsGetTheirOwnTarget(t *testing.T) {
+	realClients := func(o *routing.Options) { o.Clients = useragent.New() }
+	g := newTestGateway(t, realClients, withRoutes(t, catalog.Route{
+		IncomingPath: "/get/{version}", OutgoingURL: new("https://o.test/{version}/install.sh"),
+		PlatformURLs: map[string]string{"windows": "https://o.test/{version}/install.ps1", "macos": "https://o.test/{version}/rocket.dmg"},
+	}))
+
+	for agent, want := range map[string]string{
+		"curl/8.5.0": "install.sh",
+		"Mozilla/5.0 (Windows NT; Windows NT 10.0; en-US) WindowsPowerShell/5.1.19041.4648":                                "install.ps1",
+		"Mozilla/5.0 (Linux; Ubuntu 24.04.1 LTS; en-US) PowerShell/7.4.6":                                                  "install.sh",
+		"Mozilla/5.0 (Macintosh; Intel Mac OS X 10.15; rv:128.0) Gecko/20100101 Firefox/128.0":                             "rocket.dmg",
+		"Mozilla/5.0 (iPhone; CPU iPhone OS 17_5 like Mac OS X) AppleWebKit/605.1.15 Version/17.5 Mobile/15E Safari/604.1": "install.sh",
+	} {
+		resp := send(t, g, "GET", "/get/1.2", "", "Host: go.acme.com", "DNT: 1", "User-Agent: "+agent)
+		check(t, resp, http.StatusFound, "https://o.test/1.2/"+want, "Vary: User-Agent", "")
+	}
+}
+
+func TestTheTargetSaysWhatThePathDoesNot(t *testing.T) {
+	for _, tt := range []struct{ path, target, request, want string }{
+		{"/x86_64", "/v2.1.0/rocket-2.1.0-windows-amd64.zip", "", "2.1.0 windows amd64 true"},
+		{"/stable/*", "/2.1.0/*", "/stable/rocket-windows-amd64.zip", "2.1.0 windows amd64 true"},
+		{"/deb", "/rocket_1.2.0-1_arm64.deb", "", "1.2.0-1 linux arm64 true"},
+		{"/arm", "/linux-club/rocket/1.2/arm64/rocket", "", "1.2  arm64 true"},
+		{"/dl/{version}", "/2.0/{version}/rocket.dmg", "/dl/1.2", "1.2 macos  true"},
+		{"/dl/{platform}", "/1.2/{platform}/rocket.exe", "/dl/linux", "1.2 linux  true"},
+		{"/install", "/windows-club/rocket/main/install.sh", "", "   true"},
+
+		{"/key", "/acme.gpg", "", "   false"},
+		{"/stable.txt", "/stable.txt", "", "   false"},
+		{"/*", "/*", "/release/stable-1.30.txt", "1.30   false"},
+		{"/*", "/*", "/v1.30/deb/Release.key", "1.30 linux  false"},
+		{"/*", "/*", "/v1.30/rpm/rocket.repo", "1.30 linux  false"},
+		{"/*", "/*", "/dist/channel-rocket-1.75.toml", "1.75   false"},
+		{"/*", "/*", "/1.30/latest", "1.30   false"},
+		{"/*", "/*", "/1.30/rocket.yaml", "1.30   true"},
+		{"/latest", "/1.30/rocket", "", "1.30   true"},
+	} {
+		g := newTestGateway(t, withRoutes(t, catalog.Route{IncomingPath: tt.path, OutgoingURL: new("https://o.test" + tt.target)}))
+		if tt.request == "" {
+			tt.request = tt.path
+		}
+		g.get(t, tt.request)
+
+		e := g.recorder.take()[0]
+		if got := fmt.Sprintf("%s %s %s %t", strings.TrimPrefix(e.Version, "v"), e.Platform, e.Arch, e.Countable); got != tt.want {
+			t.Errorf("%s to %s: got %q, want %q", tt.request, tt.target, got, tt.want)
+		}
+	}
+}
+
+func TestAFolderIsFoundWithAndWithoutItsLastSlash(t *testing.T) {
+	to := func(path, url string) catalog.Route { return catalog.Route{IncomingPath: path, OutgoingURL: &url} }
+	g := newTestGateway(t, withRoutes(t,
+		to("/docs/*", "https://o.test/docs/*"), to("/rocket.js/*", "https://o.test/js/*"), to("/notes", "https://o.test/notes"),
+		to("/both", "https://o.test/1"), to("/both/", "https://o.test/2"), to("/dl/{version}/", "https://o.test/{version}/"),
+		to("/file/{name}", "https://o.test/{name}"), to("/adds", "https://go.acme.com/adds/"),
+	))
+
+	g.expect(t, []exchange{
+		{target: "/docs?a=b", want: "302 https://o.test/docs/?a=b"},
+		{target: "/rocket.js", want: "302 https://o.test/js/"},
+		{target: "/notes/", want: "302 https://o.test/notes"},
+		{target: "/dl/1.2", want: "302 https://o.test/1.2/"},
+		{target: "/both", want: "302 https://o.test/1"},
+		{target: "/both/", want: "302 https://o.test/2"},
+
+		{target: "/dl/favicon.ico", want: "404 "},
+		{target: "/file/rocket.tgz/", want: "404 "},
+		{target: "/adds/", want: "404 "}, // or it would lead to itself
+	})
+}

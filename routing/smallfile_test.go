@@ -1,0 +1,127 @@
+package routing_test
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/protocol/smallfile"
+	"github.com/tallygate/tallygate/routing/routingtest"
+)
+
+func withSmallFiles(origin routingtest.Transport) func(*routing.Options) {
+	return func(o *routing.Options) { o.SmallFiles = smallfile.New(origin, slog.New(slog.DiscardHandler)) }
+}
+
+func sending(path, url string) catalog.Route {
+	return catalog.Route{IncomingPath: path, OutgoingURL: &url, AlwaysProxy: true}
+}
+
+func TestRoutesSendSmallFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		origin := func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Host == "down.test":
+				w.WriteHeader(http.StatusBadGateway)
+			case r.URL.Path == "/missing.sh":
+				http.NotFound(w, r)
+			case r.URL.Path == "/large.tgz":
+				fmt.Fprint(w, strings.Repeat("x", smallfile.MaxSize+1))
+			default:
+				fmt.Fprintf(w, "%s%s%s", r.URL, r.Header.Get("Cookie"), r.Header.Get("Range"))
+			}
+		}
+		second := sending("/second", "https://down.test/x")
+		second.FailoverOrigins = []string{"https://o.test/x"}
+
+		g := newTestGateway(t, withSmallFiles(origin), withRocket(t, catalog.Package{
+			Withdrawn: []catalog.Withdrawal{{Version: "1.1", Reason: "Broken"}},
+			Routes: []catalog.Route{
+				sending("/", "https://o.test/install.sh"), sending("/f/*", "https://o.test/*"), sending("/down", "https://down.test/x"), second,
+				sending("/dl/{version}?os={os}", "https://o.test/{version}/{os}.sh"),
+			},
+		}))
+
+		const download = "binary-download package=rocket "
+		g.expect(t, []exchange{
+			{target: "/", want: "200 https://o.test/install.sh", events: download + "origin=o.test counted 200"},
+			{method: "HEAD", target: "/", want: "200 ", events: download + "origin=o.test 200"},
+			{target: "/", headers: []string{"Range: bytes=8-13"}, want: "206 o.test"},
+			{target: "/f/index.yaml", want: "200 https://o.test/index.yaml"},
+			{target: "/second", want: "200 https://o.test/x"},
+
+			{target: "/f/large.tgz?a=b", want: "302 https://o.test/large.tgz", events: download + "origin=o.test counted 302 {a:b}"},
+			{method: "POST", target: "/", want: "307 https://o.test/install.sh"},
+			{target: "/", headers: []string{"Via: 1.1 tallygate"}, want: "302 https://o.test/install.sh"},
+
+			{target: "/dl/1.1?os=linux", want: "410 # rocket 1.1 was withdrawn"},
+			{target: "/f/missing.sh", want: "404 "},
+			{target: "/f/../x", want: "404 "},
+			{target: "/down", want: "503 "},
+		})
+
+		for target, want := range map[string]string{"/f/a/b.sh?token=secret": "/a/b.sh", "/dl/1.2?token=secret&os=linux": "/1.2/linux.sh"} {
+			if got := g.get(t, target, "Cookie: secret"); got != "200 https://o.test"+want {
+				t.Errorf("%s: the origin got %s", target, got)
+			}
+		}
+	})
+}
+
+func TestASentFileCannotRunAsAPage(t *testing.T) {
+	g := newTestGateway(t, withRoutes(t, sending("/*", "https://o.test/*")), withSmallFiles(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/html")
+		w.Header().Set("Set-Cookie", "session=1")
+		fmt.Fprint(w, "<script>alert(1)</script>")
+	}))
+
+	for _, name := range []string{"/a.html", "/a.svg", "/a.js", "/a.json"} {
+		resp := send(t, g, "GET", name, "", "Host: go.acme.com")
+		for field, want := range map[string]string{
+			"Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff",
+			"Content-Security-Policy": "default-src 'none'; sandbox", "Set-Cookie": "",
+		} {
+			if got := resp.Header.Get(field); got != want || resp.StatusCode != http.StatusOK {
+				t.Errorf("%s: got %d with %s: %s, want %q", name, resp.StatusCode, field, got, want)
+			}
+		}
+	}
+}
+
+func TestTheLastGoodCopyIsSentOnlyWhileTheOriginFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var status int
+		var body string
+		g := newTestGateway(t, withRoutes(t, sending("/", "https://o.test/x")), withSmallFiles(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			fmt.Fprint(w, body)
+		}))
+
+		for i, step := range []struct {
+			after  time.Duration
+			status int
+			want   string
+		}{
+			{0, 200, "200 copy 0"},
+			{smallfile.TTL / 2, 200, "200 copy 0"},
+			{smallfile.TTL, 200, "200 copy 2"},
+			{smallfile.TTL, 500, "200 copy 2"},
+			{24 * time.Hour, 429, "200 copy 2"},
+			{smallfile.TTL, 200, "200 copy 5"},
+			{smallfile.TTL, 403, "404 "}, // as S3 answers for a deleted file
+			{smallfile.TTL, 500, "503 "},
+		} {
+			time.Sleep(step.after)
+			status, body = step.status, fmt.Sprint("copy ", i)
+			if got := g.get(t, "/"); !strings.HasPrefix(got, step.want) {
+				t.Errorf("step %d: got %q, want %q", i, got, step.want)
+			}
+		}
+	})
+}
