@@ -58,6 +58,9 @@ func (f *facts) add(p *catalog.Package) {
 		f.origin(p.Image.Registry)
 	}
 	for _, route := range p.Routes {
+		if route.AlwaysProxy {
+			continue // clients don't connect to its origin
+		}
 		_, rest, _ := strings.Cut(*route.OutgoingURL, "://")
 		f.origin(rest[:strings.IndexAny(rest+"/", "/?#")])
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/tools/draft"
@@ -127,7 +128,7 @@ type PackageLinks struct {
 	Access     string // URL of the page with the people who have access; empty: the user may not change the package
 	History    string // URL of its changes; empty: the user may not read them
 	Saved      string // message after saving; may be empty
-	Hidden     bool   // Saved warns that another package may serve some URLs
+	Hidden     bool   // Saved warns that a route may not serve its URLs
 }
 
 // maxWarnings limits the message after saving.
@@ -150,6 +151,13 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 			links.Hidden = true
 			links.Saved = "The package is saved, but another package has routes for the same URLs. To change which one serves them, choose another path or domain. " +
 				strings.Join(warnings[:min(len(warnings), maxWarnings)], " ")
+		}
+	}
+	if links.Saved != "" && !links.Hidden {
+		if warnings := table.RouteWarnings(p); len(warnings) > 0 {
+			sentence := func(text string) string { return page.Sentence("", text) }
+			links.Hidden = true
+			links.Saved = "The package is saved, but check its routes. " + slicesx.Join(warnings[:min(len(warnings), maxWarnings)], " ", sentence)
 		}
 	}
 	if p.Type != catalog.Event { // badges don't show events
@@ -265,7 +273,7 @@ var labels = map[string]string{
 	"index.repository_url": "Package index", "index.project": "Name", "index.failover_indexes": "Failover indexes", "index.mirrors": "Mirrors",
 	"domain": "Domain", "pattern": "Pattern", "registry": "Registry", "package_id": "Package",
 	"incoming_path": "path", "outgoing_url": "redirect URL", "failover_origins": "failover URLs", "mirrors": "mirrors", "kind": "path type", "redirect_status": "redirect status",
-	"latest_version": "newest version",
+	"latest_version": "newest version", "version": "version", "platform_urls": "URLs for platforms", "always_proxy": "answer",
 }
 
 var item = regexp.MustCompile(`^(routes|domains)\[(\d+)\](?:\.([a-z_]+))?`)

@@ -62,6 +62,11 @@ func (p *packageEditPage) WrongRoute(i int, field string) *mistake {
 	return p.Mistakes.At("routes[" + strconv.Itoa(i) + "]." + field)
 }
 
+// WrongPlatforms returns the first error of the i-th route's URLs for platforms, or nil.
+func (p *packageEditPage) WrongPlatforms(i int) *mistake {
+	return p.Mistakes.Below("routes[" + strconv.Itoa(i) + "].platform_urls")
+}
+
 // mirrorField is the field with the mirrors of a route, image or Python project.
 type mirrorField struct {
 	ID, Name, Value, Placeholder string

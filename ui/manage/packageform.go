@@ -30,6 +30,7 @@ type packageForm struct {
 	Website     string
 	Domains     []string
 	Routes      []routeForm // of file and event packages
+	FirstMatch  bool
 
 	PulledAs string // published name of an image or Python project; empty: the saved one, or else the package's name
 
@@ -58,6 +59,10 @@ type packageForm struct {
 type routeForm struct {
 	ID, Kind, Path, URL, Others, Mirrors, Status, Counts, Domain, Newest string
 
+	Proxied   bool
+	Version   string
+	Platforms string // one per line, with its URL
+
 	Fresh bool // new, so it gets the focus
 }
 
@@ -65,7 +70,7 @@ type routeForm struct {
 func formOf(p *catalog.Package) packageForm {
 	f := packageForm{
 		ID: p.ID, Version: p.Version, Owner: p.Owner, Type: p.Type, Name: p.Name,
-		Description: p.ShortDescription, About: p.LongDescription, Website: p.Website,
+		Description: p.ShortDescription, About: p.LongDescription, Website: p.Website, FirstMatch: p.FirstMatch,
 	}
 	for _, d := range p.Domains {
 		f.Domains = append(f.Domains, d.Name)
@@ -73,6 +78,7 @@ func formOf(p *catalog.Package) packageForm {
 	for i := range p.Routes {
 		r := &p.Routes[i]
 		row := routeForm{ID: r.ID, Kind: string(r.Kind), Path: r.IncomingPath, Others: strings.Join(r.FailoverOrigins, "\n"), Mirrors: mirrorLines(r.Mirrors), Domain: r.Domain, Newest: r.LatestVersion}
+		row.Proxied, row.Version, row.Platforms = r.AlwaysProxy, r.Version, platformLines(r)
 		if r.OutgoingURL != nil {
 			row.URL = *r.OutgoingURL
 		}
@@ -102,8 +108,8 @@ func formOf(p *catalog.Package) packageForm {
 	return f
 }
 
-// maxPackageFields is the maximum number of fields of the package form. A route has ten.
-const maxPackageFields = 10*catalog.MaxRoutes + 1000
+// maxPackageFields is the maximum number of fields of the package form. A route has 13.
+const maxPackageFields = 13*catalog.MaxRoutes + 1000
 
 // parsePackageForm sets r.PostForm, like ParseForm. That refuses more than 10,000 fields, and so
 // packages with 1,000 routes.
@@ -137,7 +143,7 @@ func readPackageForm(v url.Values) packageForm {
 		Description: text("description"), About: strings.ReplaceAll(text("about"), "\r\n", "\n"), Website: text("website"),
 		Registry: text("registry"), Repository: text("repository"), PulledAs: text("pulled_as"), Registries: text("registries"), Mirrors: text("mirrors"),
 		Proxied: v.Has("proxied"), Plain: v.Has("plain"), PlainToTell: v.Has("plain_to_tell"), Index: text("index"), Indexes: text("indexes"),
-		Restricted: v.Has("restricted"), Tokens: v.Get("tokens"), Forget: v.Has("forget"), Sample: text("sample"),
+		Restricted: v.Has("restricted"), Tokens: v.Get("tokens"), Forget: v.Has("forget"), Sample: text("sample"), FirstMatch: v.Has("first_match"),
 	}
 	f.Version, _ = strconv.ParseUint(v.Get("version"), 10, 64) // not a number: 0, which no object has
 	for _, name := range v["domain"] {
@@ -155,7 +161,7 @@ func readPackageForm(v url.Values) packageForm {
 		f.Routes = append(f.Routes, routeForm{
 			ID: at("route_id", i), Kind: at("route_kind", i), Path: at("route_path", i), URL: at("route_url", i),
 			Others: at("route_others", i), Mirrors: at("route_mirrors", i), Status: at("route_status", i), Counts: at("route_counts", i), Domain: at("route_domain", i),
-			Newest: at("route_newest", i),
+			Newest: at("route_newest", i), Proxied: at("route_proxied", i) == "true", Version: at("route_version", i), Platforms: at("route_platforms", i),
 		})
 	}
 	return f
@@ -174,7 +180,7 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 	p.Routes = nil
 	switch p.Type {
 	case catalog.File, catalog.Event:
-		p.Routes = f.routes()
+		p.Routes, p.FirstMatch = f.routes(), f.FirstMatch
 	case catalog.Docker:
 		image := *cmp.Or(p.Image, &catalog.Image{})
 		image.Registry, image.Repository, image.AlwaysProxy = f.Registry, f.Repository, f.Proxied
@@ -231,6 +237,7 @@ func (f *packageForm) routes() []catalog.Route {
 			row.ID = catalog.NewID()
 		}
 		r := catalog.Route{ID: row.ID, Kind: catalog.RouteKind(row.Kind), IncomingPath: row.Path, Domain: row.Domain, FailoverOrigins: strings.Fields(row.Others), Mirrors: readMirrors(row.Mirrors), LatestVersion: row.Newest}
+		r.AlwaysProxy, r.Version, r.PlatformURLs = row.Proxied, row.Version, readPlatformURLs(row.Platforms)
 		if row.URL != "" {
 			r.OutgoingURL = new(row.URL)
 		}
@@ -245,6 +252,27 @@ func (f *packageForm) routes() []catalog.Route {
 		out = append(out, r)
 	}
 	return out
+}
+
+// platformLines returns the URLs of a route for platforms as the form has them, one per line.
+func platformLines(r *catalog.Route) string {
+	return slicesx.Join(r.Platforms(), "\n", func(platform string) string { return platform + " " + r.PlatformURLs[platform] })
+}
+
+func readPlatformURLs(text string) (urls map[string]string) {
+	for line := range strings.Lines(text) {
+		words := strings.Fields(line)
+		if len(words) == 0 {
+			continue
+		}
+
+		if urls == nil {
+			urls = map[string]string{}
+		}
+		platform := strings.ToLower(strings.TrimSuffix(words[0], ":"))
+		urls[platform] = strings.Join(words[1:], " ") // the catalog reports what is wrong with either
+	}
+	return urls
 }
 
 // mirrorLines returns mirrors as the form has them, one per line.
@@ -280,6 +308,15 @@ func packageFacts(p *catalog.Package) []fact {
 		for _, m := range r.Mirrors {
 			line += ", " + m.String()
 		}
+		for _, platform := range r.Platforms() {
+			line += ", " + platform + " " + r.PlatformURLs[platform]
+		}
+		if r.Version != "" {
+			line += " (version " + r.Version + ")"
+		}
+		if r.AlwaysProxy {
+			line += " (sends the file)"
+		}
 		if r.RedirectStatus != 0 {
 			line += " (" + strconv.Itoa(r.RedirectStatus) + ")"
 		}
@@ -290,6 +327,7 @@ func packageFacts(p *catalog.Package) []fact {
 	}
 	add("Domains", domains...)
 	add("Routes", routes...)
+	add("Routes are tried in their order", text.YesNo(p.FirstMatch))
 	image, index, events := cmp.Or(p.Image, &catalog.Image{}), cmp.Or(p.Index, &catalog.PythonProject{}), cmp.Or(p.Events, &catalog.EventAccess{})
 	add("Registry", append([]string{image.Registry}, image.FailoverRegistries...)...)
 	add("Repository", image.Repository)
