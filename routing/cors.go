@@ -13,11 +13,16 @@ func (rq *clientRequest) handleCORS() (answered bool) {
 	h["Access-Control-Allow-Origin"] = anyOrigin
 	h["Cross-Origin-Resource-Policy"] = crossOrigin
 
-	isPreflight := rq.r.Method == http.MethodOptions && len(rq.r.Header["Access-Control-Request-Method"]) > 0
-	if isPreflight {
+	answered = rq.isPreflight()
+	if answered {
 		rq.sendPreflight()
 	}
-	return isPreflight
+	return answered
+}
+
+// isPreflight reports whether a browser asks if it may send a request.
+func (rq *clientRequest) isPreflight() bool {
+	return rq.r.Method == http.MethodOptions && len(rq.r.Header["Access-Control-Request-Method"]) > 0
 }
 
 // allowCORSWithCredentials also allows requests with credentials: navigator.sendBeacon always

@@ -395,6 +395,21 @@ func TestRequests(t *testing.T) {
 		"a pixel without an id still gets the image": {
 			target: "/a.png", headers: []string{static}, want: want{status: 200, headers: "Content-Type: image/png"},
 		},
+		"any page may embed a pixel": {
+			target: "/a.png", headers: []string{static},
+			want: want{status: 200, headers: "Access-Control-Allow-Origin: *\nCross-Origin-Resource-Policy: cross-origin"},
+		},
+		"a pixel loads with either value of the attribute crossorigin": {
+			target: "/a.png?x-pxid=px-1", headers: []string{static, "Origin: https://acme.com"},
+			want: want{
+				status: 200, headers: "Access-Control-Allow-Origin: https://acme.com\nAccess-Control-Allow-Credentials: true\nVary: Origin",
+				events: "pixel-fetch package=skates pixel=docs counted 200",
+			},
+		},
+		"the preflight of a pixel is no view": {
+			method: "OPTIONS", target: "/a.png?x-pxid=px-1", headers: []string{static, "Origin: https://acme.com", "Access-Control-Request-Method: GET"},
+			want: want{status: 204, headers: "Access-Control-Allow-Origin: https://acme.com\nAccess-Control-Allow-Methods: GET"},
+		},
 		"POST to a pixel is refused": {
 			method: "POST", target: "/a.png?x-pxid=px-1", headers: []string{static}, want: want{status: 405, headers: "Allow: GET, HEAD"},
 		},

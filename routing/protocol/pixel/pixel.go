@@ -30,11 +30,10 @@ var (
 	cacheControl  = []string{"no-cache, no-store, max-age=0, must-revalidate, private"}
 	expires       = []string{"Thu, 01 Jan 1970 00:00:00 GMT"} // for old image proxies
 	noSniff       = []string{"nosniff"}
-	crossOrigin   = []string{"cross-origin"}
 )
 
 // Serve sends the image, or only its header for HEAD. The image is never cached, so that each view
-// is counted, and pages of any origin may embed it.
+// is counted.
 func Serve(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h["Content-Type"] = contentType
@@ -42,8 +41,6 @@ func Serve(w http.ResponseWriter, r *http.Request) {
 	h["Cache-Control"] = cacheControl
 	h["Expires"] = expires
 	h["X-Content-Type-Options"] = noSniff
-	// For pages with Cross-Origin-Embedder-Policy: require-corp.
-	h["Cross-Origin-Resource-Policy"] = crossOrigin
 	w.WriteHeader(http.StatusOK)
 	if r.Method != http.MethodHead {
 		_, _ = w.Write(imageBytes) // fails only if the client has disconnected

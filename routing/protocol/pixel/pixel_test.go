@@ -31,12 +31,11 @@ func TestServe(t *testing.T) {
 		Serve(w, httptest.NewRequest(method, "/a.png?x-pxid=1", nil))
 		res := w.Result()
 		for name, want := range map[string]string{
-			"Content-Type":                 "image/png",
-			"Content-Length":               "67",
-			"Cache-Control":                "no-cache, no-store, max-age=0, must-revalidate, private",
-			"X-Content-Type-Options":       "nosniff",
-			"Expires":                      "Thu, 01 Jan 1970 00:00:00 GMT",
-			"Cross-Origin-Resource-Policy": "cross-origin",
+			"Content-Type":           "image/png",
+			"Content-Length":         "67",
+			"Cache-Control":          "no-cache, no-store, max-age=0, must-revalidate, private",
+			"X-Content-Type-Options": "nosniff",
+			"Expires":                "Thu, 01 Jan 1970 00:00:00 GMT",
 		} {
 			if got := res.Header.Get(name); got != want {
 				t.Errorf("%s: %s = %q, want %q", method, name, got, want)
