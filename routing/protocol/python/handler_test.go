@@ -139,8 +139,8 @@ func TestHTMLPage(t *testing.T) {
 </head>
 <body>
 <h1>Links for rocket-skates</h1>
-<a href="/simple/rocket-skates/rocket_skates-1.0.tar.gz#sha256=` + sum + `" data-requires-python="&gt;=3.8" data-yanked="brakes &lt;fail&gt;" data-gpg-sig="true">rocket_skates-1.0.tar.gz</a><br>
-<a href="/simple/rocket-skates/` + wheelName + `#sha256=` + sum2 + `" data-core-metadata="sha256=` + sum + `" data-dist-info-metadata="sha256=` + sum + `" data-provenance="https://index.example/integrity/1">` + wheelName + `</a><br>
+<a href="/simple/rocket-skates/rocket_skates-1.0.tar.gz#sha256=` + sum + `" data-requires-python="&gt;=3.8" data-yanked="brakes &lt;fail&gt;" data-gpg-sig="true" data-size="1024" data-upload-time="2026-01-02T03:04:05.000006Z">rocket_skates-1.0.tar.gz</a><br>
+<a href="/simple/rocket-skates/` + wheelName + `#sha256=` + sum2 + `" data-core-metadata="sha256=` + sum + `" data-dist-info-metadata="sha256=` + sum + `" data-size="2048" data-provenance="https://index.example/integrity/1">` + wheelName + `</a><br>
 </body>
 </html>
 `

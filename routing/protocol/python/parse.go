@@ -9,7 +9,9 @@ import (
 	"io"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/net/html"
 )
@@ -111,5 +113,32 @@ func fileOf(a html.Token) *file {
 	if signed, _ := attribute(a, "data-gpg-sig"); signed == "true" || signed == "false" {
 		f.GPGSig = new(signed == "true")
 	}
+
+	// PEP 700 has these only in JSON, but indexes write them and installers read them.
+	uploaded, _ := attribute(a, "data-upload-time")
+	f.UploadTime = uploadTime(uploaded)
+	size, _ := attribute(a, "data-size")
+	if n, err := strconv.ParseInt(strings.TrimSpace(size), 10, 64); err == nil {
+		f.Size = &n
+	}
 	return f
+}
+
+// timeLayouts are the forms of ISO 8601 that are read. A time without a zone is in UTC.
+var timeLayouts = []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05"}
+
+// uploadTime returns a time in the form of PEP 700, or "" if it is invalid. Installers ignore an invalid time in HTML,
+// but may reject it in JSON.
+func uploadTime(text string) string {
+	if text == "" {
+		return ""
+	}
+
+	text = strings.Replace(strings.TrimSpace(text), " ", "T", 1)
+	for _, layout := range timeLayouts {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t.UTC().Format("2006-01-02T15:04:05.999999Z")
+		}
+	}
+	return ""
 }

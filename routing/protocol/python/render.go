@@ -24,7 +24,7 @@ func projectPath(project string) string { return "/simple/" + project + "/" }
 func link(project, name string) string { return projectPath(project) + url.PathEscape(name) }
 
 // renderHTML renders a project's page according to PEP 503, with the attributes of PEP 592, 658,
-// 714 and 740. Metadata has both of its names, as PEP 714 recommends.
+// 714 and 740, and the size and time of PEP 700. Metadata has both of its names, as PEP 714 recommends.
 func renderHTML(p *page) []byte {
 	var b strings.Builder
 	b.Grow(512 + 400*len(p.Files))
@@ -56,6 +56,12 @@ func renderHTML(p *page) []byte {
 		}
 		if f.GPGSig != nil {
 			attribute("data-gpg-sig", strconv.FormatBool(*f.GPGSig))
+		}
+		if f.Size != nil {
+			attribute("data-size", strconv.FormatInt(*f.Size, 10))
+		}
+		if f.UploadTime != "" {
+			attribute("data-upload-time", f.UploadTime)
 		}
 		if f.Provenance != "" {
 			attribute("data-provenance", f.Provenance)
