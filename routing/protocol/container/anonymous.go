@@ -53,11 +53,17 @@ type anonymousAuth struct {
 	tokens       *origin.Cache[tokenKey, string] // "" if the repository is private
 }
 
-// tokenKey is the repository that a token is for, and its token server.
+// tokenKey is the repository that a token is for, its actions and its token server.
 type tokenKey struct {
 	endpoint
+	actions readActions
 	realm   string
 	service string
+}
+
+// tokenKey returns the key of the token that meets the requirement for a repository.
+func (r authRequirement) tokenKey(ep endpoint, actions readActions) tokenKey {
+	return tokenKey{endpoint: ep, actions: actions, realm: r.realm, service: r.service}
 }
 
 func newAnonymousAuth(transport http.RoundTripper, m *metrics) *anonymousAuth {
@@ -128,8 +134,7 @@ func (a *anonymousAuth) probe(ctx context.Context, known *origin.Cache[endpoint,
 
 // token returns an anonymous token. It returns errNotPublic if the token server requires
 // credentials.
-func (a *anonymousAuth) token(ctx context.Context, ep endpoint, required authRequirement) (string, error) {
-	key := tokenKey{endpoint: ep, realm: required.realm, service: required.service}
+func (a *anonymousAuth) token(ctx context.Context, key tokenKey) (string, error) {
 	value, ok := a.tokens.Get(key)
 	if !ok {
 		var err error
@@ -168,8 +173,7 @@ func (a *anonymousAuth) newToken(key tokenKey) origin.Fetch[string] {
 }
 
 // expire removes a token that a registry no longer accepts, unless it was already replaced.
-func (a *anonymousAuth) expire(ep endpoint, required authRequirement, value string) {
-	key := tokenKey{endpoint: ep, realm: required.realm, service: required.service}
+func (a *anonymousAuth) expire(key tokenKey, value string) {
 	if known, ok := a.tokens.Get(key); ok && known == value {
 		a.tokens.Remove(key)
 	}
@@ -177,8 +181,7 @@ func (a *anonymousAuth) expire(ep endpoint, required authRequirement, value stri
 
 // renew replaces a token after a refusal that may have another cause, and reports whether there is another one. The
 // token stays if that fails, or if it is new: requests that always fail must not flood the token server.
-func (a *anonymousAuth) renew(ctx context.Context, ep endpoint, required authRequirement, value string) bool {
-	key := tokenKey{endpoint: ep, realm: required.realm, service: required.service}
+func (a *anonymousAuth) renew(ctx context.Context, key tokenKey, value string) bool {
 	e := a.tokens.Entry(key)
 
 	isCurrent := e.Value == value
@@ -209,7 +212,7 @@ func (a *anonymousAuth) fetchToken(ctx context.Context, key tokenKey) (tokenAnsw
 	if key.service != "" {
 		query.Set("service", key.service)
 	}
-	query.Set("scope", "repository:"+key.repository+":pull")
+	query.Set("scope", key.actions.scope(key.repository))
 	realm.RawQuery, realm.Fragment = query.Encode(), ""
 
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, realm.String(), nil)

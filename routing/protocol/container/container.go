@@ -82,6 +82,7 @@ type Handler struct {
 	logger      *slog.Logger
 	metrics     *metrics
 	anonymous   *anonymousAuth
+	actions     *requiredActions
 	metadata    *metadataCache
 	tagRequests *tagRequests
 	manifests   *manifests
@@ -115,6 +116,7 @@ func New(opts Options) *Handler {
 		logger:      logger,
 		metrics:     m,
 		anonymous:   newAnonymousAuth(pauses.as(0), m),
+		actions:     newRequiredActions(pauses.as(0)),
 		metadata:    newMetadataCache(),
 		tagRequests: newTagRequests(),
 		manifests:   newManifests(),

@@ -38,11 +38,12 @@ func (c credentials) account() uint64 {
 type loginRequest struct {
 	credentials
 	credentialPolicy
-	owner        string   // of the images, or of the stored credentials; may be unknown
-	at           endpoint // the registry; with a repository to find its token server, or without
-	repositories []string // repositories to pull from; if empty, only the credentials are checked
-	offline      bool     // also request a refresh token
-	client       uint64   // the client that sent the credentials, by [clientOf]; 0 for stored credentials
+	owner        string      // of the images, or of the stored credentials; may be unknown
+	at           endpoint    // the registry; with a repository to find its token server, or without
+	repositories []string    // repositories to pull from; if empty, only the credentials are checked
+	actions      readActions // in each of them, in addition to pulling
+	offline      bool        // also request a refresh token
+	client       uint64      // the client that sent the credentials, by [clientOf]; 0 for stored credentials
 }
 
 // grant is the token server's response to a loginRequest.
@@ -89,7 +90,7 @@ func (h *Handler) exchange(ctx context.Context, q loginRequest) (g grant, err er
 		return grant{}, fmt.Errorf("%w: the registry uses an unsupported authentication method", errUnchecked)
 	}
 
-	key := loginKey{account: q.account(), server: q.at.root(), repositories: strings.Join(q.repositories, " ")}
+	key := loginKey{account: q.account(), server: q.at.root(), repositories: strings.Join(q.repositories, " "), actions: q.actions}
 	err = h.logins.try(ctx, q.client, key, func() error {
 		g, err = login(ctx, q, required)
 		return err
@@ -139,7 +140,7 @@ func (h *Handler) requestToken(ctx context.Context, q loginRequest, required aut
 	if required.service != "" {
 		form.Set("service", required.service)
 	}
-	scopes := slicesx.Map(q.repositories, func(repository string) string { return "repository:" + repository + ":pull" })
+	scopes := slicesx.Map(q.repositories, q.actions.scope)
 	realm.Fragment = ""
 
 	var req *http.Request

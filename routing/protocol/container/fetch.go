@@ -70,22 +70,48 @@ func outgoing(r *http.Request, t target) http.Header {
 // maxRedirects is how many redirects within a registry are followed for one request.
 const maxRedirects = 5
 
-// fetchAt sends the request to one endpoint, with an anonymous token if it requires one. A
-// rejected token is replaced once.
+// fetchAt sends the request to one endpoint. If the registry requires more actions than the gateway's token had, it
+// sends it again. That ends, because each time adds one of a few actions.
 func (a *registryRequest) fetchAt(ctx context.Context, ep endpoint) (*http.Response, error) {
-	if a.authenticated() {
-		return a.fetchPrivate(ctx, ep)
+	fetch := a.fetchAnonymous
+	switch {
+	case a.token.kind == tokenGateway:
+		fetch = a.fetchStored
+	case a.authenticated():
+		return a.fetchPrivate(ctx, ep) // the client gets the challenge, and requests another token
 	}
 
+	actions := a.handler.actions.of(ep, a.target.kind)
+	for {
+		resp, err := fetch(ctx, ep, actions)
+		if err == nil && resp.StatusCode != http.StatusForbidden {
+			return resp, nil
+		}
+
+		missing := a.handler.actions.of(ep, a.target.kind) &^ actions
+		if missing == 0 {
+			return resp, err
+		}
+		if err == nil {
+			discard(resp)
+		}
+		actions |= missing
+	}
+}
+
+// fetchAnonymous sends the request with an anonymous token if the endpoint requires one. A rejected token is
+// replaced once.
+func (a *registryRequest) fetchAnonymous(ctx context.Context, ep endpoint, actions readActions) (*http.Response, error) {
 	required, err := a.handler.anonymous.of(ctx, ep)
 	if err != nil {
 		return nil, err
 	}
 
 	for try := 1; ; try++ {
+		key := required.tokenKey(ep, actions)
 		var token, authorization string
 		if required.access == accessToken {
-			token, err = a.handler.anonymous.token(ctx, ep, required)
+			token, err = a.handler.anonymous.token(ctx, key)
 			if err != nil {
 				return nil, err
 			}
@@ -101,7 +127,7 @@ func (a *registryRequest) fetchAt(ctx context.Context, ep endpoint) (*http.Respo
 		// Some registries, such as Amazon's, don't answer 401 to a token that they no longer accept.
 		refused := resp.StatusCode == http.StatusBadRequest || resp.StatusCode == http.StatusForbidden
 		if refused && sentToken && try == 1 {
-			renewed := a.handler.anonymous.renew(ctx, ep, required, token)
+			renewed := a.handler.anonymous.renew(ctx, key, token)
 			if renewed {
 				discard(resp)
 				continue
@@ -127,7 +153,7 @@ func (a *registryRequest) fetchAt(ctx context.Context, ep endpoint) (*http.Respo
 		case challenged.insufficient: // the token is valid, and a new one would have no access either
 			return nil, errNotPublic
 		default:
-			a.handler.anonymous.expire(ep, required, token)
+			a.handler.anonymous.expire(key, token)
 		}
 		required = challenged
 	}
@@ -152,10 +178,14 @@ func (a *registryRequest) send(ctx context.Context, ep endpoint, account uint64,
 		req.Header["Authorization"] = []string{authorization}
 	}
 
-	return follow(a.handler.pauses.as(account), req, maxRedirects, func(resp *http.Response) bool {
+	resp, err := follow(a.handler.pauses.as(account), req, maxRedirects, func(resp *http.Response) bool {
 		target, _, err := origin.Location(resp)
 		return err == nil && origin.SameServer(target, req.URL) && strings.HasPrefix(target.Path, "/v2/")
 	})
+	if err == nil {
+		a.handler.actions.learn(ep, a.target.kind, resp)
+	}
+	return resp, err
 }
 
 // maxRegistryRedirects is how many redirects to other registries are followed for one request.

@@ -46,6 +46,7 @@ type loginKey struct {
 	account      uint64
 	server       string
 	repositories string
+	actions      readActions
 }
 
 // attempt is the result of the last login.

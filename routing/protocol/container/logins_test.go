@@ -292,7 +292,7 @@ func TestLoginGoesToTheRegistryOfItsFirstPrivateImage(t *testing.T) {
 		private("a", "r.test", "auth.test"), private("b", "r.test", "auth.test"), private("c", "r.test", ""), private("d", "other.test", "auth.test"))
 	alice := credentials{user: "alice", password: "secret"}
 	got, ok := new(Handler).loginRequestOf(tokenRequest{credentials: alice, names: strings.Fields("unknown public a c d b"), scopes: 6, offline: true}, h)
-	want := loginRequest{alice, credentialPolicy{true, "auth.test"}, "acme", endpoint{"https", "r.test", "x/a"}, []string{"x/a", "x/b"}, true, 0}
+	want := loginRequest{alice, credentialPolicy{true, "auth.test"}, "acme", endpoint{"https", "r.test", "x/a"}, []string{"x/a", "x/b"}, 0, true, 0}
 	if !ok || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -82,6 +82,7 @@ func (p *pull) authenticate() error {
 		owner:            p.upstream.owner,
 		at:               ep,
 		repositories:     []string{ep.repository},
+		actions:          p.handler.actions.of(ep, p.target.kind),
 	})
 	if err != nil {
 		return err
@@ -93,10 +94,6 @@ func (p *pull) authenticate() error {
 // fetchPrivate sends the request with the client's credentials. The response is for this client
 // only, so nothing is learned from it or cached.
 func (a *registryRequest) fetchPrivate(ctx context.Context, ep endpoint) (*http.Response, error) {
-	if a.token.kind == tokenGateway {
-		return a.fetchStored(ctx, ep, a.credential)
-	}
-
 	account := fingerprint(a.token.value)
 	send := func() (*http.Response, error) {
 		resp, err := a.send(ctx, ep, account, a.token.authorization())
@@ -138,7 +135,7 @@ func (h *Handler) challengeFor(r *http.Request, t target, host images) string {
 		if !ok || !up.mayNeedCredentials() {
 			return basicChallenge(client)
 		}
-		scope = `,scope="repository:` + t.name + `:pull"`
+		scope = `,scope="` + h.actions.of(up.endpoints[0], t.kind).scope(t.name) + `"`
 	}
 
 	scheme := "http"

@@ -66,6 +66,11 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 		w.Header()["Vary"] = varyAccept
 	}
 
+	// A client with its own account needs the actions of a list in its token.
+	if t.isList() && registries.credentialPolicy.allowed {
+		h.actions.discover(r.Context(), registries.endpoints[0], t)
+	}
+
 	// Find out whether the client pulls with credentials.
 	if registries.mayNeedCredentials() {
 		if err := p.authenticate(); err != nil {

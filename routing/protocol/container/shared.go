@@ -281,8 +281,10 @@ func (a *registryRequest) getWithStoredCredential(ctx context.Context, ep endpoi
 			"Via":             a.out["Via"],
 			"Accept":          {anyManifest},
 		},
+		token:      clientToken{kind: tokenGateway},
+		credential: cr,
 	}
-	resp, err := byDigest.fetchStored(ctx, ep, cr)
+	resp, err := byDigest.fetchAt(ctx, ep)
 	if err != nil {
 		a.handler.logger.Debug("cannot use the stored credential", "origin", ep.host, "err", err)
 		return nil, false

@@ -72,6 +72,7 @@ type vaultKey struct {
 	id      string
 	version uint64
 	endpoint
+	actions readActions
 }
 
 // storedTimeout is the time limit for a login with a stored credential. Credential helpers have
@@ -80,18 +81,20 @@ const storedTimeout = 2 * time.Minute
 
 // authorizationOf returns the Authorization header for a repository, from a stored credential. kept
 // reports whether it was cached.
-func (h *Handler) authorizationOf(ctx context.Context, cr Credential, ep endpoint) (authorization string, kept bool, err error) {
-	key := vaultKey{id: cr.ID, version: cr.Version, endpoint: ep}
+func (h *Handler) authorizationOf(ctx context.Context, cr Credential, key vaultKey) (authorization string, kept bool, err error) {
+	ep := key.endpoint
 	if known, ok := h.vaultTokens.Get(key); ok {
 		return known, true, nil
 	}
 
 	authorization, err = h.vaultTokens.Load(ctx, key, func(ctx context.Context) (string, time.Duration, error) {
-		g, err := h.exchangeStored(ctx, cr, ep)
+		g, err := h.exchangeStored(ctx, cr, ep, key.actions)
 		h.metrics.stored.WithLabelValues(outcomeOf(err)).Inc()
 		if err != nil {
 			if errors.Is(err, errCredentials) {
-				h.reportProblem(ep, cr.Owner, cr.refusalDetail())
+				if key.actions == 0 { // otherwise, the password may be right and only lack the right to list
+					h.reportProblem(ep, cr.Owner, cr.refusalDetail())
+				}
 				err = fmt.Errorf("%w: %w", errStored, err)
 			}
 			if errors.Is(err, errUnchecked) {
@@ -112,13 +115,14 @@ func (h *Handler) authorizationOf(ctx context.Context, cr Credential, ep endpoin
 
 // exchangeStored requests a token with a stored credential. If the registry rejects the password of
 // a helper, it requests another one from the helper.
-func (h *Handler) exchangeStored(ctx context.Context, cr Credential, ep endpoint) (grant, error) {
+func (h *Handler) exchangeStored(ctx context.Context, cr Credential, ep endpoint, actions readActions) (grant, error) {
 	q := loginRequest{
 		credentials:      credentials{user: cr.Username, password: cr.Password},
 		credentialPolicy: credentialPolicy{allowed: true, tokenHost: cr.TokenHost},
 		owner:            cr.Owner,
 		at:               ep,
 		repositories:     []string{ep.repository},
+		actions:          actions,
 	}
 	if cr.Helper == nil {
 		return h.exchange(ctx, q)
@@ -151,9 +155,11 @@ func (h *Handler) exchangeStored(ctx context.Context, cr Credential, ep endpoint
 }
 
 // fetchStored sends the request with a stored credential. A rejected token is replaced once.
-func (a *registryRequest) fetchStored(ctx context.Context, ep endpoint, cr Credential) (*http.Response, error) {
+func (a *registryRequest) fetchStored(ctx context.Context, ep endpoint, actions readActions) (*http.Response, error) {
+	cr := a.credential
+	key := vaultKey{id: cr.ID, version: cr.Version, endpoint: ep, actions: actions}
 	for {
-		authorization, kept, err := a.handler.authorizationOf(ctx, cr, ep)
+		authorization, kept, err := a.handler.authorizationOf(ctx, cr, key)
 		if err != nil {
 			return nil, err
 		}
@@ -169,7 +175,7 @@ func (a *registryRequest) fetchStored(ctx context.Context, ep endpoint, cr Crede
 		}
 
 		discard(resp)
-		a.handler.vaultTokens.Remove(vaultKey{id: cr.ID, version: cr.Version, endpoint: ep})
+		a.handler.vaultTokens.Remove(key)
 		if !kept {
 			return nil, fmt.Errorf("%w: token is refused", errStored)
 		}

@@ -62,7 +62,7 @@ func TestTokenIsReusedUntilShortlyBeforeExpiry(t *testing.T) {
 					return reply(r, 200, tt.body), nil
 				}), newMetrics(nil))
 				get := func() {
-					if got, err := tokens.token(t.Context(), someRepository, someRequirement); err != nil || got != "t" {
+					if got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0)); err != nil || got != "t" {
 						t.Fatalf("got %q, %v", got, err)
 					}
 				}
@@ -97,7 +97,7 @@ func TestEachRepositoryHasItsOwnToken(t *testing.T) {
 			{"https", "b.example", "acme/app"},
 			{"http", "a.example", "acme/app"},
 		} {
-			got, err := tokens.token(t.Context(), ep, d)
+			got, err := tokens.token(t.Context(), d.tokenKey(ep, 0))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -121,14 +121,14 @@ func TestConcurrentRequestsShareOneTokenRequest(t *testing.T) {
 		first, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			if _, err := tokens.token(first, someRepository, someRequirement); !errors.Is(err, context.Canceled) {
+			if _, err := tokens.token(first, someRequirement.tokenKey(someRepository, 0)); !errors.Is(err, context.Canceled) {
 				t.Errorf("first client got error %v, want context.Canceled", err)
 			}
 		})
 		synctest.Wait()
 		for range 50 {
 			wg.Go(func() {
-				if got, err := tokens.token(t.Context(), someRepository, someRequirement); err != nil || got != "t" {
+				if got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0)); err != nil || got != "t" {
 					t.Errorf("got %q, %v; want t", got, err)
 				}
 			})
@@ -150,7 +150,7 @@ func TestDeniedTokenRequestsAreCached(t *testing.T) {
 			return reply(r, 403, `{}`), nil
 		}), newMetrics(nil))
 		for range 5 {
-			if _, err := tokens.token(t.Context(), someRepository, someRequirement); !errors.Is(err, errNotPublic) {
+			if _, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0)); !errors.Is(err, errNotPublic) {
 				t.Errorf("got error %v, want errNotPublic", err)
 			}
 		}
@@ -158,7 +158,7 @@ func TestDeniedTokenRequestsAreCached(t *testing.T) {
 			t.Errorf("got %d token requests, want 1", requests)
 		}
 		time.Sleep(deniedFor)
-		_, _ = tokens.token(t.Context(), someRepository, someRequirement)
+		_, _ = tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0))
 		if requests != 2 {
 			t.Errorf("got %d token requests after the cache expired, want 2", requests)
 		}
@@ -173,14 +173,14 @@ func TestExpireRemovesOnlyTheRejectedToken(t *testing.T) {
 	}), newMetrics(nil))
 	get := func(want string) {
 		t.Helper()
-		if got, err := tokens.token(t.Context(), someRepository, someRequirement); err != nil || got != want {
+		if got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0)); err != nil || got != want {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
 	get("t1")
-	tokens.expire(someRepository, someRequirement, "t1")
+	tokens.expire(someRequirement.tokenKey(someRepository, 0), "t1")
 	get("t2")
-	tokens.expire(someRepository, someRequirement, "t1") // a slower request reports the old token
+	tokens.expire(someRequirement.tokenKey(someRepository, 0), "t1") // a slower request reports the old token
 	get("t2")
 }
 
@@ -190,7 +190,7 @@ func TestInvalidRealmsAreNotAsked(t *testing.T) {
 		return reply(r, 500, ""), nil
 	}), newMetrics(nil))
 	for _, realm := range []string{"", "http://auth.example/token", "https://u:p@auth.example/token", "file:///etc/passwd", "https://[::1/token"} {
-		got, err := tokens.token(t.Context(), someRepository, authRequirement{access: accessToken, realm: realm})
+		got, err := tokens.token(t.Context(), authRequirement{access: accessToken, realm: realm}.tokenKey(someRepository, 0))
 		if e := new(refusal); !errors.As(err, &e) || e.status != 502 {
 			t.Errorf("%q: got %q, %v; want status 502", realm, got, err)
 		}
@@ -223,7 +223,7 @@ func TestInvalidTokenResponses(t *testing.T) {
 				}
 				return reply(r, tt.status, tt.body, tt.header...), nil
 			}), newMetrics(nil))
-			got, err := tokens.token(t.Context(), someRepository, someRequirement)
+			got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0))
 			var e *refusal
 			switch {
 			case tt.want == 0:

@@ -6,6 +6,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,9 +32,10 @@ const (
 // tokenRequest is a client's request for a token.
 type tokenRequest struct {
 	credentials
-	given   bool     // the request has credentials
-	names   []string // of images, to pull
-	scopes  int      // number of requested scopes of any type
+	given   bool        // the request has credentials
+	names   []string    // of images, to pull
+	actions readActions // that any scope adds to pulling
+	scopes  int         // number of requested scopes of any type
 	offline bool
 }
 
@@ -138,7 +140,7 @@ func outcomeOf(err error) string {
 // loginRequestOf returns the request to the registry that can check the credentials, if there is
 // one.
 func (h *Handler) loginRequestOf(req tokenRequest, host images) (q loginRequest, ok bool) {
-	q.credentials, q.offline = req.credentials, req.offline
+	q.credentials, q.actions, q.offline = req.credentials, req.actions, req.offline
 	for _, name := range req.names {
 		up, known := upstreamOf(host.Image(name), name)
 		if !known || !up.credentialPolicy.allowed {
@@ -238,32 +240,15 @@ func readTokenRequest(w http.ResponseWriter, r *http.Request) (tokenRequest, err
 			if req.scopes > maxScopes {
 				return bad("too many scopes")
 			}
-			if name, ok := pullScope(scope); ok {
+
+			name, actions, ok := parseScope(scope)
+			if ok && !slices.Contains(req.names, name) {
 				req.names = append(req.names, name)
 			}
+			req.actions |= actions
 		}
 	}
 	return req, nil
-}
-
-// pullScope returns the repository of a scope that requests a pull, according to the grammar of
-// the token specification: type [ "(" class ")" ] ":" name ":" actions. Other requested actions
-// are not granted.
-func pullScope(scope string) (name string, ok bool) {
-	kind, rest, _ := strings.Cut(scope, ":")
-	i := strings.LastIndexByte(rest, ':')
-	isRepository := kind == "repository" || strings.HasPrefix(kind, "repository(")
-	if i < 0 || !isRepository {
-		return "", false
-	}
-
-	name = rest[:i]
-	for action := range strings.SplitSeq(rest[i+1:], ",") {
-		if action == "pull" || action == "*" {
-			return name, validName(name)
-		}
-	}
-	return "", false
 }
 
 // writeGrant responds with a token.
@@ -280,7 +265,7 @@ func (h *Handler) writeGrant(w http.ResponseWriter, r *http.Request, g grant, re
 	}
 	if r.Method == http.MethodPost {
 		answer.TokenType = "Bearer"
-		answer.Scope = slicesx.Join(req.names, " ", func(name string) string { return "repository:" + name + ":pull" })
+		answer.Scope = slicesx.Join(req.names, " ", req.actions.scope)
 	}
 
 	body, err := json.Marshal(&answer)
