@@ -55,9 +55,10 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 	if known.List.Full() {
 		c.Warn("the repository has more releases than a list holds, so the oldest are missing")
 	}
+	matcher := finder.Lists.Matchers(c.pkg)[0]
 	for _, r := range found {
 		shown := PackageRelease{Release: r, Withdrawn: cmp.Or(withdraw.Of(c.pkg, r.Version), new(catalog.Withdrawal)).Reason}
-		for _, advisory := range known.Security(r.Version).Advisories {
+		for _, advisory := range matcher.Security(r.Version).Advisories {
 			shown.Advisories = append(shown.Advisories, advisory.ID)
 		}
 		list = append(list, shown)

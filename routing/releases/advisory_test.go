@@ -54,7 +54,7 @@ func TestVersionsAreMatchedWithRanges(t *testing.T) {
 	} {
 		for want, versions := range map[Verdict]string{Affected: tt.yes, NotAffected: tt.no, Unknown: tt.unknown} {
 			for version := range strings.FieldsSeq(versions) {
-				if got, _ := match(catalog.Advisory{Affected: tt.affected, Fixed: tt.fixed}, version); got != want {
+				if got, _ := parseEntry(catalog.Advisory{Affected: tt.affected, Fixed: tt.fixed}).match(newCandidate(version)); got != want {
 					t.Errorf("%s in %q, fixed in %q: got %d, want %d", version, tt.affected, tt.fixed, got, want)
 				}
 			}
@@ -92,7 +92,7 @@ func TestSecurityOfAVersion(t *testing.T) {
 		"added before a reading":   {nil, []catalog.Advisory{{ID: "X", Affected: "1.1", Fixed: "1.1.1"}}, "2 [X] 1.1.1"},
 	} {
 		k := Known{Package: &catalog.Package{Name: "rocket", Advisories: tt.own}, Product: Product{Project: "https://github.com/acme/rocket", Before: "v"}, List: tt.list}
-		s := k.Security("1.1")
+		s := k.Matcher().Security("1.1")
 		ids := []string{}
 		for _, a := range s.Advisories {
 			ids = append(ids, a.ID)
@@ -111,7 +111,7 @@ func TestSecurityOfAVersion(t *testing.T) {
 		"named as the product":                 {Known{Package: &catalog.Package{Name: "tools"}, Product: Product{Project: gitHub + "a/r", Before: "cli@"}, List: read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, Affected},
 		"named as the repository":              {Known{Package: &catalog.Package{Name: "tools"}, Product: Product{Project: gitHub + "a/r"}, List: read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, NotAffected},
 	} {
-		if got := tt.k.Security("1.1").Verdict; got != tt.want {
+		if got := tt.k.Matcher().Security("1.1").Verdict; got != tt.want {
 			t.Errorf("%s: got %d, want %d", name, got, tt.want)
 		}
 	}
@@ -120,7 +120,7 @@ func TestSecurityOfAVersion(t *testing.T) {
 func FuzzMatch(f *testing.F) {
 	f.Add(">= 1.0, < 1.2 || 2.x", "1.2", "1.1")
 	f.Fuzz(func(_ *testing.T, affected, fixed, version string) {
-		match(catalog.Advisory{Affected: affected, Fixed: fixed}, version)
+		parseEntry(catalog.Advisory{Affected: affected, Fixed: fixed}).match(newCandidate(version))
 	})
 }
 
@@ -131,7 +131,7 @@ func TestWithdrawnRepairIsNotRecommended(t *testing.T) {
 	}
 	list := &List{Releases: []Release{{Tag: "v1.3.0"}, {Tag: "v1.2.2"}, {Tag: "v1.2.1"}, {Tag: "v1.2.0"}}}
 
-	if got := (Known{Package: p, Product: Product{Before: "v"}, List: list}).Security("1.2.0"); got.Verdict != Affected || got.Fixed != "1.2.2" {
+	if got := (Known{Package: p, Product: Product{Before: "v"}, List: list}).Matcher().Security("1.2.0"); got.Verdict != Affected || got.Fixed != "1.2.2" {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -55,7 +55,7 @@ func Check(cmd *catalog.Command) (errs []*catalog.Error) {
 			})
 		}
 		for i, a := range p.Advisories {
-			if a.Affected != "" && !strings.EqualFold(a.Affected, "none") && slices.ContainsFunc(rangeParts(a.Affected), unreadable) {
+			if a.Affected != "" && !strings.EqualFold(a.Affected, "none") && parseRange(a.Affected).unreadable() {
 				fail(fmt.Sprintf("advisories[%d].affected", i), `%.80q is not a range of versions; write it like ">= 1.0, < 1.2 || 2.0", or all or none`, a.Affected)
 			}
 		}

@@ -2,9 +2,7 @@ package releases
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -30,41 +28,6 @@ func (l *Lists) Of(p *catalog.Package) (list []Known) {
 		return []Known{{Package: p}}
 	}
 	return list
-}
-
-type versionOf struct {
-	p       *catalog.Package
-	version string
-}
-
-type verdict struct {
-	Security
-	from []Known
-}
-
-// Security returns the gravest result of [Known.Security] for a package's products, and lets the leader know that
-// they are in use. It remembers the result, because update checks repeat few versions.
-func (l *Lists) Security(p *catalog.Package, version string) Security {
-	var v verdict
-	if l != nil {
-		v, _ = l.verdicts.Get(versionOf{p, version})
-	}
-	if v.from == nil || slices.ContainsFunc(v.from, func(k Known) bool { return k.List != l.List(k.Project) }) {
-		v = verdict{from: l.Of(p)}
-		for i, k := range v.from {
-			// Mirrors on other hosts have no advisories of their own.
-			if s := k.Security(version); i == 0 || s.Verdict > v.Verdict && k.List != nil && k.List.AdvisoriesRead {
-				v.Security = s
-			}
-		}
-		if l != nil {
-			l.verdicts.Add(versionOf{p, version}, v)
-		}
-	}
-	if project := v.from[0].Project; project != "" {
-		_ = l.Ask(context.Background(), Question{Project: project}, 0) // for later checks; it doesn't wait
-	}
-	return v.Security
 }
 
 // Releases returns the product's releases, newest first.

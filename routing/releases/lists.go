@@ -7,6 +7,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
@@ -16,7 +17,8 @@ type Lists struct {
 	store     *webapi.Store
 	askLeader func(context.Context, Question) (time.Duration, error)
 	decoded   *lru.Cache[Project, storedList]
-	verdicts  *lru.Cache[versionOf, verdict]
+	matchers  *lru.Cache[*catalog.Package, []*Matcher] // a changed package has a new address
+	verdicts  *lru.Cache[versionOf, Security]
 	answers   *origin.Cache[Question, struct{}]
 }
 
@@ -49,8 +51,9 @@ const (
 // leader's catalog.
 func NewLists(store *webapi.Store, askLeader func(context.Context, Question) (time.Duration, error)) *Lists {
 	decoded, _ := lru.New[Project, storedList](maxLists) // fails only for sizes below 1
-	verdicts, _ := lru.New[versionOf, verdict](4 * maxLists)
-	return &Lists{store, askLeader, decoded, verdicts, origin.NewCache(origin.CacheOptions[Question, struct{}]{
+	matchers, _ := lru.New[*catalog.Package, []*Matcher](maxLists)
+	verdicts, _ := lru.New[versionOf, Security](4 * maxLists)
+	return &Lists{store, askLeader, decoded, matchers, verdicts, origin.NewCache(origin.CacheOptions[Question, struct{}]{
 		Limit: 4 * maxLists, Timeout: digestTimeout, Pause: grace, Now: wallClock,
 	})}
 }

@@ -430,7 +430,7 @@ func TestOverwrittenFilesAreNoticedAtGitLab(t *testing.T) {
 func TestAdvisoriesAreRead(t *testing.T) {
 	l := newLeader(t, routes["GitHub"])
 	l.release("v1.1", "x")
-	if got := l.after(day).Security("1.1"); got.Verdict != NotAffected {
+	if got := l.after(day).Matcher().Security("1.1"); got.Verdict != NotAffected {
 		t.Errorf("without advisories: got %+v", got)
 	}
 	l.advisories = `{"ghsa_id":"GHSA-1","html_url":"https://github.com/a","withdrawn_at":null,"vulnerabilities":[{"package":{"name":"rocket"},"vulnerable_version_range":"< 1.2","patched_versions":null}]},
@@ -521,7 +521,7 @@ func TestNoVersionIsSafeByOldAdvisories(t *testing.T) {
 	l.after(day)
 	for i, want := range []Verdict{NotAffected, NotAffected, NotAffected, Unknown, NotAffected} {
 		l.down = i < 4
-		if got := l.after(day).Security("1.2").Verdict; got != want {
+		if got := l.after(day).Matcher().Security("1.2").Verdict; got != want {
 			t.Errorf("on day %d: got %d, want %d", i+1, got, want)
 		}
 	}

@@ -107,9 +107,10 @@ func (f *Finder) countVulnerable(ctx context.Context, pf *packageFacts, known []
 	if err != nil {
 		return err
 	}
+	matchers := slicesx.Map(known, releases.Known.Matcher)
 	for _, row := range rows {
-		affected := func(k releases.Known) bool { return k.Security(Comparable(pf.p, row.Key)).Verdict == releases.Affected }
-		if row.Count > 0 && slices.ContainsFunc(known, affected) {
+		affected := func(m *releases.Matcher) bool { return m.Security(Comparable(pf.p, row.Key)).Verdict == releases.Affected }
+		if row.Count > 0 && slices.ContainsFunc(matchers, affected) {
 			pf.versions, pf.downloads = append(pf.versions, row.Key), pf.downloads+row.Count
 		}
 	}

@@ -1,0 +1,98 @@
+package releases
+
+import (
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// entry is an entry of an advisory with its texts parsed. It is immutable.
+type entry struct {
+	catalog.Advisory
+	affected versionRange
+	repairs  []repair
+}
+
+// repair is a version that an advisory names as fixed.
+type repair struct {
+	version, line string
+	inRange       bool // the range contains it nevertheless
+	explained     bool // the range has a bound in its line, and leaves it out
+}
+
+// candidate is a version that is matched with entries.
+type candidate struct {
+	version, line string
+	clear         bool
+}
+
+func newCandidate(version string) candidate {
+	return candidate{version, minorVersion.FindString(version), isClear(version)}
+}
+
+func parseEntry(a catalog.Advisory) *entry {
+	e := &entry{Advisory: a, affected: parseRange(a.Affected)}
+	for _, m := range boundText.FindAllStringSubmatch(a.Fixed, -1) {
+		if c := newCandidate(m[2]); c.clear {
+			verdict, _ := e.affected.contains(c.version)
+			inRange := verdict == Affected
+			e.repairs = append(e.repairs, repair{c.version, c.line, inRange, !inRange && strings.Contains(a.Affected, c.line)})
+		}
+	}
+	return e
+}
+
+// repairs are the repaired versions of an advisory, seen from one version.
+type repairs struct {
+	next        repair // the lowest above it, or zero
+	nextInLine  bool   // that is of its own line
+	past        bool   // one is at or below it
+	pastInRange bool   // and the range contains such a one
+	pastInLine  bool   // one at or below it is of its own line
+}
+
+func (e *entry) repairsFrom(c candidate) (r repairs) {
+	for _, one := range e.repairs {
+		inLine := one.line == c.line
+		if Compare(one.version, c.version) <= 0 {
+			r.past, r.pastInRange, r.pastInLine = true, r.pastInRange || one.inRange, r.pastInLine || inLine
+		} else if r.next.version == "" || Compare(one.version, r.next.version) < 0 {
+			r.next, r.nextInLine = one, inLine
+		}
+	}
+	return r
+}
+
+// match returns whether the entry affects a version, and the first repaired version after it, if it names one.
+func (e *entry) match(c candidate) (verdict Verdict, fixed string) {
+	if strings.EqualFold(e.Affected, "none") {
+		return NotAffected, ""
+	}
+	if !c.clear {
+		return Unknown, ""
+	}
+
+	verdict, at := e.affected.contains(c.version)
+	r := e.repairsFrom(c)
+	fixed = r.next.version
+
+	switch {
+	case verdict == Affected && r.pastInRange && (r.pastInLine || fixed == ""):
+		verdict = Unknown // the range ignores the repair of its line, or is open
+	case verdict == NotAffected && r.nextInLine && !r.next.explained:
+		verdict = Unknown // its own line was repaired, although the range says that it needn't be
+	case verdict == NotAffected && at.past && fixed != "" && !r.past:
+		verdict = Unknown // the range ends before the repair
+	}
+
+	// One range rarely describes several lines well, but a line gets a repair only if it is affected.
+	awaitsOwnRepair := len(e.repairs) > 1 && r.nextInLine && !r.pastInLine
+	if verdict == Unknown && awaitsOwnRepair {
+		verdict = Affected
+	}
+
+	if verdict == Affected && fixed == "" {
+		return verdict, at.next
+	}
+	return verdict, fixed
+}
