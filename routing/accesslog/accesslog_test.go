@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -278,4 +280,19 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestTextsWithoutTheClient(t *testing.T) {
+	r := Request{Addr: netip.MustParseAddr("198.51.100.4"), Header: http.Header{"X-Forwarded-For": {"2001:db8::1,127.0.0.1"}}}
+	for text, want := range map[string]string{
+		"/ip/198.51.100.4?again=198.51.100.4": "/ip/0.0.0.0?again=0.0.0.0",
+		"/a?q=from%20198.51.100.4":            "/a?q=from%200.0.0.0",
+		"/a?ip=2001%3Adb8%3A%3A1":             "/a?ip=0.0.0.0",
+		"/198.51.100.41/1.198.51.100.4":       "/198.51.100.41/1.198.51.100.4",
+		"http://127.0.0.1:9000/a":             "http://127.0.0.1:9000/a",
+	} {
+		if got := r.WithoutClient(text); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
 }

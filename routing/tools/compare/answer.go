@@ -1,0 +1,150 @@
+package compare
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"hash"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+)
+
+// Request is what a server may choose its answer by.
+type Request struct {
+	Method    string `json:"method"`
+	URL       string `json:"url"`
+	UserAgent string `json:"user_agent,omitempty"`
+}
+
+// Answer is the response at the end of the redirects within a domain.
+type Answer struct {
+	Status    int      `json:"status"`             // 508 if the redirects don't end
+	Location  string   `json:"location,omitempty"` // of a redirect
+	Via       []string `json:"via,omitempty"`      // the targets of the redirects that were followed
+	SHA256    string   `json:"sha256,omitempty"`   // of the first MiB of the body; empty: unknown
+	FrontPage bool     `json:"front_page,omitempty"`
+}
+
+func (a Answer) isRedirect() bool { return a.Status/100 == 3 && a.Status != http.StatusNotModified }
+func (a Answer) isContent() bool  { return a.Status/100 == 2 }
+func (a Answer) isError() bool    { return a.Status >= http.StatusBadRequest }
+
+// String returns the answer for people, as in "302 https://files.acme.org/1.2.tgz".
+func (a Answer) String() string {
+	s := strconv.Itoa(a.Status)
+	switch {
+	case a.Status == http.StatusLoopDetected:
+		return "a loop of redirects"
+	case a.Location != "":
+		s += " " + a.Location
+	case a.FrontPage:
+		s += ", the front page"
+	case a.SHA256 != "":
+		s += ", SHA-256 " + a.SHA256[:min(len(a.SHA256), 12)]
+	}
+
+	if len(a.Via) > 0 {
+		s += " (via " + strings.Join(a.Via, ", ") + ")"
+	}
+	return s
+}
+
+// maxHops is how many redirects within a domain are followed.
+const maxHops = 10
+
+// Follow asks for a URL, and then for each target that is within the domain. ask returns one response, whose location
+// may be relative. After an error, the answer has only Via.
+func Follow(start *url.URL, within func(*url.URL) bool, ask func(*url.URL) (Answer, error)) (Answer, error) {
+	var via []string
+	for at := start; len(via) <= maxHops; {
+		a, err := ask(at)
+		if err != nil {
+			return Answer{Via: via}, err
+		}
+
+		a.Via = via
+		if !a.isRedirect() {
+			a.Location = ""
+			return a, nil
+		}
+
+		next := resolve(at, a.Location)
+		if next == nil {
+			return a, nil
+		}
+		if !within(next) {
+			a.Location = next.String()
+			return a, nil
+		}
+
+		next.Fragment, next.RawFragment = "", "" // clients don't send it
+		at, via = next, append(via, next.String())
+	}
+	return Answer{Status: http.StatusLoopDetected}, nil
+}
+
+// NewRequest returns a request with the only headers that either side gets.
+func NewRequest(ctx context.Context, method string, u *url.URL, userAgent string) *http.Request {
+	target := *u
+	target.User = nil // net/http would send it as a credential
+
+	header := http.Header{
+		"User-Agent": {userAgent},
+		"Accept":     {"*/*"},
+		"Dnt":        {"1"}, // the old server may be a gateway too, or the name may already lead to this one
+	}
+	r := &http.Request{Method: method, URL: &target, Host: u.Host, Header: header, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
+	return r.WithContext(ctx)
+}
+
+// maxHashed is how many bytes of a body are compared.
+const maxHashed = 1 << 20
+
+var errEnough = errors.New("the rest of the body isn't compared")
+
+// Recorder is an [http.ResponseWriter] that keeps what an [Answer] needs.
+type Recorder struct {
+	header http.Header
+	status int
+	body   hash.Hash
+	size   int
+}
+
+// NewRecorder returns a Recorder for one response.
+func NewRecorder() *Recorder { return &Recorder{header: http.Header{}, body: sha256.New()} }
+
+// Header implements [http.ResponseWriter].
+func (r *Recorder) Header() http.Header { return r.header }
+
+// WriteHeader implements [http.ResponseWriter].
+func (r *Recorder) WriteHeader(status int) {
+	if r.status < http.StatusOK {
+		r.status = status
+	}
+}
+
+// Write fails after the first MiB, so that no large file is transferred.
+func (r *Recorder) Write(p []byte) (int, error) {
+	r.WriteHeader(http.StatusOK)
+
+	n, _ := r.body.Write(p[:min(len(p), maxHashed-r.size)]) // never fails
+	r.size += n
+	if n < len(p) {
+		return n, errEnough
+	}
+	return n, nil
+}
+
+// Answer returns the response to a request with a method.
+func (r *Recorder) Answer(method string) Answer {
+	r.WriteHeader(http.StatusOK)
+
+	a := Answer{Status: r.status, Location: r.header.Get("Location")}
+	if method == http.MethodGet && a.Status == http.StatusOK {
+		a.SHA256 = hex.EncodeToString(r.body.Sum(nil))
+	}
+	return a
+}

@@ -1,0 +1,240 @@
+// Package compare tells what changes for clients when a domain moves to the gateway. It takes requests from a list of
+// URLs or an access log, and compares the gateway's answers with the logged ones, or with those of the old server.
+//
+// It runs in the command. The gateway's answers come from a node, so that no rule of routing is repeated here.
+package compare
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/accesslog"
+)
+
+// Options are the dependencies and settings of a [Comparison].
+type Options struct {
+	// Preview returns the gateway's answers to the first of some requests, at least to one.
+	Preview func(context.Context, []Request) ([]Preview, error)
+
+	// Progress is told how many requests of a step are done. total is -1 if it is unknown.
+	Progress func(step string, done, total int)
+
+	Old    *OldServer // nil: the logged answers are compared
+	Sample int        // how many requests of each route Old gets, at least 1
+
+	Format    accesslog.Format
+	Domain    string // if not empty, the host of all requests
+	Method    string // for lists, and for all requests to Old
+	UserAgent string // for lines without one
+	Examples  int    // how many are kept for each route and verdict; 0: all
+}
+
+// Preview is the gateway's answer to a request, and what has served it.
+type Preview struct {
+	Owner   string // empty if the domain is unknown
+	Package string
+	Route   string // empty if nothing serves the URL
+	Answer  Answer
+}
+
+// Comparison compares the lines that it is given. Its memory doesn't grow with their number, unless it keeps all
+// examples. It is not safe for concurrent use.
+type Comparison struct {
+	opts   Options
+	report Report
+	routes map[routeKey]*Route
+
+	file   string
+	parser *accesslog.Parser
+	lines  int
+
+	// The window has the distinct lines that wait for their answers.
+	window     map[line]*entry
+	windowSize int // roughly in bytes
+	maxWindow  int
+}
+
+// entry stands for equal lines.
+type entry struct {
+	line
+	requests    int64
+	first, last time.Time // when they were logged
+	ours        Preview
+}
+
+const (
+	windowBytes = 32 << 20 // the size at which a window is compared and emptied
+	entryBytes  = 512      // what an entry needs beside its texts
+)
+
+// New returns a Comparison. Call [Comparison.StartFile] first.
+func New(opts Options) *Comparison {
+	return &Comparison{opts: opts, routes: map[routeKey]*Route{}, window: map[line]*entry{}, maxWindow: windowBytes}
+}
+
+// StartFile tells that the following lines are those of a file.
+func (c *Comparison) StartFile(name string) {
+	c.file, c.parser = name, accesslog.NewParser(c.opts.Format)
+}
+
+// AddLine adds a line that isn't empty. cut is true for a last line without a line break. The error is that of
+// Options.Preview.
+func (c *Comparison) AddLine(ctx context.Context, number int64, content string, cut bool) error {
+	c.lines++
+	c.opts.Progress("reading lines", c.lines, -1)
+
+	l, at, err := c.parse(content, cut)
+	switch {
+	case errors.Is(err, accesslog.ErrNoRequest):
+		return nil
+	case err != nil:
+		c.AddUnreadable(number, withSuggestion(err, content, c.report.Unreadable))
+		return nil
+	case l.Method != http.MethodGet && l.Method != http.MethodHead:
+		c.leaveOut(l.Request, OtherMethod, 1)
+		return nil
+	case strings.HasPrefix(l.URL, "/"):
+		c.leaveOut(l.Request, NoHost, 1)
+		return nil
+	}
+
+	c.addToWindow(l, at)
+	if c.windowSize < c.maxWindow {
+		return nil
+	}
+	return c.compareWindow(ctx)
+}
+
+// withSuggestion adds the log format that reads a line to the first error, which is the only one that is reported.
+func withSuggestion(err error, content string, earlier int64) error {
+	if earlier > 0 {
+		return err
+	}
+	if server, format := accesslog.Suggest(content); server != "" {
+		return fmt.Errorf("%w; for %s: --log-format '%s'", err, server, format)
+	}
+	return err
+}
+
+// AddUnreadable counts a line that can't be read. The error must not quote it.
+func (c *Comparison) AddUnreadable(number int64, err error) {
+	if c.report.Unreadable == 0 {
+		c.report.FirstUnreadable = fmt.Sprintf("%s:%d: %v", c.file, number, err)
+	}
+	c.report.Unreadable++
+}
+
+func (c *Comparison) addToWindow(l line, at time.Time) {
+	if c.opts.Old != nil {
+		l.Method, l.location = c.opts.Method, ""
+	}
+
+	e := c.window[l]
+	if e == nil {
+		// Copies, so that the rest of the line isn't kept.
+		l.Method, l.URL, l.UserAgent = strings.Clone(l.Method), strings.Clone(l.URL), strings.Clone(l.UserAgent)
+		e = &entry{line: l, first: at, last: at}
+		c.window[l] = e
+		c.windowSize += entryBytes + 2*len(l.URL) + len(l.UserAgent) + len(l.location) // our answer is about as long as the URL
+	}
+
+	e.requests++
+	if at.Before(e.first) {
+		e.first = at
+	}
+	if at.After(e.last) {
+		e.last = at
+	}
+}
+
+// compareWindow gets the gateway's answers for the window, and empties it.
+func (c *Comparison) compareWindow(ctx context.Context) error {
+	entries := make([]*entry, 0, len(c.window))
+	for _, e := range c.window {
+		entries = append(entries, e)
+	}
+	slices.SortFunc(entries, mostRequested)
+	clear(c.window)
+	c.windowSize = 0
+
+	if err := c.preview(ctx, entries); err != nil {
+		return err
+	}
+
+	// A server's log also has its other sites. A list has only URLs that are meant to work.
+	var ours []*entry
+	for _, e := range entries {
+		if e.logged && e.ours.Owner == "" {
+			c.leaveOut(e.Request, OtherHost, e.requests)
+		} else {
+			ours = append(ours, e)
+		}
+	}
+
+	if c.opts.Old != nil {
+		c.addToSamples(ours)
+		return nil
+	}
+	return c.compareWithLog(ctx, ours)
+}
+
+func mostRequested(a, b *entry) int {
+	return cmp.Or(cmp.Compare(b.requests, a.requests), cmp.Compare(a.URL, b.URL), cmp.Compare(a.UserAgent, b.UserAgent),
+		cmp.Compare(a.Method, b.Method), cmp.Compare(a.status, b.status), cmp.Compare(a.location, b.location))
+}
+
+// Limits of a call of Options.Preview. The API takes 1 MiB, and JSON may need six bytes for one.
+const (
+	maxBatch      = 500
+	maxBatchBytes = 100 << 10
+)
+
+// preview sets the gateway's answers.
+func (c *Comparison) preview(ctx context.Context, entries []*entry) error {
+	for done := 0; done < len(entries); {
+		c.opts.Progress("asking the gateway", done, len(entries))
+
+		var batch []Request
+		size := 0
+		for _, e := range entries[done:] {
+			if len(batch) == maxBatch || size > maxBatchBytes {
+				break
+			}
+			batch = append(batch, e.Request)
+			size += len(e.URL) + len(e.UserAgent)
+		}
+
+		previews, err := c.opts.Preview(ctx, batch)
+		if err != nil {
+			return err
+		}
+		if len(previews) == 0 || len(previews) > len(batch) {
+			return fmt.Errorf("the node returned %d answers to %d requests", len(previews), len(batch))
+		}
+
+		for _, p := range previews {
+			entries[done].ours = p
+			done++
+		}
+	}
+	return nil
+}
+
+// Finish compares what is left, and returns the report.
+func (c *Comparison) Finish(ctx context.Context) (*Report, error) {
+	if err := c.compareWindow(ctx); err != nil {
+		return nil, err
+	}
+	if c.opts.Old != nil {
+		if err := c.compareSamples(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return c.finishReport(), nil
+}

@@ -1,0 +1,127 @@
+package compare
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing/accesslog"
+	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// line is what a line of a log or a list says. It has nothing about the client but its User-Agent.
+type line struct {
+	Request
+	logged   bool
+	status   int
+	location string // absolute
+}
+
+// Limits in bytes. Web servers reject longer URLs by default.
+const (
+	maxURL       = 8 << 10
+	maxUserAgent = 1 << 10
+)
+
+var (
+	errURL     = errors.New("the URL is invalid")
+	errLongURL = errors.New("the URL is longer than 8 KiB")
+)
+
+// listed matches a line of a list: a URL, with or without its scheme, or a path.
+var listed = regexp.MustCompile(`^(?:(?i:https?)://\S+|/\S*|[\pL\d.-]+\.[\pL\d-]+(?::\d+)?(?:[/?]\S*)?)$`)
+
+// parse returns what a line says, and when it was logged. If it has no domain, the URL is only a path.
+func (c *Comparison) parse(content string, cut bool) (line, time.Time, error) {
+	if !c.opts.Format.Given() && listed.MatchString(content) {
+		l, err := c.parseListed(content)
+		return l, time.Time{}, err
+	}
+
+	r, err := c.parser.Parse(content, cut)
+	if err != nil {
+		return line{}, time.Time{}, err
+	}
+	l, err := c.parseLogged(r)
+	return l, r.Time, err
+}
+
+func (c *Comparison) parseListed(content string) (line, error) {
+	if strings.HasPrefix(content, "/") {
+		content = "https://" + content
+	} else if content = table.ASCIIHost(content); !hasScheme.MatchString(content) {
+		content = "https://" + content
+	}
+
+	u, err := c.requested(content)
+	if err != nil {
+		return line{}, err
+	}
+	return line{Request: Request{Method: c.opts.Method, URL: urlText(u), UserAgent: c.opts.UserAgent}}, nil
+}
+
+var hasScheme = regexp.MustCompile(`^(?i:https?)://`)
+
+func (c *Comparison) parseLogged(r *accesslog.Request) (line, error) {
+	// Logs don't have the scheme, and clients end up with HTTPS.
+	u, err := c.requested("https://" + namedHost(r.Host) + r.WithoutClient(r.Target))
+	if err != nil {
+		return line{}, err
+	}
+
+	agent := text.ReplaceFunc(r.WithoutClient(r.UserAgent()), unicode.IsControl, ' ')
+	agent = cmp.Or(text.Clip(agent, maxUserAgent), c.opts.UserAgent)
+	l := line{Request: Request{Method: r.Method, URL: urlText(u), UserAgent: agent}, logged: true, status: r.Status}
+
+	switch to := resolve(u, r.WithoutClient(r.Location)); {
+	case r.Status == http.StatusPartialContent, r.Status == http.StatusNotModified:
+		l.status = http.StatusOK
+	case !r.IsRedirect() || to == nil:
+	case r.LeadsBack && source.Host(to.Host) != source.Host(u.Host): // --domain has replaced the logged host
+		to.Host = u.Host
+		l.location = to.String()
+	default:
+		l.location = to.String()
+	}
+	return l, nil
+}
+
+// requested returns the URL of a request, on the domain that is compared. Its host is empty if there is none.
+func (c *Comparison) requested(content string) (*url.URL, error) {
+	u := parseURL(content)
+	switch {
+	case u == nil:
+		return nil, errURL
+	case len(content) > maxURL:
+		return nil, errLongURL
+	}
+
+	u.Host = cmp.Or(c.opts.Domain, namedHost(source.Host(u.Host)), c.opts.Old.name())
+	u.Path = cmp.Or(u.Path, "/")
+	u.User, u.Fragment, u.RawFragment = nil, "", ""
+	return u, nil
+}
+
+// namedHost returns a host, or "" if it is an IP address. In some formats, that may be the client's.
+func namedHost(host string) string {
+	if _, err := netip.ParseAddr(host); err == nil || host == "_" { // nginx's default server
+		return ""
+	}
+	return host
+}
+
+// urlText returns a URL as text, or only its path and query if it has no host.
+func urlText(u *url.URL) string {
+	if u.Host == "" {
+		return u.RequestURI()
+	}
+	return u.String()
+}

@@ -1,0 +1,144 @@
+package compare
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// compareWithLog judges entries by their logged answers.
+func (c *Comparison) compareWithLog(ctx context.Context, entries []*entry) error {
+	log := newestAnswers(entries)
+
+	var open, targets []*entry // those whose redirects end at a URL that the log lacks, and these URLs
+	for _, e := range entries {
+		if reason := log.whyUnusable(e); reason != "" {
+			c.count(e, reason, e.loggedAnswer())
+			continue
+		}
+
+		was, err := log.follow(e)
+		if err == nil {
+			c.count(e, judge(was, e.ours.Answer), &was)
+			continue
+		}
+
+		target := &entry{line: e.line}
+		target.URL = withoutPort(parseURL(was.Via[len(was.Via)-1]))
+		open, targets = append(open, e), append(targets, target)
+	}
+
+	if err := c.preview(ctx, targets); err != nil {
+		return err
+	}
+	for i, e := range open {
+		c.count(e, judgeByTarget(targets[i].ours.Answer, e.ours.Answer), e.loggedAnswer())
+	}
+	return nil
+}
+
+// judgeByTarget judges a redirect within the domain whose end isn't in the log. It is the same if the gateway answers
+// the request as it answers that redirect's target.
+func judgeByTarget(ofTarget, is Answer) Verdict {
+	switch {
+	case is.Status == http.StatusNotFound:
+		return NoRoute
+	case is.isError():
+		return IsError
+	case ofTarget.SHA256 == is.SHA256 && targetOf(ofTarget.Location) == targetOf(is.Location) && !ofTarget.isError():
+		return Same
+	}
+	return AnotherTarget
+}
+
+// loggedAnswer returns the answer in an entry's lines, or nil if they are from a list.
+func (e *entry) loggedAnswer() *Answer {
+	if !e.logged {
+		return nil
+	}
+	return &Answer{Status: e.status, Location: e.location}
+}
+
+// leadsToItself reports whether the logged answer changes only the scheme or the port.
+func (e *entry) leadsToItself() bool {
+	from, to := parseURL(e.URL), parseURL(e.location)
+	if e.location == "" || !hasName(to, from.Host) || e.endsWhereOursDoes(to) {
+		return false
+	}
+	return targetOf(withoutPort(to)) == targetOf(e.URL)
+}
+
+// endsWhereOursDoes reports whether the gateway sends the client to a URL. If that has the domain's name, it is another
+// server on another port.
+func (e *entry) endsWhereOursDoes(u *url.URL) bool {
+	return targetOf(u.String()) == targetOf(e.ours.Answer.Location)
+}
+
+// withoutPort returns a URL of the domain in the form that those of a log have.
+func withoutPort(u *url.URL) string {
+	return "https://" + source.Host(u.Host) + u.RequestURI()
+}
+
+// loggedAnswers has the entry with the answer that began last, for each request.
+type loggedAnswers map[Request]*entry
+
+func newestAnswers(entries []*entry) loggedAnswers {
+	log := loggedAnswers{}
+	for _, e := range entries {
+		hasAnswer := e.logged && !isFailure(e.status) && !e.leadsToItself()
+		lacksLocation := e.loggedAnswer() != nil && e.loggedAnswer().isRedirect() && e.location == "" // it may lead to HTTPS
+		if !hasAnswer || lacksLocation {
+			continue
+		}
+
+		if known := log[e.Request]; known == nil || e.first.After(known.first) {
+			log[e.Request] = e
+		}
+	}
+	return log
+}
+
+// whyUnusable returns the verdict for an entry that doesn't say how the old server answers, or "".
+func (log loggedAnswers) whyUnusable(e *entry) Verdict {
+	// Answers that alternate, as with mirrors, are all compared.
+	newest := log[e.Request]
+	isReplaced := newest != nil && newest.first.After(e.last)
+
+	switch {
+	case !e.logged && e.ours.Answer.Status == http.StatusNotFound:
+		return NoRoute
+	case !e.logged:
+		return NoAnswer
+	case isFailure(e.status):
+		return Failed
+	case e.leadsToItself():
+		return ToHTTPS
+	case isReplaced:
+		return Outdated
+	}
+	return ""
+}
+
+var errNotLogged = errors.New("the log lacks the request")
+
+// follow returns the logged answer at the end of an entry's redirects within the domain, or [errNotLogged].
+func (log loggedAnswers) follow(e *entry) (Answer, error) {
+	start := parseURL(e.URL)
+
+	// nginx adds the port on which it listens to a relative target, and the log doesn't say which that is.
+	within := func(u *url.URL) bool { return hasName(u, start.Host) && !e.endsWhereOursDoes(u) }
+
+	return Follow(start, within, func(at *url.URL) (Answer, error) {
+		next := e
+		if at != start {
+			next = log[Request{Method: e.Method, URL: withoutPort(at), UserAgent: e.UserAgent}]
+		}
+		if next == nil {
+			return Answer{}, errNotLogged
+		}
+		return *next.loggedAnswer(), nil
+	})
+}

@@ -1,0 +1,147 @@
+package compare
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// OldServer is the server from which a domain moves. Requests go to no other one, wherever it redirects.
+type OldServer struct {
+	url *url.URL
+}
+
+// NewOldServer returns the server at a URL. The error names the remedy.
+func NewOldServer(rawURL string) (*OldServer, error) {
+	u, err := url.Parse(table.ASCIIHost(rawURL))
+	switch {
+	case err != nil || defaultPorts[u.Scheme] == "" || source.Host(u.Host) == "":
+		return nil, errors.New("it is not a URL; write it like https://get.acme.org or http://192.0.2.7:8080")
+	case u.User != nil:
+		return nil, errors.New("the old server gets no credentials; leave out the user and the password")
+	case u.RequestURI() != "/":
+		return nil, errors.New("the paths come from the file; give only the scheme, the host and the port")
+	}
+	return &OldServer{url: u}, nil
+}
+
+// name returns the server's domain, or "" if it is given by its address. s may be nil.
+func (s *OldServer) name() string {
+	if s == nil || s.url.Hostname() == "localhost" {
+		return ""
+	}
+	return namedHost(source.Host(s.url.Host))
+}
+
+// connection sends requests to an [OldServer]. It is safe for concurrent use.
+type connection struct {
+	*OldServer
+	transport *http.Transport
+
+	// secondName is the host of all requests, if the server is given by a name that is none of the compared domains.
+	secondName string
+}
+
+// connect returns a connection for the requests of some domains.
+func (s *OldServer) connect(domains map[string]bool) *connection {
+	c := &connection{OldServer: s}
+	if !domains[s.name()] {
+		c.secondName = s.name()
+	}
+
+	// The URLs of requests have the domain, for Host and for TLS.
+	address := net.JoinHostPort(s.url.Hostname(), cmp.Or(s.url.Port(), defaultPorts[s.url.Scheme]))
+	c.transport = &http.Transport{
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, address)
+		},
+		DisableCompression:  true,
+		MaxIdleConnsPerHost: parallel,
+	}
+	return c
+}
+
+// requestTimeout limits one request to the old server.
+const requestTimeout = 15 * time.Second
+
+var errWantsHTTPS = errors.New("it redirects to HTTPS; use https:// in --with")
+
+// downError is the error of a request that has had no response.
+type downError struct{ error }
+
+func isDown(err error) bool {
+	_, ok := errors.AsType[downError](err)
+	return ok
+}
+
+// answer returns the server's answer to an entry's request.
+func (c *connection) answer(ctx context.Context, e *entry) (Answer, error) {
+	start := parseURL(e.URL)
+	host := cmp.Or(c.secondName, start.Host)
+	if port := portOf(c.url); port != "" {
+		host = net.JoinHostPort(host, port)
+	}
+	onServer := func(u *url.URL) *url.URL {
+		moved := *u
+		moved.Scheme, moved.Host = c.url.Scheme, host
+		return &moved
+	}
+
+	isDomain, isServer := SameServer(start), SameServer(onServer(start))
+	within := func(u *url.URL) bool { return isDomain(u) || isServer(u) }
+
+	return Follow(start, within, func(at *url.URL) (Answer, error) {
+		at = onServer(at)
+		a, err := c.ask(ctx, e, at)
+		if err != nil {
+			return a, err
+		}
+
+		to := resolve(at, a.Location)
+		upgrades := to != nil && to.Scheme == "https" && at.Scheme == "http" && to.RequestURI() == at.RequestURI()
+		if a.isRedirect() && upgrades && within(to) {
+			return a, errWantsHTTPS
+		}
+		return a, nil
+	})
+}
+
+// ask sends one request. It reads a body only if the gateway has one to compare it with.
+func (c *connection) ask(ctx context.Context, e *entry, at *url.URL) (Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	resp, err := c.transport.RoundTrip(NewRequest(ctx, e.Method, at, e.UserAgent))
+	if err != nil {
+		return Answer{}, downError{err}
+	}
+	defer resp.Body.Close()
+
+	a := Answer{Status: resp.StatusCode, Location: resp.Header.Get("Location")}
+	isTemporary := a.Status >= http.StatusInternalServerError || a.Status == http.StatusTooManyRequests
+	switch {
+	case isTemporary:
+		return a, fmt.Errorf("it responds with %d %s", a.Status, http.StatusText(a.Status))
+	case a.Status == http.StatusMethodNotAllowed && e.Method == http.MethodHead:
+		return a, errors.New("it doesn't take HEAD; use --method GET")
+	case a.isRedirect() && a.Location == "":
+		return a, fmt.Errorf("it responds with %d, but without a Location", a.Status)
+	case a.Status != http.StatusOK || e.ours.Answer.SHA256 == "":
+		return a, nil
+	}
+
+	body := NewRecorder()
+	if _, err := io.Copy(body, resp.Body); err != nil && !errors.Is(err, errEnough) {
+		return a, downError{err}
+	}
+	return body.Answer(e.Method), nil
+}

@@ -1,0 +1,160 @@
+package compare
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Report is the result of a comparison. Its numbers are requests, which are the lines of a log or a list.
+type Report struct {
+	Totals
+	Routes  []*Route  `json:"routes"`   // those with the most requests first
+	LeftOut []*Result `json:"left_out"` // requests that belong to no domain, or aren't downloads
+
+	Unreadable      int64  `json:"unreadable_lines"`
+	FirstUnreadable string `json:"first_unreadable_line,omitempty"` // its file and number, and the reason
+	OldServerError  string `json:"old_server_error,omitempty"`      // the first one, after its URL
+}
+
+// Totals are numbers of requests.
+type Totals struct {
+	Requests    int64 `json:"requests"`
+	Same        int64 `json:"same"`
+	Different   int64 `json:"different"`
+	NotCompared int64 `json:"not_compared"`
+}
+
+func (t *Totals) add(v Verdict, requests int64) {
+	t.Requests += requests
+	switch v.class() {
+	case ClassSame:
+		t.Same += requests
+	case ClassDifferent:
+		t.Different += requests
+	case ClassNotCompared:
+		t.NotCompared += requests
+	}
+}
+
+// Route has the results for the requests that one route gets, or that none of a domain does.
+type Route struct {
+	routeKey
+	Totals
+	Results []*Result `json:"results"` // differences first
+
+	sample []*entry // for the old server
+}
+
+type routeKey struct {
+	Domain  string `json:"domain"`
+	Owner   string `json:"owner,omitempty"`
+	Package string `json:"package,omitempty"`
+	Route   string `json:"route,omitempty"`
+}
+
+// Result has the requests with one verdict.
+type Result struct {
+	Class    Class      `json:"class"`
+	Verdict  Verdict    `json:"verdict"`
+	Requests int64      `json:"requests"`
+	Examples []*Example `json:"examples"` // the most requested first; several only for differences
+
+	known map[exampleKey]*Example
+}
+
+// Example is a URL with both answers. It has the method and the User-Agent of one of its requests.
+type Example struct {
+	Request
+	Requests int64   `json:"requests"`
+	Was      *Answer `json:"was,omitempty"` // nil: unknown
+	Is       *Answer `json:"is,omitempty"`  // nil: the gateway wasn't asked
+}
+
+type exampleKey struct{ url, was, is string }
+
+func (e *Example) key() exampleKey {
+	key := exampleKey{url: e.URL}
+	if e.Was != nil {
+		key.was = e.Was.String()
+	}
+	if e.Is != nil {
+		key.is = e.Is.String()
+	}
+	return key
+}
+
+// routeOf returns the part of the report for an entry that has our answer.
+func (c *Comparison) routeOf(e *entry) *Route {
+	key := routeKey{Domain: parseURL(e.URL).Host, Owner: e.ours.Owner, Package: e.ours.Package, Route: e.ours.Route}
+	if c.routes[key] == nil {
+		c.routes[key] = &Route{routeKey: key}
+	}
+	return c.routes[key]
+}
+
+// count adds an entry to the report. was may be nil.
+func (c *Comparison) count(e *entry, v Verdict, was *Answer) {
+	route := c.routeOf(e)
+	route.add(v, e.requests)
+	c.addExample(&route.Results, v, &Example{Request: e.Request, Requests: e.requests, Was: was, Is: new(e.ours.Answer)})
+}
+
+// leaveOut adds requests to the report that belong to no route.
+func (c *Comparison) leaveOut(r Request, v Verdict, requests int64) {
+	c.addExample(&c.report.LeftOut, v, &Example{Request: r, Requests: requests})
+}
+
+// addExample counts an example in the result for its verdict, and keeps it if there is room.
+func (c *Comparison) addExample(results *[]*Result, v Verdict, e *Example) {
+	at := slices.IndexFunc(*results, func(r *Result) bool { return r.Verdict == v })
+	if at < 0 {
+		at = len(*results)
+		*results = append(*results, &Result{Class: v.class(), Verdict: v, known: map[exampleKey]*Example{}})
+	}
+	result := (*results)[at]
+	result.Requests += e.Requests
+	c.report.add(v, e.Requests)
+
+	limit := 1
+	if result.Class == ClassDifferent {
+		limit = c.opts.Examples
+	}
+
+	// Entries arrive with the most requested first.
+	key := e.key()
+	switch known := result.known[key]; {
+	case known != nil:
+		known.Requests += e.Requests
+	case limit == 0 || len(result.Examples) < limit:
+		result.known[key] = e
+		result.Examples = append(result.Examples, e)
+	}
+}
+
+// finishReport sorts the report.
+func (c *Comparison) finishReport() *Report {
+	report := &c.report
+	report.Routes = []*Route{}
+	for _, route := range c.routes {
+		sortResults(route.Results)
+		report.Routes = append(report.Routes, route)
+	}
+	slices.SortFunc(report.Routes, func(a, b *Route) int {
+		return cmp.Or(cmp.Compare(b.Requests, a.Requests), cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Route, b.Route), cmp.Compare(a.Package, b.Package))
+	})
+
+	report.LeftOut = append([]*Result{}, report.LeftOut...) // a list in JSON, also if it is empty
+	sortResults(report.LeftOut)
+	return report
+}
+
+var classOrder = map[Class]int{ClassDifferent: 0, ClassSame: 1, ClassNotCompared: 2}
+
+func sortResults(results []*Result) {
+	slices.SortFunc(results, func(a, b *Result) int {
+		return cmp.Or(classOrder[a.Class]-classOrder[b.Class], cmp.Compare(b.Requests, a.Requests), cmp.Compare(a.Verdict, b.Verdict))
+	})
+	for _, r := range results {
+		slices.SortStableFunc(r.Examples, func(a, b *Example) int { return cmp.Compare(b.Requests, a.Requests) })
+	}
+}

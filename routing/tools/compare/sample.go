@@ -1,0 +1,138 @@
+package compare
+
+import (
+	"cmp"
+	"context"
+	"hash/crc32"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+)
+
+// addToSamples offers entries to the samples of their routes, and counts those that don't stay in them.
+func (c *Comparison) addToSamples(entries []*entry) {
+	offered := map[*Route][]*entry{}
+	for _, e := range entries {
+		route := c.routeOf(e)
+		offered[route] = append(offered[route], e)
+	}
+
+	for route, entries := range offered {
+		candidates := mergeEqual(append(route.sample, entries...))
+		orderForSample(candidates, c.opts.Sample)
+
+		size := min(len(candidates), c.opts.Sample)
+		route.sample = slices.Clone(candidates[:size])
+		for _, e := range candidates[size:] {
+			c.count(e, NotSampled, nil)
+		}
+	}
+}
+
+// mergeEqual returns one entry for each request.
+func mergeEqual(entries []*entry) []*entry {
+	merged := map[Request]*entry{}
+	for _, e := range entries {
+		known := merged[e.Request]
+		if known == nil {
+			merged[e.Request] = e
+			continue
+		}
+		known.requests += e.requests
+		known.status = min(known.status, e.status) // it has worked if one of them has
+	}
+	return slices.Collect(maps.Values(merged))
+}
+
+// orderForSample puts the entries first that a sample of a size takes. Half of them are the most requested. The others are
+// spread over the remaining URLs, because differences hide in old versions and rare platforms. Requests that have failed
+// come last, so that scanners don't fill the sample.
+func orderForSample(entries []*entry, size int) {
+	failed := func(e *entry) int {
+		if e.status >= http.StatusBadRequest {
+			return 1
+		}
+		return 0
+	}
+	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Or(failed(a)-failed(b), mostRequested(a, b)) })
+
+	type rank struct {
+		earlier int // entries with the same URL
+		hash    uint32
+	}
+	ranks, seen := map[*entry]rank{}, map[string]int{}
+	for _, e := range entries {
+		ranks[e] = rank{seen[e.URL], crc32.ChecksumIEEE([]byte(e.URL))}
+		seen[e.URL]++
+	}
+
+	rest := entries[min(len(entries), (size+1)/2):]
+	slices.SortStableFunc(rest, func(a, b *entry) int {
+		return cmp.Or(failed(a)-failed(b), ranks[a].earlier-ranks[b].earlier, cmp.Compare(ranks[a].hash, ranks[b].hash))
+	})
+}
+
+const (
+	parallel    = 4  // requests to the old server at a time
+	maxFailures = 12 // connections in a row, after which the old server is taken to be down
+)
+
+// compareSamples asks the old server for the samples of all routes.
+func (c *Comparison) compareSamples(ctx context.Context) error {
+	var entries []*entry
+	domains := map[string]bool{}
+	for _, route := range c.routes {
+		entries = append(entries, route.sample...)
+		domains[route.Domain] = true
+	}
+	slices.SortFunc(entries, mostRequested)
+
+	old := c.opts.Old.connect(domains)
+	defer old.transport.CloseIdleConnections()
+
+	done, failures := 0, 0
+	for group := range slices.Chunk(entries, parallel) {
+		if failures >= maxFailures {
+			break
+		}
+		c.opts.Progress("asking the old server", done, len(entries))
+
+		answers, errs := make([]Answer, len(group)), make([]error, len(group))
+		var wg sync.WaitGroup
+		for i, e := range group {
+			wg.Go(func() { answers[i], errs[i] = old.answer(ctx, e) })
+		}
+		wg.Wait()
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+
+		for i, e := range group {
+			failures++
+			if !isDown(errs[i]) {
+				failures = 0
+			}
+			c.countSampled(e, answers[i], errs[i])
+		}
+		done += len(group)
+	}
+
+	for _, e := range entries[done:] {
+		c.count(e, Unanswered, nil)
+	}
+	return nil
+}
+
+// countSampled counts an entry for which the old server was asked.
+func (c *Comparison) countSampled(e *entry, was Answer, err error) {
+	if err == nil {
+		c.count(e, judge(was, e.ours.Answer), &was)
+		return
+	}
+
+	c.count(e, Unanswered, nil)
+	if c.report.OldServerError == "" {
+		c.report.OldServerError = e.URL + ": " + err.Error()
+	}
+}

@@ -1,0 +1,122 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/source"
+)
+
+// parseURL parses a URL or a reference as servers and logs write it, or returns nil. It keeps the escapes, which
+// [url.URL] replaces by its own if a path has a byte that is invalid.
+func parseURL(text string) *url.URL {
+	var b strings.Builder
+	for i := range len(text) {
+		c := text[i]
+		_, isEscape := escapeAt(text, i)
+		isInvalid := c <= ' ' || c > '~' || strings.IndexByte("\"<>\\^`{|}", c) >= 0 || c == '%' && !isEscape
+		if isInvalid {
+			fmt.Fprintf(&b, "%%%02X", c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+
+	u, err := url.Parse(b.String())
+	if err != nil {
+		return nil
+	}
+	return u
+}
+
+// escapeAt returns the byte that an escape such as %2F at an index stands for.
+func escapeAt(text string, i int) (c byte, ok bool) {
+	if text[i] != '%' || i+2 >= len(text) {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(text[i+1:i+3], 16, 8)
+	return byte(n), err == nil
+}
+
+// resolve returns the target of a Location, or nil if that is empty or invalid.
+func resolve(base *url.URL, location string) *url.URL {
+	reference := parseURL(location)
+	if location == "" || reference == nil {
+		return nil
+	}
+	return base.ResolveReference(reference)
+}
+
+var defaultPorts = map[string]string{"http": "80", "https": "443"}
+
+// portOf returns the port of a URL, or "" if that is the default of its scheme.
+func portOf(u *url.URL) string {
+	if u.Port() == defaultPorts[u.Scheme] {
+		return ""
+	}
+	return u.Port()
+}
+
+// SameServer returns a function that reports whether a URL has the host of another one, and its port or a default one.
+func SameServer(of *url.URL) func(*url.URL) bool {
+	return func(u *url.URL) bool {
+		isServersPort := portOf(u) == "" || portOf(u) == portOf(of)
+		return hasName(u, source.Host(of.Host)) && isServersPort
+	}
+}
+
+// hasName reports whether a URL is one of HTTP on a host, whatever the port.
+func hasName(u *url.URL, name string) bool {
+	return defaultPorts[u.Scheme] != "" && name != "" && source.Host(u.Host) == name
+}
+
+// target is a URL in a form in which equivalent spellings are equal.
+type target struct{ file, query string }
+
+// The characters that mean something else if they are escaped. S3 takes a plus sign in a path for a space.
+const (
+	pathDelimiters  = "/+;%?#"
+	queryDelimiters = "&=+;%#"
+)
+
+func targetOf(location string) target {
+	u := parseURL(location)
+	if u == nil || u.Host == "" {
+		return target{file: location}
+	}
+
+	server := u.Scheme + "://" + u.User.String() + "@" + strings.ToLower(u.Hostname()) + ":" + portOf(u)
+	path := unescapeExcept(cmp.Or(u.EscapedPath(), "/"), pathDelimiters)
+
+	// The order of parameters matters only among those of one name.
+	params := strings.FieldsFunc(unescapeExcept(u.RawQuery, queryDelimiters), func(c rune) bool { return c == '&' })
+	slices.SortStableFunc(params, func(a, b string) int {
+		a, _, _ = strings.Cut(a, "=")
+		b, _, _ = strings.Cut(b, "=")
+		return strings.Compare(a, b)
+	})
+	return target{file: server + path + "#" + u.Fragment, query: strings.Join(params, "&")}
+}
+
+// unescapeExcept decodes escapes, but writes those of some characters in upper case.
+func unescapeExcept(text, kept string) string {
+	var b strings.Builder
+	for i := 0; i < len(text); i++ {
+		c, isEscape := escapeAt(text, i)
+		switch {
+		case !isEscape:
+			b.WriteByte(text[i])
+			continue
+		case strings.IndexByte(kept, c) >= 0:
+			fmt.Fprintf(&b, "%%%02X", c)
+		default:
+			b.WriteByte(c)
+		}
+		i += len("2F")
+	}
+	return b.String()
+}

@@ -1,0 +1,119 @@
+package compare
+
+import "net/http"
+
+// Verdict is the result for one request.
+type Verdict string
+
+// The verdicts for requests whose clients get what they got before.
+const (
+	Same          Verdict = "the same"
+	AnotherStatus Verdict = "the same, with another status" // 302 for 301, or 404 for 410
+)
+
+// The verdicts that are differences.
+const (
+	AnotherTarget  Verdict = "another target"
+	AnotherQuery   Verdict = "another query in the target"
+	AnotherContent Verdict = "another content"
+	NoRoute        Verdict = "no route"
+	IsRedirect     Verdict = "was 200, is a redirect"
+	IsContent      Verdict = "was a redirect, is 200"
+	IsError        Verdict = "is an error"
+	IsServed       Verdict = "was an error, is served"
+)
+
+// The reasons why a request isn't compared.
+const (
+	NoLocation  Verdict = "the log has no Location; log it, or add --with URL"
+	NoAnswer    Verdict = "a list has no answers; add --with URL"
+	ToHTTPS     Verdict = "the log has only the redirect to HTTPS"
+	Outdated    Verdict = "the log has a newer answer"
+	Failed      Verdict = "the logged request failed"
+	NotSampled  Verdict = "not in the sample; raise --sample"
+	Unanswered  Verdict = "the old server gave no answer"
+	OtherMethod Verdict = "neither GET nor HEAD"
+	NoHost      Verdict = "the line has no domain; add --domain"
+	OtherHost   Verdict = "not one of your domains; add it to a package, or use --domain"
+)
+
+// Class is what a verdict means for the whole comparison.
+type Class string
+
+// The values of [Class].
+const (
+	ClassSame        Class = "same"
+	ClassDifferent   Class = "different"
+	ClassNotCompared Class = "not compared"
+)
+
+func (v Verdict) class() Class {
+	switch v {
+	case Same, AnotherStatus:
+		return ClassSame
+	case AnotherTarget, AnotherQuery, AnotherContent, NoRoute, IsRedirect, IsContent, IsError, IsServed:
+		return ClassDifferent
+	default:
+		return ClassNotCompared
+	}
+}
+
+// judge compares the old server's answer with ours.
+func judge(was, is Answer) Verdict {
+	switch {
+	case was.isError() && !is.isError():
+		return IsServed
+	case was.isError() && is.Status < http.StatusInternalServerError:
+		return judgeStatus(was, is)
+	case is.Status == http.StatusNotFound:
+		return NoRoute
+	case is.isError():
+		return IsError
+	case was.isContent():
+		return judgeContent(was, is)
+	case was.Location == "":
+		return NoLocation
+	case is.isContent():
+		return IsContent
+	}
+
+	old, ours := targetOf(was.Location), targetOf(is.Location)
+	switch {
+	case old.file != ours.file:
+		return AnotherTarget
+	case old.query != ours.query:
+		return AnotherQuery
+	}
+	return judgeStatus(was, is)
+}
+
+// judgeContent compares a body of the old server with an answer that is no error.
+func judgeContent(was, is Answer) Verdict {
+	// A client that doesn't follow redirects also stops at one within the domain.
+	gainsRedirect := is.isRedirect() || len(is.Via) > 0 && len(was.Via) == 0
+	hasBodies := was.SHA256 != "" && is.SHA256 != ""
+
+	switch {
+	case gainsRedirect:
+		return IsRedirect
+	case hasBodies && was.SHA256 != is.SHA256, !hasBodies && is.FrontPage:
+		return AnotherContent
+	}
+	return Same
+}
+
+func judgeStatus(was, is Answer) Verdict {
+	if was.Status != is.Status {
+		return AnotherStatus
+	}
+	return Same
+}
+
+// isFailure reports whether a status is about one attempt, and so doesn't say how a server answers the URL.
+func isFailure(status int) bool {
+	switch status {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone, http.StatusUnavailableForLegalReasons:
+		return false
+	}
+	return status < http.StatusOK || status >= http.StatusBadRequest
+}
