@@ -102,6 +102,7 @@ func (n *adminLayer) apiOptions(transfers *transfer.Handler) api.Options {
 		Domains:  n.domains,
 		Releases: n.withdrawals,
 
+		Previewer:    n.previewer,
 		AwaitRelease: n.newWaiter(n.withdrawals).Wait,
 
 		Reports:       n.analytics.Reports(),

@@ -246,6 +246,7 @@ type gatewayLayer struct {
 	withdrawals *withdraw.Finder
 	base        *http.ServeMux // the base domain's own pages
 	routes      *routing.Gateway
+	previewer   *routing.Previewer
 
 	proxies   *source.Proxies
 	unmatched *unmatched.Counter
@@ -282,6 +283,10 @@ func buildGateway(listeners *listenerLayer) (*gatewayLayer, error) {
 	public := n.newFront(badges)
 	n.base = n.newBase(badges, public, regions)
 	n.routes, err = n.newRoutes(n.images, n.index, n.base, public)
+	if err != nil {
+		return nil, err
+	}
+	n.previewer, err = routing.NewPreviewer(n.routes)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases/refresh"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
@@ -52,6 +53,8 @@ type Options struct {
 
 	// Table returns the routing table, or nil before the first one. If Table is nil, no URL can be explained.
 	Table func() *table.Table
+	// Previewer has the gateway's answers to requests that aren't recorded. Nil: there is no such operation.
+	Previewer *routing.Previewer
 	// Locate returns where an address is. It may be nil.
 	Locate func(netip.Addr) catalog.Place
 
@@ -164,6 +167,7 @@ func New(opts Options) *API {
 	a.search()
 	a.auditTrail()
 	a.explain()
+	a.previews()
 	a.healths()
 	a.domains()
 	a.segments()

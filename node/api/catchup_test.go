@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster"
@@ -19,7 +20,8 @@ func TestNoChangeIsPlannedOnAnOutdatedCatalog(t *testing.T) {
 		if op.id == "withdrawVersion" {
 			reason = "Nothing was stopped"
 		}
-		if op.method != http.MethodGet && op.id != "search" && op.id != "previewExclusion" && op.id != "previewErasure" {
+		onlyReads := op.id == "search" || strings.HasPrefix(op.id, "preview")
+		if op.method != http.MethodGet && !onlyReads {
 			want = http.StatusServiceUnavailable
 		}
 		env.as("root", op.method, right.path, right.body).expect(t, want)

@@ -15,8 +15,10 @@ import (
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
+	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
 )
@@ -166,6 +168,14 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 		}
 		return built
 	}
+	gateway, err := routing.New(routingtest.Options(tb, nil)) // previews bring their table
+	if err != nil {
+		tb.Fatal(err)
+	}
+	previewer, err := routing.NewPreviewer(gateway)
+	if err != nil {
+		tb.Fatal(err)
+	}
 	opts := Options{
 		Catalog: env.catalog,
 		Identify: func(r *http.Request) access.Identity {
@@ -174,6 +184,7 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 			return id
 		},
 		Table:        routes,
+		Previewer:    previewer,
 		Releases:     downloaded,
 		AwaitRelease: awaitRelease,
 		Counters:     publiccounts.New(publiccounts.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,

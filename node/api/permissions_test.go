@@ -124,6 +124,7 @@ var rights = map[string]struct {
 	"getAllHealth": {operators, catalog.ScopeRead, "/v1/health", ""},
 	"getHealth":    {members, catalog.ScopeRead, "/v1/owners/acme/health", ""},
 
+	"previewRequests":       {everyone, catalog.ScopeRead, "/v1/previews", `{"requests":[{"url":"https://get.acme.dev/"}]}`},
 	"getCaller":             {everyone, catalog.ScopeRead, "/v1/whoami", ""},
 	"getPackageEntry":       {members, catalog.ScopeRead, "/v1/entries/acme/packages/file", ""},
 	"createPackageEntry":    {admins, catalog.ScopeWrite, "/v1/entries/acme/packages", `{"keys":{"type":"npm","name":"entry"}}`},

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/table/template"
 )
@@ -173,19 +174,29 @@ func (e *explainer) installs() bool {
 
 // unservedReason returns the reason why a host is not served.
 func (t *Table) unservedReason(name string) string {
-	var owners []string
-	for h := t.hosts.get(nonZero(hashOf(name))).host; h != nil; h = h.other {
-		if h.name == name {
-			owners = append(owners, h.owner)
-		}
-	}
-	if owners != nil {
+	if owners := slicesx.Map(t.Claims(name), (*Host).Owner); len(owners) > 0 {
 		return fmt.Sprintf("%s is not served: %s has packages there, but the domain is neither verified nor added by an operator.", name, strings.Join(owners, " and "))
 	}
 	if owner, kind, ok := t.ownHost(name); ok && owner != "" {
 		return fmt.Sprintf("%s is not served: %s has nothing to serve on its %s.", name, owner, kind)
 	}
 	return fmt.Sprintf("%s is not served: it is neither a host of the gateway nor a domain that an owner has added.", name)
+}
+
+// Claims returns the hosts that owners have at a name, whether they are served or not. The one that is served comes first.
+func (t *Table) Claims(name string) []*Host {
+	var claims []*Host
+	served := t.Host(name)
+	if served != nil {
+		claims = append(claims, served)
+	}
+
+	for h := t.hosts.get(nonZero(hashOf(name))).host; h != nil; h = h.other {
+		if h.name == name && h != served {
+			claims = append(claims, h)
+		}
+	}
+	return claims
 }
 
 // ownHost explains an owner's gateway host or custom domain.

@@ -1,0 +1,127 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/routing/tools/compare"
+)
+
+// startWithPendingDomain starts a node on which kim, the owner of acme, has added get.acme.test. It returns her token.
+func startWithPendingDomain(t *testing.T) (n *testNode, token string) {
+	t.Helper()
+	n = startTestNode(t)
+	n.apply("organizations: [{name: acme}]")
+	n.post("/v1/users", `{"name":"kim"}`)
+	n.post("/v2/organizations/acme/members", `{"username":"kim","role":"owner"}`)
+
+	n.request(n.token("kim", ""), "POST", "/v1/apply?name=c.yaml", `
+packages:
+- owner: acme
+  name: rocket
+  type: file
+  domains: [get.acme.test]
+  routes:
+  - incoming_path: /dl/{version}/rocket.tgz
+    outgoing_url: https://files.acme.test/{version}.tgz
+    mirrors: [{for: [CN], origin: "https://cn.acme.test/{version}.tgz"}]
+  - {incoming_path: /stable, outgoing_url: "https://get.acme.test/dl/2.0/rocket.tgz"}
+  - {incoming_path: /ping}
+- {owner: acme, name: kite, type: file, incoming_path: "/kite/{version}.tgz", outgoing_url: "https://files.acme.test/kite/{version}.tgz"}
+`).expect(t, http.StatusOK, "")
+	n.catchUp(n)
+	n.get("get.acme.test", "/stable").expect(t, http.StatusNotFound, "")
+	return n, n.token("kim", `"read"`)
+}
+
+func (n *testNode) previews(token string, query api.PreviewQuery) []api.Preview {
+	n.t.Helper()
+	body, err := json.Marshal(query)
+	noError(n.t, err)
+
+	var out api.Previews
+	got := n.request(token, "POST", "/v1/previews", string(body), "Content-Type", "application/json").expect(n.t, http.StatusOK, "")
+	noError(n.t, json.Unmarshal([]byte(got.text), &out))
+	return out.Previews
+}
+
+func TestPendingDomainIsPreviewedOnlyForItsOwner(t *testing.T) {
+	t.Parallel()
+	n, token := startWithPendingDomain(t)
+	n.post("/v1/users", `{"name":"lee"}`)
+	stranger := n.token("lee", "")
+
+	for _, tt := range []struct{ token, client, url, want string }{
+		{token, "", "https://get.acme.test/dl/1.0/rocket.tgz", "acme /dl/{version}/rocket.tgz 302 https://files.acme.test/1.0.tgz"},
+		{token, "CN", "https://get.acme.test/dl/1.0/rocket.tgz", "acme /dl/{version}/rocket.tgz 302 https://cn.acme.test/1.0.tgz"},
+		{token, "", "http://get.acme.test/stable", "acme /stable 302 https://files.acme.test/2.0.tgz"},
+		{token, "", "https://get.acme.test/ping", "acme /ping 200"},
+		{token, "", "https://get.acme.test/", "acme front page 200"},
+		{token, "", "https://get.acme.test/missing", "acme 404"},
+		{token, "", "https://acme.gateway.gateway.test/kite/1.0.tgz", "acme /kite/{version}.tgz 302 https://files.acme.test/kite/1.0.tgz"},
+		{stranger, "", "https://get.acme.test/stable", "404"},
+		{stranger, "", "https://acme.gateway.gateway.test/kite/1.0.tgz", "404"},
+	} {
+		p := n.previews(tt.token, api.PreviewQuery{Client: tt.client, Requests: []api.PreviewRequest{{URL: tt.url}}})[0]
+		got := strings.Join(strings.Fields(fmt.Sprintln(p.Owner, p.Route, p.Answer.Status, p.Answer.Location)), " ")
+		if got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.url, got, tt.want)
+		}
+	}
+
+	// Events are stored in their order, so those of previews would be there before this one.
+	n.get("acme.gateway.gateway.test", "/kite/9.0.tgz").expect(t, http.StatusFound, "")
+	awaitText(t, "v\n9.0\n", n.selects("select string_agg(coalesce(version, 'none')) as v from events"))
+}
+
+func TestComparisonWithAnOldServer(t *testing.T) {
+	t.Parallel()
+	n, token := startWithPendingDomain(t)
+
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.Host, "get.acme.test:") || r.Header.Get("Authorization") != "" {
+			t.Errorf("the old server got the host %s and %v", r.Host, r.Header)
+		}
+
+		switch r.URL.Path {
+		case "/stable":
+			http.Redirect(w, r, "/dl/2.0/rocket.tgz", http.StatusMovedPermanently)
+		case "/dl/2.0/rocket.tgz", "/dl/1.0/rocket.tgz", "/forgotten":
+			http.Redirect(w, r, "https://files.acme.test/2.0.tgz", http.StatusFound)
+		default:
+			fmt.Fprintln(w, "a file")
+		}
+	}))
+	defer old.Close()
+	server, err := compare.NewOldServer(old.URL)
+	noError(t, err)
+
+	preview := func(_ context.Context, requests []compare.Request) ([]compare.Preview, error) {
+		p := n.previews(token, api.PreviewQuery{Requests: []api.PreviewRequest{api.PreviewRequest(requests[0])}})[0]
+		return []compare.Preview{{Owner: p.Owner, Route: p.Route, Answer: compare.Answer(p.Answer)}}, nil
+	}
+
+	for path, want := range map[string]compare.Verdict{
+		"/stable":            compare.Same,
+		"/dl/1.0/rocket.tgz": compare.AnotherTarget,
+		"/dl/0.9/rocket.tgz": compare.IsRedirect,
+		"/forgotten":         compare.NoRoute,
+		"/":                  compare.AnotherContent,
+	} {
+		c := compare.New(compare.Options{Preview: preview, Progress: func(string, int, int) {}, Old: server, Sample: 1, Method: "GET"})
+		c.StartFile("list")
+		noError(t, c.AddLine(t.Context(), 1, "https://kim:secret@get.acme.test"+path, false))
+
+		report, err := c.Finish(t.Context())
+		noError(t, err)
+		if got := report.Routes[0].Results[0].Verdict; got != want {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+	}
+}

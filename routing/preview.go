@@ -1,0 +1,104 @@
+package routing
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// Previewer serves requests as a [Gateway] does, also for domains that aren't served yet, and records nothing. Its
+// requests ask origins whatever those of clients would. It is safe for concurrent use.
+type Previewer struct {
+	gateway *Gateway
+}
+
+// NewPreviewer returns a Previewer with the table, releases and origins of a gateway.
+func NewPreviewer(g *Gateway) (*Previewer, error) {
+	opts := g.opts
+	opts.Registerer = prometheus.NewRegistry() // previews aren't requests of clients
+	opts.Logger = slog.New(slog.DiscardHandler)
+	opts.TrustedProxies = nil
+	opts.Locate = func(r *http.Request) catalog.Place {
+		place, _ := r.Context().Value(placeKey{}).(catalog.Place)
+		return place
+	}
+
+	own, err := New(opts)
+	if err != nil {
+		return nil, err
+	}
+	return &Previewer{gateway: own}, nil
+}
+
+// placeKey is the key of the client's place in the context of a preview.
+type placeKey struct{}
+
+// FrontPage is [Served.Route] for the front page of a host.
+const FrontPage = "front page"
+
+// Served names what has responded to a request. It is zero if nothing serves the URL.
+type Served struct {
+	Package string // of a route
+	Route   string // its incoming path, or a name such as "install script"
+}
+
+// Hosts returns the hosts that owners have at a name, like [table.Table.Claims].
+func (p *Previewer) Hosts(t *table.Table, name string) []*table.Host {
+	return t.Claims(p.gateway.currentHost(t, name))
+}
+
+// Serve responds to a request as if a host of a table were served, and the client were at a place. r has an absolute
+// URL, as for an [http.Client].
+func (p *Previewer) Serve(w http.ResponseWriter, r *http.Request, t *table.Table, host *table.Host, client catalog.Place) (served Served) {
+	r = r.Clone(context.WithValue(r.Context(), placeKey{}, client))
+	r.Header.Set("Dnt", "1") // no part of the gateway records, logs or counts such a request
+	r.RequestURI, r.Body = r.URL.RequestURI(), http.NoBody
+	if r.URL.Scheme == "https" {
+		r.TLS = new(tls.ConnectionState)
+	}
+
+	g := p.gateway
+	rq := g.begin(w, r)
+	defer g.finish(rq)
+
+	rq.read()
+	rq.table, rq.host, rq.client.Host = t, host, host.Name()
+	if t.Reserves(host.Name(), rq.path) {
+		rq.sendMessage(http.StatusNotFound, "The gateway uses this path itself.")
+		return Served{}
+	}
+
+	h := rq.findHandler()
+	defer func() {
+		// A handler aborts a response whose body w doesn't take.
+		if fault := recover(); fault != nil && fault != http.ErrAbortHandler { //nolint:errorlint // as net/http compares it
+			panic(fault)
+		}
+		served = rq.servedBy(h)
+	}()
+	h.serve(g, rq)
+	return served
+}
+
+// servedBy names what has responded to a request.
+func (rq *request) servedBy(h *handler) Served {
+	switch rq.kind {
+	case kindNone:
+		return Served{}
+	case kindFile, kindCatchAll, kindCheck, kindEvent:
+		if rule := rq.match.Rule; rule != nil {
+			return Served{Package: rule.Package.Name, Route: rule.Route.IncomingPath}
+		}
+	case kindBase:
+		if rq.path == "/" {
+			return Served{Route: FrontPage}
+		}
+	}
+	return Served{Route: h.name}
+}
