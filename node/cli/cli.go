@@ -50,7 +50,7 @@ type grammar struct {
 	Create  createCommand  `cmd:"" group:"packages" help:"Create a catalog object."`
 	Update  updateCommand  `cmd:"" group:"packages" help:"Update a catalog object."`
 	Delete  deleteCommand  `cmd:"" group:"packages" help:"Delete a catalog object. Its recorded events are kept."`
-	Explain explainCommand `cmd:"" group:"packages" help:"Show which route serves a URL, and why."`
+	Explain explainCommand `cmd:"" group:"packages" help:"Show which route serves a URL, and why, or compare many URLs with an old server."`
 	Health  healthCommand  `cmd:"" group:"packages" help:"Show domains and origins that have problems."`
 	Domain  struct {
 		Add    domainAddCommand    `cmd:"" help:"Add a domain for an owner and show the DNS records to create."`

@@ -53,7 +53,9 @@ func (explainCommand) Help() string {
 	return `Examples:
 
   tallygate explain https://get.acme.org/dl/1.4.2/linux.tgz
-  tallygate explain get.acme.org/dl/latest/linux.tgz --client CN`
+  tallygate explain get.acme.org/dl/latest/linux.tgz --client CN
+  tallygate explain --compare access.log
+  tallygate explain --compare urls.txt --with https://get.acme.org`
 }
 
 func (applyCommand) Help() string {

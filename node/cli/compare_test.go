@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/node/api"
+)
+
+func TestComparisonExitsWithOneUnlessAllIsTheSame(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		var query api.PreviewQuery
+		if err := json.Unmarshal(body, &query); err != nil || strings.Contains(string(body), "198.51.100.4") {
+			t.Errorf("the node got %s: %v", body, err)
+		}
+
+		var out api.Previews
+		for range query.Requests {
+			out.Previews = append(out.Previews, api.Preview{Owner: "acme", Route: "/a", Answer: api.PreviewAnswer{Status: 302, Location: "https://files.acme.test/a"}})
+		}
+		_ = json.NewEncoder(w).Encode(out)
+	}))
+	defer node.Close()
+
+	logged := func(location string) string {
+		return `{"msec":1793611800,"remote_addr":"198.51.100.4","host":"get.acme.test","request":"GET /a?ip=198.51.100.4 HTTP/1.1",` +
+			`"http_user_agent":"probe (198.51.100.4)","status":302,"sent_http_location":"` + location + `"}` + "\n"
+	}
+	for _, tt := range []struct {
+		input, want string
+		code        int
+	}{
+		{logged("https://files.acme.test/a"), "1 request: 1 the same, 0 different", exitDone},
+		{logged("https://files.acme.test/b"), "was 302 https://files.acme.test/b", exitRefused},
+		{logged(""), "nothing was compared: the log has no Location", exitRefused},
+		{"198.51.100.4 is no request\n", "most lines are neither a URL nor a logged request: standard input:1", exitRefused},
+		{"", "the file has no requests", exitRefused},
+	} {
+		code, stdout, stderr := runWithInput(t, tt.input, "explain", "--compare", "-", "--addr", node.URL, "--token", "t")
+		if all := stdout + stderr; code != tt.code || !strings.Contains(all, tt.want) || strings.Contains(all, "198.51.100.4") {
+			t.Errorf("%s: exit code %d:\n%s", tt.input, code, all)
+		}
+	}
+}
