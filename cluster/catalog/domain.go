@@ -14,17 +14,27 @@ import (
 // DomainState is the state of a claim on a domain name.
 type DomainState string
 
-// Traffic is served in the states asserted, verified and failing.
+// Traffic is served in the states asserted, ready, verified and failing.
 const (
 	Asserted DomainState = "asserted" // set by an operator: serves without proof
 	Pending  DomainState = "pending"
+	Ready    DomainState = "ready" // has its TXT record, but the name hasn't pointed to the gateway yet
 	Verified DomainState = "verified"
 	Failing  DomainState = "failing" // was verified, checks fail, still in its grace period
 	Lost     DomainState = "lost"
 )
 
+// ReadyFormat is the format that introduced the state [Ready].
+const ReadyFormat = 8
+
 // Serves reports whether traffic for the domain is served.
 func (s DomainState) Serves() bool {
+	return s == Ready || s.Established()
+}
+
+// Established reports whether the domain is served because an operator added it, or because both
+// of its records were verified.
+func (s DomainState) Established() bool {
 	return s == Asserted || s == Verified || s == Failing
 }
 
@@ -65,7 +75,7 @@ func (d *Domain) check(c *checker, before object) {
 	}
 
 	switch d.State {
-	case Asserted, Pending, Verified, Failing, Lost:
+	case Asserted, Pending, Ready, Verified, Failing, Lost:
 	default:
 		c.fail("state", CodeDomainState, "%s is not a domain state; use pending for a new domain", quoted(string(d.State)))
 	}
@@ -100,7 +110,7 @@ func (d *Domain) check(c *checker, before object) {
 func (d *Domain) checkRoom(c *checker) {
 	unproved := 0
 	for other := range c.tx.DomainsOf(d.Owner) {
-		if !other.State.Serves() {
+		if !other.State.Established() {
 			unproved++
 		}
 	}

@@ -197,6 +197,10 @@ func TestUnverifiedDomainsAreLimited(t *testing.T) {
 	if r := add(1000, operator()); r.Err() != nil {
 		t.Errorf("added by an operator: %v", r.Err())
 	}
+	mustApply(t, s, claim("acme", "d1.dev", Ready), claim("acme", "d2.dev", Ready), claim("acme", "d3.dev", Ready))
+	if r := add(1001, user); r.Err() == nil {
+		t.Error("ready domains don't count as unverified")
+	}
 	mustApply(t, s, claim("acme", "d1.dev", Verified), claim("acme", "d2.dev", Verified), remove(KindDomain, "domain-acme-d3.dev"))
 	if r := add(1001, user); r.Err() != nil {
 		t.Errorf("below the limit again: %v", r.Err())

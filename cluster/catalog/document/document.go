@@ -65,7 +65,7 @@ type User struct {
 	Position Position
 }
 
-// Domain is a desired claim. Its state is [catalog.Asserted], for which any served claim is
+// Domain is a desired claim. Its state is [catalog.Asserted], for which any established claim is
 // sufficient, or [catalog.Pending], for which any claim is. If it is empty, the permissions of
 // the user who applies the document decide.
 type Domain struct {

@@ -46,9 +46,9 @@ func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Packa
 	addClaims(implied, collections)
 	addClaims(implied, pixels)
 	for _, d := range owned(owners, view.Domains, view.DomainsOf) {
-		// A file only tells pending claims from served ones, and those follow from what they serve.
+		// A file only tells pending claims from established ones, and those follow from what they serve.
 		written := catalog.Domain{Owner: d.Owner, Name: d.Name, HSTS: d.HSTS}
-		if !d.State.Serves() {
+		if !d.State.Established() {
 			written.State = catalog.Pending
 		} else if implied[claim{d.Owner, d.Name}] && d.HSTS == 0 {
 			continue

@@ -147,6 +147,35 @@ func TestDiffShowsHSTS(t *testing.T) {
 	})
 }
 
+func TestReadyDomainStaysReadyUnlessAFileAssertsIt(t *testing.T) {
+	w := newTestCatalog(t)
+	const packages = `packages: [{owner: acme, name: a, id: a, type: npm, domains: [get.acme.org]}]`
+	w.apply(`{organizations: [{name: acme}, {name: beta}], domains: [{owner: acme, name: get.acme.org, state: pending}], ` + packages + `}`)
+	ready := *w.store.View().Claim("acme", "get.acme.org")
+	ready.State = catalog.Ready
+	result, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{Domain: &ready}))
+	noError(t, result.Err())
+
+	w.applyUnchanged(`{` + packages + `}`)
+	w.applyUnchanged(w.export())
+
+	other := newTestCatalog(t)
+	other.apply(w.export())
+	if d := other.store.View().Claim("acme", "get.acme.org"); d.State != catalog.Pending {
+		t.Errorf("in another cluster: got %s, want %s", d.State, catalog.Pending)
+	}
+
+	w.apply(`{packages: [{owner: beta, name: a, id: a, type: npm, domains: [get.acme.org]}]}`)
+	if d := w.store.View().Claim("beta", "get.acme.org"); d.State != catalog.Ready || d.Code != ready.Code || d.ClaimedAs != "acme" {
+		t.Errorf("after a transfer: got %+v, want a ready domain with the same TXT record", d)
+	}
+
+	w.apply(`{domains: [{owner: beta, name: get.acme.org, state: asserted}]}`)
+	if d := w.store.View().Claim("beta", "get.acme.org"); d.State != catalog.Asserted {
+		t.Errorf("got %s, want %s", d.State, catalog.Asserted)
+	}
+}
+
 func TestPackagesAreRenamedByID(t *testing.T) {
 	w := newTestCatalog(t)
 	w.apply(`{organizations: [{name: acme}], packages: [{owner: acme, name: a, type: npm, id: p1}]}`)

@@ -74,7 +74,11 @@ func (p *planner) claimed(w *desiredClaim) {
 	desired := catalog.Domain{Name: w.name, Owner: w.owner, State: state}
 	if current != nil {
 		desired = *current
-		if !current.State.Serves() && state != catalog.Pending {
+
+		// A ready domain is served already, so only an explicit state ends its checks. Otherwise, any file of an
+		// operator would have a certificate ordered before the name points here.
+		suffices := current.State.Established() || current.State == catalog.Ready && w.state == ""
+		if !suffices && state != catalog.Pending {
 			desired.State = state
 		}
 	} else {
