@@ -260,6 +260,9 @@ func (op *Op) since() int {
 	if op.Erasure != nil && op.Erasure.LastOwner != "" {
 		return PackageCorrectionsFormat
 	}
+	if op.Domain != nil && op.Domain.State == Ready {
+		return ReadyFormat
+	}
 	deletesCorrection := op.Delete != nil && (op.Delete.Kind == KindExclusion || op.Delete.Kind == KindErasure)
 	if op.Exclusion != nil || op.Erasure != nil || deletesCorrection {
 		return CorrectionsFormat
