@@ -2,6 +2,7 @@ package domains
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"strings"
@@ -23,6 +24,7 @@ type zones struct {
 	mu      sync.Mutex
 	records []dns.RR
 	fail    map[string]int // error code by name; -1: no response
+	queries int
 }
 
 func newZones(t testing.TB, records ...string) *zones {
@@ -67,6 +69,13 @@ func (z *zones) failWith(code int, names ...string) {
 	}
 }
 
+// asked returns the number of queries so far.
+func (z *zones) asked() int {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	return z.queries
+}
+
 // repair ends all failures.
 func (z *zones) repair() {
 	z.mu.Lock()
@@ -95,6 +104,7 @@ func (z *zones) at(name string) (list []dns.RR) {
 func (z *zones) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
+	z.queries++
 	m := new(dns.Msg).SetReply(q)
 	name, qtype := q.Question[0].Name, q.Question[0].Qtype
 	for range 20 {
@@ -180,6 +190,17 @@ func (v *testVerifier) apply(ops ...catalog.Op) {
 	if err != nil || len(result.Errors) > 0 {
 		v.t.Fatal(err, result.Err())
 	}
+}
+
+// lead runs the leader's checks until the test ends.
+func (v *testVerifier) lead() {
+	var leader sync.WaitGroup
+	leader.Go(func() {
+		if err := v.Run(v.t.Context(), 1); !errors.Is(err, context.Canceled) {
+			v.t.Error(err)
+		}
+	})
+	v.t.Cleanup(leader.Wait)
 }
 
 // claim creates a pending claim. Its ID is OWNER/NAME and its code is code-ID.

@@ -20,7 +20,7 @@ type Status struct {
 	Shown string `json:"unicode,omitempty" doc:"Domain name in Unicode, if it differs. Check it for look-alike letters"`
 	Owner string `json:"owner"`
 
-	State  catalog.DomainState `json:"state" enum:"asserted,pending,verified,failing,lost"`
+	State  catalog.DomainState `json:"state" enum:"asserted,pending,ready,verified,failing,lost"`
 	Serves bool                `json:"serves"`
 
 	Summary string `json:"summary" doc:"Status in one sentence"`
@@ -126,6 +126,12 @@ func (v *Verifier) describe(view *catalog.View, d *catalog.Domain, seen *catalog
 			return "The gateway serves this domain, but its DNS records don't lead here: " + problem + ".", fmt.Sprintf("Point %s to %s.", d.Name, v.base())
 		}
 		return "The gateway serves this domain. An operator added it, so it needs no TXT record.", ""
+	case catalog.Ready:
+		todo = fmt.Sprintf("Try it with `curl --resolve`, then point %s to %s. Keep the TXT record.", d.Name, v.base())
+		if problem == "" {
+			return "Served, and ready for the switch.", todo
+		}
+		return "Served, and ready for the switch. At the last check, " + problem + ".", todo
 	case catalog.Verified:
 		if problem != "" {
 			return "Served. But at the last check, " + problem + ".", ""
@@ -143,12 +149,14 @@ func (v *Verifier) describe(view *catalog.View, d *catalog.Domain, seen *catalog
 		begin = "No longer served"
 	}
 	if holder := view.ServingDomain(d.Name); holder != nil && seen.Proof.Outcome == catalog.RecordRight {
-		return begin + ": its records are correct, but another owner is served on this domain.",
+		return begin + ": its TXT record is correct, but another owner is served on this domain.",
 			"Ask the other owner or an operator to remove it there. If the domain has changed hands, remove the other owner's TXT record, and that claim ends automatically."
 	}
 	switch {
 	case seen.At.IsZero():
 		return begin + ": its records haven't been checked.", "Set the records below."
+	case d.State == catalog.Pending && seen.Proof.Outcome == catalog.RecordRight && v.hasOlderNodes():
+		return begin + ": " + problem + ".", "Set the records below, or ask an operator to upgrade all nodes. Then the TXT record is enough to be served."
 	case seen.Proof.Missed() || seen.Target.Missed():
 		return begin + ": " + problem + ".", "Set the records below. DNS caches may take up to an hour to see them."
 	case problem != "":

@@ -6,7 +6,8 @@
 //
 // A claim is proved by a TXT record whose name contains the owner's and whose value is unique
 // to the claim. So a name that still points here because of a forgotten CNAME can't be taken
-// over: only someone who can change its zone can claim it.
+// over: only someone who can change its zone can claim it. The proof alone gets a new claim
+// served, so that a domain in use can move here without a gap. state.go has the rules.
 package domains
 
 import (
@@ -34,6 +35,9 @@ type Options struct {
 	Propose   func(ctx context.Context, cmd *catalog.Command) (catalog.Result, error)
 	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)
 	Shown     func(ctx context.Context, version uint64) error
+
+	// Format returns the newest format of the catalog that all nodes read. If nil, that is [catalog.Format].
+	Format func() int
 
 	Resolver *Resolver
 	Base     string              // the node's base domain, in canonical form; see [catalog.Address.Base]
@@ -65,9 +69,10 @@ const (
 // Verifier checks the DNS records of domains, as a duty of the leader, and provides the results
 // on every node.
 type Verifier struct {
-	opts  Options
-	wake  chan struct{}
-	looks *prometheus.CounterVec
+	opts     Options
+	wake     chan struct{}
+	looks    *prometheus.CounterVec
+	switches switchChecks
 }
 
 // New returns a verifier.
@@ -75,12 +80,15 @@ func New(opts Options) *Verifier {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
+	if opts.Format == nil {
+		opts.Format = func() int { return catalog.Format }
+	}
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
 	set := metric.NewSet("domains")
 	v := &Verifier{
-		opts: opts, wake: make(chan struct{}, 1),
+		opts: opts, wake: make(chan struct{}, 1), switches: newSwitchChecks(),
 		looks: set.CounterVec("checks_total", "DNS checks of domains by this node as the leader, by the resulting state.", "state"),
 	}
 	set.MustRegister(opts.Registerer)
@@ -165,7 +173,7 @@ func (v *Verifier) due(started time.Time) (ids []string, next time.Time) {
 		case d.State == catalog.Asserted && seen != nil && seen.Target.Outcome == catalog.RecordRight: // served without a check
 		case seen == nil && d.State == catalog.Asserted && d.CreatedAt.Before(started) && now.Before(started.Add(firstPause)):
 			next = timex.Earliest(next, started.Add(firstPause))
-		case isDue(seen, now):
+		case isDue(seen, now), v.isUnblocked(view, d):
 			ids = append(ids, d.ID)
 		case seen.Next.Before(next):
 			next = seen.Next
@@ -200,7 +208,7 @@ func (v *Verifier) CheckBase(ctx context.Context, owner string) catalog.DomainFi
 func (v *Verifier) checkClaim(ctx context.Context, term uint64, id string) {
 	view := v.opts.View()
 	d, before := view.Domain(id), view.DomainCheck(id)
-	if d == nil || !isDue(before, v.opts.Now()) {
+	if d == nil || !isDue(before, v.opts.Now()) && !v.isUnblocked(view, d) {
 		return // checked since it was listed
 	}
 	looking, cancel := context.WithTimeout(ctx, lookTime)
@@ -246,43 +254,6 @@ func (v *Verifier) checkClaim(ctx context.Context, term uint64, id string) {
 	}
 }
 
-// write returns the operations that follow from a check, and the new state of the claim.
-func (v *Verifier) write(view *catalog.View, d *catalog.Domain, before *catalog.DomainCheck, proof, target catalog.DomainFinding) (ops []catalog.Op, state catalog.DomainState) {
-	state, seen := nextState(d, before, proof, target, v.opts.Now(), v.opts.Grace)
-	if holder := view.ServingDomain(d.Name); holder != nil && holder.ID != d.ID && state.Serves() {
-		// A claim is only replaced if its owner can no longer prove it and another one can,
-		// because the zone then has a new owner. Records that point elsewhere are not
-		// sufficient.
-		last := view.DomainCheck(holder.ID)
-		if holder.State == catalog.Failing && last != nil && last.Proof.Missed() {
-			ops = append(ops, change(holder, catalog.Lost))
-		} else {
-			state = d.State
-			seen.Next = seen.At.Add(min(firstPause<<min(seen.Misses, 16), longestPause))
-			seen.Misses++
-			if holder.State == catalog.Verified && last != nil && !last.Next.IsZero() && seen.At.Sub(last.At) > firstPause {
-				request := *last
-				request.Next = time.Time{}
-				ops = append(ops, catalog.Op{DomainCheck: &request, IfVersion: &last.Version})
-			}
-		}
-	}
-	if state != d.State {
-		ops = append(ops, change(d, state))
-	}
-	op := catalog.Op{DomainCheck: seen, IfVersion: new(uint64)}
-	if before != nil {
-		op.IfVersion = &before.Version
-	}
-	return append(ops, op), state
-}
-
-func change(d *catalog.Domain, to catalog.DomainState) catalog.Op {
-	changed := *d
-	changed.State = to
-	return catalog.Op{Domain: &changed, IfVersion: &d.Version}
-}
-
 // recentTime is the maximum age of a check that is reused for a new request, so that repeated
 // requests don't cause load on name servers.
 const recentTime = 3 * time.Second
@@ -296,6 +267,11 @@ var ErrUnknown = errors.New("domain not found")
 //
 // Errors: [ErrUnknown], those of proposals, ctx's.
 func (v *Verifier) Check(ctx context.Context, id string) error {
+	return v.request(ctx, id, recentTime)
+}
+
+// request is like [Verifier.Check]. It accepts the last check if that is younger than maxAge.
+func (v *Verifier) request(ctx context.Context, id string, maxAge time.Duration) error {
 	for {
 		view := v.opts.View()
 		last := view.DomainCheck(id)
@@ -304,7 +280,7 @@ func (v *Verifier) Check(ctx context.Context, id string) error {
 			return ErrUnknown
 		case last != nil && last.Next.IsZero():
 			return v.awaitCheck(ctx, id, last.Version)
-		case last != nil && v.opts.Now().Sub(last.At).Abs() < recentTime:
+		case last != nil && v.opts.Now().Sub(last.At).Abs() < maxAge:
 			return nil
 		}
 		request := catalog.DomainCheck{ID: id}
@@ -341,66 +317,4 @@ func (v *Verifier) awaitCheck(ctx context.Context, id string, after uint64) erro
 		}
 	}
 	return context.Cause(ctx)
-}
-
-// Intervals between checks of a domain. They double with every consecutive check that finds a
-// problem.
-const (
-	steadyPause  = 6 * time.Hour    // for verified domains
-	firstPause   = 30 * time.Second // for others, because their owners may be changing records now
-	longestPause = 6 * time.Hour
-	failingPause = time.Hour // at most, while there is traffic, so that a restored record is noticed
-)
-
-// unprovedTime is how long an unverified claim lasts.
-const unprovedTime = 30 * 24 * time.Hour
-
-// expiryOf returns when an unproved claim expires, or the zero time if it doesn't. Claims that
-// packages use don't expire.
-func expiryOf(view *catalog.View, d *catalog.Domain) time.Time {
-	if d.State.Serves() || view.Attachments(d.Owner, d.Name) > 0 {
-		return time.Time{}
-	}
-	if seen := view.DomainCheck(d.ID); seen != nil && seen.Proof.Outcome == catalog.RecordRight {
-		return time.Time{} // it waits for the records that point here, or for the current owner of the name
-	}
-	return d.UpdatedAt.Add(unprovedTime)
-}
-
-// nextState returns the new state of a claim after a check, and the check's result to store. A
-// missing response doesn't change the state, so that a failing name server, ours or theirs,
-// doesn't cost an owner the domain.
-func nextState(d *catalog.Domain, before *catalog.DomainCheck, proof, target catalog.DomainFinding, now time.Time, grace time.Duration) (catalog.DomainState, *catalog.DomainCheck) {
-	seen := &catalog.DomainCheck{ID: d.ID, At: now.UTC(), Proof: proof, Target: target}
-	if before != nil {
-		seen.Misses, seen.FailingSince = before.Misses, before.FailingSince
-	}
-	right := proof.Outcome == catalog.RecordRight && target.Outcome == catalog.RecordRight
-	missed := proof.Missed() || target.Missed()
-	state := d.State
-	switch {
-	case state == catalog.Asserted:
-	case right:
-		state, seen.FailingSince = catalog.Verified, time.Time{}
-	case !missed:
-	case state == catalog.Verified:
-		state, seen.FailingSince, seen.Misses = catalog.Failing, now.UTC(), 0
-	case state == catalog.Failing && now.Sub(seen.FailingSince) >= grace:
-		state = catalog.Lost
-	}
-	if right {
-		seen.Misses = 0
-		seen.Next = seen.At.Add(steadyPause)
-		return state, seen
-	}
-	pause := min(firstPause<<min(seen.Misses, 16), longestPause)
-	seen.Misses++
-	if state == catalog.Failing {
-		pause = min(pause, failingPause)
-		if left := seen.FailingSince.Add(grace).Sub(now); left > 0 {
-			pause = min(pause, left)
-		}
-	}
-	seen.Next = seen.At.Add(pause)
-	return state, seen
 }

@@ -66,15 +66,7 @@ func TestDomainStates(t *testing.T) {
 
 func TestLeaderChecksNewClaimsAndOnRequest(t *testing.T) {
 	v := newTestVerifier(t)
-	ctx, stop := context.WithCancel(t.Context())
-	var leader sync.WaitGroup
-	leader.Go(func() {
-		if err := v.Run(ctx, 1); !errors.Is(err, context.Canceled) {
-			t.Error(err)
-		}
-	})
-	defer leader.Wait()
-	defer stop()
+	v.lead()
 	id := v.claim("acme", "get.acme.org")
 	noError(t, v.awaitCheck(t.Context(), id, 0))
 	if s := v.state(id); s != catalog.Pending {
@@ -103,14 +95,14 @@ func TestLeaderChecksNewClaimsAndOnRequest(t *testing.T) {
 
 func TestPausesBetweenChecks(t *testing.T) {
 	now := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
-	d := &catalog.Domain{ID: "d", State: catalog.Pending}
+	d := &catalog.Domain{ID: "d", State: catalog.Ready}
 	var last *catalog.DomainCheck
 	for _, tt := range []struct {
 		target catalog.DomainOutcome
 		pauses string
 		state  catalog.DomainState // after them
 	}{
-		{catalog.RecordMissing, "30s 1m0s 2m0s 4m0s 8m0s 16m0s 32m0s 1h4m0s 2h8m0s 4h16m0s" + strings.Repeat(" 6h0m0s", 60), catalog.Pending},
+		{catalog.RecordMissing, "30s 1m0s 2m0s 4m0s 8m0s 16m0s 32m0s 1h0m0s" + strings.Repeat(" 1h0m0s", 60), catalog.Ready},
 		{catalog.RecordRight, "6h0m0s 6h0m0s", catalog.Verified},
 		{catalog.RecordUnknown, "30s 1m0s", catalog.Verified},
 		{catalog.RecordWrong, "30s 1m0s 2m0s 4m0s 8m0s 16m0s 32m0s 1h0m0s 56m30s", catalog.Failing}, // three hours in all
