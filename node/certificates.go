@@ -83,6 +83,8 @@ func (n *gatewayLayer) newIssuer() *certificates.Issuer {
 		Hook:      s.DNSHook,
 		Resolvers: n.settings.Domains.Resolvers,
 
+		CheckSwitch: n.domains.CheckSwitch,
+
 		Self:      n.id,
 		Leader:    n.cluster.Leader,
 		ProposeAs: n.cluster.ProposeAs,
@@ -130,6 +132,8 @@ func (n *gatewayLayer) certificateOf(name string) domains.Certificate {
 	switch {
 	case !found && !n.issuer.Issues():
 		c = domains.Certificate{State: "none", Text: "None. This gateway doesn't request certificates; an operator can set one."}
+	case !found && n.hostNames().ReadyDomain(n.cluster.View(), name) != nil:
+		c = domains.Certificate{State: "none", Text: "None yet. It is requested once the name points here. For HTTPS before that, an operator can set your current one."}
 	case !found:
 		c = domains.Certificate{State: "none", Text: "None yet. It is requested once the domain is verified."}
 	case info.Kind == "expired":

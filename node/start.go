@@ -291,8 +291,8 @@ func buildGateway(listeners *listenerLayer) (*gatewayLayer, error) {
 		return nil, err
 	}
 
-	n.issuer = n.newIssuer()
 	n.domains = n.newDomains()
+	n.issuer = n.newIssuer()
 	n.address = n.newAddress(n.issuer, n.domains)
 
 	n.handleCertificateCalls()

@@ -138,6 +138,46 @@ func TestDutiesRunByThemselves(t *testing.T) {
 	})
 }
 
+func TestNoCertificateIsOrderedBeforeTheSwitch(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, tc *testCluster, f *fakeACME) {
+		const name = "get.acme.org"
+		tc.domain(t, "acme", name, catalog.Ready)
+		leader := tc.issuer(&leadership{term: 1}, "a", f)
+		run(t, leader)
+
+		other, checked, checks := tc.follower(leader, f), make(chan struct{}), 0
+		other.opts.CheckSwitch = func(*catalog.Domain) <-chan struct{} { checks++; return checked }
+		start := time.Now()
+		expectAlert(t, other.store, name)
+		if waited := time.Since(start); waited != patience {
+			t.Errorf("a handshake waited %s for a check that doesn't end, want %s", waited, patience)
+		}
+
+		close(checked)
+		expectAlert(t, other.store, name)
+		if _, err := other.store.Renew(t.Context(), name, false); err == nil || !strings.Contains(err.Error(), "doesn't point to this gateway yet") {
+			t.Errorf("renew: got %v", err)
+		}
+		pass(time.Hour)
+		expectOrders(t, f, "before the switch")
+
+		other.opts.CheckSwitch = func(*catalog.Domain) <-chan struct{} {
+			checks++
+			tc.domain(t, "acme", name, catalog.Verified)
+			return checked
+		}
+		for range 2 {
+			if _, err := handshake(t, other.store, name); err != nil {
+				t.Errorf("after the switch: %v", err)
+			}
+		}
+		expectOrders(t, f, "after the switch", name)
+		if checks != 3 {
+			t.Errorf("got %d checks, want one for each of the 3 handshakes of the ready domain", checks)
+		}
+	})
+}
+
 func TestFailingTasksAreRepeatedLessOften(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, tc *testCluster, issuer *fakeACME) {
 		ctx, cancel := context.WithCancel(t.Context())

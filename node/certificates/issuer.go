@@ -48,6 +48,10 @@ type IssuerOptions struct {
 	Hook      string   // program that sets DNS records at another provider instead; see [hook]
 	Resolvers []string // HOST:PORT, to check the records; default: the system's
 
+	// CheckSwitch starts a check whether the name of a ready domain points here, and returns a channel that
+	// is closed at its end. It limits its own rate. It may be nil.
+	CheckSwitch func(*catalog.Domain) <-chan struct{}
+
 	Client  *http.Client  // for requests to the issuers; default: a new one
 	Orders  rate.Limit    // maximum rate of orders per second; 0: 1
 	Burst   int           // orders at once; 0: 10
@@ -182,7 +186,7 @@ func Certifiable(name string) bool {
 }
 
 // need returns when to order a certificate for a name; the zero time means now. needed is false if the
-// name isn't served or has another certificate.
+// name isn't served, doesn't point here yet, or has another certificate.
 func (i *Issuer) need(view *catalog.View, name string) (at time.Time, needed bool) {
 	now := i.opts.now()
 	if rest, wild := strings.CutPrefix(name, "*."); wild {
@@ -191,6 +195,9 @@ func (i *Issuer) need(view *catalog.View, name string) (at time.Time, needed boo
 		}
 	} else {
 		if _, _, serves := i.store.opts.Names.Owner(view, name); !serves || !Certifiable(name) {
+			return time.Time{}, false
+		}
+		if i.store.opts.Names.ReadyDomain(view, name) != nil {
 			return time.Time{}, false
 		}
 		if w := wildcard(name); now.Before(i.coveredUntil(view, w)) {
@@ -256,6 +263,32 @@ func (f facts) earliest(due time.Time) time.Time {
 type wait struct {
 	done chan struct{}
 	err  error
+}
+
+// checkSwitch starts a check of a ready domain, because a handshake may be the first after its switch. It
+// returns a channel that is closed at the end of the check, or nil for other names.
+func (i *Issuer) checkSwitch(name string) <-chan struct{} {
+	d := i.store.opts.Names.ReadyDomain(i.store.opts.View(), name)
+	if d == nil || i.opts.CheckSwitch == nil {
+		return nil
+	}
+	return i.opts.CheckSwitch(d)
+}
+
+// obtainAfter is like obtain, but first waits for a check of the domain, which may be nil.
+func (i *Issuer) obtainAfter(ctx context.Context, checked <-chan struct{}, name string) error {
+	if checked == nil || !i.Issues() {
+		return i.obtain(ctx, name)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, patience) // for both steps
+	defer cancel()
+	select {
+	case <-checked:
+		return i.obtain(ctx, name)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // obtain asks the leader to order a certificate for a served name, and returns once this node has it.

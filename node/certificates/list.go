@@ -340,7 +340,7 @@ func (s *Store) holder(view *catalog.View, name string) (owner, claim string, er
 	case 1:
 		return owners[0], claim, nil
 	}
-	return "", "", &Mistake{Field: "domain", Message: fmt.Sprintf("%s is claimed by %s but not verified yet; upload the certificate after one of them has verified the domain", name, strings.Join(owners, ", "))}
+	return "", "", &Mistake{Field: "domain", Message: fmt.Sprintf("%s is claimed by %s but not verified yet; upload the certificate after one of them has set its TXT record", name, strings.Join(owners, ", "))}
 }
 
 // Delete returns the operation that deletes an uploaded certificate, or false if none exists.

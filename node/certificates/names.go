@@ -22,7 +22,7 @@ const (
 
 // Owner returns the owner that is currently served at a host name. ours is true if it belongs
 // to the gateway itself. serves is true if the name is served, so that a certificate may be
-// ordered.
+// used.
 func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serves bool) {
 	if n.isAdmin(view, host) {
 		return "", true, true
@@ -44,6 +44,16 @@ func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serve
 		return d.Owner, false, true
 	}
 	return "", false, false
+}
+
+// ReadyDomain returns the claim that is served at a host although the name doesn't point here yet, or nil.
+// No certificate is ordered for it: the validations would fail, and delay the order after the switch.
+func (n Names) ReadyDomain(view *catalog.View, host string) *catalog.Domain {
+	d := view.ServingDomain(host)
+	if d == nil || d.State != catalog.Ready || n.isAdmin(view, host) {
+		return nil
+	}
+	return d
 }
 
 // isAdmin reports whether the admin pages are served at a host.

@@ -95,6 +95,9 @@ func (s *Store) Renew(ctx context.Context, domain string, leaked bool) (Info, er
 	if old, ok := s.open(view, acmePrefix+name); ok && leaked {
 		in.Revoke = old.pair.Leaf.Raw
 	}
+	if s.opts.Names.ReadyDomain(view, name) != nil && in.Revoke == nil {
+		return Info{}, &Mistake{Field: "domain", Message: name + " doesn't point to this gateway yet, so an issuer can't validate it; switch its DNS record, or upload its current certificate with `tallygate certificate set`"}
+	}
 	if _, needed := i.need(view, name); !needed && in.Revoke == nil {
 		return Info{}, &Mistake{Field: "domain", Message: name + " needs no certificate from an issuer: it is not served, has an uploaded certificate, or is covered by a wildcard; run `tallygate certificate list`"}
 	}

@@ -200,7 +200,12 @@ func (o only) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, erro
 // choose returns the certificate for a handshake. The issuer is asked if none exists.
 func (s *Store) choose(ctx context.Context, name string) found {
 	f := s.current(name)
-	if !f.valid() && s.issuer != nil && s.issuer.obtain(ctx, name) == nil {
+	if s.issuer == nil {
+		return s.orFile(f, name)
+	}
+
+	checked := s.issuer.checkSwitch(name)
+	if !f.valid() && s.issuer.obtainAfter(ctx, checked, name) == nil {
 		f = s.current(name)
 	}
 	return s.orFile(f, name)

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -63,6 +64,13 @@ func (n *dnsServer) addRecord(t *testing.T, kind, name, value string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.records = append(n.records, rr)
+}
+
+// removeRecords removes the records of a name.
+func (n *dnsServer) removeRecords(name string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.records = slices.DeleteFunc(n.records, func(rr dns.RR) bool { return rr.Header().Name == name+"." })
 }
 
 // pointTo sets the address in all A records.
