@@ -70,7 +70,7 @@ func (a *API) domains() {
 	})
 	create(a, claims, operation{
 		subject: nobody, path: path, id: "createDomain", tag: tag, ours: true, statuses: []int{http.StatusNotFound},
-		summary: "Add a domain. It is served after its DNS records are verified, or immediately if an operator adds it",
+		summary: "Add a domain. It is served once its TXT record is found, or immediately if an operator adds it",
 		codes:   append(slices.Clone(domainCodes), "too-many-items"),
 	}, addDomain)
 	get(a, claims, operation{subject: nobody, path: path + "/{domain_id}", id: "getDomain", summary: "Get the status of a domain and the next steps", tag: tag, ours: true, check: by(catalog.RoleMember)})

@@ -144,14 +144,14 @@ func (p *packagePage) Tries() bool {
 	return len(p.Commands) > 0 && p.Package.Type != catalog.NPM && !p.waits()
 }
 
-// waits reports whether none of the package's domains is verified yet.
+// waits reports whether none of the package's domains is served yet.
 func (p *packagePage) waits() bool {
 	return len(p.Domains) > 0 && !slices.ContainsFunc(p.Domains, func(d domainRow) bool { return d.State != "" })
 }
 
 type domainRow struct {
 	Name  string
-	State catalog.DomainState // empty: not verified
+	State catalog.DomainState // empty: not served
 }
 
 func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
@@ -190,7 +190,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 		data.OwnHost = s.Gateway.Host(p)
 	}
 	if data.Saved != "" && data.waits() && len(data.Commands) > 0 && p.Type != catalog.NPM {
-		data.Saved, data.Hidden = "The package is saved. It is served once its domain is verified: the DNS records to set are under Domains.", true
+		data.Saved, data.Hidden = "The package is saved. It is served once its domain has its TXT record: the DNS records to set are under Domains.", true
 	}
 	return s.Render(w, r, http.StatusOK, "package.gohtml", data)
 }

@@ -74,7 +74,7 @@ var domainDone = map[string]string{
 	"served":   "The domain is added and served.",
 	"checked":  "The DNS records have just been checked.",
 	"waiting":  "The domain’s name servers are slow to answer. The check is still running: reload in a moment.",
-	"attached": "The package will be served on this domain once it is verified.",
+	"attached": "The package is added to this domain.",
 	"deleted":  "The domain is removed and no longer served.",
 }
 

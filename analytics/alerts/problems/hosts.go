@@ -91,6 +91,8 @@ func (v viewer) domainProblem(d *catalog.Domain, s domains.Status) Problem {
 	switch {
 	case s.State == catalog.Pending:
 		p.Kind, p.Title, p.Effect = "domain-pending", d.Name+" isn’t verified yet", "Downloads from it don’t work yet."
+	case s.State == catalog.Ready && s.Serves:
+		p.Kind, p.Title, p.Effect = "domain-pending", d.Name+" doesn’t point to this gateway yet", "Its downloads arrive here after you switch its DNS record."
 	case !s.Serves:
 		p.Kind, p.Title, p.Effect = "domain-not-served", d.Name+" isn’t served", "No package uses it."
 		if v.view.Attachments(d.Owner, d.Name) > 0 {

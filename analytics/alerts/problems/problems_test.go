@@ -232,6 +232,10 @@ func TestProblems(t *testing.T) {
 			func(w *world) { w.claim(catalog.Pending, false, 0) },
 			"warning domain-pending: get.acme.test isn’t verified yet | Downloads from it don’t work yet. | Show right record",
 		},
+		"a domain is ready": {
+			func(w *world) { w.claim(catalog.Ready, true, 0) },
+			"warning domain-pending: get.acme.test doesn’t point to this gateway yet | Its downloads arrive here after you switch its DNS record. | Show right record",
+		},
 		"a domain is lost": {
 			func(w *world) { w.claim(catalog.Lost, false, 0) },
 			"critical domain-not-served: get.acme.test isn’t served | Downloads from it fail. | Show right record",

@@ -44,7 +44,7 @@ var vocabulary = map[string]map[string]string{
 	"counted": YesOrNo,
 
 	"domain_state": {
-		string(catalog.Asserted): "Added by operator", string(catalog.Pending): "Waiting for DNS records",
+		string(catalog.Asserted): "Added by operator", string(catalog.Pending): "Waiting for DNS records", string(catalog.Ready): "Ready to switch",
 		string(catalog.Verified): "Verified", string(catalog.Failing): "DNS check failing", string(catalog.Lost): "No longer verified",
 	},
 	"dns_record": {
