@@ -43,13 +43,24 @@ func (builds Builds) complete(project string, files []string) {
 	zipIsWindows := namesLinux && namesMac && !namesWindows && !hasSource && !linuxHasZip
 	isMacApp := slices.ContainsFunc(files, func(file string) bool { return strings.HasSuffix(file, ".dmg") })
 
+	// Projects that began with Linux on amd64 keep that file's name when they add other systems.
+	isLinuxAmd64 := func(b build) bool {
+		return b.OS == "linux" && b.product == project && (b.Arch == "amd64" || b.Arch == "")
+	}
+	lacksLinuxAmd64 := !has(isLinuxAmd64)
+	hasUsualLinux := has(func(b build) bool { return isLinuxAmd64(b) && b.Libc == "" && b.extras == 0 })
+
 	for i := range builds {
 		b := &builds[i]
-		isPlainProgram := b.format == "" && b.product == project
+		isPlainProgram := b.format == "" && b.product == project && !hasUsualLinux
+		isForNoOther := namesMac && (namesWindows || b.format != ".zip")
+		fillsGap := b.Arch == "" && isPlainProgram || b.Arch == "amd64" && b.product == project && isForNoOther
 		switch {
 		case b.OS != "", b.format == ".bin": // rocket-arm.bin may be firmware
 		case isMacApp && !namesLinux && b.format == ".zip": // the app's folder
 		case !namesLinux && (b.Arch != "" || b.Libc != "" || isPlainProgram): // some projects take Linux for granted
+			b.OS = "linux"
+		case lacksLinuxAmd64 && fillsGap:
 			b.OS = "linux"
 		case zipIsWindows && b.format == ".zip" && b.extras == 0:
 			b.OS = "windows"

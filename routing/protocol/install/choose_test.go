@@ -145,6 +145,13 @@ func TestChoose(t *testing.T) {
 		{"unless it is the source code", "r", "windows/amd64", "r.linux.x86_64.txz r.darwin.x86_64.txz r-1.2.zip r-1.2.tar.gz", ""},
 		{"a bottle is for Homebrew", "r", "linux/arm64", "r-1.0.arm64_mojave.bottle.tar.gz", ""},
 		{"a Mac app is not for Linux", "r", "linux/amd64", "r-x64.zip r-x64.dmg", ""},
+		{"a plain name is the Linux that others leave out", "r", "linux/amd64", "r r-linux-arm64 r-darwin r.exe", "r"},
+		{"also without a file for Macs", "r", "linux/amd64", "r r-linux-arm64 r-server-linux-amd64", "r"},
+		{"but not another processor's", "r", "linux/armv7", "r r-linux-arm64 r-darwin", ""},
+		{"nor if Linux has its file", "r", "linux/amd64", "r r-linux r.exe", "r-linux"},
+		{"the same with only a processor", "r", "linux/amd64", "r-x86_64.tgz r-linux-arm64.tgz r-mac.tgz", "r-x86_64.tgz"},
+		{"which may be for Windows", "r", "linux/amd64", "r-x64.zip r-linux-arm64.tgz r-mac.tgz", ""},
+		{"source code fills no gap", "r", "linux/amd64", "r.tar.gz r-linux-arm64 r-darwin", ""},
 		{"no files", "", "linux/amd64", "", ""},
 	} {
 		if got, ok := ReadNames(c.project, strings.Fields(c.files)).Choose(mustParse(t, c.system)); got != c.want || ok != (c.want != "") {
