@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-// FormulaInstall is the body of the method "install" of a Homebrew formula. It picks the file of a download by the same
-// rules as install.sh, and needs the program's name in the variable "program".
-//
 //go:embed formula.rb
-var FormulaInstall string
+var formulaScript string
+
+// FormulaInstall is the body of the method "install" of a Homebrew formula. It picks the files of a download by the same
+// rules as install.sh, and needs the program's name in the variable "program".
+var FormulaInstall = strings.Replace(formulaScript, "@UNNEEDED@", strings.Join(unneededPatterns, " |\n  "), 1)
 
 // formulaWord matches a word in the name of a formula.
 var formulaWord = regexp.MustCompile(`[a-z0-9]+`)

@@ -1,6 +1,8 @@
 package install
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -8,20 +10,48 @@ import (
 	"testing"
 )
 
-// homebrew is the part of Homebrew that FormulaInstall uses. It prints the file that would be installed.
-const homebrew = `require "pathname"
+// homebrew is the part of Homebrew that FormulaInstall uses. Its argument is the folder to install to.
+const homebrew = `require "fileutils"; require "pathname"
+class Pathname
+  def install(files)
+    mkpath
+    files = files.to_h { |f| [f, f.basename] } unless files.is_a?(Hash)
+    files.each { |from, to| FileUtils.mv(from, self/to) }
+  end
+  def write_env_script(target, _env)
+    dirname.mkpath
+    write("#!/bin/sh\nexec \"#{target}\" \"$@\"\n", perm: 0755)
+  end
+end
 def buildpath = Pathname.pwd
+def bin = Pathname.new(ARGV[0])/"bin"
+def libexec = Pathname.new(ARGV[0])/"libexec"
 def odie(message) = abort(message)
-def bin = Class.new { def install(files) = print(files.keys.first) }.new
+FileUtils.mkdir(".brew_home")
+File.write(".brew_home/.bazelrc", "")
 program = "rocket"
 `
 
+// brew runs the formula on a tar archive, and returns the folder that it has installed to.
+func (f *fixture) brew(archive []byte) (keg string, err error) {
+	stage, keg := f.TempDir(), f.TempDir()
+	unpack := exec.CommandContext(f.Context(), "tar", "-xf", "-", "-C", stage)
+	unpack.Stdin = bytes.NewReader(archive)
+	must(f.T, unpack.Run())
+
+	brew := exec.CommandContext(f.Context(), need(f.T, "ruby"), "--disable-gems", "-e", homebrew+FormulaInstall, keg)
+	brew.Dir = stage
+	if out, err := brew.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%w: %s", err, out)
+	}
+	return keg, nil
+}
+
 func TestFormulaInstallsTheSameFileAsTheScript(t *testing.T) {
-	ruby := need(t, "ruby")
 	inShells(t, []string{"dash"}, func(f *fixture) {
 		for _, entries := range []string{
 			"rocket* etc/firewall/rocket",
-			"bin/rocket* bin/rocketd* completions/rocket",
+			"bin/rocket* completions/rocket SECURITY.md",
 			"rkt-1.2.3* LICENSE",
 			"rocket_linux_amd64* install-man-page.sh* rocket.1",
 			"rocket setup.sh* complete/rocket docs/rocket",
@@ -29,28 +59,35 @@ func TestFormulaInstallsTheSameFileAsTheScript(t *testing.T) {
 			"rocket-linux rocket.1 rocket.md",
 			"one* two*",
 			"rocket-linux-amd64 install.sh*",
-			"bin/rocket* lib/engine",
-			"rocket* libengine.so.1",
+			"rocket.jar jre/bin/java*",
+			"rocket.jar",
 		} {
 			archive := f.pack("r.tar", strings.Fields(entries)...)
 			f.offer("r.tar", archive)
 			_, status := f.run(f.script())
 
-			stage := f.TempDir()
-			unpack := exec.CommandContext(f.Context(), "tar", "-xf", "-", "-C", stage)
-			unpack.Stdin = strings.NewReader(string(archive))
-			must(f.T, unpack.Run())
-
-			brew := exec.CommandContext(f.Context(), ruby, "--disable-gems", "-e", homebrew+FormulaInstall)
-			brew.Dir = stage
-			out, err := brew.CombinedOutput()
+			keg, err := f.brew(archive)
 			if (err == nil) != (status == 0) {
-				f.Errorf("%s: the script has the status %d, and the formula says %q (%v)", entries, status, out, err)
+				f.Errorf("%s: the script has the status %d, and the formula says %v", entries, status, err)
 			}
 			if err == nil {
-				content, err := os.ReadFile(filepath.Join(stage, string(out)))
+				content, err := os.ReadFile(filepath.Join(keg, "bin/rocket"))
 				must(f.T, err)
 				f.holds(string(content))
+			}
+		}
+	})
+}
+
+func TestFormulaInstallsProgramsWithFiles(t *testing.T) {
+	inShells(t, []string{"dash"}, func(f *fixture) {
+		for name, b := range bundles {
+			keg, err := f.brew(b.tar(f.T, "1"))
+			if err != nil {
+				f.Fatalf("%s: %v", name, err)
+			}
+			if got := f.start(filepath.Join(keg, "bin/rocket")); got != "1 a b" {
+				f.Errorf("%s: the program says %q", name, got)
 			}
 		}
 	})

@@ -1,4 +1,5 @@
-# Downloads one program for Windows, checks its SHA-256 and installs it. Changes no other file.
+# Downloads one program for Windows, checks its SHA-256 and installs it. If it comes with files, they go into a folder
+# of its own in the same directory. Changes no other file.
 #
 #   $env:VERSION = '1.2.3'       another version than the latest
 #   $env:BIN_DIR = 'C:\Tools'    another directory than ~\.local\bin
@@ -9,6 +10,7 @@
 $name = '@NAME@'
 $program = '@PROGRAM@'
 $script = '@URL@'
+$unneeded = '@UNNEEDED@'
 
 $ErrorActionPreference = 'Stop'
 $ProgressPreference = 'SilentlyContinue' # the progress bar slows downloads
@@ -22,7 +24,8 @@ if (-not $dir) {
 	$dir = [IO.Path]::Combine($env:USERPROFILE, '.local', 'bin')
 }
 $dir = $ExecutionContext.SessionState.Path.GetUnresolvedProviderPathFromPSPath($dir)
-$target = Join-Path $dir "$program.exe"
+$exe, $starter, $folder = (Join-Path $dir "$program.exe"), (Join-Path $dir "$program.cmd"), (Join-Path $dir ".$program.files")
+$target, $fresh = $exe, $null
 if (Test-Path -LiteralPath $target -PathType Container) { Fail "$target is a directory." }
 
 # An emulated or 32-bit PowerShell has its own processor in its environment.
@@ -72,36 +75,69 @@ try {
 		[IO.File]::Move($download, (Join-Path $files "$program.exe"))
 	}
 
-	$all = @(Get-ChildItem -LiteralPath $files -Recurse -File)
-	$programs = @($all | Where-Object Extension -eq '.exe')
-	$found = @($programs | Where-Object BaseName -eq $program)
-	if ($found.Count -ne 1) { $found = $programs }
-	if ($found.Count -ne 1) { $found = @($programs | Where-Object BaseName -like "$program*") }
-	if ($found.Count -ne 1) { Fail "cannot tell which file in $file is $program." }
-	if ($all | Where-Object { $_.FullName.Substring($files.Length) -match '\.dll$|[\\/](lib|libexec|runtime)[\\/]' }) {
-		Fail "$file contains libraries, and this script installs only one file. Unpack it yourself: $url"
+	# The program is found by the first rule that exactly one file passes. Those of a bundled runtime don't count.
+	$all = @(Get-ChildItem -LiteralPath $files -Recurse -File -Force | ForEach-Object { $_.FullName.Substring($files.Length).Replace('\', '/') })
+	$named = [regex]::Escape($program)
+	$programs = @($all -match '\.(exe|cmd|bat)$' -notmatch "/(?!$named/)(lib|libexec|runtime|jre|node_modules)/")
+	$rules = "/$named\.exe$", "/bin/$named\.(exe|cmd|bat)$", "/$named\.(cmd|bat)$", '\.exe$', "/$named[^/]*\.exe$", "/$named[^/]*$"
+	$rule = $rules | Where-Object { @($programs -match $_).Count -eq 1 } | Select-Object -First 1
+	if (-not $rule) { Fail "cannot tell which file in $file is $program. Unpack it yourself: $url" }
+	$found = @($programs -match $rule)[0]
+
+	# Other programs alone are no reason for a folder, because not every caller of an .exe can start a .cmd.
+	$top = '^' + [regex]::Escape(($found -replace '(/bin)?/[^/]*$')) + '/'
+	$others = @($programs -ne $found -match '\.exe$')
+	$companions = @($all -ne $found | Where-Object { $_ -notin $others -and ($_ -replace $top) -notmatch $unneeded })
+	$new = $files + $found
+
+	# The files go beside those of the installed version. Symbolic links need privileges, and hide a program's DLLs from it.
+	if ($companions -or $found -notmatch '\.exe$') {
+		$id = [Guid]::NewGuid().ToString('N').Substring(0, 8)
+		$target, $fresh, $new = $starter, (Join-Path $folder $id), (Join-Path $tmp 'starter')
+		$relative = ".$program.files/$id$found".Replace('/', '\').Replace('%', '%%')
+		[IO.File]::WriteAllBytes($new, [Console]::OutputEncoding.GetBytes("@`"%~dp0$relative`" %*`r`n"))
+		try {
+			$null = [IO.Directory]::CreateDirectory($folder)
+			[IO.Directory]::Move($files, $fresh)
+		} catch { Fail "cannot write to $folder. Nothing was installed. $_" }
 	}
 
 	# Windows can rename a running program, but neither replace nor delete it. A later run deletes what is left.
-	$old = "$target.$([Guid]::NewGuid()).old"
-	if (Test-Path -LiteralPath $target) { [IO.File]::Move($target, $old) }
-	try { [IO.File]::Move($found[0].FullName, $target) } catch {
-		if (Test-Path -LiteralPath $old) { [IO.File]::Move($old, $target) }
-		throw
+	$earlier = @($exe)
+	if (Test-Path -LiteralPath $folder) { $earlier += $starter }
+	$earlier = @($earlier | Where-Object { [IO.File]::Exists($_) })
+	$old = ".$([Guid]::NewGuid()).old"
+	try {
+		$earlier | ForEach-Object { [IO.File]::Move($_, $_ + $old) }
+		[IO.File]::Move($new, $target)
+	} catch {
+		$earlier | Where-Object { [IO.File]::Exists($_ + $old) } | ForEach-Object { [IO.File]::Move($_ + $old, $_) }
+		if ($fresh) { [IO.Directory]::Move($fresh, $files) }
+		Fail "cannot replace $target. Nothing was installed. $_"
 	}
-	Get-ChildItem -LiteralPath $dir | Where-Object Name -like "$program.exe.*-*-*-*-*.old" | ForEach-Object { try { $_.Delete() } catch {} }
+	Get-ChildItem -LiteralPath $dir | Where-Object Name -match "^$named\.(exe|cmd)\.[0-9a-f-]{36}\.old$" | ForEach-Object { try { $_.Delete() } catch {} }
+
+	# A folder with open files can't be moved, so a running version keeps them until a later run.
+	if (Test-Path -LiteralPath $folder) {
+		foreach ($version in Get-ChildItem -LiteralPath $folder -Directory | Where-Object { -not $fresh -or $_.Name -ne $id }) {
+			try { $version.MoveTo((Join-Path $tmp $version.Name)) } catch {}
+		}
+	}
 } finally {
 	Remove-Item -LiteralPath $tmp -Recurse -Force -ErrorAction Ignore
+	try { [IO.Directory]::Delete($folder) } catch {} # only if it is empty
 }
 
 Write-Host "Installed $name $($answer.version) as $target"
+if ($fresh) { Write-Host "Its files are in $fresh" }
 if ($answer.note) { Write-Host "Warning: $($answer.note)" }
-$others = @($programs | Where-Object FullName -ne $found[0].FullName | ForEach-Object Name)
-if ($others) { Write-Host "Also in $file, but not installed: $others" }
+if ($others -and -not $fresh) { Write-Host "Also in $file, but not installed: $($others -replace '.*/')" }
 if ($dir -notin $env:PATH.Split([IO.Path]::PathSeparator)) {
 	Write-Host 'To add it to your PATH, run this and open a new terminal:'
 	Write-Host "  [Environment]::SetEnvironmentVariable('Path', $(Quote "$dir;") + [Environment]::GetEnvironmentVariable('Path', 'User'), 'User')"
 }
 Write-Host 'To upgrade, run the same command again.'
-Write-Host "To remove it: Remove-Item -LiteralPath $(Quote $target)"
+$removed = Quote $target
+if ($fresh) { $removed += ", $(Quote $folder) -Recurse -Force" }
+Write-Host "To remove it: Remove-Item -LiteralPath $removed"
 }

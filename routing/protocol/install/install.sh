@@ -1,5 +1,6 @@
 #!/bin/sh
-# Downloads one program, checks its SHA-256 and installs it. Changes no other file.
+# Downloads one program, checks its SHA-256 and installs it. If it comes with files, they go into a folder of its own
+# in the same directory. Changes no other file.
 #
 #   curl ... | VERSION=1.2.3 sh       another version than the latest (or: sh -s -- --version 1.2.3)
 #   curl ... | BIN_DIR=/opt/bin sh    another directory than ~/.local/bin
@@ -11,6 +12,7 @@ set -eu
 name='@NAME@'
 program='@PROGRAM@'
 script='@URL@'
+unneeded='@UNNEEDED@'
 
 say() { printf '%s\n' "$@"; }
 fail() { say "Cannot install $name: $1" >&2; exit 1; }
@@ -83,19 +85,62 @@ unpack() {
 	esac
 }
 
-# search TEST... lists the unpacked files that pass find's tests, without documentation and completions.
+# search TEST... lists the unpacked files that pass find's tests and may be the program: no documentation, completions,
+# libraries, or parts of a bundled runtime.
 search() (
 	cd "$tmp/files"
-	find . -type d \( -name '*complet*' -o -name doc -o -name docs -o -name man \) ! -name "$program*" -prune -o \
-		-type f ! -name '._*' ! -name "$program.[1-8]" ! -name '*.md' ! -name '*.txt' ! -name 'LICENSE*' \
-		! -name '*install.sh' ! -name setup.sh "$@" -print
+	find . -type d \( -name '*complet*' -o -name doc -o -name docs -o -name man -o -name lib -o -name libexec \
+		-o -name runtime -o -name jre -o -name node_modules \) ! -name "$program*" -prune -o \
+		! -name '._*' ! -name "$program.[1-8]" ! -name '*.md' ! -name '*.txt' ! -name 'LICENSE*' ! -name '*install.sh' ! -name setup.sh \
+		! -name '*.jar' ! -name '*.so' ! -name '*.so.*' ! -name '*.dylib' ! -name '*.dll' ! -name '*.bat' ! -name '*.cmd' "$@" -print
 )
 
 # only TEST... sets $found, and succeeds if exactly one file passes.
 only() { found=$(search "$@") && [ -f "$tmp/files/$found" ]; }
 
-# linked sets $found, and succeeds if exactly one link has the program's name.
-linked() { found=$(cd "$tmp/files" && find . -type l -name "$program") && [ -f "$tmp/files/$found" ]; }
+# find_program sets $found by the first rule that exactly one file passes.
+find_program() {
+	only -type f -name "$program" -perm -100 || only -type f -name "$program" || only -type l -name "$program" ||
+		only -path "*/bin/$program" || only -type f -perm -100 || only -type f -name "$program.sh" ||
+		only -type f -name "$program*" -perm -100 || only -type f -name "$program*"
+}
+
+# companions lists the other unpacked files that the program may need.
+companions() (
+	cd "$tmp/files"
+	export LC_ALL=C
+	top=${found%/*}
+	find . -type f | while IFS= read -r other; do
+		[ "$other" -ef "$found" ] || say "${other#"${top%/bin}"/}"
+	done | tr '[:upper:]' '[:lower:]' | sed -E "\\#$unneeded#d"
+)
+
+# prepare_folder moves all files to $fresh, beside those of the installed version, and makes $tmp/program start the
+# program there. Through a symbolic link, many launchers would look for their files in $dir.
+prepare_folder() {
+	fresh=$folder/${tmp##*.}
+	chmod -R go+rX,go-w,ug-s "$tmp/files" && chmod 755 "$tmp/files/$found" &&
+		say '#!/bin/sh' "exec $(quote "$fresh/${found#./}") \"\$@\"" >"$tmp/program" &&
+		mkdir -p "$folder" && chmod go+rx "$folder" && mv "$tmp/files" "$fresh"
+}
+
+# clean_up removes what is temporary, and the new files unless the installed program uses them.
+clean_up() {
+	if [ -n "$fresh" ] && [ -e "$tmp/program" ]; then
+		rm -rf "$fresh"
+		rmdir "$folder" 2>/dev/null || :
+	fi
+	rm -rf "$tmp"
+}
+
+# remove_earlier removes the files of earlier installations, but not those of one that runs at the same time.
+remove_earlier() {
+	[ -n "$fresh" ] || { rm -rf "$folder"; return; }
+	for earlier in "$folder"/*; do
+		[ ! -d "$dir/.install.${earlier##*/}" ] || continue
+		case $(cat "$target") in *".files/${earlier##*/}/"*) ;; *) rm -rf "$earlier" || return ;; esac
+	done
+}
 
 main() {
 	wanted=${VERSION:-}
@@ -121,6 +166,7 @@ main() {
 	has curl || has wget || fail 'downloading needs curl or wget.'
 	sha256 </dev/null >/dev/null
 	scheme=${script%%:*}
+	starter=$dir/$program folder=$dir/.$program.files fresh=
 	detect_system
 	answer=$(fetch "$script?system=$system${wanted:+&version=$(say "$wanted" | sed 's/+/%2B/g')}" 0) || fail "no answer from $script."
 	[ -z "$(field error)" ] || fail "$(field error)$chosen"
@@ -132,7 +178,7 @@ main() {
 	target=$dir/$program
 	[ ! -d "$target" ] || fail "$target is a directory."
 	mkdir -p "$dir" && tmp=$(mktemp -d "$dir/.install.XXXXXX") || fail "cannot write to $dir. Choose another directory with BIN_DIR."
-	trap 'rm -rf "$tmp"' EXIT
+	trap clean_up EXIT
 	trap 'exit 1' HUP INT TERM
 	mkdir "$tmp/files"
 
@@ -145,25 +191,35 @@ main() {
 
 	unpack || fail "cannot unpack $file."
 	chmod -R u+rwX "$tmp/files" # read-only directories couldn't be removed
-	only -name "$program" -perm -100 || only -name "$program" || linked || only -perm -100 ||
-		only -name "$program*" -perm -100 || only -name "$program*" || fail "cannot tell which file in $file is $program."
-	[ -z "$(search \( -name '*.so' -o -name '*.so.*' -o -name '*.dylib' -o -name '*.dll' -o -path '*/lib/*' -o -path '*/libexec/*' -o -path '*/runtime/*' \))" ] ||
-		fail "$file contains libraries, and this script installs only one file. Unpack it yourself: $url"
-	# The copy belongs to this user, whoever owns the file in the archive.
-	cp "$tmp/files/$found" "$tmp/program"
+	find_program || fail "cannot tell which file in $file is $program. Unpack it yourself: $url"
+	if [ -z "$(companions)" ]; then
+		# The copy belongs to this user, whoever owns the file in the archive.
+		cp "$tmp/files/$found" "$tmp/program" || fail "cannot write to $dir. Nothing was installed."
+	else
+		prepare_folder || fail "cannot write to $folder. Nothing was installed."
+	fi
 	chmod 755 "$tmp/program"
-	mv -f "$tmp/program" "$target"
-	rm -f "$tmp/files/$found"
+
+	# On Windows, a script can't be named .exe, and the earlier installation may have the other name.
+	if [ "$os" = windows ] && [ -n "$fresh" ]; then
+		rm -f "$target"
+		target=$starter program=${program%.exe}
+	elif [ "$os" = windows ] && [ -d "$folder" ]; then
+		rm -f "$starter"
+	fi
+	mv -f "$tmp/program" "$target" || fail "cannot replace $target. Nothing was installed."
+	remove_earlier || say "Warning: cannot remove the earlier version from $folder." >&2
 
 	say "Installed $name $version as $target"
+	[ -z "$fresh" ] || say "Its files are in $fresh"
 	[ -z "$(field note)" ] || say "Warning: $(field note)" >&2
-	others=$(search -perm -100 | sed 's|.*/||' | tr '\n' ' ')
-	[ -z "$others" ] || say "Also in $file, but not installed: ${others% }"
 	case :$PATH: in
 	*:"$dir":*) [ "$(command -v "$program")" = "$target" ] || say "Another $program comes first in your PATH: $(command -v "$program")" ;;
 	*) say "To add it to your PATH, put this line in your shell's profile:" "  export PATH=$(quote "$dir"):\"\$PATH\"" ;;
 	esac
-	say 'To upgrade, run the same command again.' "To remove it: rm $(quote "$target")"
+	removed=$(quote "$target")
+	[ -z "$fresh" ] || removed="-r $removed $(quote "$folder")"
+	say 'To upgrade, run the same command again.' "To remove it: rm $removed"
 }
 
 main "$@"

@@ -45,7 +45,13 @@ func Script(sh Shell, p Params) []byte {
 	if sh == PowerShell {
 		script = powerShellScript
 	}
-	fill := strings.NewReplacer("'@NAME@'", sh.quote(p.Name), "'@PROGRAM@'", sh.quote(program), "'@URL@'", sh.quote(p.URL))
+
+	fill := strings.NewReplacer(
+		"'@NAME@'", sh.quote(p.Name),
+		"'@PROGRAM@'", sh.quote(program),
+		"'@URL@'", sh.quote(p.URL),
+		"'@UNNEEDED@'", sh.quote(unneeded),
+	)
 	return []byte(fill.Replace(script))
 }
 

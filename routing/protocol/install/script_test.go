@@ -211,7 +211,7 @@ func (f *fixture) wantOneDownload(version, dnt string) {
 // pathWith returns a PATH with what every system has and these commands. NAME=CODE is a script.
 func (f *fixture) pathWith(commands ...string) string {
 	dir := f.TempDir()
-	for _, command := range append(commands, strings.Fields("uname sed tr cut cat find mkdir mktemp mv cp rm chmod")...) {
+	for _, command := range append(commands, strings.Fields("uname sed tr cut cat find mkdir mktemp mv cp rm rmdir chmod")...) {
 		name, code, isScript := strings.Cut(command, "=")
 		file := filepath.Join(dir, name)
 		if isScript {
@@ -288,18 +288,22 @@ func TestScriptsInstallEachFormatWithOneDownload(t *testing.T) {
 func TestScriptsFindTheProgramInAnArchive(t *testing.T) {
 	inShells(t, shells, func(f *fixture) {
 		cases := []struct{ entries, says, fails string }{
-			{entries: "bin/rocket* bin/rocketd* completions/rocket", says: "not installed: rocketd"},
+			{entries: "bin/rocket* completions/rocket"},
 			{entries: "rkt-1.2.3* LICENSE"},
 			{entries: "rocket_linux_amd64* install-man-page.sh* rocket.1"},
 			{entries: "one* two*", fails: "cannot tell which file in r.zip is rocket"},
-			{entries: "bin/rocket* lib/engine", fails: "contains libraries"},
+			{entries: "rocket.jar jre/bin/java*", fails: "cannot tell which file in r.zip is rocket"},
+			{entries: "r/bin/rocket* r/SECURITY.md r/LICENSE-APACHE-2.0 r/share/man/man1/rocket.1 r/lib/systemd/system/rocket.service"},
+		}
+		if f.lang == PowerShell {
+			cases = append(cases, struct{ entries, says, fails string }{entries: "rocket* rocketd*", says: "not installed: rocketd"})
 		}
 		if f.lang == Sh {
 			cases = append(cases, []struct{ entries, says, fails string }{
 				{entries: "rocket setup.sh* complete/rocket"},
 				{entries: "rocket-linux-amd64 install.sh*"},
 				{entries: "rocket-linux rocket.1 README.md"},
-				{entries: "rocket* libengine.so.1", fails: "contains libraries"},
+				{entries: "rocket* etc/firewall/rocket ._rocket NOTICE.txt"},
 			}...)
 		}
 		for _, c := range cases {

@@ -1,0 +1,258 @@
+package install
+
+import (
+	"archive/tar"
+	"bytes"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// bundle is a program that comes with files, by their paths. A content that begins with "#!" is executable, and one with
+// "->" is a symbolic link. VERSION stands for the version, which the program prints before its argument.
+type bundle map[string]string
+
+// reads returns a launcher that finds a file by its own path, without following links.
+func reads(file string) string {
+	return "#!/bin/sh\necho \"$(cat \"$(dirname \"$0\")/" + file + "\")\" \"$1\"\n"
+}
+
+const otherProgram = "#!/bin/sh\necho wrong\n"
+
+var (
+	withJar = bundle{"r-VERSION/rocket": reads("rocket.jar"), "r-VERSION/rocket.jar": "VERSION", "r-VERSION/README.md": ""}
+
+	bundles = map[string]bundle{
+		"a jar":             withJar,
+		"a library":         {"rocket": reads("libfuel.so.1"), "libfuel.so.1": "VERSION"},
+		"data":              {"rocket": reads("words.txt"), "words.txt": "VERSION"},
+		"a hidden folder":   {"rocket": reads(".data/fuel"), ".data/fuel": "VERSION"},
+		"a name like docs":  {"manual/rocket": reads("license.jar"), "manual/license.jar": "VERSION", "NEWS": ""},
+		"a helper":          {"rocket": "#!/bin/sh\nexec \"${0}d\" \"$@\"\n", "rocketd": "#!/bin/sh\necho VERSION \"$1\"\n"},
+		"a twin in libexec": {"r/bin/rocket": reads("../lib/fuel"), "r/libexec/rocket": otherProgram, "r/lib/fuel": "VERSION"},
+		"a twin above bin":  {"r/bin/rocket": reads("../fuel"), "r/rocket": otherProgram, "r/fuel": "VERSION"},
+		"a link":            {"bin/rocket": "->../lib/start", "lib/start": reads("../lib/fuel"), "lib/fuel": "VERSION"},
+		"a runtime": {
+			"rocket.sh": reads("rocket.jar"), "rocket-admin.sh": otherProgram, "rocket.bat": "", "rocket.jar": "VERSION",
+			"jre/bin/java": otherProgram,
+		},
+	}
+
+	windowsBundles = map[string]bundle{
+		"a DLL":     {"r 100%/rocket.exe": "VERSION", "r 100%/fuel.dll": ""},
+		"a jar":     {"r/bin/rocket.bat": "VERSION", "r/bin/rocket": "", "r/lib/rocket.jar": "", "r/jre/bin/java.exe": ""},
+		"a runtime": {"rocket.cmd": "VERSION", "node.exe": "", "rocket.js": ""},
+	}
+)
+
+// tar returns an archive whose files only their owner may read.
+func (b bundle) tar(t *testing.T, version string) []byte {
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	for name, content := range b {
+		content = strings.ReplaceAll(content, "VERSION", version)
+		header := &tar.Header{Name: strings.ReplaceAll(name, "VERSION", version), Mode: 0o600}
+		if target, ok := strings.CutPrefix(content, "->"); ok {
+			header.Typeflag, header.Linkname, content = tar.TypeSymlink, target, ""
+		}
+		if strings.HasPrefix(content, "#!") {
+			header.Mode = 0o700
+		}
+		header.Size = int64(len(content))
+
+		must(t, w.WriteHeader(header))
+		_, err := w.Write([]byte(content))
+		must(t, err)
+	}
+	must(t, w.Close())
+	return archive.Bytes()
+}
+
+// start runs a program with one argument, and returns what it prints.
+func (f *fixture) start(program string) string {
+	out, _ := exec.CommandContext(f.Context(), program, "a b").CombinedOutput()
+	return strings.TrimSpace(string(out))
+}
+
+// batchFile matches the .cmd file that starts a program, and in its group the program's path.
+var batchFile = regexp.MustCompile(`^@"%~dp0((?:[^%"/]|%%)+)" %\*\r\n$`)
+
+// installedVersion returns the version of the installed bundle. Without cmd.exe, it reads the file that would be started.
+func (f *fixture) installedVersion() string {
+	f.Helper()
+	if f.lang == Sh {
+		return strings.TrimSuffix(f.start(f.target), " a b")
+	}
+
+	dir := filepath.Dir(f.target)
+	starter, err := os.ReadFile(filepath.Join(dir, "rocket.cmd"))
+	m := batchFile.FindSubmatch(starter)
+	if m == nil {
+		f.Fatalf("rocket.cmd is %q (%v)", starter, err)
+	}
+	version, err := os.ReadFile(filepath.Join(dir, strings.NewReplacer(`\`, "/", "%%", "%").Replace(string(m[1]))))
+	must(f.T, err)
+	return string(version)
+}
+
+// installsBundle checks that the script installs a version, and returns its output.
+func (f *fixture) installsBundle(b bundle, version string, words ...string) string {
+	f.Helper()
+	f.offer("r.tar", b.tar(f.T, version))
+	out, status := f.run(f.script(), words...)
+	if status != 0 {
+		f.Fatalf("status %d:\n%s", status, out)
+	}
+	f.holdsBundle(version)
+	return out
+}
+
+// holdsBundle checks that the directory has only the program, and a folder with the files of one version.
+func (f *fixture) holdsBundle(version string) {
+	f.Helper()
+	dir := filepath.Dir(f.target)
+	entries, _ := os.ReadDir(dir)
+	versions, _ := os.ReadDir(filepath.Join(dir, ".rocket.files"))
+	if got := f.installedVersion(); got != version || len(entries) != 2 || len(versions) != 1 {
+		f.Errorf("got the version %q, want %q alone; there are %v and %v", got, version, entries, versions)
+	}
+}
+
+func (f *fixture) anyBundle() bundle {
+	if f.lang == PowerShell {
+		return windowsBundles["a DLL"]
+	}
+	return withJar
+}
+
+func TestScriptsInstallProgramsWithFiles(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		all := bundles
+		if f.lang == PowerShell {
+			all = windowsBundles
+		}
+		for name, b := range all {
+			f.Log(name)
+			f.installsBundle(b, strings.ReplaceAll(name, " ", "-"))
+			f.wantOneDownload("", "")
+		}
+	})
+}
+
+func TestUpgradesChangeBetweenAFileAndAFolder(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		f.installs()
+		f.installsBundle(f.anyBundle(), "2")
+
+		f.offer("rocket", []byte(rocket))
+		if out, status := f.run(f.script()); status != 0 {
+			f.Fatalf("status %d:\n%s", status, out)
+		}
+		f.holds(rocket)
+	})
+}
+
+func TestPrintedCommandRemovesTheFolder(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		_, remove, _ := strings.Cut(f.installsBundle(f.anyBundle(), "1"), "To remove it: ")
+		out, _ := f.run([]byte(remove))
+		if left, _ := os.ReadDir(filepath.Dir(f.target)); len(left) > 0 {
+			f.Errorf("%s leaves %v: %s", remove, left, out)
+		}
+	})
+}
+
+func TestFailedUpgradeKeepsTheInstalledFolder(t *testing.T) {
+	inShells(t, []string{"dash", "bash", "zsh"}, func(f *fixture) {
+		f.installsBundle(withJar, "1")
+		next, mv := withJar.tar(f.T, "2"), need(f.T, "mv")
+
+		for name, c := range map[string]struct {
+			archive []byte
+			mv      string
+		}{
+			"the archive is cut":     {next[:700], ""},
+			"the files don't move":   {next, `case $1 in */files) exit 1;; esac`},
+			"the program is blocked": {next, `case $2 in */program) exit 1;; esac`},
+			"the user interrupts":    {next, `case $1 in */files) kill -TERM $PPID;; esac`},
+		} {
+			f.offer("r.tar", c.archive)
+			path := f.pathWith("curl", "sha256sum", "tar", "mv="+c.mv+"\nexec "+mv+` "$@"`)
+			if out, status := f.run(f.script(), path); status == 0 || strings.Contains(out, "Installed Rocket") {
+				f.Errorf("%s: status %d:\n%s", name, status, out)
+			}
+			f.holdsBundle("1")
+		}
+	})
+}
+
+func TestOverlappingInstallationsLeaveAProgramThatRuns(t *testing.T) {
+	inShells(t, []string{"dash"}, func(f *fixture) {
+		f.installsBundle(withJar, "1")
+		script := filepath.Join(f.TempDir(), "install.sh")
+		must(f.T, os.WriteFile(script, f.script(), 0o644))
+
+		// The second installation runs after one of the first one's renames.
+		for _, moved := range []string{"*/files", "*/program"} {
+			second := "PATH=" + Sh.quote(os.Getenv("PATH")) + " sh " + Sh.quote(script)
+			mv := "mv=" + need(f.T, "mv") + ` "$@"; for a; do case $a in ` + moved + ") " + second + ";; esac; done"
+			out, _ := f.run(f.script(), f.pathWith("curl", "sha256sum", "tar", mv))
+			if got := f.installedVersion(); got != "1" || strings.Count(out, "Installed Rocket") != 2 {
+				f.Errorf("after %s, the program says %q:\n%s", moved, got, out)
+			}
+		}
+		f.installsBundle(withJar, "2")
+	})
+}
+
+func TestPowerShellPutsTheProgramBackAfterAFailure(t *testing.T) {
+	inShells(t, []string{"pwsh"}, func(f *fixture) {
+		f.installs()
+		blocker := filepath.Join(filepath.Dir(f.target), "rocket.cmd")
+		must(f.T, os.Mkdir(blocker, 0o755))
+
+		f.offer("r.tar", f.anyBundle().tar(f.T, "2"))
+		if out, status := f.run(f.script()); status != 1 || !strings.Contains(out, "cannot replace") {
+			f.Errorf("status %d:\n%s", status, out)
+		}
+		must(f.T, os.Remove(blocker))
+		f.holds(rocket)
+	})
+}
+
+func TestEveryUserCanRunAProgramWithFiles(t *testing.T) {
+	inShells(t, []string{"dash"}, func(f *fixture) {
+		f.offer("r.tar", withJar.tar(f.T, "1"))
+		f.run(slices.Concat([]byte("umask 077\n"), f.script()))
+
+		folder := filepath.Join(filepath.Dir(f.target), ".rocket.files")
+		must(f.T, filepath.Walk(folder, func(path string, info fs.FileInfo, err error) error {
+			if err == nil && info.Mode().Perm() != 0o644 && info.Mode().Perm() != 0o755 {
+				f.Errorf("%s has the mode %s", path, info.Mode())
+			}
+			return err
+		}))
+	})
+}
+
+func TestScriptInGitBashReplacesTheExe(t *testing.T) {
+	inShells(t, []string{"dash"}, func(f *fixture) {
+		path := f.pathWith("curl", "sha256sum", "tar", "uname=case $1 in -s) echo MINGW64_NT;; *) echo x86_64;; esac")
+		script := f.target
+
+		f.target = script + ".exe"
+		f.installs(path)
+
+		f.target = script
+		f.installsBundle(bundle{"rocket.exe": reads("fuel.dll"), "fuel.dll": "VERSION"}, "2", path)
+
+		f.target = script + ".exe"
+		f.offer("rocket", []byte(rocket))
+		f.installs(path)
+	})
+}
