@@ -113,6 +113,33 @@ func TestOneLineInstalls(t *testing.T) {
 	}
 }
 
+func TestInstallerWorksBehindTheDocumentedProxyOnAnotherPort(t *testing.T) {
+	t.Parallel()
+	harness.Needs(t, "curl", "nginx")
+	g := startGitea(t)
+	g.release("1.2")
+	_, gateway := startInstaller(t, g)
+
+	manual, err := os.ReadFile(filepath.Join(harness.Root(), "docs/reference/address.md"))
+	location := regexp.MustCompile("(?s)```nginx\n(.*?)```").FindSubmatch(manual)
+	if location == nil {
+		t.Fatalf("the manual has no lines for nginx (%v)", err)
+	}
+	config := strings.ReplaceAll(string(location[1]), "http://127.0.0.1:8080", strings.Replace(gateway, "localhost", "127.0.0.1", 1))
+	proxy, _ := startWebServer(t, "nginx", "server { listen 80;\n"+config+"}\n")
+
+	script := harness.Command(t, "curl", "-fsS", "http://"+proxy+"/install.sh")
+	if !strings.Contains(script, "'http://"+proxy+"/install.sh'") {
+		t.Fatalf("the script doesn't ask %s:\n%.700s", proxy, script)
+	}
+
+	dir := t.TempDir()
+	harness.Command(t, "env", "BIN_DIR="+dir, "sh", "-c", script)
+	if got := strings.TrimSpace(harness.Command(t, filepath.Join(dir, "rocket"))); got != "1.2" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestReleaseAppearsWhileClientsInstall(t *testing.T) {
 	t.Parallel()
 	const clients, atOnce = 1000, 20
