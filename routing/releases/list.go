@@ -319,7 +319,7 @@ func (l *List) Lacking(r *Release) (before *Release, names []string) {
 	}
 	shape := func(name, version string) string {
 		dots := strings.NewReplacer("-", ".", "~", ".").Replace // a .deb of 1.0-rc1 has 1.0~rc1, which GitHub makes 1.0.rc1
-		return buildID.ReplaceAllString(strings.ReplaceAll(dots(name), dots(version), ""), "")
+		return buildID.ReplaceAllString(withoutVersion(dots(name), dots(version)), "")
 	}
 	has := map[string]bool{}
 	for _, name := range r.Names() {
@@ -332,6 +332,17 @@ func (l *List) Lacking(r *Release) (before *Release, names []string) {
 		return before, nil
 	}
 	return before, names
+}
+
+// withoutVersion removes a version from a name, but not from a longer number: ubuntu22.04 doesn't have 2.0.
+func withoutVersion(name, version string) string {
+	parts := strings.Split(name, version)
+	for i := 1; i < len(parts); i++ {
+		if version != "" && strings.IndexAny(parts[i], "0123456789") == 0 {
+			parts[i] = version + parts[i]
+		}
+	}
+	return strings.Join(parts, "")
 }
 
 // settle decides which releases are still being uploaded. The next call may be an interval later.
