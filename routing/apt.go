@@ -56,7 +56,8 @@ type pooledDeb struct{ sha256, name, arch string }
 
 // parsePoolPath reads an escaped path, and reports whether it is that of a .deb.
 func parsePoolPath(path string) (deb pooledDeb, ok bool) {
-	m := apt.PoolPath.FindStringSubmatch(strings.TrimPrefix(path, "/apt/"))
+	_, path = apt.CutDistribution(strings.TrimPrefix(path, "/apt/"))
+	m := apt.PoolPath.FindStringSubmatch(path)
 	if m == nil {
 		return deb, false
 	}

@@ -232,6 +232,11 @@ func (w *world) fileWith(name, control string) releases.File {
 	return releases.File{Name: name, SHA256: digest(string(content)), URL: "https://host.test/files/" + digest(string(content))}
 }
 
+// packages returns the general list of a suite.
+func (x *Index) packages(suite string) string {
+	return newLists(x.Entries, nil).of(listID{suite: suite}).text
+}
+
 func (w *world) release(version string, files ...releases.File) {
 	w.list.Releases = append(w.list.Releases, releases.Release{Tag: "v" + version, Files: files})
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -173,6 +174,9 @@ func (b *Builder) build(ctx context.Context, from sources, old *Index, last *bui
 	if last == nil {
 		for sha256, d := range stored.debs {
 			stored.debs[sha256] = d.rechecked()
+			if strings.HasPrefix(d.Invalid, refusedByStricterRules) {
+				delete(stored.debs, sha256)
+			}
 		}
 	}
 
@@ -229,25 +233,38 @@ func (b *Builder) readMissing(ctx context.Context, next *build, packages [][]*ca
 	}
 }
 
-// storedSize returns how many bytes entries take in the catalog.
+// storedSize returns how many bytes entries take in the catalog, with the signatures of the distributions' lists.
 func (b *Builder) storedSize(entries []Entry) (int, error) {
 	sealed, err := b.store.Seal(catalog.AptIndexes, entries)
-	return len(sealed), err
+	size := len(sealed)
+
+	if distributions := distributionsOf(entries); distributions != nil {
+		size += signatureSize * (len(newLists(entries, distributions).distinct) - len(suites))
+	}
+	return size, err
 }
 
 // publish signs an index, and stores it with as many former lists as fit.
 func (b *Builder) publish(ctx context.Context, name string, x, old *Index, keys Keys) error {
-	x.InRelease = map[string]string{}
-	for _, suite := range suites {
-		// Valid-Until would let an outage stop updates. Origin could change with a name, which apt refuses.
-		list := x.packages(suite)
-		text := fmt.Sprintf("Suite: %s\nCodename: %[1]s\nDate: %s\nAcquire-By-Hash: yes\nSHA256:\n %s %d Packages", suite, x.Date.Format(time.RFC1123), digest(list), len(list))
+	x.Distributions = distributionsOf(x.Entries)
+	x.lists = newLists(x.Entries, x.Distributions)
+
+	x.InRelease, x.Signed = map[string]string{}, map[string]string{}
+	for _, l := range x.lists.distinct {
+		// Valid-Until would let an outage stop updates. If Origin, Label or Codename changes, apt stops until a person
+		// confirms it.
+		text := fmt.Sprintf("Suite: %s\nCodename: %[1]s\nDate: %s\nAcquire-By-Hash: yes\nSHA256:\n %s %d Packages",
+			l.suite, x.Date.Format(time.RFC1123), l.sha256, len(l.text))
 
 		signed, err := keys.sign(text, x.Date)
 		if err != nil {
 			return err
 		}
-		x.InRelease[suite] = signed
+		if l.distribution == "" {
+			x.InRelease[l.suite] = signed
+		} else {
+			x.Signed[l.path()] = signed
+		}
 	}
 
 	x.Former = formerLists(old, x)

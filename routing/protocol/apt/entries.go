@@ -9,10 +9,11 @@ import (
 
 // previous is what the entries of an index tell about files and releases.
 type previous struct {
-	debs      map[string]Deb // by digest
-	listed    map[listedFile]bool
-	isListed  map[releaseID]bool // clients see a file of the release
-	hadNoRoom map[releaseID]bool
+	debs        map[string]Deb      // by digest
+	listed      map[listedFile]bool // in the general list
+	distributed map[listedFile]bool // in that of a distribution
+	isListed    map[releaseID]bool  // clients see a file of the release
+	hadNoRoom   map[releaseID]bool
 }
 
 type listedFile struct {
@@ -20,16 +21,21 @@ type listedFile struct {
 	suite, name, sha256 string
 }
 
+func (e *Entry) listedFile() listedFile { return listedFile{e.id(), e.Suite, e.File, e.SHA256} }
+
 func newPrevious(entries []Entry) *previous {
-	p := &previous{map[string]Deb{}, map[listedFile]bool{}, map[releaseID]bool{}, map[releaseID]bool{}}
+	p := &previous{map[string]Deb{}, map[listedFile]bool{}, map[listedFile]bool{}, map[releaseID]bool{}, map[releaseID]bool{}}
 	for _, e := range entries {
 		if e.SHA256 != "" {
 			p.debs[e.SHA256] = e.Deb
 		}
+		if e.OfferedTo != "" {
+			p.distributed[e.listedFile()] = true
+		}
 
 		switch e.Omitted {
 		case "":
-			p.listed[listedFile{e.id(), e.Suite, e.File, e.SHA256}] = true
+			p.listed[e.listedFile()] = true
 			p.isListed[e.id()] = true
 		case noRoom:
 			p.hadNoRoom[e.id()] = true
@@ -38,10 +44,14 @@ func newPrevious(entries []Entry) *previous {
 	return p
 }
 
-// lists reports whether clients see the file of an entry.
-func (p *previous) lists(e Entry) bool {
-	return p.listed[listedFile{e.id(), e.Suite, e.File, e.SHA256}]
-}
+// lists reports whether the general list has the file of an entry.
+func (p *previous) lists(e *Entry) bool { return p.listed[e.listedFile()] }
+
+// distributes reports whether any list has the file of an entry.
+func (p *previous) distributes(e *Entry) bool { return p.lists(e) || p.distributed[e.listedFile()] }
+
+// addedLater is why the general list lacks a file that could displace another.
+const addedLater = "it was added later, and its release has this package already"
 
 // debFiles returns the .deb files of a candidate by name. Those that were added later come last, so they displace none.
 func (c *candidate) debFiles() (files []*releases.File) {
@@ -101,7 +111,11 @@ func (c *candidate) setEntries(old *previous, files *files) (missing []upload) {
 			isComplete, missing = false, append(missing, u)
 			continue
 		case isRepeated:
-			e.Omitted = "it was added later, and its release has this package already"
+			e.Omitted = addedLater
+		}
+
+		if e.Stanza != "" {
+			e.BuiltFor = builtFor(e.File, e.Deb).String()
 		}
 		entries = append(entries, e)
 	}

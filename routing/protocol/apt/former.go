@@ -7,12 +7,13 @@ import (
 )
 
 // formerList is a Packages file that a client with an earlier InRelease may still ask for. Most of its stanzas are also
-// in the present file of its suite, so it refers to them.
+// in the present file of its distribution and suite, so it refers to them.
 type formerList struct {
-	Suite    string    `json:"suite"`
-	SHA256   string    `json:"sha256,omitempty"`
-	Parts    []part    `json:"parts,omitempty"`
-	Replaced time.Time `json:"replaced"`
+	Distribution string    `json:"distribution,omitempty"`
+	Suite        string    `json:"suite"`
+	SHA256       string    `json:"sha256,omitempty"`
+	Parts        []part    `json:"parts,omitempty"`
+	Replaced     time.Time `json:"replaced"`
 
 	Text string `json:"text,omitempty"` // instead of SHA256 and Parts, as earlier releases store it
 }
@@ -38,9 +39,9 @@ func (l *formerList) path() string {
 	return byHash(l.Suite, l.SHA256)
 }
 
-func byHash(suite, sha256 string) string { return suite + "/by-hash/SHA256/" + sha256 }
+func (l *formerList) id() listID { return listID{l.Distribution, l.Suite} }
 
-// text returns the content of the list, given the present file of its suite.
+// text returns the content of the list, given the present one.
 func (l *formerList) text(present string) string {
 	var text strings.Builder
 	text.WriteString(l.Text)
@@ -52,26 +53,32 @@ func (l *formerList) text(present string) string {
 }
 
 // formerLists returns the former lists of the index that follows old, oldest first.
-func formerLists(old, next *Index) (lists []formerList) {
-	was, offsets := map[string]string{}, map[string]map[string]int{} // by suite
-	for _, suite := range suites {
-		was[suite], offsets[suite] = old.packages(suite), stanzaOffsets(next.packages(suite))
-	}
-	add := func(suite, text string, replaced time.Time) {
-		lists = append(lists, formerList{Suite: suite, SHA256: digest(text), Parts: partsOf(text, offsets[suite]), Replaced: replaced})
+func formerLists(old, next *Index) (all []formerList) {
+	offsets := map[*list]map[string]int{}
+	add := func(id listID, text string, replaced time.Time) {
+		present := next.lists.of(id)
+		if offsets[present] == nil {
+			offsets[present] = stanzaOffsets(present.text)
+		}
+		all = append(all, formerList{
+			Distribution: id.distribution, Suite: id.suite, SHA256: digest(text), Parts: partsOf(text, offsets[present]), Replaced: replaced,
+		})
 	}
 
-	for _, l := range old.Former[max(0, len(old.Former)+len(suites)-maxFormer):] {
+	replaced := slices.DeleteFunc(slices.Clone(old.lists.distinct), func(was *list) bool {
+		return slices.ContainsFunc(next.lists.distinct, func(l *list) bool { return l.path() == was.path() })
+	})
+
+	kept := min(len(old.Former), max(0, maxFormer-len(replaced)))
+	for _, l := range old.Former[len(old.Former)-kept:] {
 		if next.Date.Sub(l.Replaced) <= formerAge {
-			add(l.Suite, l.text(was[l.Suite]), l.Replaced)
+			add(l.id(), l.text(old.lists.of(l.id()).text), l.Replaced)
 		}
 	}
-	for _, suite := range suites {
-		if was[suite] != next.packages(suite) {
-			add(suite, was[suite], next.Date)
-		}
+	for _, l := range replaced {
+		add(l.listID, l.text, next.Date)
 	}
-	return withinText(lists)
+	return withinText(all)
 }
 
 // stanzaOffsets returns where each stanza of a Packages file begins.

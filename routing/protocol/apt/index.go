@@ -4,14 +4,15 @@
 // that all nodes serve the same bytes. Suites are flat (https://wiki.debian.org/DebianRepository/Format): one list has
 // all architectures, so no client asks for one that is missing.
 //
+// A folder such as /apt/bookworm/ has the same suites, with only the builds for that distribution. No signed file names
+// the distribution, so its lists can become its own, or shared again, and apt asks nobody to confirm a change.
+// distribution.go reads what a file is built for, and distribute.go chooses who gets it.
+//
 // An index has every release that fits into a secret. order.go says which get room first, entries.go what is listed of
 // each, and room.go how many fit. files.go reads the .deb files meanwhile.
 package apt
 
 import (
-	"crypto/sha256"
-	"fmt"
-	"strings"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -33,11 +34,15 @@ type Index struct {
 	Keys      string            `json:"keys"` // see [Keys.Public]
 	Entries   []Entry           `json:"entries"`
 	Date      time.Time         `json:"date"`
-	InRelease map[string]string `json:"in_release"`       // by suite
+	InRelease map[string]string `json:"in_release"`       // of the general lists, by suite
+	Signed    map[string]string `json:"signed,omitempty"` // InRelease of the other lists, by [list.path]
 	Former    []formerList      `json:"former,omitempty"` // oldest first
 
-	files   map[string]string      // by their path below /apt/
-	former  map[string]*formerList // likewise
+	// Distributions have lists of their own. There are none unless a file is built for one.
+	Distributions []string `json:"distributions,omitempty"`
+
+	lists   lists
+	former  map[string]*formerList // by their path below /apt/
 	version uint64                 // of its secret
 }
 
@@ -48,40 +53,11 @@ type Entry struct {
 	Suite     string `json:"suite"`
 	Tag       string `json:"tag"`
 	File      string `json:"file"`
-	Omitted   string `json:"omitted,omitempty"` // why clients don't see it
-}
+	Omitted   string `json:"omitted,omitempty"` // why the general list lacks it
 
-// packages returns the Packages file of a suite.
-func (x *Index) packages(suite string) string {
-	var text strings.Builder
-	for _, e := range x.Entries {
-		if e.Suite == suite && e.Omitted == "" {
-			text.WriteString(e.Stanza)
-		}
-	}
-	return text.String()
-}
-
-func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
-
-// File returns the file at a path below /apt/. url is that of the repository. The name of a .sources file is
-// free, so that instructions survive the renaming of their owner.
-func (x *Index) File(path, url string) (text string, ok bool) {
-	name, chosen := path, Stable+"/"
-	if rest, next := strings.CutPrefix(path, Next+"/"); next {
-		name, chosen = rest, chosen+" "+Next+"/"
-	}
-	if strings.HasSuffix(name, ".sources") && !strings.Contains(name, "/") {
-		keys := strings.ReplaceAll(strings.ReplaceAll(x.Keys, "\n\n", "\n.\n"), "\n", "\n ")
-		return "Types: deb\nURIs: " + url + "\nSuites: " + chosen + "\nSigned-By:\n " + keys + "\n", true
-	}
-	if text, ok := x.files[path]; ok {
-		return text, true
-	}
-	if l := x.former[path]; l != nil {
-		return l.text(x.files[l.Suite+"/Packages"]), true
-	}
-	return "", false
+	// The leader's choices are stored, so that nodes of all releases serve the lists that it has signed.
+	BuiltFor  string `json:"built_for,omitempty"`  // the distribution that its name or version names
+	OfferedTo string `json:"offered_to,omitempty"` // those whose lists have it: names with spaces between, or [allDistributions]
 }
 
 // Repositories returns the indexes and keys in the catalog. It is safe for concurrent use.
@@ -110,17 +86,14 @@ func (r *Repositories) Index(owner, domain string) (*Index, error) {
 	if x, ok := r.decoded.Get(secret.Name); ok && x.version == secret.Version {
 		return x, nil
 	}
-	x := &Index{files: map[string]string{}, former: map[string]*formerList{}, version: secret.Version}
+	x := &Index{former: map[string]*formerList{}, version: secret.Version}
 	if err := r.store.Load(secret.Name, x); err != nil {
 		return nil, err
 	}
 	for i := range x.Former {
 		x.former[x.Former[i].path()] = &x.Former[i]
 	}
-	for suite, signed := range x.InRelease {
-		list := x.packages(suite)
-		x.files[suite+"/InRelease"], x.files[suite+"/Packages"], x.files[byHash(suite, digest(list))] = signed, list, list
-	}
+	x.lists = newLists(x.Entries, x.Distributions)
 	r.decoded.Add(secret.Name, x)
 	return x, nil
 }

@@ -10,7 +10,7 @@ import (
 
 // Limits of an index's entries, in bytes.
 const (
-	// maxStored is their size in the catalog. The rest of the secret is for signatures and former lists.
+	// maxStored is their size in the catalog. The rest of the secret is for two signatures and former lists.
 	maxStored = catalog.MaxSecretBytes - 16<<10
 
 	// maxText is their size before compression, which each node keeps in memory.
@@ -18,6 +18,9 @@ const (
 
 	// entryText is about the size of an entry without its stanza.
 	entryText = 300
+
+	// signatureSize is at most what an InRelease file takes in the catalog, also with an RSA key of 4096 bits.
+	signatureSize = 1 << 10
 )
 
 // noRoom is the reason in the one entry that stands for a release whose files don't fit into the index.
@@ -92,33 +95,9 @@ func within(all []*candidate, old *previous, room int) (entries []Entry, size in
 	for _, c := range chosen {
 		entries = append(entries, c.entries...)
 	}
+	distribute(entries, old)
 	omitDuplicates(entries, old)
 	return entries, size
-}
-
-// omitDuplicates leaves one file for each name, version and architecture: the one that clients have seen in the suite
-// [Stable], or else the first.
-func omitDuplicates(entries []Entry, old *previous) {
-	type identity struct{ name, version, arch string }
-	first := map[identity]*Entry{}
-	for i, e := range entries {
-		if e.Omitted == "" && e.Suite == Stable && old.lists(e) {
-			first[identity{e.Name, e.Version, e.Arch}] = &entries[i]
-		}
-	}
-
-	for i := range entries {
-		e := &entries[i]
-		if e.Omitted != "" {
-			continue
-		}
-
-		id := identity{e.Name, e.Version, e.Arch}
-		first[id] = cmp.Or(first[id], e)
-		if first[id] != e {
-			e.Omitted = first[id].File + " has the same name, version and architecture"
-		}
-	}
 }
 
 // reachable returns the candidates of a package that may get room: all up to the one that has ended the package.

@@ -13,7 +13,10 @@ const relation = `[^\x00-\x20,|()\[\]<=>]+\s*(?:\(\s*[<=>]{1,2}\s*[^\x00-\x20,|(
 var (
 	field     = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9_.+-]*):(.*\n(?:[ \t]+\S.*\n)*)`)
 	sizeField = regexp.MustCompile(`(?m)^Size: ([0-9]+)$`)
-	identity  = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+ \S+ [a-z0-9-]+$`)
+	archName  = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
+
+	// packageName matches what dpkg and apt install. Debian's policy is stricter: it allows no _, and no single letter.
+	packageName = regexp.MustCompile(`^[a-z0-9][a-z0-9+._-]*$`)
 
 	// debianVersion matches what dpkg installs. apt would prefer a version such as v1.1 to all that follow.
 	debianVersion = regexp.MustCompile(`^(?:[0-9]+:[0-9][0-9A-Za-z.+~:-]*|[0-9][0-9A-Za-z.+~-]*)$`)
@@ -67,8 +70,11 @@ func describe(control, sha256 string, size int64) Deb {
 	}
 
 	d := Deb{SHA256: sha256, Name: strings.ToLower(values["package"]), Version: values["version"], Arch: values["architecture"]}
-	if !identity.MatchString(d.Name + " " + d.Version + " " + d.Arch) {
-		return Deb{SHA256: sha256, Invalid: "its control file lacks a valid Package, Version or Architecture; a name has two or more of a-z, 0-9, +, - and ."}
+	if !packageName.MatchString(d.Name) {
+		return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its control file lacks a valid Package: %.40q must begin with a letter or digit, and may also have +, -, . and _", d.Name)}
+	}
+	if !archName.MatchString(d.Arch) {
+		return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its control file lacks a valid Architecture: replace %.40q with one such as amd64 or all", d.Arch)}
 	}
 	if !debianVersion.MatchString(d.Version) || strings.HasSuffix(d.Version, "-") {
 		return Deb{SHA256: sha256, Invalid: fmt.Sprintf("dpkg refuses its version %.40q; write one such as 1.2.0 or 1.2.0-1", d.Version)}
@@ -89,6 +95,10 @@ func isCopied(name, value string) bool {
 	}
 	return value != "" && !ownField.MatchString(name)
 }
+
+// refusedByStricterRules begins the reason that earlier releases have stored for names such as rocket_exporter. These files
+// are read again.
+const refusedByStricterRules = "its control file lacks a valid Package, Version or Architecture"
 
 // rechecked returns d by the present rules. An earlier release may have stored a field that stops apt.
 func (d Deb) rechecked() Deb {

@@ -89,13 +89,20 @@ func (g *Gitea) ReleaseDebs(t *testing.T, version, compression string) {
 	t.Helper()
 	files := map[string][]byte{}
 	for _, arch := range []string{"amd64", "arm64"} {
-		dir, deb := t.TempDir(), filepath.Join(t.TempDir(), "rocket.deb")
-		writeBelow(t, dir, "DEBIAN/control", fmt.Sprintf("Package: rocket\nVersion: %s\nArchitecture: %s\nMaintainer: Acme <a@acme.test>\nDescription: flies\n Far.\n .\n And fast.\n", strings.ReplaceAll(version, "-", "~"), arch))
-		writeBelow(t, dir, "rocket-version", version)
-		Command(t, "dpkg-deb", "--root-owner-group", "-Z"+compression, "--build", dir, deb)
-		files["rocket_"+version+"_"+arch+".deb"] = []byte(Command(t, "cat", deb))
+		control := fmt.Sprintf("Package: rocket\nVersion: %s\nArchitecture: %s\n", strings.ReplaceAll(version, "-", "~"), arch)
+		files["rocket_"+version+"_"+arch+".deb"] = Deb(t, control, version, compression)
 	}
 	g.Release(version, files)
+}
+
+// Deb returns a package with some fields of a control file. It installs one file, whose content [Apt.Installed] returns.
+func Deb(t *testing.T, control, content, compression string) []byte {
+	t.Helper()
+	dir, deb := t.TempDir(), filepath.Join(t.TempDir(), "rocket.deb")
+	writeBelow(t, dir, "DEBIAN/control", control+"Maintainer: Acme <a@acme.test>\nDescription: flies\n Far.\n .\n And fast.\n")
+	writeBelow(t, dir, "rocket-version", content)
+	Command(t, "dpkg-deb", "--nocheck", "--root-owner-group", "-Z"+compression, "--build", dir, deb)
+	return []byte(Command(t, "cat", deb))
 }
 
 func writeBelow(t *testing.T, dir, name, content string) {
@@ -119,11 +126,26 @@ func NewApt(t *testing.T, sources string) *Apt {
 	for _, name := range strings.Fields(`etc/apt/apt.conf.d/.keep etc/apt/preferences.d/.keep var/lib/dpkg/status var/log/apt/.keep var/cache/apt/archives/partial/.keep var/lib/apt/lists/partial/.keep`) {
 		writeBelow(t, a.root, name, "")
 	}
-	writeBelow(t, a.root, "etc/apt/sources.list.d/acme.sources", sources)
+	a.Write(t, "etc/apt/sources.list.d/acme.sources", sources)
 	writeBelow(t, a.root, "apt.conf", fmt.Sprintf(`Dir "%s"; Dir::State::status "%[1]s/var/lib/dpkg/status"; APT::Sandbox::User "root"; Acquire::Retries "0";
 DPkg::Options { "--root=%[1]s"; "--log=%[1]s/dpkg.log"; "--force-not-root"; "--force-bad-path"; };
 `, a.root))
 	return a
+}
+
+// Root returns the system's root directory.
+func (a *Apt) Root() string { return a.root }
+
+// Write replaces a file of the system.
+func (a *Apt) Write(t *testing.T, name, content string) {
+	t.Helper()
+	writeBelow(t, a.root, name, content)
+}
+
+// Installed returns the content of the package from [Deb] that is installed, or "".
+func (a *Apt) Installed() string {
+	content, _ := os.ReadFile(a.root + "/rocket-version")
+	return string(content)
 }
 
 // Get runs apt-get. A warning is an error, because that is all it has to say about a bad signature.
@@ -149,7 +171,7 @@ func (a *Apt) Await(t *testing.T, version string) {
 	if err := a.Get("install", "rocket"); err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := os.ReadFile(a.root + "/rocket-version"); string(got) != version {
+	if got := a.Installed(); got != version {
 		t.Fatalf("apt installed %q, want %s", got, version)
 	}
 }

@@ -1,0 +1,80 @@
+package apt
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// listID names a Packages file. Without a distribution, it is the general one, for sources that name none.
+type listID struct{ distribution, suite string }
+
+// list is a Packages file.
+type list struct {
+	listID // the first that has this content
+	text   string
+	sha256 string
+}
+
+// path returns the path by which clients ask for the list.
+func (l *list) path() string { return byHash(l.suite, l.sha256) }
+
+func byHash(suite, sha256 string) string { return suite + "/by-hash/SHA256/" + sha256 }
+
+func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
+
+// lists are the Packages files of an index. Most distributions share theirs with others.
+type lists struct {
+	byID     map[listID]*list
+	distinct []*list // the general ones first
+}
+
+// newLists returns the general lists of some entries, and those of some distributions.
+func newLists(entries []Entry, distributions []string) lists {
+	all := lists{byID: map[listID]*list{}}
+	shared := map[string]*list{} // by suite and selection
+	for _, name := range slices.Concat([]string{""}, distributions) {
+		for _, suite := range suites {
+			id := listID{name, suite}
+			var stanzas []string
+			selection := make([]byte, len(entries))
+			for i := range entries {
+				if entries[i].isIn(id) {
+					stanzas, selection[i] = append(stanzas, entries[i].Stanza), 1
+				}
+			}
+
+			key := suite + string(selection)
+			if shared[key] == nil {
+				text := strings.Join(stanzas, "")
+				shared[key] = &list{id, text, digest(text)}
+				all.distinct = append(all.distinct, shared[key])
+			}
+			all.byID[id] = shared[key]
+		}
+	}
+	return all
+}
+
+// isIn reports whether a list has the file.
+func (e *Entry) isIn(id listID) bool {
+	switch {
+	case e.Suite != id.suite:
+		return false
+	case id.distribution == "":
+		return e.Omitted == ""
+	}
+	return e.OfferedTo == allDistributions || slices.Contains(strings.Fields(e.OfferedTo), id.distribution)
+}
+
+// of returns the list that a client gets, or nil if there is no such suite.
+func (all lists) of(id listID) *list {
+	if l := all.byID[id]; l != nil {
+		return l
+	}
+	if l := all.byID[listID{otherDistribution, id.suite}]; l != nil {
+		return l
+	}
+	return all.byID[listID{suite: id.suite}]
+}
