@@ -221,11 +221,19 @@ func (g Gateway) curl() string {
 
 // Apt returns the commands that add a package's apt repository and install a Debian package, and whether a route
 // answers instead. name may be empty.
-func (g Gateway) Apt(p *catalog.Package, name string) (c Command, taken bool) {
+// With byDistribution, they ask for the builds of the system's distribution.
+func (g Gateway) Apt(p *catalog.Package, name string, byDistribution bool) (c Command, taken bool) {
 	file, url := p.Owner+".sources", g.URLScheme()+"://"+g.Host(p)+"/apt/"
+	first, hint := "", "For pre-releases too, use "+url+"next/"+file+"."
+	if byDistribution {
+		first = "codename=$(. /etc/os-release && echo \"${UBUNTU_CODENAME:-$VERSION_CODENAME}\")\n"
+		url += "$codename/"
+		hint = "Each distribution gets its own build. For pre-releases too, use " + url + "next/" + file + "."
+	}
+
 	return Command{
-		ID: "apt", Label: "Install on Debian or Ubuntu", Hint: "For pre-releases too, use " + url + "next/" + file + ".",
-		Text: "sudo " + g.curl() + "o /etc/apt/sources.list.d/" + file + " " + url + file + "\nsudo apt update && sudo apt install " + shell.Quote(cmp.Or(name, p.Name)),
+		ID: "apt", Label: "Install on Debian or Ubuntu", Hint: hint,
+		Text: first + "sudo " + g.curl() + "o /etc/apt/sources.list.d/" + file + " " + url + file + "\nsudo apt update && sudo apt install " + shell.Quote(cmp.Or(name, p.Name)),
 	}, g.Table().RouteHidesInstaller(g.HostName(p), "/apt/"+file) || g.Table().RouteHidesInstaller(g.HostName(p), "/apt/stable/InRelease")
 }
 

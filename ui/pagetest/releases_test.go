@@ -195,17 +195,40 @@ func TestAptKeysNeedThePasswordAndShowTheSpareOneOnce(t *testing.T) {
 	open(t, withRepository).as(fake.Member).see(aptPath).want("sudo apt install acme-agent", "Left out: it is not a Debian package.")
 }
 
+func TestAptPageNamesDistributions(t *testing.T) {
+	build := func(distribution, omitted string) apt.Entry {
+		return apt.Entry{
+			Deb: apt.Deb{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: "p-agent", Suite: apt.Stable,
+			File: "agent_" + distribution + ".deb", BuiltFor: distribution, OfferedTo: distribution, Omitted: omitted,
+		}
+	}
+	withBuilds := func(w *fake.World) {
+		entries := []apt.Entry{build("bookworm", ""), build("jammy", "it is a duplicate")}
+		addRepository(w, apt.Index{Entries: entries, Distributions: []string{"bookworm", "jammy"}})
+	}
+
+	d := open(t, withBuilds).as(fake.Member).see(aptPath)
+	d.want("/apt/$codename/acme.sources", "Built for")
+	if cells := d.texts("td"); !slices.Contains(cells, "bookworm") || !slices.Contains(cells, "jammy") {
+		t.Errorf("got the cells %q", cells)
+	}
+}
+
 // withRepository gives acme/agent an apt repository with keys and two files.
 func withRepository(w *fake.World) {
+	listed := apt.Entry{Deb: apt.Deb{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: "p-agent", Suite: apt.Stable, File: "agent_4.2.1_amd64.deb"}
+	omitted := apt.Entry{PackageID: "p-agent", Suite: apt.Next, File: "agent_4.3.0-rc.1_amd64.deb", Omitted: "it is not a Debian package"}
+	addRepository(w, apt.Index{Entries: []apt.Entry{listed, omitted}})
+}
+
+func addRepository(w *fake.World, index apt.Index) {
 	fake.Released(w)
 	p := *w.Store.View().Package("p-agent")
 	p.Apt = true
 	keys, _, err := w.Apt.ChangeKeys(apt.KeyChange{Owner: "acme"})
 	result, _ := w.Store.Propose(context.Background(), catalog.NewCommand(fake.Now, access.Local.Actor(""), keys, catalog.Op{Package: &p}))
-	listed := apt.Entry{Deb: apt.Deb{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: p.ID, Suite: apt.Stable, File: "agent_4.2.1_amd64.deb"}
-	omitted := apt.Entry{PackageID: p.ID, Suite: apt.Next, File: "agent_4.3.0-rc.1_amd64.deb", Omitted: "it is not a Debian package"}
 	name := catalog.AptIndexes + w.Store.View().OwnerID("acme") + "/" + p.DomainNames()[0]
-	if err := errors.Join(err, result.Err(), w.Secrets().Save(context.Background(), 1, name, apt.Index{Entries: []apt.Entry{listed, omitted}})); err != nil {
+	if err := errors.Join(err, result.Err(), w.Secrets().Save(context.Background(), 1, name, index)); err != nil {
 		panic(err)
 	}
 }

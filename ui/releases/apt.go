@@ -18,6 +18,8 @@ type repositoryPage struct {
 	Entries []apt.Entry
 	Omitted []apt.Omission
 	Keys    apt.Keys
+
+	ByDistribution bool // some files of the repository are built for certain distributions
 }
 
 func (s *Pages) repository(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
@@ -34,7 +36,8 @@ func (s *Pages) repository(w http.ResponseWriter, r *http.Request, user *catalog
 	for _, e := range data.Entries {
 		name = cmp.Or(name, e.Name)
 	}
-	data.Command, data.Taken = s.Gateway.Apt(p, name)
+	data.ByDistribution = len(index.Distributions) > 0
+	data.Command, data.Taken = s.Gateway.Apt(p, name, data.ByDistribution)
 	return s.Render(w, r, page.StatusOf(no), "apt.gohtml", data)
 }
 
