@@ -37,6 +37,7 @@ func TestARouteFillsInTheLatestVersion(t *testing.T) {
 				{Kind: catalog.RegexpRoute, IncomingPath: "^/rx/(?<os>[a-z]+)$", OutgoingURL: new("https://o.test/{version}/{os}.tgz"), Version: "latest"},
 				{IncomingPath: "/fixed", OutgoingURL: new("https://o.test/1.1/rocket.tgz")},
 				{IncomingPath: "/manual", OutgoingURL: new("https://o.test/1.1/guide.html")},
+				{IncomingPath: "/notes", OutgoingURL: new("https://o.test/acme/rocket/releases/tag/v1.1")},
 			},
 		}))
 		g.expect(t, []exchange{
@@ -51,6 +52,7 @@ func TestARouteFillsInTheLatestVersion(t *testing.T) {
 			{target: "/withdrawn", want: "410 # rocket 1.1 was withdrawn"},
 			{target: "/fixed", want: "410 # rocket 1.1 was withdrawn"},
 			{target: "/manual", want: "302 "},
+			{target: "/notes", want: "302 "},
 		})
 	})
 }

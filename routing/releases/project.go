@@ -105,6 +105,23 @@ func Locate(location string) (project Project, tag, name string) {
 	return "", "", ""
 }
 
+// releasePage matches the URL of a release's page at GitHub, Gitea or GitLab. Update channels lead there.
+var releasePage = regexp.MustCompile(`^(https?://[^?#]+/[^?#]+?)(?:/releases/tag/([^?#]+)|(/-)/releases/([^/?#]+))$`)
+
+// LocateRelease is [Locate], but also for the page of a release, whose name is empty.
+func LocateRelease(location string) (project Project, tag, name string) {
+	if project, tag, name = Locate(location); project != "" {
+		return project, tag, name
+	}
+
+	m := releasePage.FindStringSubmatch(location)
+	if m == nil {
+		return "", "", ""
+	}
+	tag, _ = url.PathUnescape(m[2] + m[4]) // empty if it is invalid
+	return newProject(m[1] + m[3]), tag, ""
+}
+
 // Product is one line of releases of a project. Products that share a repository differ in their tags.
 type Product struct {
 	Project       Project
@@ -233,7 +250,7 @@ func productOf(outgoing string) (p Product, versioned bool) {
 		return p, false
 	}
 	outgoing = variable.ReplaceAllString(outgoing, mark)
-	project, tag, name := Locate(outgoing)
+	project, tag, name := LocateRelease(outgoing)
 	for _, folder := range []string{"/releases/download/", "/releases/latest/download/"} {
 		if before, _, found := strings.Cut(outgoing, folder); found && project == "" { // such as a catch-all
 			project, name = newProject(before), "*"

@@ -114,3 +114,17 @@ func TestPreReleasesAreToldFromCommits(t *testing.T) {
 		}
 	}
 }
+
+func TestThePageOfAReleaseNamesItsProject(t *testing.T) {
+	for location, want := range map[string]string{
+		"https://github.com/Acme/rocket/releases/tag/v1.2%2Bk3s1": "https://github.com/acme/rocket v1.2+k3s1",
+		"https://lab.test/acme/tools/rocket/-/releases/v1.2":      "https://lab.test/acme/tools/rocket/- v1.2",
+		"https://github.com/acme/rocket/releases/download/v1.2/a": "https://github.com/acme/rocket v1.2",
+		"https://github.com/acme/rocket/releases":                 " ",
+	} {
+		project, tag, _ := LocateRelease(location)
+		if got := string(project) + " " + tag; got != want {
+			t.Errorf("%s: got %q, want %q", location, got, want)
+		}
+	}
+}

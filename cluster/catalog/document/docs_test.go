@@ -7,11 +7,14 @@ import (
 	"testing"
 )
 
-// Applies all examples in docs/reference/catalog.md.
+// Applies all examples in docs/reference/catalog.md, and in the guide for moving a domain.
 func TestDocumentedExamplesAreValid(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/reference/catalog.md")
 	noError(t, err)
-	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(text, -1)
+	guide, err := os.ReadFile("../../../docs/guides/move-a-domain.md")
+	noError(t, err)
+
+	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(append(text, guide...), -1)
 	if len(examples) < 10 {
 		t.Fatalf("found %d examples, want at least 10", len(examples))
 	}

@@ -120,7 +120,7 @@ func ReadTarget(e *event.Event, escapedPath string) (version string) {
 // shapeOfTarget is [shapeOf] for an origin's path, which begins with the names of an account and a project.
 func shapeOfTarget(plainPath string) shape {
 	dir, file := path.Split(plainPath)
-	isPage := file == "" || strings.Contains(path.Ext(file), "htm")
+	isPage := file == "" || strings.Contains(path.Ext(file), "htm") || strings.HasSuffix(dir, "/releases/tag/") || strings.HasSuffix(dir, "/-/releases/")
 	if isPage {
 		return shape{}
 	}

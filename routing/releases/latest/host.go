@@ -36,7 +36,7 @@ func (p *project) key() string {
 // file, latest.txt, next to the first part of the URL that contains the version.
 func projectOf(f file) (p project, err error) {
 	var tag string
-	if p.Project, tag, _ = releases.Locate(string(f)); p.Project == "" {
+	if p.Project, tag, _ = releases.LocateRelease(string(f)); p.Project == "" {
 		return textFile(f), nil
 	}
 	found := false
