@@ -109,7 +109,9 @@ func (f *Finder) countVulnerable(ctx context.Context, pf *packageFacts, known []
 	}
 	matchers := slicesx.Map(known, releases.Known.Matcher)
 	for _, row := range rows {
-		affected := func(m *releases.Matcher) bool { return m.Security(Comparable(pf.p, row.Key)).Verdict == releases.Affected }
+		affected := func(m *releases.Matcher) bool {
+			return m.Security(Comparable(pf.p, row.Key)).Verdict == releases.Affected
+		}
 		if row.Count > 0 && slices.ContainsFunc(matchers, affected) {
 			pf.versions, pf.downloads = append(pf.versions, row.Key), pf.downloads+row.Count
 		}
