@@ -33,7 +33,7 @@ func expiryOf(view *catalog.View, d *catalog.Domain) time.Time {
 
 // nextState returns the new state of a claim after a check, and the check's result to store. A
 // missing response doesn't change the state, so that a failing name server, ours or theirs,
-// doesn't cost an owner the domain. A ready domain has no grace period: it was never seen to have clients here.
+// doesn't cost an owner the domain. A ready domain has a grace period only if its clients arrive here.
 func nextState(d *catalog.Domain, before *catalog.DomainCheck, proof, target catalog.DomainFinding, now time.Time, grace time.Duration) (catalog.DomainState, *catalog.DomainCheck) {
 	seen := &catalog.DomainCheck{ID: d.ID, At: now.UTC(), Proof: proof, Target: target}
 	if before != nil {
@@ -48,6 +48,8 @@ func nextState(d *catalog.Domain, before *catalog.DomainCheck, proof, target cat
 		state, seen.FailingSince = catalog.Verified, time.Time{}
 	case state == catalog.Pending && proof.Outcome == catalog.RecordRight:
 		state = catalog.Ready
+	case state == catalog.Ready && proof.Missed() && target.Outcome == catalog.RecordRight: // the switch has dropped the TXT record
+		state, seen.FailingSince, seen.Misses = catalog.Failing, now.UTC(), 0
 	case state == catalog.Ready && proof.Missed():
 		state, seen.Misses = catalog.Pending, 0
 	case !missed:

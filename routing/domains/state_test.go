@@ -48,13 +48,13 @@ func TestDomainIsServedWithItsProofAlone(t *testing.T) {
 	v.expect("name server fails", id, time.Hour, catalog.Ready, "SERVFAIL")
 	v.zones.repair()
 
-	for _, way := range []string{oldServer, rightRecord} {
-		v.zones.set(t, way)
-		v.expect("TXT record removed", id, time.Hour, catalog.Pending, "Not served yet")
-		v.zones.set(t, oldServer, v.proofOf(id))
-		v.expect("TXT record restored", id, time.Hour, catalog.Ready, "Served")
-	}
+	v.zones.set(t, oldServer)
+	v.expect("TXT record removed", id, time.Hour, catalog.Pending, "Not served yet")
+	v.zones.set(t, oldServer, v.proofOf(id))
+	v.expect("TXT record restored", id, time.Hour, catalog.Ready, "Served")
 
+	v.zones.set(t, rightRecord)
+	v.expect("switched without the TXT record", id, time.Hour, catalog.Failing, "Served until")
 	v.zones.set(t, rightRecord, v.proofOf(id))
 	v.expect("switched", id, time.Hour, catalog.Verified, "Served.")
 	v.zones.set(t, oldServer, v.proofOf(id))
