@@ -86,7 +86,8 @@ func (p *Pages) Of(host, owner string) http.Handler {
 	}
 	return page.WithHeaders(p.Handler(func(w http.ResponseWriter, r *http.Request) error {
 		view := p.opts.Catalog()
-		return p.serve(w, r, view, host, func() *content { return p.content(view, host, owner) })
+		name := owner + " " + host // several owners can claim a host, and preview their pages there
+		return p.serve(w, r, view, name, func() *content { return p.content(view, host, owner) })
 	}))
 }
 

@@ -118,6 +118,7 @@ func TestFrontPageIsKeptForAMinuteOrUntilAChange(t *testing.T) {
 	pages := ui.NewFront(opts, quiet)
 	pages.Now = func() time.Time { return now }
 	see := func(host string) *doc { return parsed(t, browse(pages.Of(host, "orbit")).Result()) }
+	browse(pages.Of("get.orbit.example", "acme")) // the preview of another owner who claims the name
 	see("get.orbit.example").want("1 download").lacks("1 downloads")
 	see("dl.orbit.example").lacks("docker pull")
 	now, downloads = now.Add(59*time.Second), "2"
