@@ -189,7 +189,7 @@ func (c *change) putDomain(d *catalog.Domain, in bool) {
 		serves = in && d.State == catalog.Asserted
 	}
 	c.edit(d.Name, d.Owner, func(h *Host) {
-		h.serves, h.hsts = serves, 0
+		h.serves, h.ready, h.hsts = serves, serves && d.State == catalog.Ready, 0
 		if serves {
 			h.hsts = d.HSTS
 		}

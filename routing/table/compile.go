@@ -63,7 +63,10 @@ func compileKind(t catalog.PackageType, r *catalog.Route) (*Rule, []error) {
 func newPatternRule(kind RuleKind, route *catalog.Route) *patternRule {
 	c := new(patternRule)
 	c.Kind, c.Route, c.pattern, c.mirrors = kind, route, c, uint8(len(route.Mirrors))
-	c.shortLink = route.Version != ""
+
+	// Of a route with URLs for platforms, only some may have the version.
+	hasVersion := func(url string) bool { return slices.Contains(template.Variables(url), variables.Version) }
+	c.shortLink = route.Version != "" && slices.ContainsFunc(route.Origins(), hasVersion)
 	return c
 }
 

@@ -1,7 +1,6 @@
 package table
 
 import (
-	"net/url"
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/event/variables"
@@ -21,19 +20,15 @@ func (h *Host) OtherSlash(escapedPath, rawQuery string, m *Match) string {
 
 	// A route may call a folder rocket.js, but /{name}/ isn't meant for /favicon.ico.
 	isFile := (hadSlash || len(m.Vars) > 0) && variables.HasExtension(folder)
-	if isFile || m.redirectsTo(h.name, escapedPath) {
+	if isFile || m.leadsTo(h.name) {
 		return ""
 	}
 	return other
 }
 
-// redirectsTo reports whether a match leads to a path on a host, as a route does that only adds the slash.
-func (m *Match) redirectsTo(host, escapedPath string) bool {
-	location, _, err := m.Location(0)
-	if err != nil {
-		return false
-	}
-
-	u, err := url.Parse(location)
-	return err == nil && strings.EqualFold(u.Hostname(), host) && u.EscapedPath() == escapedPath
+// leadsTo reports whether a match redirects to a host. A route that only adds the slash would then lead to itself.
+func (m *Match) leadsTo(name string) bool {
+	_, host, err := m.Location(0)
+	host, _, _ = strings.Cut(host, ":")
+	return err == nil && strings.EqualFold(host, name)
 }

@@ -116,6 +116,7 @@ func (k HostKind) String() string {
 type Host struct {
 	step   uint64
 	serves bool // the owner may serve this name
+	ready  bool // it is served, but its name still points to another server
 	kind   HostKind
 	length uint8    // of the name, if it fits into short
 	pixels int32    // that name the host as their domain
@@ -262,6 +263,9 @@ func (h *Host) Domain() string {
 	}
 	return h.name
 }
+
+// PointsHere reports whether clients that look up the host's name reach the gateway, as far as it knows.
+func (h *Host) PointsHere() bool { return !h.ready }
 
 // Kind returns the kind of the host's name.
 func (h *Host) Kind() HostKind { return h.kind }

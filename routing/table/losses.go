@@ -50,6 +50,9 @@ func findLosses(p *catalog.Package, until time.Time) (losses []loss, complete bo
 	for i := 0; i < len(rules) && !s.isLate(); i++ {
 		s.try(rules[i])
 	}
+	if !p.FirstMatch {
+		s.tryTies(rules)
+	}
 
 	inOrder := func(a, b loss) int { return cmp.Compare(a.loser.ord, b.loser.ord) }
 	return slices.SortedFunc(maps.Values(s.found), inOrder), !s.isLate()
@@ -148,6 +151,32 @@ func (s *lossSearch) try(r *Rule) {
 	}
 }
 
+// tryTies looks harder at each route that was added above an older, equally specific one. Nothing in the file shows that the older
+// one comes first.
+func (s *lossSearch) tryTies(rules []*Rule) {
+	above := map[tie][]*Rule{}
+	for _, later := range rules {
+		for _, r := range above[later.tie()] {
+			if later.compare(r) < 0 && !s.isLate() {
+				s.tryPair(r, later)
+			}
+		}
+		above[later.tie()] = append(above[later.tie()], later)
+	}
+}
+
+// tryPair sends requests that both of two routes match.
+func (s *lossSearch) tryPair(r, later *Rule) {
+	for target := range r.commonSamples(later) {
+		for _, h := range s.hosts {
+			path, query, _ := strings.Cut(target, "?")
+			if r.at(h.name) && h.Match(path, query, &s.match) {
+				s.compareOrder(r, s.match.Rule, target)
+			}
+		}
+	}
+}
+
 // compareOrder notes if a route matches a request that a later one serves, and a web server would answer it differently.
 func (s *lossSearch) compareOrder(r, winner *Rule, target string) {
 	_, isKnown := s.found[r]
@@ -157,7 +186,7 @@ func (s *lossSearch) compareOrder(r, winner *Rule, target string) {
 	}
 
 	// A more specific route below a general one is an exception to it. The author can't have meant their order.
-	if !winner.tiesWith(r) && r.covers(winner) {
+	if winner.tie() != r.tie() && r.covers(winner) {
 		s.harmless[pair] = true
 		return
 	}

@@ -154,6 +154,9 @@ func (m *Match) Prefer(client catalog.Place) {
 // the gateway answers itself.
 func (m *Match) Origins() int { return len(m.mirrors) + m.general() }
 
+// Mirrors returns how many of the [Match.Origins], the first ones, are mirrors for the client.
+func (m *Match) Mirrors() int { return len(m.mirrors) }
+
 // general returns the number of outgoing URLs that are for all clients.
 func (m *Match) general() int {
 	if m.Rule.Kind == CatchAllRule {

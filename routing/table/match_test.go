@@ -212,6 +212,7 @@ func TestFileOfARequest(t *testing.T) {
 		{"^/dl/(?<version>.+)$", "/{version}", "/dl/1.2", "/dl/1.2", false},
 		{`^/dl/(?<file>.+)\.zip$`, "/{file}", "/dl/a.zip", "/dl/a.zip", false},
 		{"^/dl/(app|x(?<file>.+))$", "/x", "/dl/app", "/dl/app", true},
+		{"^/dl/(?<shell>zsh|bash)$", "/{shell}", "/dl/zsh", "/dl/zsh", false},
 		{"^/dl/(app|tool)$", "/x", "/dl/app", "/dl/app", false},
 		{"/get?v={version}", "/files/a-{version}.zip?x=1", "/get?v=1.2", "/files/a-1.2.zip", false},
 		{"/get?f={file}", "/files/{file}", "/get?f=a.zip", "/files/a.zip", true},

@@ -65,8 +65,19 @@ func sortPlaces[T any](items []T, at []int, compare func(a, b T) int) {
 	}
 }
 
-// tiesWith reports whether only their ages decide between two routes.
-func (r *Rule) tiesWith(o *Rule) bool { return r.class() == o.class() && r.rank == o.rank }
+// tie is the same for routes that may match one request, and between which only their ages decide.
+type tie struct {
+	class     RuleKind
+	rank      uint64
+	beginning string
+}
+
+func (r *Rule) tie() tie {
+	if r.Kind == RegexpRule { // it may match anywhere in a path
+		return tie{class: RegexpRule, rank: r.rank}
+	}
+	return tie{r.class(), r.rank, r.beginning()}
+}
 
 // formerOrder is the order in which released versions tried the kinds of routes.
 func (r *Rule) formerOrder() int {

@@ -121,6 +121,9 @@ func lastGroup(re *syntax.Regexp) string {
 	case syntax.OpLiteral, syntax.OpEmptyMatch, syntax.OpEndText, syntax.OpEndLine:
 		return ""
 	case syntax.OpCapture:
+		if isListOfWords(re) {
+			return ""
+		}
 		if re.Name != "" {
 			return re.Name
 		}
@@ -141,6 +144,15 @@ func lastGroup(re *syntax.Regexp) string {
 		return ""
 	}
 	return ".*"
+}
+
+// isListOfWords reports whether an expression only matches texts that its author has written, as zsh|bash does.
+func isListOfWords(re *syntax.Regexp) bool {
+	switch re.Op {
+	case syntax.OpStar, syntax.OpPlus, syntax.OpAnyChar, syntax.OpAnyCharNotNL, syntax.OpCharClass:
+		return false
+	}
+	return !slices.ContainsFunc(re.Sub, func(sub *syntax.Regexp) bool { return !isListOfWords(sub) })
 }
 
 // match matches a request's path and leaves the named groups in c. A match must not be empty.

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math/rand/v2"
 	"regexp/syntax"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -53,6 +54,28 @@ func (r *Rule) covers(o *Rule) (all bool) {
 		all = true
 	}
 	return all
+}
+
+// commonSamples yields requests that two routes match. It joins the segments of their samples, so that it finds rocket-1.zip for
+// rocket-{a} and {b}.zip.
+func (r *Rule) commonSamples(o *Rule) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		dice := rand.New(rand.NewPCG(1, 2))
+		own, others := slices.Collect(r.samples(variedSamples/10, nil)), slices.Collect(o.samples(variedSamples/10, nil))
+
+		for n := 0; n < variedSamples && len(own) > 0 && len(others) > 0; n++ {
+			segments, more := strings.Split(own[dice.IntN(len(own))], "/"), strings.Split(others[dice.IntN(len(others))], "/")
+			for i := range min(len(segments), len(more)) {
+				if a, b := segments[i], more[i]; a != b {
+					segments[i] = []string{a, b, a + b, b + a}[dice.IntN(4)]
+				}
+			}
+
+			if target := strings.Join(segments, "/"); r.matches(target) && o.matches(target) && !yield(target) {
+				return
+			}
+		}
+	}
 }
 
 // sampler makes requests for a route. Those of the first rounds are plain, because warnings show them.

@@ -59,21 +59,9 @@ func RoutesByPrecedence(p *catalog.Package) []catalog.Route {
 		return p.Routes
 	}
 
-	// Only ties that matter change the order, which is the author's.
-	losses, complete := findLosses(p, time.Now().Add(maxOverlapTime))
-	matters := func(r *Rule) bool {
-		return !complete || slices.ContainsFunc(losses, func(l loss) bool { return l.winner.tiesWith(l.loser) && l.winner.tiesWith(r) })
-	}
-
-	type tie struct {
-		class RuleKind
-		rank  uint64
-	}
 	places := map[tie][]int{}
 	for _, r := range compilePackage(p, nil) {
-		if at := (tie{r.class(), r.rank}); matters(r) {
-			places[at] = append(places[at], int(r.ord))
-		}
+		places[r.tie()] = append(places[r.tie()], int(r.ord))
 	}
 
 	routes := slices.Clone(p.Routes)

@@ -93,7 +93,7 @@ func TestARouteThatServesOnOneDomainGetsNoWarning(t *testing.T) {
 }
 
 func TestAnExportHasTheOlderOfTwoEqualRoutesFirst(t *testing.T) {
-	p := written("/b/{v}.zip", "^/dl/[0-9].*", "/a/{v}.zip", "^/dl/[1a].*")
+	p := written("/b/{v}.zip", `^/v/(?<v>0[.][0-9.]+)/rocket-[^/]+$`, "/a/{v}.zip", `^/v/(?<v>[0-9.]+)/[^/]+[.]zip$`)
 	p.Routes[0].CreatedAt, p.Routes[1].CreatedAt = day(2), day(2)
 
 	if got := RouteWarnings(p); len(got) != 1 || !strings.Contains(got[0], "because that route is older") {
