@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/install"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // normalSystem returns the name by which [Known.Choose] finds a system. One without a C library stands for both.
@@ -34,12 +36,16 @@ func NormalSystems(files map[string]string) map[string]string {
 
 // lacksListForSeries reports whether a route asks for the newest of a series at a host without a list of releases.
 func lacksListForSeries(r *catalog.Route) bool {
-	if !catalog.IsSeries(r.Version) && r.SeriesVariable() == "" || r.OutgoingURL == nil {
+	isSeries := catalog.IsSeries(r.Version) || r.SeriesVariable() != ""
+	if !isSeries || r.OutgoingURL == nil {
 		return false
 	}
 
-	_, versioned := productOf(*r.OutgoingURL)
-	return !versioned
+	lacksList := func(outgoing string) bool {
+		_, versioned := productOf(outgoing)
+		return !versioned && slices.Contains(template.Variables(outgoing), variables.Version)
+	}
+	return lacksList(*r.OutgoingURL) || slices.ContainsFunc(slices.Collect(maps.Values(r.PlatformURLs)), lacksList)
 }
 
 // Check returns errors for the systems of installers, the ranges of advisories and the series of routes, which the catalog can't read.

@@ -3,6 +3,7 @@ package releases
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -55,17 +56,30 @@ func (k Known) Latest(fits func(*Release) bool) *Release {
 	if k.List == nil {
 		return nil
 	}
-	line := k.List.line(k.Product, k.Package.LatestOfHost)
-	return slicesx.Find(line.releases, func(r *Release) bool { return k.inSeries(r) && (fits == nil || fits(r)) && k.Withdrawal(r) == nil })
+
+	ranked := k.List.line(k.Product, k.Package.LatestOfHost).releases
+	if k.Series != "" {
+		ranked = k.rankSeries(ranked)
+	}
+	return slicesx.Find(ranked, func(r *Release) bool { return (fits == nil || fits(r)) && k.Withdrawal(r) == nil })
+}
+
+// rankSeries returns the releases of [Known.Series], the highest first. The host's mark holds releases back within a series,
+// but not a whole one: a project may call its line with long-term support the latest.
+func (k Known) rankSeries(line []*Release) []*Release {
+	series := slices.DeleteFunc(slices.Clone(line), func(r *Release) bool { return !k.inSeries(r) })
+	if len(series) > 0 {
+		return series
+	}
+
+	series = slices.DeleteFunc(k.Releases(), func(r *Release) bool { return !k.inSeries(r) || !r.Stable() || r.Uploading })
+	slices.SortStableFunc(series, func(a, b *Release) int { return Compare(b.Version(), a.Version()) })
+	return series
 }
 
 // inSeries reports whether a release belongs to [Known.Series]: 1.4 has 1.4 and 1.4.2, but not 1.40.
 func (k Known) inSeries(r *Release) bool {
-	if k.Series == "" {
-		return true
-	}
-
-	rest, ok := strings.CutPrefix(catalog.BareVersion(r.Version()), catalog.BareVersion(k.Series))
+	rest, ok := strings.CutPrefix(catalog.BareVersion(k.Version(r.Tag)), catalog.BareVersion(k.Series))
 	return ok && (rest == "" || rest[0] < '0' || rest[0] > '9')
 }
 

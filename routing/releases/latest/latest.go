@@ -175,9 +175,6 @@ func (v *Versions) Newest(ctx context.Context, p *catalog.Package, known string,
 			continue
 		}
 		name, complete := "", true
-		if r.Version == Name {
-			name = variables.Version
-		}
 		file, release := map[string]string{}, map[string]string{}
 		for _, n := range template.Variables(r.IncomingPath) {
 			if n == variables.Version || overrides[n] == variables.Version {
@@ -220,7 +217,30 @@ func (v *Versions) Newest(ctx context.Context, p *catalog.Package, known string,
 	if known != "" {
 		return known, "", nil
 	}
+	if version := v.ofShortLinks(ctx, p); version != "" {
+		return version, "", nil
+	}
 	return "", "", cmp.Or(err, ErrNone)
+}
+
+// ofShortLinks returns the version to which a package's first short link for the latest one leads, or "". Such a link may be
+// that of a script, so updaters don't get its path.
+func (v *Versions) ofShortLinks(ctx context.Context, p *catalog.Package) string {
+	for i := range p.Routes {
+		r := &p.Routes[i]
+		if r.Version != Name {
+			continue
+		}
+
+		values := map[string]string{}
+		for _, name := range template.Variables(*r.OutgoingURL) {
+			values[name] = anyValue
+		}
+		if version, _ := v.ofRoute(ctx, p, r, variables.Version, values); version != "" {
+			return version
+		}
+	}
+	return ""
 }
 
 // ofRoute returns the newest version that one of a route's origins has. name is the variable for it.
