@@ -137,11 +137,17 @@ func (rq *clientRequest) asksForData() bool {
 // counts, because it has the version and platform.
 func (rq *request) leadsBack(host string) bool {
 	name, port, _ := strings.Cut(host, ":")
-	if rq.table.Host(strings.ToLower(name)) == nil {
+	if !rq.isOwnHost(strings.ToLower(name)) {
 		return false
 	}
 
 	// Another port of the same host is another server.
 	_, ownPort, _ := strings.Cut(rq.client.Authority, ":")
 	return port == ownPort || port == "" || ownPort == ""
+}
+
+// isOwnHost reports whether clients reach this cluster at a name.
+func (rq *request) isOwnHost(name string) bool {
+	h := rq.table.Host(name)
+	return h != nil && h.PointsHere()
 }

@@ -41,7 +41,7 @@ func (g *Gateway) serveHelmIndex(rq *request) {
 	case index != nil:
 		rq.sendHelmIndex(index)
 	case rq.wantsFile():
-		g.serveSmallFile(rq, fileSource{location, host})
+		g.redirect(rq) // which sends it, unless it is withdrawn
 		return
 	default:
 		rq.sendRedirect(location)
@@ -129,7 +129,7 @@ func (g *Gateway) serveHelmChart(rq *request) {
 
 	// If the chart is on one of this cluster's hosts, the next request counts.
 	u, err := url.Parse(chart)
-	if err == nil && rq.table.Host(source.Host(u.Host)) == nil {
+	if err == nil && !rq.isOwnHost(source.Host(u.Host)) {
 		g.recordDownload(rq, "", u.Host)
 	}
 }

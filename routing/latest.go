@@ -7,7 +7,12 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/latest"
 )
 
-// isLatest reports whether a request for a file has "latest" instead of a version, or its route fills that in.
+// isShortLink reports whether a request's route fills in its version.
+func isShortLink(rq *request) bool {
+	return rq.match.Rule.Route.Version != "" && latest.Requested(&rq.match)
+}
+
+// isLatest reports whether a request for a file has "latest" instead of a version.
 func isLatest(rq *request) bool {
 	return hasOrigin(rq) && rq.kind != kindCheck && latest.Requested(&rq.match)
 }

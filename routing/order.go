@@ -61,6 +61,7 @@ var besideRoutes = []handler{
 
 // onRoute has the ways to serve a rule that matches. request.match.Rule and request.kind are set.
 var onRoute = []handler{
+	{"short link", isShortLink, (*Gateway).serveLatest, loggedFile},
 	{"Helm index", isHelmIndex, (*Gateway).serveHelmIndex, loggedFile},
 	{"Python page of links", isPythonLinks, (*Gateway).servePythonLinks, loggedFile},
 	{"range of a wheel", isWheelRange, (*Gateway).serveWheelRange, loggedFile},

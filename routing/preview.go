@@ -24,6 +24,7 @@ func NewPreviewer(g *Gateway) (*Previewer, error) {
 	opts.Registerer = prometheus.NewRegistry() // previews aren't requests of clients
 	opts.Logger = slog.New(slog.DiscardHandler)
 	opts.TrustedProxies = nil
+	opts.SmallFiles = opts.SmallFiles.Separate() // or a long comparison would use up the limits of clients
 	opts.Locate = func(r *http.Request) catalog.Place {
 		place, _ := r.Context().Value(placeKey{}).(catalog.Place)
 		return place

@@ -34,7 +34,7 @@ func (g *Gateway) redirect(rq *request) {
 	}
 
 	if rq.wantsFile() {
-		g.serveSmallFile(rq, fileSource{location, host})
+		g.serveSmallFile(rq, fileSource{location: location, host: host})
 		return
 	}
 	rq.sendRedirect(g.opts.Releases.FollowLink(location))

@@ -37,6 +37,14 @@ func TestARouteFillsInTheLatestVersion(t *testing.T) {
 				{Kind: catalog.RegexpRoute, IncomingPath: "^/rx/(?<os>[a-z]+)$", OutgoingURL: new("https://o.test/{version}/{os}.tgz"), Version: "latest"},
 				{IncomingPath: "/fixed", OutgoingURL: new("https://o.test/1.1/rocket.tgz")},
 				{IncomingPath: "/manual", OutgoingURL: new("https://o.test/1.1/guide.html")},
+				{IncomingPath: "/key.asc", OutgoingURL: new("https://o.test/1.1/key.asc")},
+				{IncomingPath: "/other", OutgoingURL: new("https://o.test/1.1/other.tgz"), Counts: new(false)},
+				{IncomingPath: "/index.yaml", OutgoingURL: new("https://o.test/{version}/index.yaml"), Version: "latest"},
+				{
+					IncomingPath: "/get", OutgoingURL: new("https://o.test/choose"), Version: "latest",
+					PlatformURLs: map[string]string{"windows": "https://o.test/{version}/rocket.exe"},
+				},
+				{IncomingPath: "/check", Kind: catalog.CheckRoute},
 				{IncomingPath: "/notes", OutgoingURL: new("https://o.test/acme/rocket/releases/tag/v1.1")},
 			},
 		}))
@@ -53,6 +61,11 @@ func TestARouteFillsInTheLatestVersion(t *testing.T) {
 			{target: "/fixed", want: "410 # rocket 1.1 was withdrawn"},
 			{target: "/manual", want: "302 "},
 			{target: "/notes", want: "302 "},
+			{target: "/key.asc", want: "302 "},
+			{target: "/other", want: "302 "},
+			{target: "/index.yaml", want: "302 https://o.test/1.3/index.yaml"},
+			{target: "/get", want: "302 https://o.test/choose"},
+			{target: "/check", want: `200 {"version":"1.3"}`},
 		})
 	})
 }
@@ -94,6 +107,8 @@ func TestTheTargetSaysWhatThePathDoesNot(t *testing.T) {
 		{"/*", "/*", "/dist/channel-rocket-1.75.toml", "1.75   false"},
 		{"/*", "/*", "/1.30/latest", "1.30   false"},
 		{"/*", "/*", "/1.30/rocket.yaml", "1.30   true"},
+		{"/*", "/*", "/1.30/linux-amd64/edge", "1.30 linux amd64 true"},
+		{"/news", "/blog/rocket-1.6-is-out", "", "   true"},
 		{"/latest", "/1.30/rocket", "", "1.30   true"},
 	} {
 		g := newTestGateway(t, withRoutes(t, catalog.Route{IncomingPath: tt.path, OutgoingURL: new("https://o.test" + tt.target)}))
@@ -115,6 +130,7 @@ func TestAFolderIsFoundWithAndWithoutItsLastSlash(t *testing.T) {
 		to("/docs/*", "https://o.test/docs/*"), to("/rocket.js/*", "https://o.test/js/*"), to("/notes", "https://o.test/notes"),
 		to("/both", "https://o.test/1"), to("/both/", "https://o.test/2"), to("/dl/{version}/", "https://o.test/{version}/"),
 		to("/file/{name}", "https://o.test/{name}"), to("/adds", "https://go.acme.com/adds/"),
+		to("/a/", "https://go.acme.com/b"), to("/b/", "https://go.acme.com/a"),
 	))
 
 	g.expect(t, []exchange{
@@ -128,5 +144,19 @@ func TestAFolderIsFoundWithAndWithoutItsLastSlash(t *testing.T) {
 		{target: "/dl/favicon.ico", want: "404 "},
 		{target: "/file/rocket.tgz/", want: "404 "},
 		{target: "/adds/", want: "404 "}, // or it would lead to itself
+		{target: "/a", want: "404 "},
 	})
+}
+
+func TestARedirectToADomainThatHasNotSwitchedCounts(t *testing.T) {
+	for state, counts := range map[catalog.DomainState]bool{catalog.Ready: true, catalog.Verified: false} {
+		ops := rocketCatalog(catalog.Package{Routes: []catalog.Route{{IncomingPath: "/a.tgz", OutgoingURL: new("https://new.acme.com/a.tgz")}}})
+		ops = append(ops, catalog.Op{Domain: &catalog.Domain{ID: "new", Name: "new.acme.com", Owner: "acme", State: state, Code: strings.Repeat("0a", 16)}})
+
+		g := newTestGateway(t, withCatalog(t, ops))
+		g.get(t, "/a.tgz")
+		if events := g.recorder.take(); len(events) != 1 || events[0].Countable != counts {
+			t.Errorf("%s: got %s", state, describeAll(events))
+		}
+	}
 }

@@ -23,8 +23,9 @@ func (rq *request) wantsFile() bool {
 func (g *Gateway) serveSmallFile(rq *request, preferred fileSource) {
 	file, from, err := g.findSmallFile(rq, preferred)
 	switch {
-	case errors.Is(err, smallfile.ErrBusy), err == nil && file.TooLarge:
-		rq.sendRedirect(g.opts.Releases.FollowLink(from.location))
+	case errors.Is(err, smallfile.ErrBusy):
+		rq.unavailable(tooManyFiles)
+		return
 
 	case err != nil:
 		rq.unavailable("This file is unavailable at its origin. Try again later.")
@@ -34,20 +35,35 @@ func (g *Gateway) serveSmallFile(rq *request, preferred fileSource) {
 		rq.sendMessage(http.StatusNotFound, fmt.Sprintf("This file is missing at its origin, which answers %d.", file.Refusal))
 		return
 
+	case file.TooLarge:
+		rq.sendRedirect(g.opts.Releases.FollowLink(from.location))
+
 	default:
+		release, ok := g.opts.SmallFiles.Hold(rq.match.Rule.Owner(), file)
+		if !ok {
+			rq.unavailable(tooManyFiles)
+			return
+		}
+		defer release()
 		rq.sendSmallFile(file)
 	}
 	g.recordDownload(rq, from.location, from.host)
 }
 
+// tooManyFiles is an error and not a redirect, whose body curl without -L would save as the file.
+const tooManyFiles = "Too many different files are being requested. Try again in a moment."
+
 // fileSource is the URL of a file at one of a route's origins.
-type fileSource struct{ location, host string }
+type fileSource struct {
+	location, host string
+	isMirror       bool // it may get files late
+}
 
 // maxFileWait limits how long a client waits for all origins together.
 const maxFileWait = 25 * time.Second
 
-// findSmallFile asks a route's origins in their order. It returns the first file that one of them has, or else the last good
-// copy from one that fails, or else the answer of the preferred one.
+// findSmallFile asks a route's origins in their order. It returns the first answer, unless that is of a mirror without the file.
+// If all fail, it returns a last good copy.
 func (g *Gateway) findSmallFile(rq *request, preferred fileSource) (*smallfile.File, fileSource, error) {
 	ctx, cancel := context.WithTimeout(rq.r.Context(), maxFileWait)
 	defer cancel()
@@ -57,22 +73,26 @@ func (g *Gateway) findSmallFile(rq *request, preferred fileSource) (*smallfile.F
 		from fileSource
 		err  error
 	}
-	var answers []answer
+	var failed []answer
 
 	for _, from := range g.sourcesOf(rq, preferred) {
 		q := smallfile.Request{Owner: rq.match.Rule.Owner(), URL: g.opts.Releases.FollowLink(from.location), Chosen: rq.match.HasClientValues()}
 		file, err := g.opts.SmallFiles.Get(ctx, q)
-		if err == nil && file.Refusal == 0 {
+		switch {
+		case err != nil:
+			failed = append(failed, answer{file, from, err})
+		case file.Refusal == 0 || !from.isMirror:
 			return file, from, nil
 		}
-		answers = append(answers, answer{file, from, err})
+	}
+	if len(failed) == 0 { // the general origins have a withdrawn version
+		return &smallfile.File{Refusal: http.StatusNotFound}, preferred, nil
 	}
 
-	hasCopy := func(a answer) bool { return a.file != nil && a.err != nil }
-	if i := slices.IndexFunc(answers, hasCopy); i >= 0 {
-		return answers[i].file, answers[i].from, nil
+	if i := slices.IndexFunc(failed, func(a answer) bool { return a.file != nil }); i >= 0 {
+		return failed[i].file, failed[i].from, nil
 	}
-	return answers[0].file, answers[0].from, answers[0].err
+	return nil, preferred, failed[0].err
 }
 
 // sourcesOf returns the preferred origin of a request, and then its others that have no withdrawn version.
@@ -84,8 +104,11 @@ func (g *Gateway) sourcesOf(rq *request, preferred fileSource) []fileSource {
 			continue
 		}
 
-		other := fileSource{g.avoidWithdrawn(rq, location), host}
-		if other != preferred && rq.withdrawalOf(other.location) == nil {
+		other := fileSource{g.avoidWithdrawn(rq, location), host, i < rq.match.Mirrors()}
+		switch {
+		case other.location == preferred.location:
+			sources[0] = other
+		case rq.withdrawalOf(other.location) == nil:
 			sources = append(sources, other)
 		}
 	}

@@ -39,11 +39,19 @@ func TestRoutesSendSmallFiles(t *testing.T) {
 		}
 		second := sending("/second", "https://down.test/x")
 		second.FailoverOrigins = []string{"https://o.test/x"}
+		removed := sending("/removed", "https://o.test/missing.sh")
+		removed.FailoverOrigins = []string{"https://o.test/x"}
+		mirrored := sending("/mirrored", "https://o.test/x")
+		mirrored.Mirrors = []catalog.Mirror{{For: []string{"CN"}, Origin: "https://cn.test/missing.sh"}}
+		inChina := func(o *routing.Options) {
+			o.Locate = func(*http.Request) catalog.Place { return catalog.Place{Country: "CN"} }
+		}
 
-		g := newTestGateway(t, withSmallFiles(origin), withRocket(t, catalog.Package{
+		g := newTestGateway(t, inChina, withSmallFiles(origin), withRocket(t, catalog.Package{
 			Withdrawn: []catalog.Withdrawal{{Version: "1.1", Reason: "Broken"}},
 			Routes: []catalog.Route{
-				sending("/", "https://o.test/install.sh"), sending("/f/*", "https://o.test/*"), sending("/down", "https://down.test/x"), second,
+				sending("/", "https://o.test/install.sh"), sending("/f/*", "https://o.test/*"), sending("/down", "https://down.test/x"),
+				second, removed, mirrored, sending("/v/{version}/index.yaml", "https://o.test/{version}/index.yaml"),
 				sending("/dl/{version}?os={os}", "https://o.test/{version}/{os}.sh"),
 			},
 		}))
@@ -54,6 +62,7 @@ func TestRoutesSendSmallFiles(t *testing.T) {
 			{method: "HEAD", target: "/", want: "200 ", events: download + "origin=o.test 200"},
 			{target: "/", headers: []string{"Range: bytes=8-13"}, want: "206 o.test"},
 			{target: "/f/index.yaml", want: "200 https://o.test/index.yaml"},
+			{target: "/mirrored", want: "200 https://o.test/x"},
 			{target: "/second", want: "200 https://o.test/x"},
 
 			{target: "/f/large.tgz?a=b", want: "302 https://o.test/large.tgz", events: download + "origin=o.test counted 302 {a:b}"},
@@ -61,6 +70,8 @@ func TestRoutesSendSmallFiles(t *testing.T) {
 			{target: "/", headers: []string{"Via: 1.1 tallygate"}, want: "302 https://o.test/install.sh"},
 
 			{target: "/dl/1.1?os=linux", want: "410 # rocket 1.1 was withdrawn"},
+			{target: "/v/1.1/index.yaml", want: "410 # rocket 1.1 was withdrawn"},
+			{target: "/removed", want: "404 "},
 			{target: "/f/missing.sh", want: "404 "},
 			{target: "/f/../x", want: "404 "},
 			{target: "/down", want: "503 "},

@@ -38,6 +38,9 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 	// The version that the download would count as.
 	e := &event.Event{Type: event.BinaryDownload, Package: p.Name}
 	file := m.File(rq.path, location)
+	if counts := m.Rule.Route.Counts; counts != nil && !*counts {
+		file.Target = "" // it may be another program, with versions of its own
+	}
 	rq.setCaptures(e, m, file)
 	if m.Rule.Kind == table.CatchAllRule && !rq.asksForArtifact(e, file.Path) {
 		return w // the manual at /docs/1.4.2/index.html stays available

@@ -56,7 +56,7 @@ func IsArtifact(escapedPath, version, packageName string, data bool) bool {
 		return false
 	case event.IsPackage(name) && name[0] != '.':
 		return true
-	case repositoryFiles[extension], (extension == "" || isData) && event.IsChannel(stem):
+	case repositoryFiles[extension], isChannel(escapedPath, stem, extension, packageName):
 		return false
 	case isHash(stem), isData && extension != "yaml" && isFeed(stem): // manifest.yaml is for Kubernetes
 		return false
@@ -66,6 +66,17 @@ func IsArtifact(escapedPath, version, packageName string, data bool) bool {
 		return false
 	}
 	return extension != "" || isNamed(name, strings.ToLower(packageName)) || hasPlatform(strings.ToLower(escapedPath))
+}
+
+// isChannel reports whether a file names the newest version of a line. /linux/stable is a build, and stable.yaml is for Kubernetes.
+func isChannel(escapedPath, stem, extension, packageName string) bool {
+	switch {
+	case !event.IsChannel(stem):
+		return false
+	case extension == "":
+		return !hasPlatform(strings.ToLower(escapedPath)) && !isNamed(stem, strings.ToLower(packageName))
+	}
+	return notArtifacts[extension] && extension != "yaml"
 }
 
 // isReleasedBuild reports whether a path has a version, and its name in lower case has a program, a system and an

@@ -120,8 +120,7 @@ func ReadTarget(e *event.Event, escapedPath string) (version string) {
 // shapeOfTarget is [shapeOf] for an origin's path, which begins with the names of an account and a project.
 func shapeOfTarget(plainPath string) shape {
 	dir, file := path.Split(plainPath)
-	isPage := file == "" || strings.Contains(path.Ext(file), "htm") || strings.HasSuffix(dir, "/releases/tag/") || strings.HasSuffix(dir, "/-/releases/")
-	if isPage {
+	if !mayBeBuild(dir, strings.ToLower(file)) {
 		return shape{}
 	}
 	if p := readFileName(plainPath); p.version != "" {
@@ -137,6 +136,14 @@ func shapeOfTarget(plainPath string) shape {
 
 	ofBuild := shapeOf(build + file)
 	return shape{version: found.version, platform: ofBuild.platform, arch: ofBuild.arch}
+}
+
+// mayBeBuild reports whether a file, whose name is in lower case, can be a program. Pages, keys and notes mention versions too.
+func mayBeBuild(dir, name string) bool {
+	_, extension := cutExtension(name)
+	isReleasePage := strings.HasSuffix(dir, "/releases/tag/") || strings.HasSuffix(dir, "/-/releases/")
+	isArticle := strings.Contains(extension, "-") && !hasPlatform(name) // rocket-1.6-is-out
+	return name != "" && !notArtifacts[extension] && !isReleasePage && !isArticle
 }
 
 // cachedShape returns what read finds in a path. It is zero for a path that is invalid or too long.

@@ -28,19 +28,19 @@ type File struct {
 	ContentType string // one that no browser runs
 	ETag        string
 
-	validators origin.Validators
+	originETag string
 }
 
 // fetch requests a file from its origin. known is the last answer, or nil.
 func fetch(ctx context.Context, fetcher *origin.Fetcher, url string, known *File) (*File, error) {
-	var validators origin.Validators
-	if known != nil {
-		validators = known.validators
-	}
-
-	header := validators.Header()
-	header.Set("Accept-Encoding", "identity")
+	header := http.Header{"Accept-Encoding": {"identity"}}
 	header.Set("Dnt", "1") // the origin may be a gateway, where this is no download
+
+	// A date would miss that the owner has gone back to an older file.
+	isConditional := known != nil && known.originETag != ""
+	if isConditional {
+		header.Set("If-None-Match", known.originETag)
+	}
 
 	resp, err := fetcher.Do(ctx, http.MethodGet, url, origin.Via(nil), header)
 	if err != nil {
@@ -49,7 +49,7 @@ func fetch(ctx context.Context, fetcher *origin.Fetcher, url string, known *File
 	defer resp.Body.Close()
 
 	switch {
-	case resp.StatusCode == http.StatusNotModified && validators != origin.Validators{}:
+	case resp.StatusCode == http.StatusNotModified && isConditional:
 		return known, nil
 	case isRefusal(resp):
 		return &File{Refusal: resp.StatusCode}, nil
@@ -93,7 +93,7 @@ func read(fetcher *origin.Fetcher, resp *http.Response, url string) (*File, erro
 		Body:        bytes.Clone(body), // without the spare capacity
 		ContentType: contentTypeOf(body, extension),
 		ETag:        fmt.Sprintf(`"%.16x"`, sha256.Sum256(body)),
-		validators:  origin.ValidatorsOf(resp),
+		originETag:  origin.ValidatorsOf(resp).Header().Get("If-None-Match"),
 	}, nil
 }
 

@@ -24,21 +24,19 @@ import (
 // Limits for fetching and caching.
 const (
 	// MaxSize is the size of the largest file that is sent, in bytes.
-	MaxSize = 2 << 20
+	MaxSize = 8 << 20
 
 	// TTL is how long a file is used without asking its origin.
 	TTL = time.Minute
 
-	tooLargeTTL = 10 * time.Minute
-
-	maxOwnerBytes = 16 << 20
-	maxBytes      = 8 * maxOwnerBytes
+	maxOwnerBytes = 32 << 20 // cached, and as many that are being sent
+	maxBytes      = 4 * maxOwnerBytes
 	entryBytes    = 2 << 10 // of an entry, besides its URL and body
 
-	maxOwnerFetches = 8  // at the same time
-	maxHostFetches  = 32 // likewise, for all owners
+	maxOwnerFetches = 8  // at the same time, of chosen files, and as many of others
+	maxHostFetches  = 64 // at the same time, for all owners
 
-	chosenPerSecond = 10 // fetches of an owner's files that a client has chosen, and that we don't have
+	chosenPerSecond = 50 // fetches of an owner's files that a client has chosen, and that we don't have
 	chosenAtOnce    = 200
 
 	fetchTimeout = 20 * time.Second
@@ -71,13 +69,20 @@ type Files struct {
 // owner has the files and limits of one owner.
 type owner struct {
 	cache   *origin.Cache[string, *File] // by URL; nil until the origin has answered
-	fetches *semaphore.Weighted
-	chosen  *rate.Limiter
+	sending sending
+
+	// Clients that choose paths don't delay the fetches of fixed ones.
+	fixedFetches, chosenFetches *semaphore.Weighted
+	newFiles                    *rate.Limiter
 }
 
 // New returns a Files that fetches through transport, which follows no redirects.
 func New(transport http.RoundTripper, logger *slog.Logger) *Files {
-	f := &Files{fetcher: origin.NewFetcher(transport, maxHostFetches), logger: logger}
+	return newFiles(origin.NewFetcher(transport, maxHostFetches), logger)
+}
+
+func newFiles(fetcher *origin.Fetcher, logger *slog.Logger) *Files {
+	f := &Files{fetcher: fetcher, logger: logger}
 	f.owners, _ = simplelru.NewLRU[string, *owner](math.MaxInt, nil) // fails only for sizes below 1
 	return f
 }
@@ -93,7 +98,7 @@ func (f *Files) Get(ctx context.Context, q Request) (*File, error) {
 
 	hasCopy := known.Value != nil && known.Value.Refusal == 0
 	isPaused := time.Now().Before(known.Retry)
-	if q.Chosen && !hasCopy && !isPaused && !o.chosen.Allow() {
+	if q.Chosen && !hasCopy && !isPaused && !o.awaitTurn(ctx) {
 		return nil, ErrBusy
 	}
 
@@ -102,7 +107,7 @@ func (f *Files) Get(ctx context.Context, q Request) (*File, error) {
 		wait = patience
 	}
 	e, err := o.cache.Refresh(ctx, q.URL, known, 0, wait, func(ctx context.Context) (*File, time.Duration, error) {
-		return f.refresh(ctx, o, q.URL, known)
+		return f.refresh(ctx, o, q, known)
 	})
 	f.trim()
 
@@ -112,26 +117,36 @@ func (f *Files) Get(ctx context.Context, q Request) (*File, error) {
 	return e.Value, err
 }
 
+// awaitTurn waits until a chosen file that we don't have may be fetched. It returns false if that would take too long.
+func (o *owner) awaitTurn(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return o.newFiles.Wait(ctx) == nil
+}
+
 // refresh fetches a file within its owner's limits, and returns for how long the answer is valid.
-func (f *Files) refresh(ctx context.Context, o *owner, url string, known origin.Entry[*File]) (*File, time.Duration, error) {
-	if err := o.fetches.Acquire(ctx, 1); err != nil {
+func (f *Files) refresh(ctx context.Context, o *owner, q Request, known origin.Entry[*File]) (*File, time.Duration, error) {
+	fetches := o.fixedFetches
+	if q.Chosen {
+		fetches = o.chosenFetches
+	}
+	if err := fetches.Acquire(ctx, 1); err != nil {
 		return nil, 0, err
 	}
-	defer o.fetches.Release(1)
+	defer fetches.Release(1)
 
-	file, err := fetch(ctx, f.fetcher, url, known.Value)
+	file, err := fetch(ctx, f.fetcher, q.URL, known.Value)
 	if err != nil {
 		if known.Err == nil {
-			f.logger.Warn("cannot fetch the file of a route with always_proxy", "origin", origin.HostOf(url), "err", err) // the path may come from clients
+			f.logger.Warn("cannot fetch the file of a route with always_proxy", "origin", origin.HostOf(q.URL), "err", err) // the path may come from clients
 		}
 		return nil, 0, err
 	}
-
-	if file.TooLarge {
-		return file, tooLargeTTL, nil
-	}
 	return file, TTL, nil
 }
+
+// Separate returns an empty Files with limits of its own, which uses the same connections.
+func (f *Files) Separate() *Files { return newFiles(f.fetcher, slog.New(slog.DiscardHandler)) }
 
 func (f *Files) ownerOf(name string) *owner {
 	f.mu.Lock()
@@ -140,9 +155,10 @@ func (f *Files) ownerOf(name string) *owner {
 	o, ok := f.owners.Get(name)
 	if !ok {
 		o = &owner{
-			cache:   origin.NewCache(origin.CacheOptions[string, *File]{Limit: maxOwnerBytes, Size: sizeOf, Timeout: fetchTimeout, Pause: retryAfter}),
-			fetches: semaphore.NewWeighted(maxOwnerFetches),
-			chosen:  rate.NewLimiter(chosenPerSecond, chosenAtOnce),
+			cache:         origin.NewCache(origin.CacheOptions[string, *File]{Limit: maxOwnerBytes, Size: sizeOf, Timeout: fetchTimeout, Pause: retryAfter}),
+			fixedFetches:  semaphore.NewWeighted(maxOwnerFetches),
+			chosenFetches: semaphore.NewWeighted(maxOwnerFetches),
+			newFiles:      rate.NewLimiter(chosenPerSecond, chosenAtOnce),
 		}
 		f.owners.Add(name, o)
 	}

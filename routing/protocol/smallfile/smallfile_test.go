@@ -31,7 +31,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-func newFiles(t transport) *Files { return New(t, slog.New(slog.DiscardHandler)) }
+func filesOf(t transport) *Files { return New(t, slog.New(slog.DiscardHandler)) }
 
 func numbered(owner string, i int) Request {
 	return Request{Owner: owner, URL: fmt.Sprintf("https://%s.test/%d", owner, i), Chosen: true}
@@ -39,7 +39,7 @@ func numbered(owner string, i int) Request {
 
 func TestClientsCannotUseUpTheFetchesOfOtherFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		files := newFiles(func(http.ResponseWriter, *http.Request) {})
+		files := filesOf(func(http.ResponseWriter, *http.Request) {})
 		get := func(q Request) error {
 			_, err := files.Get(t.Context(), q)
 			return err
@@ -49,10 +49,21 @@ func TestClientsCannotUseUpTheFetchesOfOtherFiles(t *testing.T) {
 		}
 
 		time.Sleep(TTL)
-		for i := range chosenAtOnce + 1 {
-			if err := get(numbered("acme", i)); errors.Is(err, ErrBusy) != (i == chosenAtOnce) {
-				t.Fatalf("file %d: %v", i, err)
-			}
+		const served = chosenAtOnce + chosenPerSecond*int(patience/time.Second)
+		var refused atomic.Int32
+		var clients sync.WaitGroup
+		for i := range 2 * served {
+			clients.Go(func() {
+				if errors.Is(get(numbered("acme", i)), ErrBusy) {
+					refused.Add(1)
+				}
+			})
+		}
+		defer clients.Wait()
+
+		synctest.Wait()
+		if got := int(refused.Load()); got != served {
+			t.Errorf("%d requests were refused, want %d", got, served)
 		}
 
 		for _, q := range []Request{numbered("acme", -1), {Owner: "acme", URL: "https://acme.test/install.sh"}, numbered("bolt", 0)} {
@@ -63,10 +74,10 @@ func TestClientsCannotUseUpTheFetchesOfOtherFiles(t *testing.T) {
 	})
 }
 
-func TestAnOriginThatHangsOnlyDelaysItsOwner(t *testing.T) {
+func TestAnOriginThatHangsOnlyDelaysTheChosenFilesOfItsOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hanging atomic.Int32
-		files := newFiles(func(_ http.ResponseWriter, r *http.Request) {
+		files := filesOf(func(_ http.ResponseWriter, r *http.Request) {
 			if r.URL.Host == "acme.test" {
 				hanging.Add(1)
 				<-r.Context().Done()
@@ -79,8 +90,10 @@ func TestAnOriginThatHangsOnlyDelaysItsOwner(t *testing.T) {
 		}
 		synctest.Wait()
 
-		if _, err := files.Get(t.Context(), numbered("bolt", 0)); err != nil || hanging.Load() != maxOwnerFetches {
-			t.Errorf("got %v with %d fetches that hang", err, hanging.Load())
+		for _, q := range []Request{numbered("bolt", 0), {Owner: "acme", URL: "https://other.test/install.sh"}} {
+			if _, err := files.Get(t.Context(), q); err != nil || hanging.Load() != maxOwnerFetches {
+				t.Errorf("%s: got %v with %d fetches that hang", q.URL, err, hanging.Load())
+			}
 		}
 		clients.Wait()
 		time.Sleep(fetchTimeout)
@@ -89,7 +102,7 @@ func TestAnOriginThatHangsOnlyDelaysItsOwner(t *testing.T) {
 
 func TestMemoryIsLimitedForEachOwnerAndTheNode(t *testing.T) {
 	body := make([]byte, MaxSize)
-	files := newFiles(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) })
+	files := filesOf(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) })
 
 	for owner := range 2 + maxBytes/maxOwnerBytes {
 		for i := range 1 + maxOwnerBytes/MaxSize {
@@ -114,7 +127,7 @@ func TestMemoryIsLimitedForEachOwnerAndTheNode(t *testing.T) {
 }
 
 func TestALoopOfRedirectsIsAFailure(t *testing.T) {
-	files := newFiles(func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, r.URL.String(), http.StatusFound) })
+	files := filesOf(func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, r.URL.String(), http.StatusFound) })
 	if file, err := files.Get(t.Context(), numbered("acme", 0)); file != nil || !errors.Is(err, origin.ErrBadRedirect) {
 		t.Errorf("got %v and %v", file, err)
 	}
@@ -129,7 +142,7 @@ func TestOnlyTheEncodingOfAPlainFileIsRemoved(t *testing.T) {
 		return b.Bytes()
 	}
 	small, large := compress("text"), compress(strings.Repeat("x", MaxSize+1))
-	files := newFiles(func(w http.ResponseWriter, r *http.Request) {
+	files := filesOf(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Encoding", "gzip")
 		_, _ = w.Write(map[bool][]byte{false: small, true: large}[r.URL.Path == "/large"])
 	})
@@ -140,4 +153,43 @@ func TestOnlyTheEncodingOfAPlainFileIsRemoved(t *testing.T) {
 			t.Errorf("%s: got %+v and %v", name, file, err)
 		}
 	}
+}
+
+func TestSlowClientsHoldLimitedMemory(t *testing.T) {
+	files, body := filesOf(http.NotFound), make([]byte, MaxSize)
+	holds := func(file *File) bool {
+		_, ok := files.Hold("acme", file)
+		return ok
+	}
+
+	first := &File{Body: body}
+	release, _ := files.Hold("acme", first)
+	var last *File
+	for range maxOwnerBytes/MaxSize - 1 {
+		last = &File{Body: body}
+		holds(last)
+	}
+
+	if holds(&File{Body: body}) || !holds(last) || !holds(&File{Body: body[:unheldSize]}) {
+		t.Error("want only a further large file to be refused")
+	}
+	if release(); !holds(&File{Body: body}) {
+		t.Error("a file is refused after another one was sent")
+	}
+}
+
+func TestAnOlderFileReplacesANewerOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		modified, content := time.Now(), "broken"
+		files := filesOf(func(w http.ResponseWriter, r *http.Request) {
+			http.ServeContent(w, r, "", modified, strings.NewReader(content))
+		})
+		_, _ = files.Get(t.Context(), numbered("acme", 0))
+
+		modified, content = modified.Add(-time.Hour), "good"
+		time.Sleep(TTL)
+		if file, err := files.Get(t.Context(), numbered("acme", 0)); err != nil || string(file.Body) != content {
+			t.Errorf("got %+v and %v", file, err)
+		}
+	})
 }

@@ -1,0 +1,48 @@
+package smallfile
+
+import "sync"
+
+// unheldSize is the size up to which a file takes less memory than its connection.
+const unheldSize = 256 << 10
+
+// sending has the larger files of an owner that clients are reading. A slow client keeps its file in memory after the cache has
+// dropped it.
+type sending struct {
+	mu      sync.Mutex
+	clients map[*File]int // guarded by mu, like bytes
+	bytes   int
+}
+
+// Hold counts a file against its owner's limit until release is called. If ok is false, the file must not be sent.
+func (f *Files) Hold(owner string, file *File) (release func(), ok bool) {
+	if len(file.Body) <= unheldSize {
+		return func() {}, true
+	}
+
+	s := &f.ownerOf(owner).sending
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.clients[file] == 0 {
+		if s.bytes+len(file.Body) > maxOwnerBytes {
+			return nil, false
+		}
+		s.bytes += len(file.Body)
+	}
+	if s.clients == nil {
+		s.clients = map[*File]int{}
+	}
+	s.clients[file]++
+	return func() { s.release(file) }, true
+}
+
+func (s *sending) release(file *File) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.clients[file]--
+	if s.clients[file] == 0 {
+		delete(s.clients, file)
+		s.bytes -= len(file.Body)
+	}
+}
