@@ -12,6 +12,8 @@ import (
 	"github.com/tallygate/tallygate/routing/event/useragent"
 )
 
+func withRealClients(o *routing.Options) { o.Clients = useragent.New() }
+
 func TestARouteFillsInTheLatestVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		origin := func(w http.ResponseWriter, r *http.Request) {
@@ -30,7 +32,8 @@ func TestARouteFillsInTheLatestVersion(t *testing.T) {
 			return catalog.Route{IncomingPath: path, OutgoingURL: new("https://" + host + "/{version}/rocket-linux.tgz"), Version: "latest"}
 		}
 
-		g := newTestGateway(t, withLatest(t, origin), withRocket(t, catalog.Package{
+		onWindows := []string{"User-Agent: Mozilla/5.0 (Windows NT; Windows NT 10.0; en-US) WindowsPowerShell/5.1.19041.4648"}
+		g := newTestGateway(t, withRealClients, withLatest(t, origin), withRocket(t, catalog.Package{
 			Withdrawn: []catalog.Withdrawal{{Version: "1.1", Reason: "Broken"}},
 			Routes: []catalog.Route{
 				link("/linux", "o.test"), link("/down", "down.test"), link("/empty", "empty.test"), link("/withdrawn", "withdrawn.test"),
@@ -44,13 +47,17 @@ func TestARouteFillsInTheLatestVersion(t *testing.T) {
 					IncomingPath: "/get", OutgoingURL: new("https://o.test/choose"), Version: "latest",
 					PlatformURLs: map[string]string{"windows": "https://o.test/{version}/rocket.exe"},
 				},
+				{
+					IncomingPath: "/store", OutgoingURL: new("https://o.test/{version}/rocket.tgz"), Version: "latest",
+					PlatformURLs: map[string]string{"windows": "https://store.test/rocket"},
+				},
 				{IncomingPath: "/check", Kind: catalog.CheckRoute},
 				{IncomingPath: "/notes", OutgoingURL: new("https://o.test/acme/rocket/releases/tag/v1.1")},
 			},
 		}))
 		g.expect(t, []exchange{
 			{
-				target: "/linux?version=0.1",
+				target: "/linux?version=0.1", headers: []string{"User-Agent: curl/8.5.0"},
 				want:   "302 https://o.test/1.3/rocket-linux.tgz",
 				events: "binary-download package=rocket version=1.3 platform=linux origin=o.test counted 302 {version:1.3}",
 			},
@@ -65,14 +72,16 @@ func TestARouteFillsInTheLatestVersion(t *testing.T) {
 			{target: "/other", want: "302 "},
 			{target: "/index.yaml", want: "302 https://o.test/1.3/index.yaml"},
 			{target: "/get", want: "302 https://o.test/choose"},
+			{target: "/get", headers: onWindows, want: "302 https://o.test/1.3/rocket.exe"},
+			{target: "/store", want: "302 https://o.test/1.3/rocket.tgz"},
+			{target: "/store", headers: onWindows, want: "302 https://store.test/rocket"},
 			{target: "/check", want: `200 {"version":"1.3"}`},
 		})
 	})
 }
 
 func TestPlatformsGetTheirOwnTarget(t *testing.T) {
-	realClients := func(o *routing.Options) { o.Clients = useragent.New() }
-	g := newTestGateway(t, realClients, withRoutes(t, catalog.Route{
+	g := newTestGateway(t, withRealClients, withRoutes(t, catalog.Route{
 		IncomingPath: "/get/{version}", OutgoingURL: new("https://o.test/{version}/install.sh"),
 		PlatformURLs: map[string]string{"windows": "https://o.test/{version}/install.ps1", "macos": "https://o.test/{version}/rocket.dmg"},
 	}))

@@ -69,8 +69,7 @@ func (h *Host) Match(escapedPath, rawQuery string, m *Match) bool {
 		m.preferEarlier(h.name, valid)
 	}
 	if m.Rule.shortLink {
-		m.bound().Add(catalog.LatestVersion)
-		m.Vars = append(m.Vars, Var{Name: variables.Version, Value: catalog.LatestVersion})
+		m.addVersion()
 	}
 	if m.subject.RawQuery() != "" {
 		m.bound().Extra(&m.subject, func(name, value string) {
@@ -78,6 +77,12 @@ func (h *Host) Match(escapedPath, rawQuery string, m *Match) bool {
 		})
 	}
 	return true
+}
+
+// addVersion adds the variable of a short link, after those of its path.
+func (m *Match) addVersion() {
+	m.bound().Add(catalog.LatestVersion)
+	m.Vars = append(m.Vars, Var{Name: variables.Version, Value: catalog.LatestVersion})
 }
 
 // preferEarlier selects the first rule of the package that matches on a host. No pattern matches an invalid path.
@@ -106,8 +111,18 @@ func (r *Rule) HasPlatformURLs() bool { return r.rest != nil && r.rest.byPlatfor
 
 // ChoosePlatform selects the route's outgoing URL for the clients of a platform, if it has one.
 func (m *Match) ChoosePlatform(platform string) {
-	if m.Rule.HasPlatformURLs() {
-		m.Rule, m.VariesByPlatform = cmp.Or(m.Rule.rest.byPlatform[platform], m.Rule), true
+	if !m.Rule.HasPlatformURLs() {
+		return
+	}
+
+	general := m.Rule
+	m.Rule, m.VariesByPlatform = cmp.Or(general.rest.byPlatform[platform], general), true
+
+	switch {
+	case m.Rule.shortLink && !general.shortLink:
+		m.addVersion()
+	case general.shortLink && !m.Rule.shortLink:
+		m.Vars = m.Vars[:len(m.Vars)-1]
 	}
 }
 
