@@ -101,7 +101,7 @@ func (c *explainCommand) compareOptions() (opts compare.Options, err error) {
 		return opts, usage("--domain %q: must be a name such as get.acme.org", c.Domain)
 	}
 
-	if opts.Format, err = accesslog.NewFormat(c.LogFormat, c.Fields); err != nil {
+	if opts.Format, err = accesslog.NewComparisonFormat(c.LogFormat, c.Fields); err != nil {
 		return opts, usage("%v", err)
 	}
 	if c.With == "" {

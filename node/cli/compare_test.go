@@ -37,8 +37,9 @@ func TestComparisonExitsWithOneUnlessAllIsTheSame(t *testing.T) {
 	}{
 		{logged("https://files.acme.test/a"), "1 request: 1 the same, 0 different", exitDone},
 		{logged("https://files.acme.test/b"), "was 302 https://files.acme.test/b", exitRefused},
-		{logged(""), "nothing was compared: the log has no Location", exitRefused},
+		{logged(""), "nothing was compared: no Location was found in the log", exitRefused},
 		{"198.51.100.4 is no request\n", "most lines are neither a URL nor a logged request: standard input:1", exitRefused},
+		{`{"host":"get.acme.test","uri":"/a","status":302,"location":"https://files.acme.test/a"}`, "1 the same", exitDone},
 		{"", "the file has no requests", exitRefused},
 	} {
 		code, stdout, stderr := runWithInput(t, tt.input, "explain", "--compare", "-", "--addr", node.URL, "--token", "t")

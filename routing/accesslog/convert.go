@@ -18,9 +18,13 @@ import (
 func (p *Parser) convert() (err error) {
 	v, r := &p.values, &p.request
 
-	if r.Time, err = p.clock.parse(v.text[date], v.text[timeOfDay]); err != nil {
-		return err
+	r.Time = time.Time{}
+	if v.hasTime() || !p.format.forComparison {
+		if r.Time, err = p.clock.parse(v.text[date], v.text[timeOfDay]); err != nil {
+			return err
+		}
 	}
+
 	if r.Status, err = strconv.Atoi(strings.TrimSuffix(cmp.Or(v.text[status], "0"), ".0")); err != nil {
 		return errors.New("the status is not a number")
 	}

@@ -145,6 +145,9 @@ type values struct {
 // has reports whether the format of the line has a field, even if it is empty.
 func (v *values) has(f field) bool { return v.rank[f] > 0 }
 
+// hasTime reports whether the format of the line has a time or a date.
+func (v *values) hasTime() bool { return v.has(timeOfDay) || v.has(date) }
+
 // set sets a field that has one place in the format.
 func (v *values) set(f field, text string) { v.offer(alias{f, 1}, text) }
 

@@ -14,11 +14,29 @@ type Format struct {
 	named    [fields]bool
 
 	trustsForwarded bool // the user has named X-Forwarded-For as the address, which also applies to lines of text
+	forComparison   bool // see NewComparisonFormat
 }
 
 // NewFormat returns the format that a user describes, by nginx's log_format or by the names of JSON fields, as in
 // "time=started,path=request.url". Both may be empty. The error names the remedy.
-func NewFormat(logFormat, jsonFields string) (f Format, err error) {
+func NewFormat(logFormat, jsonFields string) (Format, error) {
+	f, err := parseFormat(logFormat, jsonFields)
+	if err == nil && f.template != nil && !f.template.hasTime {
+		return Format{}, errors.New("the log format needs $time_local, $time_iso8601 or $msec")
+	}
+	return f, err
+}
+
+// NewComparisonFormat is like [NewFormat], for requests that are compared and not counted. Their lines need no time, and
+// a JSON field such as "location" is taken for that header if it has a URL. An import doesn't guess that, because it
+// would leave out downloads if the field means something else.
+func NewComparisonFormat(logFormat, jsonFields string) (Format, error) {
+	f, err := parseFormat(logFormat, jsonFields)
+	f.forComparison = true
+	return f, err
+}
+
+func parseFormat(logFormat, jsonFields string) (f Format, err error) {
 	switch {
 	case logFormat != "" && jsonFields != "":
 		return f, errors.New("give either a log format or the names of JSON fields")

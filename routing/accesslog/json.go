@@ -2,6 +2,7 @@ package accesslog
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -63,7 +64,7 @@ func (f *Format) splitJSON(line string, v *values) error {
 		return errEvent
 	case isOtherLogger, isOtherMessage:
 		return ErrNoRequest
-	case !v.has(timeOfDay) && !v.has(date):
+	case !v.hasTime() && !f.forComparison:
 		return errNoTime
 	case !v.has(path) && !v.has(request):
 		return errNoPath
@@ -71,10 +72,22 @@ func (f *Format) splitJSON(line string, v *values) error {
 		return errNoStatus
 	}
 
+	lacksLocation := !v.has(location) && !f.named[location]
+	if f.forComparison && lacksLocation && looksLikeURL(w.likelyLocation) {
+		v.set(location, w.likelyLocation)
+	}
+
 	if v.has(requestID) && w.isCloudFront {
 		decodeCloudFront(v)
 	}
 	return nil
+}
+
+// likelyLocations are names that people give to the header Location, but some of them also to the client's place.
+var likelyLocations = []string{"location", "response_location", "response.location", "response.headers.location", "upstream_http_location"}
+
+func looksLikeURL(text string) bool {
+	return strings.HasPrefix(text, "/") || strings.Contains(text, "://")
 }
 
 // walk collects the known fields of an object.
@@ -85,6 +98,8 @@ type walk struct {
 	isEvent      bool // it has a field such as $time
 	isCloudFront bool
 	hasLevel     bool // as all messages of Caddy and Traefik have
+
+	likelyLocation string // the value of one of likelyLocations
 }
 
 // maxDepth limits how deep objects are searched for fields.
@@ -105,6 +120,8 @@ func (w *walk) visit(prefix string, object gjson.Result) {
 
 		if a, ok := w.format.lookUp(name); ok {
 			w.values.offer(a, textOf(value))
+		} else if slices.Contains(likelyLocations, name) {
+			w.likelyLocation = textOf(value)
 		}
 		return true
 	})

@@ -12,6 +12,7 @@ type template struct {
 	prefix string
 	parts  []part
 
+	hasTime         bool
 	hasCaptures     bool // headers are in braces, as HAProxy writes them
 	isGoogleStorage bool
 }
@@ -66,12 +67,11 @@ func parseTemplate(text string) (*template, error) {
 		}
 	}
 
+	t.hasTime = has.has(timeOfDay)
 	t.hasCaptures = strings.Contains(text, " {$")
 	t.isGoogleStorage = has.has(googleBucket)
 
 	switch {
-	case !has.has(timeOfDay):
-		return nil, errors.New("the log format needs $time_local, $time_iso8601 or $msec")
 	case !has.has(request) && !has.has(path):
 		return nil, errors.New("the log format needs $request or $request_uri")
 	case !has.has(status):

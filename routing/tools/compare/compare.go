@@ -64,7 +64,7 @@ type Comparison struct {
 type entry struct {
 	line
 	requests    int64
-	first, last time.Time // when they were logged
+	first, last time.Time // when they were logged; zero if the log has no times
 	ours        Preview
 }
 

@@ -25,7 +25,7 @@ const (
 
 // The reasons why a request isn't compared.
 const (
-	NoLocation  Verdict = "the log has no Location; log it, or add --with URL"
+	NoLocation  Verdict = "no Location was found in the log; log it, name it with --fields, or add --with URL"
 	NoAnswer    Verdict = "a list has no answers; add --with URL"
 	ToHTTPS     Verdict = "the log has only the redirect to HTTPS"
 	Outdated    Verdict = "the log has a newer answer"

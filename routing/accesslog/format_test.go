@@ -1,0 +1,42 @@
+package accesslog
+
+import "testing"
+
+func TestOnlyAComparisonReadsLinesWithoutATime(t *testing.T) {
+	for logFormat, line := range map[string]string{
+		`$host "$request" $status`: `get.acme.test "GET /a HTTP/1.1" 200`,
+		"":                         `{"host":"get.acme.test","uri":"/a","status":200}`,
+	} {
+		format, err := NewComparisonFormat(logFormat, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r, err := NewParser(format).Parse(line, false); err != nil || r.Target != "/a" || !r.Time.IsZero() {
+			t.Errorf("%s: got %+v, %v", line, r, err)
+		}
+
+		if format, err = NewFormat(logFormat, ""); err == nil {
+			_, err = NewParser(format).Parse(line, false)
+		}
+		if err == nil {
+			t.Errorf("%s: an import reads it", line)
+		}
+	}
+}
+
+func TestOnlyAComparisonGuessesTheFieldOfLocation(t *testing.T) {
+	for _, tt := range []struct{ fields, compared, imported string }{
+		{`"location":"https://files.acme.test/a"`, "https://files.acme.test/a", ""},
+		{`"response":{"headers":{"Location":["/b"]}}`, "/b", ""},
+		{`"location":"Berlin"`, "", ""},
+		{`"location":"/dl/","sent_http_location":"/b"`, "/b", "/b"},
+	} {
+		line := `{"msec":1793611800,"uri":"/a","status":302,` + tt.fields + `}`
+		for forComparison, want := range map[bool]string{true: tt.compared, false: tt.imported} {
+			r, err := NewParser(Format{forComparison: forComparison}).Parse(line, false)
+			if err != nil || r.Location != want {
+				t.Errorf("%s: got %+v, %v, want %q", tt.fields, r, err, want)
+			}
+		}
+	}
+}
