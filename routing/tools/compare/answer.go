@@ -10,6 +10,9 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 )
 
 // Request is what a server may choose its answer by.
@@ -24,7 +27,9 @@ type Answer struct {
 	Status    int      `json:"status"`             // 508 if the redirects don't end
 	Location  string   `json:"location,omitempty"` // of a redirect
 	Via       []string `json:"via,omitempty"`      // the targets of the redirects that were followed
-	SHA256    string   `json:"sha256,omitempty"`   // of the first MiB of the body; empty: unknown
+	SHA256    string   `json:"sha256,omitempty"`   // of the body; empty: unknown
+	Partial   bool     `json:"partial,omitempty"`  // SHA256 covers only the beginning of a large body
+	Size      int64    `json:"size,omitempty"`     // of the body, in bytes; 0: empty or unknown
 	FrontPage bool     `json:"front_page,omitempty"`
 }
 
@@ -42,12 +47,26 @@ func (a Answer) String() string {
 		s += " " + a.Location
 	case a.FrontPage:
 		s += ", the front page"
-	case a.SHA256 != "":
-		s += ", SHA-256 " + a.SHA256[:min(len(a.SHA256), 12)]
+	case a.isContent():
+		s += a.describeBody()
 	}
 
 	if len(a.Via) > 0 {
 		s += " (via " + strings.Join(a.Via, ", ") + ")"
+	}
+	return s
+}
+
+// describeBody returns what is known about the body, with a comma before each fact.
+func (a Answer) describeBody() (s string) {
+	if a.Size > 0 {
+		s += ", " + text.Count(a.Size, "byte", "bytes")
+	}
+	if a.SHA256 != "" {
+		s += ", SHA-256 " + a.SHA256[:min(len(a.SHA256), 12)]
+	}
+	if a.Partial {
+		s += " of the beginning"
 	}
 	return s
 }
@@ -100,17 +119,18 @@ func NewRequest(ctx context.Context, method string, u *url.URL, userAgent string
 	return r.WithContext(ctx)
 }
 
-// maxHashed is how many bytes of a body are compared.
-const maxHashed = 1 << 20
+// maxHashed is how many bytes of a body are compared. It covers every file that a route sends.
+const maxHashed = smallfile.MaxSize
 
 var errEnough = errors.New("the rest of the body isn't compared")
 
 // Recorder is an [http.ResponseWriter] that keeps what an [Answer] needs.
 type Recorder struct {
-	header http.Header
-	status int
-	body   hash.Hash
-	size   int
+	header  http.Header
+	status  int
+	body    hash.Hash
+	size    int
+	partial bool
 }
 
 // NewRecorder returns a Recorder for one response.
@@ -126,13 +146,14 @@ func (r *Recorder) WriteHeader(status int) {
 	}
 }
 
-// Write fails after the first MiB, so that no large file is transferred.
+// Write fails after [maxHashed] bytes, so that no large file is transferred.
 func (r *Recorder) Write(p []byte) (int, error) {
 	r.WriteHeader(http.StatusOK)
 
 	n, _ := r.body.Write(p[:min(len(p), maxHashed-r.size)]) // never fails
 	r.size += n
 	if n < len(p) {
+		r.partial = true
 		return n, errEnough
 	}
 	return n, nil
@@ -142,9 +163,26 @@ func (r *Recorder) Write(p []byte) (int, error) {
 func (r *Recorder) Answer(method string) Answer {
 	r.WriteHeader(http.StatusOK)
 
-	a := Answer{Status: r.status, Location: r.header.Get("Location")}
+	a := answerOf(r.status, r.header)
 	if method == http.MethodGet && a.Status == http.StatusOK {
-		a.SHA256 = hex.EncodeToString(r.body.Sum(nil))
+		r.addBody(&a)
+	}
+	return a
+}
+
+// addBody adds what was written to an answer.
+func (r *Recorder) addBody(a *Answer) {
+	a.SHA256, a.Partial = hex.EncodeToString(r.body.Sum(nil)), r.partial
+	if !r.partial {
+		a.Size = int64(r.size)
+	}
+}
+
+// answerOf returns what the status and the headers of a response say.
+func answerOf(status int, header http.Header) Answer {
+	a := Answer{Status: status, Location: header.Get("Location")}
+	if status == http.StatusOK {
+		a.Size, _ = strconv.ParseInt(header.Get("Content-Length"), 10, 64) // unknown unless it is a number
 	}
 	return a
 }

@@ -103,7 +103,8 @@ func TestLoggedAnswers(t *testing.T) {
 		"/file 302":                        {NoLocation},
 		"/file 502":                        {Failed},
 		"/hop 200":                         {IsRedirect},
-		"/script 200":                      {Same},
+		"/script 200":                      {NoContents},
+		"/hop 302 /script":                 {NoContents},
 		"/script 302" + file:               {IsContent},
 		"/ 200":                            {AnotherContent},
 		"/gone 302" + file:                 {IsError},
@@ -179,7 +180,7 @@ func TestLongLogIsComparedInParts(t *testing.T) {
 	c.maxWindow, c.opts.Examples = 10*entryBytes, 2
 
 	r := run(t, c, lines...)
-	if want := (Totals{Requests: 300, Same: 200, Different: 100}); r.Totals != want {
+	if want := (Totals{Requests: 300, NotCompared: 200, Different: 100}); r.Totals != want {
 		t.Errorf("got %+v, want %+v", r.Totals, want)
 	}
 	if r.Routes[0].Route != "/script" || len(r.Routes[1].Results[0].Examples) != 2 {

@@ -43,15 +43,19 @@ func (c *Comparison) compareWithLog(ctx context.Context, entries []*entry) error
 // judgeByTarget judges a redirect within the domain whose end isn't in the log. It is the same if the gateway answers
 // the request as it answers that redirect's target.
 func judgeByTarget(ofTarget, is Answer) Verdict {
+	endsAlike := ofTarget.SHA256 == is.SHA256 && targetOf(ofTarget.Location) == targetOf(is.Location) && !ofTarget.isError()
+
 	switch {
 	case is.Status == http.StatusNotFound:
 		return NoRoute
 	case is.isError():
 		return IsError
-	case ofTarget.SHA256 == is.SHA256 && targetOf(ofTarget.Location) == targetOf(is.Location) && !ofTarget.isError():
-		return Same
+	case !endsAlike:
+		return AnotherTarget
+	case is.isContent():
+		return NoContents
 	}
-	return AnotherTarget
+	return Same
 }
 
 // loggedAnswer returns the answer in an entry's lines, or nil if they are from a list.

@@ -70,8 +70,11 @@ func (s *OldServer) connect(domains map[string]bool) *connection {
 	return c
 }
 
-// requestTimeout limits one request to the old server.
-const requestTimeout = 15 * time.Second
+// A request to the old server may take requestTimeout, and the time that the expected body needs at slowestRate.
+const (
+	requestTimeout = 15 * time.Second
+	slowestRate    = 100 << 10 // bytes per second
+)
 
 var errWantsHTTPS = errors.New("it redirects to HTTPS; use https:// in --with")
 
@@ -117,7 +120,8 @@ func (c *connection) answer(ctx context.Context, e *entry) (Answer, error) {
 
 // ask sends one request. It reads a body only if the gateway has one to compare it with.
 func (c *connection) ask(ctx context.Context, e *entry, at *url.URL) (Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	bodyTime := time.Duration(min(e.ours.Answer.Size, maxHashed)/slowestRate) * time.Second
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout+bodyTime)
 	defer cancel()
 
 	resp, err := c.transport.RoundTrip(NewRequest(ctx, e.Method, at, e.UserAgent))
@@ -126,7 +130,7 @@ func (c *connection) ask(ctx context.Context, e *entry, at *url.URL) (Answer, er
 	}
 	defer resp.Body.Close()
 
-	a := Answer{Status: resp.StatusCode, Location: resp.Header.Get("Location")}
+	a := answerOf(resp.StatusCode, resp.Header)
 	isTemporary := a.Status >= http.StatusInternalServerError || a.Status == http.StatusTooManyRequests
 	switch {
 	case isTemporary:
@@ -143,5 +147,6 @@ func (c *connection) ask(ctx context.Context, e *entry, at *url.URL) (Answer, er
 	if _, err := io.Copy(body, resp.Body); err != nil && !errors.Is(err, errEnough) {
 		return a, downError{err}
 	}
-	return body.Answer(e.Method), nil
+	body.addBody(&a)
+	return a, nil
 }

@@ -26,6 +26,8 @@ const (
 // The reasons why a request isn't compared.
 const (
 	NoLocation  Verdict = "no Location was found in the log; log it, name it with --fields, or add --with URL"
+	NoContents  Verdict = "both are 200, but the contents are unknown; use --with URL and GET"
+	TooLarge    Verdict = "both are 200 and begin alike, but are too large to compare whole"
 	NoAnswer    Verdict = "a list has no answers; add --with URL"
 	ToHTTPS     Verdict = "the log has only the redirect to HTTPS"
 	Outdated    Verdict = "the log has a newer answer"
@@ -91,13 +93,20 @@ func judge(was, is Answer) Verdict {
 func judgeContent(was, is Answer) Verdict {
 	// A client that doesn't follow redirects also stops at one within the domain.
 	gainsRedirect := is.isRedirect() || len(is.Via) > 0 && len(was.Via) == 0
+
 	hasBodies := was.SHA256 != "" && is.SHA256 != ""
+	bodiesDiffer := hasBodies && (was.SHA256 != is.SHA256 || was.Partial != is.Partial)
+	sizesDiffer := was.Size > 0 && is.Size > 0 && was.Size != is.Size
 
 	switch {
 	case gainsRedirect:
 		return IsRedirect
-	case hasBodies && was.SHA256 != is.SHA256, !hasBodies && is.FrontPage:
+	case bodiesDiffer, sizesDiffer, !hasBodies && is.FrontPage:
 		return AnotherContent
+	case !hasBodies:
+		return NoContents
+	case is.Partial:
+		return TooLarge
 	}
 	return Same
 }
