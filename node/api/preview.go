@@ -50,6 +50,7 @@ type PreviewAnswer struct {
 	Status    int      `json:"status" doc:"After the redirects within the domain; 508 if they don't end"`
 	Location  string   `json:"location,omitempty" doc:"Target of a redirect that leaves the domain"`
 	Via       []string `json:"via,omitempty" doc:"Targets of the redirects within the domain"`
+	Type      string   `json:"type,omitempty" doc:"For status 200: media type of the body"`
 	SHA256    string   `json:"sha256,omitempty" doc:"For GET and status 200: of the body"`
 	Partial   bool     `json:"partial,omitempty" doc:"Whether sha256 covers only the beginning of the body, which is larger than any file that a route sends"`
 	Size      int64    `json:"size,omitempty" doc:"For status 200: of the body in bytes, if it is known"`

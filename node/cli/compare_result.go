@@ -49,6 +49,9 @@ func printResults(b *strings.Builder, title string, results []*compare.Result) {
 		case compare.ClassSame:
 		}
 		fmt.Fprintf(b, "  %s %d %s\n", mark, result.Requests, label)
+		if result.Note != "" {
+			fmt.Fprintf(b, "    %s\n", result.Note)
+		}
 
 		unlisted := result.Requests
 		for _, example := range result.Examples {

@@ -27,6 +27,7 @@ type Answer struct {
 	Status    int      `json:"status"`             // 508 if the redirects don't end
 	Location  string   `json:"location,omitempty"` // of a redirect
 	Via       []string `json:"via,omitempty"`      // the targets of the redirects that were followed
+	Type      string   `json:"type,omitempty"`     // of the body, in lower case and without parameters; empty: unknown
 	SHA256    string   `json:"sha256,omitempty"`   // of the body; empty: unknown
 	Partial   bool     `json:"partial,omitempty"`  // SHA256 covers only the beginning of a large body
 	Size      int64    `json:"size,omitempty"`     // of the body, in bytes; 0: empty or unknown
@@ -59,6 +60,9 @@ func (a Answer) String() string {
 
 // describeBody returns what is known about the body, with a comma before each fact.
 func (a Answer) describeBody() (s string) {
+	if a.Type != "" {
+		s += ", " + a.Type
+	}
 	if a.Size > 0 {
 		s += ", " + text.Count(a.Size, "byte", "bytes")
 	}
@@ -182,6 +186,7 @@ func (r *Recorder) addBody(a *Answer) {
 func answerOf(status int, header http.Header) Answer {
 	a := Answer{Status: status, Location: header.Get("Location")}
 	if status == http.StatusOK {
+		a.Type = mediaType(header.Get("Content-Type"))
 		a.Size, _ = strconv.ParseInt(header.Get("Content-Length"), 10, 64) // unknown unless it is a number
 	}
 	return a

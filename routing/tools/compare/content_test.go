@@ -60,3 +60,25 @@ func TestWholeFilesAreCompared(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTypesOfPagesMatter(t *testing.T) {
+	const plain = "text/plain; charset=utf-8"
+	for _, tt := range []struct {
+		was, is string
+		want    Verdict
+	}{
+		{"Text/HTML; charset=utf-8", plain, IsPlainFile},
+		{"text/css", plain, IsPlainFile},
+		{"application/javascript", plain, IsPlainFile},
+		{"image/svg+xml", plain, IsPlainFile},
+		{"image/png", "application/octet-stream", IsPlainFile},
+		{"application/x-javascript", "text/javascript", Same},
+		{"application/x-sh", plain, Same},
+		{"application/octet-stream", plain, Same},
+		{"application/json", plain, Same},
+	} {
+		if got := compareHandlers(t, "GET", sends(tt.was, "a", false), sends(tt.is, "a", false)); got.Verdict != tt.want {
+			t.Errorf("%s, then %s: got %q, want %q", tt.was, tt.is, got.Verdict, tt.want)
+		}
+	}
+}

@@ -56,6 +56,7 @@ type routeKey struct {
 type Result struct {
 	Class    Class      `json:"class"`
 	Verdict  Verdict    `json:"verdict"`
+	Note     string     `json:"note,omitempty"` // what the verdict means, for people
 	Requests int64      `json:"requests"`
 	Examples []*Example `json:"examples"` // the most requested first; several only for differences
 
@@ -109,7 +110,7 @@ func (c *Comparison) addExample(results *[]*Result, v Verdict, e *Example) {
 	at := slices.IndexFunc(*results, func(r *Result) bool { return r.Verdict == v })
 	if at < 0 {
 		at = len(*results)
-		*results = append(*results, &Result{Class: v.class(), Verdict: v, known: map[exampleKey]*Example{}})
+		*results = append(*results, &Result{Class: v.class(), Verdict: v, Note: notes[v], known: map[exampleKey]*Example{}})
 	}
 	result := (*results)[at]
 	result.Requests += e.Requests

@@ -16,6 +16,7 @@ const (
 	AnotherTarget  Verdict = "another target"
 	AnotherQuery   Verdict = "another query in the target"
 	AnotherContent Verdict = "another content"
+	IsPlainFile    Verdict = "was a page, is a plain file" // or was a part of a page
 	NoRoute        Verdict = "no route"
 	IsRedirect     Verdict = "was 200, is a redirect"
 	IsContent      Verdict = "was a redirect, is 200"
@@ -53,11 +54,16 @@ func (v Verdict) class() Class {
 	switch v {
 	case Same, AnotherStatus:
 		return ClassSame
-	case AnotherTarget, AnotherQuery, AnotherContent, NoRoute, IsRedirect, IsContent, IsError, IsServed:
+	case AnotherTarget, AnotherQuery, AnotherContent, IsPlainFile, NoRoute, IsRedirect, IsContent, IsError, IsServed:
 		return ClassDifferent
 	default:
 		return ClassNotCompared
 	}
+}
+
+// notes explain the verdicts whose names don't say enough.
+var notes = map[Verdict]string{
+	IsPlainFile: "Browsers no longer show it as a page or an image, or use it as CSS or JavaScript. Redirect to it instead.",
 }
 
 // judge compares the old server's answer with ours.
@@ -103,6 +109,8 @@ func judgeContent(was, is Answer) Verdict {
 		return IsRedirect
 	case bodiesDiffer, sizesDiffer, !hasBodies && is.FrontPage:
 		return AnotherContent
+	case breaksInBrowsers(was, is):
+		return IsPlainFile
 	case !hasBodies:
 		return NoContents
 	case is.Partial:
