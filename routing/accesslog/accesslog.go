@@ -31,6 +31,9 @@ type Request struct {
 	// Length is the size that the whole body has, however much of it was sent.
 	Length int64
 
+	// ContentType is that header of the response.
+	ContentType string
+
 	// LogsRanges reports whether the line would have the header Range if the client had sent one.
 	LogsRanges bool
 	// LeadsBack reports whether the line has a Location on the host of the request.

@@ -53,6 +53,7 @@ func (p *Parser) convert() (err error) {
 		r.Length, _ = strconv.ParseInt(v.text[length], 10, 64) // unknown unless it is a number
 	}
 
+	r.ContentType = v.text[contentType]
 	r.Location = v.text[location]
 	r.LeadsBack = leadsBack(r.Location, r, v.text[host])
 	p.convertClient(logged)

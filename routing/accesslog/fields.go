@@ -25,6 +25,7 @@ const (
 	status
 	size
 	length // of the whole body
+	contentType
 	requestID
 	location
 	logger // of Caddy
@@ -78,6 +79,7 @@ var known = [fields]struct{ name, aliases string }{
 	cloudflareColumn: {"", "cf_connecting_ip cs(cf_connecting_ip) requestheaders.cf_connecting_ip headers.cf_connecting_ip"},
 	googleBucket:     {"", "gcs_bucket"},
 	length:           {"content_length", "resp_headers.content_length downstream_content_length sc_content_len sent_http_content_length"},
+	contentType:      {"", "resp_headers.content_type downstream_content_type edgeresponsecontenttype sc_content_type sent_http_content_type"},
 
 	userAgent:       {"user_agent", "clientrequestuseragent httprequest.useragent http.useragent request_user_agent useragent agent"},
 	referer:         {"referer", "clientrequestreferer httprequest.referer http.referer request_referer http_referrer referrer"},

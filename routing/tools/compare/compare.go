@@ -54,6 +54,8 @@ type Comparison struct {
 	parser *accesslog.Parser
 	lines  int
 
+	sizesLackHeaders bool // a line of the file has shown that
+
 	// The window has the distinct lines that wait for their answers.
 	window     map[line]*entry
 	windowSize int // roughly in bytes
@@ -64,7 +66,9 @@ type Comparison struct {
 type entry struct {
 	line
 	requests    int64
-	first, last time.Time // when they were logged; zero if the log has no times
+	first, last time.Time  // when they were logged; zero if the log has no times
+	body        loggedBody // of the last line that says something about it
+	bodyAt      time.Time
 	ours        Preview
 }
 
@@ -81,6 +85,7 @@ func New(opts Options) *Comparison {
 // StartFile tells that the following lines are those of a file.
 func (c *Comparison) StartFile(name string) {
 	c.file, c.parser = name, accesslog.NewParser(c.opts.Format)
+	c.sizesLackHeaders = false
 }
 
 // AddLine adds a line that isn't empty. cut is true for a last line without a line break. The error is that of
@@ -89,7 +94,7 @@ func (c *Comparison) AddLine(ctx context.Context, number int64, content string, 
 	c.lines++
 	c.opts.Progress("reading lines", c.lines, -1)
 
-	l, at, err := c.parse(content, cut)
+	l, d, err := c.parse(content, cut)
 	switch {
 	case errors.Is(err, accesslog.ErrNoRequest):
 		return nil
@@ -104,7 +109,7 @@ func (c *Comparison) AddLine(ctx context.Context, number int64, content string, 
 		return nil
 	}
 
-	c.addToWindow(l, at)
+	c.addToWindow(l, d)
 	if c.windowSize < c.maxWindow {
 		return nil
 	}
@@ -130,7 +135,7 @@ func (c *Comparison) AddUnreadable(number int64, err error) {
 	c.report.Unreadable++
 }
 
-func (c *Comparison) addToWindow(l line, at time.Time) {
+func (c *Comparison) addToWindow(l line, d details) {
 	if c.opts.Old != nil {
 		l.Method, l.location = c.opts.Method, ""
 	}
@@ -139,17 +144,21 @@ func (c *Comparison) addToWindow(l line, at time.Time) {
 	if e == nil {
 		// Copies, so that the rest of the line isn't kept.
 		l.Method, l.URL, l.UserAgent = strings.Clone(l.Method), strings.Clone(l.URL), strings.Clone(l.UserAgent)
-		e = &entry{line: l, first: at, last: at}
+		e = &entry{line: l, first: d.at, last: d.at}
 		c.window[l] = e
 		c.windowSize += entryBytes + 2*len(l.URL) + len(l.UserAgent) + len(l.location) // our answer is about as long as the URL
 	}
 
 	e.requests++
-	if at.Before(e.first) {
-		e.first = at
+	if d.at.Before(e.first) {
+		e.first = d.at
 	}
-	if at.After(e.last) {
-		e.last = at
+	if d.at.After(e.last) {
+		e.last = d.at
+	}
+
+	if d.body != (loggedBody{}) && !d.at.Before(e.bodyAt) {
+		e.body, e.bodyAt = d.body, d.at
 	}
 }
 

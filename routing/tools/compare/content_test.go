@@ -2,9 +2,11 @@ package compare
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -79,6 +81,44 @@ func TestOnlyTypesOfPagesMatter(t *testing.T) {
 	} {
 		if got := compareHandlers(t, "GET", sends(tt.was, "a", false), sends(tt.is, "a", false)); got.Verdict != tt.want {
 			t.Errorf("%s, then %s: got %q, want %q", tt.was, tt.is, got.Verdict, tt.want)
+		}
+	}
+}
+
+func TestLoggedSizeDiffersOnlyIfNothingElseExplainsIt(t *testing.T) {
+	const curl, browser = "curl/8.5.0", "Mozilla/5.0"
+	combined := func(request string, status, size int, agent string) string {
+		return fmt.Sprintf(`get.acme.test 198.51.100.4 - - [17/May/2015:10:05:03 +0000] "%s HTTP/1.1" %d %d "-" %q`, request, status, size, agent)
+	}
+	script := func(size int, agent string) string { return combined("GET /script", 200, size, agent) }
+	caddy := func(header string) string {
+		return `{"ts":1793611800,"request":{"host":"get.acme.test","uri":"/script","headers":{"User-Agent":["curl/8.5.0"]}},` +
+			`"status":200,"resp_headers":{` + header + `}}`
+	}
+	withoutHeaders := combined("GET /script", 304, 0, browser)
+
+	for _, tt := range []struct {
+		name  string
+		lines []string
+		want  Verdict
+	}{
+		{"equal", []string{script(3000, curl)}, NoContents},
+		{"smaller", []string{script(2999, curl)}, AnotherSize},
+		{"larger by less than a chunk adds", []string{script(3001, curl)}, AnotherSize},
+		{"much larger", []string{script(9000, browser)}, AnotherSize},
+		{"perhaps compressed", []string{script(900, browser)}, NoContents},
+		{"perhaps with headers", []string{script(3300, curl)}, NoContents},
+		{"larger without headers", []string{withoutHeaders, script(3300, browser)}, AnotherSize},
+		{"perhaps in chunks", []string{withoutHeaders, script(3012, browser)}, NoContents},
+		{"perhaps aborted", []string{combined("GET /large", 200, 65536, curl)}, NoContents},
+		{"a range", []string{combined("GET /script", 206, 100, curl)}, NoContents},
+		{"HEAD", []string{combined("HEAD /script", 200, 200, curl)}, NoContents},
+		{"changed later", []string{script(100, curl), script(3000, curl)}, NoContents},
+		{"another length", []string{caddy(`"Content-Length":["3300"]`)}, AnotherSize},
+		{"a page", []string{caddy(`"Content-Type":["text/html"]`)}, IsPlainFile},
+	} {
+		if got := verdictsOf(run(t, newComparison(t, ""), tt.lines...)); !slices.Equal(got, []Verdict{tt.want}) {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }

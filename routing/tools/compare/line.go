@@ -39,19 +39,25 @@ var (
 // listed matches a line of a list: a URL, with or without its scheme, or a path.
 var listed = regexp.MustCompile(`^(?:(?i:https?)://\S+|/\S*|[\pL\d.-]+\.[\pL\d-]+(?::\d+)?(?:[/?]\S*)?)$`)
 
-// parse returns what a line says, and when it was logged. If it has no domain, the URL is only a path.
-func (c *Comparison) parse(content string, cut bool) (line, time.Time, error) {
+// details are what may differ between lines that count as equal.
+type details struct {
+	at   time.Time // zero: unknown
+	body loggedBody
+}
+
+// parse returns what a line says. If it has no domain, the URL is only a path.
+func (c *Comparison) parse(content string, cut bool) (line, details, error) {
 	if !c.opts.Format.Given() && listed.MatchString(content) {
 		l, err := c.parseListed(content)
-		return l, time.Time{}, err
+		return l, details{}, err
 	}
 
 	r, err := c.parser.Parse(content, cut)
 	if err != nil {
-		return line{}, time.Time{}, err
+		return line{}, details{}, err
 	}
 	l, err := c.parseLogged(r)
-	return l, r.Time, err
+	return l, details{at: r.Time, body: c.bodyOf(r)}, err
 }
 
 func (c *Comparison) parseListed(content string) (line, error) {

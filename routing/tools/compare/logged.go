@@ -20,9 +20,11 @@ func (c *Comparison) compareWithLog(ctx context.Context, entries []*entry) error
 			continue
 		}
 
-		was, err := log.follow(e)
+		was, body, err := log.follow(e)
 		if err == nil {
-			c.count(e, judge(was, e.ours.Answer), &was)
+			verdict := judgeLogged(e, was, body)
+			was.Size = body.size // only to show it, because judge takes sizes to be exact
+			c.count(e, verdict, &was)
 			continue
 		}
 
@@ -38,6 +40,15 @@ func (c *Comparison) compareWithLog(ctx context.Context, entries []*entry) error
 		c.count(e, judgeByTarget(targets[i].ours.Answer, e.ours.Answer), e.loggedAnswer())
 	}
 	return nil
+}
+
+// judgeLogged compares the logged answer at the end of an entry's redirects with ours.
+func judgeLogged(e *entry, was Answer, body loggedBody) Verdict {
+	verdict := judge(was, e.ours.Answer)
+	if verdict == NoContents && body.rulesOut(e.ours.Answer.Size, e.UserAgent) {
+		return AnotherSize
+	}
+	return verdict
 }
 
 // judgeByTarget judges a redirect within the domain whose end isn't in the log. It is the same if the gateway answers
@@ -63,7 +74,7 @@ func (e *entry) loggedAnswer() *Answer {
 	if !e.logged {
 		return nil
 	}
-	return &Answer{Status: e.status, Location: e.location}
+	return &Answer{Status: e.status, Location: e.location, Type: e.body.mediaType}
 }
 
 // leadsToItself reports whether the logged answer changes only the scheme or the port.
@@ -128,14 +139,15 @@ func (log loggedAnswers) whyUnusable(e *entry) Verdict {
 
 var errNotLogged = errors.New("the log lacks the request")
 
-// follow returns the logged answer at the end of an entry's redirects within the domain, or [errNotLogged].
-func (log loggedAnswers) follow(e *entry) (Answer, error) {
+// follow returns the logged answer at the end of an entry's redirects within the domain and its body, or [errNotLogged].
+func (log loggedAnswers) follow(e *entry) (Answer, loggedBody, error) {
 	start := parseURL(e.URL)
 
 	// nginx adds the port on which it listens to a relative target, and the log doesn't say which that is.
 	within := func(u *url.URL) bool { return hasName(u, start.Host) && !e.endsWhereOursDoes(u) }
 
-	return Follow(start, within, func(at *url.URL) (Answer, error) {
+	var body loggedBody
+	was, err := Follow(start, within, func(at *url.URL) (Answer, error) {
 		next := e
 		if at != start {
 			next = log[Request{Method: e.Method, URL: withoutPort(at), UserAgent: e.UserAgent}]
@@ -143,6 +155,9 @@ func (log loggedAnswers) follow(e *entry) (Answer, error) {
 		if next == nil {
 			return Answer{}, errNotLogged
 		}
+
+		body = next.body
 		return *next.loggedAnswer(), nil
 	})
+	return was, body, err
 }

@@ -16,6 +16,7 @@ const (
 	AnotherTarget  Verdict = "another target"
 	AnotherQuery   Verdict = "another query in the target"
 	AnotherContent Verdict = "another content"
+	AnotherSize    Verdict = "another size than in the log"
 	IsPlainFile    Verdict = "was a page, is a plain file" // or was a part of a page
 	NoRoute        Verdict = "no route"
 	IsRedirect     Verdict = "was 200, is a redirect"
@@ -54,7 +55,7 @@ func (v Verdict) class() Class {
 	switch v {
 	case Same, AnotherStatus:
 		return ClassSame
-	case AnotherTarget, AnotherQuery, AnotherContent, IsPlainFile, NoRoute, IsRedirect, IsContent, IsError, IsServed:
+	case AnotherTarget, AnotherQuery, AnotherContent, AnotherSize, IsPlainFile, NoRoute, IsRedirect, IsContent, IsError, IsServed:
 		return ClassDifferent
 	default:
 		return ClassNotCompared
