@@ -33,6 +33,7 @@ packages:
     mirrors: [{for: [CN], origin: "https://cn.acme.test/{version}.tgz"}]
   - {incoming_path: /stable, outgoing_url: "https://get.acme.test/dl/2.0/rocket.tgz"}
   - {incoming_path: /ping}
+  - {incoming_path: /moved, outgoing_url: "https://get.acme.test/nowhere"}
 - {owner: acme, name: kite, type: file, incoming_path: "/kite/{version}.tgz", outgoing_url: "https://files.acme.test/kite/{version}.tgz"}
 `).expect(t, http.StatusOK, "")
 	n.catchUp(n)
@@ -111,6 +112,7 @@ func TestComparisonWithAnOldServer(t *testing.T) {
 		"/stable":            compare.Same,
 		"/dl/1.0/rocket.tgz": compare.AnotherTarget,
 		"/dl/0.9/rocket.tgz": compare.IsRedirect,
+		"/moved":             compare.NoRoute,
 		"/forgotten":         compare.NoRoute,
 		"/":                  compare.AnotherContent,
 	} {
@@ -123,5 +125,40 @@ func TestComparisonWithAnOldServer(t *testing.T) {
 		if got := report.Routes[0].Results[0].Verdict; got != want {
 			t.Errorf("%s: got %q, want %q", path, got, want)
 		}
+	}
+}
+
+func TestPreviewDescribesTheFileOfARoute(t *testing.T) {
+	t.Parallel()
+	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/page.html" {
+			http.NotFound(w, r)
+			return
+		}
+		fmt.Fprint(w, "<html>")
+	}))
+	defer origin.Close()
+
+	n := startTestNode(t)
+	n.apply(`
+organizations: [{name: acme}]
+packages:
+- owner: acme
+  name: rocket
+  type: file
+  domains: [get.acme.test]
+  routes: [{incoming_path: "/{file}", outgoing_url: "` + origin.URL + `/{file}", always_proxy: true}]
+`)
+	n.post("/v1/users", `{"name":"kim"}`)
+	n.post("/v2/organizations/acme/members", `{"username":"kim","role":"owner"}`)
+	n.catchUp(n)
+
+	requests := []api.PreviewRequest{{URL: "https://get.acme.test/page.html"}, {URL: "https://get.acme.test/typo.html"}}
+	got := n.previews(n.token("kim", `"read"`), api.PreviewQuery{Requests: requests})
+	if page := got[0].Answer; page.Type != "text/plain" || page.Size != int64(len("<html>")) {
+		t.Errorf("the page: got %+v", page)
+	}
+	if typo := got[1].Answer; !typo.LacksFile {
+		t.Errorf("the missing file: got %+v", typo)
 	}
 }

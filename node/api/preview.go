@@ -55,6 +55,7 @@ type PreviewAnswer struct {
 	Partial   bool     `json:"partial,omitempty" doc:"Whether sha256 covers only the beginning of the body, which is larger than any file that a route sends"`
 	Size      int64    `json:"size,omitempty" doc:"For status 200: of the body in bytes, if it is known"`
 	FrontPage bool     `json:"front_page,omitempty" doc:"Whether the body is the front page of the domain"`
+	LacksFile bool     `json:"lacks_file,omitempty" doc:"For status 404: whether a route matches, but its origin or its releases lack the file"`
 }
 
 // Together, these limits keep a call below the minute after which many proxies give up.
@@ -136,7 +137,10 @@ func (p *previewCall) preview(request PreviewRequest) (Preview, error) {
 		hops = append(hops, p.api.opts.Previewer.Serve(w, r, p.table, host, p.client))
 		return w.Answer(method), nil
 	})
-	answer.FrontPage = hops[len(hops)-1].Route == routing.FrontPage
+
+	last := hops[len(hops)-1]
+	answer.FrontPage = last.Route == routing.FrontPage
+	answer.LacksFile = answer.Status == http.StatusNotFound && last.Package != ""
 
 	return Preview{Owner: host.Owner(), Package: hops[0].Package, Route: hops[0].Route, Answer: PreviewAnswer(answer)}, err
 }

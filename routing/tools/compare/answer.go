@@ -32,6 +32,7 @@ type Answer struct {
 	Partial   bool     `json:"partial,omitempty"`  // SHA256 covers only the beginning of a large body
 	Size      int64    `json:"size,omitempty"`     // of the body, in bytes; 0: empty or unknown
 	FrontPage bool     `json:"front_page,omitempty"`
+	LacksFile bool     `json:"lacks_file,omitempty"` // the status is 404, although a route matches
 }
 
 func (a Answer) isRedirect() bool { return a.Status/100 == 3 && a.Status != http.StatusNotModified }

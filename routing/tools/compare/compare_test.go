@@ -21,6 +21,7 @@ var ours = map[string]Answer{
 	"/large":  {Status: 200, Size: 500_000},
 	"/hop":    {Status: 200, Via: []string{"https://get.acme.test/script"}},
 	"/":       {Status: 200, FrontPage: true},
+	"/typo":   {Status: 404, LacksFile: true},
 	"/gone":   {Status: 410},
 }
 
@@ -109,6 +110,9 @@ func TestLoggedAnswers(t *testing.T) {
 		"/script 302" + file:               {IsContent},
 		"/ 200":                            {AnotherContent},
 		"/gone 302" + file:                 {IsError},
+		"/typo 200":                        {NoFile},
+		"/typo 302 /script":                {NoFile},
+		"/typo 404":                        {Same},
 		"/missing 302":                     {NoRoute},
 		"/missing 404":                     {Same},
 		"/missing 410":                     {AnotherStatus},
@@ -136,6 +140,7 @@ func TestLinesWithoutAnswers(t *testing.T) {
 		"get.acme.test/file":           NoAnswer,
 		"HTTP://Get.Acme.test/missing": NoRoute,
 		"https://www.acme.test/file":   NoRoute,
+		"get.acme.test/typo":           NoFile,
 		"/file":                        NoHost,
 		`198.51.100.4 - - [17/May/2015:10:05:03 +0000] "GET /file HTTP/1.1" 200 5`:                NoHost,
 		`blog.acme.test 198.51.100.4 - - [17/May/2015:10:05:03 +0000] "GET /file HTTP/1.1" 200 5`: OtherHost,

@@ -57,10 +57,8 @@ func judgeByTarget(ofTarget, is Answer) Verdict {
 	endsAlike := ofTarget.SHA256 == is.SHA256 && targetOf(ofTarget.Location) == targetOf(is.Location) && !ofTarget.isError()
 
 	switch {
-	case is.Status == http.StatusNotFound:
-		return NoRoute
 	case is.isError():
-		return IsError
+		return judgeError(is)
 	case !endsAlike:
 		return AnotherTarget
 	case is.isContent():
@@ -124,7 +122,7 @@ func (log loggedAnswers) whyUnusable(e *entry) Verdict {
 
 	switch {
 	case !e.logged && e.ours.Answer.Status == http.StatusNotFound:
-		return NoRoute
+		return judgeError(e.ours.Answer)
 	case !e.logged:
 		return NoAnswer
 	case isFailure(e.status):

@@ -19,6 +19,7 @@ const (
 	AnotherSize    Verdict = "another size than in the log"
 	IsPlainFile    Verdict = "was a page, is a plain file" // or was a part of a page
 	NoRoute        Verdict = "no route"
+	NoFile         Verdict = "the route matches, but the file is missing"
 	IsRedirect     Verdict = "was 200, is a redirect"
 	IsContent      Verdict = "was a redirect, is 200"
 	IsError        Verdict = "is an error"
@@ -55,7 +56,7 @@ func (v Verdict) class() Class {
 	switch v {
 	case Same, AnotherStatus:
 		return ClassSame
-	case AnotherTarget, AnotherQuery, AnotherContent, AnotherSize, IsPlainFile, NoRoute, IsRedirect, IsContent, IsError, IsServed:
+	case AnotherTarget, AnotherQuery, AnotherContent, AnotherSize, IsPlainFile, NoRoute, NoFile, IsRedirect, IsContent, IsError, IsServed:
 		return ClassDifferent
 	default:
 		return ClassNotCompared
@@ -65,6 +66,7 @@ func (v Verdict) class() Class {
 // notes explain the verdicts whose names don't say enough.
 var notes = map[Verdict]string{
 	IsPlainFile: "Browsers no longer show it as a page or an image, or use it as CSS or JavaScript. Redirect to it instead.",
+	NoFile:      "The origin answers 404 or refuses, or no release has the file. `tallygate explain URL` shows where the route leads.",
 }
 
 // judge compares the old server's answer with ours.
@@ -74,10 +76,8 @@ func judge(was, is Answer) Verdict {
 		return IsServed
 	case was.isError() && is.Status < http.StatusInternalServerError:
 		return judgeStatus(was, is)
-	case is.Status == http.StatusNotFound:
-		return NoRoute
 	case is.isError():
-		return IsError
+		return judgeError(is)
 	case was.isContent():
 		return judgeContent(was, is)
 	case was.Location == "":
@@ -94,6 +94,17 @@ func judge(was, is Answer) Verdict {
 		return AnotherQuery
 	}
 	return judgeStatus(was, is)
+}
+
+// judgeError names an error of the gateway for a URL that should work.
+func judgeError(is Answer) Verdict {
+	switch {
+	case is.LacksFile:
+		return NoFile
+	case is.Status == http.StatusNotFound:
+		return NoRoute
+	}
+	return IsError
 }
 
 // judgeContent compares a body of the old server with an answer that is no error.
