@@ -117,6 +117,15 @@ func TestLoggedAnswers(t *testing.T) {
 		"/missing 404":                     {Same},
 		"/missing 410":                     {AnotherStatus},
 
+		// Without a Location.
+		"/script 301":                              {IsContent},
+		"/hop 301":                                 {NoLocation},
+		"/script 200, /script 301":                 {NoContents, IsContent},
+		"/script 301, /script 200, /script 301":    {NoLocation, NoContents},
+		"/missing 301, /missing 404, /missing 301": {NoLocation, Same},
+		"/script?a=1 301, /script/?a=1 404":        {NoLocation, Same},
+		"/missing 301, /missing/ 404":              {NoRoute, Same},
+
 		"/port 302 https://get.acme.test:9000/port":                       {Same},
 		"/file 301 https://get.acme.test/file":                            {ToHTTPS},
 		"/alias 302 file":                                                 {Same},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/tallygate/tallygate/routing/source"
 )
@@ -75,6 +76,11 @@ func (e *entry) loggedAnswer() *Answer {
 	return &Answer{Status: e.status, Location: e.location, Type: e.body.mediaType}
 }
 
+// lacksLocation reports whether the logged answer is a redirect to an unknown target.
+func (e *entry) lacksLocation() bool {
+	return e.logged && e.loggedAnswer().isRedirect() && e.location == ""
+}
+
 // leadsToItself reports whether the logged answer changes only the scheme or the port.
 func (e *entry) leadsToItself() bool {
 	from, to := parseURL(e.URL), parseURL(e.location)
@@ -102,8 +108,7 @@ func newestAnswers(entries []*entry) loggedAnswers {
 	log := loggedAnswers{}
 	for _, e := range entries {
 		hasAnswer := e.logged && !isFailure(e.status) && !e.leadsToItself()
-		lacksLocation := e.loggedAnswer() != nil && e.loggedAnswer().isRedirect() && e.location == "" // it may lead to HTTPS
-		if !hasAnswer || lacksLocation {
+		if !hasAnswer || e.lacksLocation() { // that may lead to HTTPS
 			continue
 		}
 
@@ -131,8 +136,27 @@ func (log loggedAnswers) whyUnusable(e *entry) Verdict {
 		return ToHTTPS
 	case isReplaced:
 		return Outdated
+	case e.lacksLocation() && log.seemsToStayInDomain(e):
+		return NoLocation
 	}
 	return ""
+}
+
+// seemsToStayInDomain reports whether the log suggests that a redirect without a Location only leads to HTTPS or adds a
+// last slash. Its status then proves no difference, because the same client went on to get another answer.
+func (log loggedAnswers) seemsToStayInDomain(e *entry) bool {
+	wasFollowedBy := func(r Request) bool { return log[r] != nil && !log[r].last.Before(e.first) }
+
+	folder := e.Request
+	path, query, hasQuery := strings.Cut(e.URL, "?")
+	folder.URL = path + "/"
+	if hasQuery {
+		folder.URL += "?" + query
+	}
+
+	// If the gateway has an error for the folder, that is a difference wherever the redirect led.
+	addsSlash := wasFollowedBy(folder) && e.ours.Answer.isContent()
+	return wasFollowedBy(e.Request) || addsSlash
 }
 
 var errNotLogged = errors.New("the log lacks the request")

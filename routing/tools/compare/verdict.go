@@ -71,6 +71,8 @@ var notes = map[Verdict]string{
 
 // judge compares the old server's answer with ours.
 func judge(was, is Answer) Verdict {
+	redirects := is.isRedirect() || len(is.Via) > 0
+
 	switch {
 	case was.isError() && !is.isError():
 		return IsServed
@@ -80,7 +82,7 @@ func judge(was, is Answer) Verdict {
 		return judgeError(is)
 	case was.isContent():
 		return judgeContent(was, is)
-	case was.Location == "":
+	case was.Location == "" && redirects:
 		return NoLocation
 	case is.isContent():
 		return IsContent
