@@ -21,6 +21,7 @@ var ours = map[string]Answer{
 	"/large":  {Status: 200, Size: 500_000},
 	"/hop":    {Status: 200, Via: []string{"https://get.acme.test/script"}},
 	"/":       {Status: 200, FrontPage: true},
+	"/plus":   {Status: 302, Location: "https://files.acme.test/c++/a%2Bb"},
 	"/typo":   {Status: 404, LacksFile: true},
 	"/gone":   {Status: 410},
 }
@@ -116,6 +117,12 @@ func TestLoggedAnswers(t *testing.T) {
 		"/missing 302":                     {NoRoute},
 		"/missing 404":                     {Same},
 		"/missing 410":                     {AnotherStatus},
+
+		"/plus 301 https://files.acme.test/c++/a+b":     {EscapedPlus},
+		"/plus 302 https://files.acme.test/c++/a%2bb":   {Same},
+		"/plus 302 https://files.acme.test/c++/a+b?a=1": {AnotherQuery},
+		"/plus 302 https://files.acme.test/c++/a+c":     {AnotherTarget},
+		"/plus 302 https://files.acme.test/c%2B%2B/a+b": {AnotherTarget},
 
 		// Without a Location.
 		"/script 301":                              {IsContent},

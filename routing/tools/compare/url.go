@@ -102,6 +102,22 @@ func targetOf(location string) target {
 	return target{file: server + path + "#" + u.Fragment, query: strings.Join(params, "&")}
 }
 
+// isSameFile reports whether the second file of a [target] is the first, perhaps with %2B for plus signs. The gateway writes
+// them so in the values of variables.
+func isSameFile(was, is string) bool {
+	for i := range len(was) {
+		switch {
+		case strings.HasPrefix(is, was[i:i+1]):
+			is = is[1:]
+		case was[i] == '+' && strings.HasPrefix(is, "%2B"):
+			is = is[len("%2B"):]
+		default:
+			return false
+		}
+	}
+	return is == ""
+}
+
 // unescapeExcept decodes escapes, but writes those of some characters in upper case.
 func unescapeExcept(text, kept string) string {
 	var b strings.Builder

@@ -9,6 +9,7 @@ type Verdict string
 const (
 	Same          Verdict = "the same"
 	AnotherStatus Verdict = "the same, with another status" // 302 for 301, or 404 for 410
+	EscapedPlus   Verdict = "the same, with %2B for + in the target"
 )
 
 // The verdicts that are differences.
@@ -54,7 +55,7 @@ const (
 
 func (v Verdict) class() Class {
 	switch v {
-	case Same, AnotherStatus:
+	case Same, AnotherStatus, EscapedPlus:
 		return ClassSame
 	case AnotherTarget, AnotherQuery, AnotherContent, AnotherSize, IsPlainFile, NoRoute, NoFile, IsRedirect, IsContent, IsError, IsServed:
 		return ClassDifferent
@@ -67,6 +68,7 @@ func (v Verdict) class() Class {
 var notes = map[Verdict]string{
 	IsPlainFile: "Browsers no longer show it as a page or an image, or use it as CSS or JavaScript. Redirect to it instead.",
 	NoFile:      "The origin answers 404 or refuses, or no release has the file. `tallygate explain URL` shows where the route leads.",
+	EscapedPlus: "Servers decode both to the same file. Only a script that reads the target sees the change.",
 }
 
 // judge compares the old server's answer with ours.
@@ -90,10 +92,12 @@ func judge(was, is Answer) Verdict {
 
 	old, ours := targetOf(was.Location), targetOf(is.Location)
 	switch {
-	case old.file != ours.file:
+	case !isSameFile(old.file, ours.file):
 		return AnotherTarget
 	case old.query != ours.query:
 		return AnotherQuery
+	case old.file != ours.file:
+		return EscapedPlus
 	}
 	return judgeStatus(was, is)
 }
