@@ -21,22 +21,23 @@ import (
 
 // comparison has the flags of explain --compare.
 type comparison struct {
-	Compare   string `env:"-" group:"Comparison" predictor:"file" help:"List of URLs, access log or folder of logs whose requests to compare with the gateway's answers. Files can be compressed with gzip or zstd. - reads standard input." placeholder:"FILE"`
-	With      string `env:"-" group:"Comparison" help:"URL of the old server, to ask it instead of using the logged answers." placeholder:"URL"`
-	Sample    int    `env:"-" group:"Comparison" default:"200" help:"How many different requests of each route the old server gets at most." placeholder:"N"`
-	Examples  int    `env:"-" group:"Comparison" default:"5" help:"How many URLs to show for each route and kind of difference. 0: all." placeholder:"N"`
-	Domain    string `env:"-" group:"Comparison" help:"Domain whose routes apply to all lines, if they have no host or another one." placeholder:"DOMAIN"`
-	Owner     string `env:"-" group:"Comparison" help:"Organization or user whose routes apply, if several have added the domain." placeholder:"OWNER"`
-	UserAgent string `env:"-" group:"Comparison" help:"User-Agent for lines without one. Default: tallygate." placeholder:"TEXT"`
-	LogFormat string `env:"-" group:"Comparison" xor:"described" help:"nginx's log_format, in single quotes, if the format isn't recognized." placeholder:"FORMAT"`
-	Fields    string `env:"-" group:"Comparison" xor:"described" help:"Names of JSON fields that aren't recognized, such as time=started,location=response.to." placeholder:"FIELD=NAME,..."`
+	Compare    string `env:"-" group:"Comparison" predictor:"file" help:"List of URLs, access log or folder of logs whose requests to compare with the gateway's answers. Files can be compressed with gzip or zstd. - reads standard input." placeholder:"FILE"`
+	With       string `env:"-" group:"Comparison" help:"URL of the old server, to ask it instead of using the logged answers." placeholder:"URL"`
+	SecondName string `env:"-" group:"Comparison" help:"Name under which the old server stays, such as old.acme.org, to recognize redirects to it. Default: the name in --with, if that is none of the compared domains." placeholder:"NAME"`
+	Sample     int    `env:"-" group:"Comparison" default:"200" help:"How many different requests of each route the old server gets at most." placeholder:"N"`
+	Examples   int    `env:"-" group:"Comparison" default:"5" help:"How many URLs to show for each route and kind of difference. 0: all." placeholder:"N"`
+	Domain     string `env:"-" group:"Comparison" help:"Domain whose routes apply to all lines, if they have no host or another one." placeholder:"DOMAIN"`
+	Owner      string `env:"-" group:"Comparison" help:"Organization or user whose routes apply, if several have added the domain." placeholder:"OWNER"`
+	UserAgent  string `env:"-" group:"Comparison" help:"User-Agent for lines without one. Default: tallygate." placeholder:"TEXT"`
+	LogFormat  string `env:"-" group:"Comparison" xor:"described" help:"nginx's log_format, in single quotes, if the format isn't recognized." placeholder:"FORMAT"`
+	Fields     string `env:"-" group:"Comparison" xor:"described" help:"Names of JSON fields that aren't recognized, such as time=started,location=response.to." placeholder:"FIELD=NAME,..."`
 }
 
 const defaultUserAgent = "tallygate"
 
 // hasFlags reports whether a flag without a default is set.
 func (c *comparison) hasFlags() bool {
-	return cmp.Or(c.With, c.Domain, c.Owner, c.UserAgent, c.LogFormat, c.Fields) != ""
+	return cmp.Or(c.With, c.SecondName, c.Domain, c.Owner, c.UserAgent, c.LogFormat, c.Fields) != ""
 }
 
 // compare compares the requests in a file, prints the report, and returns an error unless they are the same.
@@ -104,6 +105,13 @@ func (c *explainCommand) compareOptions() (opts compare.Options, err error) {
 	if opts.Format, err = accesslog.NewComparisonFormat(c.LogFormat, c.Fields); err != nil {
 		return opts, usage("%v", err)
 	}
+
+	if c.SecondName != "" {
+		if opts.SecondName, err = compare.ParseSecondName(c.SecondName); err != nil {
+			return opts, usage("--second-name: %v", err)
+		}
+	}
+
 	if c.With == "" {
 		return opts, nil
 	}

@@ -28,6 +28,10 @@ type Options struct {
 	Old    *OldServer // nil: the logged answers are compared
 	Sample int        // how many requests of each route Old gets, at least 1
 
+	// SecondName is the host, perhaps with a port, under which the old server stays. If it is empty and Old has a name that
+	// is none of the compared domains, it is that.
+	SecondName string
+
 	Format    accesslog.Format
 	Domain    string // if not empty, the host of all requests
 	Method    string // for lists, and for all requests to Old
@@ -49,6 +53,8 @@ type Comparison struct {
 	opts   Options
 	report Report
 	routes map[routeKey]*Route
+
+	secondName string // see Options.SecondName
 
 	file   string
 	parser *accesslog.Parser
@@ -79,7 +85,7 @@ const (
 
 // New returns a Comparison. Call [Comparison.StartFile] first.
 func New(opts Options) *Comparison {
-	return &Comparison{opts: opts, routes: map[routeKey]*Route{}, window: map[line]*entry{}, maxWindow: windowBytes}
+	return &Comparison{opts: opts, secondName: opts.SecondName, routes: map[routeKey]*Route{}, window: map[line]*entry{}, maxWindow: windowBytes}
 }
 
 // StartFile tells that the following lines are those of a file.

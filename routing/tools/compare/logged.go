@@ -21,9 +21,14 @@ func (c *Comparison) compareWithLog(ctx context.Context, entries []*entry) error
 			continue
 		}
 
+		if e.loggedAnswer().isRedirect() && fallsBack(e, c.secondName) { // wherever it led
+			c.count(e, ToOldServer, e.loggedAnswer())
+			continue
+		}
+
 		was, body, err := log.follow(e)
 		if err == nil {
-			verdict := judgeLogged(e, was, body)
+			verdict := c.judgeLogged(e, was, body)
 			was.Size = body.size // only to show it, because judge takes sizes to be exact
 			c.count(e, verdict, &was)
 			continue
@@ -44,8 +49,8 @@ func (c *Comparison) compareWithLog(ctx context.Context, entries []*entry) error
 }
 
 // judgeLogged compares the logged answer at the end of an entry's redirects with ours.
-func judgeLogged(e *entry, was Answer, body loggedBody) Verdict {
-	verdict := judge(was, e.ours.Answer)
+func (c *Comparison) judgeLogged(e *entry, was Answer, body loggedBody) Verdict {
+	verdict := c.judgeEntry(e, was)
 	if verdict == NoContents && body.rulesOut(e.ours.Answer.Size, e.UserAgent) {
 		return AnotherSize
 	}

@@ -90,6 +90,9 @@ func (c *Comparison) compareSamples(ctx context.Context) error {
 
 	old := c.opts.Old.connect(domains)
 	defer old.transport.CloseIdleConnections()
+	if c.secondName == "" && old.secondName != "" {
+		c.secondName = old.url.Host
+	}
 
 	done, failures := 0, 0
 	for group := range slices.Chunk(entries, parallel) {
@@ -127,7 +130,7 @@ func (c *Comparison) compareSamples(ctx context.Context) error {
 // countSampled counts an entry for which the old server was asked.
 func (c *Comparison) countSampled(e *entry, was Answer, err error) {
 	if err == nil {
-		c.count(e, judge(was, e.ours.Answer), &was)
+		c.count(e, c.judgeEntry(e, was), &was)
 		return
 	}
 

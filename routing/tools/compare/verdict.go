@@ -10,6 +10,7 @@ const (
 	Same          Verdict = "the same"
 	AnotherStatus Verdict = "the same, with another status" // 302 for 301, or 404 for 410
 	EscapedPlus   Verdict = "the same, with %2B for + in the target"
+	ToOldServer   Verdict = "left to the old server"
 )
 
 // The verdicts that are differences.
@@ -22,6 +23,7 @@ const (
 	NoRoute        Verdict = "no route"
 	NoFile         Verdict = "the route matches, but the file is missing"
 	IsRedirect     Verdict = "was 200, is a redirect"
+	IsFallback     Verdict = "was 200, is a redirect to the old server"
 	IsContent      Verdict = "was a redirect, is 200"
 	IsError        Verdict = "is an error"
 	IsServed       Verdict = "was an error, is served"
@@ -55,9 +57,9 @@ const (
 
 func (v Verdict) class() Class {
 	switch v {
-	case Same, AnotherStatus, EscapedPlus:
+	case Same, AnotherStatus, EscapedPlus, ToOldServer:
 		return ClassSame
-	case AnotherTarget, AnotherQuery, AnotherContent, AnotherSize, IsPlainFile, NoRoute, NoFile, IsRedirect, IsContent, IsError, IsServed:
+	case AnotherTarget, AnotherQuery, AnotherContent, AnotherSize, IsPlainFile, NoRoute, NoFile, IsRedirect, IsFallback, IsContent, IsError, IsServed:
 		return ClassDifferent
 	default:
 		return ClassNotCompared
@@ -69,6 +71,8 @@ var notes = map[Verdict]string{
 	IsPlainFile: "Browsers no longer show it as a page or an image, or use it as CSS or JavaScript. Redirect to it instead.",
 	NoFile:      "The origin answers 404 or refuses, or no release has the file. `tallygate explain URL` shows where the route leads.",
 	EscapedPlus: "Servers decode both to the same file. Only a script that reads the target sees the change.",
+	ToOldServer: "The path and the query stay. Try a target, to see that the old server answers under this name.",
+	IsFallback:  "The path and the query stay. Only clients that don't follow redirects break, such as curl without -L.",
 }
 
 // judge compares the old server's answer with ours.
