@@ -40,6 +40,8 @@ func TestComparisonExitsWithOneUnlessAllIsTheSame(t *testing.T) {
 		{logged(""), "nothing was compared: no Location was found in the log", exitRefused},
 		{"198.51.100.4 is no request\n", "most lines are neither a URL nor a logged request: standard input:1", exitRefused},
 		{`{"host":"get.acme.test","uri":"/a","status":302,"location":"https://files.acme.test/a"}`, "1 the same", exitDone},
+		{`{"host":"get.acme.test","uri":"/a","status":200}`, "weren't requested", exitRefused},
+		{`{"host":"get.acme.test","uri":"/a","status":200}`, "is  302 https://files.acme.test/a\n", exitRefused},
 		{"", "the file has no requests", exitRefused},
 	} {
 		code, stdout, stderr := runWithInput(t, tt.input, "explain", "--compare", "-", "--addr", node.URL, "--token", "t")

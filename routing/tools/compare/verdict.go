@@ -66,13 +66,20 @@ func (v Verdict) class() Class {
 	}
 }
 
+// notRequested is the note for a target that may be right or mistyped.
+const notRequested = "Targets on other hosts weren't requested, and may not exist. Try them: curl -fL -o /dev/null TARGET"
+
 // notes explain the verdicts whose names don't say enough.
 var notes = map[Verdict]string{
-	IsPlainFile: "Browsers no longer show it as a page or an image, or use it as CSS or JavaScript. Redirect to it instead.",
-	NoFile:      "The origin answers 404 or refuses, or no release has the file. `tallygate explain URL` shows where the route leads.",
-	EscapedPlus: "Servers decode both to the same file. Only a script that reads the target sees the change.",
-	ToOldServer: "The path and the query stay. Try a target, to see that the old server answers under this name.",
-	IsFallback:  "The path and the query stay. Only clients that don't follow redirects break, such as curl without -L.",
+	AnotherTarget: notRequested,
+	AnotherQuery:  notRequested,
+	IsRedirect:    notRequested,
+	IsServed:      notRequested,
+	IsPlainFile:   "Browsers no longer show it as a page or an image, or use it as CSS or JavaScript. Redirect to it instead.",
+	NoFile:        "The origin answers 404 or refuses, or no release has the file. `tallygate explain URL` shows where the route leads.",
+	EscapedPlus:   "Servers decode both to the same file. Only a script that reads the target sees the change.",
+	ToOldServer:   "The path and the query stay. The targets weren't requested: try one, to see that the old server has this name.",
+	IsFallback:    "The path and the query stay, but curl without -L breaks. The targets weren't requested: try one.",
 }
 
 // judge compares the old server's answer with ours.
