@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/routing/tools/compare"
 )
 
@@ -139,7 +140,7 @@ func TestPreviewDescribesTheFileOfARoute(t *testing.T) {
 	}))
 	defer origin.Close()
 
-	n := startTestNode(t)
+	n := startTestNode(t, func(c *config.Config) { c.AllowPrivate = true })
 	n.apply(`
 organizations: [{name: acme}]
 packages:
