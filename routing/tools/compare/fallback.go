@@ -2,6 +2,7 @@ package compare
 
 import (
 	"errors"
+	"net/http"
 	"net/url"
 	"strings"
 )
@@ -26,9 +27,12 @@ func hasAuthority(u *url.URL, authority string) bool {
 	return SameServer(&url.URL{Scheme: u.Scheme, Host: authority})(u)
 }
 
-// judgeFallback judges a request for which [fallsBack] is true. Only a client that got no redirect before can notice.
+// judgeFallback judges a request for which [fallsBack] is true. A client that has followed redirects before notices nothing.
 func judgeFallback(was Answer) Verdict {
-	if was.isContent() && len(was.Via) == 0 {
+	switch {
+	case was.Status == http.StatusLoopDetected: // such as when the second name leads back to the domain
+		return IsError
+	case was.isContent() && len(was.Via) == 0:
 		return IsFallback
 	}
 	return ToOldServer

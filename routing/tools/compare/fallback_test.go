@@ -42,10 +42,11 @@ func TestRedirectsToTheSecondName(t *testing.T) {
 func TestFallbackIsComparedWithTheOldServer(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.Handle("/folder/", sends("text/html", "a listing", false))
+	mux.Handle("/loop", http.RedirectHandler("http://get.acme.test/loop", http.StatusFound))
 	old := httptest.NewServer(mux)
 	defer old.Close()
 
-	for path, want := range map[string]Verdict{"/missing": ToOldServer, "/folder": ToOldServer, "/folder/": IsFallback} {
+	for path, want := range map[string]Verdict{"/missing": ToOldServer, "/folder": ToOldServer, "/folder/": IsFallback, "/loop": IsError} {
 		c := newComparison(t, old.URL)
 		c.secondName, c.opts.Preview = "old.acme.test", redirectsTo("https://old.acme.test"+path)
 
