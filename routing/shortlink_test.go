@@ -59,7 +59,7 @@ func TestARouteFillsInTheLatestVersion(t *testing.T) {
 			{
 				target: "/linux?version=0.1", headers: []string{"User-Agent: curl/8.5.0"},
 				want:   "302 https://o.test/1.3/rocket-linux.tgz",
-				events: "binary-download package=rocket version=1.3 platform=linux origin=o.test counted 302 {version:1.3}",
+				events: "binary-download package=rocket version=1.3 platform=linux client=curl origin=o.test counted 302 {version:1.3}",
 			},
 			{target: "/rx/macos", want: "302 https://o.test/1.3/macos.tgz"},
 			{target: "/down", want: "503 "},
