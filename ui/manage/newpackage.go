@@ -241,6 +241,11 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 			f.Routes = slices.Delete(f.Routes, i, i+1)
 		}
 		return s.showPackageForm(w, r, user, http.StatusOK, &data)
+	case strings.HasPrefix(do, "raise-route-"):
+		if i, err := strconv.Atoi(strings.TrimPrefix(do, "raise-route-")); err == nil && i > 0 && i < len(f.Routes) {
+			f.Routes[i-1], f.Routes[i] = f.Routes[i], f.Routes[i-1]
+		}
+		return s.showPackageForm(w, r, user, http.StatusOK, &data)
 	case do == "check" || do == "try":
 		data.Preview.Check = do == "check"
 		return s.showPackageForm(w, r, user, http.StatusOK, &data)

@@ -432,3 +432,24 @@ func TestWarningsAfterSavingNameOnlyVisiblePackages(t *testing.T) {
 	s.as(fake.Member).see(path).within(".notice").want("acme/agent")
 	s.as("kim").see(path).within("main").want("The changes are live").lacks("acme/agent")
 }
+
+func TestOrderAndSendRoutesInTheForm(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	v := s.see("/packages/edit?package=p-agent").fields("#package-form")
+	v.Set("do", "raise-route-1")
+	v = s.submit("/packages/edit", v, http.StatusOK).fields("#package-form")
+
+	v.Set("first_match", "on")
+	v["route_proxied"][0], v["route_version"][0] = "true", "latest"
+	v["route_platforms"][0] = "Windows: https://acme.example/{version}/install.ps1\r\n"
+	s.submit("/packages/edit", v, http.StatusSeeOther)
+
+	// Saving again changes nothing.
+	s.submit("/packages/edit", s.see("/packages/edit?package=p-agent").fields("#package-form"), http.StatusSeeOther)
+
+	p := s.view().Package("p-agent")
+	r := p.Routes[0]
+	if !p.FirstMatch || r.IncomingPath != "/install.sh" || !r.AlwaysProxy || r.Version != "latest" || r.PlatformURLs["windows"] == "" {
+		t.Errorf("got %t and %+v", p.FirstMatch, r)
+	}
+}
