@@ -157,6 +157,42 @@ func TestUpgradesChangeBetweenAFileAndAFolder(t *testing.T) {
 	})
 }
 
+func TestUpgradesKeepAFolderWithNewOrChangedFiles(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		b := bundle{"rocket": reads("fuel.dll"), "rocket.exe": "VERSION", "fuel.dll": "VERSION", "conf": "a"}
+		written := map[string]string{} // files by their folders
+		install := func() (folder string) {
+			out, status := f.run(f.script())
+			if status != 0 || strings.Count(out, "is kept in") != len(written) {
+				f.Fatalf("status %d, want %d kept folders:\n%s", status, len(written), out)
+			}
+			for kept, file := range written {
+				if data, _ := os.ReadFile(file); string(data) != "b" || !strings.Contains(out, "is kept in "+kept+"\n") {
+					f.Errorf("%s has %q after:\n%s", file, data, out)
+				}
+			}
+
+			_, folder, _ = strings.Cut(out, "Its files are in ")
+			folder, _, _ = strings.Cut(folder, "\n")
+			return folder
+		}
+
+		f.offer("r.tar", b.tar(f.T, "1"))
+		for _, name := range []string{"data/.db", "conf", "__pycache__/a.pyc"} {
+			folder := install()
+			file := filepath.Join(folder, name)
+			must(f.T, os.MkdirAll(filepath.Dir(file), 0o755))
+			must(f.T, os.WriteFile(file, []byte("b"), 0o644))
+			if !strings.HasSuffix(name, ".pyc") {
+				written[folder] = file
+			}
+		}
+
+		f.offer("rocket", []byte(rocket))
+		install()
+	})
+}
+
 func TestPrintedCommandRemovesTheFolder(t *testing.T) {
 	inShells(t, shells, func(f *fixture) {
 		_, remove, _ := strings.Cut(f.installsBundle(f.anyBundle(), "1"), "To remove it: ")

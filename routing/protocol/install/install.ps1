@@ -11,11 +11,27 @@ $name = '@NAME@'
 $program = '@PROGRAM@'
 $script = '@URL@'
 $unneeded = '@UNNEEDED@'
+$record = '.install.inventory'
 
 $ErrorActionPreference = 'Stop'
 $ProgressPreference = 'SilentlyContinue' # the progress bar slows downloads
 function Fail($reason) { throw "Cannot install ${name}: $reason" }
 function Quote($text) { "'" + $text.Replace("'", "''") + "'" }
+
+# Inventory returns the names and checksums of what is in a folder, without Python's caches.
+function Inventory($root) {
+	$lines = foreach ($item in Get-ChildItem -LiteralPath $root -Recurse -Force) {
+		$path = $item.FullName.Substring($root.Length + 1)
+		if ($path -eq $record -or $path -match '__pycache__') { continue }
+		if ($item.PSIsContainer) { $path } else { "$path $((Get-FileHash -LiteralPath $item.FullName).Hash)" }
+	}
+	($lines | Sort-Object) -join "`n"
+}
+
+# IsUnchanged reports whether a folder is certainly as it was installed.
+function IsUnchanged($root) {
+	try { [IO.File]::ReadAllText((Join-Path $root $record)) -ceq (Inventory $root) } catch { $false }
+}
 
 if ($env:OS -ne 'Windows_NT') { Fail 'this script is for Windows. Use the one that ends in .sh.' }
 $dir = $env:BIN_DIR
@@ -25,7 +41,7 @@ if (-not $dir) {
 }
 $dir = $ExecutionContext.SessionState.Path.GetUnresolvedProviderPathFromPSPath($dir)
 $exe, $starter, $folder = (Join-Path $dir "$program.exe"), (Join-Path $dir "$program.cmd"), (Join-Path $dir ".$program.files")
-$target, $fresh = $exe, $null
+$target, $fresh, $kept = $exe, $null, @()
 if (Test-Path -LiteralPath $target -PathType Container) { Fail "$target is a directory." }
 
 # An emulated or 32-bit PowerShell has its own processor in its environment.
@@ -97,6 +113,7 @@ try {
 		$relative = ".$program.files/$id$found".Replace('/', '\').Replace('%', '%%')
 		[IO.File]::WriteAllBytes($new, [Console]::OutputEncoding.GetBytes("@`"%~dp0$relative`" %*`r`n"))
 		try {
+			[IO.File]::WriteAllText((Join-Path $files $record), (Inventory $files))
 			$null = [IO.Directory]::CreateDirectory($folder)
 			[IO.Directory]::Move($files, $fresh)
 		} catch { Fail "cannot write to $folder. Nothing was installed. $_" }
@@ -117,9 +134,10 @@ try {
 	}
 	Get-ChildItem -LiteralPath $dir | Where-Object Name -match "^$named\.(exe|cmd)\.[0-9a-f-]{36}\.old$" | ForEach-Object { try { $_.Delete() } catch {} }
 
-	# A folder with open files can't be moved, so a running version keeps them until a later run.
+	# Programs may keep data in their folder. One with open files can't be moved, so a running version stays until a later run.
 	if (Test-Path -LiteralPath $folder) {
 		foreach ($version in Get-ChildItem -LiteralPath $folder -Directory | Where-Object { -not $fresh -or $_.Name -ne $id }) {
+			if (-not (IsUnchanged $version.FullName)) { $kept += $version.FullName; continue }
 			try { $version.MoveTo((Join-Path $tmp $version.Name)) } catch {}
 		}
 	}
@@ -130,6 +148,10 @@ try {
 
 Write-Host "Installed $name $($answer.version) as $target"
 if ($fresh) { Write-Host "Its files are in $fresh" }
+foreach ($path in $kept) {
+	Write-Host "Warning: an earlier version has new or changed files, so it is kept in $path"
+	Write-Host 'Copy what you need from there, and then delete that folder.'
+}
 if ($answer.note) { Write-Host "Warning: $($answer.note)" }
 if ($others -and -not $fresh) { Write-Host "Also in $file, but not installed: $($others -replace '.*/')" }
 if ($dir -notin $env:PATH.Split([IO.Path]::PathSeparator)) {

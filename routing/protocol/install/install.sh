@@ -13,6 +13,7 @@ name='@NAME@'
 program='@PROGRAM@'
 script='@URL@'
 unneeded='@UNNEEDED@'
+record=.install.inventory
 
 say() { printf '%s\n' "$@"; }
 fail() { say "Cannot install $name: $1" >&2; exit 1; }
@@ -115,10 +116,22 @@ companions() (
 	done | tr '[:upper:]' '[:lower:]' | sed -E "\\#$unneeded#d"
 )
 
+# inventory FOLDER prints the names and checksums of what is in a folder, without Python's caches.
+inventory() (
+	cd "$1" &&
+		names=$(find . -name __pycache__ -prune -o ! -path "./$record" -print) &&
+		sums=$(find . -name __pycache__ -prune -o ! -path "./$record" -type f -exec cksum {} +) &&
+		say "$names" "$sums" | LC_ALL=C sort
+)
+
+# is_unchanged FOLDER succeeds if a folder is certainly as it was installed.
+is_unchanged() { [ -f "$1/$record" ] && current=$(inventory "$1" 2>/dev/null) && [ "$current" = "$(cat "$1/$record")" ]; }
+
 # prepare_folder moves all files to $fresh, beside those of the installed version, and makes $tmp/program start the
 # program there. Through a symbolic link, many launchers would look for their files in $dir.
 prepare_folder() {
 	fresh=$folder/${tmp##*.}
+	inventory "$tmp/files" >"$tmp/files/$record" || : # the next installation then keeps the folder
 	chmod -R go+rX,go-w,ug-s "$tmp/files" && chmod 755 "$tmp/files/$found" &&
 		say '#!/bin/sh' "exec $(quote "$fresh/${found#./}") \"\$@\"" >"$tmp/program" &&
 		mkdir -p "$folder" && chmod go+rx "$folder" && mv "$tmp/files" "$fresh"
@@ -133,13 +146,23 @@ clean_up() {
 	rm -rf "$tmp"
 }
 
-# remove_earlier removes the files of earlier installations, but not those of one that runs at the same time.
+# remove_earlier removes the files of earlier installations, unless they have changed: programs may keep data there.
 remove_earlier() {
-	[ -n "$fresh" ] || { rm -rf "$folder"; return; }
 	for earlier in "$folder"/*; do
+		[ -d "$earlier" ] && [ "$earlier" != "$fresh" ] || continue
+
+		# Another installation may run at the same time.
 		[ ! -d "$dir/.install.${earlier##*/}" ] || continue
-		case $(cat "$target") in *".files/${earlier##*/}/"*) ;; *) rm -rf "$earlier" || return ;; esac
+		! grep -qsF ".files/${earlier##*/}/" "$starter" || continue
+
+		if is_unchanged "$earlier"; then
+			rm -rf "$earlier" || say "Warning: cannot remove the earlier version in $earlier" >&2
+		else
+			say "Warning: an earlier version has new or changed files, so it is kept in $earlier" \
+				'Copy what you need from there, and then delete that folder.' >&2
+		fi
 	done
+	[ -n "$fresh" ] || rmdir "$folder" 2>/dev/null || :
 }
 
 main() {
@@ -208,10 +231,10 @@ main() {
 		rm -f "$starter"
 	fi
 	mv -f "$tmp/program" "$target" || fail "cannot replace $target. Nothing was installed."
-	remove_earlier || say "Warning: cannot remove the earlier version from $folder." >&2
 
 	say "Installed $name $version as $target"
 	[ -z "$fresh" ] || say "Its files are in $fresh"
+	remove_earlier
 	[ -z "$(field note)" ] || say "Warning: $(field note)" >&2
 	case :$PATH: in
 	*:"$dir":*) [ "$(command -v "$program")" = "$target" ] || say "Another $program comes first in your PATH: $(command -v "$program")" ;;

@@ -211,7 +211,7 @@ func (f *fixture) wantOneDownload(version, dnt string) {
 // pathWith returns a PATH with what every system has and these commands. NAME=CODE is a script.
 func (f *fixture) pathWith(commands ...string) string {
 	dir := f.TempDir()
-	for _, command := range append(commands, strings.Fields("uname sed tr cut cat find mkdir mktemp mv cp rm rmdir chmod")...) {
+	for _, command := range append(commands, strings.Fields("uname sed tr cut cat find mkdir mktemp mv cp rm rmdir chmod grep sort cksum dd")...) {
 		name, code, isScript := strings.Cut(command, "=")
 		file := filepath.Join(dir, name)
 		if isScript {
