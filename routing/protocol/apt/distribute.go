@@ -154,17 +154,17 @@ func (a *alternatives) best(client distribution) (files []*Entry, best match) {
 // chooseBuilds returns the files that a client gets, those of the highest release first. If a project stops building for
 // the client, the client keeps its last version: apt would otherwise prefer a higher one that it can't install.
 func chooseBuilds(all []*alternatives, client distribution) (chosen []*Entry) {
-	hadOwn, hadOlder := map[program]bool{}, map[program]bool{}
+	hadOwn, hadFitting := map[program]bool{}, map[program]bool{}
 	var preReleases []*Entry
 	for _, a := range all {
 		files, m := a.best(client)
-		isDropped := m >= olderBuild && hadOwn[a.program] || m == newerBuild && hadOlder[a.program]
+		isDropped := m >= olderBuild && hadOwn[a.program] || m == newerBuild && hadFitting[a.program]
 		if isDropped {
 			continue
 		}
 
 		hadOwn[a.program] = hadOwn[a.program] || m == ownBuild
-		hadOlder[a.program] = hadOlder[a.program] || m == olderBuild || m == olderForeignBuild
+		hadFitting[a.program] = hadFitting[a.program] || m != newerBuild
 
 		slices.Reverse(files) // the whole list is reversed below
 		if a.suite == Stable {

@@ -30,6 +30,13 @@ var codenames = map[string]distribution{
 	"sid": {"debian", 99},
 }
 
+// derivatives are the codenames of LMDE and Devuan, with those of the Debian releases that they are made from. Clients
+// may ask for them. In the name of a file, they mean nothing.
+var derivatives = map[string]string{
+	"debbie": "buster", "elsie": "bullseye", "faye": "bookworm", "gigi": "trixie",
+	"beowulf": "buster", "chimaera": "bullseye", "daedalus": "bookworm", "excalibur": "trixie",
+}
+
 // versionMark takes the place of a project's own version in the texts for [parseDistribution].
 const versionMark = "="
 
@@ -132,7 +139,7 @@ func distributionNamed(name string) distribution {
 	if name == "debian" || name == "ubuntu" {
 		return distribution{family: name}
 	}
-	return parseDistribution(name)
+	return parseDistribution(cmp.Or(derivatives[name], name))
 }
 
 // month returns about when a distribution appeared, such as 2204, to compare those of both families. One that is unknown

@@ -91,6 +91,7 @@ func TestEachDistributionGetsTheNearestBuild(t *testing.T) {
 			"bullseye/stable":    "1/deb11",
 			"debian12/stable":    "1/bookworm",
 			"trixie/stable":      "1/bookworm",
+			"faye/stable":        "1/bookworm",
 			"jammy/stable":       "1/ubuntu22.04",
 			"noble/stable":       "1/ubuntu22.04",
 			"focal/stable":       "1/deb11",
@@ -144,6 +145,23 @@ func TestDistributionsFollowChangingBuilds(t *testing.T) {
 			t.Error("the next leader has signed the same index again")
 		}
 	})
+}
+
+func TestBuildForANewerDistributionHidesNoneThatFits(t *testing.T) {
+	for _, first := range []string{"any", "ubuntu", "debian", "focal", "bionic", "buster"} {
+		t.Run(first, func(t *testing.T) {
+			leading(t, func(_ *testing.T, w *world) {
+				w.release("1", w.builds("1", first)...)
+				w.release("2", w.builds("2", "jammy bookworm")...)
+				w.release("3-rc1", w.builds("3~rc1", "jammy")...)
+				w.expectOffers(w.expect("2 1 3~rc1"), map[string]string{
+					"focal/stable": "1/" + first,
+					"focal/next":   "",
+					"jammy/stable": "2/jammy 1/" + first,
+				})
+			})
+		})
+	}
 }
 
 func TestLateFileOnlyAddsADistribution(t *testing.T) {
