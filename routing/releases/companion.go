@@ -24,3 +24,34 @@ func CompanionSuffix(name string) string {
 	}
 	return ""
 }
+
+// described returns the name, in each version, of the file that a checksum or signature with a suffix describes. Its name
+// may lack the file's extension, as with linux.sha256 and linux.tar.gz. The latest release that has it tells which.
+func (k Known) described(companion func(version string) string, suffix string) func(version string) string {
+	stem := func(version string) string { return strings.TrimSuffix(companion(version), suffix) }
+
+	r := k.Latest(func(r *Release) bool { return r.File(companion(k.Version(r.Tag))) != nil })
+	if r == nil {
+		return stem
+	}
+
+	extension := r.extensionOf(stem(k.Version(r.Tag)))
+	return func(version string) string { return stem(version) + extension }
+}
+
+// extensionOf returns what the name of a package or archive adds to stem, such as ".tar.gz". It returns "" if the release
+// has no such file, or one that is named stem.
+func (r *Release) extensionOf(stem string) string {
+	if r.File(stem) != nil {
+		return ""
+	}
+
+	for _, name := range r.Names() {
+		rest, found := strings.CutPrefix(name, stem)
+		isOneExtension := strings.LastIndexByte(strings.TrimPrefix(rest, ".tar"), '.') == 0
+		if found && isOneExtension && event.IsPackage(strings.ToLower(rest)) {
+			return rest
+		}
+	}
+	return ""
+}

@@ -2,6 +2,7 @@ package releases
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 )
@@ -15,6 +16,21 @@ func TestCompanionSuffix(t *testing.T) {
 	} {
 		if got := CompanionSuffix(name); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestExtensionOf(t *testing.T) {
+	for names, want := range map[string]string{
+		"linux.sha256 linux.tar.zst": ".tar.zst", "linux.AppImage": ".AppImage", "linux linux.zip": "",
+		"linux.arm64.zip linux-musl.zip linux.txt": "",
+	} {
+		var r Release
+		for name := range strings.FieldsSeq(names) {
+			r.Files = append(r.Files, File{Name: name})
+		}
+		if got := r.extensionOf("linux"); got != want {
+			t.Errorf("%s: got %q, want %q", names, got, want)
 		}
 	}
 }

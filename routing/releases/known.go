@@ -103,7 +103,7 @@ func (k Known) Withdrawal(r *Release) *catalog.Withdrawal {
 // A checksum or signature follows the file that it describes, so that they always fit.
 func (k Known) LatestWith(name func(version string) string) *Release {
 	if suffix := CompanionSuffix(name("1.0")); suffix != "" {
-		if r := k.LatestWith(func(version string) string { return strings.TrimSuffix(name(version), suffix) }); r != nil {
+		if r := k.LatestWith(k.described(name, suffix)); r != nil {
 			return r
 		}
 	}
