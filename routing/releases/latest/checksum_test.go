@@ -166,6 +166,32 @@ func TestChecksumOfAnOlderFileIsNeverServed(t *testing.T) {
 	})
 }
 
+func TestChecksumWithoutTheExtensionHasTheVersionOfItsFile(t *testing.T) {
+	inEachWay(t, func(n *node) {
+		const files = "linux.sha256 linux.tgz linux.sha256.asc"
+		if n.lists == allFiles {
+			n.lists += " " + files
+		}
+
+		n.upload("1.2", "linux.sha256 linux.sha256.asc")
+		n.wait(maxAge)
+		n.expect("at first", "1.2", files)
+
+		n.upload("1.3", allFiles+" mac.tgz")
+		n.wait(maxAge)
+		if n.folder == releasesOfRocket {
+			n.expect("in the first hour", "1.2", files)
+		}
+
+		n.wait(uploadTime)
+		want := "1.3"
+		if n.restarts {
+			want = "1.2 1.3" // a node forgets for how long it has waited
+		}
+		n.expect("an hour later", want, files)
+	})
+}
+
 func TestChecksumStaysWithAFileThatWasDropped(t *testing.T) {
 	inEachWay(t, func(n *node) {
 		if n.folder != releasesOfRocket {

@@ -3,8 +3,10 @@ package latest
 import (
 	"net/url"
 	"path"
+	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table/template"
 )
@@ -45,22 +47,65 @@ func (f file) name() string {
 	return name
 }
 
-// maxSubjects allows for the signature of a checksum of a file. Each subject may cost a lookup.
-const maxSubjects = 3
+// maxSuffixes allows for the signature of a checksum of a file. Each subject may cost a lookup.
+const maxSuffixes = 2
 
-// subjects returns the files whose version f takes, in the order in which they are tried: the file that a checksum
-// or signature describes, and last f itself.
+// extensions are tried if the name of a checksum lacks that of its file, as with linux.sha256 and linux.tar.gz.
+var extensions = []file{".tar.gz", ".zip", ".tar.xz", ".tgz"}
+
+// subjects returns the files whose version f takes, in the order in which they are tried: the files that a checksum
+// or signature may describe, and last f itself.
 func (f file) subjects() []file {
 	list := []file{f}
-	for len(list) < maxSubjects {
-		described := strings.TrimSuffix(string(list[0]), releases.CompanionSuffix(path.Base(list[0].at("1.0"))))
+	for range maxSuffixes {
+		described := strings.TrimSuffix(string(list[0]), releases.CompanionSuffix(list[0].base()))
 		if file(described) == list[0] || !strings.Contains(described, placeholder) {
 			break
 		}
 		list = append([]file{file(described)}, list...)
 	}
+
+	stem := list[0]
+	mayLackExtension := stem != f && !event.IsPackage(strings.ToLower(stem.base())) && !releases.IsCompanion(stem.base())
+	if !mayLackExtension {
+		return list
+	}
+
+	var archives []file
+	for _, extension := range extensions {
+		archives = append(archives, stem+extension)
+	}
+	return slices.Insert(list, 1, archives...)
+}
+
+// subjectIn returns the first of a file's subjects that a release has, or else f.
+func (f file) subjectIn(r *releases.Release, version string) file {
+	for _, subject := range f.subjects() {
+		if subject.isIn(r, version) {
+			return subject
+		}
+	}
+	return f
+}
+
+// isIn reports whether a release with a version lists the file. r may be nil.
+func (f file) isIn(r *releases.Release, version string) bool {
+	return r != nil && r.File(f.names()(version)) != nil
+}
+
+// companions returns the usual checksums and signatures of a download.
+func (f file) companions() []file {
+	list := []file{f + ".sha256", f + ".sha512", f + ".asc"}
+	for _, extension := range extensions {
+		if stem, ok := strings.CutSuffix(string(f), string(extension)); ok {
+			list = append(list, file(stem+".sha256"))
+		}
+	}
 	return list
 }
+
+// base returns the last part of the file's path in some version.
+func (f file) base() string { return path.Base(f.at("1.0")) }
 
 // names returns a function that returns the file's name in a version.
 func (f file) names() func(version string) string {

@@ -42,14 +42,20 @@ func listed(known releases.Known, f file) (version string, release *releases.Rel
 	}
 
 	release = known.LatestWith(f.names())
+	version = versionOf(known, release)
+
+	// A release that is itself called "latest" comes first.
 	if literal := known.List.Release(known.Before + Name + known.After); literal != nil && !literal.Gone {
-		subjectIn := f.subjects()[0].names()
-		subjectHasVersion := release != nil && release.File(subjectIn(known.Version(release.Tag))) != nil
-		if literal.File(subjectIn(Name)) != nil || literal.File(f.names()(Name)) != nil && !subjectHasVersion {
-			return Name, nil
+		for _, subject := range f.subjects() {
+			if subject.isIn(literal, Name) {
+				return Name, nil
+			}
+			if subject.isIn(release, version) {
+				break
+			}
 		}
 	}
-	return versionOf(known, release), release
+	return version, release
 }
 
 // versionOf returns the version of a release, or "" for nil.

@@ -28,9 +28,6 @@ const (
 	maxSiblings = 8         // files that a release must have
 )
 
-// companions are the suffixes of files that belong to a download.
-var companions = []string{".sha256", ".sha512", ".asc"}
-
 // release returns the version of a project that is used for a file if its host calls newest the latest.
 func (v *Versions) release(ctx context.Context, p *project, f file, newest string) string {
 	v.mu.Lock()
@@ -98,8 +95,8 @@ func (v *Versions) complete(ctx context.Context, p *project, f file, newest, bef
 			files = append(files, other)
 		}
 	}
-	for _, suffix := range companions {
-		if companion := f + file(suffix); !slices.Contains(files, companion) {
+	for _, companion := range f.companions() {
+		if !slices.Contains(files, companion) {
 			files = append(files, companion)
 		}
 	}

@@ -26,7 +26,7 @@ func (v *Versions) withChecksums(ctx context.Context, known releases.Known, f fi
 		return version
 	}
 
-	subject := f.subjects()[0]
+	subject := f.subjectIn(release, version)
 	nameIn := subject.names()
 	before := known.Latest(func(r *releases.Release) bool {
 		return r != release && r.File(nameIn(known.Version(r.Tag))) != nil
@@ -80,8 +80,8 @@ func (v *Versions) incompleteSince(ctx context.Context, s step) (since time.Time
 
 // losesFiles asks the host whether it has the file, or a checksum or signature of it, only before the step.
 func (v *Versions) losesFiles(ctx context.Context, s step) (bool, error) {
-	for _, suffix := range append([]string{""}, companions...) {
-		found, err := v.first(ctx, s.file+file(suffix), []string{s.to, s.from})
+	for _, f := range append([]file{s.file}, s.file.companions()...) {
+		found, err := v.first(ctx, f, []string{s.to, s.from})
 		if err != nil || found == s.from {
 			return err == nil, err
 		}
