@@ -13,8 +13,9 @@ import (
 	"testing"
 )
 
-// bundle is a program that comes with files, by their paths. A content that begins with "#!" is executable, and one with
-// "->" is a symbolic link. VERSION stands for the version, which the program prints before its argument.
+// bundle is a program that comes with files, by their paths. A content that begins with "#!" is executable, one with
+// "-#!" has lost its mode, and one with "->" is a symbolic link. VERSION stands for the version, which the program prints
+// before its argument.
 type bundle map[string]string
 
 // reads returns a launcher that finds a file by its own path, without following links.
@@ -37,6 +38,11 @@ var (
 		"a twin in libexec": {"r/bin/rocket": reads("../lib/fuel"), "r/libexec/rocket": otherProgram, "r/lib/fuel": "VERSION"},
 		"a twin above bin":  {"r/bin/rocket": reads("../fuel"), "r/rocket": otherProgram, "r/fuel": "VERSION"},
 		"a link":            {"bin/rocket": "->../lib/start", "lib/start": reads("../lib/fuel"), "lib/fuel": "VERSION"},
+		"a configuration":   {"bin/rocket": reads("../etc/rocket/conf"), "etc/rocket/conf": "VERSION"},
+		"only in libexec":   {"libexec/rocket": reads("fuel"), "libexec/fuel": "VERSION", "tools/reset-db": otherProgram},
+		"only in lib":       {"lib/r/rocket": reads("fuel"), "lib/r/fuel": "VERSION", "migrate.sh": otherProgram},
+		"a system's name":   {"rocket-linux": reads("fuel.so"), "fuel.so": "VERSION"},
+		"no modes":          {"rocket": "-#!/bin/sh\nexec \"${0%/*}/jre/bin/java\" \"$1\"", "jre/bin/java": "-#!/bin/sh\necho VERSION \"$1\""},
 		"a runtime": {
 			"rocket.sh": reads("rocket.jar"), "rocket-admin.sh": otherProgram, "rocket.bat": "", "rocket.jar": "VERSION",
 			"jre/bin/java": otherProgram,
@@ -44,6 +50,8 @@ var (
 	}
 
 	windowsBundles = map[string]bundle{
+		"libexec":   {"libexec/rocket.exe": "VERSION", "tools/reset-db.exe": ""},
+		"data":      {"bin/rocket.exe": "VERSION", "etc/rocket/conf": ""},
 		"a DLL":     {"r 100%/rocket.exe": "VERSION", "r 100%/fuel.dll": ""},
 		"a jar":     {"r/bin/rocket.bat": "VERSION", "r/bin/rocket": "", "r/lib/rocket.jar": "", "r/jre/bin/java.exe": ""},
 		"a runtime": {"rocket.cmd": "VERSION", "node.exe": "", "rocket.js": ""},
@@ -63,6 +71,7 @@ func (b bundle) tar(t *testing.T, version string) []byte {
 		if strings.HasPrefix(content, "#!") {
 			header.Mode = 0o700
 		}
+		content = strings.TrimPrefix(content, "-")
 		header.Size = int64(len(content))
 
 		must(t, w.WriteHeader(header))
@@ -82,13 +91,18 @@ func (f *fixture) start(program string) string {
 // batchFile matches the .cmd file that starts a program, and in its group the program's path.
 var batchFile = regexp.MustCompile(`^@"%~dp0((?:[^%"/]|%%)+)" %\*\r\n$`)
 
-// installedVersion returns the version of the installed bundle. Without cmd.exe, it reads the file that would be started.
+// installedVersion returns the version of the installed bundle.
 func (f *fixture) installedVersion() string {
 	f.Helper()
 	if f.lang == Sh {
 		return strings.TrimSuffix(f.start(f.target), " a b")
 	}
+	return f.startedByBatchFile()
+}
 
+// startedByBatchFile returns the content of the file that cmd.exe would start.
+func (f *fixture) startedByBatchFile() string {
+	f.Helper()
 	dir := filepath.Dir(f.target)
 	starter, err := os.ReadFile(filepath.Join(dir, "rocket.cmd"))
 	m := batchFile.FindSubmatch(starter)
@@ -140,6 +154,42 @@ func TestScriptsInstallProgramsWithFiles(t *testing.T) {
 			f.Log(name)
 			f.installsBundle(b, strings.ReplaceAll(name, " ", "-"))
 			f.wantOneDownload("", "")
+		}
+	})
+}
+
+func TestCompiledProgramGetsAFolderOnlyIfItNeedsFiles(t *testing.T) {
+	inShells(t, []string{"dash", "busybox ash", "zsh", "pwsh"}, func(f *fixture) {
+		const compiled = "\x7fELF $0"
+		for names, wantFolder := range map[string]bool{
+			"rocket Cargo.toml git-log.txt rocket.bash rocket.spdx.json rocketd.exe etc/firewall/rocket.conf": false,
+			"r/bin/rocket r/Cargo.toml r/contrib/a.conf r/share/zsh/site-functions/_rocket":                   false,
+			"rocket libfuel.so.1":        true,
+			"bin/rocket share/rocket/db": true,
+		} {
+			program, others, _ := strings.Cut(names, " ")
+			if f.lang == PowerShell {
+				program += ".exe"
+			}
+			b := bundle{program: compiled}
+			for name := range strings.FieldsSeq(others) {
+				b[name] = ""
+			}
+
+			f.offer("r.tar", b.tar(f.T, ""))
+			out, status := f.run(f.script())
+			command, _ := os.ReadFile(f.target)
+			if status != 0 || (string(command) != compiled) != wantFolder || strings.Contains(out, "Cargo.toml") == wantFolder {
+				f.Errorf("%s: the command is %q after:\n%s", names, command, out)
+			}
+
+			if _, err := exec.LookPath("ruby"); err == nil && f.isDash() {
+				keg, err := f.brew(b.tar(f.T, ""))
+				must(f.T, err)
+				if command, _ := os.ReadFile(filepath.Join(keg, "bin/rocket")); (string(command) != compiled) != wantFolder {
+					f.Errorf("%s: the formula's command is %q", names, command)
+				}
+			}
 		}
 	})
 }
@@ -284,10 +334,18 @@ func TestScriptInGitBashReplacesTheExe(t *testing.T) {
 		f.target = script + ".exe"
 		f.installs(path)
 
-		f.target = script
-		f.installsBundle(bundle{"rocket.exe": reads("fuel.dll"), "fuel.dll": "VERSION"}, "2", path)
+		f.offer("r.tar", f.pack("r.tar", "rocket.exe*", "rocketd.exe*"))
+		f.installs(path)
 
-		f.target = script + ".exe"
+		f.offer("r.tar", bundle{"100%/rocket.exe": reads("fuel.dll"), "100%/fuel.dll": "2"}.tar(f.T, ""))
+		out, _ := f.run(f.script(), path)
+		if _, err := os.Stat(f.target); err == nil || f.start(script) != "2 a b" {
+			f.Errorf("the .exe is left, or the script doesn't start the program:\n%s", out)
+		}
+		if got := f.startedByBatchFile(); got != reads("fuel.dll") {
+			f.Errorf("rocket.cmd starts %q", got)
+		}
+
 		f.offer("rocket", []byte(rocket))
 		f.installs(path)
 	})

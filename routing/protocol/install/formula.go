@@ -11,7 +11,7 @@ var formulaScript string
 
 // FormulaInstall is the body of the method "install" of a Homebrew formula. It picks the files of a download by the same
 // rules as install.sh, and needs the program's name in the variable "program".
-var FormulaInstall = strings.Replace(formulaScript, "@UNNEEDED@", strings.Join(unneededPatterns, " |\n  "), 1)
+var FormulaInstall = strings.NewReplacer(patterns(" |\n  ")...).Replace(formulaScript)
 
 // formulaWord matches a word in the name of a formula.
 var formulaWord = regexp.MustCompile(`[a-z0-9]+`)

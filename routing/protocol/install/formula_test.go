@@ -61,6 +61,9 @@ func TestFormulaInstallsTheSameFileAsTheScript(t *testing.T) {
 			"rocket-linux-amd64 install.sh*",
 			"rocket.jar jre/bin/java*",
 			"rocket.jar",
+			"rocket.jar reset-db*",
+			"rocket.conf tools/reset-db*",
+			"rocket* rocketd* Cargo.toml",
 		} {
 			archive := f.pack("r.tar", strings.Fields(entries)...)
 			f.offer("r.tar", archive)

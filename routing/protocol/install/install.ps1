@@ -11,6 +11,9 @@ $name = '@NAME@'
 $program = '@PROGRAM@'
 $script = '@URL@'
 $unneeded = '@UNNEEDED@'
+$libraries = '@LIBRARIES@'
+$data = '@DATA@'
+$endings = '@ENDINGS@'
 $record = '.install.inventory'
 
 $ErrorActionPreference = 'Stop'
@@ -91,23 +94,33 @@ try {
 		[IO.File]::Move($download, (Join-Path $files "$program.exe"))
 	}
 
-	# The program is found by the first rule that exactly one file passes. Those of a bundled runtime don't count.
+	# The program is found by the first rule that exactly one file passes. Its own name comes before any guess.
 	$all = @(Get-ChildItem -LiteralPath $files -Recurse -File -Force | ForEach-Object { $_.FullName.Substring($files.Length).Replace('\', '/') })
 	$named = [regex]::Escape($program)
-	$programs = @($all -match '\.(exe|cmd|bat)$' -notmatch "/(?!$named/)(lib|libexec|runtime|jre|node_modules)/")
-	$rules = "/$named\.exe$", "/bin/$named\.(exe|cmd|bat)$", "/$named\.(cmd|bat)$", '\.exe$', "/$named[^/]*\.exe$", "/$named[^/]*$"
-	$rule = $rules | Where-Object { @($programs -match $_).Count -eq 1 } | Select-Object -First 1
-	if (-not $rule) { Fail "cannot tell which file in $file is $program. Unpack it yourself: $url" }
-	$found = @($programs -match $rule)[0]
+	$programs = @($all -match '\.(exe|cmd|bat)$')
+	$outer = @($programs -notmatch '/(lib|libexec|runtime|jre|node_modules)/')
+	$guesses = @($outer -notmatch '/(tools|scripts|contrib)/')
+	$rules = @($outer -match "/$named\.exe$"), @($outer -match "/bin/$named\.\w+$"), @($outer -match "/$named\.(cmd|bat)$"),
+		@($programs -match "/$named\.(exe|cmd|bat)$"),
+		@($guesses -match '\.exe$'), @($guesses -match "/$named[^/]*\.exe$"), @($guesses -match "/$named[^/]*$")
+	$found = $null
+	foreach ($passed in $rules) { if ($passed.Count -eq 1) { $found = $passed[0]; break } }
+	$unknown = "cannot tell which file in $file is $program. Unpack it yourself: $url"
+	if (-not $found) { Fail $unknown }
 
-	# Other programs alone are no reason for a folder, because not every caller of an .exe can start a .cmd.
+	# An .exe gets a folder only if there is a sign that it needs other files: not every caller can start a .cmd.
 	$top = '^' + [regex]::Escape(($found -replace '(/bin)?/[^/]*$')) + '/'
-	$others = @($programs -ne $found -match '\.exe$')
-	$companions = @($all -ne $found | Where-Object { $_ -notin $others -and ($_ -replace $top) -notmatch $unneeded })
+	$companions = @(@($all -ne $found) -replace $top -notmatch $unneeded)
+	$hasLibraries = $companions -and (($companions + $found) -match $libraries)
+	$hasData = $found -match '/bin/[^/]*$' -and ($companions -match $data)
+
+	# A file with another name may be a helper of a program without a launcher.
+	$hasOwnName = ($found -replace '.*/' -replace "^$named") -match $endings
+	if ($hasLibraries -and -not $hasOwnName) { Fail $unknown }
 	$new = $files + $found
 
 	# The files go beside those of the installed version. Symbolic links need privileges, and hide a program's DLLs from it.
-	if ($companions -or $found -notmatch '\.exe$') {
+	if ($hasLibraries -or $hasData -or $found -notmatch '\.exe$') {
 		$id = [Guid]::NewGuid().ToString('N').Substring(0, 8)
 		$target, $fresh, $new = $starter, (Join-Path $folder $id), (Join-Path $tmp 'starter')
 		$relative = ".$program.files/$id$found".Replace('/', '\').Replace('%', '%%')
@@ -153,7 +166,7 @@ foreach ($path in $kept) {
 	Write-Host 'Copy what you need from there, and then delete that folder.'
 }
 if ($answer.note) { Write-Host "Warning: $($answer.note)" }
-if ($others -and -not $fresh) { Write-Host "Also in $file, but not installed: $($others -replace '.*/')" }
+if ($companions -and -not $fresh) { Write-Host "Also in $file, but not installed: $($companions -replace '^/' -replace '/.*', '/' | Sort-Object -Unique)" }
 if ($dir -notin $env:PATH.Split([IO.Path]::PathSeparator)) {
 	Write-Host 'To add it to your PATH, run this and open a new terminal:'
 	Write-Host "  [Environment]::SetEnvironmentVariable('Path', $(Quote "$dir;") + [Environment]::GetEnvironmentVariable('Path', 'User'), 'User')"

@@ -13,12 +13,16 @@ name='@NAME@'
 program='@PROGRAM@'
 script='@URL@'
 unneeded='@UNNEEDED@'
+libraries='@LIBRARIES@'
+data='@DATA@'
+endings='@ENDINGS@'
 record=.install.inventory
 
 say() { printf '%s\n' "$@"; }
 fail() { say "Cannot install $name: $1" >&2; exit 1; }
 has() { command -v "$1" >/dev/null 2>&1; }
 quote() { say "'$(say "$1" | sed "s/'/'\\\\''/g")'"; }
+matches() { say "$1" | LC_ALL=C grep -Ei "$2" >/dev/null; }
 field() { say "$answer" | sed -n "s/^# $1=//p"; }
 
 # fetch URL REDIRECTS prints what is at the URL.
@@ -86,35 +90,63 @@ unpack() {
 	esac
 }
 
-# search TEST... lists the unpacked files that pass find's tests and may be the program: no documentation, completions,
-# libraries, or parts of a bundled runtime.
+# search TEST... lists the unpacked files that pass find's tests and may be the program: no documentation, completions
+# or libraries.
 search() (
 	cd "$tmp/files"
-	find . -type d \( -name '*complet*' -o -name doc -o -name docs -o -name man -o -name lib -o -name libexec \
-		-o -name runtime -o -name jre -o -name node_modules \) ! -name "$program*" -prune -o \
+	find . -type d \( -name '*complet*' -o -name doc -o -name docs -o -name man \) ! -name "$program*" -prune -o \
 		! -name '._*' ! -name "$program.[1-8]" ! -name '*.md' ! -name '*.txt' ! -name 'LICENSE*' ! -name '*install.sh' ! -name setup.sh \
 		! -name '*.jar' ! -name '*.so' ! -name '*.so.*' ! -name '*.dylib' ! -name '*.dll' ! -name '*.bat' ! -name '*.cmd' "$@" -print
 )
 
-# only TEST... sets $found, and succeeds if exactly one file passes.
-only() { found=$(search "$@") && [ -f "$tmp/files/$found" ]; }
-
-# find_program sets $found by the first rule that exactly one file passes.
-find_program() {
-	only -type f -name "$program" -perm -100 || only -type f -name "$program" || only -type l -name "$program" ||
-		only -path "*/bin/$program" || only -type f -perm -100 || only -type f -name "$program.sh" ||
-		only -type f -name "$program*" -perm -100 || only -type f -name "$program*"
+# only_outside FOLDERS TEST... sets $found, and succeeds if exactly one file passes outside the folders that match.
+only_outside() {
+	skipped=$1
+	shift
+	found=$(search "$@" | LC_ALL=C grep -Ev "/($skipped)/") && [ -f "$tmp/files/$found" ]
 }
 
-# companions lists the other unpacked files that the program may need.
-companions() (
+internal='lib|libexec|runtime|jre|node_modules'
+only() { only_outside "$internal" "$@"; }
+guess() { only_outside "$internal|tools|scripts|contrib" -type f "$@"; }
+anywhere() { found=$(search -type f "$@") && [ -f "$tmp/files/$found" ]; }
+
+# find_program sets $found by the first rule that exactly one file passes. The program's own name comes before any guess.
+find_program() {
+	only -type f -name "$program" -perm -100 || only -type f -name "$program" || only -type l -name "$program" ||
+		only -path "*/bin/$program" || only -type f -name "$program.sh" -perm -100 || anywhere -name "$program" -perm -100 ||
+		guess -perm -100 || guess -name "$program*" -perm -100 || only -type f -name "$program.sh" || anywhere -name "$program" ||
+		{ [ -z "$(search -type f -perm -100)" ] && guess -name "$program*"; }
+}
+
+# has_own_name succeeds if $found is named like the program, perhaps with a version or a system.
+has_own_name() {
+	base=$(say "${found##*/}" | tr '[:upper:]' '[:lower:]')
+	matches "${base#"$(say "${program%.exe}" | tr '[:upper:]' '[:lower:]')"}" "$endings"
+}
+
+# list_companions lists the other unpacked files that the program may need.
+list_companions() (
 	cd "$tmp/files"
-	export LC_ALL=C
 	top=${found%/*}
 	find . -type f | while IFS= read -r other; do
 		[ "$other" -ef "$found" ] || say "${other#"${top%/bin}"/}"
-	done | tr '[:upper:]' '[:lower:]' | sed -E "\\#$unneeded#d"
+	done | LC_ALL=C grep -Eiv "$unneeded" || :
 )
+
+has_libraries() { [ -n "$companions" ] && matches "$(say "$found" "$companions")" "$libraries"; }
+
+# is_launcher succeeds if the program is a script that may read files beside it. A shell script needs its own path for that.
+is_launcher() {
+	dd if="$tmp/files/$found" bs=2 count=1 2>/dev/null | grep -q '#!' || return
+	! matches "$(sed 1q "$tmp/files/$found")" '[/ ](ba|da)?sh( |$)' || grep -Eq '[$][{]?0|BASH_SOURCE' "$tmp/files/$found"
+}
+
+# needs_folder succeeds if there is a sign that the program needs other files.
+needs_folder() {
+	[ -n "$companions" ] || return
+	has_libraries || is_launcher || { matches "$found" '/bin/[^/]*$' && matches "$companions" "$data"; }
+}
 
 # inventory FOLDER prints the names and checksums of what is in a folder, without Python's caches.
 inventory() (
@@ -131,10 +163,20 @@ is_unchanged() { [ -f "$1/$record" ] && current=$(inventory "$1" 2>/dev/null) &&
 # program there. Through a symbolic link, many launchers would look for their files in $dir.
 prepare_folder() {
 	fresh=$folder/${tmp##*.}
+
+	# If the archive has no modes, any of its files may be a program that the launcher starts.
+	[ -x "$tmp/files/$found" ] || chmod -R a+x "$tmp/files" || return
+
 	inventory "$tmp/files" >"$tmp/files/$record" || : # the next installation then keeps the folder
 	chmod -R go+rX,go-w,ug-s "$tmp/files" && chmod 755 "$tmp/files/$found" &&
 		say '#!/bin/sh' "exec $(quote "$fresh/${found#./}") \"\$@\"" >"$tmp/program" &&
 		mkdir -p "$folder" && chmod go+rx "$folder" && mv "$tmp/files" "$fresh"
+}
+
+# write_batch_file lets cmd and PowerShell start the program in its folder.
+write_batch_file() {
+	relative=$(say "${fresh#"$dir"/}/${found#./}" | sed 's|/|\\|g; s/%/%%/g')
+	printf '@"%%~dp0%s" %%*\r\n' "$relative" >"$tmp/batch" && mv -f "$tmp/batch" "$starter.cmd"
 }
 
 # clean_up removes what is temporary, and the new files unless the installed program uses them.
@@ -148,6 +190,7 @@ clean_up() {
 
 # remove_earlier removes the files of earlier installations, unless they have changed: programs may keep data there.
 remove_earlier() {
+	[ -z "${ZSH_VERSION:-}" ] || setopt null_glob
 	for earlier in "$folder"/*; do
 		[ -d "$earlier" ] && [ "$earlier" != "$fresh" ] || continue
 
@@ -214,8 +257,12 @@ main() {
 
 	unpack || fail "cannot unpack $file."
 	chmod -R u+rwX "$tmp/files" # read-only directories couldn't be removed
-	find_program || fail "cannot tell which file in $file is $program. Unpack it yourself: $url"
-	if [ -z "$(companions)" ]; then
+	unknown="cannot tell which file in $file is $program. Unpack it yourself: $url"
+	find_program || fail "$unknown"
+	companions=$(list_companions)
+	has_own_name || ! has_libraries || fail "$unknown" # it may be a helper of a program without a launcher
+
+	if ! needs_folder; then
 		# The copy belongs to this user, whoever owns the file in the archive.
 		cp "$tmp/files/$found" "$tmp/program" || fail "cannot write to $dir. Nothing was installed."
 	else
@@ -223,17 +270,22 @@ main() {
 	fi
 	chmod 755 "$tmp/program"
 
-	# On Windows, a script can't be named .exe, and the earlier installation may have the other name.
+	# On Windows, a script can't be named .exe, and the earlier installation may have the other names.
 	if [ "$os" = windows ] && [ -n "$fresh" ]; then
+		write_batch_file || fail "cannot write $starter.cmd. Nothing was installed."
 		rm -f "$target"
 		target=$starter program=${program%.exe}
 	elif [ "$os" = windows ] && [ -d "$folder" ]; then
-		rm -f "$starter"
+		rm -f "$starter" "$starter.cmd"
 	fi
 	mv -f "$tmp/program" "$target" || fail "cannot replace $target. Nothing was installed."
 
 	say "Installed $name $version as $target"
 	[ -z "$fresh" ] || say "Its files are in $fresh"
+	if [ -z "$fresh" ] && [ -n "$companions" ]; then
+		left=$(say "$companions" | LC_ALL=C sed 's|^\./||; s|/.*|/|' | LC_ALL=C sort -u | LC_ALL=C tr '\n' ' ')
+		say "Also in $file, but not installed: ${left% }"
+	fi
 	remove_earlier
 	[ -z "$(field note)" ] || say "Warning: $(field note)" >&2
 	case :$PATH: in
@@ -242,6 +294,7 @@ main() {
 	esac
 	removed=$(quote "$target")
 	[ -z "$fresh" ] || removed="-r $removed $(quote "$folder")"
+	[ -z "$fresh" ] || [ "$os" != windows ] || removed="$removed $(quote "$starter.cmd")"
 	say 'To upgrade, run the same command again.' "To remove it: rm $removed"
 }
 

@@ -46,11 +46,11 @@ func Script(sh Shell, p Params) []byte {
 		script = powerShellScript
 	}
 
+	script = strings.NewReplacer(patterns("|")...).Replace(script) // they have no quotes
 	fill := strings.NewReplacer(
 		"'@NAME@'", sh.quote(p.Name),
 		"'@PROGRAM@'", sh.quote(program),
 		"'@URL@'", sh.quote(p.URL),
-		"'@UNNEEDED@'", sh.quote(unneeded),
 	)
 	return []byte(fill.Replace(script))
 }

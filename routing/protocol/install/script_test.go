@@ -291,12 +291,12 @@ func TestScriptsFindTheProgramInAnArchive(t *testing.T) {
 			{entries: "bin/rocket* completions/rocket"},
 			{entries: "rkt-1.2.3* LICENSE"},
 			{entries: "rocket_linux_amd64* install-man-page.sh* rocket.1"},
+			{entries: "rocket* rocketd* Cargo.toml", says: "not installed: Cargo.toml rocketd"},
+			{entries: "rocket.jar reset-db*", fails: "cannot tell which file in r.zip is rocket"},
+			{entries: "rocket.conf tools/reset-db*", fails: "cannot tell which file in r.zip is rocket"},
 			{entries: "one* two*", fails: "cannot tell which file in r.zip is rocket"},
 			{entries: "rocket.jar jre/bin/java*", fails: "cannot tell which file in r.zip is rocket"},
 			{entries: "r/bin/rocket* r/SECURITY.md r/LICENSE-APACHE-2.0 r/share/man/man1/rocket.1 r/lib/systemd/system/rocket.service"},
-		}
-		if f.lang == PowerShell {
-			cases = append(cases, struct{ entries, says, fails string }{entries: "rocket* rocketd*", says: "not installed: rocketd"})
 		}
 		if f.lang == Sh {
 			cases = append(cases, []struct{ entries, says, fails string }{

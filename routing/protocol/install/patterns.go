@@ -1,0 +1,56 @@
+package install
+
+import "strings"
+
+// The three installers share these patterns. Their syntax is what grep -E, .NET and Ruby have in common, without spaces
+// and #. Paths are compared without regard to case. They begin in the program's folder, or above it if that is bin.
+
+// unneededPatterns match the files of an archive that no program needs.
+var unneededPatterns = []string{
+	// Documentation.
+	`(^|/)(docs?|man|manpages?|manual|examples?|licen[cs]es?)/`,
+	`(^|/)(readme|changelog|changes|history|news|release[-_]?notes|authors|contributors|credits)(\.(md|txt|html))?$`,
+	`(^|/)((un)?licen[cs]es?|copying|copyright|notices?|patents)([-_][^/.]*)?(\.(md|txt|html|mit|apache|lesser|0))?$`,
+	`^third[-_]?party[^/.]*(\.(txt|html))?$`,
+	`^[^/]*\.(md|rst|adoc|pdf|example|sample)$`,
+	`^[^/.]*[a-z]\.[1-8](\.gz)?$`,
+
+	// Completions.
+	`(^|/)([a-z]+[-_]|auto)?complet(e|ions?)(\.d)?/`,
+	`^[^/]*(completions?(\.(bash|sh|ps1))?|\.zsh|\.fish)$`,
+
+	// Files that only work elsewhere in the system, and scripts that put them there.
+	`^share/(zsh|fish|elvish|icons|pixmaps|metainfo)/`,
+	`^(etc/(init\.d|systemd)|lib/(systemd|udev|sysusers\.d|tmpfiles\.d))/`,
+	`\.(service|socket|desktop)$`,
+	`^((un)?install[^/]*|setup)\.sh$`,
+
+	// Signatures, debug symbols, and what macOS adds to archives.
+	`^[^/]*\.(sig|asc|sha256|pdb)$`,
+	`(^|/)(\._[^/]*|\.ds_store)$`,
+}
+
+// libraryPatterns match the files that show that a program doesn't run alone. A compiled program without such files is
+// installed as one file, which people can copy elsewhere.
+var libraryPatterns = []string{
+	`\.(so(\.[0-9]+)*|dylib|dll|jar)$`,
+	`(^|/)(lib|lib64|libexec|runtime|jre|node_modules|_internal)/`,
+}
+
+const (
+	// dataPattern matches the files that a program in bin is likely to read.
+	dataPattern = `^(share|etc|conf|config|data|resources|plugins)/`
+
+	// endingPattern matches what a file's name may add to that of the program, so that it is certainly the program.
+	endingPattern = `^(\.(sh|exe|cmd|bat)|[-_.](v?[0-9]|linux|darwin|macos|win|freebsd|x86|x64|amd64|arm|aarch64).*)?$`
+)
+
+// patterns returns the placeholders of the installers, each followed by its pattern. or joins alternatives.
+func patterns(or string) []string {
+	return []string{
+		"@UNNEEDED@", strings.Join(unneededPatterns, or),
+		"@LIBRARIES@", strings.Join(libraryPatterns, or),
+		"@DATA@", dataPattern,
+		"@ENDINGS@", endingPattern,
+	}
+}
