@@ -226,7 +226,7 @@ func (g Gateway) Apt(p *catalog.Package, name string, byDistribution bool) (c Co
 	file, url := p.Owner+".sources", g.URLScheme()+"://"+g.Host(p)+"/apt/"
 	first, hint := "", "For pre-releases too, use "+url+"next/"+file+"."
 	if byDistribution {
-		first = "codename=$(. /etc/os-release && echo \"${UBUNTU_CODENAME:-$VERSION_CODENAME}\")\n"
+		first = "codename=$(. /etc/os-release && echo \"${UBUNTU_CODENAME:-${DEBIAN_CODENAME:-$VERSION_CODENAME}}\")\n"
 		url += "$codename/"
 		hint = "Each distribution gets its own build. For pre-releases too, use " + url + "next/" + file + "."
 	}

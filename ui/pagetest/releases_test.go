@@ -208,7 +208,7 @@ func TestAptPageNamesDistributions(t *testing.T) {
 	}
 
 	d := open(t, withBuilds).as(fake.Member).see(aptPath)
-	d.want("/apt/$codename/acme.sources", "Built for")
+	d.want("/apt/$codename/acme.sources", "${UBUNTU_CODENAME:-${DEBIAN_CODENAME:-$VERSION_CODENAME}}", "Built for")
 	if cells := d.texts("td"); !slices.Contains(cells, "bookworm") || !slices.Contains(cells, "jammy") {
 		t.Errorf("got the cells %q", cells)
 	}
