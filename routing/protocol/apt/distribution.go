@@ -30,11 +30,12 @@ var codenames = map[string]distribution{
 	"sid": {"debian", 99},
 }
 
-// derivatives are the codenames of LMDE and Devuan, with those of the Debian releases that they are made from. Clients
+// derivatives are the codenames of LMDE, Devuan, Parrot and Kali, with those of the Debian releases that they are made from. Clients
 // may ask for them. In the name of a file, they mean nothing.
 var derivatives = map[string]string{
 	"debbie": "buster", "elsie": "bullseye", "faye": "bookworm", "gigi": "trixie",
 	"beowulf": "buster", "chimaera": "bullseye", "daedalus": "bookworm", "excalibur": "trixie",
+	"ara": "bullseye", "lory": "bookworm", "echo": "trixie", "kali-rolling": "forky", // Kali follows Debian's testing
 }
 
 // versionMark takes the place of a project's own version in the texts for [parseDistribution].
@@ -48,7 +49,7 @@ var (
 
 	// ubuntuNumbers have the year, and the month unless it is April, in their groups.
 	ubuntuNumbers = []*regexp.Regexp{
-		regexp.MustCompile(`(?:ubuntu[-_.]?(?:[0-9]\.)?|[^a-z]ub)([1-4][0-9])[-_.]?(04|10)(?:$|[^0-9])`),    // ubuntu_2204, 0ubuntu0.22.04.1
+		regexp.MustCompile(`(?:ubuntu[-_.]?(?:[0-9]\.)?|[^a-z]ubu?)([1-4][0-9])[-_.]?(04|10)(?:$|[^0-9])`),  // ubuntu_2204, 0ubuntu0.22.04.1
 		regexp.MustCompile(`(?:^|[^0-9])ubuntu[-_.]?([1-4][02468])()(?:$|[^0-9])`),                          // ubuntu22, but not the revision 1ubuntu22
 		regexp.MustCompile(versionMark + `.*[-_~+.u]([1-4][02468])\.(04)(?:\.[0-9])?(?:$|[^0-9.]|\.[a-z])`), // 1.0~22.04
 	}

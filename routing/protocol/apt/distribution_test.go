@@ -15,6 +15,7 @@ func TestBuiltForReadsNamesAndVersions(t *testing.T) {
 		{"rocket_1.0.bookworm_all.deb", "1.0~bookworm", "bookworm"},
 		{"rocket_1.0_all.deb", "1.0-1~bookworm1", "bookworm"},
 		{"Rocket-1.0-Jammy-amd64.deb", "1.0", "jammy"},
+		{"rocket_1.0+maria~ubu2204_amd64.deb", "1.0+maria~ubu2204", "jammy"},
 		{"rocket_1.0_ubuntu22.04_amd64.deb", "1.0", "jammy"},
 		{"rocket_1.0_ubuntu21.04_amd64.deb", "1.0", "hirsute"},
 		{"rocket-ubuntu-22.04.deb", "22", "jammy"},
@@ -87,18 +88,19 @@ func TestEachDistributionGetsTheNearestBuild(t *testing.T) {
 		w.release("2-rc1", w.builds("2~rc1", "bookworm jammy")...)
 		x := w.expect("1 2~rc1")
 		w.expectOffers(x, map[string]string{
-			"stable":             "1/bookworm",
-			"bullseye/stable":    "1/deb11",
-			"debian12/stable":    "1/bookworm",
-			"trixie/stable":      "1/bookworm",
-			"faye/stable":        "1/bookworm",
-			"jammy/stable":       "1/ubuntu22.04",
-			"noble/stable":       "1/ubuntu22.04",
-			"focal/stable":       "1/deb11",
-			"ubuntu28.04/stable": "1/ubuntu28.04",
-			"unheard/stable":     "1/ubuntu28.04",
-			"jammy/next":         "2~rc1/jammy",
-			"bullseye/next":      "",
+			"stable":              "1/bookworm",
+			"bullseye/stable":     "1/deb11",
+			"debian12/stable":     "1/bookworm",
+			"trixie/stable":       "1/bookworm",
+			"faye/stable":         "1/bookworm",
+			"kali-rolling/stable": "1/bookworm",
+			"jammy/stable":        "1/ubuntu22.04",
+			"noble/stable":        "1/ubuntu22.04",
+			"focal/stable":        "1/deb11",
+			"ubuntu28.04/stable":  "1/ubuntu28.04",
+			"unheard/stable":      "1/ubuntu28.04",
+			"jammy/next":          "2~rc1/jammy",
+			"bullseye/next":       "",
 		})
 
 		sources, _ := x.File("jammy/next/acme.sources", "https://get.test/apt/")
