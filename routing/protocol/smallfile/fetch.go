@@ -76,8 +76,11 @@ func read(fetcher *origin.Fetcher, resp *http.Response, url string) (*File, erro
 	name, _, _ := strings.Cut(url, "?")
 	extension := strings.ToLower(path.Ext(name))
 
-	// Some servers call the compression of Packages.gz its encoding. Checksums are those of the compressed file.
-	if extension == ".gz" || extension == ".tgz" {
+	// Some servers call the compression of Packages.gz its encoding, but checksums are those of the compressed file. Others repeat
+	// any label from an upload, such as UTF-8.
+	isCompressedFile := extension == ".gz" || extension == ".tgz"
+	isGzip := strings.Contains(strings.ToLower(resp.Header.Get("Content-Encoding")), "gzip")
+	if isCompressedFile || !isGzip {
 		resp.Header.Del("Content-Encoding")
 	}
 
@@ -101,8 +104,10 @@ func read(fetcher *origin.Fetcher, resp *http.Response, url string) (*File, erro
 // of a host that has the admin pages.
 func contentTypeOf(body []byte, extension string) string {
 	switch {
-	case !utf8.Valid(body) || bytes.IndexByte(body, 0) >= 0:
+	case bytes.IndexByte(body, 0) >= 0 || !strings.HasPrefix(http.DetectContentType(body), "text/"):
 		return "application/octet-stream"
+	case !utf8.Valid(body):
+		return "text/plain" // PowerShell runs a script only if it is text
 	case extension == ".json" && json.Valid(body):
 		return "application/json"
 	}

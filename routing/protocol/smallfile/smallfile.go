@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"math"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -142,7 +143,29 @@ func (f *Files) refresh(ctx context.Context, o *owner, q Request, known origin.E
 		}
 		return nil, 0, err
 	}
+
+	if known.Value == nil || known.Value.ETag != file.ETag {
+		o.expireRelated(q.URL)
+	}
 	return file, TTL, nil
+}
+
+// companions are the suffixes of signatures and checksums that lie beside their file.
+var companions = []string{".asc", ".sig", ".minisig", ".sha256", ".sha512"}
+
+// expireRelated lets a file expire with its signatures and checksums. Otherwise, the old script would come with the new signature
+// for up to a minute.
+func (o *owner) expireRelated(url string) {
+	subject := url
+	for _, suffix := range companions {
+		subject = strings.TrimSuffix(subject, suffix)
+	}
+
+	for _, suffix := range append([]string{""}, companions...) {
+		if related := subject + suffix; related != url && o.cache.Entry(related).Value != nil {
+			o.cache.Update(related, func(e *origin.Entry[*File]) { e.Until = time.Time{} })
+		}
+	}
 }
 
 // Separate returns an empty Files with limits of its own, which uses the same connections.

@@ -193,3 +193,34 @@ func TestAnOlderFileReplacesANewerOne(t *testing.T) {
 		}
 	})
 }
+
+func TestAFileAndItsSignatureChangeTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		content := "old"
+		files := filesOf(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, content) })
+		get := func(name string) string {
+			file, _ := files.Get(t.Context(), Request{URL: "https://o.test/" + name})
+			return string(file.Body)
+		}
+
+		get("install.sh")
+		time.Sleep(TTL / 2)
+		content = "new"
+		if signature, script := get("install.sh.sig"), get("install.sh"); signature != script {
+			t.Errorf("got the %s signature and the %s script", signature, script)
+		}
+	})
+}
+
+func TestAScriptIsTextWhateverItsOriginSays(t *testing.T) {
+	const script = "# \xa9 Acme\r\n"
+	files := filesOf(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Encoding", "aws-chunked")
+		fmt.Fprint(w, script)
+	})
+
+	file, err := files.Get(t.Context(), Request{URL: "https://o.test/install.ps1"})
+	if err != nil || string(file.Body) != script || file.ContentType != "text/plain" {
+		t.Errorf("got %+v and %v", file, err)
+	}
+}
