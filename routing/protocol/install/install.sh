@@ -153,7 +153,8 @@ inventory() (
 	cd "$1" &&
 		names=$(find . -name __pycache__ -prune -o ! -path "./$record" -print) &&
 		sums=$(find . -name __pycache__ -prune -o ! -path "./$record" -type f -exec cksum {} +) &&
-		say "$names" "$sums" | LC_ALL=C sort
+		links=$(find . -type l -exec readlink {} \;) &&
+		say "$names" "$sums" "$links" | LC_ALL=C sort
 )
 
 # is_unchanged FOLDER succeeds if a folder is certainly as it was installed.
@@ -167,6 +168,7 @@ prepare_folder() {
 	# If the archive has no modes, any of its files may be a program that the launcher starts.
 	[ -x "$tmp/files/$found" ] || chmod -R a+x "$tmp/files" || return
 
+	rm -rf "${tmp:?}/files/$record" # the archive may have a link with this name
 	inventory "$tmp/files" >"$tmp/files/$record" || : # the next installation then keeps the folder
 	chmod -R go+rX,go-w,ug-s "$tmp/files" && chmod 755 "$tmp/files/$found" &&
 		say '#!/bin/sh' "exec $(quote "$fresh/${found#./}") \"\$@\"" >"$tmp/program" &&
@@ -276,7 +278,9 @@ main() {
 		rm -f "$target"
 		target=$starter program=${program%.exe}
 	elif [ "$os" = windows ] && [ -d "$folder" ]; then
-		rm -f "$starter" "$starter.cmd"
+		for script in "$starter" "$starter.cmd"; do
+			[ "$script" = "$target" ] || ! grep -qsF "${folder##*/}" "$script" || rm -f "$script"
+		done
 	fi
 	mv -f "$tmp/program" "$target" || fail "cannot replace $target. Nothing was installed."
 
