@@ -264,3 +264,19 @@ func TestListedFilesOfASettledReleaseCostNoRequests(t *testing.T) {
 		}
 	})
 }
+
+func TestChecksumFollowsAnArchiveThatChangesItsFormat(t *testing.T) {
+	inEachWay(t, func(n *node) {
+		if n.folder != releasesOfRocket || n.restarts {
+			return
+		}
+		if n.lists == allFiles {
+			n.lists += " app.tar.gz app.zip app.sha256"
+		}
+
+		n.upload("1.2", "app.tar.gz app.sha256")
+		n.upload("1.3", allFiles+" mac.tgz app.zip app.sha256")
+		n.wait(2 * uploadTime)
+		n.expect("after the change", "1.3", "app.zip app.sha256")
+	})
+}
