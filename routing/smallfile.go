@@ -39,7 +39,7 @@ func (g *Gateway) serveSmallFile(rq *request, preferred fileSource) {
 		rq.sendRedirect(g.opts.Releases.FollowLink(from.location))
 
 	default:
-		release, ok := g.opts.SmallFiles.Hold(rq.match.Rule.Owner(), file)
+		release, ok := g.opts.SmallFiles.Hold(g.requestFor(rq, from), file)
 		if !ok {
 			rq.unavailable(tooManyFiles)
 			return
@@ -56,14 +56,14 @@ const tooManyFiles = "Too many different files are being requested. Try again in
 // fileSource is the URL of a file at one of a route's origins.
 type fileSource struct {
 	location, host string
-	isMirror       bool // it may get files late
+	isFirst        bool // it is the route's outgoing URL; mirrors and failover origins may get files late
 }
 
 // maxFileWait limits how long a client waits for all origins together.
 const maxFileWait = 25 * time.Second
 
-// findSmallFile asks a route's origins in their order. It returns the first answer, unless that is of a mirror without the file.
-// If all fail, it returns a last good copy.
+// findSmallFile asks a route's origins in their order. It returns the first answer, but only the first origin can say that the file is gone.
+// If none has it, it returns a last good copy.
 func (g *Gateway) findSmallFile(rq *request, preferred fileSource) (*smallfile.File, fileSource, error) {
 	ctx, cancel := context.WithTimeout(rq.r.Context(), maxFileWait)
 	defer cancel()
@@ -76,16 +76,15 @@ func (g *Gateway) findSmallFile(rq *request, preferred fileSource) (*smallfile.F
 	var failed []answer
 
 	for _, from := range g.sourcesOf(rq, preferred) {
-		q := smallfile.Request{Owner: rq.match.Rule.Owner(), URL: g.opts.Releases.FollowLink(from.location), Chosen: rq.match.HasClientValues()}
-		file, err := g.opts.SmallFiles.Get(ctx, q)
+		file, err := g.opts.SmallFiles.Get(ctx, g.requestFor(rq, from))
 		switch {
 		case err != nil:
 			failed = append(failed, answer{file, from, err})
-		case file.Refusal == 0 || !from.isMirror:
+		case file.Refusal == 0 || from.isFirst:
 			return file, from, nil
 		}
 	}
-	if len(failed) == 0 { // the general origins have a withdrawn version
+	if len(failed) == 0 { // the first origin has a withdrawn version
 		return &smallfile.File{Refusal: http.StatusNotFound}, preferred, nil
 	}
 
@@ -93,6 +92,10 @@ func (g *Gateway) findSmallFile(rq *request, preferred fileSource) (*smallfile.F
 		return failed[i].file, failed[i].from, nil
 	}
 	return nil, preferred, failed[0].err
+}
+
+func (g *Gateway) requestFor(rq *request, from fileSource) smallfile.Request {
+	return smallfile.Request{Owner: rq.match.Rule.Owner(), URL: g.opts.Releases.FollowLink(from.location), Chosen: rq.match.HasClientValues()}
 }
 
 // sourcesOf returns the preferred origin of a request, and then its others that have no withdrawn version.
@@ -104,7 +107,7 @@ func (g *Gateway) sourcesOf(rq *request, preferred fileSource) []fileSource {
 			continue
 		}
 
-		other := fileSource{g.avoidWithdrawn(rq, location), host, i < rq.match.Mirrors()}
+		other := fileSource{g.avoidWithdrawn(rq, location), host, i == rq.match.Mirrors()}
 		switch {
 		case other.location == preferred.location:
 			sources[0] = other

@@ -38,7 +38,7 @@ func TestRoutesSendSmallFiles(t *testing.T) {
 			}
 		}
 		second := sending("/second", "https://down.test/x")
-		second.FailoverOrigins = []string{"https://o.test/x"}
+		second.FailoverOrigins = []string{"https://o.test/missing.sh", "https://o.test/x"}
 		removed := sending("/removed", "https://o.test/missing.sh")
 		removed.FailoverOrigins = []string{"https://o.test/x"}
 		mirrored := sending("/mirrored", "https://o.test/x")

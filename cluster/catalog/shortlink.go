@@ -89,6 +89,8 @@ func (r *Route) checkVersion(c *checker, i int, p *Package, in incoming) incomin
 		c.fail(field, CodeFieldNotForType, "has no effect, because the path has {version}; remove one of them, or rename the variable")
 	case namesVariable && in.ok && !slices.Contains(in.variables, variable):
 		c.fail(field, CodeIncomingPathMissingVariables, "uses %s, which is not in the incoming path; add it there", printable(r.Version))
+	case r.OutgoingURL != nil && !usesVersion(*r.OutgoingURL) && slices.ContainsFunc(r.Origins(), usesVersion):
+		c.fail(field, CodeFieldNotForType, "can't be found for a mirror or failover origin alone; add {version} to the outgoing URL")
 	case !slices.ContainsFunc(r.Targets(), usesVersion):
 		c.fail(field, CodeFieldNotForType, "has no effect, because the outgoing URL has no {version}; add it there")
 	}

@@ -19,7 +19,7 @@ func (h *Host) OtherSlash(escapedPath, rawQuery string, m *Match) string {
 	}
 
 	// A route may call a folder rocket.js, but /{name}/ isn't meant for /favicon.ico.
-	isFile := (hadSlash || len(m.Vars) > 0) && variables.HasExtension(folder)
+	isFile := (hadSlash || m.hasPathVariables()) && variables.HasExtension(folder)
 	if isFile || m.leadsTo(h.name) {
 		return ""
 	}

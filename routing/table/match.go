@@ -148,12 +148,11 @@ func (m *Match) SetVariable(name, value string) {
 }
 
 // HasClientValues reports whether the client has chosen a part of the outgoing URLs.
-func (m *Match) HasClientValues() bool {
-	own := 0
-	if m.Rule.shortLink {
-		own = 1
-	}
-	return m.Rule.Kind == CatchAllRule || len(m.Vars) > own
+func (m *Match) HasClientValues() bool { return m.Rule.Kind == CatchAllRule || m.hasPathVariables() }
+
+// hasPathVariables reports whether the match has variables besides the version of a short link.
+func (m *Match) hasPathVariables() bool {
+	return len(m.Vars) > 1 || len(m.Vars) == 1 && !m.Rule.shortLink
 }
 
 // HasMirrors reports whether the rule has outgoing URLs for certain clients.

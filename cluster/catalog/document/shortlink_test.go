@@ -34,6 +34,8 @@ func TestErrorsOfShortLinks(t *testing.T) {
 		`incoming_path: "/a/*", version: latest, outgoing_url: "https://o.test/*"`: "version: is only for templates",
 		`incoming_path: /a, always_proxy: true`:                                    "always_proxy: requires an outgoing URL",
 
+		`incoming_path: /a, version: latest, outgoing_url: "https://o.test", failover_origins: ["https://f.test/{version}"]`: "failover origin alone",
+
 		`incoming_path: /a, platform_urls: {windows: "https://o.test/a"}`:                                   "platform_urls: requires an outgoing URL",
 		`incoming_path: /a, outgoing_url: "https://o.test", platform_urls: {darwin: "https://o.test/a"}`:    `"darwin" is not a platform; use linux, macos or windows`,
 		`incoming_path: /a, outgoing_url: "https://o.test", platform_urls: {windows: "https://o.test/{b}"}`: "platform_urls: uses {b}",

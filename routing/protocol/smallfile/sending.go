@@ -5,7 +5,7 @@ import "sync"
 // unheldSize is the size up to which a file takes less memory than its connection.
 const unheldSize = 256 << 10
 
-// sending has the larger files of an owner that clients are reading. A slow client keeps its file in memory after the cache has
+// sending has the larger files of a share that clients are reading. A slow client keeps its file in memory after the cache has
 // dropped it.
 type sending struct {
 	mu      sync.Mutex
@@ -13,18 +13,18 @@ type sending struct {
 	bytes   int
 }
 
-// Hold counts a file against its owner's limit until release is called. If ok is false, the file must not be sent.
-func (f *Files) Hold(owner string, file *File) (release func(), ok bool) {
+// Hold counts the file of a request against its owner's limit until release is called. If ok is false, the file must not be sent.
+func (f *Files) Hold(q Request, file *File) (release func(), ok bool) {
 	if len(file.Body) <= unheldSize {
 		return func() {}, true
 	}
 
-	s := &f.ownerOf(owner).sending
+	s := &f.shareOf(shareKey{q.Owner, q.Chosen}).sending
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	if s.clients[file] == 0 {
-		if s.bytes+len(file.Body) > maxOwnerBytes {
+		if s.bytes+len(file.Body) > maxShareBytes {
 			return nil, false
 		}
 		s.bytes += len(file.Body)

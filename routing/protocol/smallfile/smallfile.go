@@ -30,11 +30,11 @@ const (
 	// TTL is how long a file is used without asking its origin.
 	TTL = time.Minute
 
-	maxOwnerBytes = 32 << 20 // cached, and as many that are being sent
-	maxBytes      = 4 * maxOwnerBytes
+	maxShareBytes = 32 << 20 // cached, and as many that are being sent
+	maxBytes      = 4 * maxShareBytes
 	entryBytes    = 2 << 10 // of an entry, besides its URL and body
 
-	maxOwnerFetches = 8  // at the same time, of chosen files, and as many of others
+	maxShareFetches = 6  // at the same time; those of one owner leave others some of the fetcher's memory
 	maxHostFetches  = 64 // at the same time, for all owners
 
 	chosenPerSecond = 50 // fetches of an owner's files that a client has chosen, and that we don't have
@@ -60,46 +60,50 @@ type Request struct {
 
 // Files fetches and caches files. It is safe for concurrent use.
 type Files struct {
-	fetcher *origin.Fetcher
-	logger  *slog.Logger
+	transport http.RoundTripper
+	fetcher   *origin.Fetcher
+	logger    *slog.Logger
 
 	mu     sync.Mutex
-	owners *simplelru.LRU[string, *owner] // guarded by mu
+	shares *simplelru.LRU[shareKey, *share] // guarded by mu
 }
 
-// owner has the files and limits of one owner.
-type owner struct {
-	cache   *origin.Cache[string, *File] // by URL; nil until the origin has answered
-	sending sending
+// share has files with limits of their own. Each owner has two, so that clients who choose paths don't get in the way of an
+// install script.
+type share struct {
+	cache    *origin.Cache[string, *File] // by URL; nil until the origin has answered
+	fetches  *semaphore.Weighted
+	newFiles *rate.Limiter
+	sending  sending
+}
 
-	// Clients that choose paths don't delay the fetches of fixed ones.
-	fixedFetches, chosenFetches *semaphore.Weighted
-	newFiles                    *rate.Limiter
+type shareKey struct {
+	owner  string
+	chosen bool
 }
 
 // New returns a Files that fetches through transport, which follows no redirects.
 func New(transport http.RoundTripper, logger *slog.Logger) *Files {
-	return newFiles(origin.NewFetcher(transport, maxHostFetches), logger)
-}
-
-func newFiles(fetcher *origin.Fetcher, logger *slog.Logger) *Files {
-	f := &Files{fetcher: fetcher, logger: logger}
-	f.owners, _ = simplelru.NewLRU[string, *owner](math.MaxInt, nil) // fails only for sizes below 1
+	f := &Files{transport: transport, fetcher: origin.NewFetcher(transport, maxHostFetches), logger: logger}
+	f.shares, _ = simplelru.NewLRU[shareKey, *share](math.MaxInt, nil) // fails only for sizes below 1
 	return f
 }
+
+// Separate returns an empty Files with limits of its own, which uses the same connections.
+func (f *Files) Separate() *Files { return New(f.transport, slog.New(slog.DiscardHandler)) }
 
 // Get returns the origin's answer of the last [TTL]. If the origin fails, it returns the error, together with the last good
 // copy if there is one.
 func (f *Files) Get(ctx context.Context, q Request) (*File, error) {
-	o := f.ownerOf(q.Owner)
-	known := o.cache.Entry(q.URL)
+	s := f.shareOf(shareKey{q.Owner, q.Chosen})
+	known := s.cache.Entry(q.URL)
 	if time.Now().Before(known.Until) {
 		return known.Value, nil
 	}
 
 	hasCopy := known.Value != nil && known.Value.Refusal == 0
 	isPaused := time.Now().Before(known.Retry)
-	if q.Chosen && !hasCopy && !isPaused && !o.awaitTurn(ctx) {
+	if q.Chosen && !hasCopy && !isPaused && !s.awaitTurn(ctx) {
 		return nil, ErrBusy
 	}
 
@@ -107,8 +111,8 @@ func (f *Files) Get(ctx context.Context, q Request) (*File, error) {
 	if hasCopy {
 		wait = patience
 	}
-	e, err := o.cache.Refresh(ctx, q.URL, known, 0, wait, func(ctx context.Context) (*File, time.Duration, error) {
-		return f.refresh(ctx, o, q, known)
+	e, err := s.cache.Refresh(ctx, q.URL, known, 0, wait, func(ctx context.Context) (*File, time.Duration, error) {
+		return f.refresh(ctx, s, q, known)
 	})
 	f.trim()
 
@@ -119,22 +123,18 @@ func (f *Files) Get(ctx context.Context, q Request) (*File, error) {
 }
 
 // awaitTurn waits until a chosen file that we don't have may be fetched. It returns false if that would take too long.
-func (o *owner) awaitTurn(ctx context.Context) bool {
+func (s *share) awaitTurn(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return o.newFiles.Wait(ctx) == nil
+	return s.newFiles.Wait(ctx) == nil
 }
 
-// refresh fetches a file within its owner's limits, and returns for how long the answer is valid.
-func (f *Files) refresh(ctx context.Context, o *owner, q Request, known origin.Entry[*File]) (*File, time.Duration, error) {
-	fetches := o.fixedFetches
-	if q.Chosen {
-		fetches = o.chosenFetches
-	}
-	if err := fetches.Acquire(ctx, 1); err != nil {
+// refresh fetches a file within its share's limits, and returns for how long the answer is valid.
+func (f *Files) refresh(ctx context.Context, s *share, q Request, known origin.Entry[*File]) (*File, time.Duration, error) {
+	if err := s.fetches.Acquire(ctx, 1); err != nil {
 		return nil, 0, err
 	}
-	defer fetches.Release(1)
+	defer s.fetches.Release(1)
 
 	file, err := fetch(ctx, f.fetcher, q.URL, known.Value)
 	if err != nil {
@@ -145,7 +145,9 @@ func (f *Files) refresh(ctx context.Context, o *owner, q Request, known origin.E
 	}
 
 	if known.Value == nil || known.Value.ETag != file.ETag {
-		o.expireRelated(q.URL)
+		for _, chosen := range []bool{false, true} {
+			f.shareOf(shareKey{q.Owner, chosen}).expireRelated(q.URL)
+		}
 	}
 	return file, TTL, nil
 }
@@ -155,37 +157,33 @@ var companions = []string{".asc", ".sig", ".minisig", ".sha256", ".sha512"}
 
 // expireRelated lets a file expire with its signatures and checksums. Otherwise, the old script would come with the new signature
 // for up to a minute.
-func (o *owner) expireRelated(url string) {
+func (s *share) expireRelated(url string) {
 	subject := url
 	for _, suffix := range companions {
 		subject = strings.TrimSuffix(subject, suffix)
 	}
 
 	for _, suffix := range append([]string{""}, companions...) {
-		if related := subject + suffix; related != url && o.cache.Entry(related).Value != nil {
-			o.cache.Update(related, func(e *origin.Entry[*File]) { e.Until = time.Time{} })
+		if related := subject + suffix; related != url && s.cache.Entry(related).Value != nil {
+			s.cache.Update(related, func(e *origin.Entry[*File]) { e.Until = time.Time{} })
 		}
 	}
 }
 
-// Separate returns an empty Files with limits of its own, which uses the same connections.
-func (f *Files) Separate() *Files { return newFiles(f.fetcher, slog.New(slog.DiscardHandler)) }
-
-func (f *Files) ownerOf(name string) *owner {
+func (f *Files) shareOf(key shareKey) *share {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	o, ok := f.owners.Get(name)
+	s, ok := f.shares.Get(key)
 	if !ok {
-		o = &owner{
-			cache:         origin.NewCache(origin.CacheOptions[string, *File]{Limit: maxOwnerBytes, Size: sizeOf, Timeout: fetchTimeout, Pause: retryAfter}),
-			fixedFetches:  semaphore.NewWeighted(maxOwnerFetches),
-			chosenFetches: semaphore.NewWeighted(maxOwnerFetches),
-			newFiles:      rate.NewLimiter(chosenPerSecond, chosenAtOnce),
+		s = &share{
+			cache:    origin.NewCache(origin.CacheOptions[string, *File]{Limit: maxShareBytes, Size: sizeOf, Timeout: fetchTimeout, Pause: retryAfter}),
+			fetches:  semaphore.NewWeighted(maxShareFetches),
+			newFiles: rate.NewLimiter(chosenPerSecond, chosenAtOnce),
 		}
-		f.owners.Add(name, o)
+		f.shares.Add(key, s)
 	}
-	return o
+	return s
 }
 
 func sizeOf(url string, file *File) int64 {
@@ -196,20 +194,20 @@ func sizeOf(url string, file *File) int64 {
 	return int64(size)
 }
 
-// trim forgets the owners whose files weren't asked for the longest, until all fit into the node's limit.
+// trim forgets the shares whose files weren't asked for the longest, until all fit into the node's limit.
 func (f *Files) trim() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	var total int64
-	for _, o := range f.owners.Values() {
-		size, _ := o.cache.Size()
+	for _, s := range f.shares.Values() {
+		size, _ := s.cache.Size()
 		total += size
 	}
 
-	for total > maxBytes && f.owners.Len() > 1 {
-		_, o, _ := f.owners.RemoveOldest()
-		size, _ := o.cache.Size()
+	for total > maxBytes && f.shares.Len() > 1 {
+		_, s, _ := f.shares.RemoveOldest()
+		size, _ := s.cache.Size()
 		total -= size
 	}
 }

@@ -85,13 +85,13 @@ func TestAnOriginThatHangsOnlyDelaysTheChosenFilesOfItsOwner(t *testing.T) {
 		})
 
 		var clients sync.WaitGroup
-		for i := range 3 * maxOwnerFetches {
+		for i := range 3 * maxShareFetches {
 			clients.Go(func() { _, _ = files.Get(t.Context(), numbered("acme", i)) })
 		}
 		synctest.Wait()
 
 		for _, q := range []Request{numbered("bolt", 0), {Owner: "acme", URL: "https://other.test/install.sh"}} {
-			if _, err := files.Get(t.Context(), q); err != nil || hanging.Load() != maxOwnerFetches {
+			if _, err := files.Get(t.Context(), q); err != nil || hanging.Load() != maxShareFetches {
 				t.Errorf("%s: got %v with %d fetches that hang", q.URL, err, hanging.Load())
 			}
 		}
@@ -104,8 +104,8 @@ func TestMemoryIsLimitedForEachOwnerAndTheNode(t *testing.T) {
 	body := make([]byte, MaxSize)
 	files := filesOf(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) })
 
-	for owner := range 2 + maxBytes/maxOwnerBytes {
-		for i := range 1 + maxOwnerBytes/MaxSize {
+	for owner := range 2 + maxBytes/maxShareBytes {
+		for i := range 1 + maxShareBytes/MaxSize {
 			file, err := files.Get(t.Context(), numbered(fmt.Sprint("o", owner), i))
 			if err != nil || len(file.Body) != MaxSize {
 				t.Fatalf("got %v", err)
@@ -114,10 +114,10 @@ func TestMemoryIsLimitedForEachOwnerAndTheNode(t *testing.T) {
 	}
 
 	var total int64
-	for _, o := range files.owners.Values() {
+	for _, o := range files.shares.Values() {
 		size, _ := o.cache.Size()
 		total += size
-		if size > maxOwnerBytes {
+		if size > maxShareBytes {
 			t.Errorf("an owner has %d bytes", size)
 		}
 	}
@@ -158,14 +158,14 @@ func TestOnlyTheEncodingOfAPlainFileIsRemoved(t *testing.T) {
 func TestSlowClientsHoldLimitedMemory(t *testing.T) {
 	files, body := filesOf(http.NotFound), make([]byte, MaxSize)
 	holds := func(file *File) bool {
-		_, ok := files.Hold("acme", file)
+		_, ok := files.Hold(numbered("acme", 0), file)
 		return ok
 	}
 
 	first := &File{Body: body}
-	release, _ := files.Hold("acme", first)
+	release, _ := files.Hold(numbered("acme", 0), first)
 	var last *File
-	for range maxOwnerBytes/MaxSize - 1 {
+	for range maxShareBytes/MaxSize - 1 {
 		last = &File{Body: body}
 		holds(last)
 	}
@@ -173,7 +173,12 @@ func TestSlowClientsHoldLimitedMemory(t *testing.T) {
 	if holds(&File{Body: body}) || !holds(last) || !holds(&File{Body: body[:unheldSize]}) {
 		t.Error("want only a further large file to be refused")
 	}
-	if release(); !holds(&File{Body: body}) {
+	if _, ok := files.Hold(Request{Owner: "acme"}, &File{Body: body}); !ok {
+		t.Error("files that clients choose keep a fixed one from being sent")
+	}
+
+	release()
+	if !holds(&File{Body: body}) {
 		t.Error("a file is refused after another one was sent")
 	}
 }
