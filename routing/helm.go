@@ -1,8 +1,6 @@
 package routing
 
 import (
-	"bytes"
-	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -37,7 +35,8 @@ func (g *Gateway) serveHelmIndex(rq *request) {
 		return
 	}
 
-	switch index := g.rewrittenHelmIndex(rq, location); {
+	index := g.rewrittenHelmIndex(rq, location)
+	switch {
 	case index != nil:
 		rq.sendHelmIndex(index)
 	case rq.wantsFile():
@@ -80,9 +79,7 @@ func (rq *request) sendHelmIndex(index *helm.Index) {
 	h["Cache-Control"] = []string{scope + ", max-age=" + strconv.Itoa(int(helm.TTL/time.Second))}
 	h["Etag"] = []string{index.ETag}
 
-	w := &statusWriter{ResponseWriter: rq.w}
-	http.ServeContent(w, rq.r, "", time.Time{}, bytes.NewReader(index.Body))
-	rq.status = w.status
+	rq.sendContent(index.Body)
 }
 
 // cutChartLink splits the path of a link to a chart into the path of its index and the rest.

@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -62,8 +61,8 @@ type fileSource struct {
 // maxFileWait limits how long a client waits for all origins together.
 const maxFileWait = 25 * time.Second
 
-// findSmallFile asks a route's origins in their order. It returns the first answer, but only the first origin can say that the file is gone.
-// If none has it, it returns a last good copy.
+// findSmallFile tries a route's origins in order and returns the first file it gets. It ignores a refusal unless that comes from
+// the primary origin. If no origin answers, it falls back to a cached copy.
 func (g *Gateway) findSmallFile(rq *request, preferred fileSource) (*smallfile.File, fileSource, error) {
 	ctx, cancel := context.WithTimeout(rq.r.Context(), maxFileWait)
 	defer cancel()
@@ -127,7 +126,6 @@ func (rq *request) sendSmallFile(file *smallfile.File) {
 	h["Cache-Control"] = []string{"private, no-cache"} // every download must reach the gateway
 	h["Etag"] = []string{file.ETag}
 
-	w := &statusWriter{ResponseWriter: rq.w}
-	http.ServeContent(w, rq.r, "", time.Time{}, bytes.NewReader(file.Body))
-	rq.status, rq.sentFile = w.status, true
+	rq.sendContent(file.Body)
+	rq.sentFile = true
 }

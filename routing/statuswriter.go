@@ -1,8 +1,10 @@
 package routing
 
 import (
+	"bytes"
 	"cmp"
 	"net/http"
+	"time"
 )
 
 // delegate lets a handler of another package respond, and stores the status. serve gets a copy of the
@@ -15,6 +17,13 @@ func (rq *request) delegate(serve func(c *clientRequest, w http.ResponseWriter))
 
 	c := rq.clientRequest
 	serve(&c, w)
+}
+
+// sendContent responds with a body, and stores the status. It handles ranges and conditional requests, so set the ETag first.
+func (rq *request) sendContent(body []byte) {
+	w := &statusWriter{ResponseWriter: rq.w}
+	http.ServeContent(w, rq.r, "", time.Time{}, bytes.NewReader(body))
+	rq.status = w.status
 }
 
 // statusWriter stores the status of a response. [http.ResponseController] uses Unwrap to get the
