@@ -14,11 +14,14 @@ import (
 var notArtifacts = setOf("htm html xhtml shtml php php5 asp aspx jsp cgi do " + // pages
 	"css map png jpg jpeg gif svg webp avif ico woff woff2 ttf " + // their parts
 	"xml rss atom rdf " + // feeds
-	"gpg asc key pub rsa repo list sources flatpakrepo " + // what adds a repository to a package manager
+	repositoryExtensions + " " +
 	"json jsonl ndjson yml yaml toml ini conf cfg properties env csv tsv txt md log lock jlap msgpack index idx adb application")
 
-// repositoryFiles are the extensions of what adds a repository, also that of one line of versions.
-var repositoryFiles = setOf("gpg asc key pub rsa repo list sources flatpakrepo")
+// repositoryExtensions are those of the files that add a repository to a package manager.
+const repositoryExtensions = "gpg asc key pub rsa repo list sources flatpakrepo"
+
+// repositoryFiles aren't artifacts, even if their path has a version.
+var repositoryFiles = setOf(repositoryExtensions)
 
 // lists are the first words of files that list what a repository has, such as index-v1.jar.
 var lists = setOf("index entry content artifacts packages compositecontent compositeartifacts summary mirrorlist metalink gpg inrelease")

@@ -53,10 +53,7 @@ func (s *Set) ReadFileName(e *event.Event, escapedPath string) {
 	}
 	s.Add(PackageName, p.name)
 	e.Version = p.version
-	if p.platform != "" && p.platform != e.Platform {
-		e.Platform, e.Arch = p.platform, ""
-	}
-	e.Arch = cmp.Or(p.arch, e.Arch)
+	setPlatform(e, p.platform, p.arch)
 }
 
 // ReadFlatpakRef sets the architecture of a download and the variable [PackageName] from a reference such as

@@ -106,14 +106,14 @@ func (s *Set) ReadShape(e *event.Event, escapedPath string) {
 	if found.version != "" {
 		e.Version = event.Cut(found.version, MaxValue)
 	}
-	found.setPlatform(e)
+	setPlatform(e, found.platform, found.arch)
 }
 
 // ReadTarget sets platform and architecture of a download from the path of its file at the origin, and returns the version
 // there. Call it first, so that what the client has asked for takes precedence.
 func ReadTarget(e *event.Event, escapedPath string) (version string) {
 	found := cachedShape(targetShapes, escapedPath, shapeOfTarget)
-	found.setPlatform(e)
+	setPlatform(e, found.platform, found.arch)
 	return event.Cut(found.version, MaxValue)
 }
 
@@ -162,11 +162,13 @@ func cachedShape(cache *lru.Cache[string, shape], escapedPath string, read func(
 	return found
 }
 
-func (s shape) setPlatform(e *event.Event) {
-	if s.platform != "" && s.platform != e.Platform {
-		e.Platform, e.Arch = s.platform, ""
+// setPlatform overrides an event's platform and architecture with those that aren't empty. A change of platform discards the
+// old architecture.
+func setPlatform(e *event.Event, platform, arch string) {
+	if platform != "" && platform != e.Platform {
+		e.Platform, e.Arch = platform, ""
 	}
-	e.Arch = cmp.Or(s.arch, e.Arch)
+	e.Arch = cmp.Or(arch, e.Arch)
 }
 
 // shape is what the words of a path say about its file.
