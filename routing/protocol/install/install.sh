@@ -278,8 +278,8 @@ main() {
 		rm -f "$target"
 		target=$starter program=${program%.exe}
 	elif [ "$os" = windows ] && [ -d "$folder" ]; then
-		for script in "$starter" "$starter.cmd"; do
-			[ "$script" = "$target" ] || ! grep -qsF "${folder##*/}" "$script" || rm -f "$script"
+		for old_starter in "$starter" "$starter.cmd"; do
+			[ "$old_starter" = "$target" ] || ! grep -qsF "${folder##*/}" "$old_starter" || rm -f "$old_starter"
 		done
 	fi
 	mv -f "$tmp/program" "$target" || fail "cannot replace $target. Nothing was installed."

@@ -22,9 +22,15 @@ const (
 
 var (
 	//go:embed install.sh
-	shScript string
+	shSource string
 	//go:embed install.ps1
-	powerShellScript string
+	powerShellSource string
+)
+
+// The scripts with their patterns filled in. The patterns have no quotes, so they need no escaping.
+var (
+	shScript         = strings.NewReplacer(patterns("|")...).Replace(shSource)
+	powerShellScript = strings.NewReplacer(patterns("|")...).Replace(powerShellSource)
 )
 
 // Params are what differs between the scripts of two packages. They may contain any text.
@@ -46,7 +52,6 @@ func Script(sh Shell, p Params) []byte {
 		script = powerShellScript
 	}
 
-	script = strings.NewReplacer(patterns("|")...).Replace(script) // they have no quotes
 	fill := strings.NewReplacer(
 		"'@NAME@'", sh.quote(p.Name),
 		"'@PROGRAM@'", sh.quote(program),
