@@ -61,7 +61,9 @@ func (i *issuer) orders() int { return strings.Count(i.process.Log.String(), "Ad
 func TestDomainInUseMovesWithoutAGap(t *testing.T) {
 	harness.Needs(t, "curl")
 	const plain, uploaded, abandoned = "get.example.net", "dl.example.net", "old.example.net"
-	c := startCluster(t, defaultValidity, true, false)
+
+	// The issuer reaches both ports. The first type of challenge is chosen at random, so a closed port may cost an order.
+	c := startCluster(t, defaultValidity, true, true)
 	c.issuer.dns.pointTo(c.hosts[1])
 	follower := (c.leader() + 1) % len(c.nodes)
 	ann := c.newUser(0, "ann")
