@@ -23,7 +23,7 @@ import (
 type comparison struct {
 	Compare    string `env:"-" group:"Comparison" predictor:"file" help:"List of URLs, access log or folder of logs whose requests to compare with the gateway's answers. Files can be compressed with gzip or zstd. - reads standard input." placeholder:"FILE"`
 	With       string `env:"-" group:"Comparison" help:"URL of the old server, to ask it instead of using the logged answers." placeholder:"URL"`
-	SecondName string `env:"-" group:"Comparison" help:"Name under which the old server stays, such as old.acme.org, to recognize redirects to it. Default: the name in --with, if that is none of the compared domains." placeholder:"NAME"`
+	SecondName string `env:"-" group:"Comparison" help:"Host name of the old server after the move, such as old.acme.org. Used to recognize redirects to it. Default: the host in --with, unless it is a compared domain." placeholder:"NAME"`
 	Sample     int    `env:"-" group:"Comparison" default:"200" help:"How many different requests of each route the old server gets at most." placeholder:"N"`
 	Examples   int    `env:"-" group:"Comparison" default:"5" help:"How many URLs to show for each route and kind of difference. 0: all." placeholder:"N"`
 	Domain     string `env:"-" group:"Comparison" help:"Domain whose routes apply to all lines, if they have no host or another one." placeholder:"DOMAIN"`

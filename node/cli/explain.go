@@ -27,7 +27,7 @@ func (c *explainCommand) Run(ctx context.Context, env *environment) error {
 	case c.Compare != "":
 		return c.compare(ctx, env)
 	case c.comparison.hasFlags():
-		return usage("--with, --domain, --owner, --user-agent, --log-format and --fields need --compare FILE")
+		return usage("--with, --second-name, --domain, --owner, --user-agent, --log-format and --fields need --compare FILE")
 	case c.URL == "":
 		return usage("missing URL; give one, or a list of URLs or an access log with --compare FILE")
 	}

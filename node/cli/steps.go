@@ -28,7 +28,7 @@ func newSteps(env *environment) *steps {
 	return &steps{env: env, terminal: isTerminal(env.stderr), next: time.Now().Add(barDelay)}
 }
 
-// show tells how much of a step is done. A total of -1 means unknown.
+// show prints the progress of a step. total is -1 if it is unknown.
 func (s *steps) show(step string, done, total int) {
 	now := time.Now()
 	if now.Before(s.next) {

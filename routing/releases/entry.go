@@ -80,7 +80,7 @@ func (e *entry) match(c candidate) (verdict Verdict, fixed string) {
 	case verdict == Affected && r.pastInRange && (r.pastInLine || fixed == ""):
 		verdict = Unknown // the range ignores the repair of its line, or is open
 	case verdict == NotAffected && r.nextInLine && !r.next.explained:
-		verdict = Unknown // its own line was repaired, although the range says that it needn't be
+		verdict = Unknown // its release line got a fix, although the range excludes it
 	case verdict == NotAffected && at.past && fixed != "" && !r.past:
 		verdict = Unknown // the range ends before the repair
 	}

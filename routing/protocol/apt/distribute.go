@@ -9,8 +9,8 @@ import (
 // allDistributions is the value of [Entry.OfferedTo] for a file that every distribution gets.
 const allDistributions = "*"
 
-// distributionsOf returns the names of the distributions that need lists of their own, sorted. There are none unless a
-// file is built for one.
+// distributionsOf returns the sorted names of the distributions that need their own package lists. It returns nil if no
+// file is built for a specific distribution.
 func distributionsOf(entries []Entry) []string {
 	names := map[string]bool{}
 	for _, e := range entries {
@@ -106,7 +106,7 @@ func (a *alternatives) isExtendedBy(late *Entry) bool {
 	})
 }
 
-// match says how well a build suits a client, best first.
+// match ranks a build for a client. Lower is better.
 type match int
 
 const (

@@ -5,7 +5,7 @@
 // all architectures, so no client asks for one that is missing.
 //
 // A folder such as /apt/bookworm/ has the same suites, with only the builds for that distribution. No signed file names
-// the distribution, so its lists can become its own, or shared again, and apt asks nobody to confirm a change.
+// the distribution, so it can switch between shared and separate lists without apt asking for confirmation.
 // distribution.go reads what a file is built for, and distribute.go chooses who gets it.
 //
 // An index has every release that fits into a secret. order.go says which get room first, entries.go what is listed of

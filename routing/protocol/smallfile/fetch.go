@@ -17,7 +17,7 @@ import (
 
 // File is an origin's answer. It is immutable.
 type File struct {
-	// Refusal is the status with which the origin says that it has no such file for the public, or 0.
+	// Refusal is the origin's status if the file is missing or private, such as 404 or 403. Otherwise, it is 0.
 	Refusal int
 
 	// TooLarge is true for a file of more than [MaxSize].
@@ -67,8 +67,8 @@ func isRefusal(resp *http.Response) bool {
 	status := resp.StatusCode
 	asksToWait := resp.Header.Get("Retry-After") != "" || resp.Header.Get("X-Ratelimit-Remaining") == "0"
 	isChallenge := resp.Header.Get("Cf-Mitigated") != ""
-	passes := status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || asksToWait || isChallenge
-	return status >= http.StatusBadRequest && status < http.StatusInternalServerError && !passes
+	isTemporary := status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || asksToWait || isChallenge
+	return status >= http.StatusBadRequest && status < http.StatusInternalServerError && !isTemporary
 }
 
 // read returns the file of a response with the status 200.

@@ -54,7 +54,7 @@ type Request struct {
 	Owner string
 	URL   string
 
-	// Chosen is true if the URL has values from the client, who can then cause any number of different fetches.
+	// Chosen is true if the URL contains values from the request, so a client can trigger any number of distinct fetches.
 	Chosen bool
 }
 

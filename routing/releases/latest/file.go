@@ -78,8 +78,8 @@ func (f file) subjects() []file {
 	return slices.Insert(list, 1, archives...)
 }
 
-// mayDescribe reports whether one of a file's subjects is only a guess, because the file's name lacks its extension.
-func (f file) mayDescribe(subject file) bool { return !strings.HasPrefix(string(f), string(subject)) }
+// isGuess reports whether one of a file's subjects is only a guess, because the file's name lacks its extension.
+func (f file) isGuess(subject file) bool { return !strings.HasPrefix(string(f), string(subject)) }
 
 // subjectIn returns the first of a file's subjects that a release has, or else f.
 func (f file) subjectIn(r *releases.Release, version string) file {

@@ -306,13 +306,13 @@ func (v *Versions) findSubject(ctx context.Context, f file) (subject file, versi
 			break
 		}
 	}
-	if version == "" || version == Name || !f.mayDescribe(subject) {
+	if version == "" || version == Name || !f.isGuess(subject) {
 		return subject, version, err
 	}
 
 	// The project may have changed the format of its archives, so that linux.sha256 describes another one.
 	for _, other := range f.subjects() {
-		if other == subject || !f.mayDescribe(other) {
+		if other == subject || !f.isGuess(other) {
 			continue
 		}
 		if newer, _ := v.find(ctx, other); newer != "" && newer != Name && releases.Compare(newer, version) > 0 {

@@ -22,14 +22,14 @@ type Options struct {
 	// Preview returns the gateway's answers to the first of some requests, at least to one.
 	Preview func(context.Context, []Request) ([]Preview, error)
 
-	// Progress is told how many requests of a step are done. total is -1 if it is unknown.
+	// Progress is called with the number of requests that a step has finished. total is -1 if it is unknown.
 	Progress func(step string, done, total int)
 
 	Old    *OldServer // nil: the logged answers are compared
 	Sample int        // how many requests of each route Old gets, at least 1
 
-	// SecondName is the host, perhaps with a port, under which the old server stays. If it is empty and Old has a name that
-	// is none of the compared domains, it is that.
+	// SecondName is the old server's host after the move, with an optional port. It defaults to the host of Old, unless
+	// that is a compared domain or an address.
 	SecondName string
 
 	Format    accesslog.Format
@@ -88,7 +88,7 @@ func New(opts Options) *Comparison {
 	return &Comparison{opts: opts, secondName: opts.SecondName, routes: map[routeKey]*Route{}, window: map[line]*entry{}, maxWindow: windowBytes}
 }
 
-// StartFile tells that the following lines are those of a file.
+// StartFile begins a new input file.
 func (c *Comparison) StartFile(name string) {
 	c.file, c.parser = name, accesslog.NewParser(c.opts.Format)
 	c.sizesLackHeaders = false
@@ -241,7 +241,7 @@ func (c *Comparison) preview(ctx context.Context, entries []*entry) error {
 	return nil
 }
 
-// Finish compares what is left, and returns the report.
+// Finish compares the remaining lines and returns the report.
 func (c *Comparison) Finish(ctx context.Context) (*Report, error) {
 	if err := c.compareWindow(ctx); err != nil {
 		return nil, err

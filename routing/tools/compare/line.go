@@ -100,7 +100,7 @@ func (c *Comparison) parseLogged(r *accesslog.Request) (line, error) {
 	return l, nil
 }
 
-// requested returns the URL of a request, on the domain that is compared. Its host is empty if there is none.
+// requested parses a request's URL and sets its host to the compared domain. The host is empty if the domain is unknown.
 func (c *Comparison) requested(content string) (*url.URL, error) {
 	u := parseURL(content)
 	switch {

@@ -124,7 +124,7 @@ func newestAnswers(entries []*entry) loggedAnswers {
 	return log
 }
 
-// whyUnusable returns the verdict for an entry that doesn't say how the old server answers, or "".
+// whyUnusable returns the reason why an entry has no logged answer to compare, or "" if it has one.
 func (log loggedAnswers) whyUnusable(e *entry) Verdict {
 	// Answers that alternate, as with mirrors, are all compared.
 	newest := log[e.Request]

@@ -47,7 +47,7 @@ type connection struct {
 	*OldServer
 	transport *http.Transport
 
-	// secondName is the host of all requests, if the server is given by a name that is none of the compared domains.
+	// secondName replaces the host of every request. It is empty unless the server's name differs from all compared domains.
 	secondName string
 }
 

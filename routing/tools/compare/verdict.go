@@ -155,7 +155,7 @@ func judgeStatus(was, is Answer) Verdict {
 	return Same
 }
 
-// isFailure reports whether a status is about one attempt, and so doesn't say how a server answers the URL.
+// isFailure reports whether a status describes a failed attempt, such as 429 or 502, rather than the URL itself.
 func isFailure(status int) bool {
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone, http.StatusUnavailableForLegalReasons:
