@@ -188,7 +188,7 @@ func (p *Pages) content(view *catalog.View, host, owner string) *content {
 		}
 		item := published{
 			Name: here.Name, Description: here.ShortDescription, Website: here.Website,
-			Command: gateway.Commands(here)[0],
+			Command: gateway.InstallCommand(here),
 		}
 		item.Command.ID = page.CommandID(len(c.Packages)) // unique on the page
 		if shared[here.ID] {

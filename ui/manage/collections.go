@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/page"
@@ -41,7 +42,7 @@ type collectionEditPage struct {
 	Taken   []string // matching images of the owner
 	Left    int64    // number of other images
 	Results []tried
-	Command string
+	Command page.Command
 }
 
 // Wrong returns the error of a field, or nil.
@@ -161,7 +162,11 @@ func (s *handler) showCollection(w http.ResponseWriter, r *http.Request, user *c
 		for _, name := range strings.Fields(f.Names)[:min(maxShown, len(strings.Fields(f.Names)))] {
 			data.Results = append(data.Results, tried{name, table.PatternTakes(f.Pattern, name)})
 		}
-		data.Command = "docker pull " + s.Gateway.ImageHost(f.Owner, c.Domain) + "/" + exampleImage(f.Pattern)
+		image := exampleImage(f.Pattern)
+		data.Command.Text = "docker pull " + shell.Quote(s.Gateway.ImageHost(f.Owner, c.Domain)+"/"+image)
+		if strings.Contains(image, "IMAGE") {
+			data.Command.Hint = "Replace IMAGE with the name of an image."
+		}
 	}
 	return s.Render(w, r, status, "collection.gohtml", data)
 }

@@ -90,6 +90,9 @@ func (s *handler) elsewhere(user *catalog.User, text string, e table.Explanation
 			a.Detail = "It is counted only when it is reported or imported."
 		} else if len(commands) > 0 {
 			a.Detail = "It isn’t counted. Use this instead: " + commands[0].Text
+			if hint := commands[0].Hint; hint != "" {
+				a.Detail += " (" + strings.TrimSuffix(hint, ".") + ")"
+			}
 		}
 		return a
 	}

@@ -273,7 +273,7 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 	if err == nil {
 		q := [][2]string{{"saved", s.savedAs(base, p, f.Version == 0)}}
 		if f.Version == 0 && s.serves(user, f, p) {
-			q = append(q, [2]string{"try", f.Sample})
+			q = append(q, [2]string{"try", page.EscapeTarget(f.Sample)})
 		}
 		return page.SeeOther(w, r, display.URL(display.PackagePath(p), q))
 	}

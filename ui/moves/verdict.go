@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/routing/tools/move"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -68,11 +69,12 @@ func describe(v move.Verdict) row {
 		copyIt("Clients pull it without a password, so make it public at " + next + ". If it is missing, copy it first. ")
 	case move.NoPassword:
 		r.Text = "The image needs a password, and " + v.Package.Owner + " has stored none that " + next + " accepts for it."
-		command := "tallygate credential set --registry " + v.Moved.Image.Registry + " --owner " + v.Package.Owner + " --username NAME --password-stdin"
+		command := "tallygate credential set --registry " + shell.Quote(v.Moved.Image.Registry) + " --owner " + v.Package.Owner + " --username NAME --password-stdin"
 		if v.Moved.Image.ServeStored {
 			command += " --serve-private"
 		}
 		help("Enter a password", "An operator stores it with:", command)
+		r.Command.Hint = "Replace NAME with the username at " + next + ". The command reads the password from standard input."
 	case move.Limited:
 		r.Text = "Not checked: the rate limit of " + next + " is reached. Check again later."
 	case move.Unreachable:

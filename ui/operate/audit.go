@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/history"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/tools/move"
 	"github.com/tallygate/tallygate/ui/page"
@@ -174,7 +175,7 @@ func (p *auditPage) flags(q catalog.AuditQuery) string {
 	var flags []string
 	v := p.parameters(q)
 	for _, name := range slices.Sorted(maps.Keys(v)) {
-		flags = append(flags, "--query "+name+"="+v.Get(name))
+		flags = append(flags, "--query "+shell.Quote(name+"="+v.Get(name)))
 	}
 	return strings.Join(flags, " ")
 }

@@ -9,14 +9,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/yosida95/uritemplate/v3"
-
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // Command is text to copy, usually into a terminal.
@@ -139,28 +138,12 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 		cs = append(cs, g.installScript(p))
 	case catalog.Event:
 		for _, route := range p.Routes {
-			path, hint := example(route, nil)
-			text := "curl -d " + shell.Quote(exampleEvent(p)) + " -H " + shell.Quote("Content-Type: application/json")
-			if p.Events != nil && p.Events.Restricted {
-				text += " -H " + shell.Quote("Authorization: Bearer TOKEN")
-			}
-			cs = append(cs, Command{Label: "Post an event", Text: text + " " + shell.Quote(g.routeBase(p, route)+path), Hint: hint})
+			cs = append(cs, g.postEvent(p, route))
 		}
 	default:
 		for _, route := range readableFirst(p.Routes) {
-			if route.Kind == catalog.CheckRoute {
-				continue
-			}
-			path, hint := example(route, nil)
-			c := Command{Label: "Download the file", Text: "curl -fLO " + shell.Quote(g.routeBase(p, route)+path), Hint: hint}
-			if route.OutgoingURL == nil {
-				c.Label, c.Text = "Send a request", "curl -i "+shell.Quote(g.routeBase(p, route)+path)
-			} else if strings.HasSuffix(path, "/") || route.Kind == catalog.CatchAllRoute {
-				c.Text = "curl -fL " + shell.Quote(g.routeBase(p, route)+path)
-			}
-			cs = append(cs, c)
-			if newest, hint := example(route, map[string]string{"version": latest.Name}); newest != path && route.OutgoingURL != nil && latest.HasReleases(*route.OutgoingURL) {
-				cs = append(cs, Command{Label: "Download the latest version", Text: "curl -fLO " + shell.Quote(g.routeBase(p, route)+newest), Hint: hint})
+			if route.Kind != catalog.CheckRoute {
+				cs = append(cs, g.downloads(p, route)...)
 			}
 		}
 	}
@@ -175,6 +158,54 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 		cs[i].ID = CommandID(i)
 	}
 	return cs
+}
+
+// latestLabel is the label of a command that downloads the newest release.
+const latestLabel = "Download the latest version"
+
+// InstallCommand returns the one command for visitors, who may not know any version. The package must have [Gateway.Commands].
+func (g Gateway) InstallCommand(p *catalog.Package) Command {
+	cs := g.Commands(p)
+	if len(cs) > 1 && cs[1].Label == latestLabel {
+		return cs[1]
+	}
+	return cs[0]
+}
+
+// downloads returns the command that requests a route of a file package. If the route's host lists releases, a command
+// for the latest one follows.
+func (g Gateway) downloads(p *catalog.Package, route catalog.Route) []Command {
+	base := g.routeBase(p, route)
+	path, hint := example(route, nil)
+	if route.OutgoingURL == nil {
+		return []Command{{Label: "Send a request", Text: "curl -i " + shell.Quote(base+path), Hint: hint}}
+	}
+
+	cs := []Command{{Label: "Download the file", Text: download(base + path), Hint: hint}}
+	newest, hint := example(route, map[string]string{"version": latest.Name})
+	if newest != path && latest.HasReleases(*route.OutgoingURL) {
+		cs = append(cs, Command{Label: latestLabel, Text: download(base + newest), Hint: hint})
+	}
+	return cs
+}
+
+// download returns the command that downloads a URL. curl refuses -O if the path has no file name.
+func download(url string) string {
+	if path, _, _ := strings.Cut(url, "?"); strings.HasSuffix(path, "/") {
+		return "curl -fL " + shell.Quote(url)
+	}
+	return "curl -fLO " + shell.Quote(url)
+}
+
+// postEvent returns the command that sends an event to a route.
+func (g Gateway) postEvent(p *catalog.Package, route catalog.Route) Command {
+	path, hint := example(route, nil)
+	text := "curl -d " + shell.Quote(exampleEvent(p)) + " -H " + shell.Quote("Content-Type: application/json")
+	if p.Events != nil && p.Events.Restricted {
+		text += " -H " + shell.Quote("Authorization: Bearer TOKEN")
+		hint = strings.TrimPrefix(hint+". Replace TOKEN with an API token", ". ")
+	}
+	return Command{Label: "Post an event", Text: text + " " + shell.Quote(g.routeBase(p, route)+path), Hint: hint}
 }
 
 // exampleEvent returns the body of an event, with an installation ID if the package has one.
@@ -241,7 +272,7 @@ func (g Gateway) Apt(p *catalog.Package, name string, byDistribution bool) (c Co
 func (g Gateway) FileURL(p *catalog.Package, location string) string {
 	for i := range p.Routes {
 		if path := releases.PathOf(&p.Routes[i], location); path != "" {
-			return g.routeBase(p, p.Routes[i]) + path
+			return g.routeBase(p, p.Routes[i]) + EscapeTarget(path)
 		}
 	}
 	return location
@@ -255,6 +286,12 @@ var checkVariables = []struct {
 	{"version", regexp.MustCompile(`\{[^}]*\bversion\b|[?&]version=`)},
 	{"platform", regexp.MustCompile(`\{[^}]*\bplatform\b|[?&]platform=`)},
 }
+
+// These mark the places of an update check's URL at which each language inserts its own expression.
+const (
+	versionMark  = "~VERSION~"
+	platformMark = "~PLATFORM~"
+)
 
 // UpdateChecks returns how a program asks for its newest version, first in a shell and then in other
 // languages, or none if the package has no route for it.
@@ -281,16 +318,19 @@ func (g Gateway) UpdateChecks(p *catalog.Package) []Command {
 		}
 		route.IncomingPath += separator + v.name + "={" + v.name + "}"
 	}
-	path, hint := example(route, map[string]string{"version": "~V", "platform": "~P"})
+	path, hint := example(route, map[string]string{"version": versionMark, "platform": platformMark})
 	url := g.routeBase(p, route) + path
 	// in returns the URL with expressions of a language for the variables.
 	in := func(version, platform string) string {
-		quoted := strings.NewReplacer("~V", `" + `+version+` + "`, "~P", `" + `+platform+` + "`).Replace(strconv.Quote(url))
+		quoted := strings.NewReplacer(versionMark, `" + `+version+` + "`, platformMark, `" + `+platform+` + "`).Replace(strconv.Quote(url))
 		return strings.TrimSuffix(quoted, ` + ""`)
 	}
+	// Shells interpret "$" and "!" even in double quotes.
+	inShell := strings.NewReplacer(versionMark, "${version}", platformMark, "$(uname -s)", "$", "%24", "!", "%21").Replace(url)
+
 	return []Command{
 		{ID: "update-check-1", Label: "Shell", Hint: strings.TrimPrefix(hint+". Set version to the installed version.", ". "), Text: `newest=$(curl -fsS -m 5 ${DO_NOT_TRACK:+-H "DNT: 1"} -H "Accept: text/plain" \
-  "` + strings.NewReplacer("~V", "$version", "~P", "$(uname -s)").Replace(url) + `")`},
+  "` + inShell + `")`},
 		{ID: "update-check-2", Label: "Python", Hint: hint, Text: `import os, sys, urllib.parse, urllib.request
 
 def newest_version(installed):
@@ -376,37 +416,48 @@ func (g Gateway) routeBase(p *catalog.Package, route catalog.Route) string {
 	return g.URLScheme() + "://" + g.Host(p)
 }
 
-// example returns a path that matches a route. Variables that given doesn't have get their names in
-// capitals as values.
+// example returns an escaped path that matches a route, and a hint that names its placeholders. Variables that given
+// doesn't have get their names in capitals as values.
 func example(route catalog.Route, given map[string]string) (path, hint string) {
-	switch route.Kind {
+	switch route.Kind.For(route.IncomingPath) {
 	case catalog.RegexpRoute:
-		return "/PATH", "PATH must match " + route.IncomingPath
+		return "/PATH", "Replace /PATH with a path that matches " + route.IncomingPath
 	case catalog.CatchAllRoute:
-		return strings.TrimSuffix(route.IncomingPath, "*"), ""
-	}
-	template, err := uritemplate.New(route.IncomingPath)
-	if err != nil {
-		return route.IncomingPath, ""
-	}
-	values := uritemplate.Values{}
-	var names []string
-	for _, name := range template.Varnames() {
-		if value := given[name]; value != "" {
-			values.Set(name, uritemplate.String(value))
-			continue
+		prefix := EscapeTarget(strings.TrimSuffix(route.IncomingPath, "*"))
+		if route.OutgoingURL == nil {
+			return prefix, ""
 		}
-		upper := strings.ToUpper(name)
-		values.Set(name, uritemplate.String(upper))
-		names = append(names, upper)
+		return prefix + "PATH", "Replace PATH with the path of a file"
 	}
-	if path, err = template.Expand(values); err != nil {
-		return route.IncomingPath, ""
+
+	values := map[string]string{}
+	var placeholders []string
+	for _, name := range template.Variables(route.IncomingPath) {
+		values[name] = given[name]
+		if values[name] == "" {
+			values[name] = strings.ToUpper(name)
+			placeholders = append(placeholders, values[name])
+		}
 	}
-	if len(names) > 0 {
-		hint = "Replace " + display.Enumerate(names, "and")
+
+	path, err := template.Expand(route.IncomingPath, values)
+	if err != nil { // a form that is being typed may have an invalid path
+		return EscapeTarget(route.IncomingPath), ""
 	}
-	return path, hint
+	if len(placeholders) > 0 {
+		hint = "Replace " + display.Enumerate(placeholders, "and")
+	}
+	return EscapeTarget(path), hint
+}
+
+// EscapeTarget percent-encodes what clients refuse or misread in a path with an optional query: spaces, "#", and the
+// brackets and braces that curl takes for a glob. What is encoded already stays as it is.
+func EscapeTarget(target string) string {
+	path, query, hasQuery := strings.Cut(target, "?")
+	if !hasQuery {
+		return template.EscapePath(path)
+	}
+	return template.EscapePath(path) + "?" + template.EscapePath(query)
 }
 
 // Address returns the public address of a package: its image, index or first route.

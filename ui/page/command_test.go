@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"os/exec"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 func TestCommands(t *testing.T) {
@@ -59,14 +61,14 @@ func TestCommands(t *testing.T) {
 		{
 			"catch-all route with a domain", secure,
 			catalog.Package{Owner: "acme", Type: catalog.File, Routes: []catalog.Route{{Kind: catalog.CatchAllRoute, IncomingPath: "/*", OutgoingURL: &to, Domain: "get.acme.example"}}},
-			[]string{"curl -fL https://get.acme.example/"},
-			"",
+			[]string{"curl -fLO https://get.acme.example/PATH"},
+			"Replace PATH with the path of a file",
 		},
 		{
 			"routes with regular expressions are last", secure,
 			catalog.Package{Owner: "acme", Type: catalog.File, Routes: []catalog.Route{{Kind: catalog.RegexpRoute, IncomingPath: "/x(?<v>.)", OutgoingURL: &to}, {IncomingPath: "/y", OutgoingURL: &to}}},
 			[]string{"curl -fLO https://acme.gateway.gw.example/y", "curl -fLO https://acme.gateway.gw.example/PATH"},
-			"PATH must match /x(?<v>.)",
+			"Replace /PATH with a path that matches /x(?<v>.)",
 		},
 		{
 			"Python project", secure,
@@ -84,7 +86,7 @@ func TestCommands(t *testing.T) {
 			"event with a token", secure,
 			catalog.Package{Owner: "acme", Type: catalog.Event, Routes: []catalog.Route{{IncomingPath: "/t"}}, Events: &catalog.EventAccess{Restricted: true}},
 			[]string{`curl -d '{"version": "1.0.0", "platform": "linux"}' -H 'Content-Type: application/json' -H 'Authorization: Bearer TOKEN' https://acme.gateway.gw.example/t`},
-			"",
+			"Replace TOKEN with an API token",
 		},
 		{
 			"possible Helm chart", local,
@@ -128,14 +130,88 @@ func TestCommands(t *testing.T) {
 	}
 }
 
+// TestCommandsRunAsShown runs commands in a shell, and matches their requests with the routes.
+func TestCommandsRunAsShown(t *testing.T) {
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skip("needs curl")
+	}
+
+	requests := make(chan *url.URL, 8)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { requests <- r.URL }))
+	defer server.Close()
+	_, port, _ := strings.Cut(server.Listener.Addr().String(), ":")
+	g, domains := Gateway{Port: port}, []catalog.PackageDomain{{Name: "127.0.0.1"}}
+
+	// run returns the URL that the first command of a package requests.
+	run := func(t *testing.T, p catalog.Package) *url.URL {
+		t.Helper()
+		p.Domains = domains
+		text := strings.Replace(g.Commands(&p)[0].Text, "-m 5 ", "-m 120 ", 1) // the machine may be busy
+		cmd := exec.Command("sh", "-ec", text)
+		cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "version=VERSION", "no_proxy=127.0.0.1")
+		if out, err := cmd.CombinedOutput(); err != nil || len(requests) != 1 {
+			t.Fatalf("%s: %d requests, %v\n%s", text, len(requests), err, out)
+		}
+		return <-requests
+	}
+
+	to := "https://origin.example/x"
+	for path, want := range map[string]string{
+		"/Rocket Setup {version}.exe":    "/Rocket Setup VERSION.exe",
+		"/100%25/%23%3F/{version}_x":     "/100%/#?/VERSION_x",
+		"/a&b;c/it's/\"{version}\"":      `/a&b;c/it's/"VERSION"`,
+		"/[1-3]/(x)/{version}":           "/[1-3]/(x)/VERSION",
+		"/größe/火箭-{version}":            "/größe/火箭-VERSION",
+		"/$HOME/`id`/~Victor!/{version}": "/$HOME/`id`/~Victor!/VERSION",
+		"/dl/?name=a b[1]&v={version}":   "/dl/",
+	} {
+		for name, p := range map[string]catalog.Package{
+			"file":         {Type: catalog.File, Routes: []catalog.Route{{IncomingPath: path, OutgoingURL: &to}}},
+			"event":        {Type: catalog.Event, Routes: []catalog.Route{{IncomingPath: path}}},
+			"update check": {Type: catalog.File, Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: path}}},
+		} {
+			t.Run(name+" "+path, func(t *testing.T) {
+				incoming, err := template.ParseIncoming(path)
+				if err != nil {
+					t.Fatal(err)
+				}
+
+				got := run(t, p)
+				var subject template.Subject
+				matches := subject.Reset(got.EscapedPath(), got.RawQuery) && incoming.Match(&subject, new(template.Captures))
+				if got.Path != want || !matches {
+					t.Errorf("requested %s, want the path %s", got, want)
+				}
+			})
+		}
+	}
+
+	catchAll := catalog.Route{Kind: catalog.CatchAllRoute, IncomingPath: "/my files [é]/*", OutgoingURL: &to}
+	if got := run(t, catalog.Package{Type: catalog.File, Routes: []catalog.Route{catchAll}}); got.Path != "/my files [é]/PATH" {
+		t.Errorf("catch-all route: requested %s", got)
+	}
+}
+
+func TestVisitorsGetTheLatestVersion(t *testing.T) {
+	for to, want := range map[string]string{
+		"https://github.com/acme/rocket/releases/download/v{version}/rocket.tgz": "/dl/latest.tgz",
+		"https://origin.example/{version}/rocket.tgz":                            "/dl/VERSION.tgz",
+	} {
+		p := &catalog.Package{Type: catalog.File, Routes: []catalog.Route{{IncomingPath: "/dl/{version}.tgz", OutgoingURL: &to}}}
+		if got := (Gateway{}).InstallCommand(p).Text; !strings.HasSuffix(got, want) {
+			t.Errorf("%s: got %s, want the path %s", to, got, want)
+		}
+	}
+}
+
 func TestUpdateChecksSendVersionAndPlatformOnce(t *testing.T) {
 	for path, want := range map[string]string{
-		"/check":                    "/check?version=$version&platform=$(uname -s)",
-		"/check/{version}":          "/check/$version?platform=$(uname -s)",
-		"/check{?platform,version}": "/check?platform=$(uname -s)&version=$version",
-		"/check?platform=linux":     "/check?platform=linux&version=$version",
-		"/version":                  "/version?version=$version&platform=$(uname -s)",
-		"/platform-tools/check":     "/platform-tools/check?version=$version&platform=$(uname -s)",
+		"/check":                    "/check?version=${version}&platform=$(uname -s)",
+		"/check/{version}":          "/check/${version}?platform=$(uname -s)",
+		"/check{?platform,version}": "/check?platform=$(uname -s)&version=${version}",
+		"/check?platform=linux":     "/check?platform=linux&version=${version}",
+		"/version":                  "/version?version=${version}&platform=$(uname -s)",
+		"/platform-tools/check":     "/platform-tools/check?version=${version}&platform=$(uname -s)",
 	} {
 		got := Gateway{}.UpdateChecks(&catalog.Package{Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: path, Domain: "a.example"}}})[0].Text
 		if !strings.HasSuffix(got, `"http://a.example`+want+`")`) {

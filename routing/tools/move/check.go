@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
@@ -302,12 +304,14 @@ func (v *Verdict) CopyCommand() string {
 	case len(v.Tags) > 0:
 		return copyEach(from+":", to+":", v.Tags)
 	}
-	return "crane copy --all-tags --no-clobber " + from + " " + to
+	return "crane copy --all-tags --no-clobber " + shell.Quote(from) + " " + shell.Quote(to)
 }
 
 func copyEach(from, to string, references []string) string {
 	if len(references) == 1 {
-		return "crane copy " + from + references[0] + " " + to + references[0]
+		return "crane copy " + shell.Quote(from+references[0]) + " " + shell.Quote(to+references[0])
 	}
-	return "for r in " + strings.Join(references, " ") + "; do crane copy " + from + "$r " + to + "$r; done"
+
+	words := strings.Join(slicesx.Map(references, shell.Quote), " ")
+	return "for r in " + words + "; do crane copy " + shell.Quote(from) + "$r " + shell.Quote(to) + "$r; done"
 }
