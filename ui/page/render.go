@@ -128,6 +128,8 @@ func (s *Site) send(w http.ResponseWriter, r *http.Request, status int, name str
 	if err != nil {
 		return err
 	}
+	body = s.fitOffers(r, body)
+
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Add("Vary", "Accept-Encoding, Cookie, HX-Request")
