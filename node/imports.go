@@ -64,8 +64,9 @@ func (n *gatewayLayer) newTransfer(own *imports.Manager) *transfer.Handler {
 		Region:   n.settings.Region,
 		Logger:   n.component("transfer"),
 
-		BaseDomain:     n.settings.BaseDomain,
-		Retention:      n.settings.Retention,
-		RequestPackage: n.images.RequestPackage,
+		BaseDomain:      n.settings.BaseDomain,
+		Retention:       n.settings.Retention,
+		RequestPackage:  n.images.RequestPackage,
+		MissingNetworks: n.analytics.Networks().Missing,
 	})
 }

@@ -91,7 +91,7 @@ func (h *logHints) addEvent(r *accesslog.Request, e *event.Event) {
 	if r.UserAgent() == "Amazon CloudFront" {
 		h.byCDN++
 	}
-	if r.Addr.IsGlobalUnicast() && !r.Addr.IsPrivate() {
+	if isPublic(r.Addr) {
 		h.withAddress++
 	}
 	if r.Forwarded {

@@ -80,7 +80,8 @@ type logs struct {
 	inContext bool // the current line was imported before
 	unknown   bool // the format wasn't recognized, and no request has been read since
 
-	hints logHints
+	hints    logHints
+	networks networkWarning
 }
 
 // openLogs returns the stream of an upload that has access logs.
@@ -90,7 +91,7 @@ func (h *Handler) openLogs(in *upload, view *catalog.View, q *imports.Request, t
 	}
 
 	l := &logs{h: h, opts: in.logOptions, ids: accesslog.NewIDs(in.logOptions.server), parts: in.parts, latest: h.opts.Now().Add(24 * time.Hour)}
-	l.unknown = in.unknownLog
+	l.unknown, l.networks = in.unknownLog, h.newNetworkWarning(q)
 	l.hints.choseRedirects = l.opts.redirects != routing.SomeRedirects
 	if in.parts == nil {
 		l.beginFile("", in.log)
@@ -235,6 +236,9 @@ func (l *logs) decode(text string) imports.Line {
 	if !l.inContext {
 		l.hints.add(request, line.Event)
 	}
+	if !l.inContext && line.Event != nil {
+		l.networks.add(request.Addr)
+	}
 	return line
 }
 
@@ -245,4 +249,4 @@ func (l *logs) unreadable(why string) imports.Line {
 }
 
 // Summary implements [imports.Summarizer].
-func (l *logs) Summary() []imports.Log { return l.hints.warnings() }
+func (l *logs) Summary() []imports.Log { return append(l.networks.summary(), l.hints.warnings()...) }

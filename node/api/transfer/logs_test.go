@@ -122,6 +122,49 @@ func TestWarningsAboutLogs(t *testing.T) {
 	}
 }
 
+func TestMissingNetworkDatabasesAreNamed(t *testing.T) {
+	line, both := logLine(0, "1", 200), []string{"geo/country.mmdb", "geo/asn.mmdb"}
+	for _, tt := range []struct {
+		name, query, log string
+		missing          []string
+		want             string
+	}{
+		{"dry run", "?dry_run=true", line, both, "node n1 has no network databases, so the lines would get no country and no company; run `tallygate geo update`"},
+		{"import", "", line, both, "undo the import, and repeat it"},
+		{"one database", "", line, both[1:], "lacks the network database asn.mmdb"},
+		{"none is missing", "", line, nil, ""},
+		{"no public address", "", strings.Replace(line, "198.51.100.4", "10.0.0.1", 1), both, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			env := newTestEnv(t)
+			env.handler.opts.MissingNetworks = func() []string { return tt.missing }
+
+			got := fmt.Sprint(env.importBody(importPath+tt.query, tt.log, nil).Warnings)
+			if !strings.Contains(got, tt.want) || strings.Contains(got, "geo update") != (tt.want != "") {
+				t.Errorf("got %s, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestMissingNetworkDatabasesAreNamedBeforeLinesAreStored(t *testing.T) {
+	env := newTestEnv(t)
+	env.handler.opts.MissingNetworks = func() []string { return []string{"country.mmdb", "asn.mmdb"} }
+
+	warnings := 0
+	q := imports.Request{Owner: "acme", Warn: func(string) {
+		warnings++
+		env.expectDownloads("")
+	}}
+	in, err := env.handler.newUpload(http.Header{}, strings.NewReader(logLine(0, "1", 200)+logLine(1, "2", 200)), "acme", artifact{})
+	noError(t, err)
+
+	state, err := env.handler.run(t.Context(), &q, in, env.catalog.View(), artifact{})
+	if err != nil || state.Imported != 2 || warnings != 1 {
+		t.Errorf("got %d events and %d warnings, %v; want 2 and 1", state.Imported, warnings, err)
+	}
+}
+
 func TestBrokenTransfersCountAndAreNamed(t *testing.T) {
 	env := newTestEnv(t)
 	sent := func(version string, sizes ...int) (log string) {

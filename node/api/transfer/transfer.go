@@ -35,6 +35,9 @@ type Options struct {
 	BaseDomain string        // see [table.Options]
 	Retention  time.Duration // of events; zero: forever
 
+	// MissingNetworks returns the files of the network databases that Enricher lacks. It may be nil.
+	MissingNetworks func() []string
+
 	// RequestPackage asks for a package for an image of a collection that an access log has pulls of. It may be nil.
 	RequestPackage func(collection *catalog.Collection, repository string)
 
