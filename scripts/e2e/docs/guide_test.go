@@ -67,4 +67,7 @@ case $0 in *first-release.md) ;; *)
 	set_address
 	tallygate create organization name=acme ;;
 esac
+
+# The reader may have applied the README's catalog before.
+case $0 in *access-logs.md) tallygate apply -f "$CATALOG" ;; esac
 `
