@@ -76,14 +76,16 @@ func (v viewer) singleCopy(c *Cluster) List {
 		return nil
 	}
 
-	cause := "No backup has them, nor an archive on another disk, and " + only.Name + " is the only analytics node."
+	title, last := "Your statistics aren’t backed up", "There is no backup of them, and no archive on another disk."
 	if !copied.IsZero() {
-		cause = "The last backup with statistics is from " + v.moment(copied) + ", and " + only.Name + " is the only analytics node."
+		title, last = "Your latest statistics aren’t backed up", "The last backup with statistics is from "+v.moment(copied)+"."
 	}
+
+	days := count(int(v.now.Sub(since).Hours()/24), "day", "days")
 	return List{{
 		Check: Backups, Kind: "statistics-on-one-disk", Severity: Warning, Since: since.Add(backupOverdue),
-		Title:  "Statistics of " + count(int(v.now.Sub(since).Hours()/24), "day", "days") + " exist on one disk only",
-		Cause:  cause,
+		Title:  title,
+		Cause:  "Statistics of " + days + " exist on one disk only, on node " + only.Name + ". " + last,
 		Effect: "Downloads continue, but these statistics are lost if that disk fails.",
 		Action: Action{Text: "Run `tallygate backup FILE` every day, and keep the file on another machine."},
 		Nodes:  []string{only.Name},

@@ -416,14 +416,14 @@ func TestProblems(t *testing.T) {
 		"a week of statistics is on one disk": {func(w *world) { w.storeOn(0, 7*day) }, ""},
 		"more than a week is": {
 			func(w *world) { w.storeOn(0, 8*day) },
-			"warning statistics-on-one-disk: Statistics of 8 days exist on one disk only | Downloads continue, but these statistics are lost if that disk fails. | ",
+			"warning statistics-on-one-disk: Your statistics aren’t backed up | Downloads continue, but these statistics are lost if that disk fails. | ",
 		},
 		"backups have only the catalog": {
 			func(w *world) {
 				w.storeOn(0, 90*day)
 				w.node(0).Backup, w.node(0).StatisticsBackup = now, now.Add(-9*day)
 			},
-			"warning statistics-on-one-disk: Statistics of 9 days exist on one disk only | Downloads continue, but these statistics are lost if that disk fails. | ",
+			"warning statistics-on-one-disk: Your latest statistics aren’t backed up | Downloads continue, but these statistics are lost if that disk fails. | ",
 		},
 		"another node backs the statistics up": {func(w *world) { w.storeOn(0, 90*day); w.node(1).StatisticsBackup = now.Add(-day) }, ""},
 		"another node has the statistics":      {func(w *world) { w.storeOn(0, 90*day); w.storeOn(1, 90*day) }, ""},
