@@ -205,6 +205,10 @@ func TestOnlyANewDirectoryGetsMadeUpEvents(t *testing.T) {
 		return nil
 	})
 
+	if got := d.command("health"); strings.Contains(got, "backed up") {
+		t.Errorf("the demo warns about made-up events: %s", got)
+	}
+
 	// The second demo also finds the ports in use.
 	other := startDemo(t, t.TempDir())
 	if got := other.command("sql", "--format", "csv", query); !strings.Contains(got, "false,0,") || !strings.Contains(other.text, "is in use, so downloads are at localhost:") {

@@ -15,6 +15,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/tallygate/tallygate/scripts/sample"
 )
 
 type options struct {
@@ -99,6 +101,14 @@ func setUp(ctx context.Context, n *node, origin string, applied bool, stdout io.
 			return err
 		}
 	}
+
+	// At each start, because a backup of more than a week ago is a problem too.
+	if !madeUpUntil(n.dataDir).IsZero() {
+		if err := sample.BackUp(ctx, n.dataDir, n.command); err != nil {
+			return err
+		}
+	}
+
 	link, err := n.command(ctx, "user", "sign-in-link")
 	if err != nil {
 		return err

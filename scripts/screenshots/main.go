@@ -96,9 +96,8 @@ func run(ctx context.Context, o options) error {
 		return fmt.Errorf("add to the catalog: %w", err)
 	}
 
-	// Without a backup, the overview would open with a warning.
-	if _, err := n.command(ctx, "backup", filepath.Join(work, "backup"), "--no-passphrase"); err != nil {
-		return fmt.Errorf("make a backup: %w", err)
+	if err := sample.BackUp(ctx, n.dir, n.command); err != nil {
+		return err
 	}
 
 	if err := os.MkdirAll(o.out, 0o755); err != nil {
