@@ -263,6 +263,9 @@ func (op *Op) since() int {
 	if op.Domain != nil && op.Domain.State == Ready {
 		return ReadyFormat
 	}
+	if s := op.Share; s != nil && (s.AllPackages || s.Installations) {
+		return SharingFormat
+	}
 	deletesCorrection := op.Delete != nil && (op.Delete.Kind == KindExclusion || op.Delete.Kind == KindErasure)
 	if op.Exclusion != nil || op.Erasure != nil || deletesCorrection {
 		return CorrectionsFormat

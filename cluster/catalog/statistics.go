@@ -20,14 +20,20 @@ type Segment struct {
 	Meta
 }
 
-// Share lets anyone with the link view the statistics of one package or segment without signing
+// SharingFormat introduced [Share.AllPackages] and [Share.Installations].
+const SharingFormat = 8
+
+// Share lets anyone with the link view the statistics of an owner, a package or a segment without signing
 // in.
 type Share struct {
 	ID        string `json:"id"`
 	Owner     string `json:"owner" memory:"shared"`
-	PackageID string `json:"package_id,omitempty"` // one of the two is set
+	PackageID string `json:"package_id,omitempty"` // one of PackageID, SegmentID and AllPackages is set
 	SegmentID string `json:"segment_id,omitempty"`
 	Hash      string `json:"hash" audit:"secret"` // SHA-256 of the link's secret, hex
+
+	AllPackages   bool `json:"all_packages,omitempty"`  // of the owner. Since format 8.
+	Installations bool `json:"installations,omitempty"` // also show active installations. Since format 8.
 
 	Meta
 }
@@ -63,6 +69,9 @@ func (s *Share) check(c *checker, before object) {
 	s.Owner = c.owner(s.Owner)
 	c.secretHash(s, s.Hash)
 	switch {
+	case s.AllPackages && s.PackageID+s.SegmentID != "":
+		c.fail("all_packages", CodeOperationInvalid, "a link to all packages has no package_id or segment_id; remove them")
+	case s.AllPackages:
 	case (s.PackageID == "") == (s.SegmentID == ""):
 		c.fail("package_id", CodeOperationInvalid, "set either package_id or segment_id")
 	case s.PackageID != "":
@@ -289,3 +298,18 @@ func (v *View) NetworkByName(name string) *Network { return get[Network](v, byNa
 
 // Networks returns all entries, ordered by name.
 func (v *View) Networks() iter.Seq[*Network] { return list[Network](v, byName, "") }
+
+// WithInstallations returns the packages that count installations: of an owner or, unless packageID is empty, only that one.
+func (v *View) WithInstallations(owner, packageID string) (list []*Package) {
+	for p := range v.PackagesOf(owner) {
+		if p.CountsInstallations() && (packageID == "" || p.ID == packageID) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// CountsInstallations reports whether the package has update checks, or events with an installation ID.
+func (p *Package) CountsInstallations() bool {
+	return p.HasUpdateChecks() || p.Type == Event && p.TelemetrySettings().InstallationID != ""
+}
