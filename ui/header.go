@@ -25,9 +25,11 @@ func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header 
 	h.Nav = []page.Destination{
 		{Here: "overview", Label: "Overview", Href: h.Home},
 		{Here: "companies", Label: "Companies", Href: display.URL("/companies", of(owner, statistics))},
-		{Here: "events", Label: "Events", Href: display.URL("/events", of(owner, statistics))},
+		{Here: "events", Label: "Activity", Href: display.URL("/events", of(owner, statistics))},
+		{Here: "collections", Label: "Collections", Href: display.URL("/collections", h.Keep)},
+		{Here: "pixels", Label: "Pixels", Href: display.URL("/pixels", h.Keep)},
 		{Here: "domains", Label: "Domains", Href: display.URL("/domains", h.Keep)},
-		{Here: "people", Label: "People", Href: display.URL("/people", h.Keep)},
+		{Here: "people", Label: "Team", Href: display.URL("/people", h.Keep)},
 		{Here: "sql", Label: "SQL", Href: display.URL("/sql", h.Keep)},
 	}
 	if user.Operator {
@@ -40,7 +42,7 @@ func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header 
 	switch path := r.URL.Path; path {
 	case "/companies", "/events":
 		menu.Action = path
-	case "/domains", "/exclusions", "/pixels", "/segments", "/sql":
+	case "/collections", "/domains", "/exclusions", "/pixels", "/segments", "/sql":
 		menu.Action, menu.Keep = path, others
 	}
 	var names []string

@@ -160,6 +160,10 @@ func (echoReports) Breakdown(_ context.Context, q report.Query, by report.Dimens
 	return echo[[]report.Part](q, by, limit)
 }
 
+func (echoReports) Companies(_ context.Context, q report.Query, list report.CompanyList) (report.Companies, error) {
+	return echo[report.Companies](q, list)
+}
+
 func (echoReports) Pairs(_ context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error) {
 	return echo[[]report.Pair](q, by, limit)
 }
@@ -239,6 +243,7 @@ func TestReportsKeepTheirArgumentsOnOtherNodes(t *testing.T) {
 			[]string{"type"},
 			[]uint32{64500},
 			report.Cursor{Time: day(9)},
+			report.CompanyList{Earlier: report.Span{From: day(11), To: day(12)}, Scale: 2, Stage: report.Quiet, Search: "a", Sort: "-name", Offset: 4, Limit: 5},
 			report.Selection{Owner: "acme", From: day(10)},
 		}
 		var args []reflect.Value

@@ -17,6 +17,7 @@ type Reports interface {
 	Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error)
 	Latest(ctx context.Context, q report.Query, limit int) ([]report.Latest, error)
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
+	Companies(ctx context.Context, q report.Query, list report.CompanyList) (report.Companies, error)
 	Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error)
 	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
 	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
@@ -58,6 +59,8 @@ type reportRequest struct {
 
 	Selection report.Selection `json:"selection,omitzero"` // of a preview, and of packages
 
+	Companies report.CompanyList `json:"companies,omitzero"`
+
 	ASNs []uint32 `json:"asns,omitempty"`
 }
 
@@ -78,6 +81,8 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return r.Latest(ctx, q.Query, q.Limit)
 	case "breakdown":
 		return r.Breakdown(ctx, q.Query, q.By, q.Limit)
+	case "companies":
+		return r.Companies(ctx, q.Query, q.Companies)
 	case "pairs":
 		return r.Pairs(ctx, q.Query, q.Pair, q.Limit)
 	case "coverage":
@@ -169,6 +174,11 @@ func (r *Remote) Latest(ctx context.Context, q report.Query, limit int) ([]repor
 // Breakdown implements [Reports].
 func (r *Remote) Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
 	return askReport[[]report.Part](ctx, r, reportRequest{Method: "breakdown", Query: q, By: by, Limit: limit})
+}
+
+// Companies implements [Reports].
+func (r *Remote) Companies(ctx context.Context, q report.Query, list report.CompanyList) (report.Companies, error) {
+	return askReport[report.Companies](ctx, r, reportRequest{Method: "companies", Query: q, Companies: list})
 }
 
 // Pairs implements [Reports].

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
 // maxPoints limits the length of a series. It is enough for two years by the hour.
@@ -128,6 +130,38 @@ func (b *buckets) fill(counts map[time.Time]int64) []Point {
 		points = append(points, Point{Time: t, Count: counts[t.UTC()]})
 	}
 	return points
+}
+
+// Span is the period [From, To).
+type Span struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to" doc:"Exclusive"`
+}
+
+// Contains reports whether a time is in the period.
+func (s Span) Contains(t time.Time) bool { return !t.Before(s.From) && t.Before(s.To) }
+
+// Days is [WholeDays] of the period.
+func (s Span) Days() int { return WholeDays(s.From, s.To) }
+
+// UTCDays returns the days of UTC that have the dates of a period. Sources and installations are counted in these, because a
+// day of another zone can have the pseudonyms of two months. If the period contains now, so does the result.
+func UTCDays(s Span, now time.Time) Span {
+	sameDate := func(t time.Time) time.Time { return StartOfDay(t.Year(), t.Month(), t.Day(), time.UTC) }
+	days := Span{From: sameDate(s.From), To: DaysAfter(sameDate(s.To.Add(-1)), 1)}
+
+	if today := Day.Start(now.UTC()); s.Contains(now) {
+		days.From, days.To = timex.Earliest(days.From, today), timex.Latest(days.To, DaysAfter(today, 1))
+	}
+	return days
+}
+
+// inUTCDays returns the query with [UTCDays] of its period, if that consists of whole days in its zone.
+func (q Query) inUTCDays(now time.Time) Query {
+	if p := q.Period(); !q.From.IsZero() && !q.To.IsZero() && p.Days() > 0 {
+		return q.During(UTCDays(p, now))
+	}
+	return q
 }
 
 // MaxPeriod is the longest period that users can ask for: ten years.

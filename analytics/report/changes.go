@@ -28,7 +28,7 @@ type Changes struct {
 // maxMoved is the number of values in [Changes.Moved].
 const maxMoved = 10
 
-// Changes returns for each dimension the same rows as [Reader.Top], compared with the earlier
+// Changes returns for each dimension the rows of [Reader.Top] without their sources, compared with the earlier
 // period [from, to). Several dimensions take hardly longer than one. It can't compare unique
 // sources or the names of variables: that is an ErrQuery.
 func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []Dimension, limit int) (map[Dimension]Changes, error) {
@@ -49,7 +49,7 @@ func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []
 			if err != nil {
 				return err
 			}
-			return p.changes(ctx, before, by, limit, out)
+			return p.changes(ctx, before, by, limit, false, out)
 		})
 		if err != nil {
 			return nil, err
@@ -61,21 +61,15 @@ func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []
 // earlier returns the plan for another period of the same query in the same transaction, or nil if
 // it can't be counted.
 func (p *plan) earlier(ctx context.Context, from, to time.Time, by summaries) (*plan, error) {
-	q := p.filter
-	q.From, q.To = from, to
-	before := &plan{db: p.db, filter: q, rest: []span{q.span()}, archived: p.archived}
-	if _, ok := p.db.(*sql.Conn); !ok {
-		return before, nil // no rollups
-	}
 	if many, err := p.tooManyRows(ctx, from, to, by); err != nil || many {
 		return nil, err
 	}
-	if err := before.split(ctx, by); errors.Is(err, ErrExpired) {
+
+	before, err := p.sibling(ctx, p.filter.During(Span{From: from, To: to}), by)
+	if errors.Is(err, ErrExpired) {
 		return nil, nil
-	} else if err != nil {
-		return nil, err
 	}
-	return before, nil
+	return before, err
 }
 
 // tooManyRows reports whether a report that a page can do without would have to read too many rows of a period.
@@ -89,13 +83,13 @@ func (p *plan) tooManyRows(ctx context.Context, from, to time.Time, by summaries
 	return passed > maxPassedRows, err
 }
 
-// changes adds the lists of some dimensions to out. before may be nil.
-func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit int, out map[Dimension]Changes) error {
+// changes adds the lists of some dimensions to out. before may be nil. sources adds the unique sources of each row.
+func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit int, sources bool, out map[Dimension]Changes) error {
 	limit = min(max(limit, 0), maxRows)
 	var s Statement
 	s.Add("SELECT *, (sum(n) OVER (PARTITION BY dimension))::BIGINT FROM (SELECT dimension, coalesce(key, '') AS k, coalesce(arg_max(label, labelled), ''),"+
 		" sum(n)::BIGINT AS n, sum(was)::BIGINT AS was, coalesce(sum(origins), ?)::BIGINT FROM (SELECT *, 0 AS was FROM (", Unknown)
-	p.lists(&s, by, !p.rolled())
+	p.lists(&s, by, sources && !p.rolled())
 	s.Add(")")
 	if before != nil {
 		s.Add(" UNION ALL SELECT * REPLACE (0 AS n), n AS was FROM (")
@@ -111,8 +105,7 @@ func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit 
 	err := p.each(ctx, &s, func(rows *sql.Rows) error {
 		var d Dimension
 		var c Change
-		var sources int64
-		err := rows.Scan(&d, &c.Key, &c.Label, &c.Count, &c.Before, &sources, &all)
+		err := rows.Scan(&d, &c.Key, &c.Label, &c.Count, &c.Before, &c.Unique, &all)
 		c.Row = c.named(d, p.filter.names)
 		list := out[d]
 		if before == nil {
@@ -120,7 +113,6 @@ func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit 
 		} else if c.Count != c.Before {
 			list.Moved = append(list.Moved, c)
 		}
-		c.Unique = sources
 		if len(list.Rows) < limit && c.Count > 0 {
 			list.Rows = append(list.Rows, c)
 		}
@@ -141,8 +133,8 @@ func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit 
 			uniques[d][list.Rows[i].Key] = &list.Rows[i].Unique
 		}
 	}
-	if !p.rolled() {
-		return nil // they have been counted
+	if !sources || !p.rolled() {
+		return nil // rows have been counted
 	}
 	return p.countUniques(ctx, uniques, all, measures[p.filter.Measure].rows)
 }

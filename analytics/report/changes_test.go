@@ -45,6 +45,9 @@ func TestChangesMatchTheListsOfBothPeriods(t *testing.T) {
 			for _, row := range got.Rows {
 				rows = append(rows, row.Row)
 			}
+			for i := range top {
+				top[i].Unique = report.Unknown // changes don't count sources
+			}
 			compareResults(t, "rows", rows, top, err, err2, err3)
 			count := func(list []report.Row, key string) int64 {
 				if i := slices.IndexFunc(list, func(r report.Row) bool { return r.Key == key }); i >= 0 {

@@ -9,12 +9,6 @@ import (
 	"time"
 )
 
-// Span is the period [From, To).
-type Span struct {
-	From time.Time `json:"from"`
-	To   time.Time `json:"to"`
-}
-
 // Daily has the counts of one value of a dimension from one sender.
 type Daily struct {
 	Dimension Dimension `json:"dimension"`

@@ -41,6 +41,9 @@ const (
 const (
 	uniqueSources   = `count(DISTINCT origin_id)`
 	uniqueEndpoints = `count(DISTINCT endpoint_id)`
+
+	// Rows without a source are left out. A count of pairs would include them.
+	sourceDays = `count(DISTINCT if(origin_id IS NULL, NULL, hash(origin_id, time::DATE)))`
 )
 
 // measure has the condition for the rows of a [Measure], the expression to count them, and the
@@ -53,6 +56,7 @@ var measures = map[Measure]measure{
 	Views:         {isView, "count(*)", "views"},
 	Events:        {isCollected, "count(*)", "events"},
 	UniqueSources: {"counted", uniqueSources, ""},
+	SourceDays:    {"counted", sourceDays, ""},
 }
 
 // ErrQuery is returned for an invalid query, for example with an unknown dimension or measure, or

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -61,7 +62,8 @@ func TestStoredChangeIsExplained(t *testing.T) {
 	const want = "Downloads fell by 11%, all of it automation. Automated downloads of p1 fell by 90% when 1.1 came out on 27 Oct. Downloads by people are steady."
 	for _, from := range []string{"rows", "daily totals"} {
 		q := report.Query{Owner: "acme", From: today.AddDate(0, 0, -28), To: today}
-		if got, err := r.Explain(t.Context(), q, report.Span{From: today.AddDate(0, 0, -56), To: q.From}, ""); err != nil || got.String() != want {
+		c := trend.Comparison{Verdict: trend.Comparable, Earlier: trend.Previous(q.Period()), Scale: 1}
+		if got, err := r.Explain(t.Context(), q, c, ""); err != nil || got.String() != want {
 			t.Errorf("from %s: %q, %v, want %q", from, got, err, want)
 		}
 		rollUp(t, s, noon)

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -15,18 +17,37 @@ import (
 // updates, or sent events with an installation ID.
 //
 // Pseudonyms change with the month (UTC), so an installation would count twice in a week of two
-// months. Each figure is therefore that of the month in which most installations were seen.
+// months. Each figure is therefore that of one month.
 type Installations struct {
-	Count    int64              `json:"count"`
+	Count    int64              `json:"count" doc:"Different installations in that month of the period which has the most"`
 	Points   []Point            `json:"points" nullable:"false" doc:"One point per hour, day, week or month, at its start. They can't be added up, because most installations are in several"`
 	Versions []InstalledVersion `json:"versions" nullable:"false" doc:"Most installations first. An installation that was updated counts for its last version"`
+
+	End   PeriodEnd `json:"end,omitzero" doc:"The days that the counts of versions cover. Absent: the period has no installations"`
+	Began time.Time `json:"began,omitzero" doc:"Day (UTC) of the first installation, if the 31 days before the period have none"`
+}
+
+// AtEnd returns the number of installations at the end of the period.
+func (i Installations) AtEnd() (total int64) {
+	for _, v := range i.Versions {
+		total += v.Count
+	}
+	return total
 }
 
 // InstalledVersion is one version of the installations.
 type InstalledVersion struct {
 	Version string  `json:"version" doc:"Empty: unknown"`
-	Count   int64   `json:"count"`
+	Count   int64   `json:"count" doc:"Installations at the end of the period"`
 	Counts  []int64 `json:"counts" nullable:"false" doc:"One number for each of points"`
+}
+
+// PeriodEnd is the part of a period that is in its last month (UTC) with installations. Within it, each
+// installation has one pseudonym.
+type PeriodEnd struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to" doc:"Exclusive"`
+	Days int       `json:"days" doc:"Early in a month, these are few, and installations that report rarely may be missing"`
 }
 
 const (
@@ -39,20 +60,25 @@ const (
 	// isInstallation selects update checks, and the events that had an installation ID: see [event.Source.Installation].
 	isInstallation = "origin_id IS NOT NULL AND (" + isCheck + " OR " + isCollected + " AND origin_id = endpoint_id)"
 
-	// pseudonymMonth numbers the months, within each of which a source has one pseudonym.
-	pseudonymMonth = "datediff('month', TIMESTAMP '1970-01-01', time)"
+	// pseudonymMonth is the start of the month, within which a source has one pseudonym.
+	pseudonymMonth = "date_trunc('month', time)::TIMESTAMP"
 )
 
-// maxVersions is the maximum number of versions in a report. Clients can make them up.
-const maxVersions = 1000
+const (
+	// maxVersions is the maximum number of versions in a report. Clients can make them up.
+	maxVersions = 1000
+
+	// leadDays are searched before a period, to tell whether counting began in it.
+	leadDays = 31
+)
 
 // Installations returns the active installations of the query: of its whole period, and for each
-// bucket. It needs a period with a beginning and an end. An empty step means no buckets. Filters by
-// version apply to the last version of an installation.
+// bucket. It needs a period with a beginning and an end. An empty step means no buckets. Filters
+// select installations by their last values.
 func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found Installations, err error) {
 	q.names = r.names(ctx)
-	last := q.takeVersionFilters()
 	found = Installations{Points: []Point{}, Versions: []InstalledVersion{}}
+
 	var b *buckets
 	if step != "" {
 		if b, err = newBuckets(q, step); err != nil {
@@ -60,80 +86,233 @@ func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found
 		}
 		found.Points = b.fill(nil)
 	}
-	err = r.planned(ctx, q, noSummaries, func(p *plan) error {
-		whole, err := p.installed(ctx, last, func(s *Statement) { s.Add("0") })
+
+	err = r.planned(ctx, q, noSummaries, func(p *plan) (err error) {
+		days := q.inUTCDays(time.Now())
+		if found.Began, err = p.installationsBegan(ctx, days); err != nil {
+			return err
+		}
+		if found.End, err = p.periodEnd(ctx, days); err != nil {
+			return err
+		}
+
+		whole, err := p.installed(ctx, q, nil)
 		if err != nil {
 			return err
 		}
-		for version, n := range whole[0] {
-			found.Count += n
-			found.Versions = append(found.Versions, InstalledVersion{Version: version, Count: n, Counts: make([]int64, len(found.Points))})
-		}
-		slices.SortFunc(found.Versions, func(a, b InstalledVersion) int {
-			return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.Version, b.Version))
-		})
-		found.Versions = found.Versions[:min(len(found.Versions), maxVersions)]
-		if b == nil {
-			return nil
-		}
-		versions := map[string]int{}
-		for i, v := range found.Versions {
-			versions[v.Version] = i
-		}
-		buckets, err := p.installed(ctx, last, func(s *Statement) { b.expression(s, "time") })
-		at := map[time.Time]int{}
-		for i, point := range found.Points {
-			at[point.Time.UTC()] = i
-		}
-		for bucket, counts := range buckets {
-			i, ok := at[b.start(bucket).UTC()]
-			for version, n := range counts {
-				if v, known := versions[version]; ok && known {
-					found.Versions[v].Counts[i] = n
-				}
-				if ok {
-					found.Points[i].Count += n
-				}
+		found.Count = whole[0].largest().passing()
+
+		if !days.From.Equal(q.From) || !days.To.Equal(q.To) {
+			if whole, err = p.installed(ctx, days, nil); err != nil {
+				return err
 			}
 		}
+		versions := map[string]*InstalledVersion{}
+		for name, n := range whole[0][Month.Start(found.End.From)].versions {
+			versions[name] = &InstalledVersion{Version: name, Count: n, Counts: make([]int64, len(found.Points))}
+		}
+
+		if b != nil {
+			err = p.addBuckets(ctx, b, found.Points, versions)
+		}
+		found.Versions = sortVersions(versions)
 		return err
 	})
 	return found, err
 }
 
-// takeVersionFilters removes the filters by version, and returns them. Of installations, they select the last version.
-func (q *Query) takeVersionFilters() (taken []Filter) {
-	q.Filters = slices.DeleteFunc(slices.Clone(q.Filters), func(f Filter) bool {
-		if f.Dimension == ByVersion {
-			taken = append(taken, f)
+// addBuckets sets the counts of the points and of each version in them. It adds the versions that only earlier buckets have.
+func (p *plan) addBuckets(ctx context.Context, b *buckets, points []Point, versions map[string]*InstalledVersion) error {
+	at := map[time.Time]int{}
+	for i, point := range points {
+		at[point.Time.UTC()] = i
+	}
+
+	counts, err := p.installed(ctx, p.filter, b)
+	for _, bucket := range slices.Sorted(maps.Keys(counts)) {
+		i, ok := at[b.start(bucket).UTC()]
+		if !ok {
+			continue
 		}
-		return f.Dimension == ByVersion
-	})
-	return taken
+
+		for name, n := range counts[bucket].largest().versions {
+			if versions[name] == nil {
+				versions[name] = &InstalledVersion{Version: name, Counts: make([]int64, len(points))}
+			}
+			versions[name].Counts[i] = n
+			points[i].Count += n
+		}
+	}
+	return err
 }
 
-// installed counts installations by bucket and by their last version in it, which filters can select.
-func (p *plan) installed(ctx context.Context, last []Filter, bucket func(*Statement)) (map[int64]map[string]int64, error) {
+// sortVersions returns the versions with the most installations at the end, and then those that once had the most.
+func sortVersions(versions map[string]*InstalledVersion) []InstalledVersion {
+	list, peaks := []InstalledVersion{}, map[string]int64{}
+	for name, v := range versions {
+		list = append(list, *v)
+		for _, n := range v.Counts {
+			peaks[name] = max(peaks[name], n)
+		}
+	}
+
+	slices.SortFunc(list, func(a, b InstalledVersion) int {
+		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(peaks[b.Version], peaks[a.Version]), strings.Compare(a.Version, b.Version))
+	})
+	return list[:min(len(list), maxVersions)]
+}
+
+// fleet has the installations of one month.
+type fleet struct {
+	all      int64            // regardless of filters
+	versions map[string]int64 // of those that pass the filters
+}
+
+func (f fleet) passing() (total int64) {
+	for _, n := range f.versions {
+		total += n
+	}
+	return total
+}
+
+// fleets has the installations of a bucket by the start of each of its months.
+type fleets map[time.Time]fleet
+
+// largest returns the month with the most installations, and of equal ones the latest.
+func (months fleets) largest() (most fleet) {
+	for _, month := range slices.SortedFunc(maps.Keys(months), time.Time.Compare) {
+		if months[month].all >= most.all {
+			most = months[month]
+		}
+	}
+	return most
+}
+
+// installed counts installations by bucket and by their last version in it. If b is nil, all are in the bucket 0.
+func (p *plan) installed(ctx context.Context, q Query, b *buckets) (map[int64]fleets, error) {
 	var s Statement
-	s.Add("WITH counts AS (SELECT bucket, month, version, count(*) AS n FROM (SELECT ")
-	bucket(&s)
-	s.Add(" AS bucket, " + pseudonymMonth + " AS month, coalesce(arg_max(version, time), '') AS version")
-	s.from(p, p.filter)
-	s.Add(" AND " + isInstallation + ` GROUP BY bucket, month, origin_id) GROUP BY bucket, month, version),
-		months AS (SELECT bucket, arg_max(month, (total, month)) AS month FROM (SELECT bucket, month, sum(n) AS total FROM counts GROUP BY bucket, month) GROUP BY bucket)
-		SELECT bucket, version, n FROM counts SEMI JOIN months USING (bucket, month)`)
-	counts := map[int64]map[string]int64{}
+	s.Add("SELECT bucket, month, coalesce(key0, '') AS version, count(*), count(*) FILTER (passes) FROM (")
+	p.lastValues(&s, q, []Dimension{ByVersion}, b)
+	s.Add(") GROUP BY bucket, month, version")
+
+	counts := map[int64]fleets{}
 	err := p.each(ctx, &s, func(rows *sql.Rows) error {
-		var bucket, n int64
+		var bucket, all, passing int64
+		var month time.Time
 		var version string
-		err := rows.Scan(&bucket, &version, &n)
+		if err := rows.Scan(&bucket, &month, &version, &all, &passing); err != nil {
+			return err
+		}
+
 		if counts[bucket] == nil {
-			counts[bucket] = map[string]int64{}
+			counts[bucket] = fleets{}
 		}
-		if !slices.ContainsFunc(last, func(f Filter) bool { return slices.Contains(f.Values, version) == f.Exclude }) {
-			counts[bucket][version] = n
+		f := counts[bucket][month.UTC()]
+		if f.versions == nil {
+			f.versions = map[string]int64{}
 		}
-		return err
+		if f.all += all; passing > 0 {
+			f.versions[version] = passing
+		}
+		counts[bucket][month.UTC()] = f
+		return nil
 	})
 	return counts, err
+}
+
+// lastValues adds a table with a row for each installation in each month and bucket. b may be nil. The columns key0, key1
+// and so on have the last values of the dimensions, and passes tells whether the last values pass the query's filters.
+func (p *plan) lastValues(s *Statement, q Query, by []Dimension, b *buckets) {
+	scope, filters := q.splitFilters()
+
+	s.Add("SELECT *, coalesce(true")
+	for _, f := range filters {
+		if !slices.Contains(by, f.Dimension) {
+			by = append(slices.Clip(by), f.Dimension)
+		}
+		s.filterOn(f, func() { s.Add(keyColumn(slices.Index(by, f.Dimension))) })
+	}
+	s.Add(", false) AS passes FROM (SELECT ")
+
+	if b == nil {
+		s.Add("0")
+	} else {
+		b.expression(s, "time")
+	}
+	s.Add(" AS bucket, " + pseudonymMonth + " AS month, " + eachKey(by, "arg_max(key%[1]d, time) AS key%[1]d") + " FROM (")
+	p.keyedEvents(s, scope, by, isInstallation)
+	s.Add(") GROUP BY bucket, month, origin_id)")
+}
+
+// splitFilters returns the query with only its filters on packages, and the others.
+func (q Query) splitFilters() (scope Query, others []Filter) {
+	scope = q
+	scope.Filters = nil
+	for _, f := range q.Filters {
+		switch {
+		case len(f.Values) == 0 && f.Contains == "":
+		case f.Dimension == ByPackage:
+			scope.Filters = append(scope.Filters, f)
+		default:
+			others = append(others, f)
+		}
+	}
+	return scope, others
+}
+
+// seen returns the times of the first and the last installation of a query, regardless of their values. Both are zero
+// if there is none.
+func (p *plan) seen(ctx context.Context, q Query) (first, last time.Time, err error) {
+	scope, _ := q.splitFilters()
+
+	var s Statement
+	s.Add("SELECT min(time), max(time)")
+	s.from(p, scope)
+	s.Add(" AND " + isInstallation + " HAVING count(*) > 0")
+	err = p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&first, &last) })
+	return first.UTC(), last.UTC(), err
+}
+
+// installationsBegan returns [Installations.Began].
+func (p *plan) installationsBegan(ctx context.Context, q Query) (time.Time, error) {
+	longer := q
+	longer.From = q.From.AddDate(0, 0, -leadDays)
+
+	first, _, err := p.seen(ctx, longer)
+	if err != nil || first.IsZero() || first.Before(q.From) {
+		return time.Time{}, err
+	}
+	return Day.Start(first), nil
+}
+
+// periodEnd returns the days that describe the end of a query's period. Filters don't change them, so that a part
+// and its whole are of the same days.
+func (p *plan) periodEnd(ctx context.Context, q Query) (PeriodEnd, error) {
+	_, last, err := p.seen(ctx, q)
+	if err != nil || last.IsZero() {
+		return PeriodEnd{}, err
+	}
+
+	now := timex.Latest(time.Now().UTC(), last) // a client's clock may be ahead
+	known := now
+	if !q.To.IsZero() {
+		known = timex.Earliest(q.To, now)
+	}
+
+	// The first hours of a month would show a part of the installations as if it were all.
+	month := Month.Start(last)
+	if hours := known.Sub(month); hours < 24*time.Hour && hours < month.Sub(q.From) {
+		earlier := q
+		earlier.To = month
+		if end, err := p.periodEnd(ctx, earlier); err != nil || end.Days > 0 {
+			return end, err
+		}
+	}
+
+	end := PeriodEnd{From: timex.Latest(q.From, month).UTC(), To: timex.Earliest(Month.Next(month), DaysAfter(now, 1))}
+	if !q.To.IsZero() {
+		end.To = timex.Earliest(end.To, q.To).UTC()
+	}
+	end.Days = WholeDays(Day.Start(end.From), DaysAfter(end.To.Add(-1), 1))
+	return end, nil
 }

@@ -64,6 +64,15 @@ func (r *Reader) planned(ctx context.Context, q Query, by summaries, f func(*pla
 	}))
 }
 
+// sibling returns the plan for another query in the same transaction.
+func (p *plan) sibling(ctx context.Context, q Query, by summaries) (*plan, error) {
+	other := &plan{db: p.db, filter: q, rest: []span{q.span()}, archived: p.archived}
+	if _, ok := p.db.(*sql.Conn); !ok {
+		return other, nil // no rollups
+	}
+	return other, other.split(ctx, by)
+}
+
 // from adds "FROM events_all WHERE …" with the query's conditions. For a period after all
 // archived rows, it uses the view without files, because planning a statement over years of
 // files takes longer than running it.
@@ -341,6 +350,14 @@ const (
 // ErrExpired is returned for a query that needs expired rows and can't be answered from daily
 // totals. Its text suggests a possible query.
 var ErrExpired = errors.New("events have expired")
+
+// UnlessExpired returns err, or nil if it is [ErrExpired]. It is for figures that can be left out.
+func UnlessExpired(err error) error {
+	if errors.Is(err, ErrExpired) {
+		return nil
+	}
+	return err
+}
 
 // expiredError is an [ErrExpired]. kept is the first day since 1970 whose rows are there.
 type expiredError struct{ kept int64 }

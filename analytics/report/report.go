@@ -3,6 +3,7 @@
 package report
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -54,6 +55,10 @@ const (
 	Views         Measure = "views"
 	Events        Measure = "events"
 	UniqueSources Measure = "unique_origins"
+
+	// SourceDays counts each source once on each day (UTC), and is only for lists. Unlike unique sources, it doesn't
+	// depend on the ends of months.
+	SourceDays Measure = "origin_days"
 )
 
 // Filter includes or excludes rows with one of the values. The value "" means unknown.
@@ -87,6 +92,18 @@ func (q Query) Where(f Filter) Query {
 	return q
 }
 
+// Period returns the period of the query, in its zone.
+func (q Query) Period() Span {
+	zone := cmp.Or(q.Zone, time.UTC)
+	return Span{From: q.From.In(zone), To: q.To.In(zone)}
+}
+
+// During returns the query for another period.
+func (q Query) During(s Span) Query {
+	q.From, q.To = s.From, s.To
+	return q
+}
+
 // Unknown replaces a number of unique sources, endpoints or companies that can't be determined,
 // because the events have expired and the daily totals don't contain it.
 const Unknown = -1
@@ -103,6 +120,20 @@ type Totals struct {
 	// Approximate is true if unique sources and endpoints are estimates, with a standard error
 	// of 0.41 %. Up to 10,000 they are exact.
 	Approximate bool `json:"approximate,omitempty"`
+}
+
+// Of returns the total of a measure.
+func (t Totals) Of(m Measure) int64 {
+	switch m {
+	case Views:
+		return t.Views
+	case Events:
+		return t.Events
+	case UniqueSources:
+		return t.UniqueSources
+	default:
+		return t.Downloads
+	}
 }
 
 // Point is one bucket of a time series, at the bucket's start.

@@ -162,6 +162,9 @@ type Preview struct {
 
 	// KeptFrom is the first day that can be corrected, if earlier days of the period have only totals. Otherwise it is zero.
 	KeptFrom time.Time `json:"kept_from,omitzero"`
+
+	// Seen is the period from the first request of Days to just after the last, in whole seconds. It is zero if there is none.
+	Seen Span `json:"seen,omitzero"`
 }
 
 // PreviewDay has the selected events of one day. Like reports, the figures leave out bots, except for Requests.
@@ -192,7 +195,7 @@ func (r *Reader) Preview(ctx context.Context, s Selection) (preview Preview, err
 	rows := s.Rows(r.names(ctx))
 	var days Statement
 	days.Add("SELECT time::DATE AS day, " + counting(isDownload) + counting(isView) + counting(isCollected) + counting(isCheck))
-	days.Add("count(*) FROM events_all WHERE "+included+" AND "+rows.Text+" GROUP BY day ORDER BY day", rows.Args...)
+	days.Add("count(*), min(time), max(time) FROM events_all WHERE "+included+" AND "+rows.Text+" GROUP BY day ORDER BY day", rows.Args...)
 
 	q := Query{From: s.From, To: s.To, Filters: s.Filters}
 	period := q.span()
@@ -207,7 +210,13 @@ func (r *Reader) Preview(ctx context.Context, s Selection) (preview Preview, err
 		}
 		return p.each(ctx, &days, func(rows *sql.Rows) error {
 			var d PreviewDay
-			err := rows.Scan(&d.Day, &d.Downloads, &d.Views, &d.Events, &d.UpdateChecks, &d.Requests)
+			var first, last time.Time
+			err := rows.Scan(&d.Day, &d.Downloads, &d.Views, &d.Events, &d.UpdateChecks, &d.Requests, &first, &last)
+
+			if len(preview.Days) == 0 {
+				preview.Seen.From = first.Truncate(time.Second)
+			}
+			preview.Seen.To = last.Truncate(time.Second).Add(time.Second)
 			preview.Days = append(preview.Days, d)
 			return err
 		})

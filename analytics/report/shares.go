@@ -60,9 +60,7 @@ func ValuesWithShares(ctx context.Context, r ValueReader, q Query, by Dimension,
 		return found, err
 	}
 
-	// A filter by the listed values would also count the installations that had one of them before their last.
-	needsOthers := len(found.Results) < limit || per == PerInstallation && found.Distinct < maxRows
-	totals, err := totalsOf(valueLister(ctx, r, by, per), q.withoutShare(by, of), by, found.Results, needsOthers)
+	totals, err := totalsOf(valueLister(ctx, r, by, per), q.withoutShare(by, of), by, found.Results, len(found.Results) < limit)
 	if err != nil {
 		return Values{}, err
 	}

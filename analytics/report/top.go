@@ -42,7 +42,7 @@ func (r *Reader) Top(ctx context.Context, q Query, by Dimension, limit int) ([]R
 			return p.topSources(ctx, by, limit, &list)
 		}
 		lists := map[Dimension]Changes{}
-		err := p.changes(ctx, nil, []Dimension{by}, limit, lists)
+		err := p.changes(ctx, nil, []Dimension{by}, limit, true, lists)
 		for _, c := range lists[by].Rows {
 			list = append(list, c.Row)
 		}
@@ -116,11 +116,11 @@ func label(by Dimension) string {
 	return "arg_max(" + column + ", time) AS label, max(time) FILTER (" + column + " IS NOT NULL) AS labelled"
 }
 
-// topSources ranks the values of a dimension by their unique sources.
+// topSources ranks the values of a dimension by [UniqueSources] or [SourceDays].
 func (p *plan) topSources(ctx context.Context, by Dimension, limit int, list *[]Row) error {
 	var s Statement
 	s.Add("SELECT coalesce(key, '') AS k, label, origins FROM (")
-	p.groupingSets(&s, p.filter, []Dimension{by}, label(by)+", "+uniqueSources+" AS origins", "counted")
+	p.groupingSets(&s, p.filter, []Dimension{by}, label(by)+", "+measures[p.filter.Measure].figure+" AS origins", "counted")
 	s.Add(") ORDER BY origins DESC, k LIMIT ?", limit)
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var row Row
@@ -184,7 +184,7 @@ const ByVariable Dimension = "variable"
 func (p *plan) variables(ctx context.Context, limit int, list *[]Row) error {
 	measure := measures[p.filter.Measure]
 	var s Statement
-	s.Add("SELECT key, " + measure.figure + " AS figure, " + uniqueSources + " FROM (SELECT unnest(map_keys(variables)) AS key, origin_id")
+	s.Add("SELECT key, " + measure.figure + " AS figure, " + uniqueSources + " FROM (SELECT unnest(map_keys(variables)) AS key, origin_id, time")
 	s.from(p, p.filter)
 	s.Add(" AND "+measure.rows+" AND cardinality(variables) > 0) GROUP BY key ORDER BY figure DESC, key LIMIT ?", limit)
 	return p.each(ctx, &s, func(rows *sql.Rows) error {

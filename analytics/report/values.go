@@ -17,7 +17,8 @@ type Unit string
 const (
 	PerEvent Unit = "event"
 
-	// PerInstallation counts the last value of each installation. As in [Installations], these are the installations of one month.
+	// PerInstallation counts the last value of each installation. As in [Installations], these are the installations at the end of
+	// the period, and filters select them by their last values.
 	PerInstallation Unit = "installation"
 )
 
@@ -28,6 +29,8 @@ type Values struct {
 	Distinct int64    `json:"distinct" doc:"Different values"`
 	Results  []Row    `json:"results" nullable:"false" doc:"The most frequent values"`
 	Numbers  *Numbers `json:"numbers,omitempty" doc:"If most values are numbers, and the variable isn't named like a version, code or ID"`
+
+	End PeriodEnd `json:"end,omitzero" doc:"Per installation: the days that the figures cover. Absent: the period has no installations"`
 }
 
 // Numbers describes the values that are numbers. Median and percentile are interpolated, as by quantile_cont in SQL.

@@ -127,10 +127,15 @@ func TestInstallationsAndTheirLastValues(t *testing.T) {
 	)
 	q := report.Query{From: noon, To: nextMonth.Add(time.Hour)}
 
+	// The versions are those of the last month, although the first has more installations.
+	late, err := r.Installations(t.Context(), q, "")
+	compareResults(t, "two months", fmt.Sprint(late.Count, late.Versions, late.End.Days), "3 [{1.2 1 []}] 10", err)
+
+	q.To = november(20)
 	installed, err := r.Installations(t.Context(), q, "")
 	compareResults(t, "installations", fmt.Sprint(installed.Count, installed.Versions), "3 [{1.1 2 []} {1.2 1 []}]", err)
 
-	for per, want := range map[report.Unit]string{report.PerEvent: "5 2 124", report.PerInstallation: "2 1 15"} {
+	for per, want := range map[report.Unit]string{report.PerEvent: "4 2 118", report.PerInstallation: "2 1 15"} {
 		found, err := r.Values(t.Context(), q, "variable:nodes", per, 10)
 		if err != nil {
 			t.Fatal(err)

@@ -1,11 +1,14 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 )
 
 // ValuesOfEach is [Reader.Values] for several dimensions, and reads the events once. It may need as much memory as all
@@ -17,23 +20,32 @@ func (r *Reader) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per 
 	}
 
 	q.names = r.names(ctx)
-	var last []Filter
 	if per == PerInstallation {
-		last = q.takeVersionFilters()
+		q = q.inUTCDays(time.Now())
 	}
 
 	found := make(map[Dimension]Values, len(by))
-	err := r.planned(ctx, q, noSummaries, func(p *plan) error {
-		counts, err := p.countValues(ctx, by, per, last)
+	err := r.planned(ctx, q, noSummaries, func(p *plan) (err error) {
+		var end PeriodEnd
+		if per == PerInstallation {
+			if end, err = p.periodEnd(ctx, q); err != nil {
+				return err
+			}
+			p.filter.From, p.filter.To = cmp.Or(end.From, q.From), cmp.Or(end.To, q.To)
+		}
+
+		counts, err := p.countValues(ctx, by, per)
 		if err != nil {
 			return err
 		}
 
 		for i, d := range by {
-			found[d], err = p.describe(ctx, counts[i], d, limit)
+			values, err := p.describe(ctx, counts[i], d, limit)
 			if err != nil {
 				return err
 			}
+			values.End = end
+			found[d] = values
 		}
 		return nil
 	})
@@ -41,14 +53,14 @@ func (r *Reader) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per 
 }
 
 // countValues returns for each dimension the beginning of a statement, with the table counts (key, n).
-func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit, last []Filter) ([]Statement, error) {
+func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit) ([]Statement, error) {
 	counts := make([]Statement, len(by))
 
 	transaction, inTransaction := p.db.(*sql.Conn)
 	if len(by) < 2 || !inTransaction {
 		for i := range by {
 			counts[i].Add("WITH counts AS MATERIALIZED (SELECT key0 AS key, count(*) AS n FROM (")
-			p.units(&counts[i], by[i:i+1], per, last)
+			p.units(&counts[i], by[i:i+1], per)
 			counts[i].Add(") GROUP BY key)")
 		}
 		return counts, nil
@@ -59,7 +71,7 @@ func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit, last [
 	var s Statement
 	s.Add("CREATE TEMP TABLE value_counts AS SELECT list_position([" + eachKey(by, "grouping(key%d)") + "], 0) - 1 AS dimension,")
 	s.Add(" coalesce(" + keys + ") AS key, count(*) AS n FROM (")
-	p.units(&s, by, per, last)
+	p.units(&s, by, per)
 	s.Add(") GROUP BY GROUPING SETS (" + keys + ")")
 	if _, err := transaction.ExecContext(ctx, s.Text, s.Args...); err != nil {
 		return nil, fmt.Errorf("report: %w", err)
@@ -72,26 +84,22 @@ func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit, last [
 }
 
 // units adds a table with a row for each event or installation. Its columns key0, key1 and so on have the values of the
-// dimensions. last filters installations by their last version.
-func (p *plan) units(s *Statement, by []Dimension, per Unit, last []Filter) {
+// dimensions.
+func (p *plan) units(s *Statement, by []Dimension, per Unit) {
 	if per != PerInstallation {
-		p.keyedEvents(s, by, isTelemetry)
+		p.keyedEvents(s, p.filter, by, isTelemetry)
 		return
 	}
 
-	s.Add("FROM (FROM (SELECT " + pseudonymMonth + " AS month, count(*) OVER (PARTITION BY month) AS total,")
-	s.Add(" arg_max(version, time) AS last, " + eachKey(by, "arg_max(key%[1]d, time) AS key%[1]d") + " FROM (")
-	p.keyedEvents(s, by, isInstallation)
-	s.Add(") GROUP BY month, origin_id) QUALIFY rank() OVER (ORDER BY total DESC, month DESC) = 1) WHERE true")
-	for _, f := range last {
-		s.filterOn(f, func() { s.Add("last") })
-	}
+	s.Add("FROM (")
+	p.lastValues(s, p.filter, by, nil)
+	s.Add(") WHERE passes")
 }
 
 // keyedEvents adds a table of the events that meet a condition, with the keys of [plan.units].
-func (p *plan) keyedEvents(s *Statement, by []Dimension, condition string) {
+func (p *plan) keyedEvents(s *Statement, q Query, by []Dimension, condition string) {
 	// nullif evaluates its argument twice, so the search for a variable is a step of its own.
-	s.Add("SELECT time, version, origin_id, " + eachKey(by, "nullif(sent%[1]d, '') AS key%[1]d") + " FROM (SELECT time, version, origin_id")
+	s.Add("SELECT time, origin_id, " + eachKey(by, "nullif(sent%[1]d, '') AS key%[1]d") + " FROM (SELECT time, origin_id")
 	for i, d := range by {
 		s.Add(", ")
 		if name, ok := strings.CutPrefix(string(d), variablePrefix); ok {
@@ -101,9 +109,11 @@ func (p *plan) keyedEvents(s *Statement, by []Dimension, condition string) {
 		}
 		s.Add(fmt.Sprintf(" AS sent%d", i))
 	}
-	s.from(p, p.filter)
+	s.from(p, q)
 	s.Add(" AND " + condition + ")")
 }
+
+func keyColumn(i int) string { return "key" + strconv.Itoa(i) }
 
 // eachKey formats the index of each dimension, and joins the results with commas.
 func eachKey(by []Dimension, format string) string {

@@ -137,6 +137,7 @@ var rights = map[string]struct {
 	"updateCollectionEntry": {admins, catalog.ScopeWrite, "/v1/entries/acme/collections/collection", `{"keys":{"always_proxy":true}}`},
 
 	"getReportSummary":       {members, catalog.ScopeRead, "/v1/reports/acme/summary", ""},
+	"getReportCompanies":     {members, catalog.ScopeRead, "/v1/reports/acme/companies", ""},
 	"getReportTotals":        {members, catalog.ScopeRead, "/v1/reports/acme/totals", ""},
 	"getReportSeries":        {members, catalog.ScopeRead, "/v1/reports/acme/series", ""},
 	"getReportTop":           {members, catalog.ScopeRead, "/v1/reports/acme/top?by=country", ""},
@@ -164,6 +165,7 @@ var rights = map[string]struct {
 	"deleteSegment": {admins, catalog.ScopeWrite, "/v1/owners/acme/segments/segment", ""},
 	"getShares":     {members, catalog.ScopeRead, "/v1/owners/acme/shares", ""},
 	"createShare":   {admins, catalog.ScopeWrite, "/v1/owners/acme/shares", `{"package_id":"file"}`},
+	"updateShare":   {admins, catalog.ScopeWrite, "/v1/owners/acme/shares/share", `{"installations":true}`},
 	"deleteShare":   {admins, catalog.ScopeWrite, "/v1/owners/acme/shares/share", ""},
 
 	"getExclusions":    {members, catalog.ScopeRead, acmeExclusions, ""},

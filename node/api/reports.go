@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -20,12 +21,10 @@ import (
 // Reports provides statistics. *report.Reader implements it.
 type Reports interface {
 	explain.Reports
-	Totals(ctx context.Context, q report.Query) (report.Totals, error)
-	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
+	trend.Reports
 	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
 	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
-	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
 	Variables(ctx context.Context, q report.Query) (report.Variables, error)
 	Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error)
 	Preview(ctx context.Context, s report.Selection) (report.Preview, error)
@@ -157,6 +156,7 @@ func (a *API) reports() {
 		return InstallationsReport{Period: periodOf(q), Installations: found}, err
 	})
 	mountReport(a, "summary", "getReportSummary", "Get totals, their explained change, daily counts, and the top versions, countries and companies", a.summary)
+	mountReport(a, "companies", "getReportCompanies", "List all companies, or those that are new, growing or gone quiet", a.companies)
 	a.telemetryReports()
 }
 
@@ -235,22 +235,6 @@ type Segment struct {
 	UpdatedAt Time   `json:"updated_at"`
 }
 
-// Share is a link that shows the statistics of one package or segment to anyone who has it.
-type Share struct {
-	ID        string `json:"id"`
-	PackageID string `json:"package_id,omitempty"`
-	SegmentID string `json:"segment_id,omitempty"`
-	CreatedAt Time   `json:"created_at"`
-
-	Path string `json:"path,omitempty" doc:"Path of the link, relative to the admin URL. Returned only when the link is created"`
-}
-
-// SharePrefix is the prefix of a link's secret.
-const SharePrefix = "tgv_"
-
-// SharedPath is the path of shared links, followed by the secret.
-const SharedPath = "/shared/"
-
 func (a *API) segments() {
 	const tag, path = "Segments", "/v1/owners/{owner}/segments"
 	segments := resource[catalog.Segment, Segment]{
@@ -277,29 +261,6 @@ func (a *API) segments() {
 			return &catalog.Segment{ID: id, Owner: c.owner, Name: b.Name, Query: query}, nil, nil
 		})
 	remove(a, segments, operation{subject: ofOwner, path: path + "/{segment_id}", id: "deleteSegment", summary: "Delete a saved filter and its share links", tag: tag, ours: true})
-}
-
-func (a *API) shares() {
-	const tag, path = "Share links", "/v1/owners/{owner}/shares"
-	shares := resource[catalog.Share, Share]{
-		find: named[catalog.Share](catalog.KindShare, "share_id"),
-		show: func(_ *Call, s *catalog.Share) Share {
-			return Share{ID: s.ID, PackageID: s.PackageID, SegmentID: s.SegmentID, CreatedAt: Time(s.CreatedAt)}
-		},
-		put: func(s *catalog.Share) catalog.Op { return catalog.Op{Share: s} },
-	}
-	list(a, shares, operation{subject: ofOwner, path: path, id: "getShares", summary: "List share links, which show statistics without signing in", tag: tag, ours: true},
-		func(c *Call) iter.Seq[*catalog.Share] { return c.view.SharesOf(c.owner) })
-	createSecret(a, shares, operation{subject: ofOwner, path: path, id: "createShare", summary: "Create a share link for the statistics of one package or saved filter", tag: tag, ours: true}, SharePrefix,
-		func(c *Call, id, hash string, b *struct {
-			PackageID string `json:"package_id,omitempty" doc:"Either package_id or segment_id is set"`
-			SegmentID string `json:"segment_id,omitempty"`
-		},
-		) (*catalog.Share, error) {
-			return &catalog.Share{ID: id, Owner: c.owner, PackageID: b.PackageID, SegmentID: b.SegmentID, Hash: hash}, nil
-		},
-		func(s *Share, secret string) { s.Path = SharedPath + secret })
-	remove(a, shares, operation{subject: ofOwner, path: path + "/{share_id}", id: "deleteShare", summary: "Revoke a share link", tag: tag, ours: true})
 }
 
 // PublicCount is a source of public download counts.

@@ -3,18 +3,20 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 const (
 	summaryRows = 5 // of each list
+
+	previousPeriod = "the previous period"
 
 	// releasesTimeout is how long a summary waits for the dates of releases, which only add to its text.
 	releasesTimeout = 2 * time.Second
@@ -41,7 +43,7 @@ func (in *SummaryQuery) query(c *Call, now time.Time) (report.Query, error) {
 
 	days := ReportQuery{From: in.From, To: in.To, Zone: in.Zone, Package: in.Package, Filters: in.Filters, Measure: in.Measure}
 	if zone, ok := report.ParseZone(in.Zone); ok { // otherwise, it is reported below
-		yesterday := explain.LastDays(now.In(zone), 1).From.Format(time.DateOnly)
+		yesterday := trend.LastDays(now.In(zone), 1).From.Format(time.DateOnly)
 		days.To = cmp.Or(in.To, max(yesterday, in.From))
 		last, _ := time.Parse(time.DateOnly, days.To) // checked above
 		days.From = cmp.Or(in.From, last.AddDate(0, 0, 1-in.Days).Format(time.DateOnly))
@@ -63,6 +65,10 @@ type SummaryReport struct {
 	Today   *int64         `json:"today,omitempty" doc:"Today's count so far, if the period ends with yesterday"`
 	Days    []report.Point `json:"days" nullable:"false" doc:"One point for each day of the period"`
 
+	Sources        *trend.Average         `json:"daily_origins,omitempty" doc:"Sources on an average day. Unlike unique_origins, it can be compared across the end of a month. Absent: the events have expired"`
+	MonthlySources []trend.MonthlySources `json:"monthly_origins,omitempty" doc:"Unique sources of each calendar month (UTC) that the period touches, from its first day"`
+	Installations  *InstallationsSummary  `json:"installations,omitempty" doc:"Absent: none were counted"`
+
 	Packages     []report.Row     `json:"packages,omitempty" doc:"Absent in the summary of one package"`
 	Versions     []report.Row     `json:"versions" nullable:"false"`
 	Countries    []report.Row     `json:"countries" nullable:"false"`
@@ -70,20 +76,16 @@ type SummaryReport struct {
 	Coverage     *report.Coverage `json:"coverage,omitempty" doc:"How many requests have a known company, and why the others don't"`
 }
 
-// Count returns the total of the summary's measure.
-func (s *SummaryReport) Count() int64 { return CountOf(s.Totals, s.Measure) }
-
-// CountOf returns the total of downloads, views or events.
-func CountOf(t report.Totals, m report.Measure) int64 {
-	switch m {
-	case report.Views:
-		return t.Views
-	case report.Events:
-		return t.Events
-	default:
-		return t.Downloads
-	}
+// InstallationsSummary has the active installations of a summary.
+type InstallationsSummary struct {
+	trend.Average
+	End      report.PeriodEnd `json:"end,omitzero" doc:"The days that count and versions cover"`
+	Count    int64            `json:"count" doc:"Different installations at the end of the period"`
+	Versions []report.Row     `json:"versions,omitempty" doc:"Their last versions, in the summary of one package"`
 }
+
+// Count returns the total of the summary's measure.
+func (s *SummaryReport) Count() int64 { return s.Of(s.Measure) }
 
 func (a *API) summary(ctx context.Context, in *SummaryQuery, q report.Query) (out SummaryReport, err error) {
 	reports := a.opts.Reports
@@ -105,16 +107,24 @@ func (a *API) summary(ctx context.Context, in *SummaryQuery, q report.Query) (ou
 		if err != nil {
 			return out, err
 		}
-		out.Today = new(CountOf(totals, q.Measure))
+		out.Today = new(totals.Of(q.Measure))
 	}
 
 	if err := a.addLists(ctx, q, &out); err != nil {
 		return out, err
 	}
-	if err := a.addChange(ctx, q, in.previous(q), &out); !errors.Is(err, report.ErrExpired) {
+
+	c, err := a.trends().Compare(ctx, q, in.rule(q))
+	if err != nil {
 		return out, err
 	}
-	return out, nil // only the earlier period has expired
+	if err := a.addSources(ctx, q, c, &out); err != nil {
+		return out, err
+	}
+	if err := a.addInstallations(ctx, q, c, &out); err != nil {
+		return out, err
+	}
+	return out, a.addChange(ctx, q, c, &out)
 }
 
 // everyDay returns the points of a series, with zero for the days that it lacks.
@@ -149,47 +159,56 @@ func (a *API) addLists(ctx context.Context, q report.Query, out *SummaryReport) 
 	return err
 }
 
-// addChange compares a period that is over with an earlier one, or says why it can't.
-func (a *API) addChange(ctx context.Context, q report.Query, earlier report.Span, out *SummaryReport) error {
-	const than = "the previous period"
-	if q.To.After(a.opts.Now()) {
-		return nil
+func (a *API) addSources(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) error {
+	average, err := a.trends().Sources(ctx, q, c)
+	if err != nil {
+		return report.UnlessExpired(err)
 	}
 
-	before := q
-	before.From, before.To = earlier.From, earlier.To
-	totals, err := a.opts.Reports.Totals(ctx, before)
-	if err != nil {
-		return err
-	}
-	complete, err := explain.CountedBefore(ctx, a.opts.Reports, before)
-	if err != nil {
-		return err
-	}
-	if !complete {
-		out.Change = explain.Incomplete(than, CountOf(totals, q.Measure)).String()
+	out.Sources = &average
+	out.MonthlySources, err = a.trends().SourcesByMonth(ctx, q)
+	return err
+}
+
+func (a *API) addInstallations(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) error {
+	if len(a.opts.Catalog.View().WithInstallations(q.Owner, q.PackageID)) == 0 {
 		return nil
 	}
-	out.Previous = &TotalsReport{Period: periodOf(before), Totals: totals}
+	average, found, err := a.trends().Installations(ctx, q, c)
+	if err != nil || len(found.Versions) == 0 {
+		return report.UnlessExpired(err)
+	}
 
-	result, err := a.explainer(q.Owner).Explain(ctx, q, earlier, than)
-	if err != nil && !errors.Is(err, report.ErrExpired) {
-		return err
+	out.Installations = &InstallationsSummary{Average: average, End: found.End, Count: found.AtEnd()}
+	for _, v := range found.Versions[:min(len(found.Versions), summaryRows)] {
+		if v.Count > 0 && q.PackageID != "" {
+			out.Installations.Versions = append(out.Installations.Versions, report.Row{Key: v.Version, Label: v.Version, Count: v.Count, Unique: v.Count})
+		}
 	}
-	if len(result.Headline) == 0 {
-		result = explain.Total(string(q.Measure), out.Count(), CountOf(totals, q.Measure))
-	}
-	out.Change = result.String()
 	return nil
 }
 
-// previous returns the period to compare with. As on the pages, a number of days is never taken for a month.
-func (in *SummaryQuery) previous(q report.Query) report.Span {
-	period := report.Span{From: q.From, To: q.To}
-	if months := explain.WholeMonths(period); months > 0 && in.From != "" {
-		return explain.MonthsBefore(period, months)
+// addChange compares the period with an earlier one, or says why it can't.
+func (a *API) addChange(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) error {
+	result, err := a.explainer(q.Owner).Explain(ctx, q, c, previousPeriod)
+	if out.Change = result.String(); err != nil || !c.OK() {
+		return err
 	}
-	return explain.Previous(period)
+
+	before := c.Before(q)
+	totals, err := a.opts.Reports.Totals(ctx, before)
+	if err == nil {
+		out.Previous = &TotalsReport{Period: periodOf(before), Totals: totals}
+	}
+	return report.UnlessExpired(err)
+}
+
+// rule returns what the period is compared with. As on the pages, a number of days is never taken for a month.
+func (in *SummaryQuery) rule(q report.Query) trend.Rule {
+	if in.From == "" {
+		return trend.Rule{}
+	}
+	return trend.Rule{Months: trend.WholeMonths(q.Period())}
 }
 
 // explainer returns a reader that names only the packages that an owner still has.

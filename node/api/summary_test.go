@@ -21,7 +21,7 @@ func TestSummaryHasThePeriodsOfThePages(t *testing.T) {
 		"?from=2026-10-01&to=2026-10-31": "10-01 to 10-31, after 09-01 to 09-30",
 		"?from=2026-02-01&to=2026-02-28": "02-01 to 02-28, after 01-01 to 01-31",
 		"?to=2026-02-28":                 "02-01 to 02-28, after 01-04 to 01-31",
-		"?from=2026-11-24":               "11-24 to 11-24",
+		"?from=2026-11-24":               "11-24 to 11-24, after 11-17 to 11-17",
 	} {
 		var s SummaryReport
 		answer := env.as("ann", "GET", "/v1/reports/acme/summary"+query, "").expect(t, http.StatusOK)

@@ -16,13 +16,15 @@ import (
 
 	analytics "github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 )
 
 type statsCommand struct {
 	remote
 	output
-	Owner   ownerArgument `arg:"" help:"Organization or user, or OWNER/NAME for one package."`
+	Owner   ownerArgument `arg:"" optional:"" help:"Organization or user, or OWNER/NAME for one package. Default: your organization, if you have only one."`
 	Package string        `arg:"" optional:"" help:"Name of the package, or TYPE/NAME. Default: all packages of the owner."`
 
 	Days    *int     `env:"-" xor:"start" help:"Length of the period in days. Default: 28." placeholder:"N"`
@@ -43,6 +45,14 @@ type statistics struct {
 const shownClients = 5
 
 func (c *statsCommand) Run(ctx context.Context, env *environment) error {
+	if c.Owner == "" {
+		only, err := c.onlyOwner(ctx)
+		if err != nil {
+			return err
+		}
+		c.Owner = ownerArgument(only)
+	}
+
 	owner, name := string(c.Owner), string(c.Owner)
 	query := url.Values{"from": {c.From}, "to": {c.To}, "tz": {c.Zone}, "filter": c.Filter, "measure": {c.Measure}}
 	if c.Days != nil {
@@ -83,6 +93,25 @@ func (c *statsCommand) Run(ctx context.Context, env *environment) error {
 	return writeSummary(env.stdout, name, &summary)
 }
 
+// onlyOwner returns the caller's organization or, without any, the caller's own name.
+func (c *statsCommand) onlyOwner(ctx context.Context) (string, error) {
+	var caller api.Caller
+	if err := c.ask(ctx, http.MethodGet, "/v1/whoami", nil, nil, &caller); err != nil {
+		return "", err
+	}
+
+	names := slicesx.Map(caller.Organizations, func(m api.OrganizationMembership) string { return m.OrganizationName })
+	switch {
+	case len(names) == 1:
+		return names[0], nil
+	case len(names) > 1:
+		return "", usage("name an organization: %s", display.Enumerate(names, "or"))
+	case caller.Operator:
+		return "", usage("name an organization or a user; `tallygate get organization` lists the organizations")
+	}
+	return caller.User, nil
+}
+
 // clientsQuery returns the query for the top clients in a summary, from that for the summary.
 func clientsQuery(query url.Values, s *api.SummaryReport) url.Values {
 	query = cloneWith(query, url.Values{
@@ -117,20 +146,25 @@ func writeSummary(out io.Writer, name string, s *statistics) error {
 	if s.Change != "" {
 		fmt.Fprintf(w, "\n%s\n", oneLine(s.Change))
 	}
+	if s.Count() > 0 {
+		writeChart(w, s.Days)
+	}
+	if i := s.Installations; i != nil {
+		title := "INSTALLATIONS BY LAST VERSION, " + display.Dates(i.End.From, i.End.To) + " (" + count(i.End.Days, "day") + ")"
+		writeRows(w, title, analytics.ByVersion, i.Versions, i.Count)
+	}
 	if s.Count() == 0 {
 		return w.Flush()
 	}
 
-	writeChart(w, s.Days)
 	writeRows(w, "PACKAGES", analytics.ByPackage, s.Packages, s.Count())
 	writeRows(w, "VERSIONS", analytics.ByVersion, s.Versions, s.Count())
 	writeRows(w, "CLIENTS", analytics.ByClient, s.Clients, s.Count())
 	writeRows(w, "COUNTRIES", analytics.ByCountry, s.Countries, s.Count())
 	writeRows(w, "COMPANIES", analytics.ByCompany, s.TopCompanies, s.Count())
+	writeMonths(w, s.MonthlySources)
 
-	if s.Count() > 0 {
-		fmt.Fprintf(w, "\nPercentages are shares of all %s in this period.\n", s.Measure)
-	}
+	fmt.Fprint(w, "\nSources and installations are counted in UTC days.\n")
 	if s.Coverage != nil {
 		fmt.Fprintf(w, "The company is known for %s of the %s.\n", display.Percent(s.Coverage.Company, s.Count()), s.Measure)
 	}
@@ -145,23 +179,48 @@ func writeTotals(w io.Writer, s *api.SummaryReport) {
 	}
 
 	for _, m := range []analytics.Measure{analytics.Downloads, analytics.Views, analytics.Events} {
-		if n := api.CountOf(s.Totals, m); n > 0 || m == s.Measure {
+		if n := s.Of(m); n > 0 || m == s.Measure {
 			before := ""
 			if s.Previous != nil {
-				before = " (previous period: " + display.Number(api.CountOf(s.Previous.Totals, m)) + ")"
+				before = " (previous period: " + display.Number(s.Previous.Of(m)) + ")"
 			}
 			line(display.Capital(string(m)), n, before)
 		}
 	}
 
-	estimated := ""
-	if s.Approximate {
-		estimated = " (estimated)"
+	if s.Sources != nil {
+		writeAverage(w, "Sources per day", *s.Sources)
 	}
-	line("Unique sources", s.UniqueSources, estimated)
+	if s.Installations != nil {
+		writeAverage(w, "Active installations per day", s.Installations.Average)
+	}
 	line("Companies", s.Companies, "")
 	if s.Today != nil {
 		line("Today so far", *s.Today, " (not in these totals)")
+	}
+}
+
+func writeAverage(w io.Writer, label string, a trend.Average) {
+	before := ""
+	if a.Previous != nil {
+		before = " (previous period: " + display.Mean(*a.Previous) + ")"
+	}
+	fmt.Fprintf(w, "%s\t%s%s\n", label, display.Mean(a.PerDay), before)
+}
+
+// writeMonths lists the unique sources of calendar months. They can't be added up, because pseudonyms change with the month.
+func writeMonths(w io.Writer, months []trend.MonthlySources) {
+	if len(months) == 0 {
+		return
+	}
+
+	fmt.Fprint(w, "\nUNIQUE SOURCES\n")
+	for _, m := range months {
+		estimated := ""
+		if m.Approximate {
+			estimated = " (estimated)"
+		}
+		fmt.Fprintf(w, "  %s\t%s%s\n", display.Dates(m.From, m.To), display.Number(m.Count), estimated)
 	}
 }
 

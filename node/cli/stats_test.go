@@ -6,6 +6,7 @@ import (
 	"time"
 
 	analytics "github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/node/api"
 )
 
@@ -26,15 +27,26 @@ func TestSummaryAsText(t *testing.T) {
 	s.Zone, s.Totals = "UTC", analytics.Totals{Downloads: 1200, UniqueSources: 30, Companies: -1}
 	s.Previous = &api.TotalsReport{Totals: analytics.Totals{Downloads: 1000}}
 
+	period := analytics.Span{From: s.Days[0].Time, To: s.Days[0].Time.AddDate(0, 0, 4)}
+	s.Sources, s.MonthlySources = &trend.Average{PerDay: 12.2, Previous: new(9.5)}, []trend.MonthlySources{{Span: period, Count: 30}}
+	s.Installations = &api.InstallationsSummary{
+		Average: trend.Average{PerDay: 40}, End: analytics.PeriodEnd{From: period.From, To: period.To, Days: 4},
+		Count: 50, Versions: []analytics.Row{{Key: "1.2", Count: 45}},
+	}
+
 	const want = `acme/rocket, 1 Nov 2026 – 4 Nov 2026 (4 days, UTC)
 
-Downloads       1,200 (previous period: 1,000)
-Unique sources  30
-Today so far    7 (not in these totals)
+Downloads                     1,200 (previous period: 1,000)
+Sources per day               12 (previous period: 9.5)
+Active installations per day  40
+Today so far                  7 (not in these totals)
 
 Downloads rose by 20%.
 
 ·▁▄█  up to 800 per day
+
+INSTALLATIONS BY LAST VERSION, 1–4 Nov (4 days)
+  1.2  45  90%
 
 VERSIONS
   1.2 [2J  1,195  >99%
@@ -46,7 +58,10 @@ CLIENTS
 COUNTRIES
   Germany  1,200  100%
 
-Percentages are shares of all downloads in this period.
+UNIQUE SOURCES
+  1–4 Nov  30
+
+Sources and installations are counted in UTC days.
 The company is known for 0% of the downloads.
 `
 	var got strings.Builder

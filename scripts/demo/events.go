@@ -68,7 +68,7 @@ func createPackages(ctx context.Context, n *node, origin string, until time.Time
 	}
 	// Charts end with the last whole day.
 	if _, err := n.command(ctx, "create", "organization-note", project.Owner, "date="+until.UTC().AddDate(0, 0, -1).Format(time.DateOnly), "shared=true",
-		"text=Demo: these downloads and companies are made up"); err != nil {
+		"text=These downloads and companies are made up"); err != nil {
 		return nil, err
 	}
 	packages, err := n.command(ctx, "get", "package", project.Owner, "--output", "json")

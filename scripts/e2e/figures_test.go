@@ -76,14 +76,14 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 	awaitText(t, ctx, "#cards .card", "30")
 	awaitText(t, ctx, "#cards .card", "from 10")
 	awaitText(t, ctx, ".board tbody", "+20")
-	steps(t, ctx, browser.Press(`.board-head a[href$="view=chart"]`), browser.Visible("#top-client .bar"), browser.Press(`#top-client .bar[title="Only curl"]`))
+	steps(t, ctx, browser.Press(`.more-lists a`), browser.Visible("#top-client .bar"), browser.Press(`#top-client .bar[title="Only curl"]`))
 	awaitText(t, ctx, ".chips", "Client curl")
 	awaitText(t, ctx, "#cards .card", "15")
 	awaitText(t, ctx, "#cards .card", "from 5")
 	checkAccessibility(t, ctx, "overview with a filter")
 
 	// The CSV must have the same figures as SQL.
-	rows, err := csv.NewReader(strings.NewReader(string(fetchLink(t, ctx, "#top-version a[href*='format=csv']")))).ReadAll()
+	rows, err := csv.NewReader(strings.NewReader(string(fetchLink(t, ctx, "#file-menu a[href*='top/version'][href*='format=csv']")))).ReadAll()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,14 +98,14 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 	if len(want) != 3 || !maps.Equal(got, want) {
 		t.Errorf("CSV has %v with header %v, SQL has %v", got, rows[0], want)
 	}
-	if parquet := string(fetchLink(t, ctx, "#top-version a[href*='format=parquet']")); !strings.HasPrefix(parquet, "PAR1") || !strings.HasSuffix(parquet, "PAR1") {
+	if parquet := string(fetchLink(t, ctx, "#file-menu a[href*='top/version'][href*='format=parquet']")); !strings.HasPrefix(parquet, "PAR1") || !strings.HasSuffix(parquet, "PAR1") {
 		t.Errorf("not a Parquet file: %.80q", parquet)
 	}
 
 	// A shared link shows the package without signing in, until it is revoked.
 	steps(t, ctx,
 		chromedp.Navigate("http://"+n.Admin+"/packages/acme/file/rocket"),
-		browser.Press(`.head-acts a[href^="/segments"]`), browser.Visible(".offer"),
+		browser.Press(`.head-acts a[href^="/shares/preview"]`), browser.Visible(".offer"),
 		browser.Press(".offer .button-main"), browser.Visible("#secret"),
 	)
 	link := evaluate[string](t, ctx, "document.getElementById('secret').innerText")
@@ -118,7 +118,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 		t.Error("the shared page has more than the figures")
 	}
 	steps(t, ctx, chromedp.Navigate("http://"+n.Admin+"/segments?owner=acme"), browser.Press(`form[action="/shares/delete"] button`))
-	awaitText(t, ctx, "section[aria-labelledby=shares-title]", "A link shows the statistics")
+	awaitText(t, ctx, "section[aria-labelledby=shares-title]", "A link lets anyone see")
 	steps(t, visitor, chromedp.Navigate(link), browser.Visible("h1"))
 	awaitText(t, visitor, "h1", "This link is not valid")
 

@@ -58,6 +58,7 @@ func TestOnePeriodHasOneTotal(t *testing.T) {
 	_, chartTable, _ := strings.Cut(get("/panel/series?owner=acme"), "<tbody>")
 	example := regexp.MustCompile(`(?s)<textarea id="query".*?>(.*?)</textarea>`).FindStringSubmatch(get("/sql"))[1]
 	const tile = `</span>\s*<span class="card-figure" title="([\d,]+)"`
+	const part = `</a> <b>[^<]*</b> <span class="wide"><span class="quiet">([\d,]+)<`
 
 	const period, today, earlier = 1234, 5, 10
 	for _, c := range []struct {
@@ -65,8 +66,8 @@ func TestOnePeriodHasOneTotal(t *testing.T) {
 		got, want int
 	}{
 		{"tile", sumOf(cards, ">Downloads"+tile), period},
-		{"tiles by sender", sumOf(cards, ">(?:By people|By automation|Unknown sender)"+tile), period},
-		{"tile of unknown senders", sumOf(cards, ">Unknown sender"+tile), 34},
+		{"bar of senders", sumOf(cards, ">(?:People|Automation|Unclassified)"+part), period},
+		{"its unclassified part", sumOf(cards, ">Unclassified"+part), 34},
 		{"table of packages", sumOf(board, `<b>([\d,]+)</b>`), period},
 		{"table of versions", sumOf(get("/panel/top/version?owner=acme"), `class="bar-count">([\d,]+)<`), period},
 		{"lines of the chart", sumOf(chartTable, `<td[^>]*>([\d,]+)</td>`), period},

@@ -11,6 +11,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -41,7 +42,7 @@ func (s *handler) releases(ctx context.Context, st state) ([]explain.Release, er
 		return nil, nil
 	}
 	q := st.additive().query()
-	if before, ok := st.queryBefore(); ok {
+	if before, _, ok := st.period.compared(st.compare); ok {
 		q.From = before.From
 	}
 	q.From = report.DaysAfter(q.From, -explain.Lead)
@@ -105,7 +106,7 @@ type aroundRow struct {
 	Slot          int // 0: all senders
 	Label         string
 	Before, After int64
-	Change        change
+	Change        trend.Change
 }
 
 // maxNetworks is the number of networks that a comparison names.
@@ -131,6 +132,7 @@ func (s *handler) around(ctx context.Context, st state, c *chart, r explain.Rele
 		p.Basis = map[bool]string{false: "averages of " + strconv.Itoa(int(length)) + " whole weeks", true: "one whole week each"}[length == 1]
 	}
 	average := func(n int64) int64 { return int64(math.Round(float64(n) / float64(length))) }
+	changeOf := func(c report.Change) trend.Change { return trend.Between(float64(c.Count), float64(c.Before)) }
 	moved := func(st state, by report.Dimension) (report.Changes, error) {
 		q := st.query()
 		q.From, q.To = after.From, after.To
@@ -140,9 +142,9 @@ func (s *handler) around(ctx context.Context, st state, c *chart, r explain.Rele
 
 	q := st.query()
 	q.From = report.DaysAfter(before.From, 1)
-	began, err := s.beganAfter(ctx, q)
+	counted, err := s.countedBefore(ctx, q)
 	senders, movedErr := moved(st, report.BySender)
-	if gone, err := expired(cmp.Or(err, movedErr)); gone || err != nil || began || !senders.Compared {
+	if gone, err := expired(cmp.Or(err, movedErr)); gone || err != nil || !counted || !senders.Compared {
 		p.Missing = "The days before the release weren’t recorded, or can’t be counted with these filters."
 		return p, err
 	}
@@ -152,7 +154,7 @@ func (s *handler) around(ctx context.Context, st state, c *chart, r explain.Rele
 		if i := slices.IndexFunc(rows, func(c report.Change) bool { return c.Key == key }); i >= 0 {
 			v := rows[i]
 			all.Count, all.Before = all.Count+v.Count, all.Before+v.Before
-			p.Rows = append(p.Rows, aroundRow{senderSlots[key], s.namer(st).label(report.BySender, key), average(v.Before), average(v.Count), changeOf(v.Count, v.Before)})
+			p.Rows = append(p.Rows, aroundRow{senderSlots[key], s.namer(st).label(report.BySender, key), average(v.Before), average(v.Count), changeOf(v)})
 			if math.Abs(float64(v.Count-v.Before)) > math.Abs(float64(most.Count-most.Before)) {
 				most = v
 			}
@@ -161,20 +163,20 @@ func (s *handler) around(ctx context.Context, st state, c *chart, r explain.Rele
 	if len(p.Rows) == 1 {
 		p.Rows = nil
 	}
-	p.Rows = append(p.Rows, aroundRow{0, "All", average(all.Before), average(all.Count), changeOf(all.Count, all.Before)})
+	p.Rows = append(p.Rows, aroundRow{0, "All", average(all.Before), average(all.Count), changeOf(all)})
 	at := float64(bucketOf(c.starts, r.Time))
 	if !r.Time.Before(st.period.From) && r.Time.Before(st.period.To) {
 		c.shade(float64(bucketOf(c.starts, before.From)), at, "before")
 		c.shade(at, float64(bucketOf(c.starts, after.To.Add(-1))), "after")
 	}
-	if st.secret != "" || most.Count == 0 && most.Before == 0 || explain.IsSteady(most.Count, most.Before) {
+	if st.link != nil || most.Count == 0 && most.Before == 0 || changeOf(most).Kind == trend.Steady {
 		return p, nil // shared links don't show who uses a package
 	}
 
 	of, who := st, strings.ToLower(st.measure.Label)
 	if len(p.Rows) > 1 {
 		of = st.from(most.Key)
-		who = map[string]string{report.Automation: "automation", report.Person: who + " by people", "": who + " by unknown senders"}[most.Key]
+		who = map[string]string{report.Automation: "automation", report.Person: who + " by people", "": "unclassified " + who}[most.Key]
 	}
 	networks, err := moved(of, report.ByNetworkOwner)
 	rest := most.Count - most.Before

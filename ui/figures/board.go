@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/ranking"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -26,10 +27,10 @@ const (
 
 // listing is how the overview shows its packages.
 type listing struct {
-	Query  string
-	Sort   string // a column's key, after "-" for the opposite order; empty: by count
-	Chart  bool   // show the chart and all lists instead
-	Offset int
+	Query    string
+	Sort     string // a column's key, after "-" for the opposite order; empty: by count
+	AllLists bool   // the overview also has the lists of versions, clients and so on
+	Offset   int
 }
 
 func readListing(v url.Values) (l listing) {
@@ -40,17 +41,15 @@ func readListing(v url.Values) (l listing) {
 		l.Sort = by
 	}
 	offset, _ := strconv.ParseInt(v.Get("offset"), 10, 32) // invalid: the first page
-	l.Offset, l.Chart = max(int(offset), 0), v.Get("view") == "chart" || v.Has("by")
+	l.Offset, l.AllLists = max(int(offset), 0), v.Has("view")
 	return l
 }
 
 // listed returns the state with the parameters of a listing, which always begins with its first page.
 func (st state) listed(l listing) state {
 	st.extra = slices.DeleteFunc([][2]string{{"q", l.Query}, {"sort", l.Sort}}, func(p [2]string) bool { return p[1] == "" })
-	if l.Chart {
-		st.extra = [][2]string{{"view", "chart"}}
-	} else {
-		st.split = split{}
+	if l.AllLists {
+		st.extra = append(st.extra, [2]string{"view", "all"})
 	}
 	return st
 }
@@ -65,13 +64,12 @@ type board struct {
 	Idle     int64 // found packages that have no counts
 	Rows     []boardRow
 	Folded   []boardRow // those of this page without counts, if there are others
-	Weeks    int        // of the sparklines; zero: none
+	Sparks   bool       // a row has a sparkline
 	Compared bool
 	People   bool // the share of people is known
 	Versions bool // a row has a version
 
 	Columns    map[string]column
-	Views      []page.Link
 	Tools      []page.Link
 	Add        string      // URL of the form for a new package; empty: the user may not
 	Search     string      // URL that the search field loads; empty: no field
@@ -88,7 +86,6 @@ type boardRow struct {
 	Href       string
 	Exclude    string // URL of the page that excludes its events; may be empty
 	Spark      Spark
-	Change     change
 	Difference string
 	Day        string // of the latest release
 	Failing    bool
@@ -127,12 +124,11 @@ func (s *handler) boardPanel(w http.ResponseWriter, r *http.Request, st state) e
 func (s *handler) board(ctx context.Context, st state, l listing) *board {
 	b := s.newBoard(st, l)
 	st.extra, st.split = nil, split{} // of links to packages
-	reader, counts := s.ranking(st), map[string]*ranking.Row{}
-	if !l.Chart {
-		var err error
-		counts, b.Compared, err = reader.Count(ctx, s.visible(st.user, st.owner))
-		s.settle(ctx, &b.frame, err)
-	}
+	reader := s.ranking(st)
+	counts, compared, err := reader.Count(ctx, s.visible(st.user, st.owner))
+	s.settle(ctx, &b.frame, err)
+	b.Compared = compared
+
 	short, cancel := context.WithTimeout(ctx, failingWait)
 	defer cancel()
 	problems := s.Attention(short, st.user, st.owner, nil)
@@ -141,7 +137,7 @@ func (s *handler) board(ctx context.Context, st state, l listing) *board {
 	var active, idle []*ranking.Row
 	matches := ranking.Matcher(l.Query)
 	for p := range s.visible(st.user, st.owner) {
-		if b.Total++; l.Chart || !matches(p) {
+		if b.Total++; !matches(p) {
 			continue
 		}
 		b.Found++
@@ -164,19 +160,19 @@ func (s *handler) board(ctx context.Context, st state, l listing) *board {
 	for _, r := range rows {
 		p, m := r.Package, measureOf(string(reader.Measure(r.Package)), nil)
 		row := boardRow{
-			Row: r, Href: st.inside(p).withMeasure(m).href(), Spark: NewSpark(r.Weeks), Change: changeOf(r.Count, r.Before),
+			Row: r, Href: st.inside(p).withMeasure(m).href(), Spark: NewSpark(r.Counts),
 			Failing: problems.Failing(p.ID), Events: m != b.Measure, Owner: p.Owner != st.owner,
 		}
 		if r.Count > 0 && s.MayEdit(st.user, p.Owner) {
 			row.Exclude = st.inside(p).excluding().href()
 		}
-		if r.Count != r.Before {
-			row.Difference = signed(r.Count - r.Before)
+		if r.Change.Up() || r.Change.Down() {
+			row.Difference = signed(r.Gain)
 		}
 		if !r.Released.IsZero() {
 			row.Day = display.Day(r.Released, st.now)
 		}
-		b.Rows, b.Weeks = append(b.Rows, row), max(b.Weeks, len(r.Weeks))
+		b.Rows, b.Sparks = append(b.Rows, row), b.Sparks || row.Spark.Line != ""
 		b.People, b.Versions = b.People || r.People > 0, b.Versions || r.Version != ""
 	}
 	if n := len(active) - from; n > 0 && n < len(rows) && l.Query == "" {
@@ -196,14 +192,11 @@ func (s *handler) board(ctx context.Context, st state, l listing) *board {
 
 // newBoard returns a list with its links, but without packages.
 func (s *handler) newBoard(st state, l listing) *board {
+	unsearched := st.listed(listing{Sort: l.Sort, AllLists: l.AllLists})
 	b := &board{
 		frame:   frame{ID: "packages", URL: st.listed(l).at("/panel/packages", [2]string{"offset", strconv.Itoa(l.Offset)}), Refresh: st.period.current(st.now)},
 		listing: l, Measure: st.additive().measure, Columns: map[string]column{},
-		Search: "/panel/packages", Keep: st.listed(listing{Sort: l.Sort}).pairs(), Clear: st.listed(listing{Sort: l.Sort}).href(),
-		Views: []page.Link{
-			{Label: "List", Href: st.listed(listing{}).href(), Current: !l.Chart},
-			{Label: "Chart", Href: st.listed(listing{Chart: true}).href(), Current: l.Chart},
-		},
+		Search: "/panel/packages", Keep: unsearched.pairs(), Clear: unsearched.href(),
 	}
 	for key, c := range map[string]column{"name": {Label: "Package"}, "count": {Label: b.Measure.Label, Class: "n"}, "change": {Label: "Change", Class: "n"}} {
 		next := key
@@ -218,7 +211,7 @@ func (s *handler) newBoard(st state, l listing) *board {
 		if next == "count" {
 			next = ""
 		}
-		c.Href = st.listed(listing{Query: l.Query, Sort: next}).href()
+		c.Href = st.listed(listing{Query: l.Query, Sort: next, AllLists: l.AllLists}).href()
 		b.Columns[key] = c
 	}
 	owner := st.ownerPairs()
@@ -236,14 +229,9 @@ func (s *handler) newBoard(st state, l listing) *board {
 // ranking returns the reader of the page's packages.
 func (s *handler) ranking(st state) ranking.Reader {
 	return ranking.Reader{
-		Reports: s.opts.Reports, Lists: s.opts.Lists, Query: st.additive().query(), Now: st.now,
-		Earlier: func(ctx context.Context, q report.Query) (report.Query, bool, error) {
-			before, ok := st.queryBefore()
-			if q.From, q.To = before.From, before.To; !ok {
-				return q, false, nil
-			}
-			began, err := s.beganAfter(ctx, q)
-			return q, !began, err
+		Reports: s.opts.Reports, Lists: s.opts.Lists, Query: st.additive().query(), Now: st.now, Step: st.period.Step,
+		Compare: func(ctx context.Context, q report.Query) (trend.Comparison, error) {
+			return s.trends(st).Compare(ctx, q, st.period.rule(st.compare))
 		},
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
 // chart is a time series. The server draws all of it as SVG. The browser draws its lines again, with a cursor.
@@ -62,14 +62,17 @@ type chartRow struct {
 
 // line is a line of a chart.
 type line struct {
-	Key    string  `json:"-"`
-	Slot   int     `json:"slot"` // its color: 1 to maxLines, or a constant below
-	Label  string  `json:"label"`
-	Counts []int64 `json:"counts"` // by bucket; negative: unknown
-	Remove string  `json:"-"`      // URL without it
-	Count  int64   `json:"-"`
-	Share  string  `json:"-"`
-	Change change  `json:"-"` // from the previous period
+	Key    string       `json:"-"`
+	Slot   int          `json:"slot"` // its color: 1 to maxLines, or a constant below
+	Label  string       `json:"label"`
+	Counts []int64      `json:"counts"` // by bucket; negative: unknown
+	Remove string       `json:"-"`      // URL without it
+	Count  int64        `json:"-"`
+	Share  string       `json:"-"`
+	Change trend.Change `json:"-"` // from the previous period
+
+	IsLevel bool   `json:"-"` // it shows a state, such as installations, so its end has the last value instead of the mean
+	Mean    string `json:"-"` // for its end; empty: that of the whole buckets
 
 	Values        []int64 `json:"values"` // as they are drawn: Counts, or shares
 	Path, Partial string  `json:"-"`      // in a view box of chartWidth × chartHeight
@@ -84,10 +87,10 @@ const (
 	totalSlot
 )
 
-// lineEnd is the name and latest value beside a line.
+// lineEnd is the name and the mean beside a line.
 type lineEnd struct {
 	Name  string  `json:"name"`
-	Value string  `json:"value"` // "23.3k a week"; empty: the line has none
+	Value string  `json:"value"` // "avg. 23.3k/week"; empty: the line has none
 	Y     float64 `json:"y"`     // in percent of the height
 	Dot   string  `json:"-"`     // path
 }
@@ -235,9 +238,17 @@ func (c *chart) draw(l *line, step report.Bucket, shares bool) {
 	if l.Path = polyline(whole, c.Data.Top); last < 0 {
 		return
 	}
-	value := display.Compact(l.Values[last]) + " " + cmp.Or(c.Data.Partial[last], map[bool]string{false: "a ", true: "an "}[step == report.Hour]+string(step))
-	if shares {
-		value = display.Percent(l.Values[last], 10_000)
+
+	var value string
+	switch {
+	case shares:
+		value = "avg. " + display.Percent(sum(l.Counts), sum(c.Data.All))
+	case whole[last] < 0:
+		value = display.Compact(l.Values[last]) + " " + c.Data.Partial[last]
+	case l.IsLevel:
+		value = display.Compact(l.Values[last]) + " at the end"
+	default:
+		value = "avg. " + cmp.Or(l.Mean, display.Mean(mean(whole))+"/"+string(step))
 	}
 	l.End = lineEnd{Name: clipTo(l.Label, maxEndName), Value: value, Y: c.y(l.Values[last]), Dot: dot(l.Values, last, c.Data.Top)}
 }
@@ -287,6 +298,12 @@ func sum(counts []int64) (total int64) {
 		total += max(n, 0)
 	}
 	return total
+}
+
+// mean returns the mean of the counts that are known.
+func mean(counts []int64) float64 {
+	known := slices.DeleteFunc(slices.Clone(counts), func(n int64) bool { return n < 0 })
+	return float64(sum(known)) / float64(max(len(known), 1))
 }
 
 // levels returns round numbers for the vertical axis, from zero up to top or more.
@@ -371,36 +388,4 @@ func point(counts []int64, i int, top int64) string {
 // coordinate formats a coordinate with one decimal.
 func coordinate(v float64) string {
 	return strings.TrimSuffix(strconv.FormatFloat(v, 'f', 1, 64), ".0")
-}
-
-// sparkline returns the path of a small chart without axes.
-func sparkline(counts []int64) string {
-	if len(counts) < 2 {
-		return ""
-	}
-	return polyline(counts, highest(counts))
-}
-
-// change is the difference to the previous period.
-type change struct {
-	Text string // empty: no comparison
-	Up   bool
-	Down bool
-}
-
-func changeOf(now, before int64) change {
-	switch {
-	case before == 0 && now == 0:
-		return change{}
-	case before == 0:
-		return change{Text: "new", Up: true}
-	case explain.IsSteady(now, before):
-		return change{Text: "steady"}
-	}
-	c := change{Up: now > before, Down: now < before}
-	ratio := math.Abs(float64(now-before)) / float64(before)
-	if c.Text = strconv.Itoa(int(math.Round(ratio*100))) + "%"; ratio >= 10 {
-		c.Text = "×" + display.Compact(now/before)
-	}
-	return c
 }

@@ -76,7 +76,7 @@ func TestTicks(t *testing.T) {
 func TestOnlyWholeBucketsAreJoined(t *testing.T) {
 	st := stateOf(t, "from=2026-11-04&to=2026-12-06&step=week") // from a Wednesday into the future
 	c := newChart(st, []line{{Label: "People", Counts: []int64{1, 2, 4, 3, 0}}, {Label: "Automation", Counts: []int64{0, 4, 4, 0, 0}}}, nil, "")
-	if l := c.Lines[0]; l.Path != "M250 102L500 0" || l.Partial != "M0 153h0M750 51h0" || l.End.Value != "4 a week" {
+	if l := c.Lines[0]; l.Path != "M250 102L500 0" || l.Partial != "M0 153h0M750 51h0" || l.End.Value != "avg. 3/week" {
 		t.Errorf("line %+v", l)
 	}
 	if c.Lines[1].End.Y-c.Lines[0].End.Y < endHeight {
@@ -97,30 +97,5 @@ func TestWeekendsAreShaded(t *testing.T) {
 func TestPaths(t *testing.T) {
 	if got := polyline([]int64{7}, 7); got != "M0 0h6" {
 		t.Errorf("path of a single point: %q, want \"M0 0h6\"", got)
-	}
-	if got := sparkline([]int64{3}); got != "" {
-		t.Errorf("sparkline of one point: %q", got)
-	}
-	if got := sparkline([]int64{0, 0}); got != "M0 204L1000 204" {
-		t.Errorf("sparkline of zeros: %q, want \"M0 204L1000 204\"", got)
-	}
-}
-
-func TestChanges(t *testing.T) {
-	for _, c := range []struct {
-		now, before int64
-		want        change
-	}{
-		{0, 0, change{}},
-		{5, 0, change{Text: "new", Up: true}},
-		{101, 100, change{Text: "steady"}},
-		{103, 100, change{Text: "3%", Up: true}},
-		{112, 100, change{Text: "12%", Up: true}},
-		{0, 100, change{Text: "100%", Down: true}},
-		{2_000, 100, change{Text: "×20", Up: true}},
-	} {
-		if got := changeOf(c.now, c.before); got != c.want {
-			t.Errorf("changeOf(%d, %d) = %+v, want %+v", c.now, c.before, got, c.want)
-		}
 	}
 }

@@ -3,7 +3,6 @@ package figures
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,10 +11,9 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/report/company"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -45,325 +43,269 @@ func (s *handler) coverage(ctx context.Context, st state) (*coverage, error) {
 	return &coverage{Known: display.Percent(c.Company, all), Rest: strings.Join(rest, ", "), Blank: c.Unknown == all}, nil
 }
 
-// stage classifies a company by its recent activity.
-type stage struct {
-	Name string
-	Key  string // of its color
+// companyListing is the part of the list of companies that a page shows.
+type companyListing struct {
+	Stage  report.Stage // empty: all
+	Search string
+	Sort   string // empty: the stage's order
+	Offset int
 }
 
-// Limits of the stages in days. The page explains them.
-const (
-	newDays   = 28
-	quietDays = 28
-	goneDays  = 90
-)
-
-// stageOf returns the stage for the first and last day with counts.
-func stageOf(first, last, now time.Time) stage {
-	days := func(t time.Time) int { return int(now.Sub(t).Hours() / 24) }
-	switch {
-	case days(last) > goneDays:
-		return stage{"Gone", "gone"}
-	case days(last) > quietDays:
-		return stage{"Quiet", "quiet"}
-	case days(first) <= newDays:
-		return stage{"New", "new"}
+func readCompanyListing(v url.Values) (l companyListing) {
+	if stage := report.Stage(v.Get("stage")); stage != report.AnyStage && slices.Contains(report.Stages(), stage) {
+		l.Stage = stage
 	}
-	return stage{"Active", "active"}
+	if q := strings.TrimSpace(v.Get("q")); page.Readable(q) {
+		l.Search = q
+	}
+	if sort := v.Get("sort"); report.SortsCompanies(sort) {
+		l.Sort = sort
+	}
+
+	offset, _ := strconv.ParseInt(v.Get("offset"), 10, 32) // invalid: the first page
+	l.Offset = max(int(offset), 0)
+	return l
+}
+
+// ofCompanies returns the state of the first page of a listing.
+func (st state) ofCompanies(l companyListing) state {
+	st.list, st.company, st.split, st.release = "/companies", "", split{}, ""
+	st.extra = slices.DeleteFunc([][2]string{{"stage", string(l.Stage)}, {"q", l.Search}, {"sort", l.Sort}}, func(p [2]string) bool { return p[1] == "" })
+	return st
 }
 
 type companiesPage struct {
 	page.Layout
-	Bar              toolbar
-	Backlog          *backlog
-	Relabeled        *relabeled // may be nil
-	Corrected        string     // URL of the list of corrected networks; empty: the user may not see it
-	Frame            frame
-	Measure          measure
-	Rows             []companyRow
-	Coverage         *coverage
-	More             bool // the page doesn't show all companies
-	Changed          bool // show the change from the previous period
-	Files            fileLinks
-	New, Quiet, Gone int // days between stages
-	Orders           []order
+	companyListing
+	Bar       toolbar
+	Backlog   *backlog
+	Relabeled *relabeled // may be nil
+	Corrected string     // URL of the list of corrected networks; empty: the user may not see it
+
+	Frame      frame
+	Measure    measure
+	Tabs       []companyTab
+	Definition string
+	Missing    string      // why the tab has no companies, if it can't have any
+	Keep       [][2]string // hidden fields of the search
+	Clear      string      // URL without the search
+
+	Columns  map[string]*column // nil: not shown
+	Sources  bool               // show sources
+	Rows     []companyRow
+	Coverage *coverage
+
+	Range      string // "51–100 of 1,234"; empty: there is one page
+	Prev, Next string
 }
 
-// order is a column by which the table can be sorted.
-type order struct {
-	Key, Label string
-	Href       string
-	Sorted     string // "ascending" or "descending"; empty: it isn't by this one
-}
-
-// companyOrders sort the companies with the most downloads again: the newest first, or those
-// first that have been away longest.
-var companyOrders = map[string]func(a, b companyRow) int{
-	"first": func(a, b companyRow) int { return b.First.Compare(a.First) },
-	"last":  func(a, b companyRow) int { return a.Last.Compare(b.Last) },
-}
-
-// orders returns links that sort the page.
-func (st state) orders(present string) []order {
-	all := []order{{Key: "", Label: "Downloads", Sorted: "descending"}, {Key: "first", Label: "First seen", Sorted: "descending"}, {Key: "last", Label: "Last seen", Sorted: "ascending"}}
-	for i := range all {
-		st.extra = nil
-		if all[i].Key != "" {
-			st.extra = [][2]string{{"sort", all[i].Key}}
-		}
-		if all[i].Href = st.href(); all[i].Key != present {
-			all[i].Sorted = ""
-		}
-	}
-	return all
+type companyTab struct {
+	page.Link
+	Count string // empty: unknown
 }
 
 type companyRow struct {
-	report.Part
+	report.Company
 	Href    string
-	Stage   stage
 	Exclude string // URL of the page that excludes its events; may be empty
-	Change  change // of the page's measure
+	Change  trend.Change
 }
 
-// maxCompanies is the maximum number of companies on the page. Files contain all.
-const maxCompanies = 200
-
-// nameInQuery is in the path of a company's page instead of a name that doesn't fit there. The parameter company has the name.
-const nameInQuery = "-"
-
-// fitsPath reports whether a name can be a segment of a path. Browsers and the router give some a meaning, even if
-// they are escaped.
-func fitsPath(name string) bool { return !slices.Contains([]string{".", "..", "/", nameInQuery}, name) }
-
-func companyPath(name string) string {
-	if !fitsPath(name) {
-		name = nameInQuery
-	}
-	return "/companies/" + url.PathEscape(name)
-}
+// Sources returns the sources on an average day.
+func (r companyRow) Sources() string { return display.Mean(r.SourcesPerDay) }
 
 func (s *handler) companies(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	st, err := s.guestState(r.Context(), r.URL.Query(), user)
-	if err != nil {
-		return err
-	}
-	st.list = "/companies"
-	sorted := r.URL.Query().Get("sort")
-	inOrder := companyOrders[sorted]
-	if inOrder == nil {
-		sorted = ""
-	} else {
-		st.extra = [][2]string{{"sort", sorted}}
-	}
-	page := companiesPage{
-		Layout: s.Layout(r, user, "Companies", "companies"), Bar: s.guestToolbar(st), Measure: st.measure,
-		Files: st.files("/download/companies"), New: newDays, Quiet: quietDays, Gone: goneDays,
-		Frame: frame{ID: "companies"}, Orders: st.orders(sorted), Relabeled: s.relabeledNotice(st, r.URL.Query()),
-		Corrected: st.correctedURL(),
-	}
-	var changes report.Changes
-	notices := s.loadBacklog(r.Context(), st)
-	s.loadPanel(r, &page.Frame, func(ctx context.Context) error {
-		return parallel(ctx, into(&changes, s.lister(report.ByCompany, maxCompanies), st.additive()), into(&page.Coverage, s.coverage, st),
-			func(ctx context.Context) (err error) {
-				page.Rows, err = s.companyRows(ctx, st, maxCompanies+1)
-				return err
-			})
-	})
-	page.Backlog = notices()
-	if page.More = len(page.Rows) > maxCompanies; page.More {
-		page.Rows = page.Rows[:maxCompanies]
-	}
-	if page.Changed = changes.Compared; page.Changed {
-		for _, c := range changes.Rows {
-			if i := slices.IndexFunc(page.Rows, func(row companyRow) bool { return row.Key == c.Key }); i >= 0 {
-				page.Rows[i].Change = changeOf(c.Count, c.Before)
-			}
-		}
-	}
-	if inOrder != nil {
-		slices.SortStableFunc(page.Rows, inOrder)
-	}
-	return s.Render(w, r, http.StatusOK, "companies.gohtml", page)
-}
-
-// companyRows returns the companies of the period, with the first and last day of all time.
-func (s *handler) companyRows(ctx context.Context, st state, limit int) ([]companyRow, error) {
-	q := st.additive().query().Where(report.Filter{Dimension: report.ByCompany, Values: []string{""}, Exclude: true})
-	parts, err := s.opts.Reports.Breakdown(ctx, q, report.ByCompany, limit)
-	if err != nil || len(parts) == 0 {
-		return nil, err
-	}
-	names := report.Filter{Dimension: report.ByCompany, Values: slicesx.Map(parts, func(p report.Part) string { return p.Key })}
-	q.From, q.To, q.Filters = time.Time{}, time.Time{}, []report.Filter{names}
-	ever, err := s.opts.Reports.Breakdown(ctx, q, report.ByCompany, len(parts))
-	if err != nil {
-		return nil, err
-	}
-	seen := make(map[string]report.Part, len(ever))
-	for _, part := range ever {
-		seen[part.Key] = part
-	}
-	rows := make([]companyRow, 0, len(parts))
-	for _, part := range parts {
-		if at, ok := seen[part.Key]; ok {
-			part.First, part.Last = at.First, at.Last
-		}
-		there := st
-		there.list, there.company = "", part.Key
-		rows = append(rows, companyRow{
-			Part: part, Href: there.href(), Stage: stageOf(part.First, part.Last, st.now), Exclude: st.excludeRowURL(report.ByCompany, part.Key),
-		})
-	}
-	return rows, nil
-}
-
-func (s *handler) companiesTable(r *http.Request, st state) (*table, error) {
-	rows, err := s.companyRows(r.Context(), st, maxFileRows)
-	if err != nil {
-		return nil, err
-	}
-	t := &table{name: st.fileName("companies"), columns: slices.Concat(
-		columns("VARCHAR", "company", "company_domain", "stage"),
-		columns("DATE", "first_seen", "last_seen"),
-		columns("BIGINT", "downloads", "views", "events", "unique_origins", "packages"),
-	)}
-	for _, row := range rows {
-		t.rows = append(t.rows, []string{
-			row.Key, row.Domain, row.Stage.Name, row.First.Format(time.DateOnly), row.Last.Format(time.DateOnly),
-			countCell(row.Downloads), countCell(row.Views), countCell(row.Events), countCell(row.Unique), countCell(row.Packages),
-		})
-	}
-	return t, nil
-}
-
-type companyPage struct {
-	page.Layout
-	figures
-	Company companyRow
-	Known   bool // it has any counts
-	Days    *calendar
-	Back    string
-
-	Relabel   string     // URL of the page that corrects it; empty: the user may not
-	Relabeled *relabeled // may be nil
-}
-
-func (s *handler) company(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	v, name := r.URL.Query(), r.PathValue("name")
-	if name == nameInQuery {
-		name = cmp.Or(v.Get(string(report.ByCompany)), name)
-	}
-	if !page.Readable(name) {
-		return page.ErrNotFound
-	}
+	v := r.URL.Query()
 	st, err := s.guestState(r.Context(), v, user)
 	if err != nil {
 		return err
 	}
+	l := readCompanyListing(v)
+	st = st.additive().ofCompanies(l)
 
-	var parts []report.Part
-	var successor string
-	s.loadPanels(r.Context(), func(ctx context.Context) {
-		q := report.Query{Owner: st.owner, PackageID: st.query().PackageID, Bots: st.bots, Filters: []report.Filter{{Dimension: report.ByCompany, Values: []string{name}}}}
-		if parts, err = s.opts.Reports.Breakdown(ctx, q, report.ByCompany, 1); err == nil && len(parts) == 0 {
-			successor = s.successor(ctx, st, name)
-		}
+	unsearched := st.ofCompanies(companyListing{Stage: l.Stage, Sort: l.Sort})
+	data := companiesPage{
+		Layout: s.Layout(r, user, "Companies", "companies"), companyListing: l, Bar: s.guestToolbar(st),
+		Relabeled: s.relabeledNotice(st, v), Corrected: st.correctedURL(),
+		Frame: frame{ID: "companies"}, Measure: st.measure, Keep: unsearched.pairs(), Clear: unsearched.href(),
+	}
+	data.Bar.Files = []file{st.file("This list", "/download/companies")}
+
+	var found report.Companies
+	var c trend.Comparison
+	notices := s.loadBacklog(r.Context(), st)
+	s.loadPanel(r, &data.Frame, func(ctx context.Context) error {
+		return parallel(ctx, into(&data.Coverage, s.coverage, st), func(ctx context.Context) (err error) {
+			found, c, err = s.companyList(ctx, st, l, perPage)
+			return err
+		})
 	})
-	if err != nil && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, report.ErrDisabled) && !errors.Is(err, report.ErrUnreachable) {
-		s.Logger.Warn("cannot show a company", "err", err)
+	data.Backlog = notices()
+
+	if data.Frame.ready() {
+		data.addRows(st, found, c)
+		data.addColumns(st, found.Compared)
+		data.addPages(st, found.Counts.Of(l.Stage))
 	}
-
-	// After a correction, stored events get the company's name only later.
-	isExpected := user.Operator && len(entriesOf(s.Catalog(), name)) > 0
-	data := companyPage{Known: err == nil && len(parts) > 0}
-	switch {
-	case data.Known:
-		data.Company = companyRow{Part: parts[0], Stage: stageOf(parts[0].First, parts[0].Last, st.now)}
-		if sameCompany(parts[0].Key, name) {
-			name = parts[0].Key
-		}
-	case err != nil, isExpected:
-		name = company.Name(name)
-	case successor != "":
-		st.company, st.filters = successor, with(st.filters, report.ByCompany, successor)
-		return page.SeeOther(w, r, st.href())
-	default:
-		return page.ErrNotFound
-	}
-
-	all := st
-	all.list, all.filters = "/companies", nil
-	st.company, st.filters = name, with(st.filters, report.ByCompany, name)
-	data.Layout, data.Back = s.Layout(r, user, name, "companies"), all.href()
-	data.Relabel, data.Relabeled = st.relabelURL(report.ByCompany, name), s.relabeledNotice(st, v)
-	data.figures = s.figures(r.Context(), st, func(ctx context.Context) { data.Days = s.calendar(ctx, st) })
-	data.Bar = s.guestToolbar(st)
-	return s.Render(w, r, http.StatusOK, "company.gohtml", data)
+	data.addTabs(st, found)
+	return s.Render(w, r, http.StatusOK, "companies.gohtml", data)
 }
 
-// calendar shows the last year with one square per day and one column per week.
-type calendar struct {
-	frame
-	Measure measure
-	Months  []tick
-	Days    []day
-	Rows    []day // days with a count, newest first
-	Width   int   // of the view box
-	Label   string
-}
-
-type day struct {
-	X, Y  int
-	Level int // of colour, 0 to 5
-	Label string
-	Count int64
-}
-
-// dayUnits is the size of a day in the view box.
-const dayUnits = 13
-
-func (s *handler) calendar(ctx context.Context, st state) *calendar {
-	c := &calendar{frame: frame{ID: "days", URL: st.at("/panel/days")}, Measure: st.additive().measure}
-	zone := st.period.Zone
-	end := report.DaysAfter(st.now.In(zone), 1)
-	start := report.Week.Start(end.AddDate(-1, 0, 0))
-	q := st.additive().query()
-	q.From, q.To = start, end
-	strands, err := s.opts.Reports.Stack(ctx, q, report.Day, report.ByCompany, 1)
-	s.settle(ctx, &c.frame, err)
+// companyList returns at most limit companies of a listing, and how they are compared.
+func (s *handler) companyList(ctx context.Context, st state, l companyListing, limit int) (report.Companies, trend.Comparison, error) {
+	c, err := s.comparison(ctx, st)
 	if err != nil {
-		return c
+		return report.Companies{}, c, err
 	}
-	var counts []int64
-	if len(strands) > 0 {
-		counts = strands[0].Counts
-	}
-	top := highest(counts)
 
-	for i, t := 0, start; t.Before(end); i, t = i+1, report.DaysAfter(t, 1) {
-		d := day{X: 28 + i/7*dayUnits, Y: 16 + i%7*dayUnits, Label: t.Format("Mon 2 Jan 2006")}
-		if i < len(counts) && counts[i] > 0 {
-			d.Count, d.Level = counts[i], int((5*counts[i]+top-1)/top)
-		}
-		if t.Day() <= 7 && i%7 == 0 {
-			c.Months = append(c.Months, tick{X: strconv.Itoa(d.X), Label: t.Format("Jan")})
-		}
-		c.Days = append(c.Days, d)
-		c.Width = d.X + dayUnits
-	}
-	c.Rows = slices.DeleteFunc(slices.Clone(c.Days), func(d day) bool { return d.Count == 0 })
-	slices.Reverse(c.Rows)
-	c.Label = display.Number(sum(counts)) + " " + c.Measure.Noun(sum(counts)) + " on " + display.Plural(int64(len(c.Rows)), "day", "days") + " since " + start.Format("2 January 2006") + "."
-	return c
+	list := report.CompanyList{Stage: l.Stage, Search: l.Search, Sort: l.Sort, Offset: l.Offset, Limit: limit}
+	found, err := s.trends(st).Companies(ctx, st.query(), c, list)
+	return found, c, err
 }
 
-// Weekdays returns the labels of every second row.
-func (c *calendar) Weekdays() []day {
-	var days []day
-	for _, i := range []int{0, 2, 4} {
-		days = append(days, day{Y: 16 + i*dayUnits + 9, Label: (time.Monday + time.Weekday(i)).String()[:3]})
+func (p *companiesPage) addRows(st state, found report.Companies, c trend.Comparison) {
+	for _, company := range found.Results {
+		there := st
+		there.list, there.company, there.extra = "", company.Name, nil
+
+		row := companyRow{Company: company, Href: there.href()}
+		if company.Stage != report.NewStage { // its tag says more than "from 0"
+			row.Change = c.Change(company.Count, company.Previous)
+		}
+		if company.Stage != report.Quiet {
+			row.Exclude = st.excludeRowURL(report.ByCompany, company.Name)
+		}
+		p.Rows, p.Sources = append(p.Rows, row), p.Sources || company.SourcesPerDay > 0
 	}
-	return days
+
+	p.Definition = p.Stage.Definition(st.measure.Key, "the "+st.than())
+	switch {
+	case p.Stage == report.NewStage && !found.HasPast:
+		p.Missing = "Counting began in this period, so it isn’t known yet which companies are new."
+	case p.Stage == report.NewStage || found.Compared:
+	case p.Stage == "":
+		p.Definition = "Companies seen in this period."
+	case c.Verdict == trend.NotAsked:
+		p.Definition, p.Missing = "", "This list needs an earlier period to compare with. Choose one in the period menu."
+	case c.Verdict == trend.Incomplete:
+		p.Missing = "Counting began too recently to compare with the " + st.than() + ". Try a shorter period."
+	default:
+		p.Missing = "The " + st.than() + " can’t be counted with these filters. Remove them, or try a shorter period."
+	}
+}
+
+// addColumns adds the columns that say something, with the links that sort by them.
+func (p *companiesPage) addColumns(st state, compared bool) {
+	sorted := cmp.Or(p.Sort, p.Stage.DefaultSort())
+	shown := func(key string, has func(companyRow) bool) bool {
+		return key != string(st.measure.Key) && (strings.TrimPrefix(sorted, "-") == key || slices.ContainsFunc(p.Rows, has))
+	}
+
+	p.Columns = map[string]*column{}
+	for _, c := range []struct {
+		key, label string
+		show       bool
+	}{
+		{"name", "Company", true},
+		{"count", st.measure.Label, true},
+		{"previous", "Before", compared && p.Stage != report.NewStage},
+		{"change", "Change", compared && p.Stage != report.NewStage},
+		{"views", "Views", shown("views", func(r companyRow) bool { return r.Views > 0 })},
+		{"events", "Events", shown("events", func(r companyRow) bool { return r.Events > 0 })},
+		{"packages", "Packages", shown("packages", func(r companyRow) bool { return r.Packages > 1 })},
+		{"first", "First seen", true},
+		{"last", "Last seen", true},
+	} {
+		if !c.show {
+			p.Columns[c.key] = nil
+			continue
+		}
+
+		head, next := &column{Label: c.label}, c.key
+		if strings.TrimPrefix(sorted, "-") == c.key {
+			head.Order = map[bool]string{false: "ascending", true: "descending"}[report.SortsDescending(sorted)]
+		}
+		if sorted == c.key {
+			next = "-" + c.key
+		}
+		switch c.key {
+		case "name":
+		case "previous": // a phone has room for the change or for this
+			head.Class = "n wide"
+		default:
+			head.Class = "n"
+		}
+		head.Href = st.ofCompanies(companyListing{Stage: p.Stage, Search: p.Search, Sort: next}).href()
+		p.Columns[c.key] = head
+	}
+}
+
+func (p *companiesPage) addPages(st state, total int64) {
+	at := func(offset int) string {
+		return display.URL(st.base(), append(st.pairs(), [2]string{"offset", strconv.Itoa(offset)}))
+	}
+
+	end := int64(p.Offset + len(p.Rows))
+	if p.Offset > 0 {
+		p.Prev = at(max(min(p.Offset, int(total))-perPage, 0))
+	}
+	if end < total {
+		p.Next = at(p.Offset + perPage)
+	}
+	if len(p.Rows) > 0 && p.Prev+p.Next != "" {
+		p.Range = display.Number(int64(p.Offset+1)) + "–" + display.Number(end) + " of " + display.Number(total)
+	}
+}
+
+func (p *companiesPage) addTabs(st state, found report.Companies) {
+	known := map[report.Stage]bool{report.AnyStage: p.Frame.ready(), report.NewStage: found.HasPast, report.Growing: found.Compared, report.Quiet: found.Compared}
+
+	for _, stage := range report.Stages() {
+		l := companyListing{Stage: stage, Search: p.Search}
+		if stage == report.AnyStage {
+			l.Stage = ""
+		}
+
+		tab := companyTab{Link: page.Link{Label: stage.Label(), Href: st.ofCompanies(l).href(), Current: l.Stage == p.Stage}}
+		if known[stage] {
+			tab.Count = display.Number(found.Counts.Of(stage))
+		}
+		p.Tabs = append(p.Tabs, tab)
+	}
+}
+
+// stageCells are the values of the column stage, which doesn't tell growing companies from other active ones. The column tab does.
+var stageCells = map[report.Stage]string{report.NewStage: "New", report.Growing: "Active", "": "Active", report.Quiet: "Quiet"}
+
+// companiesTable has all companies of a listing, in its order.
+func (s *handler) companiesTable(r *http.Request, st state) (*table, error) {
+	st = st.additive()
+	t := &table{name: st.fileName("companies"), columns: slices.Concat(
+		columns("VARCHAR", "company", "company_domain", "stage"),
+		columns("DATE", "first_seen", "last_seen"),
+		columns("BIGINT", "downloads", "views", "events", "unique_origins", "packages", "previous_"+string(st.measure.Key)),
+		columns("VARCHAR", "change", "tab"),
+		columns("DOUBLE", "origins_per_day"),
+	)}
+
+	l := readCompanyListing(r.URL.Query())
+	for l.Offset = 0; l.Offset == len(t.rows); l.Offset += maxFileRows {
+		found, c, err := s.companyList(r.Context(), st, l, maxFileRows)
+		if err != nil {
+			return nil, err
+		}
+
+		for _, row := range found.Results {
+			sources := ""
+			if row.SourcesPerDay >= 0 {
+				sources = strconv.FormatFloat(row.SourcesPerDay, 'f', 2, 64)
+			}
+			t.rows = append(t.rows, []string{
+				row.Name, row.Domain, stageCells[row.Stage], row.First.Format(time.DateOnly), row.Last.Format(time.DateOnly),
+				countCell(row.Downloads), countCell(row.Views), countCell(row.Events), countCell(row.Unique), countCell(row.Packages), countCell(row.Previous),
+				c.Change(row.Count, row.Previous).String(), string(row.Stage), sources,
+			})
+		}
+	}
+	return t, nil
 }

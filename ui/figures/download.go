@@ -2,10 +2,12 @@ package figures
 
 import (
 	"cmp"
+	"context"
 	"encoding/csv"
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -20,14 +22,42 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// fileLinks are the URLs of a panel's data as files; empty: none.
-type fileLinks struct{ CSV, Parquet string }
+// file is an entry in the menu of files.
+type file struct{ Label, CSV, Parquet string }
 
-func (st state) files(path string) fileLinks {
-	if st.secret != "" {
-		return fileLinks{}
+func (st state) file(label, path string) file {
+	return file{Label: label, CSV: st.at(path, [2]string{"format", "csv"}), Parquet: st.at(path, [2]string{"format", "parquet"})}
+}
+
+func (st state) listFile(d dimension) file {
+	return st.file(d.Many, "/download/top/"+url.PathEscape(string(d.Key)))
+}
+
+// files returns the menu of a page with a chart and lists. Variables have theirs on their own pages.
+func (s *handler) files(st state) []file {
+	if st.link != nil {
+		return nil
 	}
-	return fileLinks{CSV: st.at(path, [2]string{"format", "csv"}), Parquet: st.at(path, [2]string{"format", "parquet"})}
+
+	list := []file{st.chartFile()}
+	if len(s.withInstallations(st)) > 0 {
+		list = append(list, st.file("Installations", "/download/installations"))
+	}
+
+	var listed []report.Dimension
+	for _, d := range slices.Concat(append([]group{{st.leading(), report.ByCountry}}, st.groups()...)...) {
+		if !slices.Contains(listed, d) {
+			listed, list = append(listed, d), append(list, st.listFile(labeled(d)))
+		}
+	}
+	return list
+}
+
+func (st state) chartFile() file {
+	if st.split.By != "" {
+		return st.file("Chart", "/download/over/"+url.PathEscape(string(st.split.By)))
+	}
+	return st.file("Chart", "/download/series")
 }
 
 // table is the content of a file: all rows of a panel.
@@ -223,6 +253,10 @@ func columnOf(d dimension) string {
 
 // seriesTable has the total of each bucket and, if the chart has lines for senders, their counts.
 func (s *handler) seriesTable(r *http.Request, st state) (*table, error) {
+	if st.measure.Key == report.UniqueSources {
+		return s.sourcesTable(r.Context(), st)
+	}
+
 	lines, all, err := s.bySender(r.Context(), st)
 	if err != nil {
 		return nil, err
@@ -230,7 +264,7 @@ func (s *handler) seriesTable(r *http.Request, st state) (*table, error) {
 	when, at := st.bucketColumn()
 	t := &table{name: st.fileName(string(st.measure.Key)), columns: append(when, columns("BIGINT", string(st.measure.Key))...)}
 	for _, l := range lines {
-		t.columns = append(t.columns, columns("BIGINT", strings.ToLower(l.Label))...)
+		t.columns = append(t.columns, columns("BIGINT", senderColumns[l.Slot])...)
 	}
 	for i, n := range all {
 		row := []string{at(i), countCell(n)}
@@ -240,6 +274,32 @@ func (s *handler) seriesTable(r *http.Request, st state) (*table, error) {
 		t.rows = append(t.rows, row)
 	}
 	return t, nil
+}
+
+var senderColumns = map[int]string{peopleSlot: "people", automationSlot: "automation", greySlot: "unknown"}
+
+// sourcesTable has the unique sources of each bucket. Weeks also have the chart's means, because a week of two months counts a source twice.
+func (s *handler) sourcesTable(ctx context.Context, st state) (*table, error) {
+	charted, err := s.sourcesByBucket(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+
+	when, at := st.bucketColumn()
+	t := &table{name: st.fileName(string(st.measure.Key)), columns: append(when, columns("BIGINT", string(st.measure.Key))...)}
+	if st.period.Step != report.Week {
+		for i, n := range charted {
+			t.rows = append(t.rows, []string{at(i), countCell(n)})
+		}
+		return t, nil
+	}
+
+	weeks, err := s.opts.Reports.Series(ctx, s.trends(st).InUTC(st.query()), report.Week)
+	t.columns = append(t.columns, columns("BIGINT", "origins_per_day")...)
+	for i, n := range st.period.byUTCDate(weeks) {
+		t.rows = append(t.rows, []string{at(i), countCell(n), countCell(charted[i])})
+	}
+	return t, err
 }
 
 // bucketColumn returns the column of the buckets, and a function for the value of the i-th
@@ -330,8 +390,11 @@ type picture struct {
 
 // picture returns the texts for a chart with a heading. Its title is the headline of the change, if there is one.
 func (s *handler) picture(st state, heading string, change explain.Result) picture {
-	subject := cmp.Or(st.company, st.segment, st.owner, "All organizations")
+	subject := cmp.Or(st.company, st.owner, "All organizations")
 	p := picture{File: st.fileName(string(st.measure.Key)) + ".png"}
+	if st.link != nil {
+		subject = st.link.Name
+	}
 	if st.pkg != nil {
 		subject, p.Host = display.PackageName(st.pkg), s.Gateway.Host(st.pkg)
 	}

@@ -50,7 +50,7 @@ func (r publicRow) Versions() string {
 }
 
 func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
-	if s.opts.Counters == nil || st.pkg == nil || st.secret != "" {
+	if s.opts.Counters == nil || st.pkg == nil || st.link != nil {
 		return nil
 	}
 	p := &elsewhere{frame: frame{ID: "elsewhere", URL: st.at("/panel/elsewhere"), Refresh: st.period.current(st.now)}}

@@ -30,7 +30,6 @@ type eventsPage struct {
 	Rows    []singleEvent
 	Older   string // URL of the page with older events; empty: none
 	Newest  string // URL of the first page; empty: this is it
-	Files   fileLinks
 
 	Exclusions string // URL of their list; may be empty
 }
@@ -114,11 +113,11 @@ func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.U
 	}
 	st, columns := eventsState(r, st)
 	data := eventsPage{
-		Layout: s.Layout(r, st.user, "Events", "events"), Bar: s.guestToolbar(st),
-		Action: st.list, Files: st.files("/download/events"), Frame: frame{ID: "events"}, Exclusions: s.exclusionsURL(st),
+		Layout: s.Layout(r, st.user, "Activity", "events"), Bar: s.guestToolbar(st),
+		Action: st.list, Frame: frame{ID: "events"}, Exclusions: s.exclusionsURL(st),
 	}
-	if !s.Access.May(s.Session(r), catalog.ScopeExport) {
-		data.Files = fileLinks{}
+	if s.Access.May(s.Session(r), catalog.ScopeExport) {
+		data.Bar.Files = []file{st.file("All rows", "/download/events")}
 	}
 	for _, name := range report.EventColumns()[1:] {
 		data.Choices = append(data.Choices, columnChoice{name, eventLabel(name), slices.Contains(columns, name)})

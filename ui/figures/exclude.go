@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -22,7 +23,8 @@ const ExcludePath = "/exclusions/new"
 
 // The values of the parameter "during", which chooses the period of a new exclusion.
 const (
-	duringView  = ""
+	duringSeen  = "" // from the first to the last of the events that the page's period has
+	duringView  = "period"
 	duringToday = "today"
 	duringAll   = "all"
 	duringDates = "dates" // with the parameters "first" and "last"
@@ -31,7 +33,7 @@ const (
 // excluding returns the state of the page that excludes the events of this one.
 func (st state) excluding() state {
 	st.list, st.company, st.extra = ExcludePath, "", nil
-	st.split, st.release, st.compare = split{}, "", withPrevious
+	st.split, st.release, st.compare = split{}, "", trend.PeriodBefore
 	st.measure, st.bots = defaultMeasure(st.pkg), false
 	return st
 }
@@ -199,7 +201,7 @@ func (s *handler) packageChoices(st state) []page.Link {
 // during returns the state with the parameters for a choice of the period. dates may be nil.
 func (st state) during(choice string, dates *datesForm) state {
 	st.extra = nil
-	if choice == duringToday || choice == duringAll || choice == duringDates {
+	if slices.Contains([]string{duringView, duringToday, duringAll, duringDates}, choice) {
 		st.extra = [][2]string{{"during", choice}}
 	}
 	if dates != nil {
@@ -216,7 +218,7 @@ func (st state) exclusionPeriods(chosen string) []page.Link {
 	}
 
 	var links []page.Link
-	for _, c := range []page.Choice{{Value: duringView, Text: view}, {Value: duringToday, Text: "Today"}, {Value: duringAll, Text: "Always"}, {Value: duringDates, Text: "Dates"}} {
+	for _, c := range []page.Choice{{Value: duringSeen, Text: "First to last event"}, {Value: duringView, Text: view}, {Value: duringToday, Text: "Today"}, {Value: duringAll, Text: "Always"}, {Value: duringDates, Text: "Dates"}} {
 		href := st.during(c.Value, nil).href()
 		links = append(links, page.Link{Label: c.Text, Href: href, Current: href == st.during(chosen, nil).href()})
 	}
@@ -301,8 +303,6 @@ func limitText(t time.Time, days int) string {
 // addPreview adds what the page's exclusion would take away.
 func (s *handler) addPreview(r *http.Request, st state, data *excludePage) {
 	selection := judge.Selection(&data.Exclusion)
-	data.Period = periodInWords(selection.From, selection.To, st.period.Zone)
-	data.Events = st.eventsBetween(selection.From, selection.To)
 
 	var found report.Preview
 	data.Frame.ID = "preview"
@@ -310,6 +310,14 @@ func (s *handler) addPreview(r *http.Request, st state, data *excludePage) {
 		found, err = s.opts.Reports.Preview(ctx, selection)
 		return err
 	})
+
+	// A longer period would also cover what the preview can't show, such as history that is imported later.
+	if isDefault := len(st.extra) == 0; isDefault && !found.Seen.To.IsZero() {
+		data.Exclusion.From, data.Exclusion.To = limitText(found.Seen.From, 0), limitText(found.Seen.To, -1)
+		selection = judge.Selection(&data.Exclusion)
+	}
+	data.Period = periodInWords(selection.From, selection.To, st.period.Zone)
+	data.Events = st.eventsBetween(selection.From, selection.To)
 
 	data.Preview, data.Notes = newPreview(found), display.ExclusionNotes(&data.Exclusion, found)
 	if selection.To.After(st.now.Add(time.Second)) {

@@ -221,7 +221,7 @@ func (s *handler) exclusionsURL(st state) string {
 // appliedExclusions returns a link that counts the exclusions of the page's period and packages. Its label is empty if there
 // are none, and on shared links.
 func (s *handler) appliedExclusions(st state) page.Link {
-	if st.secret != "" {
+	if st.link != nil {
 		return page.Link{}
 	}
 

@@ -79,7 +79,7 @@ type Reports interface {
 	// first, at most limit.
 	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
 
-	// Changes returns for each dimension the same rows as Top, compared with the period
+	// Changes returns for each dimension the rows of Top, compared with the period
 	// [from, to). See [report.Reader].
 	Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error)
 
@@ -91,6 +91,7 @@ type Reports interface {
 	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
 	Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error)
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
+	Companies(ctx context.Context, q report.Query, list report.CompanyList) (report.Companies, error)
 	Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error)
 	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
 	Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error)
@@ -128,7 +129,7 @@ type figures struct {
 	Cards     *cards
 	Summary   *summary
 	Series    *series
-	Leading   *top    // the list that matters most; nil on a company's page
+	Leading   *top    // the list that matters most; may be nil
 	Recent    *recent // instead of Leading on the page of a package, except one for events
 	Countries *top
 	Tops      []*top
@@ -140,6 +141,7 @@ type figures struct {
 // figures loads the panels and runs more at the same time.
 func (s *handler) figures(ctx context.Context, st state, more ...func(context.Context)) figures {
 	f := figures{Bar: st.toolbar(s)}
+	f.Bar.Files = s.files(st)
 	leading, country := labeled(st.leading()), labeled(report.ByCountry)
 	jobs := append([]func(context.Context){
 		func(ctx context.Context) { f.Backlog = s.backlog(ctx, st) },
@@ -148,18 +150,18 @@ func (s *handler) figures(ctx context.Context, st state, more ...func(context.Co
 		func(ctx context.Context) { f.Series = s.series(ctx, st) },
 		func(ctx context.Context) { f.Countries = s.top(ctx, st, country, st.listLength(country.Key)) },
 	}, more...)
-	onPackagePage := st.pkg != nil && st.secret == "" && st.company == ""
+	onPackagePage := st.pkg != nil && st.link == nil && st.company == ""
 	switch {
 	case onPackagePage && st.pkg.Type == catalog.Event: // its versions are among its variables
 	case onPackagePage:
 		jobs = append(jobs, func(ctx context.Context) { f.Recent = s.recent(ctx, st) })
-	case st.company == "":
+	case st.company == "" && (st.link != nil || leading.Key != report.ByPackage): // the overview has its own list of packages
 		jobs = append(jobs, func(ctx context.Context) { f.Leading = s.top(ctx, st, leading, shortList) })
 	}
-	if st.secret == "" {
+	if st.link == nil {
 		jobs = append(jobs, func(ctx context.Context) { f.Latest = s.latest(ctx, st) })
 	}
-	if st.secret == "" && st.company == "" {
+	if st.link == nil && st.company == "" {
 		jobs = append(jobs, func(ctx context.Context) { f.Today = s.today(ctx, st) })
 	}
 	lists := []report.Dimension{leading.Key, country.Key, report.BySender}
@@ -184,12 +186,13 @@ func (s *handler) panels() map[string]stateHandler {
 		"cards":           alone(s, "cards", s.cards),
 		"summary":         alone(s, "summary", s.summary),
 		"series":          alone(s, "series", s.series),
+		"installations":   alone(s, "installations", s.installations),
 		"top/{dimension}": s.topPanel,
 	}
 }
 
-// Register registers the pages with statistics, their panels and files. It returns what the page of releases
-// has in common with them.
+// Register registers the pages with statistics, their panels and files. It returns what the pages about releases
+// have in common with them.
 func Register(mux *http.ServeMux, site *page.Site, opts Options) ForReleases {
 	opts.Reports = pageReports{opts.Reports}
 	s := &handler{Site: site, opts: opts}
@@ -213,7 +216,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) ForReleases {
 	mux.Handle("GET /panel/latest", s.withState(alone(s, "latest", s.latest)))
 	mux.Handle("GET /panel/releases", s.withState(alone(s, "recent", s.recent)))
 	mux.Handle("GET /panel/elsewhere", s.withState(alone(s, "elsewhere", s.elsewhere)))
-	mux.Handle("GET /panel/installations", s.withState(alone(s, "installations", s.installations)))
+	mux.Handle("GET /panel/relabel", s.withState(s.relabelPanel))
 	mux.Handle("GET /panel/values", s.SignedIn(s.valuesPanel))
 	mux.Handle("GET /panel/days", s.withState(alone(s, "calendar", s.calendar)))
 	mux.Handle("GET /live", s.withState(s.live))
@@ -227,7 +230,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) ForReleases {
 	s.mountVariables(mux)
 	s.mountTelemetry(mux)
 	s.mountRelabeling(mux)
-	return ForReleases{ByVersion: s.byVersion, LastDays: s.lastDays}
+	return ForReleases{Head: s.tabHead, ByVersion: s.byVersion}
 }
 
 // pageReports queries the same report only once for all panels of a page.

@@ -72,6 +72,11 @@ func (h holder) Fixed() (requests int64) {
 	return requests
 }
 
+// IsCorrectable reports whether a correction would change the label of any of the holder's requests.
+func (h holder) IsCorrectable() bool {
+	return slices.ContainsFunc(h.Networks, func(n heldNetwork) bool { return n.Entry != nil || n.Requests > n.Fixed })
+}
+
 // query selects the holder's events of all owners and all time.
 func (h holder) query() report.Query {
 	return report.Query{Bots: true, Filters: []report.Filter{{Dimension: h.By, Values: []string{h.Name}}}}
@@ -168,7 +173,7 @@ func (s *handler) successor(ctx context.Context, st state, name string) string {
 	return ""
 }
 
-// otherCompanies returns companies to join a holder with: first those whose name begins with the same word, then those
+// otherCompanies returns companies to merge a holder with: first those whose name begins with the same word, then those
 // with the most downloads.
 func (s *handler) otherCompanies(ctx context.Context, h holder) ([]string, error) {
 	const searched = 5000

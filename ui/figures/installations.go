@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -15,44 +16,74 @@ import (
 // installations are the programs that check for updates or send events with their ID, by version.
 type installations struct {
 	frame
-	Latest []recentInstallations // nil: none, or not ready
-	Total  int64                 // in the period
-	Chart  *chart                // nil: the period is too short
-	Rows   []line                // versions, most installations first
-	More   int64                 // versions that are not in Rows
+	Any     bool // there are some in the period
+	Average card
+	End     periodEnd
+	Total   int64 // at the end of the period
 
-	Events   bool   // they send events, instead of checking for updates
-	Variable string // that has their ID; may be empty
-	Queued   bool   // see [variable]
-	Files    fileLinks
+	Heading string // of the chart
+	Chart   *chart // nil: the period is too short
+	Rows    []line // versions at the end of the period, most installations first; none: there are several packages
+	More    int64  // versions that are not in Rows
+
+	Shared   bool           // readers of a link get no advice
+	Events   bool           // they send events, instead of checking for updates
+	Variable string         // that has their ID; may be empty
+	Queued   bool           // see [variable]
 	Snippets []page.Command // to add the check to a program
 }
 
-// recentInstallations is the number of installations in the last days of the period.
-type recentInstallations struct {
-	Label string
-	Count int64
+// periodEnd names the days that versions and values of installations are of.
+type periodEnd struct {
+	Dates string // empty: unknown
+	Early string // a warning, if a month has just begun; may be empty
+}
+
+// fewDays is the number of days below which installations that report once a week may be missing.
+const fewDays = 7
+
+func newPeriodEnd(end report.PeriodEnd, p period) periodEnd {
+	if end.Days == 0 {
+		return periodEnd{}
+	}
+
+	e := periodEnd{Dates: display.Dates(end.From, end.To)}
+	if end.Days < fewDays && end.Days < p.days() {
+		e.Early = "These counts cover only " + display.Plural(int64(end.Days), "day", "days") +
+			", because they start again each month. Installations that report less often are missing."
+	}
+	return e
 }
 
 // maxInstalled is the maximum number of versions in the table.
 const maxInstalled = 12
 
-// newInstallations returns the panel without its figures, or nil if the package has no installations to count.
-func (s *handler) newInstallations(st state) *installations {
-	if st.pkg == nil || st.secret != "" || !countsInstallations(st.pkg) {
+// withInstallations returns the packages whose installations the page shows.
+func (s *handler) withInstallations(st state) []*catalog.Package {
+	if st.link == nil && st.pkg == nil || st.link != nil && !st.link.Installations {
 		return nil
 	}
-	return &installations{
-		frame:    frame{ID: "installations", URL: st.at("/panel/installations"), Refresh: st.period.current(st.now)},
-		Events:   st.pkg.Type == catalog.Event,
-		Variable: st.pkg.TelemetrySettings().InstallationID,
-		Files:    st.files("/download/installations"),
-		Snippets: s.Gateway.UpdateChecks(st.pkg),
+
+	isFilteredOut := func(p *catalog.Package) bool {
+		return slices.ContainsFunc(st.filters, func(f report.Filter) bool {
+			return f.Dimension == report.ByPackage && slices.Contains(f.Values, p.ID) == f.Exclude
+		})
 	}
+	return slices.DeleteFunc(s.Catalog().WithInstallations(st.owner, st.query().PackageID), isFilteredOut)
 }
 
-func countsInstallations(p *catalog.Package) bool {
-	return p.HasUpdateChecks() || p.Type == catalog.Event && p.TelemetrySettings().InstallationID != ""
+// newInstallations returns the panel without its figures, or nil if the page has no installations to count.
+func (s *handler) newInstallations(st state) *installations {
+	if len(s.withInstallations(st)) == 0 {
+		return nil
+	}
+
+	p := &installations{frame: frame{ID: "installations", URL: st.at("/panel/installations"), Refresh: st.period.current(st.now)}, Shared: st.link != nil}
+	if !p.Shared {
+		p.Events, p.Variable = st.pkg.Type == catalog.Event, st.pkg.TelemetrySettings().InstallationID
+		p.Snippets = s.Gateway.UpdateChecks(st.pkg)
+	}
+	return p
 }
 
 // installationsOnPage is [handler.installations], but leaves the panel to the browser if the page would wait for it in vain.
@@ -75,44 +106,116 @@ func (s *handler) installations(ctx context.Context, st state) *installations {
 		return nil
 	}
 
-	recent := []recentInstallations{{Label: "Last 24 hours"}, {Label: "Last 7 days"}, {Label: "Last 30 days"}}
-	var found report.Installations
-	jobs := []func(context.Context) error{func(ctx context.Context) (err error) {
-		found, err = s.opts.Reports.Installations(ctx, st.query(), st.period.Step)
-		return err
-	}}
-	for i, days := range []int{1, 7, 30} {
-		jobs = append(jobs, func(ctx context.Context) error {
-			q := st.query()
-			q.To = st.now
-			q.From = q.To.AddDate(0, 0, -days)
-			found, err := s.opts.Reports.Installations(ctx, q, "")
-			recent[i].Count = found.Count
-			return err
-		})
-	}
-	err := parallel(ctx, jobs...)
+	c, err := s.comparison(ctx, st)
 	if s.settle(ctx, &p.frame, err); err != nil {
 		return p
 	}
-	p.Latest, p.Total = recent, found.Count
-	for i, v := range found.Versions[:min(len(found.Versions), maxInstalled)] {
-		row := line{Label: cmp.Or(v.Version, "Unknown"), Count: v.Count, Share: display.Percent(v.Count, found.Count), Counts: v.Counts}
-		if i < maxLines {
-			row.Slot = i + 1
-		}
-		p.Rows = append(p.Rows, row)
+	average, found, err := s.installedByBucket(ctx, st, c)
+	if s.settle(ctx, &p.frame, err); err != nil {
+		return p
 	}
-	p.More = int64(len(found.Versions) - len(p.Rows))
-	if st.period.Step != report.Hour && len(p.Rows) > 0 {
-		p.Chart = newCountLines(st, p.Rows[:min(len(p.Rows), maxLines)], "Active installations per "+string(st.period.Step)+" by version, "+st.period.String()+".")
+
+	p.Any, p.End, p.Total = len(found.Versions) > 0, newPeriodEnd(found.End, st.period), found.AtEnd()
+	p.Average = card{Figure: display.Mean(average.PerDay), Change: average.Change()}
+	if average.Previous != nil && *average.Previous > 0 {
+		p.Average.Than = "from " + display.Mean(*average.Previous)
+	}
+
+	// The versions of different packages have nothing to do with each other.
+	lines := []line{{Slot: totalSlot, Label: "Total", Counts: countsOf(found.Points)}}
+	if len(s.withInstallations(st)) == 1 {
+		p.addVersions(found.Versions)
+		lines = p.Rows
+	}
+
+	if st.period.Step != report.Hour && p.Any {
+		p.Heading = installationsHeading(st.period.Step)
+		for i := range lines {
+			lines[i].IsLevel = true
+		}
+		p.Chart = newCountLines(st, lines, p.Heading+", "+st.period.String()+".")
 	}
 	return p
 }
 
-// installationsTable has the installations of each version in each bucket.
+// addVersions lists the versions at the end of the period, and those that have a line although nobody has them any more.
+func (p *installations) addVersions(versions []report.InstalledVersion) {
+	for i, v := range versions {
+		row := line{Label: cmp.Or(v.Version, display.Unknown), Count: v.Count, Share: display.Percent(v.Count, p.Total), Counts: v.Counts}
+		switch {
+		case i < maxLines:
+			row.Slot = i + 1
+		case v.Count == 0:
+			continue
+		case i >= maxInstalled:
+			p.More++
+			continue
+		}
+		p.Rows = append(p.Rows, row)
+	}
+}
+
+func installationsHeading(step report.Bucket) string {
+	return map[report.Bucket]string{
+		report.Day:   "Installations per day (UTC)",
+		report.Week:  "Installations per day (UTC), averaged by week",
+		report.Month: "Unique installations per month (UTC)",
+	}[step]
+}
+
+func countsOf(points []report.Point) (counts []int64) {
+	for _, p := range points {
+		counts = append(counts, p.Count)
+	}
+	return counts
+}
+
+// installedByBucket returns the installations on an average day, and with a count for each bucket of the page: unique ones
+// of an hour or a calendar month, or else those of an average day.
+func (s *handler) installedByBucket(ctx context.Context, st state, c trend.Comparison) (trend.Average, report.Installations, error) {
+	trends, p := s.trends(st), st.period
+	average, found, err := trends.Installations(ctx, st.query(), c)
+	if err != nil {
+		return average, found, err
+	}
+
+	byBucket := func(points []report.Point) []int64 { return p.means(points, average.Days, st.now) }
+	switch p.Step {
+	case report.Hour:
+		return average, found, nil
+	case report.Month:
+		byBucket = p.byUTCDate
+		if found, err = s.opts.Reports.Installations(ctx, trends.InUTC(st.query()), report.Month); err != nil {
+			return average, found, err
+		}
+	default:
+	}
+
+	for i, v := range found.Versions {
+		points := slices.Clone(found.Points)
+		for j := range points {
+			points[j].Count = v.Counts[j]
+		}
+		found.Versions[i].Counts = byBucket(points)
+	}
+
+	totals, starts := byBucket(found.Points), p.buckets()
+	found.Points = nil
+	for i, n := range totals {
+		found.Points = append(found.Points, report.Point{Time: starts[i], Count: n})
+	}
+	return average, found, nil
+}
+
+// installationsTable has the installations of each version in each bucket, as in the chart.
 func (s *handler) installationsTable(r *http.Request, st state) (*table, error) {
-	found, err := s.opts.Reports.Installations(r.Context(), st.query(), st.period.Step)
+	var found report.Installations
+	var err error
+	if st.period.Step == report.Hour {
+		found, err = s.opts.Reports.Installations(r.Context(), st.query(), report.Hour)
+	} else {
+		_, found, err = s.installedByBucket(r.Context(), st, trend.Comparison{})
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -40,13 +41,10 @@ var versions = []report.Dimension{report.ByVersion, report.ByMinorVersion, repor
 // comparable returns the dimensions by which the chart offers to be divided.
 func (st state) comparable() []report.Dimension {
 	all := []report.Dimension{report.ByVersion, report.ByCountry, report.ByClient, report.ByPlatform}
-	if st.secret != "" {
-		return all
-	}
-	if st.company == "" {
+	if st.company == "" && st.link == nil {
 		all = append(all, report.ByCompany)
 	}
-	if st.pkg == nil {
+	if st.pkg == nil && st.mayShow(report.ByPackage) {
 		all = slices.Insert(all, 0, report.ByPackage)
 	}
 	return all
@@ -57,8 +55,8 @@ func (st state) splittable(d report.Dimension) bool {
 	switch {
 	case d == report.ByPackage:
 		return slices.Contains(st.comparable(), d)
-	case st.secret != "":
-		return slices.Contains(sharedDimensions, d)
+	case st.link != nil:
+		return st.mayShow(d)
 	}
 	_, ok := dimensionOf(string(d))
 	return ok && d != report.ByVariable
@@ -73,7 +71,7 @@ func (s *handler) readSplit(ctx context.Context, st *state, v url.Values) {
 	}
 	if !st.splittable(by) {
 		if page.Readable(string(by)) {
-			st.notices = append(st.notices, "The chart can’t be divided by “"+string(by)+"”. Choose one of the links above it.")
+			st.notices = append(st.notices, "The chart can’t be split by “"+string(by)+"”. Choose an option from its menu.")
 		}
 		return
 	}
@@ -194,10 +192,10 @@ func (st state) queryLines() report.Query {
 // divided returns the lines of the chosen values, largest first. One query returns all of them.
 func (s *handler) divided(ctx context.Context, st state, p *series) (lines []line, all []int64, err error) {
 	by, starts := st.split.By, st.period.buckets()
-	p.By, p.Files = labeled(by), st.files("/download/over/"+string(by))
+	p.By = labeled(by)
 	var strands []report.ValueSeries
 	var points []report.Point
-	var list report.Changes
+	var list topList
 	err = parallel(ctx, func(ctx context.Context) (err error) {
 		strands, err = s.opts.Reports.Stack(ctx, st.queryLines(), st.period.Step, by, maxLines)
 		return err
@@ -206,14 +204,12 @@ func (s *handler) divided(ctx context.Context, st state, p *series) (lines []lin
 		return nil, nil, err
 	}
 	names, all := s.namer(st), fill(starts, points)
-	counts, changes := map[string][]int64{}, map[string]change{}
+	counts, changes := map[string][]int64{}, map[string]trend.Change{}
 	for _, strand := range strands {
 		counts[strand.Key] = strand.Counts
 	}
 	for _, c := range slices.Concat(list.Rows, list.Moved) {
-		if list.Compared {
-			changes[c.Key] = changeOf(c.Count, c.Before)
-		}
+		changes[c.Key] = list.change(c)
 	}
 	for i, value := range st.split.Values {
 		if value == nil {
@@ -253,7 +249,7 @@ func (p *series) addSplits(st state, bySender bool) {
 			p.Versions = append(p.Versions, link(split{By: key, Shares: st.split.Shares}, []string{"Each", "Minor", "Major"}[i], key == st.split.By))
 		}
 	}
-	for i, label := range []string{"Counts", "Shares"} {
+	for i, label := range []string{"Counts", "Percent"} {
 		if to := st.split; to.By != "" {
 			to.Shares = i == 1
 			p.Units = append(p.Units, link(to, label, to.Shares == st.split.Shares))

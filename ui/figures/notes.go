@@ -36,12 +36,12 @@ func (s *handler) notes(st state) (notes []note, add string) {
 	collect := func(list []catalog.Note, name string, may bool, of [2]string) {
 		for _, n := range list {
 			day, err := time.ParseInLocation(time.DateOnly, n.Date, st.period.Zone)
-			if err != nil || !day.Before(st.period.To) || !report.DaysAfter(day, 1).After(st.period.From) || st.secret != "" && !n.Shared {
+			if err != nil || !day.Before(st.period.To) || !report.DaysAfter(day, 1).After(st.period.From) || st.link != nil && !n.Shared {
 				continue
 			}
 			bucket := max(bucketOf(starts, day), 0)
 			shown := note{Text: n.Text, Bucket: bucket, X: coordinate(100*position(bucket, len(starts))) + "%", Date: day, Shared: n.Shared}
-			if name != "" && st.secret == "" {
+			if name != "" && st.link == nil {
 				shown.Text = name + ": " + n.Text
 			}
 			if may {
@@ -97,7 +97,7 @@ func (s *handler) organizations(st state) []*catalog.Organization {
 		return slices.Collect(cat.Organizations())
 	}
 	org := cat.Organization(st.owner)
-	if org == nil || st.secret == "" && !st.user.Operator && cat.Role(st.user.ID, org.Name) == "" {
+	if org == nil || st.link == nil && !st.user.Operator && cat.Role(st.user.ID, org.Name) == "" {
 		return nil
 	}
 	return []*catalog.Organization{org}

@@ -23,6 +23,8 @@ type overviewPage struct {
 	FirstDay  *firstDay // nil: there are enough days for charts, or the user chose what to see
 	Presence  page.Presence
 	Deleted   string // name of the package that was just deleted
+	MoreLists string // URL of the page with all lists; empty: it has them
+	Share     string // URL of the preview of a link to these statistics; empty: the user may not share them
 
 	Suggestions []suggestion // commands to try if there are no downloads yet
 	MayAdd      bool         // the user may create packages
@@ -33,6 +35,7 @@ type firstDay struct {
 	frame
 	Measure          measure
 	Today, Yesterday int64
+	Chart            string    // URL of the overview with its chart and lists
 	Exclude          string    // URL of the page that excludes these events; may be empty
 	Excluded         page.Link // see [handler.appliedExclusions]
 }
@@ -71,15 +74,18 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		jobs = append(jobs, func(ctx context.Context) { data.Steps = s.steps(ctx, r) })
 	}
 	own, shared := s.hasPackages(st)
+	if whole, others := s.withOneOwner(st); own && len(others) == 0 && s.MayEdit(user, whole.owner) {
+		data.Share = previewPath(whole.owner, allPackages)
+	}
+
 	switch {
 	case shared && !own: // the owner's totals would be zero
-		l.Chart, data.Bar = false, st.toolbar(s)
+		data.Bar = st.toolbar(s)
 		s.loadPanels(ctx, jobs...)
-		data.Board.Views = nil
-	case l.Chart:
+	case l.AllLists:
 		data.figures = s.figures(ctx, st, jobs...)
 		data.Bare = false
-	case !shared && s.isYoung(ctx, st):
+	case !shared && !v.Has("by") && s.isYoung(ctx, st):
 		st = st.untilNow()
 		s.loadPanels(r.Context(), append(jobs, // isYoung may have used up the budget
 			func(ctx context.Context) { data.Backlog = s.backlog(ctx, st) },
@@ -91,11 +97,13 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Suggestions, data.MayAdd = s.suggestions(st), len(s.EditableOwners(user)) > 0
 	default:
 		data.Bar, data.Tops = st.toolbar(s), make([]*top, 2)
+		data.Bar.Files, data.MoreLists = s.files(st), st.listed(listing{Query: l.Query, Sort: l.Sort, AllLists: true}).href()+"#lists"
 		s.loadPanels(context.WithValue(ctx, listsKey{}, []report.Dimension{report.BySender, report.ByCountry}), append(jobs,
 			func(ctx context.Context) { data.Backlog = s.backlog(ctx, st) },
 			func(ctx context.Context) { data.Today = s.today(ctx, st) },
 			func(ctx context.Context) { data.Cards = s.cards(ctx, st) },
 			func(ctx context.Context) { data.Summary = s.summary(ctx, st) },
+			func(ctx context.Context) { data.Series = s.series(ctx, st) },
 			func(ctx context.Context) { data.Tops[0] = s.top(ctx, st, labeled(report.ByCountry), briefList) },
 			func(ctx context.Context) { data.Tops[1] = s.top(ctx, st, labeled(report.ByCompany), briefList) })...)
 		data.Off = data.Cards.Disabled
@@ -129,15 +137,14 @@ func (s *handler) isYoung(ctx context.Context, st state) bool {
 	if st.period.Key != defaultPeriod || len(st.filters) > 0 {
 		return false
 	}
-	q := st.query()
-	q.From = report.DaysAfter(st.now.In(st.period.Zone), -1)
-	young, _ := s.justBegan(ctx, q)
+	young, _ := s.justBegan(ctx, st, report.DaysAfter(st.now.In(st.period.Zone), -1))
 	return young
 }
 
 // firstDay counts downloads, or else events or views if there are only those.
 func (s *handler) firstDay(ctx context.Context, st state) *firstDay {
 	p := &firstDay{frame: frame{ID: "first-day", URL: st.at("/panel/first-day")}, Measure: defaultMeasure(nil)}
+	p.Chart = st.listed(listing{AllLists: true}).href()
 	p.Exclude, p.Excluded = st.excludeURL(), s.appliedExclusions(st.untilNow())
 	var days [2]report.Totals
 	var err error
@@ -148,7 +155,7 @@ func (s *handler) firstDay(ctx context.Context, st state) *firstDay {
 	}
 	s.settle(ctx, &p.frame, err)
 	for _, key := range []report.Measure{report.Downloads, report.Events, report.Views} {
-		if p.Today, p.Yesterday = figure(days[0], key), figure(days[1], key); p.Today+p.Yesterday > 0 {
+		if p.Today, p.Yesterday = days[0].Of(key), days[1].Of(key); p.Today+p.Yesterday > 0 {
 			p.Measure = measureOf(string(key), nil)
 			break
 		}

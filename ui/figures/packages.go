@@ -27,7 +27,7 @@ type packagePage struct {
 	Elsewhere *elsewhere     // nil: the package has no public counters
 	Installed *installations // nil: the package has neither update checks nor an installation ID
 	Variables *variables     // nil: the package has neither events nor update checks
-	packageHead
+	PackageHead
 	Package  *catalog.Package
 	Commands []page.Command
 	Domains  []domainRow
@@ -41,18 +41,19 @@ type packagePage struct {
 	Young bool // recording has just begun, so commands and the latest downloads matter most
 }
 
-// packageHead is the data of the template "package-head", together with the page's Package and Bar.
-type packageHead struct {
+// PackageHead is the data of the template "package-head", together with the page's Package.
+type PackageHead struct {
 	manage.PackageLinks
 	Transfer                       *transferNotice // may be nil
 	Share                          string          // URL of the page that creates a shared link; empty: the user may not
 	Statistics, Releases, Settings string          // URLs of the tabs; Releases may be empty
-	InReleases, InSettings         bool
+	Installer, Apt                 string          // URLs of the tabs of a file package; may be empty
+	Tab                            string          // the page's: releases, installer, apt or settings; empty: statistics
 }
 
-func (s *handler) packageHead(st state, saved string) packageHead {
+func (s *handler) packageHead(st state, saved string) PackageHead {
 	p := st.pkg
-	h := packageHead{
+	h := PackageHead{
 		PackageLinks: s.opts.Links(st.user, p, saved),
 		Transfer:     s.transferNotice(st, saved),
 		Statistics:   st.href(), Settings: display.URL(st.base(), append(st.pairs(), [2]string{"tab", "settings"})),
@@ -60,31 +61,52 @@ func (s *handler) packageHead(st state, saved string) packageHead {
 	if display.HasReleases(p) {
 		h.Releases = display.URL("/releases", append([][2]string{{"package", p.ID}}, st.periodPairs()...))
 	}
+	if of := [][2]string{{"package", p.ID}}; display.HasReleases(p) && p.Type == catalog.File {
+		h.Installer, h.Apt = display.URL("/releases/installer", of), display.URL("/releases/apt", of)
+	}
 	if s.MayEdit(st.user, p.Owner) {
-		h.Share = display.URL("/segments", [][2]string{{"owner", p.Owner}, {"package", p.ID}})
+		h.Share = previewPath(p.Owner, p.ID)
 	}
 	return h
 }
 
-// ForReleases has what the page of releases shares with the statistics of a package.
+// ForReleases has what the pages about releases share with the statistics of a package.
 type ForReleases struct {
+	Head      func(r *http.Request, user *catalog.User, p *catalog.Package, tab string) PackageHead
 	ByVersion func(*http.Request, *catalog.User, *catalog.Package) ByVersion
-
-	// LastDays returns the query for the downloads of the last 28 days, and their dates for people.
-	LastDays func(*http.Request, *catalog.User, *catalog.Package) (q report.Query, dates string)
 }
 
-func (s *handler) lastDays(r *http.Request, user *catalog.User, p *catalog.Package) (report.Query, string) {
-	st := s.readState(r.Context(), url.Values{"tz": {r.FormValue("tz")}}, user, p)
-	return st.withMeasure(measures[0]).query(), st.period.String()
+// tabHead returns the head of a package's page that another package serves.
+func (s *handler) tabHead(r *http.Request, user *catalog.User, p *catalog.Package, tab string) PackageHead {
+	h := s.packageHead(s.readState(r.Context(), unpacked(r.URL.Query()), user, p), "")
+	h.Tab = tab
+	return h
 }
 
 // ByVersion is the head of the page of a package's releases, and its chart.
 type ByVersion struct {
-	packageHead
+	PackageHead
 	Bar    toolbar
 	Series *series
 	state  state
+}
+
+// Query returns the query for the downloads of the page's period.
+func (b ByVersion) Query() report.Query { return b.state.withMeasure(measures[0]).query() }
+
+// Period returns the page's period as URL parameters.
+func (b ByVersion) Period() [][2]string { return b.state.periodPairs() }
+
+// AddFile adds a list of the package to the page's menu of files. filters are URL parameters.
+func (b *ByVersion) AddFile(label string, by report.Dimension, filters [][2]string) {
+	v := url.Values{}
+	for _, f := range filters {
+		v.Add(f[0], f[1])
+	}
+
+	st := b.state.withFilters(parseFilters(v))
+	st.split, st.release, st.extra = split{}, "", nil
+	b.Bar.Files = append(b.Bar.Files, st.file(label, "/download/top/"+string(by)))
 }
 
 // At returns the URL of the page with another value of a parameter; empty: without it.
@@ -96,14 +118,10 @@ func (b ByVersion) At(key, value string) string {
 	return st.href()
 }
 
-// byVersion shows the shares of minor versions, and 13 weeks unless a period was chosen. The page's own links name the
-// package with "in", where no period means the default one.
+// byVersion shows the shares of minor versions.
 func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Package) (b ByVersion) {
 	v := r.URL.Query()
-	b.packageHead = s.packageHead(s.readState(r.Context(), unpacked(v), user, p), "")
-	if !v.Has("in") && !v.Has("period") && !v.Has("from") {
-		v.Set("period", "90d")
-	}
+	b.PackageHead = s.tabHead(r, user, p, "releases")
 	if !slices.Contains(versions, report.Dimension(v.Get("by"))) {
 		v.Set("by", string(report.ByMinorVersion))
 		v.Set("shares", "1")
@@ -132,12 +150,15 @@ func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Pack
 			st.split.addFirst(version)
 		}
 	}
-	b.state, b.InReleases, b.Bar = st, true, st.toolbar(s)
-	b.Bar.Filterable, b.Bar.Senders = nil, nil
+	b.state, b.Bar = st, st.toolbar(s)
+	b.Bar.Filterable, b.Bar.Senders, b.Bar.Exclude, b.Bar.Files = nil, nil, "", []file{st.chartFile()}
 	b.Series = s.series(ctx, st)
 	b.Series.Splits, b.Series.Refresh = nil, false
 	return b
 }
+
+// InSettings reports whether the page is the tab with the settings.
+func (p *packagePage) InSettings() bool { return p.Tab == "settings" }
 
 // Tries reports whether the page has a command that works now.
 func (p *packagePage) Tries() bool {
@@ -162,10 +183,11 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	}
 	st := s.readState(r.Context(), r.URL.Query(), user, p)
 	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "overview"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
-	data.packageHead = s.packageHead(st, r.URL.Query().Get("saved"))
-	data.InSettings, data.Young = r.URL.Query().Get("tab") == "settings", st.young
+	data.PackageHead = s.packageHead(st, r.URL.Query().Get("saved"))
+	data.Young = st.young
 	problems := func(ctx context.Context) { data.Attention = s.Attention(ctx, user, "", p) }
-	if data.InSettings {
+	if r.URL.Query().Get("tab") == "settings" {
+		data.Tab = "settings"
 		s.loadPanels(r.Context(), problems)
 		data.Telemetry = s.telemetrySummary(st, r.URL.Query().Get("done"))
 		data.Corrections = s.corrections(st, r.URL.Query().Get("done"))
@@ -177,7 +199,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	}
 	if file := r.URL.Query().Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {
 		// Use the pasted file, so that nothing has to be replaced.
-		data.Commands[0].Text, data.Commands[0].Hint = "curl -fLO "+shell.Quote(s.Gateway.URLScheme()+"://"+s.Gateway.Host(p)+file), ""
+		data.Commands[0].Text, data.Commands[0].Hint = "curl -fLO "+shell.Quote(s.Gateway.URLScheme()+"://"+s.Gateway.Host(p)+page.EscapeTarget(file)), ""
 	}
 	for _, d := range p.Domains {
 		row := domainRow{Name: d.Name}

@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
@@ -40,9 +41,8 @@ func (p period) named() period {
 
 // preset is a period that depends on the current time.
 type preset struct {
-	Key   string
-	Label string // of its button; empty: the period is in the menu
-	Name  string // empty: only stored links have it
+	Key  string
+	Name string // empty: only stored links have it
 
 	days   int  // of a period that ends with the last whole day, week or month
 	months int  // of a month, quarter or year of the calendar
@@ -50,10 +50,10 @@ type preset struct {
 }
 
 var presets = []preset{
-	{Key: "7d", Label: "7 d", Name: "Last 7 days", days: 7},
-	{Key: "28d", Label: "28 d", Name: "Last 28 days", days: 28},
-	{Key: "90d", Label: "90 d", Name: "Last 13 weeks", days: 90},
-	{Key: "1y", Label: "1 y", Name: "Last 52 weeks", days: 364},
+	{Key: "7d", Name: "Last 7 days", days: 7},
+	{Key: "28d", Name: "Last 28 days", days: 28},
+	{Key: "90d", Name: "Last 13 weeks", days: 90},
+	{Key: "1y", Name: "Last 52 weeks", days: 364},
 	{Key: "this-month", Name: "This month", months: 1},
 	{Key: "this-quarter", Name: "This quarter", months: 3},
 	{Key: "this-year", Name: "This year", months: 12},
@@ -166,12 +166,12 @@ func (p preset) whole(step report.Bucket, now time.Time) period {
 	case report.Week:
 		q.From = report.DaysAfter(q.To, -(p.days+3)/7*7)
 	default:
-		q.From = explain.LastDays(now, p.days).From
+		q.From = trend.LastDays(now, p.days).From
 	}
 	return q
 }
 
-// in returns the period with the buckets that the user chose, if any. Only the periods of buttons move to fit them.
+// in returns the period with the buckets that the user chose, if any. Only periods such as “Last 28 days” move to fit them.
 func (p period) in(step report.Bucket, now time.Time) period {
 	if step == "" || step == p.Step && p.Key != allTime {
 		return p
@@ -271,42 +271,44 @@ func (p period) months() int {
 	case of.days > 0 && p.Step != report.Month:
 		return 0
 	}
-	return explain.WholeMonths(p.named().span())
+	return trend.WholeMonths(p.named().span())
 }
 
-// comparison is what a period is compared with, as the URL parameter "compare".
-type comparison string
+// rule returns what the period is compared with.
+func (p period) rule(with trend.With) trend.Rule {
+	if p.Key == allTime {
+		return trend.Rule{With: trend.Nothing}
+	}
 
-const (
-	withPrevious comparison = ""
-	withLastYear comparison = "year"
-	withNothing  comparison = "none"
-)
+	r := trend.Rule{With: with, Months: p.months()}
+	if !p.ended.IsZero() {
+		r.Weeks = p.named().days() / 7
+	}
+	return r
+}
 
-// compared returns the period to compare with, and its name: "previous 28 days". It has the same
-// weekdays, except that months are compared with months. ok is false if none exists.
-func (p period) compared(with comparison) (q period, name string, ok bool) {
+// compared returns the whole period to compare with, and its name: "previous 28 days". ok is false if none exists.
+func (p period) compared(with trend.With) (q period, name string, ok bool) {
 	q = p.named()
 	q.Key = customPeriod
-	if with == withNothing || p.Key == allTime {
+
+	rule := p.rule(with)
+	switch {
+	case rule.With == trend.Nothing:
 		return q, "", false
+	case with == trend.YearBefore && rule.Months == 1:
+		name = "same month a year before"
+	case with == trend.YearBefore && rule.Months > 1:
+		name = "same months a year before"
+	case with == trend.YearBefore:
+		name = "same weekdays a year before"
+	case rule.Months == 0 && rule.Weeks == 0 && p.days() < 7:
+		name = "same time a week before"
+	default:
+		name = "previous " + p.Length()
 	}
 
-	earlier, name := explain.Previous(p.span()), "previous "+p.Length()
-	switch months := p.months(); {
-	case months == 1 && with == withLastYear:
-		earlier, name = explain.MonthsBefore(p.span(), 12), "same month a year before"
-	case months > 1 && with == withLastYear:
-		earlier, name = explain.MonthsBefore(p.span(), 12), "same months a year before"
-	case months > 0:
-		earlier = explain.MonthsBefore(p.span(), months)
-	case with == withLastYear:
-		earlier, name = explain.WeeksBefore(p.span(), 52), "same weekdays a year before"
-	case !p.ended.IsZero():
-		earlier = explain.WeeksBefore(p.span(), q.days()/7)
-	case p.days() < 7:
-		name = "same time a week before"
-	}
+	earlier := rule.Earlier(p.span())
 	q.From, q.To = earlier.From, earlier.To
 	return q, name, true
 }
@@ -327,14 +329,6 @@ func (p period) byDate(earlier period, counts []int64) []int64 {
 		placed = append(placed, n)
 	}
 	return placed
-}
-
-// soFar returns the part of the period that corresponds to the part of the page's one until now.
-func (p period) soFar(page period, now time.Time) period {
-	if page.current(now) {
-		p.To = timex.Earliest(p.To, report.SoFar(p.From, page.From, now))
-	}
-	return p
 }
 
 // current reports whether the period includes now, so that new events change it.

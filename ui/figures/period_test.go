@@ -1,6 +1,7 @@
 package figures
 
 import (
+	"context"
 	"net/url"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
 var noon = time.Date(2026, 11, 24, 12, 30, 0, 0, time.UTC)
@@ -134,8 +136,8 @@ func TestComparedPeriods(t *testing.T) {
 	} {
 		v := query(t, c.query)
 		p, _ := parsePeriod(v, noon)
-		q, name, ok := p.compared(comparison(v.Get("compare")))
-		q = q.soFar(p, noon)
+		_, name, ok := p.compared(trend.With(v.Get("compare")))
+		q := comparedWith(t, p, trend.With(v.Get("compare")), noon)
 		if from, to := q.From.Format(hourLayout), q.To.Format(hourLayout); !ok || name != c.name || from != c.from || to != c.to {
 			t.Errorf("%q is compared with %s to %s, %q; want %s to %s, %q", c.query, from, to, name, c.from, c.to, c.name)
 		}
@@ -143,10 +145,24 @@ func TestComparedPeriods(t *testing.T) {
 	for _, s := range []string{"compare=none", "period=all"} {
 		v := query(t, s)
 		p, _ := parsePeriod(v, noon)
-		if _, name, ok := p.compared(comparison(v.Get("compare"))); ok || name != "" {
+		if _, name, ok := p.compared(trend.With(v.Get("compare"))); ok || name != "" {
 			t.Errorf("%q is compared with %q", s, name)
 		}
 	}
+}
+
+// comparedWith returns the part of the earlier period that a period is compared with at a time.
+func comparedWith(t *testing.T, p period, with trend.With, now time.Time) period {
+	t.Helper()
+	counted := func(context.Context, report.Query) (bool, error) { return true, nil }
+	c, err := trend.Reader{Now: now, CountedBefore: counted}.Compare(t.Context(), report.Query{}.During(p.span()), p.rule(with))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	earlier, _, _ := p.compared(with)
+	earlier.From, earlier.To = c.Earlier.From, c.Earlier.To
+	return earlier
 }
 
 func TestPreviousPeriods(t *testing.T) {
@@ -201,7 +217,7 @@ func FuzzPeriod(f *testing.F) {
 func TestDaysAreComparedByDateAroundLeapDays(t *testing.T) {
 	for year, want := range map[int][]int64{2028: {228, report.Unknown, 301}, 2029: {227, 228, 301}} {
 		p, _ := parsePeriod(url.Values{"period": {"this-year"}, "step": {"day"}}, time.Date(year, 3, 2, 9, 0, 0, 0, time.UTC))
-		earlier, _, _ := p.compared(withLastYear)
+		earlier, _, _ := p.compared(trend.YearBefore)
 		var dates []int64
 		for _, day := range earlier.buckets() {
 			dates = append(dates, int64(100*int(day.Month())+day.Day()))
@@ -222,8 +238,7 @@ func TestMonthsAreComparedAtTheirEdges(t *testing.T) {
 	} {
 		now, _ := time.Parse(hourLayout, today+"T12:30")
 		p, _ := parsePeriod(query(t, "period=this-month"), now)
-		q, _, _ := p.compared(withPrevious)
-		if got := [2]string{p.String(), q.soFar(p, now).String()}; got != want {
+		if got := [2]string{p.String(), comparedWith(t, p, trend.PeriodBefore, now).String()}; got != want {
 			t.Errorf("on %s: got %q, want %q", today, got, want)
 		}
 	}

@@ -44,7 +44,7 @@ func (st state) ownerAndPeriod() [][2]string {
 
 // relabelURL returns the URL of the page that corrects a company or a network, or "" if the user may not.
 func (st state) relabelURL(by report.Dimension, name string) string {
-	if st.secret != "" || !st.user.Operator || name == "" || name == report.Others {
+	if st.link != nil || !st.user.Operator || name == "" || name == report.Others {
 		return ""
 	}
 	return display.URL(relabelPath, append(st.ownerAndPeriod(), [2]string{string(by), name}))
@@ -58,6 +58,35 @@ func (st state) relabelNetworkURL() string {
 		}
 	}
 	return ""
+}
+
+// relabelOffer has the links that correct a company, if a correction would change it.
+type relabelOffer struct {
+	frame
+	Href string // empty: its name doesn't come from a network of its own
+}
+
+// relabelOffer returns nil if the user may not correct companies.
+func (s *handler) relabelOffer(ctx context.Context, st state, name string) *relabelOffer {
+	href := st.relabelURL(report.ByCompany, name)
+	if href == "" {
+		return nil
+	}
+	p := &relabelOffer{frame: frame{ID: "relabel", URL: display.URL("/panel/relabel", append(st.ownerAndPeriod(), [2]string{string(report.ByCompany), name}))}}
+
+	h := holder{By: report.ByCompany, Name: name}
+	if s.settle(ctx, &p.frame, s.loadNetworks(ctx, &h)); h.IsCorrectable() {
+		p.Href = href
+	}
+	return p
+}
+
+func (s *handler) relabelPanel(w http.ResponseWriter, r *http.Request, st state) error {
+	name := r.URL.Query().Get(string(report.ByCompany))
+	if st.relabelURL(report.ByCompany, name) == "" || !page.Readable(name) {
+		return page.ErrNotFound
+	}
+	return s.servePanel(w, r, "relabel", func(ctx context.Context) panel { return s.relabelOffer(ctx, st, name) })
 }
 
 // relabelState returns the state of the overview with the owner and the period of a request.
@@ -85,7 +114,7 @@ type relabelPage struct {
 	Name      string            // in the field
 	Types     []page.Choice     // of companies
 	TypeNames map[string]string // of all networks
-	Others    []string          // companies to join it with
+	Others    []string          // companies to merge it with
 	Undo      undoForm
 	Corrected string // URL of the list of corrected networks
 }
@@ -251,7 +280,7 @@ func (s *handler) joinedLabel(ctx context.Context, h holder, spelling string) (l
 	}
 	switch {
 	case spelling == "" || spelling == report.Others || !page.Readable(spelling):
-		return refuse("Enter the company to join it with.")
+		return refuse("Enter the company to merge it with.")
 	case sameCompany(spelling, h.Company()):
 		return refuse("That is the same company. Choose another one.")
 	}

@@ -40,7 +40,7 @@ var destinations = []struct {
 	operator           bool
 }{
 	{"Overview", "statistics downloads packages images", "/", false},
-	{"Events", "requests pulls", "/events", false},
+	{"Activity", "events requests pulls", "/events", false},
 	{"Companies", "customers", "/companies", false},
 	{"New package", "create add", "/packages/new", false},
 	{"Move images", "change registry", "/packages/registry", false},
@@ -48,7 +48,7 @@ var destinations = []struct {
 	{"Tracking pixels", "views", "/pixels", false},
 	{"Segments and links", "share saved filters", "/segments", false},
 	{"Domains and certificates", "dns https tls", "/domains", false},
-	{"People and organizations", "members teams invitations access", "/people", false},
+	{"Team and organizations", "people members teams invitations access", "/people", false},
 	{"Notifications", "email webhooks alerts", "/notifications", false},
 	{"Your account", "password tokens sessions sign-in", "/account", false},
 	{"Audit log", "changes history", "/audit", false},

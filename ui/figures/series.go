@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -22,8 +23,8 @@ type series struct {
 	Splits  []page.Link // choose the lines
 	Hint    string
 	Chart   *chart
-	Around  *around // nil: no release is selected
-	Files   fileLinks
+	Around  *around       // nil: no release is selected
+	Months  []namedFigure // unique sources of calendar months, if the chart shows sources per day
 
 	// If it is divided by a dimension:
 	By       dimension
@@ -35,6 +36,10 @@ type series struct {
 
 // Heading returns the heading of the chart.
 func (p *series) Heading() string {
+	if p.Measure.Key == report.UniqueSources {
+		return sourcesHeading(report.Bucket(p.Step))
+	}
+
 	heading := p.Measure.Label + " per " + p.Step
 	if p.Shares {
 		heading = "Share of " + strings.ToLower(heading)
@@ -45,13 +50,19 @@ func (p *series) Heading() string {
 	return heading
 }
 
+// Split returns the name of the current one of Splits.
+func (p *series) Split() string {
+	return cmp.Or(slicesx.Find(p.Splits, func(l page.Link) bool { return l.Current }).Label, p.By.Many)
+}
+
 func (s *handler) series(ctx context.Context, st state) *series {
 	p := &series{
 		frame: frame{ID: "series", URL: st.at("/panel/series"), Refresh: st.period.current(st.now)},
-		Step:  string(st.period.Step), Steps: st.stepLinks(), Files: st.files("/download/series"),
+		Step:  string(st.period.Step), Steps: st.stepLinks(),
 	}
 	if st.split.By != "" && st.measure.Key == report.UniqueSources {
-		p.Hint, st = "Unique sources can’t be divided, so the chart shows downloads.", st.additive()
+		st = st.additive()
+		p.Hint = "Sources can’t be split, so the chart shows " + strings.ToLower(st.measure.Label) + "."
 	}
 	p.Measure, p.Shares = st.measure, st.split.Shares && st.split.By != ""
 	var lines []line
@@ -68,6 +79,9 @@ func (s *handler) series(ctx context.Context, st state) *series {
 		if bySender = len(lines) > 0; err == nil && !bySender {
 			lines, err = s.undivided(ctx, st, all, p)
 			all = nil
+		}
+		if err == nil && st.measure.Key == report.UniqueSources {
+			err = s.describeSources(ctx, st, p, lines)
 		}
 		return err
 	}, func(ctx context.Context) error {
@@ -117,13 +131,13 @@ var senderSlots = map[string]int{report.Person: peopleSlot, report.Automation: a
 // the total or one sender, or if no sender is known.
 func (s *handler) bySender(ctx context.Context, st state) (lines []line, all []int64, err error) {
 	starts := st.period.buckets()
-	points, err := s.points(ctx, st)
-	if all = fill(starts, points); err != nil || st.split.Total || st.sender() != "" || st.measure.Key == report.UniqueSources {
+	if all, err = s.counts(ctx, st); err != nil || st.split.Total || st.sender() != "" || st.measure.Key == report.UniqueSources {
 		return nil, all, err
 	}
 	unknown := slices.Clone(all)
 	for _, sender := range []string{report.Person, report.Automation} {
-		if points, err = s.points(ctx, st.from(sender)); err != nil {
+		points, err := s.points(ctx, st.from(sender))
+		if err != nil {
 			return nil, nil, err
 		}
 		l := line{Slot: senderSlots[sender], Label: display.Name(string(report.BySender), sender), Counts: fill(starts, points)}
@@ -135,7 +149,7 @@ func (s *handler) bySender(ctx context.Context, st state) (lines []line, all []i
 		}
 	}
 	if len(lines) > 0 && sum(unknown) > 0 { // or the lines wouldn't add up to the total
-		lines = append(lines, line{Slot: greySlot, Label: display.Unknown, Counts: unknown})
+		lines = append(lines, line{Slot: greySlot, Label: display.Name(string(report.BySender), ""), Counts: unknown})
 	}
 	return lines, all, nil
 }
@@ -146,25 +160,65 @@ func (s *handler) undivided(ctx context.Context, st state, counts []int64, p *se
 	if sender := st.sender(); sender != "" {
 		lines[0].Slot, lines[0].Label = cmp.Or(senderSlots[sender], totalSlot), display.Name(string(report.BySender), sender)
 	}
-	earlier, than, ok := st.period.compared(st.compare)
-	if !ok {
-		return lines, nil
+
+	if c, err := s.comparison(ctx, st); err != nil || !c.OK() {
+		return lines, err
 	}
-	points, err := s.points(ctx, st.withPeriod(earlier))
-	gone, err := expired(err)
-	if gone {
+	earlier, than, _ := st.period.compared(st.compare)
+	before, err := s.counts(ctx, st.withPeriod(earlier))
+	if gone, err := expired(err); gone || err != nil {
 		p.Hint = "The events of the " + than + " have expired."
+		return lines, err
 	}
+
 	// Months differ in length, so buckets are compared by their position.
-	starts := earlier.buckets()
-	before := fill(starts, points)
-	for i, start := range starts {
+	for i, start := range earlier.buckets() {
 		if earlier.partial(start, st.now) != "" {
 			before[i] = report.Unknown
 		}
 	}
 	if before = st.period.byDate(earlier, before); sum(before) > 0 {
 		lines = append(lines, line{Slot: greySlot, Label: "Before", Counts: before[:min(len(before), len(counts))]})
+		if st.measure.Key != report.UniqueSources { // the chart may have no room for its last days
+			lines[1].Mean = display.Mean(mean(before)) + "/" + string(st.period.Step)
+		}
 	}
-	return lines, err
+	return lines, nil
+}
+
+// describeSources gives the lines of sources the means that their card has, and adds the counts of calendar months.
+func (s *handler) describeSources(ctx context.Context, st state, p *series, lines []line) error {
+	if st.period.Step == report.Hour || st.period.Step == report.Month {
+		return nil
+	}
+
+	c, err := s.comparison(ctx, st)
+	if err != nil {
+		return err
+	}
+	average, err := s.trends(st).Sources(ctx, st.query(), c)
+	if err != nil {
+		return err
+	}
+
+	lines[0].Mean = display.Mean(average.PerDay) + "/day"
+	if len(lines) > 1 && average.Previous != nil {
+		lines[1].Mean = display.Mean(*average.Previous) + "/day"
+	}
+	p.Months, err = s.monthlySources(ctx, st)
+	return err
+}
+
+// points returns the page's measure over time.
+func (s *handler) points(ctx context.Context, st state) ([]report.Point, error) {
+	return s.opts.Reports.Series(ctx, st.query(), st.period.Step)
+}
+
+// counts returns the page's measure in each bucket.
+func (s *handler) counts(ctx context.Context, st state) ([]int64, error) {
+	if st.measure.Key == report.UniqueSources {
+		return s.sourcesByBucket(ctx, st)
+	}
+	points, err := s.points(ctx, st)
+	return fill(st.period.buckets(), points), err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
@@ -35,7 +36,7 @@ func (m measure) Noun(count int64) string {
 
 var measures = []measure{
 	{report.Downloads, "Downloads", "Pulls, file downloads and installs. A pull counts once, however many requests it takes"},
-	{report.UniqueSources, "Unique sources", "Different combinations of IP address and client, counted per calendar month"},
+	{report.UniqueSources, "Sources per day", "Different combinations of IP address and client on an average day (UTC)"},
 	{report.Views, "Views", "Views of pages with a tracking pixel"},
 	{report.Events, "Events", "Events sent to event packages"},
 }
@@ -63,7 +64,7 @@ type state struct {
 	home    string           // owner that links needn't name
 	admin   bool             // the user may correct the owner's statistics
 	period  period
-	compare comparison
+	compare trend.With
 	now     time.Time
 	measure measure
 	filters []report.Filter
@@ -79,8 +80,7 @@ type state struct {
 	split   split       // how the chart is divided
 	release string      // version to compare before and after; empty: that of the summary, if any
 	young   bool        // the period includes today, because recording has just begun
-	secret  string      // secret of a shared link; empty: the user is signed in
-	segment string      // name of the segment that a shared link shows
+	link    *sharedLink // nil: the page is for users who are signed in
 	framed  bool        // a shared link is embedded in another website
 }
 
@@ -95,7 +95,7 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 		share:   report.Dimension(v.Get("share")),
 		per:     report.PerEvent,
 	}
-	if pkg != nil && countsInstallations(pkg) && v.Get("per") == string(report.PerInstallation) {
+	if pkg != nil && pkg.CountsInstallations() && v.Get("per") == string(report.PerInstallation) {
 		st.per = report.PerInstallation
 	}
 	cat := s.Catalog()
@@ -117,13 +117,12 @@ func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 	if version := v.Get("release"); st.pkg != nil && page.Readable(version) {
 		st.release = version
 	}
-	if c := comparison(v.Get("compare")); c == withLastYear || c == withNothing {
+	if c := trend.With(v.Get("compare")); c == trend.YearBefore || c == trend.Nothing {
 		st.compare = c
 	}
 	q := st.query()
 	if longer := st.untilNow(); !longer.period.To.Equal(q.To) {
-		q.From = st.period.Step.Start(q.To.Add(-1))
-		if young, late := s.justBegan(ctx, q); young || late { // if late, today may have all events
+		if young, late := s.justBegan(ctx, *st, st.period.Step.Start(q.To.Add(-1))); young || late { // if late, today may have all events
 			st.period, st.young = longer.period, young
 		}
 	}
@@ -141,15 +140,6 @@ func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 			}
 		}
 	}
-}
-
-// justBegan is [handler.beganAfter] for choosing a page's period and layout. The browser can't load these later, so it
-// waits beyond the page's budget. late is true if that wasn't enough. The panels show other errors.
-func (s *handler) justBegan(ctx context.Context, q report.Query) (began, late bool) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*s.opts.Budget)
-	defer cancel()
-	began, err := s.beganAfter(ctx, q)
-	return began, err != nil && ctx.Err() != nil
 }
 
 // query returns the report query for the page.
@@ -173,32 +163,16 @@ func (st state) query() report.Query {
 // several versions, so unique sources can't.
 func (st state) additive() state {
 	if st.measure.Key == report.UniqueSources {
-		st.measure = measures[0]
+		st.measure = defaultMeasure(st.pkg)
 	}
 	return st
-}
-
-// queryBefore returns the query for the period to compare with, up to the same point. ok is false
-// if none exists.
-func (st state) queryBefore() (q report.Query, ok bool) {
-	q = st.query()
-	before, _, ok := st.period.compared(st.compare)
-	before = before.soFar(st.period, st.now)
-	q.From, q.To = before.From, before.To
-	return q, ok
-}
-
-// than returns the name of the period to compare with; empty: none.
-func (st state) than() string {
-	_, name, _ := st.period.compared(st.compare)
-	return name
 }
 
 // base returns the path of the page.
 func (st state) base() string {
 	switch {
-	case st.secret != "":
-		return sharedPath + st.secret
+	case st.link != nil:
+		return st.link.path
 	case st.list != "":
 		return st.list
 	case st.company != "":
@@ -213,7 +187,7 @@ func (st state) base() string {
 // pairs returns the state as URL parameters in a fixed order, without default values.
 func (st state) pairs() [][2]string {
 	var v [][2]string
-	if (st.list != "" || st.company != "") && st.pkg != nil && st.secret == "" {
+	if (st.list != "" || st.company != "") && st.pkg != nil && st.link == nil {
 		v = append(v, [2]string{"in", st.pkg.ID})
 	}
 	if st.pkg == nil {
@@ -233,7 +207,7 @@ func (st state) pairs() [][2]string {
 	if st.framed {
 		v = append(v, [2]string{"embed", "1"})
 	}
-	if st.secret != "" {
+	if st.link != nil {
 		return v // the link determines the filters
 	}
 	if st.showsShares() {
@@ -307,7 +281,7 @@ func unpacked(v url.Values) url.Values {
 // periodPairs returns the period and the comparison as URL parameters.
 func (st state) periodPairs() [][2]string {
 	v := st.period.values()
-	if st.compare != withPrevious {
+	if st.compare != trend.PeriodBefore {
 		v = append(v, [2]string{"compare", string(st.compare)})
 	}
 	return v
@@ -329,7 +303,7 @@ func (st state) href() string { return display.URL(st.base(), st.pairs()) }
 // at returns the URL of a panel, file or list for this state. The package or company becomes a
 // parameter.
 func (st state) at(path string, more ...[2]string) string {
-	if st.secret != "" {
+	if st.link != nil {
 		return display.URL(st.base()+path, append(st.pairs(), more...))
 	}
 	st.company = "" // there, the company is only a filter
@@ -371,6 +345,16 @@ func (st state) from(sender string) state {
 	return st.withFilters(append(slices.Clip(st.filters), report.Filter{Dimension: report.BySender, Values: []string{sender}}))
 }
 
+// filtersBy reports whether the page has a filter on a dimension.
+func (st state) filtersBy(d report.Dimension) bool {
+	return slices.ContainsFunc(st.filters, func(f report.Filter) bool { return f.Dimension == d })
+}
+
+// withoutSenders returns the state without its filters on senders.
+func (st state) withoutSenders() state {
+	return st.withFilters(slices.DeleteFunc(slices.Clone(st.filters), func(f report.Filter) bool { return f.Dimension == report.BySender }))
+}
+
 // chosenSender returns the one sender that the filters select, which is "" for unknown ones.
 func (st state) chosenSender() (sender string, ok bool) {
 	for _, f := range st.filters {
@@ -407,8 +391,8 @@ func (s *handler) panelState(ctx context.Context, v url.Values, user *catalog.Us
 		}
 	}
 	st := s.readState(ctx, v, user, pkg)
-	if pkg == nil && v.Get("view") == "chart" { // the links of a late panel stay in that view
-		st = st.listed(listing{Chart: true})
+	if pkg == nil && v.Has("view") { // the links of a late panel stay in that view
+		st = st.listed(listing{AllLists: true})
 	}
 	s.chooseLines(ctx, &st, wait)
 	return st, nil

@@ -40,7 +40,7 @@ func (s *handler) summary(ctx context.Context, st state) *summary {
 
 // releaseHref returns the URL of the page that compares the days before and after a release, or "".
 func (s *handler) releaseHref(st state, r explain.Release) string {
-	if p := s.Catalog().Package(r.Package); st.pkg == nil && p != nil && st.secret == "" && s.Catalog().MaySee(st.user, p) {
+	if p := s.Catalog().Package(r.Package); st.pkg == nil && p != nil && st.link == nil && s.Catalog().MaySee(st.user, p) {
 		st = st.inside(p)
 	}
 	if st.pkg == nil {
@@ -52,31 +52,19 @@ func (s *handler) releaseHref(st state, r explain.Release) string {
 // explained returns the explained change of the page's measure. It is zero if there is nothing to compare with.
 func (s *handler) explained(ctx context.Context, st state) (explain.Result, error) {
 	return once(ctx, fmt.Sprint("explained", st.query()), func(ctx context.Context) (r explain.Result, err error) {
-		before, ok := st.queryBefore()
-		if !ok {
-			return r, nil
-		}
-		began, err := s.beganAfter(ctx, before)
-		if gone, err := expired(err); gone || err != nil {
+		c, err := s.comparison(ctx, st)
+		if err != nil {
 			return r, err
 		}
-		if began {
-			totals, err := s.opts.Reports.Totals(ctx, before)
-			_, err = expired(err)
-			return explain.Incomplete("the "+st.than(), figure(totals, st.measure.Key)), err
+		if st.measure.Key != report.UniqueSources {
+			return s.explainer(st).Explain(ctx, st.query(), c, "the "+st.than())
 		}
-		if st.period.days() > 0 && !st.period.To.After(st.now) && st.measure.Key != report.UniqueSources {
-			r, err = s.explainer(st).Explain(ctx, st.query(), report.Span{From: before.From, To: before.To}, "the "+st.than())
-			if _, err = expired(err); err != nil || len(r.Headline) > 0 {
-				return r, err
-			}
+
+		sources, err := s.trends(st).Sources(ctx, st.query(), c)
+		if err != nil || sources.Previous == nil {
+			return r, report.UnlessExpired(err)
 		}
-		t, err := s.totals(ctx, st)
-		now, earlier := figure(t.now, st.measure.Key), figure(t.before, st.measure.Key)
-		if gone, err := expired(err); gone || err != nil || t.lost || now < 0 || earlier < 0 {
-			return r, err
-		}
-		return explain.Total(strings.ToLower(st.measure.Label), now, earlier), nil
+		return explain.Rate(strings.ToLower(st.measure.Label), sources.PerDay, *sources.Previous), nil
 	})
 }
 
@@ -86,7 +74,7 @@ func (s *handler) explainer(st state) explain.Reader {
 	return explain.Reader{
 		Reports: s.opts.Reports,
 		Step:    st.period.Step,
-		By:      slices.DeleteFunc(explain.Dimensions(), func(d report.Dimension) bool { return st.secret != "" && !slices.Contains(sharedDimensions, d) }),
+		By:      slices.DeleteFunc(explain.Dimensions(), func(d report.Dimension) bool { return !st.mayShow(d) }),
 		Name: func(d report.Dimension, key string) string {
 			if d != report.ByPackage {
 				return names.label(d, key)

@@ -1,15 +1,15 @@
 package figures
 
 import (
+	"cmp"
 	"iter"
-	"reflect"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -34,7 +34,7 @@ func (st state) chips(names namer) []chip {
 	for i, f := range st.filters {
 		d, _ := dimensionOf(string(f.Dimension))
 		for _, value := range filter.Shown(f) {
-			if f.Dimension == report.ByCompany && !f.Exclude && value == st.company || st.secret != "" {
+			if f.Dimension == report.ByCompany && !f.Exclude && value == st.company || st.link != nil {
 				continue // the page or link is about this value
 			}
 			chips = append(chips, chip{
@@ -61,26 +61,26 @@ type toolbar struct {
 	Clear    string      // address without any filter
 	Senders  []page.Link // links to all requests, those by people and those by automation
 	Presets  []page.Link
-	More     []page.Link // presets in the menu
-	Chosen   string      // name of the selected one in the menu
+	Chosen   string      // name of the selected preset; empty: the period has dates
 	Compare  []page.Link // what the period is compared with
 	Earlier  string      // empty: there is no earlier period
 	Later    string      // empty: in the future
 	Period   string
 	Length   string
 	Zone     string
-	Custom   bool
 	From, To string // for the fields of the form
 	Bots     bool
 	Action   string      // URL that the form is sent to
 	Keep     [][2]string // hidden fields of the form
 	Notices  []string
 	Segments *segmentMenu // nil: no menu
+	Files    []file
 
-	Exclude  string    // URL of the page that excludes these events; empty: the user may not
-	Filtered bool      // a filter or the page's company selects them
-	Relabel  string    // URL of the page that corrects the selected network; may be empty
-	Excluded page.Link // see [handler.appliedExclusions]
+	Exclude    string    // URL of the page that excludes these events; empty: the user may not
+	Filtered   bool      // a filter or the page's company selects them
+	Relabel    string    // URL of the page that corrects the selected network; may be empty
+	Exclusions string    // URL of their list; may be empty
+	Excluded   page.Link // see [handler.appliedExclusions]
 
 	Shares []page.Link // see [state.shareLinks]
 
@@ -91,15 +91,11 @@ type toolbar struct {
 
 // senders returns links to the statistics of all requests, of people and of automation.
 func (st state) senders(names namer) []page.Link {
-	others := slices.DeleteFunc(slices.Clone(st.filters), func(f report.Filter) bool { return f.Dimension == report.BySender })
-	chosen := len(others) < len(st.filters)
-	links := []page.Link{{Label: "All", Name: "All requests", Href: st.withFilters(others).href(), Current: !chosen}}
+	all := st.withoutSenders()
+	links := []page.Link{{Label: "All", Name: "All requests", Href: all.href(), Current: len(all.filters) == len(st.filters)}}
 	for _, key := range []string{report.Person, report.Automation} {
-		f := report.Filter{Dimension: report.BySender, Values: []string{key}}
-		links = append(links, page.Link{
-			Label: names.label(report.BySender, key), Name: "Requests by " + strings.ToLower(names.label(report.BySender, key)), Href: st.withFilters(append(slices.Clone(others), f)).href(),
-			Current: slices.ContainsFunc(st.filters, func(g report.Filter) bool { return reflect.DeepEqual(f, g) }),
-		})
+		label := names.label(report.BySender, key)
+		links = append(links, page.Link{Label: label, Name: "Requests by " + strings.ToLower(label), Href: all.from(key).href(), Current: st.sender() == key})
 	}
 	return links
 }
@@ -118,7 +114,6 @@ func (st state) toolbar(s *handler) toolbar {
 		Period:  st.period.String(),
 		Length:  st.period.Length(),
 		Zone:    st.period.Zone.String(),
-		Custom:  st.period.Key == customPeriod,
 		From:    st.period.From.Format(dateLayout),
 		To:      last.Format(dateLayout),
 		Bots:    st.bots,
@@ -129,6 +124,8 @@ func (st state) toolbar(s *handler) toolbar {
 		Filtered: len(st.filters) > 0,
 		Relabel:  st.relabelNetworkURL(),
 		Excluded: s.appliedExclusions(st),
+
+		Exclusions: s.exclusionsURL(st),
 	}
 	if st.period.Key != allTime {
 		t.Earlier = st.withPeriod(st.period.shifted(-1)).href()
@@ -137,26 +134,19 @@ func (st state) toolbar(s *handler) toolbar {
 		}
 	}
 	for _, p := range presets {
-		link := page.Link{
-			Label:   p.Label,
-			Name:    p.Name,
-			Href:    st.withPeriod(p.ending(st.now, st.period.Zone)).href(),
-			Current: st.period.Key == p.Key,
-		}
-		if p.Label != "" {
-			t.Presets = append(t.Presets, link)
+		if p.Name == "" {
 			continue
 		}
-		if p.Name == "" {
-			t.Custom = t.Custom || link.Current
-		} else if t.More = append(t.More, link); link.Current {
+
+		link := page.Link{Name: p.Name, Href: st.withPeriod(p.ending(st.now, st.period.Zone)).href(), Current: st.period.Key == p.Key}
+		if t.Presets = append(t.Presets, link); link.Current {
 			t.Chosen = p.Name
 		}
 	}
 	for _, c := range []struct {
-		with comparison
+		with trend.With
 		name string
-	}{{withPrevious, "Period before"}, {withLastYear, "Year before"}, {withNothing, "Nothing"}} {
+	}{{trend.PeriodBefore, "Previous period"}, {trend.YearBefore, "Previous year"}, {trend.Nothing, "Nothing"}} {
 		other := st
 		other.compare = c.with
 		t.Compare = append(t.Compare, page.Link{Name: c.name, Href: other.href(), Current: c.with == st.compare})
@@ -166,8 +156,8 @@ func (st state) toolbar(s *handler) toolbar {
 	plain.bots = false
 	plain.period = period{Key: defaultPeriod, Zone: time.UTC}
 	t.Keep = plain.pairs()
-	if st.secret == "" {
-		if st.list != "" { // other pages have totals that lead there
+	if st.link == nil {
+		if st.list != "" { // other pages have a bar that leads there
 			t.Senders = st.senders(names)
 		}
 		t.Shares = st.shareLinks()
@@ -197,7 +187,7 @@ func (s *handler) namer(st state) namer { return namer{s.Catalog(), st.user, st.
 
 func (n namer) label(d report.Dimension, key string) string {
 	if key == "" {
-		return display.Unknown
+		return cmp.Or(display.Name(string(d), ""), display.Unknown)
 	}
 	if d == report.ByPackage {
 		if p := n.pkg(key); p != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
@@ -20,7 +21,6 @@ type top struct {
 	frame
 	Dimension  dimension
 	Measure    measure
-	Sources    bool // show unique sources in a second column
 	Changed    bool // show the change from the previous period in another column
 	Shares     bool // show shares instead of counts
 	Rows       []bar
@@ -28,11 +28,11 @@ type top struct {
 	Fetch      bool   // suggest installing a network database
 	More       string // URL of the panel with more rows; may be empty
 	All        string // URL of the page with more rows
+	Chosen     bool   // a filter selects among its values
 	Alone      bool   // the list is a separate page
 	Tabs       []tab  // links to the other dimensions of the panel
 	World      *world // nil except for countries
 	Coverage   *coverage
-	Files      fileLinks
 }
 
 type bar struct {
@@ -46,9 +46,9 @@ type bar struct {
 	Relabel string // URL of the page that corrects the row's network; may be empty
 	Width   string // of the bar, in percent of the longest
 	Count   int64
-	Total   int64 // of which Count is a share, in a list of shares
-	Unique  int64
-	Change  change
+	Figure  string // Count as people read it, or its mean
+	Total   int64  // of which Count is a share, in a list of shares
+	Change  trend.Change
 	Unknown bool // the row counts events without a value
 }
 
@@ -65,7 +65,7 @@ const minMapped = 5
 
 // listLength returns the number of rows on a page with other lists.
 func (st state) listLength(d report.Dimension) int {
-	if st.pkg != nil && st.secret == "" && (d == report.ByCountry || slices.Contains(networks, d)) {
+	if st.pkg != nil && st.link == nil && (d == report.ByCountry || slices.Contains(networks, d)) {
 		return briefList
 	}
 	if d == report.ByCountry {
@@ -84,47 +84,88 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		},
 		Dimension: d,
 		Measure:   st.measure,
-		Sources:   st.measure.Key != report.UniqueSources && st.shareIn(d.Key) == "",
 		Shares:    st.shareIn(d.Key) != "",
+		Chosen:    st.filtersBy(d.Key),
 		Tabs:      st.tabs(g, d.Key),
-		Files:     st.files("/download/top/" + string(d.Key)),
 	}
 	if limit != st.listLength(d.Key) {
 		p.URL = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(limit)})
 	}
-	var list report.Changes
+	var list topList
 	questions := []func(context.Context) error{into(&list, s.lister(d.Key, limit), st)}
 	if st.namedOnly(d.Key) {
 		questions = append(questions, into(&p.Coverage, s.coverage, st))
 	}
 	err := parallel(ctx, questions...)
+
+	// Pixels have pages, and most downloads have none.
+	if err == nil && d.Key == report.ByPage && st.measure.Key == report.Downloads && !list.hasValues() {
+		ofViews := st.withMeasure(measureOf(string(report.Views), nil))
+		var views topList
+		if views, err = s.list(ctx, ofViews, d.Key, limit); views.hasValues() {
+			st, list, p.Measure = ofViews, views, ofViews.measure
+		}
+	}
+
 	s.settle(ctx, &p.frame, err)
 	if err != nil {
 		return p
 	}
 	rows := list.Rows
 	p.Changed = list.Compared
-	chosen := slices.ContainsFunc(st.filters, func(f report.Filter) bool { return f.Dimension == d.Key }) // a click on the map keeps it
-	if d.Key == report.ByCountry && limit > briefList && (len(rows) >= minMapped || chosen) {
-		p.World = s.newWorld(st, rows)
+	if d.Key == report.ByCountry && limit > briefList && (len(rows) >= minMapped || p.Chosen) { // a click on the map keeps it
+		p.World = s.newWorld(st, list)
 	}
 	if len(rows) == 1 && rows[0].Key == "" {
 		rows, p.AllUnknown = nil, true // a single bar "Unknown" is less clear than a sentence
 	}
 	p.Fetch = st.user.Operator && (p.AllUnknown && d.Key == report.ByCountry || p.Coverage != nil && p.Coverage.Blank)
-	if len(rows) > limit && st.secret == "" {
+	if len(rows) > limit && st.link == nil {
 		if limit != briefList {
 			p.More = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(longList)})
 		}
 		p.All = st.at("/top/" + string(d.Key))
 	}
+	if d.Key == report.ByCompany && st.company == "" && !p.Shares { // that page also has those that are quiet
+		p.More, p.All = "", st.ofCompanies(companyListing{}).href()
+	}
 	p.Rows = s.bars(st, d.Key, slicesx.Map(rows[:min(len(rows), limit)], func(c report.Change) report.Row { return c.Row }))
-	if p.Changed {
-		for i := range p.Rows {
-			p.Rows[i].Change = changeOf(rows[i].Count, rows[i].Before)
-		}
+	for i := range p.Rows {
+		p.Rows[i].Figure, p.Rows[i].Change = list.figure(rows[i].Count), list.change(rows[i])
 	}
 	return p
+}
+
+// Folded reports whether a line says as much as the panel would: it has no value, or only one. A list stays in its place
+// when one of its rows is clicked.
+func (p *top) Folded() bool {
+	return p.ready() && !p.Alone && !p.Chosen && (len(p.Rows) == 0 || len(p.Rows) == 1 && !p.Shares)
+}
+
+// topList has the most frequent values of a dimension.
+type topList struct {
+	report.Changes
+	comparison trend.Comparison
+	days       int // over which the counts are averaged; zero: they are totals
+}
+
+func (l topList) hasValues() bool {
+	return slices.ContainsFunc(l.Rows, func(c report.Change) bool { return c.Key != "" })
+}
+
+func (l topList) change(c report.Change) trend.Change {
+	if !l.Compared {
+		return trend.Change{}
+	}
+	return l.comparison.Change(c.Count, c.Before)
+}
+
+// figure returns a count as the list shows it.
+func (l topList) figure(count int64) string {
+	if l.days > 0 {
+		return display.Mean(float64(count) / float64(l.days))
+	}
+	return display.Number(count)
 }
 
 // bars returns the rows of a list, of which the first has the highest count or share.
@@ -142,7 +183,7 @@ func (s *handler) bars(st state, d report.Dimension, rows []report.Row) (bars []
 
 // list returns the most frequent values of a dimension, one more than limit if there are more. It
 // compares them with the previous period if possible.
-func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit int) (report.Changes, error) {
+func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit int) (list topList, err error) {
 	q, length := st.query(), limit+1
 	if d == report.ByCountry {
 		length = max(length, len(catalog.CountryNames())) // the map needs all
@@ -150,24 +191,32 @@ func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit 
 	if st.namedOnly(d) {
 		q = q.Where(report.Filter{Dimension: d, Values: []string{""}, Exclude: true})
 	}
-	canCompare := st.measure.Key != report.UniqueSources && d != report.ByVariable && st.shareIn(d) == ""
-	if before, ok := st.queryBefore(); ok && canCompare {
-		began, err := s.beganAfter(ctx, before)
-		if _, err = expired(err); err != nil {
-			return report.Changes{}, err
+
+	if canCompare := st.measure.Key != report.UniqueSources && d != report.ByVariable && st.shareIn(d) == ""; canCompare {
+		if list.comparison, err = s.comparison(ctx, st); err != nil {
+			return list, err
 		}
-		lists, err := s.opts.Reports.Changes(ctx, q, before.From, before.To, []report.Dimension{d}, length)
-		list := lists[d]
-		list.Compared = list.Compared && !began
-		return list, err
 	}
-	rows, err := report.TopWithShares(ctx, s.opts.Reports, q, d, st.shareIn(d), length)
-	return report.Changes{Rows: slicesx.Map(rows, func(row report.Row) report.Change { return report.Change{Row: row} })}, err
+
+	var rows []report.Row
+	switch c := list.comparison; {
+	case c.Verdict != trend.NotAsked:
+		lists, err := s.opts.Reports.Changes(ctx, q, c.Earlier.From, c.Earlier.To, []report.Dimension{d}, length)
+		list.Changes = lists[d]
+		list.Compared = list.Compared && c.OK()
+		return list, err
+	case st.measure.Key == report.UniqueSources:
+		rows, list.days, err = s.topSources(ctx, st, q, d, length)
+	default:
+		rows, err = report.TopWithShares(ctx, s.opts.Reports, q, d, st.shareIn(d), length)
+	}
+	list.Rows = slicesx.Map(rows, func(row report.Row) report.Change { return report.Change{Row: row} })
+	return list, err
 }
 
 // lister returns [handler.list] for a dimension.
-func (s *handler) lister(d report.Dimension, limit int) func(context.Context, state) (report.Changes, error) {
-	return func(ctx context.Context, st state) (report.Changes, error) { return s.list(ctx, st, d, limit) }
+func (s *handler) lister(d report.Dimension, limit int) func(context.Context, state) (topList, error) {
+	return func(ctx context.Context, st state) (topList, error) { return s.list(ctx, st, d, limit) }
 }
 
 // namedOnly reports whether a list leaves out requests without a value. A row for requests without
@@ -183,7 +232,7 @@ func newBar(st state, names namer, d report.Dimension, row report.Row, longest i
 	b := bar{
 		Label:   row.Label,
 		Count:   row.Count,
-		Unique:  row.Unique,
+		Figure:  display.Number(row.Count),
 		Unknown: row.Key == "",
 		Width:   barWidth(float64(row.Count) / float64(max(longest, 1))),
 		Href:    st.withFilters(with(st.filters, d, row.Key)).href(),
@@ -192,7 +241,10 @@ func newBar(st state, names namer, d report.Dimension, row report.Row, longest i
 	if b.Label == "" || b.Label == row.Key {
 		b.Label = names.label(d, row.Key)
 	}
-	if st.secret != "" {
+	if p := names.pkg(row.Key); d == report.ByPackage && p != nil && st.link != nil {
+		b.Label, b.Tag = p.Name, display.TypeName(p.Type)
+	}
+	if st.link != nil {
 		b.Href, b.Does = "", ""
 		return b
 	}
@@ -281,7 +333,12 @@ func (s *handler) topPage(w http.ResponseWriter, r *http.Request, st state) erro
 	if err != nil {
 		return err
 	}
+	if d.Key == report.ByCompany && st.shareIn(d.Key) == "" {
+		return page.SeeOther(w, r, st.ofCompanies(companyListing{}).href())
+	}
+
 	data := s.newTopPage(r, st, d)
+	data.Bar.Files = []file{st.listFile(d)}
 	s.loadPanels(r.Context(),
 		func(ctx context.Context) { data.Top = s.top(ctx, st, d, fullList) },
 		func(ctx context.Context) { data.Backlog = s.backlog(ctx, st) })
@@ -332,7 +389,7 @@ var (
 	hosts          = group{report.ByDomain, report.ByRegion, report.ByType}
 	pages          = group{report.ByPage, report.ByVariable}
 	overviewGroups = []group{{report.ByVersion}, {report.ByClient}, {report.ByPlatform, report.ByArch}, networks, hosts, pages}
-	packageGroups  = []group{networks, {report.ByClient}, {report.ByPlatform}, {report.ByArch}, {report.ByMinorVersion, report.ByMajorVersion}, hosts, pages}
+	packageGroups  = []group{networks, {report.ByPlatform}, {report.ByArch}, {report.ByClient}, {report.ByMinorVersion, report.ByMajorVersion}, hosts, pages}
 	companyGroups  = []group{{report.ByPackage}, {report.ByVersion}, {report.ByClient}, {report.ByPlatform, report.ByArch}, hosts, pages}
 
 	// Shared links don't show who uses a package.
@@ -344,7 +401,7 @@ func (st state) leading() report.Dimension {
 	one := slices.ContainsFunc(st.filters, func(f report.Filter) bool {
 		return f.Dimension == report.ByPackage && !f.Exclude && len(f.Values) == 1
 	})
-	if st.pkg != nil || st.secret != "" || one {
+	if st.pkg != nil || !st.mayShow(report.ByPackage) || one {
 		return report.ByVersion
 	}
 	return report.ByPackage
@@ -353,7 +410,7 @@ func (st state) leading() report.Dimension {
 // groups returns the lists of the page.
 func (st state) groups() []group {
 	switch {
-	case st.secret != "":
+	case st.link != nil:
 		return sharedGroups
 	case st.company != "":
 		return companyGroups
@@ -408,7 +465,8 @@ type country struct {
 }
 
 // newWorld returns nil if the asset isn't built.
-func (s *handler) newWorld(st state, rows []report.Change) *world {
+func (s *handler) newWorld(st state, list topList) *world {
+	rows := list.Rows
 	w := &world{Asset: s.AssetURL("world.svg")}
 	if w.Asset == "" {
 		return nil
@@ -423,8 +481,8 @@ func (s *handler) newWorld(st state, rows []report.Change) *world {
 		if catalog.CountryNames()[row.Key] == "" {
 			continue // unknown or without a shape
 		}
-		c := country{Code: row.Key, Label: display.Name("country", row.Key) + ": " + display.Number(row.Count), Level: levelOf(row.Count, top)}
-		if st.secret == "" {
+		c := country{Code: row.Key, Label: display.Name("country", row.Key) + ": " + list.figure(row.Count), Level: levelOf(row.Count, top)}
+		if st.link == nil {
 			c.Href = st.withFilters(with(st.filters, report.ByCountry, row.Key)).href()
 		}
 		w.Countries = append(w.Countries, c)

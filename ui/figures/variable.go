@@ -37,6 +37,7 @@ type variable struct {
 	Name    string
 	Numbers *quantity // nil for words
 	Note    string    // about what the list or the figures leave out; may be empty
+	End     periodEnd // of installations
 
 	Queued  bool // the package has many events, so the browser loads the panel when it is seen, after the others
 	Grouped bool // it is late, and comes with its [variableGroup]
@@ -48,7 +49,6 @@ type variable struct {
 type quantity struct {
 	Figures []namedFigure
 	Ranges  *top // nil: the panel lists each number
-	Files   fileLinks
 }
 
 type namedFigure struct{ Name, Value string }
@@ -63,8 +63,8 @@ func newVariable(st state, d dimension, limit int) *variable {
 		Dimension: d,
 		Measure:   st.unit(),
 		Shares:    st.shareIn(d.Key) != "",
+		Chosen:    st.filtersBy(d.Key),
 		All:       st.at(valuesPathOf(d)),
-		Files:     st.files("/download" + valuesPathOf(d)),
 	}}
 	if limit == fullList {
 		p.Alone, p.All, p.URL = true, "", st.at("/panel"+valuesPathOf(d), [2]string{"all", "1"})
@@ -88,7 +88,6 @@ func (s *handler) loadVariable(ctx context.Context, st state, p *variable) {
 func (s *handler) fillVariable(st state, p *variable, found report.Values) {
 	if found.Numbers != nil {
 		p.Numbers = newQuantity(found.Numbers, p.Measure)
-		p.Numbers.Files = st.files("/download/numbers/" + url.PathEscape(string(p.Dimension.Key)))
 	}
 
 	// A few numbers say more than ranges around them, and can be clicked.
@@ -113,6 +112,12 @@ func (s *handler) fillVariable(st state, p *variable, found report.Values) {
 		notes = append(notes, "Missing in "+count(found.Missing)+".")
 	}
 	p.Note = strings.Join(notes, " ")
+	p.End = newPeriodEnd(found.End, st.period)
+}
+
+// Folded is [top.Folded]. Figures say nothing about a single number.
+func (p *variable) Folded() bool {
+	return p.top.Folded() && (p.Numbers == nil || p.Numbers.Ranges == nil)
 }
 
 // numberIn returns the number that labels a bar. Words come last.
@@ -142,7 +147,7 @@ func newQuantity(n *report.Numbers, counted measure) *quantity {
 		longest = max(longest, r.Count)
 	}
 	for _, r := range n.Distribution {
-		shown.Ranges.Rows = append(shown.Ranges.Rows, bar{Label: rangeLabel(r, n.Whole), Count: r.Count, Width: barWidth(float64(r.Count) / float64(longest))})
+		shown.Ranges.Rows = append(shown.Ranges.Rows, bar{Label: rangeLabel(r, n.Whole), Count: r.Count, Figure: display.Number(r.Count), Width: barWidth(float64(r.Count) / float64(longest))})
 	}
 	return shown
 }
@@ -201,6 +206,11 @@ func (s *handler) variablePage(w http.ResponseWriter, r *http.Request, st state)
 	s.loadPanels(r.Context(),
 		func(ctx context.Context) { s.loadVariable(ctx, st, data.Variable) },
 		func(ctx context.Context) { data.Backlog = s.backlog(ctx, st) })
+
+	data.Bar.Files = []file{st.file("Values", "/download"+valuesPathOf(d))}
+	if data.Variable.Numbers != nil || data.Variable.Late {
+		data.Bar.Files = append(data.Bar.Files, st.file("Sum, median and distribution", "/download/numbers/"+url.PathEscape(string(d.Key))))
+	}
 	return s.Render(w, r, http.StatusOK, "top.gohtml", data)
 }
 

@@ -1,6 +1,7 @@
 package figures
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -25,6 +26,7 @@ type variables struct {
 	Units    []page.Link // choose what is counted; none without installations
 	Examined int64       // events in which the variables were found; zero: all
 	All      string      // URL of the list of all variables; may be empty
+	Early    string      // see [periodEnd]
 
 	// These are only for admins.
 	Warnings []warning
@@ -54,10 +56,10 @@ func (s *handler) mountVariables(mux *http.ServeMux) {
 	mux.Handle("GET "+valuesPath+"{dimension}", s.withState(s.variablePage))
 }
 
-// eventsInPeriod returns the number of events of an event package, and 0 for others. Daily totals tell that quickly.
+// eventsInPeriod returns the number of events that event packages got, and 0 for other packages. Daily totals tell that quickly.
 // If they fail, the panels show why.
 func (s *handler) eventsInPeriod(ctx context.Context, st state) int64 {
-	if st.pkg.Type != catalog.Event {
+	if st.pkg != nil && st.pkg.Type != catalog.Event {
 		return 0
 	}
 	totals, _ := s.opts.Reports.Totals(ctx, st.withFilters(nil).query())
@@ -66,7 +68,7 @@ func (s *handler) eventsInPeriod(ctx context.Context, st state) int64 {
 
 // variables returns nil if the page has no variables to show.
 func (s *handler) variables(ctx context.Context, st state) *variables {
-	if st.pkg == nil || st.secret != "" || !st.pkg.TakesTelemetry() {
+	if st.pkg == nil || st.link != nil || !st.pkg.TakesTelemetry() {
 		return nil
 	}
 	isEvents := st.pkg.Type == catalog.Event
@@ -124,6 +126,9 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 	}
 	_ = group.Wait() // panels show their errors
 
+	for _, g := range p.Groups {
+		p.Early = cmp.Or(p.Early, g.Panels[0].End.Early)
+	}
 	s.advise(p, st, sent)
 	return p
 }
@@ -148,7 +153,7 @@ func variableDimensions(p *catalog.Package, sent report.Variables) (list []dimen
 
 // unitLinks returns the links that choose between events and installations.
 func (st state) unitLinks() (links []page.Link) {
-	if !countsInstallations(st.pkg) {
+	if !st.pkg.CountsInstallations() {
 		return nil
 	}
 	for _, per := range []report.Unit{report.PerEvent, report.PerInstallation} {
@@ -180,7 +185,7 @@ func (s *handler) advise(p *variables, st state, sent report.Variables) {
 	form := func(more ...[2]string) string {
 		return display.URL(telemetryPath, append([][2]string{{"in", st.pkg.ID}}, more...))
 	}
-	if !countsInstallations(st.pkg) {
+	if !st.pkg.CountsInstallations() {
 		p.Identify = form()
 	}
 

@@ -55,7 +55,7 @@ func (s *handler) recent(ctx context.Context, st state) *recent {
 	if s.settle(ctx, &p.frame, cmp.Or(err, ctx.Err())); !p.ready() {
 		return p
 	}
-	p.Count, p.All = int64(len(all)), display.ReleasesPath(st.pkg)
+	p.Count, p.All = int64(len(all)), display.URL("/releases", append([][2]string{{"package", st.pkg.ID}}, st.periodPairs()...))
 	for _, r := range all[:min(len(all), maxRecent)] {
 		row := recentRelease{Release: r}
 		for _, f := range r.Files {

@@ -67,7 +67,7 @@ type tried struct {
 const maxShown = 30
 
 func (s *handler) collections(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	data := collectionsPage{Layout: s.Layout(r, user, "Collections", "overview"), MayAdd: len(s.EditableOwners(user)) > 0}
+	data := collectionsPage{Layout: s.Layout(r, user, "Collections", "collections"), MayAdd: len(s.EditableOwners(user)) > 0}
 	switch r.URL.Query().Get("done") {
 	case "saved":
 		data.Done = "The collection is saved. Each matching image becomes a package with its next pull."
@@ -131,7 +131,7 @@ func (s *handler) editCollection(w http.ResponseWriter, r *http.Request, user *c
 
 func (s *handler) showCollection(w http.ResponseWriter, r *http.Request, user *catalog.User, status int, data *collectionEditPage) error {
 	f := &data.Form
-	data.Layout = s.Layout(r, user, "Collection", "overview")
+	data.Layout = s.Layout(r, user, "Collection", "collections")
 	if r.Method == http.MethodPost {
 		data.Path = "/collections"
 	}

@@ -178,8 +178,6 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 // PackageTools returns links to other pages about packages.
 func PackageTools(mayAdd bool) []page.Link {
 	tools := []page.Link{
-		{Label: "Collections", Name: "Collections", Href: "/collections"},
-		{Label: "Pixels", Name: "Pixels", Href: "/pixels"},
 		{Label: "Exclusions", Name: "Exclusions", Href: "/exclusions"},
 		{Label: "Which route matches?", Name: "Which route matches?", Href: "/explain"},
 	}

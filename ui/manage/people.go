@@ -65,7 +65,7 @@ var peopleDone = map[string]string{
 func (s *handler) people(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
 	view := s.Catalog()
 	data := peoplePage{
-		Layout: s.Layout(r, user, "People", "people"), Tabs: peopleTabs(user, "/people"),
+		Layout: s.Layout(r, user, "Team", "people"), Tabs: peopleTabs(user, "/people"),
 		Refused: no, Done: peopleDone[r.URL.Query().Get("done")], Query: strings.TrimSpace(r.URL.Query().Get("q")),
 		ByHand: []page.ByHand{
 			{What: "Create an organization", Command: "tallygate create organization name=acme", API: "POST /v2/organizations"},

@@ -42,7 +42,7 @@ func (s *handler) pixels(w http.ResponseWriter, r *http.Request, user *catalog.U
 
 // showPixels renders the page. refused is a form with errors, or nil.
 func (s *handler) showPixels(w http.ResponseWriter, r *http.Request, user *catalog.User, status int, refused *pixelForm) error {
-	data := pixelsPage{Layout: s.Layout(r, user, "Pixels", "overview"), Done: pixelDone[r.URL.Query().Get("done")]}
+	data := pixelsPage{Layout: s.Layout(r, user, "Pixels", "pixels"), Done: pixelDone[r.URL.Query().Get("done")]}
 	data.Path = "/pixels"
 	owner := page.ChosenOwner(s.Catalog(), user, r.URL.Query().Get("owner"))
 	if refused != nil {

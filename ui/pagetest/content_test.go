@@ -30,7 +30,7 @@ func TestPageContent(t *testing.T) {
 	}{
 		{"overview", member, "/", counted, "body"},
 		{"overview with all settings", op, "/?owner=acme&sort=-change&compare=year&" + settings, counted, "body"},
-		{"overview as a chart", op, "/?view=chart", withNotes, ""},
+		{"overview with all lists", op, "/?view=all", withNotes, ""},
 		{"overview on the first day", member, "/", with(firstDay, counted), ""},
 		{"overview without downloads", op, "/", silent, ""},
 		{"overview without packages", op, "/", with(bare, func(o *fake.World) { o.Cluster.First = fake.SampleSteps() }), ""},
@@ -68,7 +68,8 @@ func TestPageContent(t *testing.T) {
 		{"erasure", member, "/erasures/new?in=p-agent&variable=email", nil, ""},
 		{"search", organizer, "/search?q=or&owner=orbit&period=7d&filters=country%3DDE", nil, ""},
 		{"search for a command", member, "/search?q=docker+pull+registry.acme.example/server", nil, ""},
-		{"segments", member, "/segments?package=p-server", nil, ""},
+		{"segments", member, "/segments", nil, ""},
+		{"preview of a link", member, "/shares/preview/acme/all", withNotes, "body"},
 		{"shared segment", "", "/shared/" + fake.SegmentLink + "?in=p-cli&owner=orbit&country=US&bots=1&by=company", withNotes, "body"},
 		{"embedded package", "", "/shared/" + fake.PackageLink + "?embed=1&period=7d", withNotes, ""},
 		{"note", member, "/notes?in=p-server&id=n2&next=/events", withNotes, ""},

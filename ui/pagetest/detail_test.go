@@ -38,6 +38,13 @@ func (h slowReports) Totals(ctx context.Context, q report.Query) (report.Totals,
 	return h.Reports.Totals(ctx, q)
 }
 
+func (h slowReports) Companies(ctx context.Context, q report.Query, list report.CompanyList) (report.Companies, error) {
+	if err := needTime(ctx); err != nil {
+		return report.Companies{}, err
+	}
+	return h.Reports.Companies(ctx, q, list)
+}
+
 func (h slowReports) Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
 	if err := needTime(ctx); err != nil {
 		return nil, err
@@ -105,8 +112,9 @@ func TestFilterForm(t *testing.T) {
 
 func TestDownloadsMatchThePanels(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	list := s.see("/?country=DE&period=7d&view=chart").within("#top-client")
-	s.see(list.link("CSV")).want("docker," + strings.ReplaceAll(strings.Fields(list.text(".bar-count"))[0], ",", "") + ",")
+	d := s.see("/?country=DE&period=7d&view=chart")
+	list := d.within("#top-client")
+	s.see(d.link("Clients as CSV")).want("docker," + strings.ReplaceAll(strings.Fields(list.text(".bar-count"))[0], ",", "") + ",")
 }
 
 // Spreadsheets would show 1.10 as 1.1, and run the name of a client that looks like a formula.
@@ -145,7 +153,7 @@ func TestReadersAreOfferedNoChanges(t *testing.T) {
 		for _, n := range slices.Concat(d.all("a"), d.all("form")) {
 			to := attr(n, "href") + attr(n, "action")
 			own := to == "/collections/edit" || to == "/pixels" && !fieldsOf(n).Has("id") // for new ones of the user
-			if !own && (attr(n, "method") == "post" || regexp.MustCompile(`/(edit|new|access|notes|history|public-counts)\b|^/segments.*package=`).MatchString(to)) {
+			if !own && (attr(n, "method") == "post" || regexp.MustCompile(`/(edit|new|access|notes|history|public-counts|shares)\b`).MatchString(to)) {
 				t.Errorf("%s offers %s", path, to)
 			}
 		}

@@ -37,7 +37,7 @@ func TestEditSourcesOfPublicCounts(t *testing.T) {
 		w.Figures.Counters = publiccounts.New(publiccounts.Options{Store: &webapi.Store{View: w.Store.View}}).Of
 	}).as(fake.Operator)
 	const home = "/packages/acme/docker/server"
-	s.see("/packages/acme/event/telemetry").want("Add where else this package is published")
+	s.see("/packages/acme/event/telemetry").want("Add another channel")
 	form := func(source string) url.Values {
 		return url.Values{"in": {"p-server"}, "next": {home}, "source": {source}}
 	}

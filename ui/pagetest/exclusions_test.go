@@ -57,6 +57,8 @@ func (s *site) send(d *doc, status int, pairs ...string) *doc {
 	return nil
 }
 
+const excludeFiltered = "Exclude what these filters match…"
+
 // exclusions returns all exclusions without their IDs and times of change.
 func (s *site) exclusions() (list []catalog.Exclusion) {
 	for x := range s.view().Exclusions() {
@@ -69,7 +71,7 @@ func (s *site) exclusions() (list []catalog.Exclusion) {
 
 func TestAdminsExcludeAFilteredViewAndBringItBack(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
-	form := s.see(s.see(serverPage + "?client=curl&country!=US&period=7d&tz=Europe/Berlin").link("Exclude these…"))
+	form := s.see(s.see(serverPage + "?client=curl&country!=US&period=7d&tz=Europe/Berlin").link(excludeFiltered))
 	form.want("acme/server", "Client curl", "Country is not United States", "17 Nov 2026 – 24 Nov 2026, 16:04 (Europe/Berlin)", "downloads and", "Finished export files don't change.")
 
 	s.send(form, http.StatusUnprocessableEntity, "reason", " ").want("Enter a reason", "What this takes away")
@@ -106,7 +108,7 @@ func TestNewExclusionsHaveTheChosenPeriod(t *testing.T) {
 	}
 
 	// The list of events shows 28 days and today.
-	equal(t, "first day of the events", s.see(s.see("/events?client=curl&tz=UTC").link("Exclude these…")).fields(".fields").Get("from"), "2026-10-27")
+	equal(t, "first day of the events", s.see(s.see("/events?client=curl&tz=UTC").link(excludeFiltered)).fields(".fields").Get("from"), "2026-10-27")
 }
 
 func TestRowsOfferToExcludeTheirEvents(t *testing.T) {
@@ -123,7 +125,7 @@ func TestRowsOfferToExcludeTheirEvents(t *testing.T) {
 		equal(t, path, [2]string{v.Get("package"), v.Get("query")}, want)
 	}
 
-	equal(t, "a company's page", s.see(s.see("/companies/CERN").link("Exclude these…")).fields(".fields").Get("query"), "company=CERN")
+	equal(t, "a company's page", s.see(s.see("/companies/CERN").link(excludeFiltered)).fields(".fields").Get("query"), "company=CERN")
 	equal(t, "a release", s.see(s.see(agentReleases).link("Exclude its downloads…")).fields(".fields").Get("query"), "version=4.3.0-rc.1")
 }
 

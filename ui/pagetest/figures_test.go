@@ -83,7 +83,7 @@ func TestPanelsWithUnusualData(t *testing.T) {
 		path, part, want, lacks string
 	}{
 		{"a new version is no cause", newVersion, chart, "#summary", "Downloads rose by 16%. No single cause. Downloads by people rose by 16%.", "5.0"},
-		{"a new version is new", newVersion, chart, "#top-version", "downloads▲up new", ""},
+		{"a new version is new", newVersion, chart, "#top-version", "downloads▲up from 0", ""},
 		{"totals aren't compared with a period in which recording began", lately, chart, "#cards", "No comparison yet", "▲"},
 		{"nor are lists", lately, chart, "#top-country", "Germany", "▲"},
 		{"nor is the summary", lately, chart, "#summary", "", "Downloads"},
@@ -94,17 +94,19 @@ func TestPanelsWithUnusualData(t *testing.T) {
 		{"the period includes today if recording began yesterday", recordedSince(fake.Now.AddDate(0, 0, -1), ""), chart, ".toolbar-range", "27 Oct – 23 Nov 2026 and today", ""},
 		{"or if that isn't known in time", slow, chart, ".toolbar-range", "27 Oct – 23 Nov 2026 and today", ""},
 		{"but not after two days", recordedSince(fake.Now.AddDate(0, 0, -2), ""), chart, ".toolbar-range", "27 Oct – 23 Nov", ""},
+		{"one value is a line", onlyRows(report.Row{Key: "curl", Count: 4}), chart, "#top-client", "Clients curl 4 downloads", "Change"},
+		{"but not after a click on it", onlyRows(report.Row{Key: "curl", Count: 4}), chart + "&client=curl", "#top-client", "Change", ""},
 		{"only unknown values", unknown, chart, "#top-page", "The page of these downloads is unknown.", "geo update"},
 		{"only unknown countries", unknown, chart, "#top-country", "tallygate geo update", "Unknown"},
-		{"some unknown values", onlyRows(report.Row{Key: "x", Count: 4}, report.Row{Count: 3}), chart, "#top-version", "Unknown0 sources, 3 downloads", "is unknown"},
+		{"some unknown values", onlyRows(report.Row{Key: "x", Count: 4}, report.Row{Count: 3}), chart, "#top-version", "Unknown3 downloads", "is unknown"},
 		{"a filter that matches nothing needs no instructions", silent, "/?country=DE", "main", "No data in this period", "docker pull"},
 		{"a list fails", countriesFail(errDisk), chart, "#top-country", "could not be loaded", errDisk.Error()},
 		{"other lists don't, although they share its query", countriesFail(errDisk), chart, "#top-client", "docker", ""},
 		{"a list has expired", countriesFail(report.ErrExpired), chart, "main", "4.2.1", "Germany:"},
 		{"a list needs too much memory", countriesFail(report.ErrMemory), chart, "#top-country", page.Sentence("", report.ErrMemory.Error()), "log says why"},
 		{"live updates with an unsupported filter", nil, chart + "&region=eu", "#latest", "Live updates don’t support this filter", ""},
-		{"an unknown dimension", nil, "/?by=colour", ".toolbar", "The chart can’t be divided by “colour”", ""},
-		{"sources by country", nil, "/?by=country&show=unique_origins", "#series", "Unique sources can’t be divided, so the chart shows downloads", "sources per day"},
+		{"an unknown dimension", nil, "/?by=colour", ".toolbar", "The chart can’t be split by “colour”", ""},
+		{"sources by country", nil, "/?by=country&show=unique_origins", "#series", "Sources can’t be split, so the chart shows downloads", "sources per day"},
 		{"a withdrawn version without downloads", with(fake.Released, silent), "/releases/withdraw?package=p-agent&version=4.2.0", "main", "We withdrew agent 4.2.0", "It was downloaded"},
 		{"an unknown host is explained", nil, "/explain?url=nowhere.example", "main", "No route matches", ""},
 		{"an invalid URL is explained", nil, "/explain?url=%25zz", "main", "not a URL", ""},
@@ -129,8 +131,8 @@ func TestEmptyCardsAreOmitted(t *testing.T) {
 			return report.Totals{Downloads: 3, UniqueSources: 2}, nil
 		}
 	}))
-	equal(t, "shared page", s.see("/shared/"+fake.PackageLink).texts(".card-label"), []string{"Downloads", "Unique sources"})
-	equal(t, "with a selected one", s.as(fake.Operator).see("/?show=views").texts(".card-label"), []string{"Downloads", "Unique sources", "Views"})
+	equal(t, "shared page", s.see("/shared/"+fake.PackageLink).texts(".card-label"), []string{"Downloads", "Sources per day"})
+	equal(t, "with a selected one", s.as(fake.Operator).see("/?show=views").texts(".card-label"), []string{"Downloads", "Sources per day", "Views"})
 }
 
 func TestMissingAnalyticsAreReportedOnce(t *testing.T) {
@@ -166,8 +168,8 @@ func TestListsCanBeFetchedSeparately(t *testing.T) {
 		equal(t, "rows and frames with the limit "+limit, [2]int{len(d.all("li")), len(d.all("main"))}, [2]int{want, 0})
 	}
 	equal(t, "rows of the whole list", len(s.see("/top/client").within(".bars").all("li")), 500)
-	equal(t, "a late panel stays in its view", s.see("/panel/top/client?view=chart").link("value-i"), "/?client=value-i&view=chart")
-	equal(t, "rows of companies", len(s.see("/companies").within("tbody").all("tr")), 200)
+	equal(t, "a late panel stays in its view", s.see("/panel/top/client?view=chart").link("value-i"), "/?client=value-i&view=all")
+	equal(t, "rows of companies", len(s.see("/companies").within("tbody").all("tr")), 50)
 }
 
 func TestPagesRunEachQueryOnce(t *testing.T) {
@@ -183,13 +185,14 @@ func TestPagesRunEachQueryOnce(t *testing.T) {
 func TestComparisonCanBeChosen(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	for path, want := range map[string]string{
-		"/?view=chart": "previous 28 days", "/?compare=year&view=chart": "same weekdays a year before", "/?period=today&view=chart": "same time a week before", "/?period=last-month&view=chart": "previous month",
+		"/?view=chart": "previous 28 days", "/?period=today&view=chart": "same time a week before", "/?period=last-month&view=chart": "previous month",
 	} {
 		d := s.see(path + "&by=total")
 		if got := attr(d.within(".card-change").all(".quiet")[0], "title"); !strings.Contains(got, want) || !slices.Equal(d.texts(".end-name"), []string{"Total", "Before"}) {
 			t.Errorf("%s: lines %q, compared with %q, want %q", path, d.texts(".end-name"), got, want)
 		}
 	}
+	s.see("/?compare=year").within("#cards").want("No comparison yet") // the sample is younger
 	for _, path := range []string{"/?compare=none&view=chart", "/?period=all&view=chart"} {
 		d := s.see(path + "&by=total")
 		if len(d.all(".change")) > 0 || len(d.all(".bar-change")) > 0 || len(d.all(".end-name")) != 1 || d.text("#summary") != "" {
@@ -239,7 +242,7 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 				return report.Totals{Downloads: 12, UniqueSources: report.Unknown}, nil
 			},
 			OnSeries: func(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
-				if q.From.Before(begins) {
+				if q.From.Before(begins) || q.Measure == report.UniqueSources {
 					return nil, gone
 				}
 				return sample.OnSeries(ctx, q, step)
@@ -247,7 +250,7 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 		}
 	}).as(fake.Operator)
 	d := s.see("/?by=total")
-	if cards := d.within("#cards").texts(".card"); !strings.Contains(cards[0], "12") || !strings.Contains(cards[0], "No comparison") || !strings.Contains(cards[4], "–") || strings.Contains(cards[4], "-1") {
+	if cards := d.within("#cards").texts(".card"); !strings.Contains(cards[0], "12") || !strings.Contains(cards[0], "No comparison") || !strings.Contains(cards[1], "–") || strings.Contains(cards[1], "-1") {
 		t.Errorf("cards %q", cards)
 	}
 	equal(t, "note", d.within("#series").text(".note"), "The events of the previous 28 days have expired.")
@@ -260,7 +263,7 @@ func TestSlowPanelsAreLoadedLater(t *testing.T) {
 		if got := attr(section, "hx-trigger"); got != "load, refresh" {
 			t.Errorf("%s has the trigger %q", id, got)
 		}
-		if got := attr(section, "hx-get"); !strings.HasSuffix(got, "?country=DE&view=chart") {
+		if got := attr(section, "hx-get"); !strings.HasSuffix(got, "?country=DE&view=all") {
 			t.Errorf("%s is loaded from %q", id, got)
 		}
 	}
@@ -345,18 +348,28 @@ func TestEventPackagesShowEvents(t *testing.T) {
 	}
 }
 
-func TestCompaniesCanBeSorted(t *testing.T) {
-	s := open(t, onlyRows([]report.Row{{Key: "A", Label: "A", Count: 5}, {Key: "B", Label: "B", Count: 4}, {Key: "C", Label: "C", Count: 3}, {Key: "D", Label: "D", Count: 2}, {Key: "E", Label: "E", Count: 1}}...)).as(fake.Operator)
-	d := s.see("/companies")
-	for _, tt := range []struct{ link, want string }{{"First seen", "B C D A E"}, {"Last seen", "E C D B A"}, {"Downloads", "A B C D E"}} {
-		d = s.see(d.link(tt.link))
-		if got := strings.Join(d.within("tbody").linkTexts(), " "); got != tt.want {
-			t.Errorf("by %s: %s, want %s", tt.link, got, tt.want)
-		}
-		if kept := strings.Contains(d.link("90 d"), "sort="); kept == (tt.link == "Downloads") {
-			t.Errorf("by %s, link to another period: %s", tt.link, d.link("90 d"))
+func TestCompaniesAreSortedByTheReport(t *testing.T) {
+	reports := new(fake.Recorder)
+	s := open(t, record(reports)).as(fake.Operator)
+
+	d := s.see("/companies?stage=growing&offset=0")
+	for _, tt := range []struct{ link, sort, order string }{{"Change", "-change", "ascending"}, {"Last seen", "last", "ascending"}, {"Last seen", "-last", "descending"}} {
+		d = s.see(d.within("thead").link(tt.link))
+		equal(t, "link to another period", d.link("Last 7 days"), "/companies?period=7d&stage=growing&sort="+tt.sort)
+
+		sorted := slices.DeleteFunc(d.all("th"), func(n *html.Node) bool { return !has(n, "aria-sort") })
+		equal(t, "sorted column", textOf(sorted[0])+" "+attr(sorted[0], "aria-sort"), tt.link+" "+tt.order)
+		if calls := strings.Join(reports.Take(), "\n"); !strings.Contains(calls, " "+tt.sort+" ") {
+			t.Errorf("no report is sorted by %s:\n%s", tt.sort, calls)
 		}
 	}
+}
+
+func TestTheListOfCompaniesReplacesTheirTopList(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	s.leadsTo(s.get("/top/company?in=p-server&client=pip&period=7d"), "/companies?in=p-server&period=7d&client=pip")
+	s.see("/download/top/company?format=csv").want("company,downloads,unique_origins", "CERN")
+	s.see(s.see("/companies?stage=quiet").link("This list as CSV")).want("Volvo Group", "down 100%,quiet").lacks("CERN")
 }
 
 func TestOverviewKeepsPeriodAndFiltersAfterOtherPages(t *testing.T) {
@@ -374,8 +387,8 @@ func TestOverviewKeepsPeriodAndFiltersAfterOtherPages(t *testing.T) {
 		return ""
 	}
 	for _, links := range [][]string{
-		{"Events", "Companies", "Overview"},
-		{"Domains", "People", "SQL", "Cluster", "Overview"},
+		{"Activity", "Companies", "Overview"},
+		{"Collections", "Pixels", "Domains", "Team", "SQL", "Cluster", "Overview"},
 		{"server", "Overview"},
 	} {
 		at := "/?" + view

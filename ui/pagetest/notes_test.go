@@ -96,7 +96,7 @@ func TestEmbeddedPagesFitTheirFrame(t *testing.T) {
 	s := open(t, nil)
 	b := showIn(t, s, "/shared/"+fake.PackageLink+"?embed=1", "", 900)
 	equal(t, "overflow-y", eval[string](b, `getComputedStyle(document.documentElement).overflowY`), "visible")
-	if eval[bool](b, `document.querySelector(".tabs").checkVisibility()`) {
+	if eval[bool](b, `document.querySelector("#split-menu").checkVisibility()`) {
 		t.Error("links to charts that don't fit into the frame are visible")
 	}
 }

@@ -165,7 +165,7 @@ func TestOverviewOfManyPackages(t *testing.T) {
 			d = s.see(d.within(".pages").link("Next"))
 		}
 	}
-	equal(t, "link from the last page", d.link("Previous"), "/?period=this-quarter&offset=450")
+	equal(t, "link from the last page", d.within(".pages").link("Previous"), "/?period=this-quarter&offset=450")
 	for i := 3; i < 500; i++ {
 		if name := fmt.Sprintf("lib-%03d", i); seen[name] != 1 {
 			t.Fatalf("%s is on %d pages", name, seen[name])
@@ -184,7 +184,7 @@ func TestOverviewOnTheFirstDay(t *testing.T) {
 	d := s.see("/")
 	d.want("14 downloads today")
 	s.see("/?country=DE").lacks("14 downloads today")
-	if got := s.see(d.link("Chart")).text(".card-figure"); got != "14" {
+	if got := s.see(d.link("Show the chart")).text(".card-figure"); got != "14" {
 		t.Errorf("%s downloads above the chart, want 14", got)
 	}
 }

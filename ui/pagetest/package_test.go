@@ -71,7 +71,7 @@ func TestPackagePageExplainsAFall(t *testing.T) {
 	s.see(d.within("#release").attr(".icon-button", "href")).lacks("Before and after")
 	days := s.see(d.within("#series").link("Day")).want("averages of 7 days")
 	equal(t, "shaded weekends and sides", len(days.within("#series").all(".band")), 13+2)
-	if people := s.see(d.within("#cards").link("By people")); people.text(".card-figure") != d.text(".card-figure") || len(people.within(".chart").all(".line-8")) > 0 {
-		t.Error("the total of people doesn't select only their line")
+	if people := s.see(d.within("#cards").link("People")); people.text(".chip") != "Requests by People" || len(people.within(".chart").all(".line-8")) > 0 {
+		t.Error("the bar of people doesn't select only their line")
 	}
 }

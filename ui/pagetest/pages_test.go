@@ -106,7 +106,8 @@ var visits = []struct {
 	{path: "/notifications?" + url.Values{"owner": {nasty[0]}}.Encode(), user: fake.Operator},
 	{path: "/notifications/unsubscribe?secret=nothing"},
 	{path: "/segments", user: fake.Operator},
-	{path: "/segments?owner=acme&package=p-server", user: fake.Operator},
+	{path: "/segments?owner=acme", user: fake.Operator},
+	{path: "/shares/preview/acme/all", user: fake.Operator},
 	{path: "/segments", user: fake.Member},
 	{path: "/shared/" + fake.PackageLink, status: sampleOnly},
 	{path: "/shared/" + fake.SegmentLink + "?show=views", status: sampleOnly},
@@ -270,6 +271,7 @@ func TestPages(t *testing.T) {
 	openWith(t, fake.Released, watched).as(fake.Member).see("/releases/withdraw?package=p-agent&version=4.2.0")
 	openWith(t, withExclusions, watched).as(fake.Member).see("/")
 	openWith(t, withExclusions, watched).as(fake.Member).see(agentPage + "?saved=transferred")
+	openWith(t, onlyRows(report.Row{Key: "curl", Count: 1}), watched).as(fake.Member).see("/panel/top/client")
 	lingering(openWith(t, nil, watched)).see("/account")
 	counts := openWith(t, publicCounts, watched).as(fake.Operator)
 	counts.see("/packages/acme/docker/server")

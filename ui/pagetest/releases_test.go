@@ -70,7 +70,7 @@ func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 	}
 	s.see(confirmPath).want("244 downloads since")
 	who := s.see(agentReleases).link("See who uses them")
-	if s.see(who); who != "/top/company?version=4.1.9&version=2.0.0&in=p-agent" {
+	if s.see(who); who != "/companies?version=4.1.9&version=2.0.0&in=p-agent" {
 		t.Errorf("the link is %s", who)
 	}
 	for _, path := range []string{"/shared/agent-link", "/shared/agent-link?embed=1"} {
@@ -236,7 +236,7 @@ func addRepository(w *fake.World, index apt.Index) {
 func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	d := s.see(s.see(s.see("/").within(".board").link("agent")).within(".page-tabs").link("Releases"))
-	d.within(".spread").want("of downloads get 4.2, 8 weeks after its release.", "Share of downloads per week by minor version")
+	d.within(".spread").want("4.2 has 53% of the downloads in this period.", "Share of downloads per day by minor version")
 	old := d.within("#old")
 	old.want("Who still uses old versions", "CERN4.1.9 vulnerable")
 	old.lacks("4.2.1")
@@ -244,10 +244,10 @@ func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
 	if line.want("Who uses 3.x", "3.9.22"); line.says("4.1.9") {
 		t.Errorf("users of 3.x: %s", textOf(line.root))
 	}
-	for _, link := range []string{line.link("CSV"), line.link("CERN"), d.link("Who uses 4.2.1?"), d.link("Before and after 4.2.1")} {
+	for _, link := range []string{d.link("Companies with these versions as CSV"), line.link("CERN"), d.link("Who uses 4.2.1?"), d.link("Before and after 4.2.1")} {
 		equal(t, link, s.get(link).StatusCode, http.StatusOK)
 	}
-	if d = s.see(d.link("Last 28 days")); !d.says("Share of downloads per day by minor version") || len(d.all(".releases")) != 1 {
+	if d = s.see(d.link("Last 13 weeks")); !d.says("Share of downloads per week by minor version") || len(d.all(".releases")) != 1 {
 		t.Errorf("another period: %s", d.text("main"))
 	}
 }

@@ -110,9 +110,9 @@ func TestControlsOfTheOverview(t *testing.T) {
 			t.Error("a disabled shortcut works")
 		}
 		b.run(`document.getElementById("single-keys").click()`)
-		b.run(`document.querySelector(".toolbar-period a[title='Last 28 days']").focus()`)
+		b.run(`document.querySelector(".chart-head .segments a:last-of-type").focus()`)
 		b.press(kb.ArrowLeft)
-		b.until(`document.activeElement.title === "Last 7 days"`)
+		b.until(`document.activeElement.text === "Day"`)
 	})
 	t.Run("the filter suggests values", func(t *testing.T) {
 		b := &tab{t, b.ctx}
@@ -133,7 +133,7 @@ func TestControlsOfTheOverview(t *testing.T) {
 			const picture = document.querySelector(".chart-svg").getBoundingClientRect();
 			return picture.width > 0 && picture.right <= innerWidth && !document.querySelector(".uplot").checkVisibility() && document.querySelector(".whole").checkVisibility({ visibilityProperty: true });
 		})()`)
-		equal(t, "printed controls", eval[string](b, `[...document.querySelectorAll("main :is(button, .button, .text-button, .latest, .toolbar-filter, .series .tabs)")].filter((e) => e.checkVisibility()).map((e) => e.innerText).join("; ")`), "")
+		equal(t, "printed controls", eval[string](b, `[...document.querySelectorAll("main :is(button, .button, .text-button, .latest, .toolbar-filter, .toolbar-end, .series .menu)")].filter((e) => e.checkVisibility()).map((e) => e.innerText).join("; ")`), "")
 	})
 }
 
@@ -175,7 +175,7 @@ func TestChartInABrowser(t *testing.T) {
 	mouse(chromedp.MouseMoved, 0.6)
 	mouse(chromedp.MouseMoved, 0.8)
 	mouse(chromedp.MouseReleased, 0.8)
-	b.until(`location.search.includes("from=2026-11-1") && location.search.includes("country=DE") && document.querySelector(".custom > summary.chosen")?.textContent === "Custom"`)
+	b.until(`location.search.includes("from=2026-11-1") && location.search.includes("country=DE") && document.querySelector("#period-menu > summary")?.textContent === "Period: Custom period"`)
 	b.settle()
 
 	// A click opens one day.

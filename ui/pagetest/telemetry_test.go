@@ -60,7 +60,7 @@ func TestPageOfManyEventsLeavesVariablesToTheBrowser(t *testing.T) {
 		}
 	}
 
-	s.see(page.attr("#installations", "hx-get")).want("Last 7 days")
+	s.see(page.attr("#installations", "hx-get")).want("On an average day")
 	reports.Take()
 
 	group := page.attr(".variable-group", "hx-get")

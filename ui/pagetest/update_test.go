@@ -20,13 +20,13 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 		{"a value in a list", "/?view=chart", `#top-client .bar`, `client=`, `#top-client a`},
 		{"a period in the menu", "/", `.period-links a:not([aria-current])`, `period=`, `.custom > summary`},
 		{"a country on the map", "/?view=chart", `.world a`, `country=`, ``},
-		{"a period", "/?country=DE", `.toolbar-period a[title="Last 7 days"]`, `period=7d&country=DE`, `a[title="Last 7 days"]`},
+		{"a period", "/?country=DE", `.period-links a`, `period=7d&country=DE`, `.custom > summary`},
 		{"removing a filter", "/?country=DE&client=docker", `.chip-remove`, ``, ``},
 		{"filtering a value out", "/packages/acme/docker/server", `#top-client .bar-acts a[title="Filter this out"]`, `client!=`, ``}, // the link is only visible under the mouse, so it can't keep the focus
 		{"a release", "/packages/acme/python/acme-cli?period=all", `.release a`, `release=4.2.1`, `.release a`},
 		{"a column of packages", "/", `.board th[aria-sort] ~ th a`, `sort=change`, `.board th[aria-sort] a`},
-		{"a column of companies", "/companies", `th[aria-sort] ~ th a`, `sort=first`, ``},
-		{"a period of events", "/events", `.toolbar-period a[title="Last 7 days"]`, `period=7d`, ``},
+		{"a column of companies", "/companies", `th[aria-sort] ~ th a`, `sort=previous`, ``},
+		{"a period of events", "/events", `.period-links a`, `period=7d`, ``},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if i > 1 && testing.Short() {

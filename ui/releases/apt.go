@@ -8,11 +8,13 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
 type repositoryPage struct {
 	frame
+	figures.PackageHead
 	Command page.Command
 	Taken   bool // a route answers at the repository's paths
 	Entries []apt.Entry
@@ -27,7 +29,7 @@ func (s *Pages) repository(w http.ResponseWriter, r *http.Request, user *catalog
 	if err != nil || f.Package.Type != catalog.File {
 		return page.ErrNotFound
 	}
-	p, data, name := f.Package, repositoryPage{frame: f}, ""
+	p, data, name := f.Package, repositoryPage{frame: f, PackageHead: s.Head(r, user, f.Package, "apt")}, ""
 	index, failed := s.Apt.Index(p.Owner, p.DomainNames()[0])
 	if data.Keys, err = s.Apt.Keys(p.Owner); errors.Join(failed, err) != nil {
 		return errors.Join(failed, err)

@@ -9,14 +9,16 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/install"
+	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
 type installerPage struct {
 	frame
+	figures.PackageHead
 	Installer *catalog.Installer // as it is stored or was entered; nil: off
 	Main      bool
-	Saved     bool
+	JustSaved bool
 	Commands  []page.Command
 	Taken     []string // paths of the scripts at which a route answers
 	Latest    string   // version of the table
@@ -37,7 +39,8 @@ func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.
 	if err != nil || f.Package.Type != catalog.File {
 		return page.ErrNotFound
 	}
-	p, data := *f.Package, installerPage{frame: f, Installer: f.Package.Installer, Saved: r.URL.Query().Has("saved")}
+	p, data := *f.Package, installerPage{frame: f, Installer: f.Package.Installer, JustSaved: r.URL.Query().Has("saved")}
+	data.PackageHead = s.Head(r, user, f.Package, "installer")
 	data.Commands, data.Taken = s.Gateway.Installer(&p)
 	if data.Installer != nil {
 		if no != nil && r.PostForm.Has("program") {

@@ -38,13 +38,13 @@ func (s *Pages) latestRule(p *catalog.Package) latestRule {
 
 	switch rule := k.LatestRule(); {
 	case rule == releases.NotGoingBack:
-		return latestRule{"The host calls " + k.List.Marked + " the latest. That is a repair of an older line, so the higher version stays the latest.", true}
+		return latestRule{"The host calls " + k.List.Marked + " the latest. That is a fix for an older line, so the higher version stays the latest.", true}
 	case p.LatestOfHost:
 		return latestRule{"The latest release always follows the host, even back to an older line.", true}
 	case rule == releases.HostsChoice:
-		return latestRule{Text: "The latest release follows the host, unless that goes back to an older line."}
+		return latestRule{} // as everyone expects
 	default:
-		return latestRule{Text: "The latest release is the highest stable one, because the host marks none of this package."}
+		return latestRule{Text: "The latest release is the highest stable one, because the host doesn’t mark one as the latest."}
 	}
 }
 

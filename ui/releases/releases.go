@@ -16,7 +16,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/analytics/report/ranking"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -99,7 +98,7 @@ func link(path string, p *catalog.Package, more ...[2]string) string {
 	return display.URL("/releases/"+path, append([][2]string{{"package", p.ID}}, more...))
 }
 
-// recent returns a query that includes today, for what is in use now. Lists of downloads use LastDays instead.
+// recent returns a query that includes today, for what is in use now.
 func (s *Pages) recent(p *catalog.Package) report.Query {
 	end := s.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, 1)
 	return report.Query{Owner: p.Owner, PackageID: p.ID, From: end.AddDate(0, 0, -days), To: end, Measure: report.Downloads}
@@ -136,10 +135,8 @@ type listPage struct {
 	frame
 	Attention page.Attention
 	figures.ByVersion
-	lastDays         report.Query // of the downloads in lists
-	Dates            string       // its period
-	Headline, Detail string       // how fast the newest version spreads
-	Installations    int64        // with a vulnerable version
+	Headline, Detail string // how fast the newest version spreads
+	Installations    int64  // with a vulnerable version
 	Users            users
 	Count            int64 // releases
 	Open             int   // the row whose files are shown
@@ -162,7 +159,6 @@ type row struct {
 	Security             releases.Security
 	Withdrawal           *catalog.Withdrawal
 	Downloads, Size      int64
-	Spark                figures.Spark
 	Day                  string
 	Around, Who, Exclude string // URLs; may be empty
 }
@@ -173,7 +169,6 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		return err
 	}
 	p, data := f.Package, listPage{frame: f, ByVersion: s.ByVersion(r, user, f.Package), Columns: 2}
-	data.lastDays, data.Dates = s.LastDays(r, user, p)
 	all, err := s.Finder.Releases(r.Context(), p)
 	data.Missing = whyMissing(p, len(all), err)
 	for _, stop := range p.Withdrawn { // its host may have deleted it
@@ -189,18 +184,17 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	var weeks []report.ValueSeries
 	var reports errgroup.Group
 	reports.Go(func() (err error) {
-		downloads, err = s.Reports.Top(ctx, data.lastDays, report.ByVersion, maxVersions)
+		if downloads, err = s.Reports.Top(ctx, data.Query(), report.ByVersion, maxVersions); err != nil {
+			return err
+		}
+		data.Headline, data.Detail, err = adoption.Spread(ctx, s.Reports, data.Query(), downloads, all, s.Now())
 		return err
 	})
 	reports.Go(func() (err error) {
 		q := s.recent(p)
 		q.To, q.Zone = report.Week.Start(s.Now().UTC()), time.UTC
-		q.From = q.To.AddDate(0, 0, -7*ranking.MinWeeks)
+		q.From = q.To.AddDate(0, 0, -7*adoption.EstablishedWeeks)
 		weeks, err = s.Reports.Stack(ctx, q, report.Week, report.ByVersion, maxVersions)
-		return err
-	})
-	reports.Go(func() (err error) {
-		data.Headline, data.Detail, err = adoption.Spread(ctx, s.Reports, s.recent(p), all, s.Now())
 		return err
 	})
 	reports.Go(func() (err error) {
@@ -218,7 +212,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	data.LatestRule = s.latestRule(p)
 	data.Cut = s.Finder.Lists.Of(p)[0].List.Full()
 	for i, release := range all {
-		row := s.row(p, release, downloads, weeks)
+		row := s.row(&data, release, downloads)
 		if row.Latest = slices.Contains(latest, release.Version); row.Latest && data.Open == 0 {
 			data.Open = len(data.Rows)
 		}
@@ -238,13 +232,14 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		data.Columns++
 	}
 	if data.Total > 0 {
-		data.Columns += 3
+		data.Columns += 2
 	}
 	return s.Render(w, r, page.StatusOf(no), "releases.gohtml", data)
 }
 
 // row returns a release with its downloads.
-func (s *Pages) row(p *catalog.Package, r withdraw.Release, downloads []report.Row, weeks []report.ValueSeries) row {
+func (s *Pages) row(data *listPage, r withdraw.Release, downloads []report.Row) row {
+	p := data.Package
 	row := row{Release: r, Withdrawal: withdraw.Of(p, r.Version), Pre: r.Pre || releases.IsPreRelease(r.Version)}
 	var recorded []string
 	for _, d := range downloads {
@@ -252,20 +247,12 @@ func (s *Pages) row(p *catalog.Package, r withdraw.Release, downloads []report.R
 			row.Downloads, recorded = row.Downloads+d.Count, append(recorded, d.Key)
 		}
 	}
-	counts := make([]int64, ranking.MinWeeks)
-	for _, v := range weeks {
-		if withdraw.Covers(p, r.Version, v.Key) {
-			for i, n := range v.Counts[:min(len(v.Counts), len(counts))] {
-				counts[i] += n
-			}
-		}
-	}
 	for _, f := range r.Files {
 		row.Size += f.Size
 	}
-	if row.Spark = figures.NewSpark(counts); row.Downloads > 0 {
-		row.Who = display.URL("/top/company", s.filter(p, recorded))
-		row.Exclude = display.URL(figures.ExcludePath, s.filter(p, recorded))
+	if row.Downloads > 0 {
+		row.Who = display.URL("/companies", data.filter(recorded))
+		row.Exclude = display.URL(figures.ExcludePath, data.filter(recorded))
 	}
 	if now := s.Now(); !r.Published.IsZero() {
 		from, to := r.Published.AddDate(0, 0, -28), slices.MinFunc([]time.Time{r.Published.AddDate(0, 0, 28), now}, time.Time.Compare)

@@ -11,7 +11,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/ui/page"
@@ -28,7 +27,7 @@ type users struct {
 	Lines             []page.Link
 	Rows              []userRow
 	Count, Vulnerable int64
-	All, CSV          string
+	All               string
 	Failed            bool
 }
 
@@ -39,7 +38,7 @@ type userRow struct {
 
 // users returns who has downloaded the versions of data's package. Versions below established are old.
 func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Row, established, line string) (u users) {
-	p, q := data.Package, data.lastDays
+	p, q := data.Package, data.Query()
 	concern := func(version string) adoption.Concern {
 		switch {
 		case s.isVulnerable(p, version):
@@ -77,27 +76,29 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 	for _, pair := range pairs {
 		used[pair.Keys[1]] += pair.Count
 	}
-	filter := s.filter(p, slices.SortedFunc(maps.Keys(used), func(a, b string) int { return cmp.Or(cmp.Compare(used[b], used[a]), strings.Compare(a, b)) }))
-	u.Count, u.CSV = int64(len(all)), display.URL("/download/top/company", append(filter, [2]string{"format", "csv"}, [2]string{"tz", q.Zone.String()}))
+	filter := data.filter(slices.SortedFunc(maps.Keys(used), func(a, b string) int { return cmp.Or(cmp.Compare(used[b], used[a]), strings.Compare(a, b)) }))
+	if u.Count = int64(len(all)); u.Count > 0 {
+		data.AddFile("Companies with these versions", report.ByCompany, filter)
+	}
 	for i, user := range all {
 		if user.Concern == adoption.Vulnerable {
 			u.Vulnerable++
 		}
 		if i >= listLength {
-			u.All = display.URL("/top/company", filter)
+			u.All = display.URL("/companies", filter)
 			continue
 		}
 		u.Rows = append(u.Rows, userRow{
 			User: user, Day: display.Day(user.Last, s.Now()),
-			Href: display.URL(display.PackagePath(p), [][2]string{{"company", user.Company}, {"by", "version"}}),
+			Href: display.URL(display.PackagePath(p), append(data.Period(), [][2]string{{"company", user.Company}, {"by", "version"}}...)),
 			Tag:  map[adoption.Concern]string{adoption.Vulnerable: "vulnerable", adoption.Withdrawn: "withdrawn"}[user.Concern],
 		})
 	}
 	return u
 }
 
-// filter returns the URL parameters for the downloads of some versions. The default period is that of the lists.
-func (s *Pages) filter(p *catalog.Package, versions []string) [][2]string {
+// filter returns the URL parameters for the downloads of some versions in the page's period.
+func (l *listPage) filter(versions []string) [][2]string {
 	_, pairs := ofVersions(versions)
-	return slices.Concat([][2]string{{"in", p.ID}}, pairs)
+	return slices.Concat([][2]string{{"in", l.Package.ID}}, l.Period(), pairs)
 }

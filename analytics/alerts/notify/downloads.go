@@ -9,6 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
 // Unusual has the downloads of a day with many more or fewer than usual.
@@ -129,13 +130,15 @@ func (s *Service) unusual(about subject, at time.Time, u *Unusual) Message {
 	m := newMessage(UnusualDownloads, about, s.opts.Now())
 	m.Unusual = u
 	u.Day, u.Measure = at.Format(time.DateOnly), string(s.query(about, at, at).Measure)
-	switch {
-	case u.Usual == 0:
+	switch change := trend.Between(float64(u.Count), float64(u.Usual)); change.Kind {
+	case trend.Started:
 		m.Title = about.name + ": " + countInWords(u.Count, u.Measure) + ", usually none"
-	case u.Count > u.Usual:
-		m.Title = about.name + ": " + percentage(u.Count, u.Usual) + " more " + u.Measure + " than usual"
+	case trend.Multiplied:
+		m.Title = about.name + ": " + display.Number(change.Times) + " times as many " + u.Measure + " as usual"
+	case trend.Rose:
+		m.Title = about.name + ": " + change.Text() + " more " + u.Measure + " than usual"
 	default:
-		m.Title = about.name + ": " + percentage(u.Count, u.Usual) + " fewer " + u.Measure + " than usual"
+		m.Title = about.name + ": " + change.Text() + " fewer " + u.Measure + " than usual"
 	}
 	m.Text = fmt.Sprintf("%s on %s. Usual on a %s: %s.", countInWords(u.Count, u.Measure), at.Format("Monday, 2 January 2006"), at.Weekday(), display.Number(u.Usual))
 	for i, moved := range u.Moved {
@@ -175,7 +178,7 @@ func (s *Service) checkCompanies(ctx context.Context, about subject, since time.
 	for _, part := range parts {
 		isPart := func(k report.Part) bool { return k.Key == part.Key && count(k) > 0 }
 		if count(part) > 0 && !slices.ContainsFunc(known, isPart) {
-			list = append(list, Count{part.Key, count(part)})
+			list = append(list, Count{Name: part.Key, Count: count(part), Domain: part.Domain})
 		}
 	}
 	if len(list) == 0 {
@@ -200,7 +203,11 @@ func (s *Service) newCompanies(about subject, list []Count) Message {
 		if i > 0 {
 			m.Text += "\n"
 		}
-		m.Text += c.Name + ": " + display.Number(c.Count)
+		m.Text += c.Name
+		if c.Domain != "" {
+			m.Text += " (" + c.Domain + ")"
+		}
+		m.Text += ": " + display.Number(c.Count)
 	}
 	return m
 }

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -141,18 +142,19 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 
 func TestChangesInWords(t *testing.T) {
 	for counts, want := range map[[2]int64]string{
-		{5, 0}: ", after none in May", {1001, 1000}: ", about as in May (1,000)", {15, 10}: ", 50% more than in May (10)", {1, 3}: ", 67% fewer than in May (3)",
+		{5, 0}: ", after none in May", {1001, 1000}: ", about as many as in May (1,000)", {15, 10}: ", 50% more than in May (10)", {1, 3}: ", 67% fewer than in May (3)",
+		{0, 3}: ", after 3 in May", {120, 10}: ", 12 times as many as in May (10)", {0, 0}: "",
 	} {
-		if got := change(counts[0], counts[1], "May"); got != want {
+		if got := change(trend.Comparison{Verdict: trend.Comparable, Scale: 1}, counts[0], counts[1], "May"); got != want {
 			t.Errorf("%v: %q, want %q", counts, got, want)
 		}
 	}
 }
 
 func TestChartsOfMonthsNameTheHighestDay(t *testing.T) {
-	days := []Count{{"2026-12-01", 0}, {"2026-12-02", 2000}, {"2026-12-03", 1000}}
+	days := []Count{{Name: "2026-12-01"}, {Name: "2026-12-02", Count: 2000}, {Name: "2026-12-03", Count: 1000}}
 	for range 5 {
-		days = append(days, Count{"2026-12-04", 0})
+		days = append(days, Count{Name: "2026-12-04"})
 	}
 	html, err := summaryHTML(Message{Title: "<b>", Summary: &Summary{Days: days}}, "https://gate.test/details", "https://gate.test/stop")
 	for _, want := range []string{"&lt;b&gt;", "Highest: 2,000 on 2 December", `height="1"`, `height="120"`, `height="60"`, `/stop">Unsubscribe`} {

@@ -134,7 +134,7 @@ func (s *Service) Preview(ctx context.Context, sub *Subscription) ([]Message, er
 	}
 	list = append(list,
 		s.unusual(about, now.UTC().Truncate(day).Add(-day), &Unusual{Count: 4512, Usual: 1130, Moved: []Moved{{"version 2.1", 3204, 12}}}),
-		s.newCompanies(about, []Count{{"Example Corp", 42}}))
+		s.newCompanies(about, []Count{{Name: "Example Corp", Count: 42, Domain: "example.com"}}))
 	for _, p := range []period{lastWeek(now), lastMonth(now)} {
 		m, err := s.summary(ctx, about, p)
 		if err != nil {

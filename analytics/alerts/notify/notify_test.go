@@ -27,19 +27,20 @@ import (
 
 // world is a cluster with the user kim, who is a member of acme.
 type world struct {
-	t        *testing.T
-	store    *catalog.Store
-	now      time.Time
-	failures []Failure
-	domains  []Failure
-	days     func(time.Time) int64 // downloads of a day
-	parts    func(from time.Time) []report.Part
-	changes  map[report.Dimension]report.Changes // nil: countries have changed
-	asked    []report.Query                      // of all reports
-	lacking  error                               // why reports are incomplete
-	broken   error                               // of reports and failures
-	refused  error                               // returned to duties, as after a change of leader
-	mail     *Mail
+	companies []report.Company // none is new or growing
+	t         *testing.T
+	store     *catalog.Store
+	now       time.Time
+	failures  []Failure
+	domains   []Failure
+	days      func(time.Time) int64 // downloads of a day
+	parts     func(from time.Time) []report.Part
+	changes   map[report.Dimension]report.Changes // nil: countries have changed
+	asked     []report.Query                      // of all reports
+	lacking   error                               // why reports are incomplete
+	broken    error                               // of reports and failures
+	refused   error                               // returned to duties, as after a change of leader
+	mail      *Mail
 }
 
 // usualKinds are all kinds for people who aren't operators.
@@ -83,6 +84,23 @@ func (w *world) Changes(_ context.Context, q report.Query, from, to time.Time, _
 func (w *world) Breakdown(_ context.Context, q report.Query, _ report.Dimension, _ int) ([]report.Part, error) {
 	w.asked = append(w.asked, q)
 	return w.parts(q.From), nil
+}
+
+func (*world) Installations(context.Context, report.Query, report.Bucket) (report.Installations, error) {
+	return report.Installations{}, nil
+}
+
+func (w *world) Companies(_ context.Context, _ report.Query, list report.CompanyList) (found report.Companies, _ error) {
+	found.Counts = report.CompanyCounts{All: int64(len(w.companies))}
+	for _, c := range w.companies {
+		if c.Stage == report.Quiet {
+			found.Counts.Quiet++
+		}
+		if (list.Stage == report.AnyStage || list.Stage == c.Stage) && len(found.Results) < list.Limit {
+			found.Results = append(found.Results, c)
+		}
+	}
+	return found, nil
 }
 
 func newWorld(t *testing.T) *world {
@@ -307,12 +325,12 @@ func TestTheWeeklySummary(t *testing.T) {
 	if len(list) != 1 {
 		t.Fatalf("%d messages, want 1", len(list))
 	}
-	const text = "1,140 downloads from 14 December to 20 December 2026, 7% more than in the week before (1,070).\n\n" +
+	const text = "1,140 downloads from 14 December to 20 December 2026, 7% more than in the week before (1,070). An average day (UTC) had 100 sources (steady).\n\n" +
 		"Top packages:\npackage 1: 900\nunknown: 100"
 	if m := list[0]; m["title"] != "acme: 1,140 downloads last week" || m["text"] != text || m["url"] != "https://gate.example.org/?owner=acme" {
 		t.Errorf("got %v", m)
 	}
-	const summary = "map[count:1140 days:[%s] from:2026-12-14 measure:downloads previous:1070 to:2026-12-20 top:[map[count:900 name:package 1] map[count:100 name:unknown]]]"
+	const summary = "map[change:up 7%% count:1140 days:[%s] from:2026-12-14 measure:downloads previous:1070 sources_per_day:100 to:2026-12-20 top:[map[count:900 name:package 1] map[count:100 name:unknown]]]"
 	var days []string
 	for i := range 7 {
 		days = append(days, fmt.Sprintf("map[count:100 name:2026-12-%d]", 14+i))
@@ -323,6 +341,22 @@ func TestTheWeeklySummary(t *testing.T) {
 	}
 	if q := w.asked[len(w.asked)-1]; q.To.Day() != 14 {
 		t.Errorf("the week before ends at %v", q.To)
+	}
+}
+
+func TestSummariesNameTheFirstCompaniesOfEachTab(t *testing.T) {
+	w, s, hook, _ := setup(t, Webhook, WeeklySummary)
+	w.companies = []report.Company{{Name: "A", Count: 9}, {Name: "B"}, {Name: "C"}, {Name: "D"}, {Name: "Gone", Domain: "gone.test", Stage: report.Quiet, Previous: 40}}
+	w.round(s)
+	w.now = time.Date(2026, 12, 21, 0, 0, 1, 0, time.UTC)
+	w.round(s)
+
+	m := hook.received()[0]
+	if want := "\n\nCompanies:\nAll: A, B, C and 2 more\nGone quiet: Gone"; !strings.HasSuffix(m["text"].(string), want) {
+		t.Errorf("got %q, want it to end with %q", m["text"], want)
+	}
+	if want := "map[count:1 first:[map[count:40 domain:gone.test name:Gone]] stage:quiet]"; !strings.Contains(fmt.Sprint(m["summary"]), want) {
+		t.Errorf("got %v, want %s", m["summary"], want)
 	}
 }
 
@@ -343,7 +377,7 @@ func TestTheMonthlySummary(t *testing.T) {
 		}
 	}
 	m := hook.received()[0]
-	if m["title"] != "acme: 1,010 downloads in December" || !strings.HasPrefix(m["text"].(string), "1,010 downloads from 1 December to 31 December 2026, as in the month before.") {
+	if m["title"] != "acme: 1,010 downloads in December" || !strings.HasPrefix(m["text"].(string), "1,010 downloads from 1 December to 31 December 2026, 3% fewer per day than in the month before (1,010).") {
 		t.Errorf("got %v", m)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/routing/address"
@@ -61,8 +62,8 @@ type Sealer interface {
 
 // Reports returns statistics. See [report.Reader].
 type Reports interface {
+	trend.Reports
 	Totals(ctx context.Context, q report.Query) (report.Totals, error)
-	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
 	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
 	Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error)
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)

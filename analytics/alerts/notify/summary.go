@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
 // Summary has the numbers of a week or month.
@@ -21,12 +21,27 @@ type Summary struct {
 	Previous int64   `json:"previous"`       // count of the week or month before
 	Top      []Count `json:"top"`            // versions of a package, or packages of an owner
 	Days     []Count `json:"days,omitempty"` // each day, oldest first; the name is the date
+
+	Change        string  `json:"change,omitempty"`                // as on the pages: "up 12%"; empty: not compared
+	Sources       float64 `json:"sources_per_day,omitempty"`       // on an average day
+	Installations float64 `json:"installations_per_day,omitempty"` // likewise
+
+	Companies []StageOfCompanies `json:"companies,omitempty"` // the stages that have any
 }
 
 // Count is a row of a message.
 type Count struct {
 	Name  string `json:"name"`
 	Count int64  `json:"count"`
+
+	Domain string `json:"domain,omitempty"` // of a company
+}
+
+// StageOfCompanies has the companies of one tab of their page.
+type StageOfCompanies struct {
+	Stage report.Stage `json:"stage"`
+	Count int64        `json:"count"`
+	First []Count      `json:"first"` // as on the page; quiet ones have their previous count
 }
 
 const day = 24 * time.Hour
@@ -44,25 +59,29 @@ func monthOf(t time.Time) time.Time {
 
 // period is the time of a summary, from its first day until to, with the period before.
 type period struct {
-	kind              Kind
-	when              string // "last week"
-	before            string // "the week before"
-	earlier, from, to time.Time
+	kind     Kind
+	when     string // "last week"
+	before   string // "the week before"
+	rule     trend.Rule
+	from, to time.Time
 }
 
 func lastWeek(now time.Time) period {
 	to := weekOf(now)
-	return period{WeeklySummary, "last week", "the week before", to.AddDate(0, 0, -14), to.AddDate(0, 0, -7), to}
+	return period{WeeklySummary, "last week", "the week before", trend.Rule{}, to.AddDate(0, 0, -7), to}
 }
 
 func lastMonth(now time.Time) period {
 	to := monthOf(now)
 	from := to.AddDate(0, -1, 0)
-	return period{MonthlySummary, "in " + from.Format("January"), "the month before", to.AddDate(0, -2, 0), from, to}
+	return period{MonthlySummary, "in " + from.Format("January"), "the month before", trend.Rule{Months: 1}, from, to}
 }
 
-// topRows is the length of the list in a summary.
-const topRows = 5
+// Lengths of the lists in a summary.
+const (
+	topRows      = 5
+	topCompanies = 3 // of each stage
+)
 
 // summary returns the message about a period.
 func (s *Service) summary(ctx context.Context, about subject, p period) (Message, error) {
@@ -72,46 +91,148 @@ func (s *Service) summary(ctx context.Context, about subject, p period) (Message
 	sum := &Summary{From: p.from.Format(time.DateOnly), To: last.Format(time.DateOnly), Measure: string(q.Measure)}
 	m.Summary = sum
 	failed := func(err error) (Message, error) { return m, fmt.Errorf("%s of %s: %w", p.kind, about.name, err) }
-	var err error
-	if sum.Count, err = s.count(ctx, q); err != nil {
-		return failed(err)
-	}
-	if sum.Previous, err = s.count(ctx, s.query(about, p.earlier, p.from)); err != nil {
-		return failed(err)
-	}
-	days, err := s.days(ctx, q)
+
+	c, err := s.trends().Compare(ctx, q, p.rule)
 	if err != nil {
 		return failed(err)
 	}
-	for i, n := range days {
-		sum.Days = append(sum.Days, Count{p.from.AddDate(0, 0, i).Format(time.DateOnly), n})
+	if err := s.addCounts(ctx, sum, q, c); err != nil {
+		return failed(err)
 	}
-	by, heading := report.ByPackage, "Top packages"
-	if about.packageID != "" {
-		by, heading = report.ByVersion, "Top versions"
-	}
-	rows, err := s.opts.Reports.Top(ctx, q, by, topRows)
+	averages, err := s.addAverages(ctx, sum, q, c)
 	if err != nil {
 		return failed(err)
 	}
-	for _, row := range rows {
-		row.Label = cmp.Or(row.Label, "unknown")
-		sum.Top = append(sum.Top, Count{row.Label, row.Count})
+	top, err := s.addTop(ctx, sum, q)
+	if err != nil {
+		return failed(err)
 	}
+
+	// Analytics nodes of earlier releases don't have this list, and the rest is of use without it.
+	companies, err := s.addCompanies(ctx, sum, q, c)
+	if err != nil {
+		s.opts.Logger.Warn("cannot list companies for a summary", "err", err)
+	}
+
 	count := countInWords(sum.Count, sum.Measure)
 	m.Title = about.name + ": " + count + " " + p.when
-	m.Text = count + " from " + p.from.Format("2 January") + " to " + last.Format("2 January 2006") + change(sum.Count, sum.Previous, p.before) + "." +
-		table(heading, sum.Top)
+	m.Text = count + " from " + p.from.Format("2 January") + " to " + last.Format("2 January 2006") + change(c, sum.Count, sum.Previous, p.before) + "." +
+		averages + top + companies
 	return m, nil
+}
+
+func (s *Service) trends() trend.Reader {
+	return trend.Reader{Reports: s.opts.Reports, Now: s.opts.Now()}
+}
+
+// addCounts adds the totals of both periods, and the count of each day.
+func (s *Service) addCounts(ctx context.Context, sum *Summary, q report.Query, c trend.Comparison) (err error) {
+	if sum.Count, err = s.count(ctx, q); err != nil {
+		return err
+	}
+	if sum.Previous, err = s.count(ctx, c.Before(q)); err != nil {
+		return err
+	}
+	sum.Change = c.Change(sum.Count, sum.Previous).String()
+
+	days, err := s.days(ctx, q)
+	for i, n := range days {
+		sum.Days = append(sum.Days, Count{Name: q.From.AddDate(0, 0, i).Format(time.DateOnly), Count: n})
+	}
+	return err
+}
+
+// addAverages adds sources and installations, and returns their sentence or "".
+func (s *Service) addAverages(ctx context.Context, sum *Summary, q report.Query, c trend.Comparison) (string, error) {
+	sources, err := s.trends().Sources(ctx, q, c)
+	if report.UnlessExpired(err) != nil {
+		return "", err
+	}
+
+	var installations trend.Average
+	if len(s.opts.View().WithInstallations(q.Owner, q.PackageID)) > 0 {
+		if installations, _, err = s.trends().Installations(ctx, q, c); report.UnlessExpired(err) != nil {
+			return "", err
+		}
+	}
+	sum.Sources, sum.Installations = sources.PerDay, installations.PerDay
+
+	var parts []string
+	for _, figure := range []struct {
+		noun string
+		trend.Average
+	}{{"source", sources}, {"active installation", installations}} {
+		if figure.PerDay == 0 {
+			continue
+		}
+
+		text := display.Mean(figure.PerDay) + " " + figure.noun
+		if display.Mean(figure.PerDay) != "1" {
+			text += "s"
+		}
+		if change := figure.Change().String(); change != "" {
+			text += " (" + change + ")"
+		}
+		parts = append(parts, text)
+	}
+
+	if len(parts) == 0 {
+		return "", nil
+	}
+	return " An average day (UTC) had " + display.Enumerate(parts, "and") + ".", nil
+}
+
+// addTop adds the top versions of a package, or the top packages of an owner, and returns their paragraph.
+func (s *Service) addTop(ctx context.Context, sum *Summary, q report.Query) (string, error) {
+	by, heading := report.ByPackage, "Top packages"
+	if q.PackageID != "" {
+		by, heading = report.ByVersion, "Top versions"
+	}
+
+	rows, err := s.opts.Reports.Top(ctx, q, by, topRows)
+	for _, row := range rows {
+		sum.Top = append(sum.Top, Count{Name: cmp.Or(row.Label, "unknown"), Count: row.Count})
+	}
+	return table(heading, sum.Top), err
+}
+
+// addCompanies adds the first companies of each tab of their page, and returns their paragraph or "".
+func (s *Service) addCompanies(ctx context.Context, sum *Summary, q report.Query, c trend.Comparison) (text string, err error) {
+	for _, stage := range report.Stages() {
+		found, err := s.opts.Reports.Companies(ctx, q, c.Companies(report.CompanyList{Stage: stage, Limit: topCompanies}))
+		if err != nil {
+			return text, report.UnlessExpired(err)
+		}
+		if found.Counts.All == 0 {
+			return "", nil
+		}
+		if len(found.Results) == 0 {
+			continue
+		}
+
+		listed := StageOfCompanies{Stage: stage, Count: found.Counts.Of(stage)}
+		var names []string
+		for _, company := range found.Results {
+			row := Count{Name: company.Name, Count: company.Count, Domain: company.Domain}
+			if stage == report.Quiet {
+				row.Count = company.Previous
+			}
+			listed.First, names = append(listed.First, row), append(names, company.Name)
+		}
+		if more := listed.Count - int64(len(names)); more > 0 {
+			names = append(names, display.Number(more)+" more")
+		}
+
+		sum.Companies = append(sum.Companies, listed)
+		text = cmp.Or(text, "\n\nCompanies:") + "\n" + stage.Label() + ": " + display.Enumerate(names, "and")
+	}
+	return text, nil
 }
 
 // count returns the total of a query's measure.
 func (s *Service) count(ctx context.Context, q report.Query) (int64, error) {
 	t, err := s.opts.Reports.Totals(ctx, q)
-	if q.Measure == report.Events {
-		return t.Events, err
-	}
-	return t.Downloads, err
+	return t.Of(q.Measure), err
 }
 
 // days returns the counts of each day of a query.
@@ -146,23 +267,27 @@ func table(heading string, rows []Count) string {
 	return text
 }
 
-// change compares a count with that of an earlier period, such as "the week before".
-func change(now, before int64, than string) string {
-	switch percent := percentage(now, before); {
-	case now == before:
-		return ", as in " + than
-	case before == 0:
-		return ", after none in " + than
-	case percent == "0%":
-		return ", about as in " + than + " (" + display.Number(before) + ")"
-	case now > before:
-		return ", " + percent + " more than in " + than + " (" + display.Number(before) + ")"
-	default:
-		return ", " + percent + " fewer than in " + than + " (" + display.Number(before) + ")"
+// change compares a count with that of an earlier period, such as "the week before". It returns "" if they aren't compared.
+func change(c trend.Comparison, now, before int64, than string) string {
+	perDay, earlier := "", than+" ("+display.Number(before)+")"
+	if c.PerDay() {
+		perDay = " per day"
 	}
-}
 
-// percentage returns the difference of two counts as a percentage of the earlier one.
-func percentage(now, before int64) string {
-	return display.Number(int64(math.Round(100*math.Abs(float64(now-before))/float64(max(before, 1))))) + "%"
+	switch change := c.Change(now, before); change.Kind {
+	case trend.None:
+		return ""
+	case trend.Started:
+		return ", after none in " + than
+	case trend.Stopped:
+		return ", after " + display.Number(before) + " in " + than
+	case trend.Steady:
+		return ", about as many" + perDay + " as in " + earlier
+	case trend.Multiplied:
+		return ", " + display.Number(change.Times) + " times as many" + perDay + " as in " + earlier
+	case trend.Rose:
+		return ", " + change.Text() + " more" + perDay + " than in " + earlier
+	default:
+		return ", " + change.Text() + " fewer" + perDay + " than in " + earlier
+	}
 }

@@ -181,7 +181,7 @@ func vulnerableProblem(p *catalog.Package, pf packageFacts) Problem {
 		Check: Releases, Kind: "vulnerable-downloads", Severity: Warning, Packages: []string{p.ID},
 		Title: display.PackageName(p) + " " + some(pf.versions) + verb(pf.versions, " has", " have") + " a known vulnerability",
 		Cause: "A security advisory affects " + verb(pf.versions, "this version.", "these versions."), Effect: effect + ".",
-		Action: Action{Text: "Ask their users to upgrade, or withdraw them.", Label: "See who uses them", Path: display.URL("/top/company", append(query, [2]string{"in", p.ID})), Obvious: true},
+		Action: Action{Text: "Ask their users to upgrade, or withdraw them.", Label: "See who uses them", Path: display.URL("/companies", append(query, [2]string{"in", p.ID})), Obvious: true},
 	}
 }
 

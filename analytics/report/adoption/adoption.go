@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
@@ -47,10 +48,11 @@ func isStable(r withdraw.Release) bool {
 	return Minor(r.Version) != Major(r.Version) && !r.Pre && !releases.IsPreRelease(r.Version)
 }
 
-// Spread returns a sentence about the share of the newest minor version in the last seven whole days, and one that
-// compares it with the version before at the same age. Either may be empty. listed are the releases, highest first.
-func Spread(ctx context.Context, reports Reports, q report.Query, listed []withdraw.Release, now time.Time) (headline, detail string, err error) {
-	q.To, q.Zone = report.DaysAfter(now.UTC(), 0), time.UTC
+// Spread returns a sentence about the share of the newest minor version in the downloads of a query, and one that compares
+// the last seven whole days of its period with the version before at the same age. Either may be empty. downloads are the
+// query's by version, and listed are the releases, highest first.
+func Spread(ctx context.Context, reports Reports, q report.Query, downloads []report.Row, listed []withdraw.Release, now time.Time) (headline, detail string, err error) {
+	q.To, q.Zone = timex.Earliest(report.UTCDays(q.Period(), now).To, report.DaysAfter(now.UTC(), 0)), time.UTC
 	q.From = report.DaysAfter(q.To, -year)
 	series, err := reports.Stack(ctx, q, report.Day, report.ByMinorVersion, maxVersions)
 	if err != nil {
@@ -87,28 +89,42 @@ func Spread(ctx context.Context, reports Reports, q report.Query, listed []withd
 	if len(minors) == 0 {
 		return "", "", nil
 	}
-	part, whole := share(minors[0], year)
-	if whole < fewest {
-		return "", "", nil
-	}
-	headline = display.Percent(part, whole) + " of downloads get " + minors[0]
-	released, dated := came[minors[0]]
-	if !dated {
-		return headline + ".", "", nil
-	}
-	headline += ", " + age(year-released) + " after its release."
-	if len(minors) > 1 {
-		before, dated := came[minors[1]]
-		if end := before + year - released; dated && end <= released { // later, it had a successor
-			if was, of := share(minors[1], end); of >= fewest {
-				detail = minors[1] + " had " + display.Percent(was, of) + " by then."
-				if d := float64(was)/float64(of) - float64(part)/float64(whole); max(d, -d) < similar {
-					detail = minors[1] + " spread equally fast."
-				}
-			}
+
+	var newest, total int64
+	for _, d := range downloads {
+		if total += d.Count; Minor(d.Key) == minors[0] {
+			newest += d.Count
 		}
 	}
-	return headline, detail, nil
+	if total < fewest {
+		return "", "", nil
+	}
+	headline = minors[0] + " has " + display.Percent(newest, total) + " of the downloads in this period."
+
+	released, dated := came[minors[0]]
+	if !dated || len(minors) < 2 {
+		return headline, "", nil
+	}
+	before, dated := came[minors[1]]
+	sameAge := before + year - released
+	if !dated || sameAge > released { // later, it had a successor
+		return headline, "", nil
+	}
+
+	part, whole := share(minors[0], year)
+	was, wasOf := share(minors[1], sameAge)
+	if min(whole, wasOf) < fewest {
+		return headline, "", nil
+	}
+
+	pace := "as fast as"
+	switch lead := float64(part)/float64(whole) - float64(was)/float64(wasOf); {
+	case lead >= similar:
+		pace = "faster than"
+	case lead <= -similar:
+		pace = "more slowly than"
+	}
+	return headline, "In its first " + age(year-released) + ", it has spread " + pace + " " + minors[1] + " did.", nil
 }
 
 func firstDay(counts []int64) int {
@@ -125,8 +141,11 @@ func age(days int) string {
 	return strconv.Itoa(days*12/365) + " months"
 }
 
+// EstablishedWeeks is the number of weeks that [Established] needs.
+const EstablishedWeeks = 13
+
 // Established returns the highest version that has been out for 90 days, or "". Lower ones are old. Releases
-// without a date count if they were downloaded in the first of the weeks, which are the last 13 by version.
+// without a date count if they were downloaded in the first of the weeks, which are the last ones by version.
 func Established(listed []withdraw.Release, weeks []report.ValueSeries, now time.Time) string {
 	for _, r := range listed {
 		downloaded := func(v report.ValueSeries) bool {

@@ -132,3 +132,30 @@ func Decimal(x float64) string {
 	}
 	return strings.TrimSuffix(whole+"."+strings.TrimRight(fraction, "0"), ".")
 }
+
+// Mean formats a mean of counts. Small ones have a decimal: 0.4, 7.5, 156, 12.3k.
+func Mean(x float64) string {
+	switch {
+	case x > 0 && x < 0.05:
+		return "<0.1"
+	case x < 9.95:
+		return strings.TrimSuffix(strconv.FormatFloat(x, 'f', 1, 64), ".0")
+	}
+	return Compact(int64(math.Round(x)))
+}
+
+// Dates formats the days (UTC) of the period [from, to): "November 2026", "1–27 Dec", "30 Nov – 27 Dec".
+func Dates(from, to time.Time) string {
+	first, last := from.UTC(), to.UTC().Add(-1)
+	inOneMonth := first.Year() == last.Year() && first.Month() == last.Month()
+
+	switch {
+	case inOneMonth && first.Day() == 1 && last.AddDate(0, 0, 1).Day() == 1:
+		return first.Format("January 2006")
+	case inOneMonth && first.Day() == last.Day():
+		return first.Format("2 Jan")
+	case inOneMonth:
+		return strconv.Itoa(first.Day()) + "–" + last.Format("2 Jan")
+	}
+	return Day(first, last) + " – " + last.Format("2 Jan")
+}

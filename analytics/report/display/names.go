@@ -23,7 +23,7 @@ var vocabulary = map[string]map[string]string{
 		"file-check":      "file check",
 		"update-check":    "update check",
 	},
-	"sender": {report.Person: "People", report.Automation: "Automation"},
+	"sender": {report.Person: "People", report.Automation: "Automation", "": "Unclassified"},
 	"network_type": {
 		"hosting": "Cloud or data center", "isp": "Internet provider", "education": "Education", "government": "Government", "business": "Company",
 		"other": "Shared or private network",

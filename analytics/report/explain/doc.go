@@ -1,8 +1,8 @@
 // Package explain says in a few sentences how downloads changed between two periods, and where.
 //
 // [Explain] is a pure function of daily counts and release dates. [Reader] gets those from the store.
-// It would rather name no cause than a wrong one. The pages and the API's summary also choose their periods
-// here, with [LastDays] and [Previous], so that both say the same.
+// It would rather name no cause than a wrong one. Package trend decides whether the periods are compared, and how large
+// a change is called.
 //
 // # Input
 //
@@ -65,9 +65,11 @@
 //	Automated downloads of skylark fell by 72% when 2.4.0 came out on 24 Nov.
 //	Downloads from Acme stopped.
 //	Downloads by people in Germany fell by 45%.
-//	Downloads with curl rose from 0 to 5,200.               from zero, or to ten times as many
+//	Downloads with curl rose from 0 to 5,200.
+//	Downloads with curl rose 12-fold.                       to at least ten times as many
 //
-// Percentages compare the two periods, and are rounded. Beside a release, they compare the days before and
+// Percentages compare the two periods, and are rounded. If these differ in length, as months do, they compare the counts
+// per day, and the headline says so. Beside a release, they compare the days before and
 // after it: see [Around].
 //
 // The text ends with what people did, unless they are the cause, sent all downloads or none, or are as steady

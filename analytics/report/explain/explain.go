@@ -31,6 +31,7 @@ func Dimensions() []report.Dimension { return []report.Dimension{Package, Networ
 type Input struct {
 	First          time.Time   // start of the first day of all series; its zone is that of the days
 	Before, Period report.Span // whole days; Before is the earlier one
+	Scale          float64     // see [trend.Comparison]; 0: 1
 	Series         []Series
 	Releases       []Release
 
@@ -85,7 +86,6 @@ func (r Result) String() string {
 
 // Limits of the rules in the package comment.
 const (
-	steady   = 0.02    // of the total
 	major    = 0.5     // of the change
 	faster   = 3       // times the rate of the other values
 	certain  = 4       // standard deviations
@@ -94,17 +94,13 @@ const (
 	narrower = 1.5     // times the downloads, between two causes
 )
 
-// IsSteady reports whether a count changed by less than 2%.
-func IsSteady(now, before int64) bool {
-	return math.Abs(float64(now-before)) < steady*float64(before)
-}
-
 // Explain returns the change from in.Before to in.Period, with its cause if there is a single one.
 func Explain(in Input) Result {
 	d := newData(in)
+	in = d.Input
 	total := d.total(anySender)
 	if total.before == 0 || total.now == 0 {
-		return Total(in.Noun, int64(total.now), int64(total.before))
+		return Total(in.Noun, int64(total.now), int64(math.Round(total.before/d.Scale)), d.Scale)
 	}
 	f := finding{total: total, subject: total, people: d.total(People)}
 	if f.Steady = total.steady(); f.Steady {

@@ -2,6 +2,7 @@ package explain_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
 // source is a kind of download in a made-up world.
@@ -108,7 +110,7 @@ func TestExplain(t *testing.T) {
 		"a peak at a release":    {one, []effect{during(release, release+3, 3, auto)}, "Downloads rose by #%, all of it automation." + same},
 		"back from a holiday":    {one, []effect{during(45, release, .2, people)}, "Downloads rose by #%, all of it by people."},
 		"a popular release":      {one, []effect{during(release, length, 1.5)}, "Downloads rose by 50% when 2.4.0 came out on 24 Nov. Downloads by people rose by #%."},
-		"a new mirror":           {one, []effect{during(56, length, 3000, "Mirror")}, "Downloads rose by #%, all of it automation. Automated downloads from Mirror rose from # to #." + same},
+		"a new mirror":           {one, []effect{during(56, length, 3000, "Mirror")}, "Downloads rose by #%, all of it automation. Automated downloads from Mirror rose #-fold." + same},
 		"a mirror takes over":    {one, []effect{during(56, length, .5), during(56, length, 1000, "Mirror")}, "Downloads fell by #%. No single cause. Downloads by people fell by 50%."},
 		"a client replaces one":  {one, []effect{during(56, length, .5, "pip"), during(56, length, 2.1, "uv")}, "Downloads fell by #%. No single cause. Downloads by people fell by #%."},
 		"opposite changes":       {one, []effect{during(56, length, 1.3, people), during(56, length, .8, auto)}, "Downloads are steady. Downloads by people rose by 30%."},
@@ -216,9 +218,9 @@ func TestAround(t *testing.T) {
 func TestTotal(t *testing.T) {
 	for counts, want := range map[[2]int64]string{
 		{1, 0}: "1 view, after none before.", {1019, 1000}: "Views are steady.", {1020, 1000}: "Views rose by 2%.", {980, 1000}: "Views fell by 2%.",
-		{1, 1000}: "Views fell by 99%.", {9990, 1000}: "Views rose by 899%.", {10000, 1000}: "Views rose from 1,000 to 10,000.",
+		{1, 1000}: "Views fell by 99%.", {9990, 1000}: "Views rose by 899%.", {10000, 1000}: "Views rose 10-fold.",
 	} {
-		if got := explain.Total("views", counts[0], counts[1]); got.String() != want || got.Steady != strings.Contains(want, "steady") {
+		if got := explain.Total("views", counts[0], counts[1], 1); got.String() != want || got.Steady != strings.Contains(want, "steady") {
 			t.Errorf("%v: got %+v, want %s", counts, got, want)
 		}
 	}
@@ -228,6 +230,10 @@ func TestTotal(t *testing.T) {
 type reports struct {
 	explain.Input
 	versions map[string]int
+}
+
+func (reports) Totals(context.Context, report.Query) (report.Totals, error) {
+	return report.Totals{}, errors.New("the days explain these changes")
 }
 
 func (r reports) Days(_ context.Context, q report.Query, _, _ report.Span, by []report.Dimension) (list []report.Daily, _ error) {
@@ -272,7 +278,7 @@ func TestReaderNamesReleases(t *testing.T) {
 			Listed: func(context.Context, string) []explain.Release { return c.listed },
 		}
 		q := report.Query{From: one.Period.From, To: one.Period.To, Filters: []report.Filter{{Dimension: report.ByArch}}}
-		if got, err := r.Explain(t.Context(), q, one.Before, "October"); err != nil || !strings.Contains(got.String(), c.want) {
+		if got, err := r.Explain(t.Context(), q, trend.Comparison{Verdict: trend.Comparable, Earlier: one.Before, Scale: 1}, "October"); err != nil || !strings.Contains(got.String(), c.want) {
 			t.Errorf("%s:\n got %s, %v\nwant %s", name, got, err, c.want)
 		}
 	}

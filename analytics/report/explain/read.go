@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
 // Reports returns counts. See [report.Reader].
 type Reports interface {
+	Totals(ctx context.Context, q report.Query) (report.Totals, error)
 	Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error)
 	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
 }
@@ -37,11 +39,43 @@ type Reader struct {
 // Lead is the number of days that are read before the earlier period, to know what is usual.
 const Lead = 4 * week
 
-// Explain explains the change of a query's measure since an earlier period, which is called than. Both periods
-// must be whole days. It takes one report, and another if a package made a step and its releases have no dates.
-// The result is zero if the days can't be counted: see [report.Reader.Days].
-func (r Reader) Explain(ctx context.Context, q report.Query, before report.Span, than string) (Result, error) {
-	in := Input{First: report.DaysAfter(before.From, -Lead), Before: before, Period: report.Span{From: q.From, To: q.To}, Noun: string(q.Measure), Than: than, Step: r.Step}
+// Explain explains the change of a query's measure, which must be additive. than is the name of the earlier period. The
+// result is zero if there is nothing to say, as when the events of a period have expired.
+func (r Reader) Explain(ctx context.Context, q report.Query, c trend.Comparison, than string) (Result, error) {
+	if c.Verdict == trend.NotAsked {
+		return Result{}, nil
+	}
+
+	if c.OK() && !c.Running && q.Period().Days() > 0 {
+		result, err := r.byDays(ctx, q, c, than)
+		if len(result.Headline) > 0 || report.UnlessExpired(err) != nil {
+			return result, err
+		}
+	}
+
+	before, err := r.Reports.Totals(ctx, c.Before(q))
+	if err != nil {
+		return Result{}, report.UnlessExpired(err)
+	}
+	if !c.OK() {
+		return Incomplete(than, before.Of(q.Measure)), nil
+	}
+
+	now, err := r.Reports.Totals(ctx, q)
+	if err != nil {
+		return Result{}, report.UnlessExpired(err)
+	}
+	return Total(string(q.Measure), now.Of(q.Measure), before.Of(q.Measure), c.Scale), nil
+}
+
+// byDays explains the change between periods of whole days. It takes one report, and another if a package made a step
+// and its releases have no dates. The result is zero if the days can't be counted: see [report.Reader.Days].
+func (r Reader) byDays(ctx context.Context, q report.Query, c trend.Comparison, than string) (Result, error) {
+	before := c.Earlier
+	in := Input{
+		First: report.DaysAfter(before.From, -Lead), Before: before, Period: q.Period(), Scale: c.Scale,
+		Noun: string(q.Measure), Than: than, Step: r.Step,
+	}
 	q.From = in.First
 	by := slices.DeleteFunc(slices.Clone(r.By), func(d report.Dimension) bool { return d == Package && q.PackageID != "" })
 	list, err := r.Reports.Days(ctx, q, before, in.Period, append(by, Sender))

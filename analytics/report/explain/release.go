@@ -82,7 +82,7 @@ func (d *data) stepOf(v value) (day int, ok bool) {
 	}
 	height := jump(day)
 	noise := v.noiseOf(2*week, v.sum(days{day - week, day + week}))
-	explained := height / week * float64(d.period.since(day)-d.before.since(day))
+	explained := height / week * (float64(d.period.since(day)) - d.Scale*float64(d.before.since(day)))
 	if height <= certain*noise || explained < major*sign*v.change() || max(jump(day-week), jump(day+week)) > height/2 {
 		return 0, false
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
 const week = 7
@@ -24,6 +25,7 @@ type data struct {
 }
 
 func newData(in Input) *data {
+	in.Scale = cmp.Or(in.Scale, 1)
 	d := &data{Input: in}
 	d.before, d.period = d.indexes(in.Before), d.indexes(in.Period)
 	return d
@@ -41,7 +43,7 @@ type value struct {
 	dimension   report.Dimension
 	key, name   string
 	counts      []float64
-	before, now float64 // sums of the two periods
+	before, now float64 // sums of the two periods, as if they were equally long
 	length      int     // days of both periods
 }
 
@@ -67,7 +69,7 @@ func (d *data) values(dimension report.Dimension, sender string) (list []value) 
 		for i, n := range s.Counts[:min(len(s.Counts), len(v.counts))] {
 			v.counts[i] += float64(n)
 		}
-		v.before, v.now = v.sum(d.before), v.sum(d.period)
+		v.before, v.now = d.Scale*v.sum(d.before), v.sum(d.period)
 	}
 	return list
 }
@@ -104,7 +106,7 @@ func (v value) sum(r days) (total float64) {
 }
 
 func (v value) change() float64 { return v.now - v.before }
-func (v value) steady() bool    { return IsSteady(int64(v.now), int64(v.before)) }
+func (v value) steady() bool    { return trend.Between(v.now, v.before).Kind == trend.Steady }
 
 // rate returns the change as a share of the earlier count, which is at least 1.
 func (v value) rate() float64 { return v.change() / max(v.before, 1) }

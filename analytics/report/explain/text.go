@@ -2,12 +2,12 @@ package explain
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
 // Text is one or more sentences, in parts so that pages can link names.
@@ -31,8 +31,8 @@ func (t Text) String() string {
 func plain(words string) Text { return Text{{Words: words}} }
 
 // Total returns only the headline about a total, for counts that can't be divided by days and values.
-// noun is as in [Input].
-func Total(noun string, now, before int64) Result {
+// noun and scale are as in [Input].
+func Total(noun string, now, before int64, scale float64) Result {
 	noun = cmp.Or(noun, "downloads")
 	switch {
 	case now == 0 && before == 0:
@@ -42,10 +42,27 @@ func Total(noun string, now, before int64) Result {
 	case now == 0:
 		return Result{Headline: plain("No " + noun + ", after " + display.Number(before) + " before.")}
 	}
-	return Result{Steady: IsSteady(now, before), Headline: plain(display.Capital(noun) + moved(float64(now), float64(before)) + ".")}
+	return Rate(subject(noun, scale), float64(now), float64(before)*scale)
 }
 
-// Incomplete returns the text that replaces a comparison with a period in which counting began. See [CountedBefore].
+// Rate returns only the headline about a mean, such as "sources per day".
+func Rate(noun string, now, before float64) Result {
+	change := trend.Between(now, before)
+	if change.Kind == trend.None {
+		return Result{}
+	}
+	return Result{Steady: change.Kind == trend.Steady, Headline: plain(display.Capital(noun) + moved(now, before) + ".")}
+}
+
+// subject returns what a headline compares.
+func subject(noun string, scale float64) string {
+	if scale != 1 {
+		return noun + " per day"
+	}
+	return noun
+}
+
+// Incomplete returns the text that replaces a comparison with a period in which counting began. See [trend.Incomplete].
 // than is the name of that period, and before its count. Without one, it is plain that nothing can be compared.
 func Incomplete(than string, before int64) Result {
 	if before <= 0 {
@@ -56,18 +73,23 @@ func Incomplete(than string, before int64) Result {
 
 // moved returns the predicate for a change: " fell by 7%".
 func moved(now, before float64) string {
-	percent := int64(math.Round(100 * math.Abs(now-before) / max(before, 1)))
-	switch {
-	case now == before || IsSteady(int64(now), int64(before)):
-		return " are steady"
-	case now == 0:
+	switch change := trend.Between(now, before); change.Kind {
+	case trend.Stopped:
 		return " stopped"
-	case now >= 10*before:
-		return " rose from " + display.Number(int64(before)) + " to " + display.Number(int64(now))
-	case now > before:
-		return " rose by " + display.Number(percent) + "%"
+	case trend.Started:
+		if now < 10 {
+			return " rose from 0 to " + display.Mean(now)
+		}
+		return " rose from 0 to " + display.Number(int64(now))
+	case trend.Multiplied:
+		return " rose " + display.Number(change.Times) + "-fold"
+	case trend.Rose:
+		return " rose by " + change.Text()
+	case trend.Fell:
+		return " fell by " + change.Text()
+	default:
+		return " are steady"
 	}
-	return " fell by " + display.Number(min(percent, 99)) + "%"
 }
 
 // finding is a result before it has a text.
@@ -92,7 +114,7 @@ func (f finding) worded(in Input) Result {
 	all := display.Capital(noun)
 	who := map[string]string{"": all, People: all + " by people", Automation: "Automated " + noun}[f.Sender]
 	name := Text{{Words: prepositions[f.Dimension]}, {f.subject.name, f.Dimension}}
-	total, share := all+moved(f.total.now, f.total.before), ", most of it"
+	total, share := subject(all, in.Scale)+moved(f.total.now, f.total.before), ", most of it"
 	switch {
 	case f.Sender == Automation && f.peopleDid(-1):
 		share = " because of" // "all of it" would deny that people changed

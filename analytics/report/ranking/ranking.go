@@ -1,12 +1,12 @@
-// Package ranking compares packages by their downloads, for the overview. It needs six queries on daily totals,
+// Package ranking compares packages by their downloads, for the overview. It needs seven queries on daily totals,
 // however many packages there are. The caller decides who may see which.
 package ranking
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -32,11 +33,13 @@ type Reports interface {
 type Row struct {
 	Package       *catalog.Package
 	Count, Before int64
+	Change        trend.Change
+	Gain          int64 // how far Count is above what Before would be in an equally long period; zero: not compared
 
 	// Set by [Reader.Describe].
 	People   int64
 	Unknown  int64     // part of Count whose sender is unknown
-	Weeks    []int64   // whole weeks up to the end of the period; nil: no counts, or expired
+	Counts   []int64   // of the period's whole days, weeks or months; nil: no counts, or they can't be read quickly
 	Version  string    // the latest; may be empty
 	Released time.Time // its release, or else its first download; zero: unknown
 }
@@ -47,17 +50,16 @@ type Reader struct {
 	Lists   *releases.Lists // may be nil
 	Query   report.Query    // its measure must be additive
 	Now     time.Time
+	Step    report.Bucket // of [Row.Counts]
 
-	// Earlier returns a query for the period to compare with. ok is false if there is none.
-	Earlier func(context.Context, report.Query) (earlier report.Query, ok bool, err error)
+	// Compare decides how the period of a query is compared.
+	Compare func(context.Context, report.Query) (trend.Comparison, error)
 }
 
 const (
 	maxCounted = 10_000 // packages whose counts are read; the others seem to have none
 
-	// MinWeeks is the length of sparklines, unless the period is longer.
-	MinWeeks = 13
-	maxWeeks = 2 * 52
+	recentDays = 13 * 7 // in which the latest version is looked for
 )
 
 // Measure returns what is counted for a package. Event packages have no downloads.
@@ -103,42 +105,61 @@ func (r Reader) sums(ctx context.Context, q report.Query) (map[string]int64, err
 	return sums, err
 }
 
-func unlessExpired(err error) error {
-	if errors.Is(err, report.ErrExpired) {
-		return nil
-	}
-	return err
-}
-
 // Count returns a row for each package with a count in the period or in the earlier one, by ID, and whether the
 // earlier one could be counted.
 func (r Reader) Count(ctx context.Context, packages iter.Seq[*catalog.Package]) (rows map[string]*Row, compared bool, err error) {
 	rows = map[string]*Row{}
 	for _, g := range r.groups(packages) {
-		var now, before map[string]int64
-		both, ctx := errgroup.WithContext(ctx)
-		both.Go(func() (err error) {
+		c, err := r.Compare(ctx, g.Query)
+		if err != nil {
+			return nil, false, err
+		}
+
+		var now, before, past map[string]int64
+		all, ctx := errgroup.WithContext(ctx)
+		all.Go(func() (err error) {
 			now, err = r.sums(ctx, g.Query)
 			return err
 		})
-		both.Go(func() error {
-			q, ok, err := r.Earlier(ctx, g.Query)
-			if err == nil && ok {
-				before, err = r.sums(ctx, q)
-				compared = compared || err == nil
-			}
-			return unlessExpired(err)
-		})
-		if err := both.Wait(); err != nil {
+		if c.OK() {
+			all.Go(func() (err error) {
+				before, past, err = r.earlierSums(ctx, c.Before(g.Query))
+				return report.UnlessExpired(err)
+			})
+		}
+		if err := all.Wait(); err != nil {
 			return nil, false, err
 		}
+
+		compared = compared || before != nil
 		for _, p := range g.packages {
-			if now[p.ID]+before[p.ID] > 0 {
-				rows[p.ID] = &Row{Package: p, Count: now[p.ID], Before: before[p.ID]}
+			row := &Row{Package: p, Count: now[p.ID], Before: before[p.ID]}
+			if row.Count+row.Before == 0 {
+				continue
+			}
+			rows[p.ID] = row
+
+			// As on its own page, a package isn't compared with the period in which its counting began.
+			if beganThen := past[p.ID] == 0 && row.Before > 0; before != nil && !beganThen {
+				row.Change = c.Change(row.Count, row.Before)
+				row.Gain = row.Count - int64(math.Round(float64(row.Before)*c.Scale))
 			}
 		}
 	}
 	return rows, compared, nil
+}
+
+// earlierSums returns the counts of a query by package, and those of the time before it, regardless of filters.
+func (r Reader) earlierSums(ctx context.Context, q report.Query) (sums, past map[string]int64, err error) {
+	if sums, err = r.sums(ctx, q); err != nil {
+		return nil, nil, err
+	}
+
+	q.From, q.To, q.Filters = q.From.Add(-report.MaxPeriod), q.From, nil
+	if past, err = r.sums(ctx, q); err != nil {
+		return nil, nil, err
+	}
+	return sums, past, nil
 }
 
 // Describe completes the rows of one page.
@@ -147,8 +168,7 @@ func (r Reader) Describe(ctx context.Context, page []*Row) error {
 	for _, row := range page {
 		rows[row.Package.ID], packages = row, append(packages, row.Package)
 	}
-	end := report.Week.Start(slices.MinFunc([]time.Time{r.Query.To, r.Now}, time.Time.Compare).UTC())
-	weeks := min(max(int(r.Query.To.Sub(r.Query.From).Hours()/24/7), MinWeeks), maxWeeks)
+	whole := r.wholeBuckets()
 	for _, g := range r.groups(slices.Values(packages)) {
 		only := report.Filter{Dimension: report.ByPackage}
 		for _, p := range g.packages {
@@ -167,13 +187,16 @@ func (r Reader) Describe(ctx context.Context, page []*Row) error {
 			return err
 		})
 		all.Go(func() (err error) {
-			q := g.Where(only)
-			q.From, q.To, q.Zone = end.AddDate(0, 0, -7*weeks), end, time.UTC
-			series, err = r.Reports.Stack(ctx, q, report.Week, report.ByPackage, len(only.Values))
-			return unlessExpired(err)
+			if r.Step == report.Hour || !whole.From.Before(whole.To) {
+				return nil
+			}
+			q := g.Where(only).During(whole)
+			q.Zone = time.UTC
+			series, err = r.Reports.Stack(ctx, q, r.Step, report.ByPackage, len(only.Values))
+			return report.UnlessExpired(err)
 		})
 		all.Go(func() error {
-			q := report.Query{Owner: g.Owner, From: report.DaysAfter(r.Now.UTC(), -7*MinWeeks), To: r.Now, Measure: g.Measure}
+			q := report.Query{Owner: g.Owner, From: report.DaysAfter(r.Now.UTC(), -recentDays), To: r.Now, Measure: g.Measure}
 			versions, _ = r.Reports.Pairs(ctx, q.Where(only), [2]report.Dimension{report.ByPackage, report.ByVersion}, maxCounted) // older nodes can't answer it
 			return ctx.Err()
 		})
@@ -182,7 +205,7 @@ func (r Reader) Describe(ctx context.Context, page []*Row) error {
 		}
 		for _, v := range series {
 			if slices.Contains(only.Values, v.Key) {
-				rows[v.Key].Weeks = v.Counts
+				rows[v.Key].Counts = v.Counts
 			}
 		}
 		for _, p := range g.packages {
@@ -193,6 +216,13 @@ func (r Reader) Describe(ctx context.Context, page []*Row) error {
 		}
 	}
 	return nil
+}
+
+// wholeBuckets returns the period without the buckets that are cut or not over, which would look like a fall. They are those
+// of UTC, like daily totals.
+func (r Reader) wholeBuckets() report.Span {
+	days := report.UTCDays(r.Query.Period(), r.Now)
+	return report.Span{From: r.Step.Next(r.Step.Start(days.From.Add(-1))), To: r.Step.Start(timex.Earliest(days.To, r.Now.UTC()))}
 }
 
 // numbered matches versions, but not tags such as latest, 1.2-alpine or a commit.
@@ -230,7 +260,7 @@ func Sort(rows []*Row, by string) {
 		case "name":
 			return cmp.Compare(strings.ToLower(a.Package.Name), strings.ToLower(b.Package.Name))
 		case "change":
-			return cmp.Compare(b.Count-b.Before, a.Count-a.Before)
+			return cmp.Compare(b.Gain, a.Gain)
 		}
 		return cmp.Compare(b.Count, a.Count)
 	})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -50,11 +51,12 @@ func reader(t *testing.T) Reader {
 	if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Sequence: 1, Events: events}}); err != nil {
 		t.Fatal(err)
 	}
+
+	reports := report.New(s)
 	return Reader{
-		Reports: report.New(s), Now: now, Query: report.Query{Owner: "acme", From: now.AddDate(0, 0, -7), To: now, Measure: report.Downloads},
-		Earlier: func(_ context.Context, q report.Query) (report.Query, bool, error) {
-			q.From, q.To = q.From.AddDate(0, 0, -7), q.From
-			return q, true, nil
+		Reports: reports, Now: now, Step: report.Day, Query: report.Query{Owner: "acme", Measure: report.Downloads}.During(trend.LastDays(now, 7)),
+		Compare: func(ctx context.Context, q report.Query) (trend.Comparison, error) {
+			return trend.Reader{Reports: reports, Now: now}.Compare(ctx, q, trend.Rule{})
 		},
 	}
 }
@@ -67,28 +69,31 @@ func TestRows(t *testing.T) {
 	}
 	got := map[string]string{}
 	for id, row := range rows {
-		got[id] = fmt.Sprintf("%d after %d, %d by people, %v, %q since %s", row.Count, row.Before, row.People, row.Weeks, row.Version, row.Released.Format(time.DateOnly))
+		got[id] = fmt.Sprintf("%d after %d (%s), %d by people, %v, %q since %s", row.Count, row.Before, row.Change, row.People, row.Counts, row.Version, row.Released.Format(time.DateOnly))
 	}
 	if want := map[string]string{
-		"cli":     `5 after 3, 1 by people, [0 0 0 0 0 0 0 0 0 2 0 3 0], "1.10" since 2026-11-15`,
-		"signups": `2 after 0, 2 by people, [], "1.0" since 0001-01-01`,
-		"shared":  `0 after 20, 0 by people, [0 0 0 0 0 0 0 0 0 0 0 20 0], "" since 0001-01-01`,
-	}; !maps.Equal(got, want) {
+		"cli":     `5 after 3 (up 67%), 1 by people, [0 0 0 0 0 0 5], "1.10" since 2026-11-15`,
+		"signups": `2 after 0 (up from 0), 2 by people, [0 0 0 0 0 0 2], "1.0" since 0001-01-01`,
+	}; !maps.Equal(got, want) { // orbit began in the earlier week, so it isn't compared
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 
 	broken := errors.New("broken")
-	for earlier, want := range map[error]error{nil: nil, report.ErrExpired: nil, broken: broken} {
-		r.Earlier = func(_ context.Context, q report.Query) (report.Query, bool, error) { return q, false, earlier }
+	for _, want := range []error{nil, broken} {
+		r.Compare = func(context.Context, report.Query) (trend.Comparison, error) { return trend.Comparison{}, want }
 		if rows, compared, err := r.Count(t.Context(), packages); !errors.Is(err, want) || compared || err == nil && len(rows) != 2 {
-			t.Errorf("without an earlier period (%v): %d rows, compared: %v, %v", earlier, len(rows), compared, err)
+			t.Errorf("without an earlier period (%v): %d rows, compared: %v, %v", want, len(rows), compared, err)
 		}
 	}
-	r.Query.From = now.AddDate(0, 0, -20*7) // several months, and a longer sparkline
-	r.Earlier = func(_ context.Context, q report.Query) (report.Query, bool, error) { return q, false, nil }
-	rows, _, err = r.Count(t.Context(), packages)
-	if err = errors.Join(err, r.Describe(t.Context(), []*Row{rows["cli"]})); err != nil || rows["cli"].Count != 10 || len(rows["cli"].Weeks) != 20 {
-		t.Errorf("in 20 weeks: %+v, %v", rows["cli"], err)
+}
+
+func TestTrendLinesHaveOnlyWholeWeeks(t *testing.T) {
+	r := reader(t)
+	r.Query, r.Step = r.Query.During(trend.LastDays(now, 35)), report.Week // from a Wednesday to a Tuesday
+
+	row := &Row{Package: cli}
+	if err := r.Describe(t.Context(), []*Row{row}); err != nil || !slices.Equal(row.Counts, []int64{2, 0, 3, 0}) {
+		t.Errorf("got %v, %v", row.Counts, err)
 	}
 }
 

@@ -75,7 +75,7 @@ func (a *API) mountMCP() {
 			return http.MethodPost, "/v2/search", arguments{"query": cmp.Or(in["query"], any("")), "context": cmp.Or(in["owner"], any(""))}
 		})
 
-	properties := a.reportParameters()
+	properties := a.reportParameters(reportNames...)
 	properties["owner"] = text("Organization or user that owns the packages")
 	properties["report"] = schema{
 		"type": "string", "enum": reportNames,
@@ -89,6 +89,15 @@ func (a *API) mountMCP() {
 		properties, []string{"owner", "report"}, root,
 		func(in arguments) (string, string, any) {
 			path := "/v1/reports/" + url.PathEscape(in.take("owner")) + "/" + url.PathEscape(in.take("report"))
+			return http.MethodGet, path + "?" + in.query().Encode(), nil
+		})
+
+	properties = a.reportParameters("companies")
+	properties["owner"] = text("Organization or user that owns the packages")
+	add("companies", "List the companies that use an owner's packages, compared with the previous period: all, or those that are new, growing or gone quiet.",
+		properties, []string{"owner"}, root,
+		func(in arguments) (string, string, any) {
+			path := "/v1/reports/" + url.PathEscape(in.take("owner")) + "/companies"
 			return http.MethodGet, path + "?" + in.query().Encode(), nil
 		})
 
@@ -217,11 +226,11 @@ func (in arguments) query() url.Values {
 	return q
 }
 
-// reportParameters describes the parameters of all reports, as in /openapi.json. The description of those that only some
+// reportParameters describes the parameters of some reports, as in /openapi.json. The description of those that only some
 // reports have begins with the names of these.
-func (a *API) reportParameters() schema {
+func (a *API) reportParameters(names ...string) schema {
 	out, reports := schema{}, map[string][]string{}
-	for _, name := range reportNames {
+	for _, name := range names {
 		for _, p := range a.public.QueryParameters("/v1/reports/{owner}/" + name) {
 			property := *p.Schema
 			property.Description = p.Description
@@ -230,7 +239,7 @@ func (a *API) reportParameters() schema {
 		}
 	}
 	for name, in := range reports {
-		if len(in) < len(reportNames) {
+		if len(in) < len(names) {
 			property := out[name].(*huma.Schema)
 			property.Description = "Only for " + strings.Join(in, " and ") + ". " + property.Description
 		}

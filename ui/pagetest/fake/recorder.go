@@ -97,6 +97,11 @@ func (r *Recorder) Breakdown(ctx context.Context, q report.Query, by report.Dime
 	return r.Reports.Breakdown(ctx, r.record("Breakdown", q, by, limit), by, limit)
 }
 
+// Companies implements figures.Reports.
+func (r *Recorder) Companies(ctx context.Context, q report.Query, list report.CompanyList) (report.Companies, error) {
+	return r.Reports.Companies(ctx, r.record("Companies", q, list.Stage, list.Search, list.Sort, list.Offset, list.Limit, span(list.Earlier.From, list.Earlier.To)), list)
+}
+
 // Pairs implements figures.Reports.
 func (r *Recorder) Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error) {
 	return r.Reports.Pairs(ctx, r.record("Pairs", q, by, limit), by, limit)

@@ -216,6 +216,15 @@ func (r *Reports) Installations(ctx context.Context, q report.Query, step report
 		found.Count += v.Count
 		found.Versions = append(found.Versions, v)
 	}
+
+	found.Points, _ = r.Series(ctx, q, step) // Stack has returned any error
+	for i := range found.Points {
+		found.Points[i].Count /= 10
+	}
+	if found.Count > 0 {
+		month := report.Month.Start(q.To.Add(-1))
+		found.End = report.PeriodEnd{From: month, To: q.To, Days: report.WholeDays(month, q.To)}
+	}
 	return found, err
 }
 
@@ -341,7 +350,7 @@ func share(q report.Query) float64 {
 
 // measureShares scale the measures against downloads.
 var measureShares = map[report.Measure]float64{
-	report.Downloads: 1, report.Views: .043, report.Events: .31, report.UniqueSources: .083,
+	report.Downloads: 1, report.Views: .043, report.Events: .31, report.UniqueSources: .083, report.SourceDays: .083,
 }
 
 // perHour returns the traffic of an hour. It depends on the time of day and the weekday, and grows

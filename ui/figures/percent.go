@@ -13,7 +13,7 @@ import (
 // the counts without its filters.
 func (st state) showsShares() bool {
 	isShared := func(f report.Filter) bool { return f.Dimension == st.share || st.share == report.AllFilters }
-	return st.secret == "" && slices.ContainsFunc(st.filters, isShared)
+	return st.link == nil && slices.ContainsFunc(st.filters, isShared)
 }
 
 // shareIn returns the dimension whose share a list shows, or "" if it shows counts.
@@ -36,7 +36,7 @@ func (st state) shareLinks() []page.Link {
 		return page.Link{Label: label, Name: name, Href: other.href(), Current: other.href() == st.href()}
 	}
 
-	links := []page.Link{link("Counts", "Lists count what passes the filters", "")}
+	links := []page.Link{link("Counts", "Show how many match the filters", "")}
 	var offered []report.Dimension
 	for _, f := range st.filters {
 		if slices.Contains(offered, f.Dimension) {
@@ -48,11 +48,11 @@ func (st state) shareLinks() []page.Link {
 		if !isVariable {
 			name = strings.ToLower(labeled(f.Dimension).One)
 		}
-		links = append(links, link("Share: "+name, "Lists show which part of each row passes this filter", f.Dimension))
+		links = append(links, link("Percent: "+name, "Show what percentage of each row matches this filter", f.Dimension))
 	}
 
 	if len(offered) == 1 {
-		links[1].Label, links[1].Current = "Shares", st.showsShares()
+		links[1].Label, links[1].Current = "Percent", st.showsShares()
 	}
 	return links
 }

@@ -1,4 +1,4 @@
-package explain
+package trend
 
 import (
 	"context"
@@ -7,6 +7,44 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
+
+const week = 7 // days
+
+// With is what a period is compared with.
+type With string
+
+// The choices. Their values are those of the pages' URLs.
+const (
+	PeriodBefore With = ""
+	YearBefore   With = "year"
+	Nothing      With = "none"
+)
+
+// Rule says which earlier period corresponds to a period.
+type Rule struct {
+	With With
+
+	// Months is the full length of a period that is a month, a quarter or another part of the calendar, also if it isn't over.
+	Months int
+
+	// Weeks is the distance to the earlier period, if today was added to a number of whole weeks.
+	Weeks int
+}
+
+// Earlier returns the whole period that corresponds to p. It has the same weekdays, except that months correspond to months.
+func (r Rule) Earlier(p report.Span) report.Span {
+	switch {
+	case r.Months > 0 && r.With == YearBefore:
+		return MonthsBefore(p, 12)
+	case r.Months > 0:
+		return MonthsBefore(p, r.Months)
+	case r.With == YearBefore:
+		return WeeksBefore(p, 52)
+	case r.Weeks > 0:
+		return WeeksBefore(p, r.Weeks)
+	}
+	return Previous(p)
+}
 
 // LastDays returns the last n whole days, in the time zone of now. Today would look like a fall.
 func LastDays(now time.Time, n int) report.Span {

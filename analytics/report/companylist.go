@@ -1,0 +1,366 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report/company"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+)
+
+// Stage is what has happened to a company in a period. [Stage.Definition] defines each.
+type Stage string
+
+// The stages. A company has at most one.
+const (
+	AnyStage Stage = "all"
+	NewStage Stage = "new"
+	Growing  Stage = "growing"
+	Quiet    Stage = "quiet"
+)
+
+// Stages returns the stages in the order of pages and messages.
+func Stages() []Stage { return []Stage{AnyStage, NewStage, Growing, Quiet} }
+
+// A company is growing if both limits are reached. Smaller changes are mostly chance.
+const (
+	minGrowthPercent = 25
+	minGrowth        = 5
+)
+
+// Label returns the name of a stage.
+func (s Stage) Label() string {
+	return map[Stage]string{AnyStage: "All", NewStage: "New", Growing: "Growing", Quiet: "Gone quiet"}[s]
+}
+
+// Definition returns the sentence that defines a stage. earlier names the period to compare with, such as "the previous 28 days".
+func (s Stage) Definition(m Measure, earlier string) string {
+	switch s {
+	case NewStage:
+		return "Companies seen for the first time in this period."
+	case Growing:
+		return fmt.Sprintf("Companies seen before, with at least %d%% and at least %d more %s than in %s.", minGrowthPercent, minGrowth, cmp.Or(m, Downloads), earlier)
+	case Quiet:
+		return "Companies seen in " + earlier + ", but not in this period."
+	default:
+		return "Companies seen in this period or in " + earlier + "."
+	}
+}
+
+// CompanyList selects a part of the list of companies.
+type CompanyList struct {
+	Earlier Span    `json:"earlier,omitzero"` // period to compare with; zero: none
+	Scale   float64 `json:"scale"`            // length of the query's period, divided by that of Earlier
+	Days    Span    `json:"days,omitzero"`    // days (UTC) over which sources are averaged; zero: sources aren't counted
+
+	Stage  Stage  `json:"stage"`  // empty: all
+	Search string `json:"search"` // part of a name or domain
+	Sort   string `json:"sort"`   // a key of companyOrders, after "-" for the opposite order; empty: see [Stage.DefaultSort]
+	Offset int    `json:"offset"`
+	Limit  int    `json:"limit"`
+}
+
+// Companies is a part of the list of companies.
+type Companies struct {
+	Results []Company     `json:"results" nullable:"false"`
+	Counts  CompanyCounts `json:"counts" doc:"The number of companies in each stage that match the search"`
+
+	Compared bool `json:"compared" doc:"The previous period could be counted. If not, no company is growing or quiet"`
+	HasPast  bool `json:"has_past" doc:"Anything was counted before the period. If not, no company is new"`
+}
+
+// CompanyCounts has the number of companies in each stage.
+type CompanyCounts struct {
+	All     int64 `json:"all"`
+	New     int64 `json:"new"`
+	Growing int64 `json:"growing"`
+	Quiet   int64 `json:"quiet"`
+}
+
+// Of returns the number of companies in a stage.
+func (c CompanyCounts) Of(s Stage) int64 {
+	return map[Stage]int64{AnyStage: c.All, NewStage: c.New, Growing: c.Growing, Quiet: c.Quiet}[cmp.Or(s, AnyStage)]
+}
+
+// Company is a company with its counts in two periods.
+type Company struct {
+	Name   string `json:"name"`
+	Domain string `json:"domain,omitempty"`
+	Stage  Stage  `json:"stage,omitempty" enum:"new,growing,quiet" doc:"Absent: none of these"`
+
+	Count    int64 `json:"count" doc:"The measure in this period"`
+	Previous int64 `json:"previous" doc:"The measure in the previous period. -1: not compared"`
+
+	Downloads int64 `json:"downloads"`
+	Views     int64 `json:"views"`
+	Events    int64 `json:"events"`
+	Packages  int64 `json:"packages" doc:"Different packages in this period"`
+
+	SourcesPerDay float64 `json:"origins_per_day" doc:"Sources on an average day (UTC). -1: not counted, because there are too many events or they have expired"`
+	Unique        int64   `json:"unique_origins" doc:"Different sources, each counted once in each calendar month. -1: not counted"`
+
+	First time.Time `json:"first" doc:"Day (UTC) on which it was first seen, in any period. Only filters on packages apply"`
+	Last  time.Time `json:"last" doc:"Day (UTC) on which it was last seen, likewise"`
+}
+
+// companyOrder is an order of the list.
+type companyOrder struct {
+	expression string
+	descending bool
+}
+
+// Changes are sorted by their difference, or tiny companies would lead.
+var companyOrders = map[string]companyOrder{
+	"name":     {"lower(strip_accents(name))", false},
+	"count":    {"count", true},
+	"previous": {"previous", true},
+	"change":   {"gain", true},
+	"views":    {"views", true},
+	"events":   {"events", true},
+	"packages": {"packages", true},
+	"first":    {"first", true},
+	"last":     {"last", false},
+}
+
+// SortsCompanies reports whether a text is a value of [CompanyList.Sort].
+func SortsCompanies(sort string) bool {
+	_, known := companyOrders[strings.TrimPrefix(sort, "-")]
+	return known
+}
+
+// SortsDescending reports whether a value of [CompanyList.Sort] puts the highest values first.
+func SortsDescending(sort string) bool {
+	key, reversed := strings.CutPrefix(sort, "-")
+	return companyOrders[key].descending != reversed
+}
+
+// DefaultSort returns the order that puts the most important companies of a stage first.
+func (s Stage) DefaultSort() string {
+	return cmp.Or(map[Stage]string{Growing: "change", Quiet: "previous"}[s], "count")
+}
+
+// Companies returns a part of the list of the companies that were seen in the query's period or in an earlier one. It
+// sorts all of them first. It returns ErrQuery for unique sources, and for an unknown stage or order.
+func (r *Reader) Companies(ctx context.Context, q Query, list CompanyList) (found Companies, err error) {
+	q.names = r.names(ctx)
+	if _, err := q.additive(); err != nil {
+		return found, err
+	}
+
+	list.Stage = cmp.Or(list.Stage, AnyStage)
+	list.Sort = cmp.Or(list.Sort, list.Stage.DefaultSort())
+	if !SortsCompanies(list.Sort) || !slices.Contains(Stages(), list.Stage) {
+		return found, fmt.Errorf("%w: stage %q or order %q", ErrQuery, list.Stage, list.Sort)
+	}
+
+	by := q.rolledBy(ByCompany)
+	err = r.planned(ctx, q, by, func(p *plan) (err error) {
+		var earlier *plan
+		if !list.Earlier.To.IsZero() {
+			if earlier, err = p.earlier(ctx, list.Earlier.From, list.Earlier.To, by); err != nil {
+				return err
+			}
+		}
+
+		var s Statement
+		if err := p.companyTable(ctx, &s, earlier, list); err != nil {
+			return err
+		}
+		selectCompanies(&s, list)
+
+		var text []byte
+		if err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&text) }); err != nil {
+			return err
+		}
+		if err := json.Unmarshal(text, &found); err != nil {
+			return err
+		}
+
+		found.Compared = earlier != nil
+		return p.addCompanySources(ctx, found.Results, list.Days)
+	})
+	return found, err
+}
+
+// companyTable begins a statement with the tables companies, which has those that match the search, and history.
+// earlier may be nil.
+func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, list CompanyList) error {
+	measure := measures[p.filter.Measure].rolled
+
+	s.Add("WITH activity AS (SELECT *, true AS current FROM (")
+	p.companyActivity(s)
+	if earlier != nil {
+		s.Add(") UNION ALL SELECT *, false FROM (")
+		earlier.companyActivity(s)
+	}
+	s.Add(")), history AS MATERIALIZED (")
+	if err := p.companyHistory(ctx, s); err != nil {
+		return err
+	}
+
+	inPeriod := func(column string) string { return "sum(if(current, " + column + ", 0))::BIGINT" }
+	s.Add("), sums AS (SELECT key AS name, arg_max(label, labelled) AS recorded_domain, bool_or(current) AS active, " +
+		inPeriod(measure) + " AS count, sum(if(current, 0, " + measure + "))::BIGINT AS previous, " +
+		inPeriod("downloads") + " AS downloads, " + inPeriod("views") + " AS views, " + inPeriod("events") + " AS events," +
+		" count(DISTINCT if(current, package_id, NULL)) AS packages FROM activity WHERE key IS NOT NULL GROUP BY key),")
+
+	s.Add(` group_domains AS (SELECT shown_name AS name, max(group_domain) AS group_domain FROM company_names WHERE group_domain IS NOT NULL GROUP BY shown_name),
+		companies AS MATERIALIZED (SELECT sums.*, first, last, coalesce(group_domain, recorded_domain, '') AS domain,
+			count - previous * ?::DOUBLE AS gain,
+			CASE WHEN NOT active THEN '`+string(Quiet)+`'
+				WHEN NOT known THEN if((SELECT bool_or(known) FROM history), '`+string(NewStage)+`', '')
+				WHEN ? AND gain >= ? AND 100 * gain >= ? * (count - gain) THEN '`+string(Growing)+`'
+				ELSE '' END AS stage
+			FROM sums JOIN history USING (name) LEFT JOIN group_domains USING (name)`,
+		cmp.Or(list.Scale, 1), earlier != nil, minGrowth, minGrowthPercent)
+
+	if search := strings.TrimSpace(list.Search); search != "" {
+		s.Add(" WHERE contains(lower(strip_accents(name)), lower(strip_accents(?))) OR contains(lower(domain), lower(?)) OR name = ?", search, search, company.Name(search))
+	}
+	s.Add("), comparison AS (SELECT ?::BOOLEAN AS compared)", earlier != nil)
+	return nil
+}
+
+// companyActivity adds a table with the counts of each company and package.
+func (p *plan) companyActivity(s *Statement) {
+	p.parts(s,
+		func() {
+			s.Add("SELECT key, label, labelled, package_id, downloads, views, events")
+			p.rolledRows(s, rollupTable(ByCompany)) // an owner's don't know the packages
+		},
+		func(q Query) {
+			s.Add("SELECT ")
+			s.dimension(ByCompany)
+			s.Add(" AS key, " + label(ByCompany) + ", package_id, " + rollupFigures)
+			s.from(p, q)
+			s.Add(" AND counted GROUP BY key, package_id")
+		})
+}
+
+// companyHistory adds a table with the first and the last day of each company, and whether it is known from before the period.
+// It has a row for the requests without a company, too. Only filters on packages apply: others would need the rows of all time.
+func (p *plan) companyHistory(ctx context.Context, s *Statement) error {
+	scope, _ := p.filter.splitFilters()
+	packages := scope.Filters
+	scope.Filters = nil
+
+	table := storedRollup(ByCompany)
+	if scope.whole() && len(packages) == 0 {
+		table = "(FROM rollup_owners WHERE dimension = 'company')"
+	}
+	ofPackages := func() {
+		for _, f := range packages {
+			s.filter(f)
+		}
+		s.Add(" GROUP BY 1")
+	}
+
+	past, since := scope, scope
+	past.From, past.To = time.Time{}, cmp.Or(scope.From, time.Unix(0, 0))
+	since.To = time.Time{}
+
+	s.Add("SELECT " + CompanyName("key") + " AS name, min(first) AS first, max(last) AS last, bool_or(known) AS known FROM (")
+	for i, q := range []Query{past, since} {
+		part, err := p.sibling(ctx, q, daySummaries)
+		if err != nil {
+			return err
+		}
+
+		if i > 0 {
+			s.Add(" UNION ALL ")
+		}
+		known := ", " + strconv.FormatBool(i == 0) + " AS known"
+		part.parts(s,
+			func() {
+				s.Add("SELECT key, min(day) AS first, max(day) AS last" + known)
+				part.rolledRows(s, table)
+				ofPackages()
+			},
+			func(q Query) {
+				s.Add("SELECT company AS key, min(time)::DATE AS first, max(time)::DATE AS last" + known)
+				s.from(part, q)
+				s.Add(" AND counted")
+				ofPackages()
+			})
+	}
+	s.Add(") GROUP BY name")
+	return nil
+}
+
+// selectCompanies ends the statement of [plan.companyTable], and selects [Companies] as JSON.
+func selectCompanies(s *Statement, list CompanyList) {
+	order := companyOrders[strings.TrimPrefix(list.Sort, "-")].expression
+	if SortsDescending(list.Sort) {
+		order += " DESC"
+	}
+	order += ", count DESC, previous DESC, name"
+
+	inStage := func(stage Stage) string { return "count(*) FILTER (stage = '" + string(stage) + "')" }
+	day := func(column string) string { return "strftime(" + column + ", '%Y-%m-%dT00:00:00Z')" }
+
+	s.Add(`, part AS (FROM companies WHERE ? IN (stage, '`+string(AnyStage)+`') ORDER BY `+order+` LIMIT ? OFFSET ?)`,
+		string(list.Stage), min(max(list.Limit, 0), maxRows), max(list.Offset, 0))
+	s.Add(` SELECT to_json({
+		counts: {"all": count(*), "new": ` + inStage(NewStage) + `, growing: ` + inStage(Growing) + `, quiet: ` + inStage(Quiet) + `},
+		has_past: (SELECT coalesce(bool_or(known), false) FROM history),
+		results: (SELECT coalesce(list({
+			name: name, domain: domain, stage: stage, count: count, previous: if(compared, previous, -1),
+			downloads: downloads, views: views, events: events, packages: packages, origins_per_day: -1, unique_origins: -1,
+			first: ` + day("first") + `, last: ` + day("last") + `
+		} ORDER BY ` + order + `), []) FROM part, comparison)
+	})::VARCHAR FROM companies`)
+}
+
+// maxNamedCompanies is the number of companies up to which a filter by their names is quicker than counting all.
+const maxNamedCompanies = 500
+
+// addCompanySources counts the sources of some companies, unless that needs too many rows or expired ones.
+func (p *plan) addCompanySources(ctx context.Context, list []Company, days Span) error {
+	length := WholeDays(days.From, days.To)
+	if len(list) == 0 || days.To.IsZero() || length == 0 || p.expired {
+		return nil
+	}
+	if many, err := p.tooManyRows(ctx, p.filter.From, p.filter.To, noSummaries); err != nil || many {
+		return err
+	}
+
+	q := p.filter
+	q.From, q.To = timex.Earliest(q.From, days.From), timex.Latest(q.To, days.To)
+	if len(list) <= maxNamedCompanies {
+		q = q.Where(Filter{Dimension: ByCompany, Values: slicesx.Map(list, func(c Company) string { return c.Name })})
+	}
+
+	var s Statement
+	s.Add("SELECT ")
+	s.dimension(ByCompany)
+	s.Add(" AS name, " + uniqueSources + " FILTER (true")
+	s.Between(p.filter.From, p.filter.To)
+	s.Add("), " + sourceDays + " FILTER (true")
+	s.Between(days.From, days.To)
+	s.Add(")")
+	s.from(p, q)
+	s.Add(" AND counted AND company IS NOT NULL GROUP BY name")
+
+	byName := make(map[string]*Company, len(list))
+	for i := range list {
+		list[i].Unique, list[i].SourcesPerDay = 0, 0
+		byName[list[i].Name] = &list[i]
+	}
+	return p.each(ctx, &s, func(rows *sql.Rows) error {
+		var name string
+		var unique, daily int64
+		err := rows.Scan(&name, &unique, &daily)
+		if c := byName[name]; c != nil {
+			c.Unique, c.SourcesPerDay = unique, float64(daily)/float64(length)
+		}
+		return err
+	})
+}

@@ -1,0 +1,106 @@
+package report_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+func TestCompanyList(t *testing.T) {
+	// The downloads of each company long ago, in the earlier week, and in the period.
+	var events []*event.Event
+	for name, counts := range map[string][3]int{
+		"Big": {0, 100, 110}, "Doubled": {0, 10, 20}, "Tiny": {0, 1, 4}, "Back": {3, 0, 6}, "Émile": {0, 0, 2}, "Left": {1, 50, 0}, "Long gone": {9, 0, 0}, "": {0, 5, 5},
+	} {
+		for i, at := range []time.Time{noon.AddDate(0, -3, 0), noon.AddDate(0, 0, -7), noon} {
+			for range counts[i] {
+				events = append(events, served(event.BinaryDownload, func(e *event.Event) {
+					e.Time, e.Company, e.NetworkType = at, name, "business"
+					if name == "Doubled" {
+						e.CompanyDomain, e.Country = "twice.test", "DE"
+					}
+				}))
+			}
+		}
+	}
+	s := openStore(t, 0)
+	writeEvents(t, s, 1, events)
+	r, week := report.New(s), report.Query{Owner: "acme", From: november(9), To: november(16)}
+
+	for _, from := range []string{"rows", "daily totals"} {
+		for _, tt := range []struct {
+			list    report.CompanyList
+			filters []report.Filter
+			want    string
+		}{
+			{want: "{6 1 2 1} Big 110/100, Doubled 20/10 growing, Back 6/0 growing, Tiny 4/1, Émile 2/0 new, Left 0/50 quiet"},
+			{list: report.CompanyList{Stage: report.NewStage}, want: "{6 1 2 1} Émile 2/0 new"},
+			{list: report.CompanyList{Stage: report.Growing}, want: "{6 1 2 1} Doubled 20/10 growing, Back 6/0 growing"},
+			{list: report.CompanyList{Stage: report.Quiet}, want: "{6 1 2 1} Left 0/50 quiet"},
+			{list: report.CompanyList{Sort: "-change", Limit: 1}, want: "{6 1 2 1} Left 0/50 quiet"},
+			{list: report.CompanyList{Sort: "name", Offset: 2, Limit: 2}, want: "{6 1 2 1} Doubled 20/10 growing, Émile 2/0 new"},
+			{list: report.CompanyList{Offset: 6}, want: "{6 1 2 1} "},
+			{list: report.CompanyList{Search: "EMIL"}, want: "{1 1 0 0} Émile 2/0 new"},
+			{list: report.CompanyList{Search: "twice."}, want: "{1 0 1 0} Doubled 20/10 growing"},
+			{list: report.CompanyList{Search: "%"}, want: "{0 0 0 0} "},
+			{list: report.CompanyList{Stage: report.Growing, Scale: 2}, want: "{6 1 1 1} Back 6/0 growing"},
+			{filters: only(report.ByCountry, "DE"), want: "{1 0 1 0} Doubled 20/10 growing"},
+		} {
+			q, list := week, tt.list
+			q.Filters, list.Earlier = tt.filters, report.Span{From: november(2), To: november(9)}
+			if list.Limit == 0 {
+				list.Limit = 10
+			}
+
+			found, err := r.Companies(t.Context(), q, list)
+			var rows []string
+			for _, c := range found.Results {
+				rows = append(rows, strings.TrimSpace(fmt.Sprintf("%s %d/%d %s", c.Name, c.Count, c.Previous, c.Stage)))
+			}
+			if got := fmt.Sprint(found.Counts, " ", strings.Join(rows, ", ")); err != nil || got != tt.want {
+				t.Errorf("%+v from %s: %v\n got %s\nwant %s", tt.list, from, err, got, tt.want)
+			}
+		}
+		rollUp(t, s, november(20))
+	}
+
+	if _, err := r.Companies(t.Context(), week, report.CompanyList{Sort: "name; --"}); !errors.Is(err, report.ErrQuery) {
+		t.Errorf("with an unknown order: %v", err)
+	}
+}
+
+func TestNoCompanyIsNewWhenCountingHasJustBegun(t *testing.T) {
+	r := reader(t, served(event.BinaryDownload, func(e *event.Event) { e.Company, e.NetworkType = "Initech", "business" }))
+
+	found, err := r.Companies(t.Context(), report.Query{Owner: "acme", From: november(9), To: november(16)}, report.CompanyList{Limit: 1})
+	if err != nil || found.HasPast || found.Compared || found.Counts != (report.CompanyCounts{All: 1}) || found.Results[0].Previous != report.Unknown {
+		t.Errorf("got %+v, %v", found, err)
+	}
+}
+
+func TestCompanyListIsTheSameFromRowsAndTotals(t *testing.T) {
+	dice := rand.New(rand.NewPCG(70, 1))
+	s, _ := rolledStore(t, dice, 600)
+	rollUp(t, s, rollNow)
+	rolled, rows := report.New(s), report.New(withoutRollups{s})
+
+	for range draws(60) {
+		from := november(10 + dice.IntN(4)).Add(time.Duration(dice.IntN(2)*5) * time.Hour)
+		q := report.Query{
+			Owner: []string{"", "acme"}[dice.IntN(2)], PackageID: []string{"", "p1"}[dice.IntN(2)], Bots: dice.IntN(4) == 0, From: from, To: from.AddDate(0, 0, 1),
+			Measure: []report.Measure{report.Downloads, report.Views, report.Events}[dice.IntN(3)],
+			Filters: [][]report.Filter{nil, only(report.BySender, event.Person), except(report.ByPackage, "p2"), only(report.ByCountry, "DE")}[dice.IntN(4)],
+		}
+		list := report.CompanyList{Earlier: report.Span{From: from.AddDate(0, 0, -1), To: from}, Limit: 10}
+
+		got, err := rolled.Companies(t.Context(), q, list)
+		want, errOfRows := rows.Companies(t.Context(), q, list)
+		compareResults(t, fmt.Sprintf("%+v", q), got, want, err, errOfRows)
+	}
+}

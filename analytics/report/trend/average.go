@@ -1,0 +1,174 @@
+package trend
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+)
+
+// Average is the number of sources or installations on an average day (UTC). The end of a month can't distort it.
+type Average struct {
+	PerDay   float64  `json:"per_day"`
+	Previous *float64 `json:"previous,omitempty" doc:"The same in the previous period. Absent: not compared"`
+
+	Days report.Span `json:"days" doc:"The days (UTC) of the mean: the period's dates, without today and without those before counting began. If none are left, it is today"`
+}
+
+// Change returns the change since the previous period.
+func (a Average) Change() Change {
+	if a.Previous == nil {
+		return Change{}
+	}
+	return Between(a.PerDay, *a.Previous)
+}
+
+// Mean returns the mean of daily counts on some days.
+func Mean(points []report.Point, days report.Span) float64 {
+	var sum int64
+	for _, p := range points {
+		if days.Contains(p.Time) {
+			sum += p.Count
+		}
+	}
+	return float64(sum) / float64(max(days.Days(), 1))
+}
+
+// InUTC returns the query for the days of UTC that have the dates of its period.
+func (r Reader) InUTC(q report.Query) report.Query {
+	q = q.During(report.UTCDays(q.Period(), r.Now))
+	q.Zone = time.UTC
+	return q
+}
+
+// whole returns the days from began on that are over, or else today. began may be zero.
+func (r Reader) whole(days report.Span, began time.Time) report.Span {
+	today := report.Day.Start(r.Now.UTC())
+
+	days.From = timex.Latest(days.From, began)
+	if days.From.Before(today) {
+		days.To = timex.Earliest(days.To, today)
+	} else {
+		days.To = report.DaysAfter(days.From, 1)
+	}
+	return days
+}
+
+// earlierDays returns the days to compare some days of a query with. ok is false if they aren't over.
+func (r Reader) earlierDays(q report.Query, c Comparison, days report.Span) (earlier report.Span, ok bool) {
+	if c.Verdict == NotAsked || days.To.After(r.Now) {
+		return earlier, false
+	}
+
+	earlier = report.UTCDays(c.Earlier, r.Now)
+	if all := r.InUTC(q); days.To.Before(all.To) { // so that both have the same weekdays
+		earlier.To = timex.Earliest(earlier.To, report.DaysAfter(earlier.From, report.WholeDays(all.From, days.To)))
+	}
+	return earlier, true
+}
+
+// SourceDays returns the days over which the sources of a query are averaged. Filters don't change them.
+func (r Reader) SourceDays(ctx context.Context, q report.Query) (report.Span, error) {
+	q = r.InUTC(q)
+	q.Filters, q.Measure = nil, report.UniqueSources
+
+	counted, err := r.countedBefore(ctx, q)
+	if err != nil || counted {
+		return r.whole(q.Period(), time.Time{}), err
+	}
+
+	var began time.Time
+	points, err := r.Reports.Series(ctx, q, report.Day)
+	if i := slices.IndexFunc(points, func(p report.Point) bool { return p.Count > 0 }); i >= 0 {
+		began = points[i].Time.UTC()
+	}
+	return r.whole(q.Period(), began), report.UnlessExpired(err)
+}
+
+// Sources returns the sources of a query on an average day.
+func (r Reader) Sources(ctx context.Context, q report.Query, c Comparison) (a Average, err error) {
+	if a.Days, err = r.SourceDays(ctx, q); err != nil {
+		return a, err
+	}
+
+	daily := r.InUTC(q)
+	daily.Measure = report.UniqueSources
+	points, err := r.Reports.Series(ctx, daily, report.Day)
+	if err != nil {
+		return a, err
+	}
+	a.PerDay = Mean(points, a.Days)
+
+	earlier, ok := r.earlierDays(q, c, a.Days)
+	if !ok || !c.OK() {
+		return a, nil
+	}
+	if points, err = r.Reports.Series(ctx, daily.During(earlier), report.Day); err == nil {
+		a.Previous = new(Mean(points, earlier))
+	}
+	return a, report.UnlessExpired(err)
+}
+
+// MonthlySources is the number of different sources in a calendar month (UTC).
+type MonthlySources struct {
+	report.Span
+	Count       int64 `json:"count"`
+	Approximate bool  `json:"approximate,omitempty"`
+}
+
+// SourcesByMonth returns the sources of each calendar month that a query's period touches, from the month's first day. The
+// last one ends with the period.
+func (r Reader) SourcesByMonth(ctx context.Context, q report.Query) (months []MonthlySources, err error) {
+	q = r.InUTC(q)
+	q.From, q.To = report.Month.Start(q.From), timex.Earliest(q.To, report.DaysAfter(r.Now.UTC(), 1))
+	q.Measure = report.UniqueSources
+
+	points, err := r.Reports.Series(ctx, q, report.Month)
+	for _, p := range points {
+		start := p.Time.UTC()
+		if p.Count > 0 || len(months) > 0 {
+			month := report.Span{From: start, To: timex.Earliest(report.Month.Next(start), q.To)}
+			months = append(months, MonthlySources{Span: month, Count: p.Count, Approximate: p.Approximate})
+		}
+	}
+	return months, report.UnlessExpired(err)
+}
+
+// Installations returns the installations of a query on an average day, and those of each day (UTC).
+func (r Reader) Installations(ctx context.Context, q report.Query, c Comparison) (a Average, daily report.Installations, err error) {
+	inUTC := r.InUTC(q)
+	if daily, err = r.Reports.Installations(ctx, inUTC, report.Day); err != nil {
+		return a, daily, err
+	}
+	a.Days = r.whole(inUTC.Period(), daily.Began.UTC())
+	a.PerDay = Mean(daily.Points, a.Days)
+
+	// The comparison's verdict is about downloads and events. Installations may have been counted for longer, or not as long.
+	earlier, ok := r.earlierDays(q, c, a.Days)
+	if !ok || !daily.Began.IsZero() {
+		return a, daily, nil
+	}
+	before, err := r.Reports.Installations(ctx, inUTC.During(earlier), report.Day)
+	if isComplete := before.Began.IsZero() && before.End.Days > 0; err == nil && isComplete {
+		a.Previous = new(Mean(before.Points, earlier))
+	}
+	return a, daily, report.UnlessExpired(err)
+}
+
+// Companies returns a part of the list of companies, compared as c says and with their sources.
+func (r Reader) Companies(ctx context.Context, q report.Query, c Comparison, list report.CompanyList) (found report.Companies, err error) {
+	if list.Days, err = r.SourceDays(ctx, q); err != nil {
+		return found, err
+	}
+	return r.Reports.Companies(ctx, q, c.Companies(list))
+}
+
+// Companies returns a selection of companies with the periods of the comparison.
+func (c Comparison) Companies(list report.CompanyList) report.CompanyList {
+	if c.OK() {
+		list.Earlier, list.Scale = c.Earlier, c.Scale
+	}
+	return list
+}

@@ -1,0 +1,194 @@
+// Package trend decides whether and how a period is compared with an earlier one. Tiles, lists, sentences, slides, the API's
+// summary and messages all use it, so that they agree.
+//
+// The end of a month must not look like a change. Months differ in length, so their counts are compared per day. Pseudonyms
+// change with the month, so sources and installations are compared by their number on an average day (UTC).
+package trend
+
+import (
+	"context"
+	"errors"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+)
+
+// Reports returns statistics. See [report.Reader].
+type Reports interface {
+	SeriesReader
+	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
+	Companies(ctx context.Context, q report.Query, list report.CompanyList) (report.Companies, error)
+}
+
+// Reader compares periods with the counts of a store.
+type Reader struct {
+	Reports Reports
+	Now     time.Time
+
+	// CountedBefore replaces the function of that name, for callers that remember its answers. It may be nil.
+	CountedBefore func(context.Context, report.Query) (bool, error)
+}
+
+func (r Reader) countedBefore(ctx context.Context, q report.Query) (bool, error) {
+	if r.CountedBefore != nil {
+		return r.CountedBefore(ctx, q)
+	}
+	return CountedBefore(ctx, r.Reports, q)
+}
+
+// Verdict is whether two periods are compared.
+type Verdict int
+
+// The verdicts.
+const (
+	NotAsked   Verdict = iota // there is no earlier period
+	Comparable                // changes are shown
+	Incomplete                // counting began during the earlier period or later, so a change would be growth that never happened
+)
+
+// Comparison is how a period is compared. The zero value compares nothing.
+type Comparison struct {
+	Verdict Verdict
+
+	// Earlier is the period to compare with. While the later one isn't over, it ends at the corresponding time.
+	Earlier report.Span
+
+	// Scale is the length of the later period divided by that of Earlier. It is 1 unless they differ by days, as months do.
+	Scale float64
+
+	Running bool // the later period isn't over
+}
+
+// Compare decides whether and how the period of a query is compared.
+func (r Reader) Compare(ctx context.Context, q report.Query, rule Rule) (Comparison, error) {
+	if rule.With == Nothing {
+		return Comparison{}, nil
+	}
+
+	c := Comparison{Earlier: rule.Earlier(q.Period()), Scale: 1, Running: q.To.After(r.Now)}
+	length := q.To.Sub(q.From)
+	if c.Running && q.From.Before(r.Now) {
+		length = r.Now.Sub(q.From)
+		c.Earlier.To = timex.Earliest(c.Earlier.To, report.SoFar(c.Earlier.From, q.From, r.Now))
+	}
+
+	// Clock changes and the rounding of SoFar make less of a difference.
+	if earlier := c.Earlier.To.Sub(c.Earlier.From); (length - earlier).Abs() > 14*time.Hour {
+		c.Scale = float64(length) / float64(earlier)
+		if !c.Running {
+			c.Scale = math.Round(length.Hours()/24) / math.Round(earlier.Hours()/24)
+		}
+	}
+
+	counted, err := r.countedBefore(ctx, c.Before(q))
+	switch {
+	case errors.Is(err, report.ErrExpired): // so there was something
+	case err != nil:
+		return Comparison{}, err
+	case !counted:
+		c.Verdict = Incomplete
+		return c, nil
+	}
+	c.Verdict = Comparable
+	return c, nil
+}
+
+// OK reports whether changes are shown.
+func (c Comparison) OK() bool { return c.Verdict == Comparable }
+
+// PerDay reports whether the periods differ in length, so that changes are those of the counts per day.
+func (c Comparison) PerDay() bool { return c.OK() && c.Scale != 1 }
+
+// Before returns a query for the earlier period.
+func (c Comparison) Before(q report.Query) report.Query { return q.During(c.Earlier) }
+
+// Change returns the change between the counts of the two periods. It is zero if they aren't compared, or if one is unknown.
+func (c Comparison) Change(now, before int64) Change {
+	if !c.OK() || now < 0 || before < 0 {
+		return Change{}
+	}
+	return Between(float64(now), float64(before)*c.Scale)
+}
+
+// Kind is a kind of change.
+type Kind int
+
+// The kinds of changes.
+const (
+	None       Kind = iota // there is nothing to compare
+	Steady                 // by less than 2%
+	Rose                   // by Percent
+	Multiplied             // to Times as many, which is at least ten
+	Started                // from zero
+	Fell                   // by Percent
+	Stopped                // to zero
+)
+
+// Change is the difference between two figures, as people are told.
+type Change struct {
+	Kind           Kind
+	Percent, Times int64
+}
+
+// steady is the change below which a figure is called steady.
+const steady = 0.02
+
+// Between returns the change between two figures that need no scale: means, or counts of equally long periods.
+func Between(now, before float64) Change {
+	switch {
+	case before == 0 && now == 0:
+		return Change{}
+	case before == 0:
+		return Change{Kind: Started}
+	case now == 0:
+		return Change{Kind: Stopped, Percent: 100}
+	case math.Abs(now-before) < steady*before:
+		return Change{Kind: Steady}
+	}
+
+	percent := int64(math.Round(100 * math.Abs(now-before) / before))
+	switch {
+	case now >= 10*before:
+		return Change{Kind: Multiplied, Percent: percent, Times: int64(now / before)}
+	case now > before:
+		return Change{Kind: Rose, Percent: percent}
+	}
+	return Change{Kind: Fell, Percent: min(percent, 99)} // only none is 100% fewer
+}
+
+// Up reports whether the figure rose.
+func (c Change) Up() bool { return c.Kind == Rose || c.Kind == Multiplied || c.Kind == Started }
+
+// Down reports whether the figure fell.
+func (c Change) Down() bool { return c.Kind == Fell || c.Kind == Stopped }
+
+// Text returns the size of the change for a table, without its direction. It is empty for [None].
+func (c Change) Text() string {
+	switch c.Kind {
+	case None:
+		return ""
+	case Steady:
+		return "steady"
+	case Started:
+		return "from 0"
+	case Multiplied:
+		return "×" + display.Compact(c.Times)
+	default:
+		return strconv.FormatInt(c.Percent, 10) + "%"
+	}
+}
+
+// String returns the change for plain text, such as "up 12%".
+func (c Change) String() string {
+	switch {
+	case c.Up():
+		return "up " + c.Text()
+	case c.Down():
+		return "down " + c.Text()
+	}
+	return c.Text()
+}

@@ -1,0 +1,169 @@
+package trend_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/analytics/report/trend"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+func TestChangesInWords(t *testing.T) {
+	for counts, want := range map[[2]float64]string{
+		{0, 0}: "", {5, 0}: "up from 0", {101, 100}: "steady", {99, 100}: "steady", {103, 100}: "up 3%", {999, 100}: "up 899%",
+		{2000, 100}: "up ×20", {1, 1000}: "down 99%", {0, 100}: "down 100%",
+	} {
+		if got := trend.Between(counts[0], counts[1]).String(); got != want {
+			t.Errorf("%v: got %q, want %q", counts, got, want)
+		}
+	}
+}
+
+func date(month time.Month, day int) time.Time {
+	return time.Date(2025, month, day, 0, 0, 0, 0, time.UTC)
+}
+
+// fleet returns the reports of machines that download once and check for updates once on each day from June to November 2025.
+// Their pseudonyms change with the month. machines returns the version of each on a day.
+func fleet(t *testing.T, machines func(day time.Time) []string) *report.Reader {
+	t.Helper()
+	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close(context.Background()) })
+
+	var events []*event.Event
+	for day := date(time.June, 1); day.Before(date(time.December, 1)); day = day.AddDate(0, 0, 1) {
+		for i, version := range machines(day) {
+			at := day.Add(time.Duration(i%10)*2*time.Hour + 30*time.Minute)
+			download := event.Event{
+				ID: event.NewID(at), Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", PackageType: "file", Version: version,
+				Countable: true, SourceID: [16]byte{byte(i), byte(day.Month())}, Company: "Initech", NetworkType: "business",
+			}
+			check := download
+			check.ID, check.Type, check.Countable, check.Uncounted = event.NewID(at), event.UpdateCheck, false, event.Update
+			events = append(events, &download, &check)
+		}
+	}
+	if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Sequence: 1, Events: events}}); err != nil {
+		t.Fatal(err)
+	}
+	return report.New(s)
+}
+
+func running(n int, version string) (versions []string) {
+	for range n {
+		versions = append(versions, version)
+	}
+	return versions
+}
+
+// figures returns all that is said about a period.
+func figures(t *testing.T, reports *report.Reader, now time.Time, period report.Span, rule trend.Rule) string {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, r := t.Context(), trend.Reader{Reports: reports, Now: now}
+	q := report.Query{Owner: "acme", PackageID: "p", Measure: report.Downloads, Zone: now.Location()}.During(period)
+
+	c, err := r.Compare(ctx, q, rule)
+	must(err)
+	sentence, err := explain.Reader{
+		Reports: reports, Name: func(_ report.Dimension, key string) string { return key },
+		Listed: func(context.Context, string) []explain.Release { return nil },
+	}.Explain(ctx, q, c, "before")
+	must(err)
+	sources, err := r.Sources(ctx, q, c)
+	must(err)
+	installations, installed, err := r.Installations(ctx, q, c)
+	must(err)
+	companies, err := r.Companies(ctx, q, c, report.CompanyList{Limit: 1})
+	must(err)
+
+	company := companies.Results[0]
+	text := fmt.Sprintf("%s Sources: %g, %s. Installations: %g, %s. Initech: %g sources, %s [%s]. Versions:", sentence.Headline,
+		sources.PerDay, sources.Change(), installations.PerDay, installations.Change(), company.SourcesPerDay, c.Change(company.Count, company.Previous), company.Stage)
+	for _, v := range installed.Versions {
+		text += fmt.Sprintf(" %s=%d", v.Version, v.Count)
+	}
+	return text
+}
+
+func TestAConstantFleetNeverChanges(t *testing.T) {
+	const want = "Downloads are steady. Sources: 10, steady. Installations: 10, steady. Initech: 10 sources, steady []. Versions: 1.0=10"
+	reports := fleet(t, func(time.Time) []string { return running(10, "1.0") })
+
+	for _, name := range []string{"UTC", "America/Los_Angeles", "Pacific/Auckland"} { // the last two change their clocks
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			zone, err := time.LoadLocation(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			for day := range 61 {
+				now := time.Date(2025, time.September, 15+day, 9, 0, 0, 0, zone)
+				if got := figures(t, reports, now, trend.LastDays(now, 28), trend.Rule{}); got != want {
+					t.Errorf("on %s:\n got %s\nwant %s", now.Format(time.DateOnly), got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestMonthsOfDifferentLengthsAreComparedPerDay(t *testing.T) {
+	const want = "Downloads per day are steady. Sources: 10, steady. Installations: 10, steady. Initech: 10 sources, steady []. Versions: 1.0=10"
+	reports := fleet(t, func(time.Time) []string { return running(10, "1.0") })
+
+	for _, month := range []time.Month{time.September, time.October} {
+		period := report.Span{From: date(month, 1), To: date(month+1, 1)}
+		if got := figures(t, reports, period.To.Add(9*time.Hour), period, trend.Rule{Months: 1}); got != want {
+			t.Errorf("%s:\n got %s\nwant %s", month, got, want)
+		}
+	}
+}
+
+func TestAFleetThatGrowsAndUpgrades(t *testing.T) {
+	reports := fleet(t, func(day time.Time) []string {
+		switch {
+		case day.Before(date(time.October, 6)):
+			return running(10, "1.0")
+		case day.Before(date(time.October, 27)):
+			return running(20, "1.0")
+		}
+		return append(running(15, "2.0"), running(5, "1.0")...)
+	})
+
+	for now, want := range map[time.Time]string{
+		date(time.October, 20): "Downloads rose by 50%. Sources: 15, up 50%. Installations: 15, up 50%. Initech: 15 sources, up 50% [growing]. Versions: 1.0=20",
+		date(time.November, 3): "Downloads rose by 100%. Sources: 20, up 100%. Installations: 20, up 100%. Initech: 20 sources, up 100% [growing]. Versions: 2.0=15 1.0=5",
+		date(time.December, 1): "Downloads are steady. Sources: 20, steady. Installations: 20, steady. Initech: 20 sources, steady []. Versions: 2.0=15 1.0=5",
+	} {
+		if got := figures(t, reports, now.Add(9*time.Hour), trend.LastDays(now, 28), trend.Rule{}); got != want {
+			t.Errorf("on %s:\n got %s\nwant %s", now.Format(time.DateOnly), got, want)
+		}
+	}
+}
+
+func TestTheFirstWeeksAreNotComparedAndNotDiluted(t *testing.T) {
+	reports := fleet(t, func(time.Time) []string { return running(10, "1.0") })
+
+	for now, want := range map[time.Time]string{
+		date(time.June, 8): " Sources: 10, . Installations: 10, . Initech: 10 sources,  []. Versions: 1.0=10",
+		date(time.July, 8): "No comparison yet. Sources: 10, . Installations: 10, . Initech: 10 sources,  []. Versions: 1.0=10",
+	} {
+		if got := figures(t, reports, now.Add(9*time.Hour), trend.LastDays(now, 28), trend.Rule{}); got != want {
+			t.Errorf("on %s:\n got %s\nwant %s", now.Format(time.DateOnly), got, want)
+		}
+	}
+}

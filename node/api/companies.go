@@ -1,0 +1,63 @@
+package api
+
+import (
+	"context"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/trend"
+)
+
+// CompaniesQuery selects a part of the list of companies. Its period is that of a summary, so that its rows are those of the page.
+type CompaniesQuery struct {
+	SummaryQuery
+	Stage  report.Stage `query:"stage" enum:"all,new,growing,quiet" default:"all" doc:"Which companies to list. The response has the definition"`
+	Search string       `query:"q" doc:"Part of a company's name or domain"`
+	Sort   string       `query:"sort" enum:"count,previous,change,views,events,packages,first,last,name,-count,-previous,-change,-views,-events,-packages,-first,-last,-name" doc:"Highest first, except for name and last. A minus reverses the order. Default: change for growing, previous for quiet, otherwise count"`
+	Offset int          `query:"offset" minimum:"0" doc:"Results to skip"`
+	Limit  int          `query:"limit" minimum:"1" maximum:"10000" default:"50" doc:"Most results to return"`
+}
+
+// CompaniesReport lists the companies of a period and of the previous one.
+type CompaniesReport struct {
+	Period
+	Measure    report.Measure `json:"measure" doc:"What count, previous and change are about"`
+	Previous   *report.Span   `json:"previous,omitempty" doc:"The period that it is compared with. Absent: none"`
+	Definition string         `json:"definition" doc:"Which companies the stage has"`
+
+	Results []CompanyRow         `json:"results" nullable:"false"`
+	Counts  report.CompanyCounts `json:"counts" doc:"The number of companies in each stage that match the search"`
+	HasPast bool                 `json:"has_past" doc:"Anything was counted before the period. If not, no company is new"`
+}
+
+// CompanyRow is a company with its change.
+type CompanyRow struct {
+	report.Company
+	Change string `json:"change,omitempty" doc:"As on the page, such as up 40% or steady. Periods of different lengths are compared per day"`
+}
+
+func (a *API) companies(ctx context.Context, in *CompaniesQuery, q report.Query) (CompaniesReport, error) {
+	out := CompaniesReport{Period: periodOf(q), Measure: q.Measure, Results: []CompanyRow{}, Definition: in.Stage.Definition(q.Measure, previousPeriod)}
+
+	trends := a.trends()
+	c, err := trends.Compare(ctx, q, in.rule(q))
+	if err != nil {
+		return out, err
+	}
+	found, err := trends.Companies(ctx, q, c, report.CompanyList{Stage: in.Stage, Search: in.Search, Sort: in.Sort, Offset: in.Offset, Limit: in.Limit})
+	if err != nil {
+		return out, err
+	}
+
+	out.Counts, out.HasPast = found.Counts, found.HasPast
+	if found.Compared {
+		out.Previous = &c.Earlier
+	}
+	for _, company := range found.Results {
+		out.Results = append(out.Results, CompanyRow{Company: company, Change: c.Change(company.Count, company.Previous).String()})
+	}
+	return out, nil
+}
+
+func (a *API) trends() trend.Reader {
+	return trend.Reader{Reports: a.opts.Reports, Now: a.opts.Now()}
+}

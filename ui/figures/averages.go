@@ -1,0 +1,118 @@
+package figures
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+)
+
+// Sources and installations are counted in the days of UTC, whatever the page's zone, and shown under the same dates.
+
+// sameDate returns the start of the day in a zone that has the date of a day in UTC.
+func sameDate(day time.Time, zone *time.Location) time.Time {
+	day = day.UTC()
+	return report.StartOfDay(day.Year(), day.Month(), day.Day(), zone)
+}
+
+// byUTCDate returns the count of each bucket, from points whose buckets are the same in UTC.
+func (p period) byUTCDate(points []report.Point) []int64 {
+	starts := p.buckets()
+	counts := make([]int64, len(starts))
+	for _, point := range points {
+		if i := slices.IndexFunc(starts, sameDate(point.Time, p.Zone).Equal); i >= 0 {
+			counts[i] = point.Count
+		}
+	}
+	return counts
+}
+
+// means returns the mean of the daily counts (UTC) in each bucket, or -1 if it has none of the whole days. A bucket that
+// isn't over has the count of its only day instead, because charts mark it.
+func (p period) means(daily []report.Point, whole report.Span, now time.Time) []int64 {
+	starts := p.buckets()
+	sums, days := make([]int64, len(starts)), make([]int64, len(starts))
+	means := slices.Repeat([]int64{report.Unknown}, len(starts))
+
+	for _, point := range daily {
+		date := sameDate(point.Time, p.Zone)
+		i := bucketOf(starts, date)
+		switch {
+		case i < 0 || !date.Before(p.To):
+		case whole.Contains(point.Time):
+			sums[i], days[i] = sums[i]+point.Count, days[i]+1
+		case p.bucket(starts[i]).To.After(now):
+			means[i] = max(means[i], point.Count)
+		}
+	}
+
+	for i, sum := range sums {
+		if days[i] > 0 {
+			means[i] = max(int64(math.Round(float64(sum)/float64(days[i]))), min(sum, 1)) // only none is zero
+		}
+	}
+	return means
+}
+
+// sourcesByBucket returns the sources of each bucket: unique ones of an hour or a calendar month, or else those of an average day.
+func (s *handler) sourcesByBucket(ctx context.Context, st state) ([]int64, error) {
+	trends := s.trends(st)
+
+	switch st.period.Step {
+	case report.Hour:
+		points, err := s.points(ctx, st)
+		return fill(st.period.buckets(), points), err
+	case report.Month:
+		points, err := s.opts.Reports.Series(ctx, trends.InUTC(st.query()), report.Month)
+		return st.period.byUTCDate(points), err
+	default:
+		days, err := trends.SourceDays(ctx, st.query())
+		if err != nil {
+			return nil, err
+		}
+		points, err := s.opts.Reports.Series(ctx, trends.InUTC(st.query()), report.Day)
+		return st.period.means(points, days, st.now), err
+	}
+}
+
+// sourcesHeading returns the heading of the chart of [handler.sourcesByBucket].
+func sourcesHeading(step report.Bucket) string {
+	return map[report.Bucket]string{
+		report.Hour:  "Sources per hour",
+		report.Day:   "Sources per day (UTC)",
+		report.Week:  "Sources per day (UTC), averaged by week",
+		report.Month: "Unique sources per month (UTC)",
+	}[step]
+}
+
+// maxListedMonths is the number of months that fit below a chart.
+const maxListedMonths = 4
+
+// monthlySources returns the unique sources of the period's last calendar months.
+func (s *handler) monthlySources(ctx context.Context, st state) (list []namedFigure, err error) {
+	months, err := s.trends(st).SourcesByMonth(ctx, st.query())
+	for _, m := range months[max(len(months)-maxListedMonths, 0):] {
+		figure := namedFigure{Name: display.Dates(m.From, m.To), Value: display.Number(m.Count)}
+		if m.Approximate {
+			figure.Value = "about " + display.Compact(m.Count)
+		}
+		list = append(list, figure)
+	}
+	return list, err
+}
+
+// topSources returns the values of a dimension with the most sources, and the number of days over which their counts add up.
+func (s *handler) topSources(ctx context.Context, st state, q report.Query, d report.Dimension, limit int) ([]report.Row, int, error) {
+	days, err := s.trends(st).SourceDays(ctx, q)
+	if err != nil {
+		return nil, 0, err
+	}
+
+	q = q.During(days)
+	q.Measure, q.Zone = report.SourceDays, time.UTC
+	rows, err := report.TopWithShares(ctx, s.opts.Reports, q, d, st.shareIn(d), limit)
+	return rows, days.Days(), err
+}

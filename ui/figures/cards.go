@@ -1,0 +1,190 @@
+package figures
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/trend"
+)
+
+// cards are the figures at the top of a page: at most one for each measure, which it selects.
+type cards struct {
+	frame
+	Cards   []card
+	Senders []senderPart // divide the first card; none: no sender is known, or a filter selects one
+}
+
+type card struct {
+	measure
+	Href    string
+	Current bool
+
+	Figure string // empty: its events have expired
+	Exact  string // the figure in full, with what it counts
+	Change trend.Change
+	PerDay bool   // the periods differ in length, so the change is that of the counts per day
+	Than   string // "from 1.2k", or why there is no change; may be empty
+	Before string // the earlier figure in full; may be empty
+
+	counted bool // in either period
+}
+
+// senderPart is the part of one sender in the bar below the cards.
+type senderPart struct {
+	Slot        int
+	Label, Hint string
+	Href        string // empty: the reader can't filter
+	Count       int64
+	Percent     string
+	Change      trend.Change
+	X, Width    string // in percent of the bar
+}
+
+var senderHints = []struct{ sender, hint string }{
+	{report.Person, "From browsers, homes, and clients that report that they don’t run in CI"},
+	{report.Automation, "From CI, clouds, mirrors and scanners"},
+	{"", "Neither the client nor its network shows whether it was a person or a program"},
+}
+
+// cardFigures has what the cards of a page are made of.
+type cardFigures struct {
+	comparison  trend.Comparison
+	now, before report.Totals
+	lost        bool           // the events of the earlier period have expired
+	sources     *trend.Average // nil: the events have expired
+	senders     topList
+}
+
+func (s *handler) cards(ctx context.Context, st state) *cards {
+	p := &cards{frame: frame{ID: "cards", URL: st.at("/panel/cards"), Refresh: st.period.current(st.now)}}
+	main := st.withMeasure(defaultMeasure(st.pkg))
+
+	f, err := s.cardFigures(ctx, main)
+	s.settle(ctx, &p.frame, err)
+
+	others := slices.DeleteFunc(slices.Clone(measures), func(m measure) bool { return m == main.measure })
+	for _, m := range append([]measure{main.measure}, others...) {
+		c := f.card(m, st.than())
+		c.Href, c.Current = st.withMeasure(m).href(), m == st.measure
+
+		if isUsual := m == main.measure || m.Key == report.UniqueSources; isUsual || c.Current || c.counted {
+			p.Cards = append(p.Cards, c)
+		}
+	}
+
+	p.Senders = f.senderParts(main, s.namer(st))
+	return p
+}
+
+func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err error) {
+	if f.comparison, err = s.comparison(ctx, st); err != nil {
+		return f, err
+	}
+
+	now := func(ctx context.Context) (err error) {
+		f.now, err = s.opts.Reports.Totals(ctx, st.query())
+		return err
+	}
+	before := func(ctx context.Context) (err error) {
+		if f.comparison.OK() {
+			f.before, err = s.opts.Reports.Totals(ctx, f.comparison.Before(st.query()))
+		}
+		f.lost, err = expired(err)
+		return err
+	}
+	sources := func(ctx context.Context) error {
+		average, err := s.trends(st).Sources(ctx, st.query(), f.comparison)
+		if err == nil {
+			f.sources = &average
+		}
+		return report.UnlessExpired(err)
+	}
+	senders := func(ctx context.Context) (err error) {
+		if _, chosen := st.chosenSender(); !chosen {
+			st.share = ""
+			f.senders, err = s.list(ctx, st, report.BySender, shortList)
+		}
+		return report.UnlessExpired(err)
+	}
+
+	if err := parallel(ctx, now, before, sources); err != nil {
+		return f, err
+	}
+	return f, senders(ctx) // afterwards, so that a page doesn't use all database connections
+}
+
+// card returns the card of a measure. than is the name of the earlier period.
+func (f *cardFigures) card(m measure, than string) card {
+	c := card{measure: m}
+	earlier := "" // the short form of the earlier figure; empty: unknown
+
+	switch {
+	case m.Key != report.UniqueSources:
+		now, before := f.now.Of(m.Key), f.before.Of(m.Key)
+		c.Figure, c.Exact, c.counted = display.Compact(now), display.Number(now), now+before > 0
+		if f.comparison.OK() && !f.lost {
+			c.Change, c.PerDay = f.comparison.Change(now, before), f.comparison.PerDay()
+			earlier, c.Before = display.Compact(before), display.Number(before)+" in the "+than
+		}
+	case f.sources != nil:
+		c.Figure, c.Change = display.Mean(f.sources.PerDay), f.sources.Change()
+		c.Exact = "Mean of " + display.Dates(f.sources.Days.From, f.sources.Days.To) + ", in UTC days"
+		if f.sources.Previous != nil {
+			earlier = display.Mean(*f.sources.Previous)
+			c.Before = earlier + " in the " + than
+		}
+	}
+
+	switch {
+	case f.comparison.Verdict == trend.NotAsked:
+	case f.comparison.Verdict == trend.Incomplete:
+		c.Than, c.Before = "No comparison yet", "Counting began too recently to compare with the "+than
+	case earlier == "":
+		c.Than = "No comparison"
+	case c.Change.Kind == trend.Steady && c.PerDay: // the earlier total would look like a change
+	case c.Change.Kind != trend.None && c.Change.Kind != trend.Started:
+		c.Than = "from " + earlier
+	}
+	return c
+}
+
+// senderParts returns the parts of the bar.
+func (f *cardFigures) senderParts(st state, names namer) (parts []senderPart) {
+	var all, known int64
+	rows := map[string]report.Change{}
+	for _, row := range f.senders.Rows {
+		rows[row.Key], all = row, all+row.Count
+		if row.Key != "" {
+			known += row.Count
+		}
+	}
+	if known == 0 {
+		return nil
+	}
+
+	var left int64
+	for _, s := range senderHints {
+		row, ok := rows[s.sender]
+		if !ok {
+			continue
+		}
+
+		part := senderPart{
+			Slot: senderSlots[s.sender], Label: names.label(report.BySender, s.sender), Hint: s.hint,
+			Count: row.Count, Percent: display.Percent(row.Count, all), Change: f.senders.change(row),
+			X: barWidth(float64(left) / float64(all)), Width: barWidth(float64(row.Count) / float64(all)),
+		}
+		if st.link == nil {
+			part.Href = st.withoutSenders().from(s.sender).href()
+		}
+		parts, left = append(parts, part), left+row.Count
+	}
+	return parts
+}
+
+// Empty reports whether nothing was counted.
+func (c *cards) Empty() bool {
+	return c.ready() && !slices.ContainsFunc(c.Cards, func(c card) bool { return c.counted })
+}

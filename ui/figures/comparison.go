@@ -1,0 +1,76 @@
+package figures
+
+import (
+	"context"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/trend"
+)
+
+// trends returns the reader that compares the periods of a page.
+func (s *handler) trends(st state) trend.Reader {
+	return trend.Reader{Reports: s.opts.Reports, Now: st.now, CountedBefore: s.countedBefore}
+}
+
+// comparison returns whether and how the page's period is compared. Every change on a page comes from it.
+func (s *handler) comparison(ctx context.Context, st state) (trend.Comparison, error) {
+	return s.trends(st).Compare(ctx, st.query(), st.period.rule(st.compare))
+}
+
+// than returns the name of the period to compare with; empty: none.
+func (st state) than() string {
+	_, name, _ := st.period.compared(st.compare)
+	return name
+}
+
+// recording is the finding that events were recorded before a time.
+type recording struct{ before, found time.Time }
+
+// correctionTime is how long a new exclusion may take to show in all reports.
+const correctionTime = time.Hour
+
+// countedBefore is [trend.CountedBefore], and remembers if there were counts.
+func (s *handler) countedBefore(ctx context.Context, q report.Query) (bool, error) {
+	scope := struct {
+		owner, pkg string
+		bots       bool
+	}{q.Owner, q.PackageID, q.Bots}
+	stored, _ := s.recorded.Load(scope)
+	known, ok := stored.(recording)
+	stillTrue := ok && known.found.After(s.lastExcluded(q.Owner).Add(correctionTime))
+	if stillTrue && !q.From.Before(known.before) {
+		return true, nil
+	}
+
+	counted, err := trend.CountedBefore(ctx, s.opts.Reports, q)
+	if counted {
+		s.recorded.Store(scope, recording{before: q.From, found: s.Now()})
+	}
+	return counted, err
+}
+
+// justBegan reports whether nothing that the page lists was counted before a time. That chooses a page's period and
+// layout. The browser can't load these later, so it waits beyond the page's budget. late is true if that wasn't enough.
+// The panels show other errors.
+func (s *handler) justBegan(ctx context.Context, st state, from time.Time) (began, late bool) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*s.opts.Budget)
+	defer cancel()
+
+	q := st.query()
+	q.From = from
+	queries := []report.Query{q}
+	if st.pkg == nil && st.link == nil && st.owner == st.user.Name {
+		for _, p := range s.sharedWith(st.user) {
+			q.Owner, q.PackageID = p.Owner, p.ID
+			queries = append(queries, q)
+		}
+	}
+
+	for _, q := range queries {
+		if counted, err := s.countedBefore(ctx, q); counted || err != nil {
+			return false, err != nil && ctx.Err() != nil
+		}
+	}
+	return true, false
+}

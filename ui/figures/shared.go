@@ -1,0 +1,222 @@
+package figures
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+const (
+	// sharedPath is the path of shared links.
+	sharedPath = "/shared/"
+
+	// previewsPath is followed by an owner, and by the ID of a package or segment, or allPackages.
+	previewsPath = "/shares/preview/"
+	allPackages  = "all"
+)
+
+func previewPath(owner, subject string) string {
+	return previewsPath + url.PathEscape(owner) + "/" + url.PathEscape(subject)
+}
+
+// sharedLink is a link that shows statistics without signing in, or the preview of one.
+type sharedLink struct {
+	*catalog.Share
+	Name    string // of what it shows
+	Preview bool
+
+	path string
+}
+
+// sharedDimensions are the dimensions that all shared links show. They don't identify users, and
+// requests can't put names or addresses into them.
+var sharedDimensions = []report.Dimension{
+	report.ByVersion, report.ByMinorVersion, report.ByMajorVersion, report.ByCountry, report.ByClient, report.ByPlatform, report.ByArch, report.BySender,
+}
+
+// mayShow reports whether the page's reader may see the values of a dimension.
+func (st state) mayShow(d report.Dimension) bool {
+	return st.link == nil || slices.Contains(sharedDimensions, d) || d == report.ByPackage && st.link.AllPackages
+}
+
+type sharedPage struct {
+	page.Layout
+	figures
+	Link      *sharedLink
+	Package   *catalog.Package // nil: the link shows several
+	Installed *installations   // may be nil
+	All       string           // URL of the whole page, if this one is embedded in another website
+	Back      string           // URL of the owner's links, in a preview
+}
+
+var errNoShare = &page.Error{
+	Status: http.StatusNotFound,
+	Title:  "This link is not valid",
+	Detail: "It was revoked, or part of the address is missing. Ask the sender for a new link.",
+}
+
+func (s *handler) mountShared(mux *http.ServeMux) {
+	handlers := map[string]stateHandler{"": s.shared}
+	for path, panel := range s.panels() {
+		handlers["/panel/"+path] = panel
+	}
+
+	for path, h := range handlers {
+		mux.Handle("GET "+sharedPath+"{secret}"+path, s.withLink(h))
+		mux.Handle("GET "+previewsPath+"{owner}/{subject}"+path, s.withPreview(h))
+	}
+}
+
+// withLink serves the readers of a shared link.
+func (s *handler) withLink(h stateHandler) http.Handler {
+	return s.Handler(func(w http.ResponseWriter, r *http.Request) error {
+		w.Header().Set("X-Robots-Tag", "noindex")
+		secret, framed := r.PathValue("secret"), r.URL.Query().Get("embed") == "1"
+
+		st, ok := s.sharedState(r, &sharedLink{Share: s.Catalog().ShareByHash(access.Hash(secret)), path: sharedPath + secret})
+		if ok || framed { // otherwise, browsers show their own error
+			page.AllowFrames(w.Header())
+		}
+		if !ok {
+			if framed {
+				r.Header.Del("Cookie")
+			}
+			return errNoShare
+		}
+
+		st.framed = framed
+		return serveShared(w, r, st, h)
+	})
+}
+
+// withPreview shows an admin what the readers of a new link would see.
+func (s *handler) withPreview(h stateHandler) http.Handler {
+	return s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
+		owner, subject := r.PathValue("owner"), r.PathValue("subject")
+		if page.ChosenOwner(s.Catalog(), user, owner) != owner {
+			return page.ErrNotFound
+		}
+		if !s.MayEdit(user, owner) {
+			return page.ErrReadOnly
+		}
+
+		share := &catalog.Share{Owner: owner, Installations: true}
+		switch {
+		case subject == allPackages:
+			share.AllPackages = true
+		case s.Catalog().Package(subject) != nil:
+			share.PackageID = subject
+		default:
+			share.SegmentID = subject
+		}
+
+		st, ok := s.sharedState(r, &sharedLink{Share: share, Preview: true, path: previewPath(owner, subject)})
+		if !ok {
+			return page.ErrNotFound
+		}
+		return serveShared(w, r, st, h)
+	})
+}
+
+func serveShared(w http.ResponseWriter, r *http.Request, st state, h stateHandler) error {
+	if d := r.PathValue("dimension"); d != "" && !st.mayShow(report.Dimension(d)) {
+		return page.ErrNotFound
+	}
+	return h(w, r, st)
+}
+
+// sharedState returns the state of a link, and completes its name. Readers can choose the period and the measure,
+// but no filters. ok is false if the link, or what it shows, doesn't exist.
+func (s *handler) sharedState(r *http.Request, link *sharedLink) (st state, ok bool) {
+	if link.Share == nil {
+		return st, false
+	}
+	cat := s.Catalog()
+	st = state{user: &catalog.User{}, link: link, owner: link.Owner, home: link.Owner, now: s.Now()}
+
+	p, segment := cat.Package(link.PackageID), cat.Segment(link.SegmentID)
+	switch {
+	case link.AllPackages:
+		link.Name = link.Owner
+	case p != nil && p.Owner == link.Owner:
+		link.Name, st.pkg = display.PackageName(p), p
+	case segment != nil && segment.Owner == link.Owner:
+		link.Name, st.filters = segment.Name, filter.OfSegment(segment.Query)
+	}
+	if !link.AllPackages && st.pkg == nil && len(st.filters) == 0 {
+		return st, false // the link would show everything
+	}
+
+	v := r.URL.Query()
+	st.measure = measureOf(v.Get("show"), st.pkg)
+	s.readPeriod(r.Context(), &st, v)
+	s.readSplit(r.Context(), &st, v)
+	return st, true
+}
+
+func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error {
+	data := sharedPage{Layout: s.Layout(r, nil, st.link.Name, ""), Link: st.link, Package: st.pkg}
+	data.Unlisted = true
+
+	if st.framed {
+		data.Theme = "" // that of the reader's system
+		s.loadPanels(r.Context(),
+			func(ctx context.Context) { data.Cards = s.cards(ctx, st) },
+			func(ctx context.Context) { data.Series = s.series(ctx, st) })
+		data.Bar, data.Off = st.toolbar(s), data.Cards.Disabled
+		st.framed = false
+		data.All = st.href()
+		return s.Render(w, r, http.StatusOK, "shared.gohtml", data)
+	}
+
+	data.figures = s.figures(r.Context(), st, func(ctx context.Context) { data.Installed = s.installationsOnPage(ctx, st) })
+	data.Tops = slices.DeleteFunc(data.Tops, func(t *top) bool { return len(t.Rows) == 0 && t.ready() })
+	if p := data.Installed; p != nil && p.ready() && !p.Any {
+		data.Installed = nil
+	}
+	if st.link.Preview {
+		data.Back = linksURL(st.owner)
+	}
+	return s.Render(w, r, http.StatusOK, "shared.gohtml", data)
+}
+
+func linksURL(owner string) string { return display.URL("/segments", [][2]string{{"owner", owner}}) }
+
+// makeShare creates a link and shows it once.
+func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
+	in := map[string]any{"package_id": r.PostFormValue("package"), "segment_id": r.PostFormValue("segment"), "all_packages": r.PostForm.Has("all")}
+
+	// Browsers don't send a box without its check mark, so the form also has a hidden field.
+	if choice := r.PostForm["installations"]; len(choice) > 0 && !slices.Contains(choice, "on") {
+		in["installations"] = false
+	}
+
+	var made struct{ Path string }
+	if err := s.Ask(r, http.MethodPost, ownerPath(r, "shares"), in, &made); err != nil {
+		return "", page.RefusedAt(err, "shares", "The link")
+	}
+
+	link := s.BaseURL(r) + made.Path
+	s.ShowSecret(w, r, page.SecretPage{
+		Title2: "Share this link", Token: link, What: "link",
+		Embed: `<iframe src="` + link + `?embed=1" title="Download statistics" width="100%" height="480" style="border: 0; color-scheme: light dark" loading="lazy"></iframe>`,
+		Lead:  "Anyone with this link can see these statistics without signing in. Copy it now: it won’t be shown again. You can revoke it at any time.",
+		Back:  linksURL(r.PostFormValue("owner")),
+	})
+	return "", nil
+}
+
+// switchInstallations chooses whether a link shows active installations.
+func (s *handler) switchInstallations(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
+	path := ownerPath(r, "shares") + "/" + url.PathEscape(r.PostFormValue("id"))
+	err := s.Ask(r, http.MethodPut, path, map[string]bool{"installations": r.PostFormValue("switch") == "on"}, nil)
+	return linksURL(r.PostFormValue("owner")), page.RefusedAt(err, "shares", "The link")
+}
