@@ -31,7 +31,8 @@ func operatorPages(ids map[string]string) []page {
 	const statement = "SELECT time::DATE AS day, count(*) AS downloads\nFROM downloads\nWHERE time::DATE > current_date - 28\nGROUP BY day ORDER BY day"
 	return []page{
 		{"overview", "/?owner=acme", ""},
-		{"overview-chart", "/?owner=acme&view=chart", ""},
+		{"overview-lists", "/?owner=acme&view=all", ""},
+		{"overview-sources", "/?owner=acme&show=unique_origins", `document.getElementById("period-menu").open = true`},
 		{"overview-filter", "/?country=DE&client!=containerd&period=90d", `document.querySelector(".toolbar-filter details").open = true`},
 		{"package", "/packages/acme/docker/rocket", ""},
 		{"package-settings", "/packages/acme/file/rocket-cli?tab=settings", ""},
@@ -40,10 +41,13 @@ func operatorPages(ids map[string]string) []page {
 		{"search", "/search?q=" + url.QueryEscape("pip install --index-url http://localhost/simple/ acme-rocket"), ""},
 		{"setup", "/setup", ""},
 		{"events", "/events", ""},
-		{"companies", "/companies?period=90d", ""},
+		{"companies", "/companies", ""},
+		{"companies-growing", "/companies?stage=growing", `document.getElementById("correction-menu").open = true`},
 		{"company", "/companies/" + url.PathEscape("Example Motors"), ""},
 		{"countries", "/top/country", ""},
-		{"segments", "/segments?owner=acme&package=" + ids["rocket"], ""},
+		{"segments", "/segments?owner=acme", ""},
+		{"share-preview", "/shares/preview/acme/all", ""},
+		{"installer", "/releases/installer?package=" + ids["rocket-cli"], ""},
 		{"exclude", "/exclusions/new?in=" + ids["rocket-cli"] + "&client=curl&country=DE&period=7d", ""},
 		{"exclude-network", "/exclusions/network?owner=acme", ""},
 		{"exclusions", "/exclusions?owner=acme", ""},
@@ -78,8 +82,28 @@ func operatorPages(ids map[string]string) []page {
 // otherPages are the names of the pages that takeAll adds to those for operators.
 var otherPages = []string{"sign-in", "shared", "status"}
 
+// fontConfig makes Inter the system's font, as it is on many desktops. Servers have DejaVu, which is much wider.
+const fontConfig = `<fontconfig>
+	<alias binding="strong"><family>system-ui</family><prefer><family>Inter</family></prefer></alias>
+	<alias binding="strong"><family>sans-serif</family><prefer><family>Inter</family></prefer></alias>
+	<alias binding="strong"><family>sans</family><prefer><family>Inter</family></prefer></alias>
+	<include>/etc/fonts/fonts.conf</include>
+</fontconfig>`
+
+// useFont applies fontConfig to the browsers that this process starts.
+func useFont(work string) error {
+	file := filepath.Join(work, "fonts.conf")
+	if err := os.WriteFile(file, []byte(fontConfig), 0o600); err != nil {
+		return err
+	}
+	return os.Setenv("FONTCONFIG_FILE", file)
+}
+
 // takeAll takes the chosen screenshots.
 func takeAll(ctx context.Context, n *node, work string, ids map[string]string) error {
+	if err := useFont(work); err != nil {
+		return err
+	}
 	tab, stop, err := browser.Start(ctx, filepath.Join(work, "profile"))
 	if err != nil {
 		return err
@@ -111,8 +135,8 @@ func createShare(tab context.Context, pkg string) (shared string, err error) {
 	if ok, err := chromedp.Run(tab, chromedp.Evaluate[bool](segments, chromedp.EvalAwaitPromise)); err != nil || !ok {
 		return "", fmt.Errorf("save segments: %v, %w", ok, err)
 	}
-	for _, button := range []string{".saved-acts form .button", ".offer .button-main"} {
-		if err := chromedp.Do(tab, chromedp.Navigate("http://"+admin+"/segments?owner=acme&package="+pkg), browser.Press(button), browser.Visible("#secret")); err != nil {
+	for _, subject := range []string{"all", pkg} {
+		if err := chromedp.Do(tab, chromedp.Navigate("http://"+admin+"/shares/preview/acme/"+subject), browser.Press(".offer .button-main"), browser.Visible("#secret")); err != nil {
 			return "", err
 		}
 	}

@@ -9,7 +9,7 @@
 #   load          wrk, for benchmarks without other servers
 #   bench         load generators and other servers
 #   logs          GoAccess, to compare imports of access logs
-#   pictures      the browser and pngquant, for screenshots
+#   pictures      the browser, a font and pngquant, for screenshots
 #   package       to install the Debian package in a clean system
 #   release       to build images, pack clients and sign files
 set -euo pipefail
@@ -27,7 +27,7 @@ clients) package_of=([dockerd]=docker.io [containerd]=containerd [ctr]=container
 load) package_of=([wrk]=wrk [taskset]=util-linux) ;;
 bench) package_of=([wrk]=wrk [h2load]=nghttp2-client [taskset]=util-linux [etcd]=etcd-server [strace]=strace [dnsperf]=dnsperf [nginx]=nginx) ;;
 logs) package_of=([goaccess]=goaccess) ;;
-pictures) package_of=([chromium-headless-shell]=chromium-headless-shell [pngquant]=pngquant) ;;
+pictures) package_of=([chromium-headless-shell]=chromium-headless-shell [pngquant]=pngquant [/usr/share/fonts/opentype/inter]=fonts-inter) ;;
 package) package_of=([debootstrap]=debootstrap [nsenter]=util-linux) ;;
 release) package_of=([podman]=podman [gpg]=gpg [zip]=zip [update-ca-certificates]=ca-certificates) ;;
 *) echo "packages.sh: unknown group $1: use build, amd64, arm64, ui, test, clients, load, bench, logs, pictures, package or release" >&2; exit 2 ;;
@@ -40,8 +40,8 @@ fi
 
 PATH=$PATH:/usr/sbin
 missing=()
-for command in "${!package_of[@]}"; do
-	command -v "$command" >/dev/null || missing+=("${package_of[$command]}")
+for command in "${!package_of[@]}"; do # or folder
+	command -v "$command" >/dev/null || [[ $command == /* && -d $command ]] || missing+=("${package_of[$command]}")
 done
 ((${#missing[@]})) || exit 0
 
