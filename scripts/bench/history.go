@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// historyEvents is the default size of the parts corrections, restore and telemetry.
+// historyEvents is the default size of the parts corrections, restore, telemetry and companies.
 const historyEvents = 500_000
 
 // historyEnd is the end of the newest day that gets totals, which is an hour after it.
@@ -54,6 +54,27 @@ func (b *bench) prepare(h history) (*process, error) {
 	}
 	b.prepared[h] = node
 	return node, nil
+}
+
+// prepareSynthetic returns a stopped node with the events that scripts/synthetic makes with some flags, and their totals.
+func (b *bench) prepareSynthetic(binary, catalog string, flags ...string) (*process, error) {
+	node, err := b.startTemplate(binary, catalog)
+	if err != nil {
+		return nil, err
+	}
+	node.halt()
+
+	fill := exec.Command("go", append([]string{"run", "./scripts/synthetic", "-data-dir", node.dir}, flags...)...)
+	if err := runCommand(fill); err != nil {
+		return nil, err
+	}
+
+	if err := node.start(2); err != nil {
+		return nil, err
+	}
+	defer node.halt()
+	m := &meter{process: node}
+	return node, errors.Join(m.signIn(), m.awaitTotals())
 }
 
 // startTemplate starts a node whose directory is kept until the bench ends.

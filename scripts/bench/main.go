@@ -19,9 +19,9 @@ import (
 
 func main() {
 	tallygate := flag.String("tallygate", "bin/tallygate", "binary to measure")
-	baseline := flag.String("baseline", "", "second tallygate binary, to compare with in the parts https, everyday, logs, corrections, restore and telemetry")
+	baseline := flag.String("baseline", "", "second tallygate binary, to compare with in the parts https, everyday, logs, corrections, restore, telemetry and companies")
 	pairs := flag.Int("pairs", 0, "number of additional rounds of the part https, for a confidence interval of the comparison with -baseline")
-	events := flag.Int("events", 0, "size of the parts corrections, restore and telemetry (default 500000), and lines of imports (default 1000000)")
+	events := flag.Int("events", 0, "size of the parts corrections, restore, telemetry and companies (default 500000), and lines of imports (default 1000000)")
 	inputs := flag.String("inputs", "", "write an access log, its catalog and its database of networks to this directory, instead of measuring")
 	rounds := flag.Int("rounds", 0, "number of measurements of each server (default 3; 5 in the part https)")
 	duration := flag.Duration("duration", 0, "duration of each measurement (default 5s; 2s in the part https)")
@@ -157,6 +157,7 @@ func (b *bench) choose(only string) ([]part, error) {
 		{"corrections", b.corrections},
 		{"restore", b.archiveRestores},
 		{"telemetry", b.telemetry},
+		{"companies", b.companies},
 	})
 	var names []string
 	for _, p := range all {

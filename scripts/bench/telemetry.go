@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"html"
-	"os/exec"
 	"regexp"
 	"strconv"
 	"strings"
@@ -33,35 +32,14 @@ func (b *bench) telemetry() error {
 
 	var contenders []contender
 	for _, build := range b.builds() {
-		template, err := b.prepareTelemetry(build.binary, events)
+		// The page's period ends with yesterday, so there is one more day.
+		template, err := b.prepareSynthetic(build.binary, telemetryCatalog, "-telemetry", "-events", strconv.Itoa(events*29/28), "-days", "29")
 		if err != nil {
 			return err
 		}
 		contenders = append(contenders, b.onCopies(build.name, template, (*meter).viewTelemetry))
 	}
 	return b.compare(fmt.Sprintf("Telemetry with %d events in 28 days", events), contenders)
-}
-
-// prepareTelemetry returns a stopped node with events in the period of the page.
-func (b *bench) prepareTelemetry(binary string, events int) (*process, error) {
-	node, err := b.startTemplate(binary, telemetryCatalog)
-	if err != nil {
-		return nil, err
-	}
-	node.halt()
-
-	// The page's period ends with yesterday, so there is one more day.
-	fill := exec.Command("go", "run", "./scripts/synthetic", "-data-dir", node.dir, "-telemetry", "-events", strconv.Itoa(events*29/28), "-days", "29")
-	if err := runCommand(fill); err != nil {
-		return nil, err
-	}
-
-	if err := node.start(2); err != nil {
-		return nil, err
-	}
-	defer node.halt()
-	m := &meter{process: node}
-	return node, errors.Join(m.signIn(), m.awaitTotals())
 }
 
 func (m *meter) viewTelemetry() ([]lap, error) {

@@ -24,13 +24,14 @@ func main() {
 	from := flag.Int64("from", 0, "first day to generate, counted from 0; with -to, this splits the work. All parts must run on the same calendar day")
 	to := flag.Int64("to", 0, "day after the last to generate; 0: all")
 	packages := flag.Int64("packages", 500, "number of packages")
+	companies := flag.Int64("companies", 250, "number of companies, which have a twentieth of the events")
 	owner := flag.String("owner", "acme", "owner of the packages")
 	telemetry := flag.Bool("telemetry", false, "generate events with ten variables for the package with the ID telemetry, instead of downloads")
 	flag.Parse()
 	if *to == 0 {
 		*to = *days
 	}
-	if err := insertEvents(*dir, *owner, *events, *days, *packages, *from, *to, *telemetry); err != nil {
+	if err := insertEvents(*dir, *owner, *events, *days, *packages, *companies, *from, *to, *telemetry); err != nil {
 		fmt.Fprintln(os.Stderr, "synthetic:", err)
 		os.Exit(1)
 	}
@@ -55,13 +56,13 @@ SELECT format('{:012x}7{:03x}8{:015x}', epoch_ms(time), epoch_us(time) % 1000 * 
 	format('{:032x}', hash('o', o, date_trunc('month', time)))::UUID AS origin_id,
 	format('{:032x}', hash('e', o // 2, date_trunc('month', time)))::UUID AS endpoint_id,
 	(['US', 'DE', 'FR', 'JP', 'IN', 'BR', 'GB', 'CN', 'CA', 'NL'])[1 + (o % 10)::INTEGER] AS country,
-	CASE WHEN o % 20 = 0 THEN 'Company ' || (o % 5000) END AS company,
+	CASE WHEN o % 20 = 0 THEN 'Company ' || (o % (20 * ?::BIGINT)) END AS company,
 	(h // 31 % 50 = 0) AS bot, (h // 37 % 4 <> 0) AS counted, 302 AS status, 'edge' AS node,
 	(['eu', 'us', 'ap'])[1 + (o % 3)::INTEGER] AS region, 'downloads.example.com' AS origin_host, 'client' AS client_class,
 	true AS countable, 'synthetic' AS stream, '00000000-0000-4000-8000-000000000001'::UUID AS incarnation, (?::BIGINT + i)::UBIGINT AS sequence, 0 AS position
 FROM e`
 
-func insertEvents(dir, owner string, events, days, packages, from, to int64, telemetry bool) error {
+func insertEvents(dir, owner string, events, days, packages, companies, from, to int64, telemetry bool) error {
 	path := filepath.Join(dir, "analytics", "events.duckdb")
 	if _, err := os.Stat(path); err != nil {
 		return fmt.Errorf("%w: start and stop a node with this directory first", err)
@@ -81,7 +82,7 @@ func insertEvents(dir, owner string, events, days, packages, from, to int64, tel
 		if telemetry {
 			_, err = db.ExecContext(ctx, telemetryStatement, day, perDay, midnight, day*perDay, owner)
 		} else {
-			_, err = db.ExecContext(ctx, statement, day, perDay, midnight, perDay, packages, owner, day*perDay)
+			_, err = db.ExecContext(ctx, statement, day, perDay, midnight, perDay, packages, owner, companies, day*perDay)
 		}
 		if err != nil {
 			return err
