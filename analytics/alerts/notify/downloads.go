@@ -140,10 +140,10 @@ func (s *Service) unusual(about subject, at time.Time, u *Unusual) Message {
 	default:
 		m.Title = about.name + ": " + change.Text() + " fewer " + u.Measure + " than usual"
 	}
-	m.Text = fmt.Sprintf("%s on %s. Usual on a %s: %s.", countInWords(u.Count, u.Measure), at.Format("Monday, 2 January 2006"), at.Weekday(), display.Number(u.Usual))
+	m.Text = fmt.Sprintf("%s on %s. Typical for a %s: %s.", countInWords(u.Count, u.Measure), at.Format("Monday, 2 January 2006"), at.Weekday(), display.Number(u.Usual))
 	for i, moved := range u.Moved {
 		if i == 0 {
-			m.Text += "\n\nChanged most since the week before:"
+			m.Text += "\n\nBiggest changes since the week before:"
 		}
 		m.Text += "\n" + moved.Name + ": " + display.Number(moved.Count) + " instead of " + display.Number(moved.Previous)
 	}

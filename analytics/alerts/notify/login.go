@@ -40,7 +40,7 @@ var methods = []string{"PLAIN", "LOGIN", "SCRAM-SHA-256", "SCRAM-SHA-1", "CRAM-M
 var (
 	errNoLogin    = errors.New("the server offers no way to sign in")
 	errNoTLS      = errors.New("the server doesn't offer STARTTLS")
-	errRefusesTLS = errors.New("the mail server offers STARTTLS and refuses it")
+	errRefusesTLS = errors.New("the mail server offers STARTTLS but refuses it")
 	errLogin      = errors.New("cannot sign in")
 )
 
@@ -124,7 +124,7 @@ var remedies = []struct {
 	{regexp.MustCompile(`(?i)\b5\.1\.1\b|user unknown`), "check the recipient's address"},
 	{regexp.MustCompile(`(?i)sender address rejected: (need fully.qualified|domain not found)`), "set --smtp-from to an address with a full domain name that exists"},
 	{regexp.MustCompile(`(?i)^530|5\.7\.57\b|authentication (is )?required|not authenticated`), "the server requires a user: set --smtp-url to smtp://USER@HOST and --smtp-password-file"},
-	{regexp.MustCompile(`(?i)relay`), "have the server accept mail from this node's address, or set a user in --smtp-url and --smtp-password-file"},
+	{regexp.MustCompile(`(?i)relay`), "configure the server to accept mail from this node's address, or set a user in --smtp-url and --smtp-password-file"},
 	{regexp.MustCompile(`(?i)fully.qualified|helo`), "give this machine a full host name, or set --admin-url"},
 }
 
@@ -220,7 +220,7 @@ func tokenError(err error) error {
 	case "invalid_client", "unauthorized_client":
 		remedy = "the client secret may have expired: write a new one to --smtp-oauth-client-secret-file, and restart the nodes"
 	}
-	return fmt.Errorf("the provider refuses an access token: %s; %s", said, remedy)
+	return fmt.Errorf("the provider refused to issue an access token: %s; %s", said, remedy)
 }
 
 func portText(port int) string { return strconv.Itoa(port) }

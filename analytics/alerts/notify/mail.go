@@ -121,7 +121,7 @@ func (c *mailer) message(to string, m Message, details, unsubscribe string) (*go
 	msg.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: no automatic replies
 	text := m.Text
 	if unsubscribe == "" {
-		text += "\n\n" + details + "\n\n-- \nYou get this message because you are an owner of " + m.About + "."
+		text += "\n\n" + details + "\n\n-- \nYou are receiving this message because you are an owner of " + m.About + "."
 	} else if m.Kind != kindConfirmation {
 		text += "\n\n" + details + "\n\n-- \nUnsubscribe: " + unsubscribe
 		if err := msg.SetListUnsubscribeOneClick(unsubscribe); err != nil {

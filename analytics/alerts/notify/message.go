@@ -106,7 +106,7 @@ func (s *Service) recovery(kind Kind, about subject, host string) Message {
 	case ClusterProblem:
 		what, recovered = "“"+host+"”", clusterRecovery
 	}
-	m := s.failure(kind, about, Failure{Origin: host, Title: "the problem " + what + " is over.", Detail: "It hasn’t occurred for 10 minutes."})
+	m := s.failure(kind, about, Failure{Origin: host, Title: "the problem " + what + " is resolved.", Detail: "It hasn’t occurred for 10 minutes."})
 	m.Kind = recovered
 	return m
 }
@@ -154,7 +154,7 @@ func (s *Service) byHand(sub *Subscription, about subject) Message {
 		m.Kind, m.Title = kindConfirmation, "Confirm notifications about "+about.name
 		m.Text = s.opts.View().User(sub.UserID).Name + " wants to send notifications about " + about.name +
 			" to this address. To receive them, open this link:\n\n" + s.link("confirm", sub) +
-			"\n\nIf you don’t want them, do nothing."
+			"\n\nIf you don’t want them, ignore this message."
 	}
 	return m
 }

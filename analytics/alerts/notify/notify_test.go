@@ -436,7 +436,7 @@ func TestUnusualDownloadsAreReportedOnce(t *testing.T) {
 	if len(list) != 1 {
 		t.Fatalf("%d messages, want 1: %v", len(list), list)
 	}
-	const text = "4,000 downloads on Monday, 21 December 2026. Usual on a Monday: 1,000.\n\nChanged most since the week before:\nGermany: 900 instead of 100"
+	const text = "4,000 downloads on Monday, 21 December 2026. Typical for a Monday: 1,000.\n\nBiggest changes since the week before:\nGermany: 900 instead of 100"
 	if m := list[0]; m["title"] != "acme: 300% more downloads than usual" || m["text"] != text {
 		t.Errorf("got %v", m)
 	}
@@ -536,7 +536,7 @@ func TestFailuresAndRecoveriesOfDomainsAreReportedOnce(t *testing.T) {
 	w.now = w.now.Add(workingFor)
 	s.round(t.Context(), 1, seen)
 	list = hook.received()
-	if len(list) != 3 || list[2]["kind"] != "domain-recovery" || list[2]["title"] != "acme: the problem with get.acme.org is over." {
+	if len(list) != 3 || list[2]["kind"] != "domain-recovery" || list[2]["title"] != "acme: the problem with get.acme.org is resolved." {
 		t.Errorf("got %v", list)
 	}
 }

@@ -65,7 +65,7 @@ func (s *Service) newsOf(p *catalog.Package, since time.Time) (list []news) {
 			text := a.Summary + "\n"
 			for _, entry := range advisories {
 				if entry.ID == a.ID {
-					text += "\nAffected: " + cmp.Or(entry.Affected, "unknown") + ". Fixed in: " + cmp.Or(entry.Fixed, "not named") + "."
+					text += "\nAffected: " + cmp.Or(entry.Affected, "unknown") + ". Fixed in: " + cmp.Or(entry.Fixed, "not specified") + "."
 				}
 			}
 			add(news{key: a.ID, at: a.Published, kind: kindAdvisory, title: "new security advisory " + a.ID + ".", text: strings.TrimSpace(text + "\n" + a.URL)})

@@ -121,7 +121,7 @@ func (s *Service) LinkProblem() string {
 	case address.OwnMachine:
 		return "Links in this message only work on the gateway’s own machine" + remedy
 	case address.OwnNetwork:
-		return "Links in this message only work in the gateway’s own network" + remedy
+		return "Links in this message only work on the gateway’s own network" + remedy
 	}
 	return ""
 }

@@ -372,7 +372,7 @@ func (s *Service) check(sub *Subscription) error {
 		}
 	}
 	if len(s.Of(sub.UserID)) >= maxPerUser {
-		return &Mistake{"", "You have the maximum number of notifications. Remove one first."}
+		return &Mistake{"", "You have reached the maximum number of notifications. Remove one first."}
 	}
 	return nil
 }

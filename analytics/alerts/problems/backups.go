@@ -53,7 +53,7 @@ func (v viewer) halfBackup(c *Cluster) List {
 	}
 	return List{{
 		Check: Backups, Kind: "backup-lacks-statistics", Severity: Warning, Since: half.Time,
-		Title:  "The last backup lacks statistics",
+		Title:  "The last backup is missing statistics",
 		Cause:  text.Sentence(half.Cause),
 		Effect: "Downloads continue, but that backup can’t restore all statistics.",
 		Action: Action{Text: "Keep your older backups. Fix the cause, and run `tallygate backup FILE --require-statistics`."},

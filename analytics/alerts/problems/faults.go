@@ -58,15 +58,15 @@ const seeLog = "See the node’s log."
 var faultTexts = map[string]faultText{
 	NotReady:        {check: Downloads, critical: true, title: "Downloads can’t be served by NODES", effect: "They fail for clients that are still sent there."},
 	HTTPSClosed:     {check: Downloads, critical: true, title: "Port 443 can’t be opened on NODES", effect: "Downloads over HTTPS fail there, unless a proxy serves them."},
-	CertificateFile: {check: Certificates, critical: true, title: "The certificate file of NODES must be replaced", effect: "Downloads over HTTPS fail once it has expired.", remedy: "Replace the file of --gateway-tls-cert."},
+	CertificateFile: {check: Certificates, critical: true, title: "The certificate file of NODES must be replaced", effect: "Downloads over HTTPS fail once it has expired.", remedy: "Replace the file set in --gateway-tls-cert."},
 	DutyHangs:       {check: Changes, title: "A task of the leader hangs on NODES", remedy: "Restart the node."},
-	SignInFails:     {check: Changes, title: "Sign-in with the identity provider fails on NODES", remedy: "Check the provider and the node’s settings for it."},
+	SignInFails:     {check: Changes, title: "Sign-in with the identity provider is failing on NODES", remedy: "Check the provider and the node’s settings for it."},
 	LeaderStuck: {
 		check: Changes, title: "The leader, NODES, can’t commit changes", effect: "Downloads continue, but the configuration can’t be changed.",
-		remedy: "If this lasts, check the disks of the voters, and the network between them.",
+		remedy: "If this persists, check the voters’ disks and the network between them.",
 	},
 	CatalogUnsynced: {
-		check: Changes, title: "The catalog isn’t saved in time on NODES", remedy: "Check the node’s disk.",
+		check: Changes, title: "Saving the catalog is too slow on NODES", remedy: "Check the node’s disk.",
 		effect: "Downloads continue. After a power failure, the node may serve an older catalog until it reaches another node.",
 	},
 	RecordingStopped: {
@@ -83,11 +83,11 @@ var faultTexts = map[string]faultText{
 		check: Statistics, title: "Statistics are incomplete on NODES", public: "Statistics are incomplete", local: true,
 		remedy: "Keep all nodes running until the events are copied.",
 	},
-	ArchiveDamaged:  {check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may lack these events.", remedy: "Copy the files back from another analytics node or the archive."},
+	ArchiveDamaged:  {check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may be missing these events.", remedy: "Copy the files back from another analytics node or the archive."},
 	ProxyUntrusted:  {check: Statistics, title: "Clients of NODES can’t be told apart", effect: "Downloads continue, but their sources, countries and companies are wrong."},
-	NetworkDatabase: {check: Statistics, title: "A network database of NODES must be replaced", remedy: "Run `tallygate geo update`."},
-	ClockDoubted:    {check: Clocks, title: "Old data isn’t deleted on NODES", remedy: "Check the machine’s clock."},
-	ArchiveFails:    {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would lack the latest events.", remedy: "Check the directory or bucket of --archive-url."},
+	NetworkDatabase: {check: Statistics, title: "A network database on NODES must be replaced", remedy: "Run `tallygate geo update`."},
+	ClockDoubted:    {check: Clocks, title: "Old data isn’t being deleted on NODES", remedy: "Check the machine’s clock."},
+	ArchiveFails:    {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would be missing the latest events.", remedy: "Check the directory or bucket set in --archive-url."},
 	ExportFails:     {check: Backups, title: "Scheduled exports fail on NODES", effect: "Downloads continue, and missed days are exported later.", remedy: "Check --export-to and its credentials."},
 }
 
@@ -139,7 +139,7 @@ func (v viewer) faultProblems(c *Cluster) (list List) {
 		case text.public == "" || text.local && !f.local || slices.ContainsFunc(list, func(o Problem) bool { return o.Kind == f.Kind }):
 			continue
 		default:
-			p.Title, p.Cause, p.Action.Text = text.public, "A node of this gateway has a problem.", "If it lasts, tell an operator."
+			p.Title, p.Cause, p.Action.Text = text.public, "A node of this gateway has a problem.", "If it persists, tell an operator."
 			if f.Kind == ReportsLack {
 				p.Cause = "Events are still being copied between nodes."
 			}
@@ -160,6 +160,6 @@ func (v viewer) unchecked(known List, errs ...error) List {
 	}
 	return List{{
 		Check: Statistics, Kind: "statistics-unreadable", Severity: Warning, Title: "Statistics can’t be read", Cause: sentence(err.Error()),
-		Effect: "Downloads continue, but those that fail or are vulnerable aren’t noticed.", Action: Action{Text: "Check that an analytics node runs."},
+		Effect: "Downloads continue, but failed or vulnerable downloads go undetected.", Action: Action{Text: "Check that an analytics node is running."},
 	}}
 }

@@ -67,7 +67,7 @@ func (v viewer) showDomain(d *catalog.Domain, text string) Action {
 	if !v.mayAll() && v.view.Role(v.User.ID, d.Owner) == "" {
 		return Action{Text: "Tell an admin of " + d.Owner + "."}
 	}
-	return Action{Text: text, Label: "Show right record", Path: display.URL("/domains", [][2]string{{"owner", d.Owner}, {"q", d.Name}, {"id", d.ID}})}
+	return Action{Text: text, Label: "Show correct record", Path: display.URL("/domains", [][2]string{{"owner", d.Owner}, {"q", d.Name}, {"id", d.ID}})}
 }
 
 func (v viewer) hostProblems(facts hostFacts) (list List) {
@@ -116,7 +116,7 @@ func (v viewer) certificateProblem(d *catalog.Domain, c Certificate) Problem {
 	p := Problem{
 		Check: Certificates, Kind: "certificate-not-renewed", Host: c.Name, Severity: criticalIf(left < horizon), Title: "The certificate of " + c.Name,
 		Cause: "It was not renewed automatically.", Effect: "Downloads over HTTPS fail from " + v.moment(c.Expires) + ".",
-		Action: Action{Text: "An operator finds the reason with `tallygate certificate list`, or in the leader’s log."},
+		Action: Action{Text: "An operator can find the reason with `tallygate certificate list`, or in the leader’s log."},
 	}
 	if !c.Expires.IsZero() && !v.now.Before(c.WarnAt) { // until then, the next attempt may well succeed
 		p.Since, p.Notify = c.WarnAt, true
@@ -136,7 +136,7 @@ func (v viewer) certificateProblem(d *catalog.Domain, c Certificate) Problem {
 	}
 	switch {
 	case c.Shared:
-		p.Cause, p.Action.Text = "It uses a certificate for several names, which wasn’t replaced.", "An operator must replace it."
+		p.Cause, p.Action.Text = "It uses a multi-domain certificate that wasn’t replaced.", "An operator must replace it."
 	case c.Uploaded:
 		p.Kind, p.Cause = "certificate-uploaded", cmp.Or(sentence(c.Problem), "It was uploaded, so it isn’t renewed automatically.")
 		p.Action.Text = "An operator can upload a new one with `tallygate certificate set`."

@@ -191,7 +191,7 @@ func (v viewer) reachProblems(c *Cluster, n *Node) List {
 	switch {
 	case !n.State.Present() && settled:
 		p := Problem{
-			Check: Downloads, Kind: "node-down", Since: since, Title: n.Name + " doesn’t respond", Cause: "It hasn’t been heard from since " + v.moment(since) + ".",
+			Check: Downloads, Kind: "node-down", Since: since, Title: n.Name + " isn’t responding", Cause: "It hasn’t been heard from since " + v.moment(since) + ".",
 			Action: Action{Text: "Start it again, or remove it with `tallygate remove`.", Label: "How to restart it", Path: NodePath(n.Name), Obvious: true},
 		}
 		if n.State == member.StateStopped {
@@ -211,7 +211,7 @@ func (v viewer) reachProblems(c *Cluster, n *Node) List {
 		return List{p}
 	case n.responds() && n.Gateway != nil && v.now.Sub(n.GatewaySince) >= grace:
 		p := Problem{
-			Check: Downloads, Kind: "gateway-down", Since: n.GatewaySince, Title: "The gateway of " + n.Name + " doesn’t respond",
+			Check: Downloads, Kind: "gateway-down", Since: n.GatewaySince, Title: "The gateway of " + n.Name + " isn’t responding",
 			Cause: "Since " + v.moment(n.GatewaySince) + ": " + n.Gateway.Error() + ".", Effect: "It is drained, so new clients use other nodes.",
 			Action: Action{Text: "Check its log, and that the other nodes can reach the gateway’s port."},
 		}
@@ -221,7 +221,7 @@ func (v viewer) reachProblems(c *Cluster, n *Node) List {
 		return List{p}
 	case n.responds() && n.Report == nil && settled:
 		return List{{
-			Check: Downloads, Kind: "node-slow", Title: n.Name + " can’t be checked", Cause: "It runs, but didn’t answer within a second.",
+			Check: Downloads, Kind: "node-slow", Title: n.Name + " can’t be checked", Cause: "It is running, but didn’t respond within a second.",
 			Effect: "Its downloads may be slow.", Action: Action{Text: "Check its load, and that the other nodes can reach its cluster port."},
 		}}
 	}
@@ -243,8 +243,8 @@ func (v viewer) reportProblems(n *Node, offset time.Duration) (list List) {
 			"Downloads continue, but aren’t counted once it is full.", "Free some space, or enlarge the disk.")
 	}
 	if delay := EventDelay(r); delay > grace && !stopped {
-		add(Statistics, "events-wait", "Events of "+n.Name+" aren’t stored", "The oldest has waited for "+display.Duration(delay)+".",
-			"Downloads continue, and are counted later.", "Check that an analytics node runs and can reach this one.")
+		add(Statistics, "events-wait", "Events of "+n.Name+" aren’t stored", "The oldest has been waiting for "+display.Duration(delay)+".",
+			"Downloads continue, and are counted later.", "Check that an analytics node is running and can reach this one.")
 	}
 	if offset.Abs() > max(time.Second, time.Duration(n.RoundTrip*float64(time.Millisecond))) {
 		direction := " ahead of"
@@ -255,12 +255,12 @@ func (v viewer) reportProblems(n *Node, offset time.Duration) (list List) {
 			"Downloads continue, but are recorded with the wrong time.", "Turn on time synchronization (NTP) on all nodes.")
 	}
 	if r.Diverged {
-		add(Changes, "diverged", "The configuration of "+n.Name+" has diverged", "Its raft state differs from the configuration that it served.", "It may serve other routes than the rest.",
+		add(Changes, "diverged", "The configuration of "+n.Name+" has diverged", "Its raft state differs from the configuration that it served.", "It may serve different routes than the other nodes.",
 			"Save a copy of its data directory for a bug report, remove the node, and let it join again with an empty one.")
 	}
 	if n.CatalogLag > 0 && v.missesOldChange(n.CatalogVersion) {
 		add(Changes, "catalog-behind", n.Name+" serves an outdated configuration", "It lacks "+count(int(min(n.CatalogLag, 1<<30)), "change", "changes")+".",
-			"Its downloads follow the earlier routes.", "Check that it can reach the cluster port of the other nodes.")
+			"Its downloads still use the old routes.", "Check that it can reach the cluster port of the other nodes.")
 	}
 	if at := r.CertificateExpires; !at.IsZero() && at.Sub(v.now) < renewalOverdue {
 		add(Certificates, "node-certificate", "The cluster certificate of "+n.Name+" wasn’t renewed", "It is valid until "+v.moment(at)+".",

@@ -298,7 +298,7 @@ func (v viewer) outageProblem(o outage, all []outage, c *nodeFacts, failed *fail
 		p.Cause, p.Nodes = sentence(o.err), o.nodes
 	}
 	cut := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !stranded(v.view.Package(id), o.host, all) })
-	remedy := "To stay independent of it, add a failover origin to the package."
+	remedy := "To avoid depending on it, add a failover origin to the package."
 	switch {
 	case len(own) > 0:
 		p.Effect = display.Plural(own.requests(), "request", "requests") + " for " + v.what(p.Packages) + " failed."
@@ -334,7 +334,7 @@ func (v viewer) failureProblem(failed failures) Problem {
 	f := failed[0]
 	p := about("origin-fails", f.Origin, failed)
 	what, since, status := v.what(p.Packages), v.moment(p.Since), strconv.Itoa(f.Status)
-	label, remedy := "Edit package", "To stay independent of it, add a failover origin to the route."
+	label, remedy := "Edit package", "To avoid depending on it, add a failover origin to the route."
 	switch {
 	case f.Answer != "":
 		p.Kind, p.Title = "origin-refuses", f.Origin+" has refused files since "+since
@@ -359,9 +359,9 @@ func (v viewer) failureProblem(failed failures) Problem {
 		case f.Status == http.StatusUnauthorized || f.Status == http.StatusForbidden:
 			state, remedy = "has denied access", "Make the image public, or store credentials for its registry."
 		case f.Status == http.StatusTooManyRequests:
-			state, remedy = "has limited requests", "Store credentials for the registry to raise the limit."
+			state, remedy = "has rate-limited requests", "Store credentials for the registry to raise the limit."
 		case f.Path == "":
-			remedy = "To stay independent of it, add a failover registry or index to the package."
+			remedy = "To avoid depending on it, add a failover registry or index to the package."
 		}
 		p.Title, p.Cause = f.Origin+" "+state+" since "+since, "The last request ended with status "+status+"."
 		p.Effect = display.Plural(failed.requests(), "request", "requests") + " for " + what + " failed."

@@ -170,7 +170,7 @@ func TestProblems(t *testing.T) {
 		"a node restarts": {func(w *world) { w.away(1, 59*time.Second) }, ""},
 		"a node is down": {
 			func(w *world) { w.away(1, time.Minute) },
-			"warning node-down: eu2 doesn’t respond | eu1 answers its downloads. Changes are possible until 1 more voter fails. | How to restart it",
+			"warning node-down: eu2 isn’t responding | eu1 answers its downloads. Changes are possible until 1 more voter fails. | How to restart it",
 		},
 		"a node doesn't answer the check": {func(w *world) { w.node(1).Report = nil }, "warning node-slow: eu2 can’t be checked | Its downloads may be slow. | Show eu2"},
 		"the asking node has the wrong clock": {
@@ -184,18 +184,18 @@ func TestProblems(t *testing.T) {
 				w.away(0, time.Hour)
 				w.node(1).State, w.node(2).State, w.node(2).Report = cluster.StateDraining, cluster.StateLeft, nil
 			},
-			"critical node-down: eu1 doesn’t respond | No other node takes new clients. | How to restart it",
+			"critical node-down: eu1 isn’t responding | No other node takes new clients. | How to restart it",
 		},
 		"a replica is down, and another region answers": {
 			func(w *world) { w.away(2, time.Hour); w.node(2).Role = cluster.RoleReplica },
-			"warning node-down: us1 doesn’t respond | eu1 and eu2 answer its downloads. | How to restart it",
+			"warning node-down: us1 isn’t responding | eu1 and eu2 answer its downloads. | How to restart it",
 		},
 		"a gateway restarts, and that of a drained node is down": {
 			func(w *world) {
 				w.node(0).Gateway, w.node(0).GatewaySince = errors.New("refused"), now.Add(-59*time.Second)
 				w.node(1).Gateway, w.node(1).State = errors.New("refused"), cluster.StateDraining
 			},
-			"warning gateway-down: The gateway of eu2 doesn’t respond | It is drained, so new clients use other nodes. | Show eu2",
+			"warning gateway-down: The gateway of eu2 isn’t responding | It is drained, so new clients use other nodes. | Show eu2",
 		},
 		"there is no leader": {
 			func(w *world) { w.away(1, 0); w.cluster.Leaderless = fmt.Errorf("%w; start eu2", cluster.ErrNoLeader) },
@@ -215,7 +215,7 @@ func TestProblems(t *testing.T) {
 				w.node(1).Report.CertificateExpires, w.node(2).Report.Diverged = now.Add(7*day-1), true
 			},
 			"warning node-certificate: The cluster certificate of eu2 wasn’t renewed | Downloads continue, but the node needs it to talk to the others. | Show eu2\n" +
-				"warning diverged: The configuration of us1 has diverged | It may serve other routes than the rest. | Show us1\n" +
+				"warning diverged: The configuration of us1 has diverged | It may serve different routes than the other nodes. | Show us1\n" +
 				"warning events-wait: Events of eu1 aren’t stored | Downloads continue, and are counted later. | Show eu1",
 		},
 		"faults explain waiting events and unreadable statistics": {
@@ -230,27 +230,27 @@ func TestProblems(t *testing.T) {
 		"the node with the backups may be restarting": {func(w *world) { w.node(0).Backup = now.Add(-8 * day); w.away(1, 0) }, ""},
 		"a domain is pending": {
 			func(w *world) { w.claim(catalog.Pending, false, 0) },
-			"warning domain-pending: get.acme.test isn’t verified yet | Downloads from it don’t work yet. | Show right record",
+			"warning domain-pending: get.acme.test isn’t verified yet | Downloads from it don’t work yet. | Show correct record",
 		},
 		"a domain is ready": {
 			func(w *world) { w.claim(catalog.Ready, true, 0) },
-			"warning domain-pending: get.acme.test doesn’t point to this gateway yet | Its downloads arrive here after you switch its DNS record. | Show right record",
+			"warning domain-pending: get.acme.test doesn’t point to this gateway yet | Its downloads arrive here after you switch its DNS record. | Show correct record",
 		},
 		"a domain is lost": {
 			func(w *world) { w.claim(catalog.Lost, false, 0) },
-			"critical domain-not-served: get.acme.test isn’t served | Downloads from it fail. | Show right record",
+			"critical domain-not-served: get.acme.test isn’t served | Downloads from it fail. | Show correct record",
 		},
 		"a domain fails in two weeks": {
 			func(w *world) { w.claim(catalog.Failing, true, 14*day) },
-			"warning domain-failing: get.acme.test is about to stop working | Its downloads fail unless the records are fixed. | Show right record",
+			"warning domain-failing: get.acme.test is about to stop working | Its downloads fail unless the records are fixed. | Show correct record",
 		},
 		"a domain fails sooner": {
 			func(w *world) { w.claim(catalog.Failing, true, 14*day-1) },
-			"critical domain-failing: get.acme.test is about to stop working | Its downloads fail unless the records are fixed. | Show right record",
+			"critical domain-failing: get.acme.test is about to stop working | Its downloads fail unless the records are fixed. | Show correct record",
 		},
 		"a domain points elsewhere": {
 			func(w *world) { w.claim(catalog.Asserted, true, 0) },
-			"warning domain-elsewhere: get.acme.test doesn’t point to this gateway | Its downloads don’t arrive here. | Show right record",
+			"warning domain-elsewhere: get.acme.test doesn’t point to this gateway | Its downloads don’t arrive here. | Show correct record",
 		},
 		"a shared certificate is listed once": {
 			func(w *world) {
@@ -284,7 +284,7 @@ func TestProblems(t *testing.T) {
 				}
 			},
 			"critical origin-fails: ghcr.io has denied access since 12:00 UTC | 2 requests for acme/server failed. | Edit package\n" +
-				"critical origin-fails: quay.io has limited requests since 12:00 UTC | 1 request for acme/worker failed. | Edit package\n" +
+				"critical origin-fails: quay.io has rate-limited requests since 12:00 UTC | 1 request for acme/worker failed. | Edit package\n" +
 				"critical origin-refuses: dl.test has refused files since 12:00 UTC | Downloads of acme/cli fail. | Edit package",
 		},
 		"a node has just returned": {func(w *world) { w.node(1).Report, w.node(1).Since = nil, new(now.Add(-59*time.Second)) }, ""},
@@ -294,7 +294,7 @@ func TestProblems(t *testing.T) {
 				w.claim(catalog.Lost, false, 0)
 				w.domain.Todo = ""
 			},
-			"warning domain-not-served: get.acme.test isn’t served | No package uses it. | Show right record",
+			"warning domain-not-served: get.acme.test isn’t served | No package uses it. | Show correct record",
 		},
 		"faults differ in their cause": {
 			func(w *world) {
@@ -372,7 +372,7 @@ func TestProblems(t *testing.T) {
 				w.node(0).Report.Vitals.DiskFree = 1e9
 				w.node(2).Gateway, w.node(2).GatewaySince = errors.New("refused"), now.Add(-time.Hour)
 			},
-			"critical gateway-down: The gateway of us1 doesn’t respond | Downloads fail for clients that are sent to it. | Show us1\n" +
+			"critical gateway-down: The gateway of us1 isn’t responding | Downloads fail for clients that are sent to it. | Show us1\n" +
 				"warning disk-low: The disk of eu1 is almost full | Downloads continue, but aren’t counted once it is full. | Show eu1",
 		},
 		"nodes share a fault, and a newer one has another": {
@@ -381,7 +381,7 @@ func TestProblems(t *testing.T) {
 				w.node(2).Faults = []Fault{{Kind: ArchiveFails, Detail: "denied"}, {Kind: "new", Detail: "x"}}
 			},
 			"warning new: There is a problem on us1 | Its effect on downloads is unknown. | Show us1\n" +
-				"warning archive-fails: The archive of eu1 and us1 can’t be updated | Downloads continue, but a restore would lack the latest events. | Show eu1",
+				"warning archive-fails: The archive of eu1 and us1 can’t be updated | Downloads continue, but a restore would be missing the latest events. | Show eu1",
 		},
 		"a change is on its way": {
 			func(w *world) {
@@ -393,7 +393,7 @@ func TestProblems(t *testing.T) {
 			func(w *world) {
 				w.node(1).CatalogLag, w.node(1).CatalogVersion = 1, w.store.View().Version()-1
 			},
-			"warning catalog-behind: eu2 serves an outdated configuration | Its downloads follow the earlier routes. | Show eu2",
+			"warning catalog-behind: eu2 serves an outdated configuration | Its downloads still use the old routes. | Show eu2",
 		},
 		"another node makes the backups": {func(w *world) { w.node(0).Backup, w.node(1).Backup = now.Add(-30*day), now }, ""},
 		"backups have stopped": {
@@ -405,7 +405,7 @@ func TestProblems(t *testing.T) {
 				w.storeOn(0, day)
 				w.node(1).HalfBackup.Time, w.node(1).HalfBackup.Cause = now, "the disk is full"
 			},
-			"warning backup-lacks-statistics: The last backup lacks statistics | Downloads continue, but that backup can’t restore all statistics. | ",
+			"warning backup-lacks-statistics: The last backup is missing statistics | Downloads continue, but that backup can’t restore all statistics. | ",
 		},
 		"a later one of another node has them": {
 			func(w *world) {
@@ -469,14 +469,14 @@ func TestProblems(t *testing.T) {
 		},
 		"failed downloads can't be read": {
 			func(w *world) { w.err = errors.New("no analytics node") },
-			"warning statistics-unreadable: Statistics can’t be read | Downloads continue, but those that fail or are vulnerable aren’t noticed. | ",
+			"warning statistics-unreadable: Statistics can’t be read | Downloads continue, but failed or vulnerable downloads go undetected. | ",
 		},
 		"certificates": {
 			func(w *world) {
 				w.certificates = []Certificate{{Name: "get.acme.test", Expires: now.Add(20 * day), Problem: "no AAAA record"}, {Name: "gate.test", Uploaded: true, Expires: now.Add(4 * day)}}
 			},
 			"critical certificate-uploaded: The certificate of gate.test expires in 4 days | Downloads over HTTPS fail from 14 Nov, 12:00 UTC. | \n" +
-				"warning certificate-not-renewed: The certificate of get.acme.test expires in 20 days | Downloads over HTTPS fail from 30 Nov, 12:00 UTC. | Show right record",
+				"warning certificate-not-renewed: The certificate of get.acme.test expires in 20 days | Downloads over HTTPS fail from 30 Nov, 12:00 UTC. | Show correct record",
 		},
 		"too many repositories": {
 			func(w *world) {
@@ -487,7 +487,7 @@ func TestProblems(t *testing.T) {
 				}
 				w.apply(0, catalog.Op{Package: &p})
 			},
-			"warning repositories-left-out: Some releases of acme/cli are not read | The gateway doesn’t warn about their advisories or replaced files. | ",
+			"warning repositories-left-out: Some releases of acme/cli aren’t being read | The gateway doesn’t warn about their advisories or replaced files. | ",
 		},
 		"vulnerable versions": {
 			func(w *world) {
@@ -540,7 +540,7 @@ func TestPeopleSeeOnlyProblemsOfWhatTheyMaySee(t *testing.T) {
 			strings.Replace(recording, "Some downloads aren’t counted", "Recording stopped on us1", 1) + "Show us1\nwarning reports-incomplete: Statistics are incomplete on us1 | Downloads continue. | Show us1"},
 		"no owners": {Scope{User: ann, NoOwners: true, Cluster: true}, recording},
 		"a message": {Scope{Owner: "orbit", Public: true}, down + "300 requests for orbit/moon failed. | Edit package\n" +
-			"warning domain-pending: get.acme.test isn’t verified yet | Downloads from it don’t work yet. | Show right record"},
+			"warning domain-pending: get.acme.test isn’t verified yet | Downloads from it don’t work yet. | Show correct record"},
 	} {
 		if got := w.list(c.scope); got != c.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)

@@ -155,7 +155,7 @@ func (v viewer) replacedProblem(p *catalog.Package, replaced []releases.Replacem
 	problem := Problem{
 		Check: Releases, Kind: "file-replaced", Severity: Critical, Since: first.File.Replaced, Packages: []string{p.ID},
 		Title: first.File.Name + " of " + first.Release.Version() + " was replaced after its release",
-		Cause: "The file of " + display.PackageName(p) + " got another content at " + v.moment(first.File.Replaced) + ".", Effect: "Install scripts refuse it.",
+		Cause: "The file of " + display.PackageName(p) + " changed at " + v.moment(first.File.Replaced) + ".", Effect: "Install scripts refuse it.",
 		Action: Action{Text: "An admin must confirm the new content, or withdraw the version.", Label: "Details", Path: display.URL("/releases/confirm", [][2]string{{"package", p.ID}})},
 		blocks: "replaced files",
 	}
@@ -199,7 +199,7 @@ func unreadProblem(p *catalog.Package, projects []releases.Project) Problem {
 	pages := slicesx.Map(projects, releases.Project.Page)
 	return Problem{
 		Check: Releases, Kind: "repositories-left-out", Severity: Warning, Packages: []string{p.ID},
-		Title:  "Some releases of " + display.PackageName(p) + " are not read",
+		Title:  "Some releases of " + display.PackageName(p) + " aren’t being read",
 		Cause:  "Its routes lead to more than " + strconv.Itoa(releases.MaxProjects) + " repositories, so " + some(pages) + verb(pages, " is", " are") + " left out.",
 		Effect: "The gateway doesn’t warn about their advisories or replaced files.",
 		Action: Action{Text: "Move some routes to another package."},

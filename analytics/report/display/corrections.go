@@ -9,8 +9,8 @@ import (
 )
 
 // ErasureNote explains when an erased variable is removed, and which copies keep it.
-const ErasureNote = "This can't be undone, and new events lose the variable too. It leaves the nodes' files within two days, and their spools within seven. " +
-	"Archives, exports and backups keep it, and so do the totals of days beyond the retention if it counted as a version or page."
+const ErasureNote = "This can't be undone, and the variable is dropped from new events too. It is removed from the nodes' files within two days, and from their spools within seven. " +
+	"Archives, exports and backups keep it, and so do the totals of days past the retention period if it counted as a version or page."
 
 // ExclusionNotes returns sentences about the limits of an exclusion, for people who are about to create it.
 func ExclusionNotes(x *catalog.Exclusion, preview report.Preview) (notes []string) {
@@ -20,8 +20,8 @@ func ExclusionNotes(x *catalog.Exclusion, preview report.Preview) (notes []strin
 
 	switch {
 	case x.Import != "":
-		notes = append(notes, "The same file or another can be imported afterwards.",
-			"Events that this import replaced through $unique_id don't return, unless you import their file again.")
+		notes = append(notes, "The same file or another can be imported afterward.",
+			"Events that this import replaced through $unique_id don't come back unless you import their file again.")
 	case x.To == "":
 		notes = append(notes, "New events that match are excluded too.")
 	}
@@ -33,7 +33,7 @@ func ExclusionNotes(x *catalog.Exclusion, preview report.Preview) (notes []strin
 		notes = append(notes, "Days before "+preview.KeptFrom.Format(time.DateOnly)+" have only totals, and can't be corrected.")
 	}
 	return append(notes,
-		"Deleting the exclusion brings the events back, except for days that are beyond the retention by then.",
+		"Deleting the exclusion brings the events back, except for days that are past the retention period by then.",
 		"Finished export files don't change.")
 }
 
@@ -58,9 +58,9 @@ func RangeNotes(cidr string) []string {
 	isWide := addr.Is4() && prefix.Bits() < wideIPv4 || addr.Is6() && prefix.Bits() < wideIPv6
 	switch {
 	case isLocal:
-		notes = append(notes, "This is no public address. If it belongs to a proxy in front of the gateway that isn't in --trusted-proxies, all downloads are excluded.")
+		notes = append(notes, "This is not a public address. If it belongs to a proxy in front of the gateway that isn't in --trusted-proxies, all downloads are excluded.")
 	case isWide:
-		notes = append(notes, "This range is very wide, and probably has other people's machines.")
+		notes = append(notes, "This range is very wide, and probably includes other people's machines.")
 	}
 
 	if addr.Is4() {

@@ -56,7 +56,7 @@ var vocabulary = map[string]map[string]string{
 		"image": "Image", "collection": "Collection", "python": "Python", "event": "Events",
 	},
 	"scope": {
-		string(catalog.ScopeRead): "view packages, people and statistics", string(catalog.ScopeWrite): "change them, import events",
+		string(catalog.ScopeRead): "view packages, members and statistics", string(catalog.ScopeWrite): "change them, import events",
 		string(catalog.ScopeExport): "download events", string(catalog.ScopeSQL): "run SQL queries", string(catalog.ScopeCluster): "manage nodes and users",
 	},
 	"object": {

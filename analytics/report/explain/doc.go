@@ -49,7 +49,7 @@
 //
 //	Downloads are steady.
 //	Downloads fell by 7%. No single cause.
-//	Downloads fell by 53%. There are too few downloads to tell why.
+//	Downloads fell by 53%. There are too few downloads to say why.
 //	Downloads fell by 19%, all of it automation.            a sender; "most of it" below 95%, or if people fell too
 //	Downloads fell by 19% because of automation.            if people rose
 //	Downloads fell by 19%, most of it by people.

@@ -150,8 +150,8 @@ func TestTheReleaseJustBeforeAStepIsNamed(t *testing.T) {
 
 func TestFewDownloads(t *testing.T) {
 	for days, want := range map[int]string{
-		4:  "Downloads fell by 53%. There are too few downloads to tell why.",
-		7:  "Downloads fell by 67%. There are too few downloads to tell why.",
+		4:  "Downloads fell by 53%. There are too few downloads to say why.",
+		7:  "Downloads fell by 67%. There are too few downloads to say why.",
 		28: "Downloads fell by 67%, all of it with wget. Downloads with wget stopped.",
 	} {
 		length := max(days, 7)

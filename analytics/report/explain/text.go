@@ -149,7 +149,7 @@ func (f finding) worded(in Input) Result {
 	case f.Dimension != "":
 		r.Headline = plain(total + share + name.String() + ".")
 	case f.tooFew:
-		r.Headline, r.Details = plain(total+"."), plain("There are too few "+noun+" to tell why.")
+		r.Headline, r.Details = plain(total+"."), plain("There are too few "+noun+" to say why.")
 	default:
 		r.Headline, r.Details = plain(total+"."), plain("No single cause.")
 	}
