@@ -348,7 +348,7 @@ func (w *world) eventWires() []wiring {
 		{first, "retention", "123d", w.gets(first, wiredHost, "/"), "For 123 days"},
 		{first, "archive-after", "1", first.shows("/v1/status"), `"file_events": `},
 		{first, "archive-url", w.url + "/cold/oslo?region=r", w.log.String, " /cold/"},
-		{first, "archive-url", w.url + "/cold/oslo?region=r", w.gets(first, wiredHost, "/"), "also in a backup"},
+		{first, "archive-url", w.url + "/cold/oslo?region=r", w.gets(first, wiredHost, "/"), "also kept in a backup"},
 		{first, "archive-credentials", keys("ARCHIVIST"), w.log.String, "Credential=ARCHIVIST/"},
 		{alone, "analytics", "true", alone.shows("/v1/status"), `"store": {`},
 		{alone, "archive-url", archive, w.files(archive), "_tallygate.json"},

@@ -170,7 +170,7 @@ func TestOperatorsSeeANodeDieAndReturn(t *testing.T) {
 	checkAccessibility(t, ctx, "cluster page with a dead node")
 	stopped.Start()
 	awaitText(t, ctx, "#checks", "3 of 3 voters")
-	awaitText(t, ctx, "h1", "All well")
+	awaitText(t, ctx, "h1", "All healthy")
 	if got := evaluate[string](t, ctx, "window.loaded"); got != "once" {
 		t.Error("the page was reloaded")
 	}

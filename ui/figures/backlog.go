@@ -44,7 +44,7 @@ func correctingText(c report.Corrected) string {
 	if c.Days > 1 {
 		days = display.Number(int64(c.Days)) + " days from " + days + " to " + c.Last.Format(dayLayout)
 	}
-	return "The figures for " + days + " are being computed again after a correction, and may still change."
+	return "The figures for " + days + " are being recalculated after a correction, and may still change."
 }
 
 func (s *handler) backlogPanel(w http.ResponseWriter, r *http.Request, st state) error {

@@ -43,7 +43,7 @@ type senderPart struct {
 }
 
 var senderHints = []struct{ sender, hint string }{
-	{report.Person, "From browsers, homes, and clients that report that they don’t run in CI"},
+	{report.Person, "From browsers, home networks, and clients that report they aren’t running in CI"},
 	{report.Automation, "From CI, clouds, mirrors and scanners"},
 	{"", "Neither the client nor its network shows whether it was a person or a program"},
 }

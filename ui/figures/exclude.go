@@ -252,7 +252,7 @@ func (d *datesForm) period(zone *time.Location) (from, to time.Time, problem str
 	}
 
 	if !to.IsZero() && !from.Before(to) {
-		return from, to, "The last day is before the first day. Exchange them."
+		return from, to, "The last day is before the first day. Swap them."
 	}
 	return from, to, ""
 }
@@ -284,7 +284,7 @@ func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusi
 	case st.wrongFilter != "":
 		problem = st.wrongFilter
 	case problem == "" && x.Query+x.PackageID+x.From+x.To == "":
-		problem = "This would exclude everything, for ever. Choose a package, a filter or a period."
+		problem = "This would exclude everything, forever. Choose a package, a filter or a period."
 	}
 	return x, problem
 }

@@ -52,10 +52,10 @@ type exclusionRow struct {
 
 // exclusionsDone are the messages after a change, by the URL parameter "done".
 var exclusionsDone = map[string]string{
-	"created":         "The events are excluded.",
+	"created":         "The events are now excluded.",
 	"network":         "New events from this network are excluded. Past downloads still count.",
-	"deleted":         "The exclusion is deleted. Its events count again, unless another exclusion covers them.",
-	"network-deleted": "The exclusion is deleted. New events from this network count again.",
+	"deleted":         "Exclusion deleted. Its events count again, unless another exclusion covers them.",
+	"network-deleted": "Exclusion deleted. New events from this network count again.",
 }
 
 // ownerState returns the state for the owner and the time zone of a request.

@@ -71,7 +71,7 @@ func (s *handler) excludeNetwork(_ http.ResponseWriter, r *http.Request, _ *cata
 
 	cidr := strings.TrimSpace(r.PostFormValue("cidr"))
 	if _, err := catalog.CanonicalCIDR(cidr); err != nil {
-		return refuse("cidr", "The address is not valid. Use one such as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/64.")
+		return refuse("cidr", "The address is not valid. Use a format like 192.0.2.7, 192.0.2.0/24 or 2001:db8::/64.")
 	}
 
 	in := map[string]string{"cidr": cidr}
@@ -86,7 +86,7 @@ func (s *handler) excludeNetwork(_ http.ResponseWriter, r *http.Request, _ *cata
 	// Excluded events can't be restored, so the user must see all warnings for this range first.
 	seen := display.RangeNotes(r.PostFormValue("shown"))
 	if slices.ContainsFunc(display.RangeNotes(cidr), func(note string) bool { return !slices.Contains(seen, note) }) {
-		return refuse("", "Nothing is excluded yet. This address has other notes: read them, then send the form again.")
+		return refuse("", "Nothing is excluded yet. This address has new notes: read them, then submit the form again.")
 	}
 	return s.createExclusion(r, in, "network")
 }

@@ -212,7 +212,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 		data.OwnHost = s.Gateway.Host(p)
 	}
 	if data.Saved != "" && data.waits() && len(data.Commands) > 0 && p.Type != catalog.NPM {
-		data.Saved, data.Hidden = "The package is saved. It is served once its domain has its TXT record: the DNS records to set are under Domains.", true
+		data.Saved, data.Hidden = "Package saved. It will be served once its domain’s TXT record is set. See Domains for the DNS records.", true
 	}
 	return s.Render(w, r, http.StatusOK, "package.gohtml", data)
 }

@@ -297,13 +297,13 @@ func (p period) compared(with trend.With) (q period, name string, ok bool) {
 	case rule.With == trend.Nothing:
 		return q, "", false
 	case with == trend.YearBefore && rule.Months == 1:
-		name = "same month a year before"
+		name = "same month a year earlier"
 	case with == trend.YearBefore && rule.Months > 1:
-		name = "same months a year before"
+		name = "same months a year earlier"
 	case with == trend.YearBefore:
-		name = "same weekdays a year before"
+		name = "same weekdays a year earlier"
 	case rule.Months == 0 && rule.Weeks == 0 && p.days() < 7:
-		name = "same time a week before"
+		name = "same time a week earlier"
 	default:
 		name = "previous " + p.Length()
 	}

@@ -289,7 +289,7 @@ func (s *handler) joinedLabel(ctx context.Context, h holder, spelling string) (l
 		return label, err
 	}
 	if label.Company == "" {
-		return refuse("No company is called “" + spelling + "”. Choose one of the suggestions, or enter it as a new name above.")
+		return refuse("There is no company named “" + spelling + "”. Choose one of the suggestions, or enter it as a new name above.")
 	}
 
 	other := holder{By: report.ByCompany, Name: label.Company}
@@ -363,7 +363,7 @@ func (s *handler) relabeledNotice(st state, v url.Values) *relabeled {
 		return nil
 	}
 	if v.Has(undoneParameter) {
-		return &relabeled{Text: "The correction is undone.", Reload: st.href(), Affected: s.affectedExclusions(v)}
+		return &relabeled{Text: "Correction undone.", Reload: st.href(), Affected: s.affectedExclusions(v)}
 	}
 
 	entries := entriesFor(s.Catalog(), v.Get(correctedParameter))

@@ -36,7 +36,7 @@ func (m measure) Noun(count int64) string {
 
 var measures = []measure{
 	{report.Downloads, "Downloads", "Pulls, file downloads and installs. A pull counts once, however many requests it takes"},
-	{report.UniqueSources, "Sources per day", "Different combinations of IP address and client on an average day (UTC)"},
+	{report.UniqueSources, "Sources per day", "Distinct combinations of IP address and client on an average day (UTC)"},
 	{report.Views, "Views", "Views of pages with a tracking pixel"},
 	{report.Events, "Events", "Events sent to event packages"},
 }

@@ -103,7 +103,7 @@ func (s *handler) fillVariable(st state, p *variable, found report.Values) {
 	var notes []string
 	count := func(n int64) string { return display.Number(n) + " " + p.Measure.Noun(n) }
 	if len(p.Rows) > 0 && found.Distinct > int64(len(p.Rows)) {
-		notes = append(notes, display.Number(found.Distinct)+" different values.")
+		notes = append(notes, display.Number(found.Distinct)+" distinct values.")
 	}
 	if found.Numbers != nil && found.Numbers.Count < found.Count {
 		notes = append(notes, "Not a number in "+count(found.Count-found.Numbers.Count)+".")

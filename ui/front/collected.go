@@ -33,7 +33,7 @@ func (p *Pages) showCollected(w http.ResponseWriter, r *http.Request) error {
 
 		return &content{
 			Title:       "What " + pkg.Name + " collects",
-			Description: "This page is made from the settings of the server that receives the data.",
+			Description: "This page is generated from the settings of the server that receives the data.",
 			Website:     pkg.Website,
 			Heading:     "Telemetry",
 			Answers:     []answer{c.variables(), c.identified(), c.kept(), c.seen(), c.optOut(), c.run()},
@@ -57,7 +57,7 @@ func (c *collected) variables() answer {
 	}
 	text += ". If a web page sends it, also that page’s URL."
 	if c.Located {
-		text += " As far as your IP address shows them: country, city, network, and the company if the network belongs to one."
+		text += " Where your IP address reveals them: country, city, network, and the company if the network belongs to one."
 	}
 	a := answer{Question: "What is recorded?", Text: []string{text}}
 
@@ -77,7 +77,7 @@ func (c *collected) identified() answer {
 	if name := c.pkg.Telemetry.InstallationID; name != "" {
 		a.Text = []string{
 			"The program sends an ID in the variable " + name + ", so that each installation counts once. Only a keyed hash of the ID is stored." + key,
-			"Your IP address is not stored. Only if a request has no ID, a keyed hash of the address is stored in its place.",
+			"Your IP address is not stored. A keyed hash of the address is stored only if a request has no ID.",
 		}
 	} else {
 		a.Text = []string{"Your IP address is not stored. A keyed hash of it shows whether requests came from the same client." + key}
@@ -90,13 +90,13 @@ func (c *collected) identified() answer {
 }
 
 func (c *collected) seen() answer {
-	return answer{Question: "Who sees this?", Text: []string{c.readers(), "Anyone can see totals, such as the number of events. Maintainers can share further ones, for example by version."}}
+	return answer{Question: "Who sees this?", Text: []string{c.readers(), "Anyone can see totals, such as the number of events. Maintainers can share other totals, for example by version."}}
 }
 
 func (c *collected) optOut() answer {
 	how := cmp.Or(c.pkg.Telemetry.OptOut, "Set the environment variable DO_NOT_TRACK=1.")
 	paragraphs := strings.FieldsFunc(how, func(r rune) bool { return r == '\n' })
-	return answer{Question: "How do I opt out?", Text: append(paragraphs, "The server also records nothing of requests with the header DNT: 1 or Sec-GPC: 1.")}
+	return answer{Question: "How do I opt out?", Text: append(paragraphs, "The server also doesn’t record requests with the header DNT: 1 or Sec-GPC: 1.")}
 }
 
 func (c *collected) run() answer {

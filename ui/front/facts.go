@@ -79,7 +79,7 @@ func (f *facts) answers() []answer {
 func (f *facts) address() answer {
 	use := "No. Your IP address is replaced by a keyed hash"
 	if f.Located {
-		use = "No. Your IP address is only used to look up your place and network, and then replaced by a keyed hash"
+		use = "No. Your IP address is only used to look up your location and network, and then replaced by a keyed hash"
 	}
 	a := answer{Question: "Is my IP address stored?", Text: []string{
 		use + ", which shows whether downloads in the same month came from the same client. The key is deleted when the month ends. Without it, nobody can find out whose hash it is. Logs contain no IP addresses.",
@@ -98,17 +98,17 @@ func (f *facts) address() answer {
 func (f *facts) recorded() answer {
 	text := "For each download: the time, URL, package and version, the program and operating system (User-Agent), the page with the link, and the hash"
 	if f.Located {
-		text += ". Also, as far as the address shows them: country, city, network, and the company if the network belongs to one"
+		text += ". Also, where the address reveals them: country, city, network, and the company if the network belongs to one"
 	}
 	a := answer{Question: "What is recorded?", Text: []string{text + "."}}
 	if f.events || f.npm {
 		a.Text = append(a.Text, "Some programs also report installs or events, with data that their authors choose.")
 	}
 	if f.checks {
-		a.Text = append(a.Text, "Some programs check this host for updates. These checks are recorded like downloads, but of the URL and User-Agent only the program, its version and the operating system. They show how many installations of each version are active. Because the hash changes every month, nobody can follow an installation for longer.")
+		a.Text = append(a.Text, "Some programs check this host for updates. These checks are recorded like downloads, except that only the program, its version and the operating system are kept from the URL and User-Agent. They show how many installations of each version are active. Because the hash changes every month, nobody can track an installation for longer than that.")
 	}
 	if f.heartbeats {
-		a.Text = append(a.Text, "Some of these checks also have data that their authors choose, or an ID of the installation. Only a keyed hash of that ID is stored.")
+		a.Text = append(a.Text, "Some of these checks also include data that their authors choose, or an installation ID. Only a keyed hash of that ID is stored.")
 	}
 	if f.pixels {
 		a.Text = append(a.Text, "Websites with a tracking pixel from this host report views in the same way.")
@@ -117,10 +117,10 @@ func (f *facts) recorded() answer {
 }
 
 func (f *facts) kept() answer {
-	text := "Without a time limit."
+	text := "Indefinitely."
 	if f.Retention > 0 {
 		days := display.Plural(int64(f.Retention/(24*time.Hour)), "day", "days")
-		text = "For " + days + ", and up to 31 days longer in monthly files. Only daily totals are kept without a time limit, for example by version"
+		text = "For " + days + ", and up to 31 days longer in monthly files. Only daily totals are kept indefinitely, for example by version"
 		if f.Located {
 			text += ", country or company"
 		}
@@ -128,7 +128,7 @@ func (f *facts) kept() answer {
 	}
 	a := answer{Question: "For how long?", Text: []string{text}}
 	if f.Archived {
-		a.Text = append(a.Text, "The same records are also in a backup, for the same time.")
+		a.Text = append(a.Text, "The same records are also kept in a backup for the same period.")
 	}
 	if f.Exported {
 		a.Text = append(a.Text, "Records are also exported every day to files, which are not deleted automatically.")

@@ -62,7 +62,7 @@ func apiPath(p *catalog.Package) string {
 
 // accessDone has the messages about finished changes, by the parameter "done" of the URL.
 var accessDone = map[string]string{
-	"given": "Access is given. They find the package when they sign in.", "removed": "Access is removed.", "revoked": peopleDone["revoked"],
+	"given": "Access granted. They will see the package when they sign in.", "removed": "Access removed.", "revoked": peopleDone["revoked"],
 }
 
 func (s *handler) packageAccess(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {

@@ -223,7 +223,7 @@ func (s *handler) acceptInvitation(w http.ResponseWriter, r *http.Request) error
 // fieldNames are the subjects of messages about fields.
 var fieldNames = map[string]string{
 	"name": "The name", "password": "The password", "current": "That", "code": "That code",
-	"token_name": "The token’s name", "scopes": "The rights", "expires": "The date",
+	"token_name": "The token’s name", "scopes": "The scopes", "expires": "The date",
 }
 
 func fieldText(e *access.FieldError) string {
@@ -273,7 +273,7 @@ var done = map[string]string{
 	"password":  "Your password is set. All other sessions have ended.",
 	"factor":    "Two-step sign-in is off.",
 	"sessions":  "Signed out on all nodes within a second.",
-	"tokens":    "The token is revoked. All nodes reject it within a second.",
+	"tokens":    "Token revoked. All nodes reject it within a second.",
 	"cancelled": "Two-step sign-in was not turned on.",
 }
 

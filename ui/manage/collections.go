@@ -70,9 +70,9 @@ func (s *handler) collections(w http.ResponseWriter, r *http.Request, user *cata
 	data := collectionsPage{Layout: s.Layout(r, user, "Collections", "collections"), MayAdd: len(s.EditableOwners(user)) > 0}
 	switch r.URL.Query().Get("done") {
 	case "saved":
-		data.Done = "The collection is saved. Each matching image becomes a package with its next pull."
+		data.Done = "Collection saved. Each matching image becomes a package on its next pull."
 	case "deleted":
-		data.Done = "The collection is deleted. Packages that it created are kept."
+		data.Done = "Collection deleted. Packages that it created are kept."
 	}
 	holdings := s.Catalog()
 	add := func(c *catalog.Collection) {

@@ -70,12 +70,12 @@ func (s *handler) mountDomains(mux *http.ServeMux) {
 
 // domainDone has the messages about finished changes, by the parameter "done" of the URL.
 var domainDone = map[string]string{
-	"added":    "The domain is added. Set the DNS records below to verify it.",
-	"served":   "The domain is added and served.",
+	"added":    "Domain added. Set the DNS records below to verify it.",
+	"served":   "Domain added. It is now being served.",
 	"checked":  "The DNS records have just been checked.",
 	"waiting":  "The domain’s name servers are slow to answer. The check is still running: reload in a moment.",
-	"attached": "The package is added to this domain.",
-	"deleted":  "The domain is removed and no longer served.",
+	"attached": "Package added to this domain.",
+	"deleted":  "Domain removed. It is no longer served.",
 }
 
 // refusedDomain is an error message for one domain.

@@ -76,7 +76,7 @@ func withoutScheme(u string) string {
 
 // elsewhere answers for a download from another host, with the package that has the same origin. found may be nil.
 func (s *handler) elsewhere(user *catalog.User, text string, e table.Explanation, found *paste.Found) *Answer {
-	a := unsure(e, "This download doesn’t pass the gateway.", "It isn’t counted, and wasn’t checked.")
+	a := unsure(e, "This download doesn’t go through the gateway.", "It isn’t counted, and wasn’t checked.")
 	if found == nil {
 		return a
 	}
@@ -118,7 +118,7 @@ func (s *handler) answer(ctx context.Context, user *catalog.User, e table.Explan
 			continue
 		}
 		if a.Outcome == draft.Works {
-			a.Outcome, a.Title, a.Detail = draft.Unsure, "The origin answers this node, but there is a problem.", p.Title+". "+p.Cause
+			a.Outcome, a.Title, a.Detail = draft.Unsure, "The origin responds to this node, but there is a problem.", p.Title+". "+p.Cause
 		}
 		if p.Action.Path != "" {
 			a.Links = append(a.Links, page.Link{Label: p.Action.Label, Href: p.Action.Path})

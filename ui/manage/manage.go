@@ -149,7 +149,7 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 		}
 		if len(warnings) > 0 {
 			links.Hidden = true
-			links.Saved = "The package is saved, but another package has routes for the same URLs. To change which one serves them, choose another path or domain. " +
+			links.Saved = "Package saved, but another package has routes for the same URLs. To change which one serves them, choose another path or domain. " +
 				strings.Join(warnings[:min(len(warnings), maxWarnings)], " ")
 		}
 	}
@@ -157,7 +157,7 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 		if warnings := table.RouteWarnings(p); len(warnings) > 0 {
 			sentence := func(text string) string { return page.Sentence("", text) }
 			links.Hidden = true
-			links.Saved = "The package is saved, but check its routes. " + slicesx.Join(warnings[:min(len(warnings), maxWarnings)], " ", sentence)
+			links.Saved = "Package saved, but check its routes. " + slicesx.Join(warnings[:min(len(warnings), maxWarnings)], " ", sentence)
 		}
 	}
 	if p.Type != catalog.Event { // badges don't show events

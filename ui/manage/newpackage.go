@@ -334,15 +334,15 @@ func savedMessage(p *catalog.Package, word string) string {
 	case word == "true", word == Transferred:
 		return "Saved. The changes are live."
 	case word == "continued":
-		return "The package is created. It continues the counts that were recorded under its name."
+		return "Package created. It keeps the counts previously recorded under this name."
 	case word != "false":
 		return ""
 	case p.Type == catalog.NPM:
-		return "The package is created. Add the script below to its package.json."
+		return "Package created. Add the script below to its package.json."
 	case p.Type == catalog.Hackage:
-		return "The package is created."
+		return "Package created."
 	default:
-		return "The package is created. Put the command below into your README."
+		return "Package created. Add the command below to your README."
 	}
 }
 

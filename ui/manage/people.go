@@ -55,11 +55,11 @@ const maxOrganizations = 100
 
 // peopleDone has the messages about finished changes, by the parameter "done" of the URL.
 var peopleDone = map[string]string{
-	"role": "The role is changed. All nodes apply it within a second.", "removed": "The member is removed. Their account and their changes are kept.",
-	"owner": "The organization has a new owner. You are now an admin.", "revoked": "The invitation is revoked, and its link no longer works.",
-	"saved": "Saved.", "deleted": "The organization is deleted.", "left": "You have left the organization.",
+	"role": "Role changed. All nodes apply it within a second.", "removed": "Member removed. Their account and their changes are kept.",
+	"owner": "The organization has a new owner. You are now an admin.", "revoked": "Invitation revoked. Its link no longer works.",
+	"saved": "Saved.", "deleted": "Organization deleted.", "left": "You have left the organization.",
 	"converted": "The organization now has your old name and everything you owned. You own it under your new name.",
-	"founded":   "The organization is created, and you are its owner.", "disabled": "The user is disabled. All sessions have ended, and their tokens no longer work.", "enabled": "The user is enabled.",
+	"founded":   "Organization created. You are its owner.", "disabled": "User disabled. All sessions have ended, and their tokens no longer work.", "enabled": "User enabled.",
 }
 
 func (s *handler) people(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {

@@ -132,10 +132,10 @@ func (s *handler) pixelFormOf(user *catalog.User, id string) *pixelForm {
 
 // pixelDone has the messages about finished changes, by the parameter "done" of the URL.
 var pixelDone = map[string]string{
-	"made":      "The pixel is created. Copy one of the snippets below into your pages.",
-	"continued": "The pixel is created. It has the ID of an earlier one with this name, and continues its counts.",
-	"saved":     "The pixel is saved. Pages that include it need no change.",
-	"deleted":   "The pixel is deleted. Pages that still include it get an empty image, and their views aren’t counted.",
+	"made":      "Pixel created. Copy one of the snippets below into your pages.",
+	"continued": "Pixel created. It keeps the ID and counts of an earlier pixel with this name.",
+	"saved":     "Pixel saved. Pages that include it don’t need to change.",
+	"deleted":   "Pixel deleted. Pages that still include it get an empty image, and their views aren’t counted.",
 }
 
 func (s *handler) savePixel(w http.ResponseWriter, r *http.Request, user *catalog.User) error {

@@ -45,5 +45,5 @@ func ChangeRefused(s *page.Site, err error, nothing string) *page.Refused {
 
 // settingNames are the words for fields whose names aren't words.
 var settingNames = map[string]string{
-	"installation_id": "installation ID", "variables": "list of variables", "public_page": "public page", "opt_out": "text about opting out",
+	"installation_id": "installation ID", "variables": "list of variables", "public_page": "public page", "opt_out": "opt-out text",
 }

@@ -76,9 +76,9 @@ func (s *handler) tokenRefusal(secret string) string {
 	case valid:
 		return "This token lacks the scope “read”. Create one that has it."
 	case token == nil:
-		return "This token is not valid. It is mistyped, or was revoked."
+		return "This token is not valid. It was mistyped or revoked."
 	case view.IsDisabled(token.UserID):
-		return "The user of this token is disabled. Ask an operator to enable the account."
+		return "This token belongs to a disabled user. Ask an operator to enable the account."
 	}
 	return "This token expired on " + token.ExpiresAt.UTC().Format("2 January 2006") + ". Create a new one."
 }

@@ -181,7 +181,7 @@ func (s *handler) submit(w http.ResponseWriter, r *http.Request, user *catalog.U
 	}
 	if err := s.check(r.Context(), data, images, limit); err != nil {
 		s.Logger.Warn("cannot find out which tags were pulled", "err", err)
-		return refuse(http.StatusServiceUnavailable, "The statistics can’t be read, so it is unknown which tags were pulled. Try again, or change the registry of single images under Edit.")
+		return refuse(http.StatusServiceUnavailable, "The statistics can’t be read, so there is no way to tell which tags were pulled. Try again, or change the registry of individual images under Edit.")
 	}
 	switch {
 	case do != "move":

@@ -55,28 +55,28 @@ func describe(v move.Verdict) row {
 			r.Text += " It has " + some(v.Has, "and") + "."
 		}
 		if v.Err != nil {
-			r.Text += " " + old + " can’t be asked which of the pulled tags it has."
+			r.Text += " " + old + " can’t be checked for the pulled tags."
 		}
 		copyIt("")
 	case move.OtherContent:
-		r.Text = next + " has another digest for " + some(v.Tags, "and") + " than " + old + ", so clients would get something else."
-		copyIt("This replaces these tags at " + next + ". If you want the difference, change the registry under Edit instead. ")
+		r.Text = next + " has a different digest for " + some(v.Tags, "and") + " than " + old + ", so clients would get something else."
+		copyIt("This replaces these tags at " + next + ". If the difference is intended, change the registry under Edit instead. ")
 	case move.NoPlatforms:
 		r.Text = next + " lacks the images of some platforms of " + some(v.Tags, "and") + ", so pulls for these would fail."
 		copyIt("")
 	case move.NotPublic:
-		r.Text = next + " refuses access. The image is private there, or missing."
+		r.Text = next + " denies access. The image is private there, or missing."
 		copyIt("Clients pull it without a password, so make it public at " + next + ". If it is missing, copy it first. ")
 	case move.NoPassword:
-		r.Text = "The image needs a password, and " + v.Package.Owner + " has stored none that " + next + " accepts for it."
+		r.Text = "The image needs a password, and " + v.Package.Owner + " hasn’t stored one that " + next + " accepts for it."
 		command := "tallygate credential set --registry " + shell.Quote(v.Moved.Image.Registry) + " --owner " + v.Package.Owner + " --username NAME --password-stdin"
 		if v.Moved.Image.ServeStored {
 			command += " --serve-private"
 		}
-		help("Enter a password", "An operator stores it with:", command)
+		help("Enter a password", "An operator can store it with:", command)
 		r.Command.Hint = "Replace NAME with the username at " + next + ". The command reads the password from standard input."
 	case move.Limited:
-		r.Text = "Not checked: the rate limit of " + next + " is reached. Check again later."
+		r.Text = "Not checked: the rate limit of " + next + " was reached. Check again later."
 	case move.Unreachable:
 		r.Text = "Not checked. " + page.Sentence("", strings.ReplaceAll(v.Err.Error(), "the registry of this image", "the new registry"))
 	case move.OutOfTime:
@@ -85,7 +85,7 @@ func describe(v move.Verdict) row {
 		r.Text = "Not checked: " + display.Number(move.MaxTags) + " or more of its tags were pulled."
 		edit()
 	case move.Copies:
-		r.Text = "Its failover registries or mirrors would be asked for the new name, or with another protocol."
+		r.Text = "Its failover registries or mirrors would be asked for the new name, or over a different protocol."
 		edit()
 	}
 	return r

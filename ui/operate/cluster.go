@@ -168,7 +168,7 @@ func (s *handler) nodePage(w http.ResponseWriter, r *http.Request, user *catalog
 }
 
 var done = map[string]string{
-	"password": "The password is saved. The next pull uses it.",
+	"password": "Password saved. The next pull uses it.",
 	"drained":  "The node is draining. It still answers requests, but gets no new clients.",
 	"back":     "The node accepts new clients again.",
 }

@@ -48,10 +48,10 @@ func (s *handler) history(w http.ResponseWriter, r *http.Request, user *catalog.
 	switch p, d, person := view.Package(v.Get("package")), view.Domain(v.Get("domain")), view.UserByName(v.Get("person")); {
 	case p != nil && view.MaySee(user, p):
 		owner, here, about = p.Owner, "overview", history.Package(view, p.ID)
-		data.Name, data.Back, data.Lead = p.Name, page.Link{Label: p.Name, Href: display.PackagePath(p)}, "Changes of the package, and of access to it."
+		data.Name, data.Back, data.Lead = p.Name, page.Link{Label: p.Name, Href: display.PackagePath(p)}, "Changes to the package and who can access it."
 	case d != nil && (user.Operator || view.Role(user.ID, d.Owner) != ""):
 		owner, here, about = d.Owner, "domains", history.Domain(d.Name)
-		data.Name, data.Lead = d.Name, "Changes of the domain, and of what it serves."
+		data.Name, data.Lead = d.Name, "Changes to the domain and what it serves."
 		data.Back = page.Link{Label: "Domains", Href: display.URL("/domains", [][2]string{{"owner", d.Owner}, {"id", d.ID}})}
 	case person != nil && view.Organization(owner) != nil && (user.Operator || view.Role(user.ID, owner) != ""):
 		about = history.Person(view, person)
@@ -59,9 +59,9 @@ func (s *handler) history(w http.ResponseWriter, r *http.Request, user *catalog.
 		data.Back = page.Link{Label: owner, Href: "/organizations/" + owner}
 	case person != nil && (user.Operator || person.ID == user.ID):
 		owner, about = person.Name, history.Person(view, person)
-		data.Name, data.Back, data.Lead = person.Name, page.Link{Label: "Your account", Href: "/account"}, "Changes of your account and of what you own."
+		data.Name, data.Back, data.Lead = person.Name, page.Link{Label: "Your account", Href: "/account"}, "Changes to your account and what you own."
 		if user.Operator {
-			owner, data.Back, data.Lead = "", page.Link{Label: "Users", Href: "/users"}, "What "+person.Name+" changed, and changes of the account."
+			owner, data.Back, data.Lead = "", page.Link{Label: "Users", Href: "/users"}, "What "+person.Name+" changed, and changes to their account."
 		}
 	default:
 		return page.ErrNotFound

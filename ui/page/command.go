@@ -306,7 +306,7 @@ func (g Gateway) UpdateChecks(p *catalog.Package) []Command {
 		if hint != "" {
 			hint += ". "
 		}
-		return []Command{{ID: "update-check-1", Label: "URL", Text: g.routeBase(p, route) + path, Hint: hint + "Use this URL in the updater of your program, such as Sparkle or electron-updater."}}
+		return []Command{{ID: "update-check-1", Label: "URL", Text: g.routeBase(p, route) + path, Hint: hint + "Use this URL in your program’s updater, such as Sparkle or electron-updater."}}
 	}
 	for _, v := range checkVariables {
 		if v.inPath.MatchString(route.IncomingPath) {
@@ -394,7 +394,7 @@ func (g Gateway) installScript(p *catalog.Package) Command {
 	return Command{
 		Label: "Report installs",
 		Text:  `"postinstall": ` + strconv.Quote(`node -e "`+script+`"`),
-		Hint:  "Add this to “scripts” in package.json. It reports only installs where the project allows the package’s install scripts: npm since version 12, pnpm, Yarn and Bun don’t run them otherwise.",
+		Hint:  "Add this to “scripts” in package.json. It reports only installs where the project allows the package’s install scripts: npm 12 and later, pnpm, Yarn and Bun don’t run them otherwise.",
 	}
 }
 

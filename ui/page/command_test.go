@@ -104,7 +104,7 @@ func TestCommands(t *testing.T) {
 			"update checks have a place among the three", secure,
 			catalog.Package{Owner: "a", Type: catalog.File, Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: "/feed/{channel}", OutgoingURL: &to}, {IncomingPath: "/1"}, {IncomingPath: "/2"}, {IncomingPath: "/3"}}},
 			[]string{"curl -i https://a.gateway.gw.example/1", "curl -i https://a.gateway.gw.example/2", "https://a.gateway.gw.example/feed/CHANNEL"},
-			"Replace CHANNEL. Use this URL in the updater of your program, such as Sparkle or electron-updater.",
+			"Replace CHANNEL. Use this URL in your program’s updater, such as Sparkle or electron-updater.",
 		},
 		{
 			"at most three commands", secure,

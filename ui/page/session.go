@@ -359,5 +359,5 @@ const MaxListed = 200
 var ErrReadOnly = &Error{
 	Status: http.StatusForbidden,
 	Title:  "You can view this, but not change it",
-	Detail: "Ask an admin of its owner for access.",
+	Detail: "Ask one of the owner’s admins for access.",
 }

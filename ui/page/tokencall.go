@@ -15,7 +15,7 @@ func (s *Site) TokenCall(r *http.Request, token string, scopes []catalog.Scope) 
 	}
 	return &Command{
 		ID:    "first-call",
-		Label: "A call of the API",
+		Label: "Example API call",
 		Text:  "curl -H " + shell.Quote("Authorization: Bearer "+token) + " " + shell.Quote(s.BaseURL(r)+"/v1/whoami"),
 	}
 }

@@ -187,10 +187,10 @@ func TestPagesAboutReleases(t *testing.T) {
 			"It was downloaded 737 times, first on 29 March 2026 and last on 23 November 2026.", "?version=4.2.1&version=4.2.1-alpine&version=4.2.1-debug&period=all)",
 		}},
 		{"no downloads", fake.Member, withdrawn, with(stopped, silent), []string{"None were counted", "!It was downloaded"}},
-		{"no statistics", fake.Member, withdrawn, with(stopped, failing(errDisk)), []string{"can’t be read", "!It was downloaded"}},
+		{"no statistics", fake.Member, withdrawn, with(stopped, failing(errDisk)), []string{"Unavailable right now", "!It was downloaded"}},
 		{"a part of the statistics", fake.Member, withdrawn, with(stopped, func(o *fake.World) {
 			o.Reports.OnSeries = func(context.Context, report.Query, report.Bucket) ([]report.Point, error) { return nil, errDisk }
-		}), []string{"can’t be read", "!It was downloaded"}},
+		}), []string{"Unavailable right now", "!It was downloaded"}},
 		{"all tags of a release", fake.Member, "/releases?package=p-server", tags, []string{"| 737 | 74%"}},
 		{"all spellings of a release", fake.Member, "/panel/releases?in=p-agent", with(fake.Released, spellings), []string{"| 737 | 74%"}},
 		{"all vulnerable installations", fake.Member, agentReleases, with(fake.Released, spellings), []string{"26 active installations have"}},
@@ -203,7 +203,7 @@ func TestPagesAboutReleases(t *testing.T) {
 		})), []string{"*gone.tgz|", "Automatic: agent-4.2.1-linux-amd64.tar.gz", "Formula/acme-agent.rb", "class AcmeAgent"}},
 		{"a route hides the apt repository", fake.Member, aptPath, with(withRepository, editing("p-agent", func(p *catalog.Package) {
 			p.Routes = append(slices.Clip(p.Routes), catalog.Route{ID: "apt", IncomingPath: "/apt/stable/{file}"})
-		})), []string{"A route answers below"}},
+		})), []string{"A route already serves paths under"}},
 		{"files of another package", fake.Member, "/releases/apt?package=p-all", with(withRepository, overlapping, editing("p-all", func(p *catalog.Package) { p.Apt = true })), []string{"has been read yet", "!acme-agent"}},
 	})
 }

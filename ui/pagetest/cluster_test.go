@@ -58,12 +58,12 @@ func troubled(o *fake.World) {
 
 func TestClusterPageSaysWhetherAllIsWell(t *testing.T) {
 	d := open(t, well).as(fake.Operator).see("/cluster")
-	d.want("All well 2 nodes in 2 regions.", "2 of 2 nodes answer, 1 drained", "2 of 2 voters, 2 needed", "91 GB free", "All on version 0.1.0")
+	d.want("All healthy 2 nodes in 2 regions.", "2 of 2 nodes answer, 1 drained", "2 of 2 voters, 2 needed", "91 GB free", "All on version 0.1.0")
 	if len(d.all(".todo")) > 0 {
 		t.Error("there is a list of problems")
 	}
 	d = open(t, troubled).as(fake.Operator).see("/cluster")
-	d.want("Downloads continue, except for 2 packages and those from gw-sin-1.", "gw-fra-2 doesn’t respond", "The clock of gw-sin-1 is wrong", "0.0.9 on 1 node, 0.1.0 on 2 nodes")
+	d.want("Downloads continue, except for 2 packages and those from gw-sin-1.", "gw-fra-2 isn’t responding", "The clock of gw-sin-1 is wrong", "0.0.9 on 1 node, 0.1.0 on 2 nodes")
 	if got, want := d.text("h1"), strconv.Itoa(len(d.within(".todo").all("li")))+" problems"; got != want {
 		t.Errorf("got the heading %q, want %q", got, want)
 	}
@@ -77,7 +77,7 @@ func TestActionsSolveProblems(t *testing.T) {
 	password, drain := d.link("Enter new password"), d.link("Drain this node")
 	s.see(password).want("New password for ghcr.io")
 	s.submit(password, url.Values{"username": {"bot"}}, http.StatusUnprocessableEntity).want("The password must not be empty.")
-	s.submit(password, url.Values{"username": {"robot"}, "password": {"new"}}, http.StatusSeeOther).want("The password is saved.")
+	s.submit(password, url.Values{"username": {"robot"}, "password": {"new"}}, http.StatusSeeOther).want("Password saved.")
 	if cr := s.view().Credential("cr"); cr.Username != "robot" || string(cr.Sealed) == "old" || !cr.ServePrivate || cr.TokenHost != "auth.ghcr.io" {
 		t.Errorf("got the credential %+v", cr)
 	}

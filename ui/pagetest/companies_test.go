@@ -85,14 +85,14 @@ func TestOperatorsCorrectLabelsInOneCommandAndUndoIt(t *testing.T) {
 			s := open(t, nil).as(fake.Operator)
 			form, before := s.see(tt.path), s.view().Version()
 
-			after := s.sendIn(form, tt.form, http.StatusSeeOther, tt.fields...).want(tt.notice, "The figures are being corrected")
+			after := s.sendIn(form, tt.form, http.StatusSeeOther, tt.fields...).want(tt.notice, "The figures are being updated")
 			after.within("h1").want(tt.heading)
 			equal(t, "entries", s.labels(), tt.want)
 			equal(t, "commands", s.view().Version()-before, 1)
 
-			s.sendIn(after, ".relabeled", http.StatusSeeOther).want("The correction is undone.")
+			s.sendIn(after, ".relabeled", http.StatusSeeOther).want("Correction undone.")
 			equal(t, "entries after undoing", s.labels(), nil)
-			s.sendIn(after, ".relabeled", http.StatusSeeOther).want("The correction is undone.")
+			s.sendIn(after, ".relabeled", http.StatusSeeOther).want("Correction undone.")
 		})
 	}
 }
@@ -110,23 +110,23 @@ func TestCorrectionsUpdateEntriesThatEventsDoNotShowYet(t *testing.T) {
 
 func TestCorrectionsSayWhichEventsKeepTheirLabel(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
-	s.see(correctCERN).want("all owners", "within the retention", "The label stays on 20 stored requests", "everybody there: AS64499 (Deutsche Telekom)")
+	s.see(correctCERN).want("all owners", "within the retention", "The label stays on 20 stored requests", "everyone on them: AS64499 (Deutsche Telekom)")
 
 	const withoutASN = "/networks/correct?company=Stadt+Oslo"
-	s.see(withoutASN).want("no event with this name and a network number", "corrected already", "excluded").lacks("Not a company")
+	s.see(withoutASN).want("No event has both this name and a network number", "already corrected", "excluded").lacks("Not a company")
 	s.submit(withoutASN, url.Values{"type": {"isp"}}, http.StatusUnprocessableEntity).want("Nothing was changed")
 }
 
 func TestWrongCorrectionsChangeNothing(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	for says, form := range map[string]url.Values{
-		"Enter the name":              {"do": {"name"}, "name": {" "}},
-		"Choose a type":               {"do": {"name"}, "name": {"X"}, "type": {"isp"}},
-		"Contains control characters": {"do": {"name"}, "name": {"a\x00b"}},
-		"Enter the company":           {"do": {"join"}},
-		"That is the same company":    {"do": {"join"}, "other": {"Cern Ltd"}},
-		"No company is called “Nope”": {"do": {"join"}, "other": {"Nope"}},
-		"Choose what kind":            {"do": {"type"}, "type": {"business"}},
+		"Enter the name":                   {"do": {"name"}, "name": {" "}},
+		"Choose a type":                    {"do": {"name"}, "name": {"X"}, "type": {"isp"}},
+		"Contains control characters":      {"do": {"name"}, "name": {"a\x00b"}},
+		"Enter the company":                {"do": {"join"}},
+		"That is the same company":         {"do": {"join"}, "other": {"Cern Ltd"}},
+		"There is no company named “Nope”": {"do": {"join"}, "other": {"Nope"}},
+		"Choose what kind":                 {"do": {"type"}, "type": {"business"}},
 	} {
 		s.submit(correctCERN, form, http.StatusUnprocessableEntity).within("#refused").want(says)
 	}
@@ -191,11 +191,11 @@ func TestCorrectedNetworksAreListedWithUndo(t *testing.T) {
 	addresses := applying(catalog.Op{Network: &catalog.Network{ID: "range", CIDR: "192.0.2.0/24", Type: catalog.Business, Company: "Office"}})
 	s := open(t, addresses).as(fake.Operator)
 	list := s.see("/companies").link("Corrected networks")
-	s.see(list).want("No network is corrected").lacks("Office")
-	equal(t, "link of a company without networks", s.see("/networks/correct?company=Stadt+Oslo").link("corrected already"), list)
+	s.see(list).want("No networks have been corrected").lacks("Office")
+	equal(t, "link of a company without networks", s.see("/networks/correct?company=Stadt+Oslo").link("already corrected"), list)
 
 	s.sendIn(s.see(correctCERN), "#not-a-company", http.StatusSeeOther, "type", "other")
-	s.sendIn(s.see(list).want("AS64497", "AS64498", "CERN", "Shared or private network"), ".saved", http.StatusSeeOther).want("The correction is undone.")
+	s.sendIn(s.see(list).want("AS64497", "AS64498", "CERN", "Shared or private network"), ".saved", http.StatusSeeOther).want("Correction undone.")
 	s.see(list).want("AS64498").lacks("AS64497")
 
 	member := s.visitor().as(fake.Member)

@@ -64,7 +64,7 @@ func TestRefusedTokensAreToldTheCause(t *testing.T) {
 		}
 		s.submit("/sign-in", url.Values{"token": {token.ID}}, http.StatusForbidden).want(want)
 	}
-	s.submit("/sign-in", url.Values{"token": {"unknown"}}, http.StatusForbidden).want("mistyped, or was revoked")
+	s.submit("/sign-in", url.Values{"token": {"unknown"}}, http.StatusForbidden).want("mistyped or revoked")
 }
 
 func TestTheTimeZoneIsRemembered(t *testing.T) {

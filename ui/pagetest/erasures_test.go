@@ -35,7 +35,7 @@ func TestErasuresAreRefusedWithTheReason(t *testing.T) {
 	s.send(s.see(eraseEmail), http.StatusUnprocessableEntity, "typed", "email", "current", fake.Password).want("delete that exclusion first")
 
 	byToken := s.visitor().readOnly()
-	byToken.see(eraseEmail).want("a token can’t do this").lacks("to confirm")
+	byToken.see(eraseEmail).want("tokens can’t do this").lacks("to confirm")
 	form := url.Values{"in": {"p-agent"}, "variable": {"email"}, "typed": {"email"}, "current": {fake.Password}}
 	byToken.submit("/erasures/new", form, http.StatusForbidden).want("A token can’t do this.")
 	equal(t, "erasures", s.erasures(), 0)
@@ -66,6 +66,6 @@ func TestAdminsEraseAVariableOfADeletedPackage(t *testing.T) {
 	s.see("/erasures/new?owner=acme&variable=email").want(", deleted)")
 
 	form := s.see(eraseEmail).want("acme/agent (deleted)")
-	s.send(form, http.StatusSeeOther, "typed", "email", "current", fake.Password).want("is erased from acme/agent")
+	s.send(form, http.StatusSeeOther, "typed", "email", "current", fake.Password).want("was erased from acme/agent")
 	equal(t, "erasures", s.erasures(), 1)
 }

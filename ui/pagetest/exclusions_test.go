@@ -74,11 +74,11 @@ func TestAdminsExcludeAFilteredViewAndBringItBack(t *testing.T) {
 	form := s.see(s.see(serverPage + "?client=curl&country!=US&period=7d&tz=Europe/Berlin").link(excludeFiltered))
 	form.want("acme/server", "Client curl", "Country is not United States", "17 Nov 2026 – 24 Nov 2026, 16:04 (Europe/Berlin)", "downloads and", "Finished export files don't change.")
 
-	s.send(form, http.StatusUnprocessableEntity, "reason", " ").want("Enter a reason", "What this takes away")
+	s.send(form, http.StatusUnprocessableEntity, "reason", " ").want("Enter a reason", "What this excludes")
 	equal(t, "exclusions without a reason", len(s.exclusions()), 0)
 
 	list := s.send(form, http.StatusSeeOther, "reason", "My tests")
-	list.want("The events are excluded.", "My tests", "acme/server · Client curl · Country not United States 17 Nov 2026 – 24 Nov 2026, 16:04 (Europe/Berlin)", "by acme")
+	list.want("The events are now excluded.", "My tests", "acme/server · Client curl · Country not United States 17 Nov 2026 – 24 Nov 2026, 16:04 (Europe/Berlin)", "by acme")
 	equal(t, "exclusions", s.exclusions(), []catalog.Exclusion{{
 		Owner: "acme", PackageID: "p-server", Query: "client=curl&country!=US", From: "2026-11-16T23:00:00Z", To: "2026-11-24T15:04:06Z", Reason: "My tests",
 	}})
@@ -175,9 +175,9 @@ func TestPagesAboutExclusions(t *testing.T) {
 		{"a member reads the list", "reader", "/exclusions?owner=orbit", with(staffed, excluding(catalog.Exclusion{ID: "x", Owner: "orbit", Query: "client=pip", Reason: "Spam"})), []string{"Spam", "!Delete"}},
 		{"an operator chooses the owner", fake.Operator, "/exclusions/new?client=pip", nil, []string{"[orbit](/exclusions/new?owner=orbit&client=pip)", "!Reason"}},
 		{"unless only one has packages", fake.Operator, "/exclusions/new?client=pip", oneOwner, []string{"{owner=acme}", "Reason"}},
-		{"no filter", member, "/exclusions/new", nil, []string{"everybody’s events"}},
+		{"no filter", member, "/exclusions/new", nil, []string{"everyone’s events"}},
 		{"everything", member, "/exclusions/new?during=all", nil, []string{"would exclude everything", "!Reason"}},
-		{"future events", member, "/exclusions/new?during=all&client=pip", nil, []string{"New events that match are excluded too.", "!everybody’s"}},
+		{"future events", member, "/exclusions/new?during=all&client=pip", nil, []string{"New events that match are excluded too.", "!everyone’s"}},
 		{"future days", member, "/exclusions/new?during=dates&last=2026-12-31", nil, []string{"until the period ends"}},
 		{"all others", member, "/exclusions/new?version=All+others", nil, []string{"can’t be excluded", "!Reason"}},
 		{"dates in the wrong order", member, "/exclusions/new?during=dates&first=2026-11-02&last=2026-11-01", nil, []string{"before the first day", "!Reason"}},
@@ -207,13 +207,13 @@ func TestRangesAreExcludedOnlyAfterTheirNotesWereShown(t *testing.T) {
 	s.send(form, http.StatusUnprocessableEntity, "cidr", "my office").want("The address is not valid")
 	s.send(form, http.StatusUnprocessableEntity, "to", "2026-11-23").want("must be today or later")
 
-	warned := s.send(form, http.StatusUnprocessableEntity, "cidr", "10.0.0.0/8").want("Nothing is excluded yet", "no public address")
+	warned := s.send(form, http.StatusUnprocessableEntity, "cidr", "10.0.0.0/8").want("Nothing is excluded yet", "not a public address")
 	equal(t, "exclusions", len(s.exclusions()), 0)
 	s.send(warned, http.StatusSeeOther).want("New events from 10.0.0.0/8")
 }
 
 func TestPagesSayWhichDaysAreCorrected(t *testing.T) {
-	const notice = "The figures for 2 days from 21 Nov 2026 to 23 Nov 2026 are being computed again"
+	const notice = "The figures for 2 days from 21 Nov 2026 to 23 Nov 2026 are being recalculated"
 	s := open(t, func(o *fake.World) {
 		o.Reports.Waiting.Corrected = report.Corrected{Days: 2, First: fake.Now.AddDate(0, 0, -3), Last: fake.Now.AddDate(0, 0, -1)}
 	}).as(fake.Member)
@@ -224,7 +224,7 @@ func TestPagesSayWhichDaysAreCorrected(t *testing.T) {
 	poll := s.see(serverPage).attr("#backlog", "hx-get")
 	s.see(poll).want(notice).lacks("Reload")
 	done := open(t, nil).as(fake.Member)
-	equal(t, "polling afterwards", done.see(poll).want("The figures are corrected.").attr("#backlog", "hx-get"), "")
+	equal(t, "polling afterwards", done.see(poll).want("The figures have been corrected.").attr("#backlog", "hx-get"), "")
 	done.see("/panel/backlog").lacks("corrected")
 }
 

@@ -142,7 +142,7 @@ func TestMissingAnalyticsAreReportedOnce(t *testing.T) {
 		download int
 	}{
 		{report.ErrDisabled, "doesn’t store analytics", http.StatusInternalServerError},
-		{fmt.Errorf("peers: %w", report.ErrUnreachable), "no analytics node responds", http.StatusServiceUnavailable},
+		{fmt.Errorf("peers: %w", report.ErrUnreachable), "no analytics node is responding", http.StatusServiceUnavailable},
 	} {
 		s := open(t, failing(c.err)).as(fake.Operator)
 		for path, text := range map[string]string{"/": "", "/packages/acme/docker/server": "docker pull", "/companies": "", "/events": ""} {
@@ -185,7 +185,7 @@ func TestPagesRunEachQueryOnce(t *testing.T) {
 func TestComparisonCanBeChosen(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	for path, want := range map[string]string{
-		"/?view=chart": "previous 28 days", "/?period=today&view=chart": "same time a week before", "/?period=last-month&view=chart": "previous month",
+		"/?view=chart": "previous 28 days", "/?period=today&view=chart": "same time a week earlier", "/?period=last-month&view=chart": "previous month",
 	} {
 		d := s.see(path + "&by=total")
 		if got := attr(d.within(".card-change").all(".quiet")[0], "title"); !strings.Contains(got, want) || !slices.Equal(d.texts(".end-name"), []string{"Total", "Before"}) {

@@ -121,7 +121,7 @@ func TestAdminsOfOnePackageAreOfferedOnlyWhatTheyMayChange(t *testing.T) {
 	s.submit("/packages/edit", form, http.StatusSeeOther).want("Our website")
 
 	for _, path := range []string{"/releases/installer", "/releases/apt"} {
-		s.see(path + "?package=p-site").want("Only admins of orbit").lacks("Switch on")
+		s.see(path + "?package=p-site").within("main").want("Only admins of orbit").lacks("Turn on")
 	}
 }
 

@@ -124,7 +124,7 @@ func TestAddingADomainWarnsAboutTheGatewayHost(t *testing.T) {
 	s.submit("/packages/outlook", v, http.StatusOK).within("#outlook").want("no longer served at acme.gateway.tallygate.example/")
 	s.see("/domains").want("the gateway’s own host stops serving it immediately")
 	d := s.send(s.submit("/packages/edit", v, http.StatusConflict).want("Save anyway"), http.StatusSeeOther)
-	d.within(".notice").want("served once its domain has its TXT record").lacks("Try")
+	d.within(".notice").want("served once its domain’s TXT record is set").lacks("Try")
 }
 
 func TestConfirmationCoversOnlyTheAddressesThatItShowed(t *testing.T) {

@@ -80,7 +80,7 @@ func TestMoveImagesAndUndo(t *testing.T) {
 
 	d := moveImages(s)
 	equal(t, "pulls are counted from the move", s.opts.Images.Asked.From.Truncate(time.Second), fake.Now)
-	d.want("3 images moved to quay.io.", "Undo is possible until 24 December.")
+	d.want("3 images moved to quay.io.", "You can undo this until 24 December.")
 	if got := image("alarm"); got.Registry != "quay.io" || got.Repository != "inc/alarm" || got.PublicName() != "acme/alarm" || image("license").Registry != "docker.io" {
 		t.Errorf("moved to %+v", got)
 	}
@@ -95,13 +95,13 @@ func TestMoveImagesAndUndo(t *testing.T) {
 	described := *s.view().Package("alarm")
 	described.Website = "https://acme.example"
 	s.opts.Store.Must(catalog.Op{Package: &changed}, catalog.Op{Package: &described})
-	s.see(s.see("/packages/registry").link("3 images to quay.io")).want("It skips 1 image that was changed since.")
+	s.see(s.see("/packages/registry").link("3 images to quay.io")).want("Undoing skips 1 image that was changed since.")
 
 	now = now.AddDate(0, 0, 31)
 	s.submit("/packages/moved", undo, http.StatusNotFound)
 	now = now.AddDate(0, 0, -2)
 	for range 2 {
-		s.submit("/packages/moved", undo, http.StatusSeeOther).want("2 images are back on Docker Hub. 1 image was changed after the move, and skipped.")
+		s.submit("/packages/moved", undo, http.StatusSeeOther).want("2 images are back on Docker Hub. 1 image was skipped because of changes after the move.")
 	}
 	if !reflect.DeepEqual(image("alarm"), before) || image("backup").Registry != "quay.io" || s.view().Package("alarm").Website == "" {
 		t.Errorf("after undoing: %+v and %+v", image("alarm"), image("backup"))
@@ -120,7 +120,7 @@ func TestMovesBeginWithAnOwnerOfImages(t *testing.T) {
 
 func TestHistories(t *testing.T) {
 	s := open(t, nil).as(fake.Organizer)
-	s.submit("/packages/access", url.Values{"package": {"p-site"}, "member": {"acme"}, "role": {"member"}}, http.StatusSeeOther).want("Access is given.")
+	s.submit("/packages/access", url.Values{"package": {"p-site"}, "member": {"acme"}, "role": {"member"}}, http.StatusSeeOther).want("Access granted.")
 	s.submit("/packages/access", url.Values{"package": {"p-site"}, "member": {"acme"}, "role": {"admin"}}, http.StatusSeeOther)
 	var ops []catalog.Op
 	for _, name := range strings.Split("abcdefghijklmnopqrstuvwxy", "") {

@@ -30,7 +30,7 @@ func TestAuditPageStaysSmall(t *testing.T) {
 		t.Errorf("the page has %d bytes", size)
 	}
 	d := s.see("/audit?owner=orbit")
-	if whole := d.link("Whole change as JSON"); !strings.HasPrefix(whole, "/v1/audit?before=") || d.link("Older") == "" {
+	if whole := d.link("Full change as JSON"); !strings.HasPrefix(whole, "/v1/audit?before=") || d.link("Older") == "" {
 		t.Errorf("the page doesn't lead to what it leaves out: %q", whole)
 	}
 }
@@ -75,7 +75,7 @@ func TestSharePackageWithUsers(t *testing.T) {
 	s.submit("/packages/access", form, http.StatusUnprocessableEntity).want("There is no user “nobody”. Invite them")
 	form.Set("member", "Kim")
 	form.Set("role", "admin")
-	s.submit("/packages/access", form, http.StatusSeeOther).want("Access is given.")
+	s.submit("/packages/access", form, http.StatusSeeOther).want("Access granted.")
 	kim.see(server)
 	form.Set("member", "kim")
 	kim.leadsTo(kim.post("/packages/access/remove", form), "/") // the page of the package is gone for kim
@@ -102,14 +102,14 @@ func TestInvitationsToPackagesCanBeRevoked(t *testing.T) {
 	s := open(t, nil).as(fake.Organizer)
 	_, secret, _ := strings.Cut(s.submit("/packages/access/invite", url.Values{"package": {"p-site"}, "role": {"member"}}, http.StatusOK).text("#secret"), "secret=")
 	for i := range s.view().InvitationsTo("p-site") {
-		s.submit("/packages/access/remove", url.Values{"package": {"p-site"}, "invitation": {i.ID}}, http.StatusSeeOther).want("is revoked")
+		s.submit("/packages/access/remove", url.Values{"package": {"p-site"}, "invitation": {i.ID}}, http.StatusSeeOther).want("Invitation revoked")
 	}
 	s.see("/invitation?secret=" + secret).want("no longer valid")
 }
 
 func TestCreateOrganizations(t *testing.T) {
 	s := open(t, nil).as(fake.Organizer)
-	s.submit("/people/organizations", url.Values{"name": {" Rocket"}}, http.StatusSeeOther).want("you are its owner").within("h1").want("rocket")
+	s.submit("/people/organizations", url.Values{"name": {" Rocket"}}, http.StatusSeeOther).want("You are its owner").within("h1").want("rocket")
 	s.submit("/people/organizations", url.Values{"name": {"a b"}}, http.StatusUnprocessableEntity).want("can't be part of a host name")
 	s.submit("/people/convert", url.Values{"typed": {"ada"}, "new_name": {"kim"}}, http.StatusUnprocessableEntity).want("choose another")
 	s.submit("/people/convert", url.Values{"typed": {"ada"}, "new_name": {"Ada-Kim"}}, http.StatusSeeOther).want("everything you owned")

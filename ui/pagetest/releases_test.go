@@ -41,7 +41,7 @@ func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 		if got := d.within(".releases").within("tbody").texts("th"); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", path, got, want)
 		}
-		if got := d.says("It is unknown whether these versions are vulnerable"); got != (path != agentPage) {
+		if got := d.says("These versions may or may not be vulnerable"); got != (path != agentPage) {
 			t.Errorf("%s: says that all are unknown: %v", path, got)
 		}
 	}
@@ -53,7 +53,7 @@ func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 	s.see(agentReleases).want("haven’t been read from their host yet")
 	s.see("/releases?package=p-site").want("No route of this package leads to releases")
 	s = open(t, func(o *fake.World) { fake.Released(o); failing(errDisk)(o) }).as(fake.Member)
-	s.see(agentReleases).want("4.1.9 vulnerable", "isn’t known whether vulnerable versions are in use")
+	s.see(agentReleases).want("4.1.9 vulnerable", "no way to tell whether vulnerable versions are in use")
 }
 
 func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
@@ -102,14 +102,14 @@ func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 func TestWithdrawingShowsThePlanFirst(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	path := s.see(agentReleases).link("Withdraw 4.2.1…")
-	s.see(path).want("agent-4.2.1-darwin-arm64.tar.gz", "1,200 in the last 7 days", "4.1.9 takes its place. 4.1.9 has a known vulnerability", "reaches the owner acme", "Downloads from the host itself")
+	s.see(path).want("agent-4.2.1-darwin-arm64.tar.gz", "1,200 in the last 7 days", "4.1.9 takes its place. 4.1.9 has a known vulnerability", "don’t reach the owner acme", "Downloads from the host itself")
 	s.submit("/releases/withdraw?package=p-agent&version=4.2.7", url.Values{"reason": {"Broken"}}, http.StatusUnprocessableEntity).want("is unknown")
 	s.submit(path, url.Values{"reason": {" "}}, http.StatusUnprocessableEntity).want("Nothing was stopped. The reason")
 	s.opts.Store.Fail = errors.New("no leader")
 	s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusServiceUnavailable).want("Nothing was stopped.")
 	s.opts.Store.Fail = nil
 	d := s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusSeeOther)
-	d.want("4.2.1 is withdrawn", "Germany", "CERN", "People and automation", "Last days with downloads", "We withdrew agent 4.2.1")
+	d.want("4.2.1 is withdrawn", "Germany", "CERN", "People and automation", "Most recent days with downloads", "We withdrew agent 4.2.1")
 	s.see(agentReleases).lacks("was replaced")
 	if w := s.agent().Withdrawal("4.2.1"); w == nil || w.Reason != "Broken" || w.By != fake.Member || s.agent().Withdrawal("4.2.0") == nil {
 		t.Errorf("withdrawn: %+v", s.agent().Withdrawn)
@@ -151,7 +151,7 @@ func TestTheInstallerIsSwitchedAndCorrected(t *testing.T) {
 	}
 	d := s.submit(installerPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
 	commands := []string{"curl --proto '=https' -fsSL " + host + "/install/agent.sh | sh", "irm " + host + "/install.ps1 | iex"}
-	d.want(append(commands, "A route answers at /install.sh", "Automatic: agent-4.2.1-darwin-arm64.tar.gz")...)
+	d.want(append(commands, "A route already serves /install.sh", "Automatic: agent-4.2.1-darwin-arm64.tar.gz")...)
 	s.see(agentPage + "?tab=settings").want(commands...)
 
 	form := d.fields(".installer")

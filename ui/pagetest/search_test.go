@@ -112,7 +112,7 @@ func TestSearchAnswersURLsAndCommands(t *testing.T) {
 		{server, problem(problems.Origins, "registry.acme.example"), []string{"This pull works."}},
 		{agent, with(missing, problem(problems.Origins, "github.com")), []string{"This download fails.", "Repair it"}},
 		{"docker pull umbrella.docker.tallygate.example/server", nil, []string{"fails."}},
-		{"https://other.example/a", nil, []string{"doesn’t pass the gateway"}},
+		{"https://other.example/a", nil, []string{"doesn’t go through the gateway"}},
 		{"registry.acme.example/v2/server/manifests/4.2", nil, []string{"This pull works."}},
 		{"docker pull acme.docker.tallygate.example/acme/new", nil, []string{"This pull works."}}, // a collection
 		{"docker pull registry.acme.example/typo", nil, []string{"fails. No image or collection"}},
@@ -122,7 +122,7 @@ func TestSearchAnswersURLsAndCommands(t *testing.T) {
 		{agent + "?a=1&b=2", missing, []string{"b=2 This download fails. github.com: The server has no file"}},
 		{strings.ReplaceAll(agent, "4.2.1", "4.2.0"), fake.Released, []string{"fails.", "withdrawn: Contains a stolen token"}},
 		{"curl -fsSL https://acme.gateway.tallygate.example/install/agent.sh | sh", fake.Released, []string{"This download works.", "acme/agent"}},
-		{"docker run --rm ghcr.io/acme/server", nil, []string{"doesn’t pass the gateway", "Use this instead: docker pull registry.acme.example/server"}},
+		{"docker run --rm ghcr.io/acme/server", nil, []string{"doesn’t go through the gateway", "Use this instead: docker pull registry.acme.example/server"}},
 		{"npm i @acme/sdk", nil, []string{"Packageacme/@acme/sdk", "only when it is reported"}},
 		{"docker pull orbit/worker", nil, []string{"Create a package for it"}}, // of another organization
 		{"https://get.orbit.example/x", nil, []string{"You don’t have access"}},

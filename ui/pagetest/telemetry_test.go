@@ -29,7 +29,7 @@ func TestOnlyAdminsAreWarnedOfVariables(t *testing.T) {
 	const warning = "instance has values that look like IDs."
 
 	admin := open(t, nil).as(fake.Member)
-	page := admin.see(telemetryPage).want(warning, "They are stored as they are sent.", "To count active installations").lacks("Active installations")
+	page := admin.see(telemetryPage).want(warning, "They are stored exactly as sent.", "To count active installations").lacks("Active installations")
 	equal(t, "suggested ID", admin.see(page.link("Use as installation ID…")).attr("#installation-id", "value"), "instance")
 	equal(t, "suggested variables", admin.see(page.link("Declare variables…")).fields(".fields")["variable"], []string{"nodes", "status"})
 	admin.see(page.link("Erase…")).want("Erase the variable instance")
@@ -167,7 +167,7 @@ func TestVersionsWithOtherNamesAndFewNumbers(t *testing.T) {
 	unknown := listing(report.ByVersion, report.Row{Count: 8})
 	s := open(t, with(unknown, func(o *fake.World) { o.Figures.Reports = ownNames{o.Figures.Reports} })).as(fake.Member)
 
-	s.see(telemetryPage).want("acme_version: version", "newest 20,000 events")
+	s.see(telemetryPage).want("acme_version: version", "latest 20,000 events")
 	panel := s.see("/panel/values/variable:nodes?in=p-telemetry").want("Not a number in 2 events. Missing in 1 event.")
 	equal(t, "values", panel.texts(".bar-label"), []string{"9", "10", "none"})
 }

@@ -70,7 +70,7 @@ func (s *Pages) changeKeys(w http.ResponseWriter, r *http.Request, user *catalog
 	if err == nil {
 		s.ShowSecret(w, r, page.SecretPage{
 			Title2: "Save the spare key", Token: spare, What: "spare key", Back: link("apt", p),
-			Lead: "It is shown only now, and stored nowhere. Keep it offline: clients accept no other key if the signing key is stolen or lost.",
+			Lead: "It won’t be shown again, and isn’t stored anywhere. Keep it offline: clients accept no other key if the signing key is stolen or lost.",
 		})
 	}
 	return "", err

@@ -38,9 +38,9 @@ func (s *Pages) latestRule(p *catalog.Package) latestRule {
 
 	switch rule := k.LatestRule(); {
 	case rule == releases.NotGoingBack:
-		return latestRule{"The host calls " + k.List.Marked + " the latest. That is a fix for an older line, so the higher version stays the latest.", true}
+		return latestRule{"The host marks " + k.List.Marked + " as the latest, but it is a fix for an older release line, so the higher version remains the latest.", true}
 	case p.LatestOfHost:
-		return latestRule{"The latest release always follows the host, even back to an older line.", true}
+		return latestRule{"The latest release always follows the host, even back to an older release line.", true}
 	case rule == releases.HostsChoice:
 		return latestRule{} // as everyone expects
 	default:
