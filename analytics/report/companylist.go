@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/analytics/report/company"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -42,14 +43,18 @@ func (s Stage) Label() string {
 }
 
 // Definition returns the sentence that defines a stage. earlier names the period to compare with, such as "the previous 28 days".
-func (s Stage) Definition(m Measure, earlier string) string {
+// perDay tells that it has another length.
+func (s Stage) Definition(m Measure, earlier string, perDay bool) string {
 	switch s {
 	case NewStage:
 		return "Companies seen for the first time in this period."
 	case Growing:
+		if perDay {
+			earlier += ", scaled to the same number of days"
+		}
 		return fmt.Sprintf("Companies seen before, with at least %d%% and at least %d more %s than in %s.", minGrowthPercent, minGrowth, cmp.Or(m, Downloads), earlier)
 	case Quiet:
-		return "Companies seen in " + earlier + ", but not in this period."
+		return "Companies seen in " + earlier + ", but not since."
 	default:
 		return "Companies seen in this period or in " + earlier + "."
 	}
@@ -160,6 +165,9 @@ func (r *Reader) Companies(ctx context.Context, q Query, list CompanyList) (foun
 	if !SortsCompanies(list.Sort) || !slices.Contains(Stages(), list.Stage) {
 		return found, fmt.Errorf("%w: stage %q or order %q", ErrQuery, list.Stage, list.Sort)
 	}
+	if !utf8.ValidString(list.Search) {
+		return found, fmt.Errorf("%w: the search isn't UTF-8", ErrQuery)
+	}
 
 	by := q.rolledBy(ByCompany)
 	err = r.planned(ctx, q, by, func(p *plan) (err error) {
@@ -212,15 +220,17 @@ func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, li
 		inPeriod("downloads") + " AS downloads, " + inPeriod("views") + " AS views, " + inPeriod("events") + " AS events," +
 		" count(DISTINCT if(current, package_id, NULL)) AS packages FROM activity WHERE key IS NOT NULL GROUP BY key),")
 
+	// A company that has come back isn't quiet. With filters, its history can't tell that.
+	_, filters := p.filter.splitFilters()
 	s.Add(` group_domains AS (SELECT shown_name AS name, max(group_domain) AS group_domain FROM company_names WHERE group_domain IS NOT NULL GROUP BY shown_name),
 		companies AS MATERIALIZED (SELECT sums.*, first, last, coalesce(group_domain, recorded_domain, '') AS domain,
 			count - previous * ?::DOUBLE AS gain,
-			CASE WHEN NOT active THEN '`+string(Quiet)+`'
+			CASE WHEN NOT active THEN if(? AND last > ?::DATE, '', '`+string(Quiet)+`')
 				WHEN NOT known THEN if((SELECT bool_or(known) FROM history), '`+string(NewStage)+`', '')
 				WHEN ? AND gain >= ? AND 100 * gain >= ? * (count - gain) THEN '`+string(Growing)+`'
 				ELSE '' END AS stage
 			FROM sums JOIN history USING (name) LEFT JOIN group_domains USING (name)`,
-		cmp.Or(list.Scale, 1), earlier != nil, minGrowth, minGrowthPercent)
+		cmp.Or(list.Scale, 1), len(filters) == 0, p.filter.From.UTC(), earlier != nil, minGrowth, minGrowthPercent)
 
 	if search := strings.TrimSpace(list.Search); search != "" {
 		s.Add(" WHERE contains(lower(strip_accents(name)), lower(strip_accents(?))) OR contains(lower(domain), lower(?)) OR name = ?", search, search, company.Name(search))

@@ -92,6 +92,12 @@ func (q Query) Where(f Filter) Query {
 	return q
 }
 
+// OfPackages returns the query with only its filters on packages. These choose what a report is about, as PackageID does.
+func (q Query) OfPackages() Query {
+	scope, _ := q.splitFilters()
+	return scope
+}
+
 // Period returns the period of the query, in its zone.
 func (q Query) Period() Span {
 	zone := cmp.Or(q.Zone, time.UTC)

@@ -36,7 +36,7 @@ type CompanyRow struct {
 }
 
 func (a *API) companies(ctx context.Context, in *CompaniesQuery, q report.Query) (CompaniesReport, error) {
-	out := CompaniesReport{Period: periodOf(q), Measure: q.Measure, Results: []CompanyRow{}, Definition: in.Stage.Definition(q.Measure, previousPeriod)}
+	out := CompaniesReport{Period: periodOf(q), Measure: q.Measure, Results: []CompanyRow{}}
 
 	trends := a.trends()
 	c, err := trends.Compare(ctx, q, in.rule(q))
@@ -48,6 +48,7 @@ func (a *API) companies(ctx context.Context, in *CompaniesQuery, q report.Query)
 		return out, err
 	}
 
+	out.Definition = in.Stage.Definition(q.Measure, previousPeriod, c.PerDay())
 	out.Counts, out.HasPast = found.Counts, found.HasPast
 	if found.Compared {
 		out.Previous = &c.Earlier

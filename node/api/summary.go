@@ -175,7 +175,7 @@ func (a *API) addInstallations(ctx context.Context, q report.Query, c trend.Comp
 		return nil
 	}
 	average, found, err := a.trends().Installations(ctx, q, c)
-	if err != nil || len(found.Versions) == 0 {
+	if hadAny := len(found.Versions) > 0 || average.Change().Down(); err != nil || !hadAny {
 		return report.UnlessExpired(err)
 	}
 

@@ -50,7 +50,7 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 	case h.Incomplete:
 		fmt.Fprintln(env.stdout, "Some checks didn't end in time. Try again in a moment.")
 	case listed && len(h.NeedsAttention) == 0:
-		fmt.Fprintln(env.stdout, "All well.")
+		fmt.Fprintln(env.stdout, "All healthy.")
 	case !listed && h.Problem != "":
 		fmt.Fprintln(env.stdout, "This node: "+h.Problem+".")
 	case !listed && len(h.Domains)+len(h.Origins) == 0:

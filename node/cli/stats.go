@@ -194,7 +194,7 @@ func writeTotals(w io.Writer, s *api.SummaryReport) {
 	if s.Installations != nil {
 		writeAverage(w, "Active installations per day", s.Installations.Average)
 	}
-	line("Companies", s.Companies, "")
+	line("Companies seen", s.Companies, "")
 	if s.Today != nil {
 		line("Today so far", *s.Today, " (not in these totals)")
 	}

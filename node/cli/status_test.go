@@ -19,7 +19,7 @@ func TestStatusAndHealthShowTheProblems(t *testing.T) {
 		{"status", listed, "goroutines\nproblem    Events aren't stored. No space left. Downloads continue. Free some.\n"},
 		{"status", full + "}", "goroutines\ncheck      analytics: no space left\n"}, // of an earlier release
 		{"health", listed, "warning: Events aren't stored\n  cause   No space left.\n  effect  Downloads continue.\n  action  Free some.\n"},
-		{"health", `{"needs_attention":[]}`, "All well.\n"},
+		{"health", `{"needs_attention":[]}`, "All healthy.\n"},
 		{"health", `{"needs_attention":[],"incomplete":true}`, "Try again in a moment.\n"},
 		{"health", `{"domains":[{"name":"a.test","state":"lost","owner":"acme","summary":"Gone."}]}`, "acme   Gone.\n"},
 	} {

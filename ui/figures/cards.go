@@ -144,6 +144,7 @@ func (f *cardFigures) card(m measure, than string) card {
 	case earlier == "":
 		c.Than = "No comparison"
 	case c.Change.Kind == trend.Steady && c.PerDay: // the earlier total would look like a change
+	case c.Change.Kind != trend.Steady && earlier == c.Figure: // rounding hides the change
 	case c.Change.Kind != trend.None && c.Change.Kind != trend.Started:
 		c.Than = "from " + earlier
 	}

@@ -71,8 +71,10 @@ type line struct {
 	Share  string       `json:"-"`
 	Change trend.Change `json:"-"` // from the previous period
 
-	IsLevel bool   `json:"-"` // it shows a state, such as installations, so its end has the last value instead of the mean
-	Mean    string `json:"-"` // for its end; empty: that of the whole buckets
+	IsLevel bool   `json:"-"`                // it shows a state, such as installations, so its end has the last value instead of the mean
+	Dashed  bool   `json:"dashed,omitempty"` // it is of the earlier period
+	Began   int    `json:"-"`                // the bucket in which counting began; those before it aren't averaged
+	Mean    string `json:"-"`                // for its end; empty: that of the whole buckets
 
 	Values        []int64 `json:"values"` // as they are drawn: Counts, or shares
 	Path, Partial string  `json:"-"`      // in a view box of chartWidth × chartHeight
@@ -248,7 +250,7 @@ func (c *chart) draw(l *line, step report.Bucket, shares bool) {
 	case l.IsLevel:
 		value = display.Compact(l.Values[last]) + " at the end"
 	default:
-		value = "avg. " + cmp.Or(l.Mean, display.Mean(mean(whole))+"/"+string(step))
+		value = "avg. " + cmp.Or(l.Mean, display.Mean(mean(whole[l.Began:]))+"/"+string(step))
 	}
 	l.End = lineEnd{Name: clipTo(l.Label, maxEndName), Value: value, Y: c.y(l.Values[last]), Dot: dot(l.Values, last, c.Data.Top)}
 }

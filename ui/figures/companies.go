@@ -172,13 +172,13 @@ func (p *companiesPage) addRows(st state, found report.Companies, c trend.Compar
 		if company.Stage != report.NewStage { // its tag says more than "from 0"
 			row.Change = c.Change(company.Count, company.Previous)
 		}
-		if company.Stage != report.Quiet {
+		if company.Count > 0 {
 			row.Exclude = st.excludeRowURL(report.ByCompany, company.Name)
 		}
 		p.Rows, p.Sources = append(p.Rows, row), p.Sources || company.SourcesPerDay > 0
 	}
 
-	p.Definition = p.Stage.Definition(st.measure.Key, "the "+st.than())
+	p.Definition = p.Stage.Definition(st.measure.Key, "the "+st.than(), c.PerDay())
 	switch {
 	case p.Stage == report.NewStage && !found.HasPast:
 		p.Missing = "Counting began in this period, so it isn’t known yet which companies are new."
@@ -274,8 +274,21 @@ func (p *companiesPage) addTabs(st state, found report.Companies) {
 	}
 }
 
-// stageCells are the values of the column stage, which doesn't tell growing companies from other active ones. The column tab does.
-var stageCells = map[report.Stage]string{report.NewStage: "New", report.Growing: "Active", "": "Active", report.Quiet: "Quiet"}
+// recency returns the column stage of the file. Unlike the column tab, it doesn't depend on the period.
+func recency(c report.Company, now time.Time) string {
+	const newDays, quietDays, goneDays = 28, 28, 90
+
+	daysSince := func(t time.Time) int { return int(now.Sub(t).Hours() / 24) }
+	switch {
+	case daysSince(c.Last) > goneDays:
+		return "Gone"
+	case daysSince(c.Last) > quietDays:
+		return "Quiet"
+	case daysSince(c.First) <= newDays:
+		return "New"
+	}
+	return "Active"
+}
 
 // companiesTable has all companies of a listing, in its order.
 func (s *handler) companiesTable(r *http.Request, st state) (*table, error) {
@@ -301,7 +314,7 @@ func (s *handler) companiesTable(r *http.Request, st state) (*table, error) {
 				sources = strconv.FormatFloat(row.SourcesPerDay, 'f', 2, 64)
 			}
 			t.rows = append(t.rows, []string{
-				row.Name, row.Domain, stageCells[row.Stage], row.First.Format(time.DateOnly), row.Last.Format(time.DateOnly),
+				row.Name, row.Domain, recency(row, st.now), row.First.Format(time.DateOnly), row.Last.Format(time.DateOnly),
 				countCell(row.Downloads), countCell(row.Views), countCell(row.Events), countCell(row.Unique), countCell(row.Packages), countCell(row.Previous),
 				c.Change(row.Count, row.Previous).String(), string(row.Stage), sources,
 			})

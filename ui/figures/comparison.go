@@ -32,6 +32,10 @@ const correctionTime = time.Hour
 
 // countedBefore is [trend.CountedBefore], and remembers if there were counts.
 func (s *handler) countedBefore(ctx context.Context, q report.Query) (bool, error) {
+	if len(q.OfPackages().Filters) > 0 { // there are too many combinations to remember
+		return trend.CountedBefore(ctx, s.opts.Reports, q)
+	}
+
 	scope := struct {
 		owner, pkg string
 		bots       bool
@@ -58,7 +62,7 @@ func (s *handler) justBegan(ctx context.Context, st state, from time.Time) (bega
 	defer cancel()
 
 	q := st.query()
-	q.From = from
+	q.From, q.Filters = from, nil
 	queries := []report.Query{q}
 	if st.pkg == nil && st.link == nil && st.owner == st.user.Name {
 		for _, p := range s.sharedWith(st.user) {

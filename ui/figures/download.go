@@ -388,8 +388,8 @@ type picture struct {
 	File   string `json:"file"`
 }
 
-// picture returns the texts for a chart with a heading. Its title is the headline of the change, if there is one.
-func (s *handler) picture(st state, heading string, change explain.Result) picture {
+// picture returns the texts for a chart with a heading and a total. Its title is the headline of the change, or else the total.
+func (s *handler) picture(st state, heading string, total int64, change explain.Result) picture {
 	subject := cmp.Or(st.company, st.owner, "All organizations")
 	p := picture{File: st.fileName(string(st.measure.Key)) + ".png"}
 	if st.link != nil {
@@ -398,10 +398,18 @@ func (s *handler) picture(st state, heading string, change explain.Result) pictu
 	if st.pkg != nil {
 		subject, p.Host = display.PackageName(st.pkg), s.Gateway.Host(st.pkg)
 	}
-	details := []string{subject, heading, st.period.String()}
-	if p.Title = strings.TrimSuffix(change.Headline.String(), "."); p.Title == "" {
-		p.Title, details = subject, details[1:]
+
+	counted := ""
+	if st.measure.Key != report.UniqueSources { // they can't be added up
+		counted = display.Number(total) + " " + st.measure.Noun(total)
 	}
+	headline := change.Headline
+	if change.Dimension == explain.Network { // slides are shown to others, and it may name a customer
+		headline = change.Overall
+	}
+
+	p.Title = cmp.Or(strings.TrimSuffix(headline.String(), "."), counted, subject)
+	details := slices.DeleteFunc([]string{subject, counted, heading, st.period.String()}, func(text string) bool { return text == "" || text == p.Title })
 	for _, c := range st.chips(s.namer(st)) {
 		is := ": "
 		if c.Exclude {

@@ -6,7 +6,18 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/analytics/report"
 )
+
+func TestRecencyOfCompanies(t *testing.T) {
+	for days, want := range map[[2]int]string{ // since the first and the last download
+		{28, 0}: "New", {29, 0}: "Active", {200, 28}: "Active", {29, 29}: "Quiet", {200, 90}: "Quiet", {200, 91}: "Gone",
+	} {
+		if got := recency(report.Company{First: noon.AddDate(0, 0, -days[0]), Last: noon.AddDate(0, 0, -days[1])}, noon); got != want {
+			t.Errorf("%v: got %s, want %s", days, got, want)
+		}
+	}
+}
 
 func TestColorsOfTheMap(t *testing.T) {
 	for count, want := range map[int64]int{9: 1, 10: 2, 49: 2, 50: 3, 199: 3, 200: 4, 499: 4, 500: 5, 1000: 5} {

@@ -16,7 +16,7 @@ import (
 // installations are the programs that check for updates or send events with their ID, by version.
 type installations struct {
 	frame
-	Any     bool // there are some in the period
+	Any     bool // there are some in the period, or in the earlier one
 	Average card
 	End     periodEnd
 	Total   int64 // at the end of the period
@@ -24,9 +24,10 @@ type installations struct {
 	Heading string // of the chart
 	Chart   *chart // nil: the period is too short
 	Rows    []line // versions at the end of the period, most installations first; none: there are several packages
+	Keyed   bool   // the chart has lines for the first of Rows
 	More    int64  // versions that are not in Rows
 
-	Shared   bool           // readers of a link get no advice
+	Plain    bool           // without advice, which is only on the package's own page
 	Events   bool           // they send events, instead of checking for updates
 	Variable string         // that has their ID; may be empty
 	Queued   bool           // see [variable]
@@ -55,12 +56,15 @@ func newPeriodEnd(end report.PeriodEnd, p period) periodEnd {
 	return e
 }
 
-// maxInstalled is the maximum number of versions in the table.
-const maxInstalled = 12
+// The maximum numbers of versions in the chart and in the table.
+const (
+	versionLines = 4
+	maxInstalled = 12
+)
 
 // withInstallations returns the packages whose installations the page shows.
 func (s *handler) withInstallations(st state) []*catalog.Package {
-	if st.link == nil && st.pkg == nil || st.link != nil && !st.link.Installations {
+	if st.company != "" || st.link != nil && !st.link.Installations {
 		return nil
 	}
 
@@ -78,8 +82,8 @@ func (s *handler) newInstallations(st state) *installations {
 		return nil
 	}
 
-	p := &installations{frame: frame{ID: "installations", URL: st.at("/panel/installations"), Refresh: st.period.current(st.now)}, Shared: st.link != nil}
-	if !p.Shared {
+	p := &installations{frame: frame{ID: "installations", URL: st.at("/panel/installations"), Refresh: st.period.current(st.now)}}
+	if p.Plain = st.link != nil || st.pkg == nil; !p.Plain {
 		p.Events, p.Variable = st.pkg.Type == catalog.Event, st.pkg.TelemetrySettings().InstallationID
 		p.Snippets = s.Gateway.UpdateChecks(st.pkg)
 	}
@@ -118,14 +122,19 @@ func (s *handler) installations(ctx context.Context, st state) *installations {
 	p.Any, p.End, p.Total = len(found.Versions) > 0, newPeriodEnd(found.End, st.period), found.AtEnd()
 	p.Average = card{Figure: display.Mean(average.PerDay), Change: average.Change()}
 	if average.Previous != nil && *average.Previous > 0 {
-		p.Average.Than = "from " + display.Mean(*average.Previous)
+		p.Any, p.Average.Than = true, "from "+display.Mean(*average.Previous)
 	}
 
 	// The versions of different packages have nothing to do with each other.
 	lines := []line{{Slot: totalSlot, Label: "Total", Counts: countsOf(found.Points)}}
 	if len(s.withInstallations(st)) == 1 {
 		p.addVersions(found.Versions)
-		lines = p.Rows
+	}
+
+	// Versions replace each other, so they alone would look like a fall.
+	if !p.Plain && len(p.Rows) > 1 {
+		lines = append(lines, p.Rows...)
+		p.Keyed = true
 	}
 
 	if st.period.Step != report.Hour && p.Any {
@@ -143,7 +152,7 @@ func (p *installations) addVersions(versions []report.InstalledVersion) {
 	for i, v := range versions {
 		row := line{Label: cmp.Or(v.Version, display.Unknown), Count: v.Count, Share: display.Percent(v.Count, p.Total), Counts: v.Counts}
 		switch {
-		case i < maxLines:
+		case i < versionLines:
 			row.Slot = i + 1
 		case v.Count == 0:
 			continue
@@ -207,26 +216,45 @@ func (s *handler) installedByBucket(ctx context.Context, st state, c trend.Compa
 	return average, found, nil
 }
 
-// installationsTable has the installations of each version in each bucket, as in the chart.
+// installationsTable has the different installations of each version in each bucket. Weeks also have the chart's means.
 func (s *handler) installationsTable(r *http.Request, st state) (*table, error) {
-	var found report.Installations
-	var err error
-	if st.period.Step == report.Hour {
-		found, err = s.opts.Reports.Installations(r.Context(), st.query(), report.Hour)
-	} else {
-		_, found, err = s.installedByBucket(r.Context(), st, trend.Comparison{})
+	q, step := st.query(), st.period.Step
+	if step != report.Hour {
+		q = s.trends(st).InUTC(q)
 	}
+	found, err := s.opts.Reports.Installations(r.Context(), q, step)
 	if err != nil {
 		return nil, err
 	}
 
 	when, at := st.bucketColumn()
 	t := &table{name: st.fileName("installations"), columns: slices.Concat(when, columns("VARCHAR", "version"), columns("BIGINT", "installations"))}
-	for i := range st.period.buckets() {
+
+	means := map[string][]int64{}
+	if step == report.Week {
+		_, charted, err := s.installedByBucket(r.Context(), st, trend.Comparison{})
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range charted.Versions {
+			means[v.Version] = v.Counts
+		}
+		t.columns = append(t.columns, columns("BIGINT", "installations_per_day")...)
+	}
+
+	for i := range min(len(st.period.buckets()), len(found.Points)) {
 		for _, v := range found.Versions {
-			if i < len(v.Counts) && v.Counts[i] > 0 {
-				t.rows = append(t.rows, []string{at(i), v.Version, countCell(v.Counts[i])})
+			if v.Counts[i] == 0 {
+				continue
 			}
+
+			row := []string{at(i), v.Version, countCell(v.Counts[i])}
+			if mean := means[v.Version]; i < len(mean) {
+				row = append(row, countCell(mean[i]))
+			} else if step == report.Week {
+				row = append(row, "")
+			}
+			t.rows = append(t.rows, row)
 		}
 	}
 	return t, nil

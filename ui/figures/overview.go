@@ -19,8 +19,9 @@ type overviewPage struct {
 	figures
 	Attention page.Attention
 	Board     *board
-	Steps     *steps    // nil: the user isn't an operator
-	FirstDay  *firstDay // nil: there are enough days for charts, or the user chose what to see
+	Installed *installations // nil: not on this page
+	Steps     *steps         // nil: the user isn't an operator
+	FirstDay  *firstDay      // nil: there are enough days for charts, or the user chose what to see
 	Presence  page.Presence
 	Deleted   string // name of the package that was just deleted
 	MoreLists string // URL of the page with all lists; empty: it has them
@@ -75,15 +76,16 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 	}
 	own, shared := s.hasPackages(st)
 	if whole, others := s.withOneOwner(st); own && len(others) == 0 && s.MayEdit(user, whole.owner) {
-		data.Share = previewPath(whole.owner, allPackages)
+		data.Share = display.URL(previewPath(whole.owner, allPackages), st.periodPairs())
 	}
 
 	switch {
 	case shared && !own: // the owner's totals would be zero
 		data.Bar = st.toolbar(s)
+		data.Bar.Exclude = "" // it would apply to the user's own packages
 		s.loadPanels(ctx, jobs...)
 	case l.AllLists:
-		data.figures = s.figures(ctx, st, jobs...)
+		data.figures = s.figures(ctx, st, append(jobs, func(ctx context.Context) { data.Installed = s.installationsOnPage(ctx, st) })...)
 		data.Bare = false
 	case !shared && !v.Has("by") && s.isYoung(ctx, st):
 		st = st.untilNow()

@@ -47,7 +47,7 @@ type PackageHead struct {
 	Transfer                       *transferNotice // may be nil
 	Share                          string          // URL of the page that creates a shared link; empty: the user may not
 	Statistics, Releases, Settings string          // URLs of the tabs; Releases may be empty
-	Installer, Apt                 string          // URLs of the tabs of a file package; may be empty
+	InstallerTab, AptTab           string          // URLs of the tabs of a file package; may be empty
 	Tab                            string          // the page's: releases, installer, apt or settings; empty: statistics
 }
 
@@ -62,10 +62,10 @@ func (s *handler) packageHead(st state, saved string) PackageHead {
 		h.Releases = display.URL("/releases", append([][2]string{{"package", p.ID}}, st.periodPairs()...))
 	}
 	if of := [][2]string{{"package", p.ID}}; display.HasReleases(p) && p.Type == catalog.File {
-		h.Installer, h.Apt = display.URL("/releases/installer", of), display.URL("/releases/apt", of)
+		h.InstallerTab, h.AptTab = display.URL("/releases/installer", of), display.URL("/releases/apt", of)
 	}
 	if s.MayEdit(st.user, p.Owner) {
-		h.Share = previewPath(p.Owner, p.ID)
+		h.Share = display.URL(previewPath(p.Owner, p.ID), st.periodPairs())
 	}
 	return h
 }

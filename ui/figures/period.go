@@ -293,9 +293,12 @@ func (p period) compared(with trend.With) (q period, name string, ok bool) {
 	q.Key = customPeriod
 
 	rule := p.rule(with)
+	earlier := rule.Earlier(p.span())
 	switch {
 	case rule.With == trend.Nothing:
 		return q, "", false
+	case with == trend.YearBefore && rule.IsPartOfMonth(p.span()):
+		name = "same weekdays a year before"
 	case with == trend.YearBefore && rule.Months == 1:
 		name = "same month a year earlier"
 	case with == trend.YearBefore && rule.Months > 1:
@@ -304,11 +307,12 @@ func (p period) compared(with trend.With) (q period, name string, ok bool) {
 		name = "same weekdays a year earlier"
 	case rule.Months == 0 && rule.Weeks == 0 && p.days() < 7:
 		name = "same time a week earlier"
+	case rule.IsPartOfMonth(p.span()), rule.Months == 0 && rule.Weeks == 0 && earlier.To.Before(p.From):
+		name = "same weekdays " + strconv.Itoa(report.WholeDays(report.Day.Start(earlier.From), report.Day.Start(p.From))/7) + " weeks before"
 	default:
 		name = "previous " + p.Length()
 	}
 
-	earlier := rule.Earlier(p.span())
 	q.From, q.To = earlier.From, earlier.To
 	return q, name, true
 }

@@ -125,13 +125,13 @@ func TestComparedPeriods(t *testing.T) {
 		{"period=90d", "2026-05-25T00:00", "2026-08-24T00:00", "previous 13 weeks"},
 		{"period=24h", "2026-11-16T13:00", "2026-11-17T12:30", "same time a week earlier"},
 		{"period=today", "2026-11-17T00:00", "2026-11-17T12:30", "same time a week earlier"},
-		{"period=this-month", "2026-10-01T00:00", "2026-10-24T00:00", "previous month"},
+		{"period=this-month", "2026-10-04T00:00", "2026-10-27T00:00", "same weekdays 4 weeks before"},
 		{"period=last-month", "2026-09-01T00:00", "2026-10-01T00:00", "previous month"},
 		{"period=12-months", "2024-12-01T00:00", "2025-11-25T00:00", "previous 12 months"},
 		{"period=7d&compare=year", "2025-11-18T00:00", "2025-11-25T00:00", "same weekdays a year earlier"},
 		{"period=last-month&compare=year", "2025-10-01T00:00", "2025-11-01T00:00", "same month a year earlier"},
 		{"from=2026-11-02&to=2026-11-04", "2026-10-26T00:00", "2026-10-29T00:00", "same time a week earlier"},
-		{"from=2026-11-02&to=2026-11-11", "2026-10-19T00:00", "2026-10-29T00:00", "previous 10 days"},
+		{"from=2026-11-02&to=2026-11-11", "2026-10-19T00:00", "2026-10-29T00:00", "same weekdays 2 weeks before"},
 		{"from=2026-03-01&to=2026-03-31", "2026-02-01T00:00", "2026-03-01T00:00", "previous month"},
 	} {
 		v := query(t, c.query)
@@ -230,7 +230,7 @@ func TestDaysAreComparedByDateAroundLeapDays(t *testing.T) {
 
 func TestMonthsAreComparedAtTheirEdges(t *testing.T) {
 	for today, want := range map[string][2]string{
-		"2026-03-30": {"1 Mar – 29 Mar 2026", "1 Feb – 28 Feb 2026"}, // February is shorter
+		"2026-03-30": {"1 Mar – 29 Mar 2026", "25 Jan – 22 Feb 2026"}, // four weeks earlier would overlap
 		"2026-03-29": {"1 Mar – 28 Mar 2026", "1 Feb – 28 Feb 2026"},
 		"2026-03-28": {"1 Mar – 27 Mar 2026", "1 Feb – 27 Feb 2026"},
 		"2026-03-02": {"Sunday, 1 March 2026", "Sunday, 1 February 2026"},

@@ -67,8 +67,10 @@ func (s *handler) series(ctx context.Context, st state) *series {
 	p.Measure, p.Shares = st.measure, st.split.Shares && st.split.By != ""
 	var lines []line
 	var all []int64
+	var total int64 // if all is nil
 	var change explain.Result
 	var releases []explain.Release
+	var began int
 	bySender := false
 	err := parallel(ctx, func(ctx context.Context) (err error) {
 		if st.split.By != "" {
@@ -78,6 +80,7 @@ func (s *handler) series(ctx context.Context, st state) *series {
 		lines, all, err = s.bySender(ctx, st)
 		if bySender = len(lines) > 0; err == nil && !bySender {
 			lines, err = s.undivided(ctx, st, all, p)
+			total = sum(all)
 			all = nil
 		}
 		if err == nil && st.measure.Key == report.UniqueSources {
@@ -87,11 +90,12 @@ func (s *handler) series(ctx context.Context, st state) *series {
 	}, func(ctx context.Context) error {
 		change, _ = s.explained(ctx, st) // the chart is of use without it
 		return nil
-	}, into(&releases, s.releases, st))
+	}, into(&releases, s.releases, st), into(&began, s.firstBucket, st))
 	p.addSplits(st, bySender)
 	if err == nil {
 		var said []string
-		for _, l := range lines {
+		for i, l := range lines {
+			lines[i].Began = began
 			if st.measure.Key == report.UniqueSources { // they can't be added up
 				said = append(said, l.Label+" up to "+display.Number(highest(l.Counts)))
 			} else {
@@ -99,12 +103,22 @@ func (s *handler) series(ctx context.Context, st state) *series {
 			}
 		}
 		p.Chart = newChart(st, lines, all, p.Heading()+", "+st.period.String()+": "+strings.Join(said, "; ")+".")
-		p.Chart.Data.Picture = s.picture(st, p.Heading(), change)
+		p.Chart.Data.Picture = s.picture(st, p.Heading(), total+sum(all), change)
 		p.Chart.addNotes(s.notes(st))
 		p.Around, err = s.addReleases(ctx, st, p.Chart, releases, change.Release)
 	}
 	s.settle(ctx, &p.frame, err)
 	return p
+}
+
+// firstBucket returns the bucket in which counting began, or 0 if it began before the period. So the means of the chart are
+// of the same days as that of sources.
+func (s *handler) firstBucket(ctx context.Context, st state) (int, error) {
+	if st.period.Step == report.Hour {
+		return 0, nil
+	}
+	days, err := s.trends(st).SourceDays(ctx, st.query())
+	return max(bucketOf(st.period.buckets(), sameDate(days.From, st.period.Zone)), 0), report.UnlessExpired(err)
 }
 
 // stepLinks returns the links to the steps that give the period more than one point, if there is a choice.
@@ -178,7 +192,7 @@ func (s *handler) undivided(ctx context.Context, st state, counts []int64, p *se
 		}
 	}
 	if before = st.period.byDate(earlier, before); sum(before) > 0 {
-		lines = append(lines, line{Slot: greySlot, Label: "Before", Counts: before[:min(len(before), len(counts))]})
+		lines = append(lines, line{Slot: greySlot, Label: "Before", Dashed: true, Counts: before[:min(len(before), len(counts))]})
 		if st.measure.Key != report.UniqueSources { // the chart may have no room for its last days
 			lines[1].Mean = display.Mean(mean(before)) + "/" + string(st.period.Step)
 		}

@@ -2,6 +2,7 @@ package figures
 
 import (
 	"context"
+	"html"
 	"net/http"
 	"net/url"
 	"slices"
@@ -21,6 +22,9 @@ const (
 	// previewsPath is followed by an owner, and by the ID of a package or segment, or allPackages.
 	previewsPath = "/shares/preview/"
 	allPackages  = "all"
+
+	// installationsParameter is "off" in the URL of a preview without them, and in its form.
+	installationsParameter = "installations"
 )
 
 func previewPath(owner, subject string) string {
@@ -54,7 +58,11 @@ type sharedPage struct {
 	Package   *catalog.Package // nil: the link shows several
 	Installed *installations   // may be nil
 	All       string           // URL of the whole page, if this one is embedded in another website
-	Back      string           // URL of the owner's links, in a preview
+
+	// These are only in a preview.
+	Back   string // URL of the owner's links
+	Toggle string // URL with the opposite choice of installations; empty: there are none to show
+	Period string // as a query, for the new link
 }
 
 var errNoShare = &page.Error{
@@ -108,7 +116,7 @@ func (s *handler) withPreview(h stateHandler) http.Handler {
 			return page.ErrReadOnly
 		}
 
-		share := &catalog.Share{Owner: owner, Installations: true}
+		share := &catalog.Share{Owner: owner, Installations: r.URL.Query().Get(installationsParameter) != "off"}
 		switch {
 		case subject == allPackages:
 			share.AllPackages = true
@@ -183,9 +191,20 @@ func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error
 		data.Installed = nil
 	}
 	if st.link.Preview {
-		data.Back = linksURL(st.owner)
+		data.Back, data.Period = linksURL(st.owner), display.EncodeQuery(st.period.values())
+		if len(s.Catalog().WithInstallations(st.owner, st.query().PackageID)) > 0 {
+			data.Toggle = st.withOppositeInstallations().href()
+		}
 	}
 	return s.Render(w, r, http.StatusOK, "shared.gohtml", data)
+}
+
+// withOppositeInstallations returns the state of a preview with the other choice.
+func (st state) withOppositeInstallations() state {
+	link, share := *st.link, *st.link.Share
+	share.Installations = !share.Installations
+	link.Share, st.link = &share, &link
+	return st
 }
 
 func linksURL(owner string) string { return display.URL("/segments", [][2]string{{"owner", owner}}) }
@@ -193,9 +212,7 @@ func linksURL(owner string) string { return display.URL("/segments", [][2]string
 // makeShare creates a link and shows it once.
 func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	in := map[string]any{"package_id": r.PostFormValue("package"), "segment_id": r.PostFormValue("segment"), "all_packages": r.PostForm.Has("all")}
-
-	// Browsers don't send a box without its check mark, so the form also has a hidden field.
-	if choice := r.PostForm["installations"]; len(choice) > 0 && !slices.Contains(choice, "on") {
+	if r.PostFormValue(installationsParameter) == "off" {
 		in["installations"] = false
 	}
 
@@ -204,10 +221,14 @@ func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, _ *catalog.U
 		return "", page.RefusedAt(err, "shares", "The link")
 	}
 
-	link := s.BaseURL(r) + made.Path
+	// The link opens with the period of its preview.
+	view, _ := url.ParseQuery(r.PostFormValue("period")) // invalid: the default
+	period, _ := parsePeriod(view, s.Now())
+	link, framed := display.URL(made.Path, period.values()), display.URL(made.Path, append(period.values(), [2]string{"embed", "1"}))
+
 	s.ShowSecret(w, r, page.SecretPage{
-		Title2: "Share this link", Token: link, What: "link",
-		Embed: `<iframe src="` + link + `?embed=1" title="Download statistics" width="100%" height="480" style="border: 0; color-scheme: light dark" loading="lazy"></iframe>`,
+		Title2: "Share this link", Token: s.BaseURL(r) + link, What: "link",
+		Embed: `<iframe src="` + html.EscapeString(s.BaseURL(r)+framed) + `" title="Download statistics" width="100%" height="480" style="border: 0; color-scheme: light dark" loading="lazy"></iframe>`,
 		Lead:  "Anyone with this link can see these statistics without signing in. Copy it now: it won’t be shown again. You can revoke it at any time.",
 		Back:  linksURL(r.PostFormValue("owner")),
 	})

@@ -207,6 +207,9 @@ func (st state) pairs() [][2]string {
 	if st.framed {
 		v = append(v, [2]string{"embed", "1"})
 	}
+	if st.link != nil && st.link.Preview && !st.link.Installations {
+		v = append(v, [2]string{installationsParameter, "off"})
+	}
 	if st.link != nil {
 		return v // the link determines the filters
 	}

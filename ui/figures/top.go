@@ -146,7 +146,8 @@ func (p *top) Folded() bool {
 type topList struct {
 	report.Changes
 	comparison trend.Comparison
-	days       int // over which the counts are averaged; zero: they are totals
+	packages   *trend.Packages // replaces comparison in a list of packages
+	days       int             // over which the counts are averaged; zero: they are totals
 }
 
 func (l topList) hasValues() bool {
@@ -156,6 +157,9 @@ func (l topList) hasValues() bool {
 func (l topList) change(c report.Change) trend.Change {
 	if !l.Compared {
 		return trend.Change{}
+	}
+	if l.packages != nil {
+		return l.packages.Change(c.Key, c.Count, c.Before)
 	}
 	return l.comparison.Change(c.Count, c.Before)
 }
@@ -204,6 +208,10 @@ func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit 
 		lists, err := s.opts.Reports.Changes(ctx, q, c.Earlier.From, c.Earlier.To, []report.Dimension{d}, length)
 		list.Changes = lists[d]
 		list.Compared = list.Compared && c.OK()
+		if err == nil && list.Compared && d == report.ByPackage {
+			list.packages = new(trend.Packages)
+			*list.packages, err = c.Packages(ctx, s.opts.Reports, q)
+		}
 		return list, err
 	case st.measure.Key == report.UniqueSources:
 		rows, list.days, err = s.topSources(ctx, st, q, d, length)

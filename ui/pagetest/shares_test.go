@@ -50,14 +50,24 @@ func TestInstallationsAreAChoiceOfTheLink(t *testing.T) {
 		return onPage
 	}
 
-	form := s.see("/shares/preview/acme/p-telemetry").fields(".offer")
-	equal(t, "a new link", shows(s.share(form)), true)
-	form.Set("installations", "off")
-	equal(t, "a new link without the check mark", shows(s.share(form)), false)
+	preview := s.see("/shares/preview/acme/p-telemetry")
+	equal(t, "a new link", shows(s.share(preview.fields(".offer"))), true)
+
+	// The choice stays when the period changes.
+	preview = s.see(s.see(preview.link("Hide active installations")).link("Last 7 days")).lacks("On an average day")
+	equal(t, "a new link without them", shows(s.share(preview.fields(".offer"))), false)
 
 	equal(t, "an existing link", shows("/shared/old"), false)
 	s.submit("/shares/installations", url.Values{"owner": {"acme"}, "id": {"old"}, "switch": {"on"}}, http.StatusSeeOther).want("Hide installations")
 	equal(t, "after switching them on", shows("/shared/old"), true)
+}
+
+func TestALinkOpensWithThePeriodOfItsPreview(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	form := s.see(s.see("/?period=90d").link("Share statistics")).fields(".offer")
+	if link := parsed(t, s.post("/shares", form)).text("#secret"); !strings.HasSuffix(link, "?period=90d") {
+		t.Errorf("the link is %s", link)
+	}
 }
 
 func TestOnlyAdminsSeeThePreviewOfALink(t *testing.T) {

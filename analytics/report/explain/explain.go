@@ -71,6 +71,7 @@ type Result struct {
 	Release *Release // at which the change happened; may be nil
 
 	Headline, Details Text // Details may be empty
+	Overall           Text // the change of the total alone, if the headline also has a cause
 
 	releasesOf string // the package whose releases may be named
 	stepped    bool   // a release could be named, because there is a step

@@ -131,6 +131,8 @@ func (f finding) worded(in Input) Result {
 		}
 	}
 
+	r.Overall = plain(total + ".")
+
 	than := ""
 	switch {
 	case f.Steady:

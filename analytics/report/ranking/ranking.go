@@ -56,11 +56,8 @@ type Reader struct {
 	Compare func(context.Context, report.Query) (trend.Comparison, error)
 }
 
-const (
-	maxCounted = 10_000 // packages whose counts are read; the others seem to have none
-
-	recentDays = 13 * 7 // in which the latest version is looked for
-)
+// recentDays are those in which the latest version is looked for.
+const recentDays = 13 * 7
 
 // Measure returns what is counted for a package. Event packages have no downloads.
 func (r Reader) Measure(p *catalog.Package) report.Measure {
@@ -92,19 +89,6 @@ func (r Reader) groups(packages iter.Seq[*catalog.Package]) (list []group) {
 	return list
 }
 
-// sums returns the counts of a query by package.
-func (r Reader) sums(ctx context.Context, q report.Query) (map[string]int64, error) {
-	q.Zone = time.UTC // only the sum matters, and daily totals are in UTC
-	series, err := r.Reports.Stack(ctx, q, report.Month, report.ByPackage, maxCounted)
-	sums := make(map[string]int64, len(series))
-	for _, v := range series {
-		for _, n := range v.Counts {
-			sums[v.Key] += n
-		}
-	}
-	return sums, err
-}
-
 // Count returns a row for each package with a count in the period or in the earlier one, by ID, and whether the
 // earlier one could be counted.
 func (r Reader) Count(ctx context.Context, packages iter.Seq[*catalog.Package]) (rows map[string]*Row, compared bool, err error) {
@@ -115,16 +99,21 @@ func (r Reader) Count(ctx context.Context, packages iter.Seq[*catalog.Package]) 
 			return nil, false, err
 		}
 
-		var now, before, past map[string]int64
+		var now, before map[string]int64
+		var changes trend.Packages
 		all, ctx := errgroup.WithContext(ctx)
 		all.Go(func() (err error) {
-			now, err = r.sums(ctx, g.Query)
+			now, err = trend.ByPackage(ctx, r.Reports, g.Query)
 			return err
 		})
 		if c.OK() {
 			all.Go(func() (err error) {
-				before, past, err = r.earlierSums(ctx, c.Before(g.Query))
-				return report.UnlessExpired(err)
+				if before, err = trend.ByPackage(ctx, r.Reports, c.Before(g.Query)); err != nil {
+					before = nil
+					return report.UnlessExpired(err)
+				}
+				changes, err = c.Packages(ctx, r.Reports, g.Query)
+				return err
 			})
 		}
 		if err := all.Wait(); err != nil {
@@ -139,27 +128,12 @@ func (r Reader) Count(ctx context.Context, packages iter.Seq[*catalog.Package]) 
 			}
 			rows[p.ID] = row
 
-			// As on its own page, a package isn't compared with the period in which its counting began.
-			if beganThen := past[p.ID] == 0 && row.Before > 0; before != nil && !beganThen {
-				row.Change = c.Change(row.Count, row.Before)
+			if row.Change = changes.Change(p.ID, row.Count, row.Before); row.Change.Kind != trend.None {
 				row.Gain = row.Count - int64(math.Round(float64(row.Before)*c.Scale))
 			}
 		}
 	}
 	return rows, compared, nil
-}
-
-// earlierSums returns the counts of a query by package, and those of the time before it, regardless of filters.
-func (r Reader) earlierSums(ctx context.Context, q report.Query) (sums, past map[string]int64, err error) {
-	if sums, err = r.sums(ctx, q); err != nil {
-		return nil, nil, err
-	}
-
-	q.From, q.To, q.Filters = q.From.Add(-report.MaxPeriod), q.From, nil
-	if past, err = r.sums(ctx, q); err != nil {
-		return nil, nil, err
-	}
-	return sums, past, nil
 }
 
 // Describe completes the rows of one page.
@@ -179,11 +153,11 @@ func (r Reader) Describe(ctx context.Context, page []*Row) error {
 		var versions []report.Pair
 		all, ctx := errgroup.WithContext(ctx)
 		all.Go(func() (err error) {
-			people, err = r.sums(ctx, g.Where(only).Where(report.Filter{Dimension: report.BySender, Values: []string{report.Person}}))
+			people, err = trend.ByPackage(ctx, r.Reports, g.Where(only).Where(report.Filter{Dimension: report.BySender, Values: []string{report.Person}}))
 			return err
 		})
 		all.Go(func() (err error) {
-			automation, err = r.sums(ctx, g.Where(only).Where(report.Filter{Dimension: report.BySender, Values: []string{report.Automation}}))
+			automation, err = trend.ByPackage(ctx, r.Reports, g.Where(only).Where(report.Filter{Dimension: report.BySender, Values: []string{report.Automation}}))
 			return err
 		})
 		all.Go(func() (err error) {
@@ -197,7 +171,7 @@ func (r Reader) Describe(ctx context.Context, page []*Row) error {
 		})
 		all.Go(func() error {
 			q := report.Query{Owner: g.Owner, From: report.DaysAfter(r.Now.UTC(), -recentDays), To: r.Now, Measure: g.Measure}
-			versions, _ = r.Reports.Pairs(ctx, q.Where(only), [2]report.Dimension{report.ByPackage, report.ByVersion}, maxCounted) // older nodes can't answer it
+			versions, _ = r.Reports.Pairs(ctx, q.Where(only), [2]report.Dimension{report.ByPackage, report.ByVersion}, trend.MaxPackages) // older nodes can't answer it
 			return ctx.Err()
 		})
 		if err := all.Wait(); err != nil {

@@ -69,10 +69,10 @@ func (r Reader) earlierDays(q report.Query, c Comparison, days report.Span) (ear
 	return earlier, true
 }
 
-// SourceDays returns the days over which the sources of a query are averaged. Filters don't change them.
+// SourceDays returns the days over which the sources of a query are averaged. Only filters on packages change them.
 func (r Reader) SourceDays(ctx context.Context, q report.Query) (report.Span, error) {
-	q = r.InUTC(q)
-	q.Filters, q.Measure = nil, report.UniqueSources
+	q = r.InUTC(q.OfPackages())
+	q.Measure = report.UniqueSources
 
 	counted, err := r.countedBefore(ctx, q)
 	if err != nil || counted {

@@ -31,9 +31,13 @@ type Rule struct {
 	Weeks int
 }
 
-// Earlier returns the whole period that corresponds to p. It has the same weekdays, except that months correspond to months.
+// Earlier returns the whole period that corresponds to p. It has the same weekdays, except that whole months correspond to months.
 func (r Rule) Earlier(p report.Span) report.Span {
 	switch {
+	case r.IsPartOfMonth(p) && r.With == YearBefore:
+		return WeeksBefore(p, 52)
+	case r.IsPartOfMonth(p):
+		return WeeksBefore(p, max(4, (p.Days()+week-1)/week))
 	case r.Months > 0 && r.With == YearBefore:
 		return MonthsBefore(p, 12)
 	case r.Months > 0:
@@ -45,6 +49,10 @@ func (r Rule) Earlier(p report.Span) report.Span {
 	}
 	return Previous(p)
 }
+
+// IsPartOfMonth reports whether p is the beginning of a month. The same dates of another month have other weekdays, so a
+// month that begins with a weekend would look like a fall.
+func (r Rule) IsPartOfMonth(p report.Span) bool { return r.Months == 1 && WholeMonths(p) == 0 }
 
 // LastDays returns the last n whole days, in the time zone of now. Today would look like a fall.
 func LastDays(now time.Time, n int) report.Span {
@@ -95,11 +103,11 @@ type SeriesReader interface {
 	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
 }
 
-// CountedBefore reports whether a query's owner or package has any count before its period, regardless of its filters.
-// If not, counting may have begun in the period, and a comparison with it would show growth that never happened.
+// CountedBefore reports whether a query's owner or package has any count before its period, regardless of filters on
+// anything but packages. If not, counting may have begun in the period, and a comparison with it would show growth that never happened.
 func CountedBefore(ctx context.Context, reports SeriesReader, q report.Query) (bool, error) {
-	q.From, q.To = time.Time{}, q.From
-	q.Zone, q.Filters = time.UTC, nil // lets reports use daily totals
+	q = q.OfPackages().During(report.Span{To: q.From})
+	q.Zone = time.UTC // lets reports use daily totals
 	for _, q.Measure = range []report.Measure{report.Downloads, report.Views, report.Events} {
 		points, err := reports.Series(ctx, q, report.Month)
 		if err != nil || len(points) > 0 {

@@ -65,7 +65,7 @@ type Comparison struct {
 
 // Compare decides whether and how the period of a query is compared.
 func (r Reader) Compare(ctx context.Context, q report.Query, rule Rule) (Comparison, error) {
-	if rule.With == Nothing {
+	if rule.With == Nothing || q.From.After(r.Now) {
 		return Comparison{}, nil
 	}
 

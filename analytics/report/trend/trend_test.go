@@ -3,6 +3,7 @@ package trend_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -165,5 +166,60 @@ func TestTheFirstWeeksAreNotComparedAndNotDiluted(t *testing.T) {
 		if got := figures(t, reports, now.Add(9*time.Hour), trend.LastDays(now, 28), trend.Rule{}); got != want {
 			t.Errorf("on %s:\n got %s\nwant %s", now.Format(time.DateOnly), got, want)
 		}
+	}
+}
+
+func TestTheBeginningOfAMonthIsComparedWithTheSameWeekdays(t *testing.T) {
+	reports := fleet(t, func(day time.Time) []string {
+		if day.Weekday() == time.Saturday || day.Weekday() == time.Sunday {
+			return running(1, "1.0")
+		}
+		return running(10, "1.0")
+	})
+
+	for _, days := range []int{2, 3, 10, 29} { // November begins with a weekend
+		period := report.Span{From: date(time.November, 1), To: date(time.November, 1+days)}
+		if got := figures(t, reports, period.To.Add(9*time.Hour), period, trend.Rule{Months: 1}); strings.Count(got, "steady") != 4 {
+			t.Errorf("after %d days: %s", days, got)
+		}
+	}
+}
+
+func TestAYoungPackageIsNotComparedHoweverItIsSelected(t *testing.T) {
+	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close(context.Background()) })
+
+	now := date(time.October, 1)
+	var events []*event.Event
+	for id, age := range map[string]int{"old": 100, "young": 35} {
+		for day := range age {
+			at := now.AddDate(0, 0, -1-day)
+			events = append(events, &event.Event{ID: event.NewID(at), Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: id, Countable: true})
+		}
+	}
+	if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Sequence: 1, Events: events}}); err != nil {
+		t.Fatal(err)
+	}
+
+	reports := report.New(s)
+	r, all := trend.Reader{Reports: reports, Now: now}, report.Query{Owner: "acme"}.During(trend.LastDays(now, 28))
+	own := all
+	own.PackageID = "young"
+	for _, q := range []report.Query{own, all.Where(report.Filter{Dimension: report.ByPackage, Values: []string{"young"}})} {
+		if c, err := r.Compare(t.Context(), q, trend.Rule{}); err != nil || c.Verdict != trend.Incomplete {
+			t.Errorf("%+v: got %+v, %v", q, c, err)
+		}
+	}
+
+	c, err := r.Compare(t.Context(), all, trend.Rule{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := c.Packages(t.Context(), reports, all)
+	if old, young := list.Change("old", 28, 28), list.Change("young", 28, 7); err != nil || old.Kind != trend.Steady || young.Kind != trend.None {
+		t.Errorf("in a list: old is %q, young %q, %v", old, young, err)
 	}
 }

@@ -62,11 +62,13 @@ function draw(host) {
     stroke([[x(bucket), plot.top - 6], [x(bucket), plot.bottom]], "paint-axis", 1);
     text(version, x(bucket), plot.top - 16, { weight: 600, fill: "paint-text", align: "center" });
   }
-  for (const { slot, values, end } of lines) {
+  for (const { slot, values, end, dashed } of lines) {
     const name = `line-${slot}`;
     const points = values.map((n, i) => [x(i), y(n / data.top), i]).filter(([, , i]) => values[i] >= 0);
     const whole = points.filter(([, , i]) => !data.partial[i]);
+    ctx.setLineDash(dashed ? [8, 12] : []);
     stroke(whole.map((p) => p.slice(0, 2)), name, 4);
+    ctx.setLineDash([]);
     for (const point of points) if (point === whole.at(-1) || !whole.includes(point)) dot(point[0], point[1], name);
     if (!end.value) continue;
     const at = y(1 - end.y / 100);

@@ -1,0 +1,59 @@
+package trend
+
+import (
+	"context"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+)
+
+// MaxPackages is the number of packages whose counts are read. The others seem to have none.
+const MaxPackages = 10_000
+
+// StackReader returns counts over time, by value. See [report.Reader].
+type StackReader interface {
+	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
+}
+
+// ByPackage returns the counts of a query by the ID of their package.
+func ByPackage(ctx context.Context, reports StackReader, q report.Query) (map[string]int64, error) {
+	q.Zone = time.UTC // only the sum matters, and daily totals are in UTC
+	series, err := reports.Stack(ctx, q, report.Month, report.ByPackage, MaxPackages)
+
+	sums := make(map[string]int64, len(series))
+	for _, v := range series {
+		for _, n := range v.Counts {
+			sums[v.Key] += n
+		}
+	}
+	return sums, err
+}
+
+// Packages is a comparison for a list of packages. As on its own page, a package isn't compared with the period in
+// which its counting began.
+type Packages struct {
+	comparison Comparison
+	past       map[string]int64 // counts before the earlier period
+}
+
+// Packages returns the comparison for the packages of a query.
+func (c Comparison) Packages(ctx context.Context, reports StackReader, q report.Query) (p Packages, err error) {
+	if !c.OK() {
+		return p, nil
+	}
+
+	q = q.During(report.Span{From: c.Earlier.From.Add(-report.MaxPeriod), To: c.Earlier.From})
+	q.Filters = nil
+	if p.past, err = ByPackage(ctx, reports, q); err == nil {
+		p.comparison = c
+	}
+	return p, report.UnlessExpired(err)
+}
+
+// Change is [Comparison.Change] for one package.
+func (p Packages) Change(id string, now, before int64) Change {
+	if beganThen := p.past[id] == 0 && before > 0; beganThen {
+		return Change{}
+	}
+	return p.comparison.Change(now, before)
+}
