@@ -42,9 +42,9 @@ func (s Stage) Label() string {
 	return map[Stage]string{AnyStage: "All", NewStage: "New", Growing: "Growing", Quiet: "Gone quiet"}[s]
 }
 
-// Definition returns the sentence that defines a stage. earlier names the period to compare with, such as "the previous 28 days".
+// Definition returns the sentence that defines a stage for a query. earlier names the period to compare with, such as "the previous 28 days".
 // perDay tells that it has another length.
-func (s Stage) Definition(m Measure, earlier string, perDay bool) string {
+func (s Stage) Definition(q Query, earlier string, perDay bool) string {
 	switch s {
 	case NewStage:
 		return "Companies seen for the first time in this period."
@@ -52,12 +52,22 @@ func (s Stage) Definition(m Measure, earlier string, perDay bool) string {
 		if perDay {
 			earlier += ", scaled to the same number of days"
 		}
-		return fmt.Sprintf("Companies seen before, with at least %d%% and at least %d more %s than in %s.", minGrowthPercent, minGrowth, cmp.Or(m, Downloads), earlier)
+		return fmt.Sprintf("Companies seen before, with at least %d%% and at least %d more %s than in %s.", minGrowthPercent, minGrowth, cmp.Or(q.Measure, Downloads), earlier)
 	case Quiet:
-		return "Companies seen in " + earlier + ", but not since."
+		if q.knowsReturns() {
+			return "Companies seen in " + earlier + ", but not since."
+		}
+		return "Companies seen in " + earlier + ", but not in this period."
 	default:
 		return "Companies seen in this period or in " + earlier + "."
 	}
+}
+
+// knowsReturns reports whether the day on which a company was last seen tells that it has come back. Only filters on packages
+// apply to that day.
+func (q Query) knowsReturns() bool {
+	_, others := q.splitFilters()
+	return len(others) == 0
 }
 
 // CompanyList selects a part of the list of companies.
@@ -220,8 +230,6 @@ func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, li
 		inPeriod("downloads") + " AS downloads, " + inPeriod("views") + " AS views, " + inPeriod("events") + " AS events," +
 		" count(DISTINCT if(current, package_id, NULL)) AS packages FROM activity WHERE key IS NOT NULL GROUP BY key),")
 
-	// A company that has come back isn't quiet. With filters, its history can't tell that.
-	_, filters := p.filter.splitFilters()
 	s.Add(` group_domains AS (SELECT shown_name AS name, max(group_domain) AS group_domain FROM company_names WHERE group_domain IS NOT NULL GROUP BY shown_name),
 		companies AS MATERIALIZED (SELECT sums.*, first, last, coalesce(group_domain, recorded_domain, '') AS domain,
 			count - previous * ?::DOUBLE AS gain,
@@ -230,7 +238,7 @@ func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, li
 				WHEN ? AND gain >= ? AND 100 * gain >= ? * (count - gain) THEN '`+string(Growing)+`'
 				ELSE '' END AS stage
 			FROM sums JOIN history USING (name) LEFT JOIN group_domains USING (name)`,
-		cmp.Or(list.Scale, 1), len(filters) == 0, p.filter.From.UTC(), earlier != nil, minGrowth, minGrowthPercent)
+		cmp.Or(list.Scale, 1), p.filter.knowsReturns(), list.Earlier.To.Add(-time.Microsecond).UTC(), earlier != nil, minGrowth, minGrowthPercent)
 
 	if search := strings.TrimSpace(list.Search); search != "" {
 		s.Add(" WHERE contains(lower(strip_accents(name)), lower(strip_accents(?))) OR contains(lower(domain), lower(?)) OR name = ?", search, search, company.Name(search))

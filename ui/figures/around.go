@@ -42,7 +42,7 @@ func (s *handler) releases(ctx context.Context, st state) ([]explain.Release, er
 		return nil, nil
 	}
 	q := st.additive().query()
-	if before, _, ok := st.period.compared(st.compare); ok {
+	if before, _, ok := st.period.compared(st.compare, st.now); ok {
 		q.From = before.From
 	}
 	q.From = report.DaysAfter(q.From, -explain.Lead)

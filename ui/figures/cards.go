@@ -144,11 +144,17 @@ func (f *cardFigures) card(m measure, than string) card {
 	case earlier == "":
 		c.Than = "No comparison"
 	case c.Change.Kind == trend.Steady && c.PerDay: // the earlier total would look like a change
-	case c.Change.Kind != trend.Steady && earlier == c.Figure: // rounding hides the change
 	case c.Change.Kind != trend.None && c.Change.Kind != trend.Started:
-		c.Than = "from " + earlier
+		c.compareWith(earlier)
 	}
 	return c
+}
+
+// compareWith names the earlier figure, unless rounding hides the change between the two.
+func (c *card) compareWith(earlier string) {
+	if c.Change.Kind == trend.Steady || earlier != c.Figure {
+		c.Than = "from " + earlier
+	}
 }
 
 // senderParts returns the parts of the bar.

@@ -178,7 +178,7 @@ func (p *companiesPage) addRows(st state, found report.Companies, c trend.Compar
 		p.Rows, p.Sources = append(p.Rows, row), p.Sources || company.SourcesPerDay > 0
 	}
 
-	p.Definition = p.Stage.Definition(st.measure.Key, "the "+st.than(), c.PerDay())
+	p.Definition = p.Stage.Definition(st.query(), "the "+st.than(), c.PerDay())
 	switch {
 	case p.Stage == report.NewStage && !found.HasPast:
 		p.Missing = "Counting began in this period, so it isn’t known yet which companies are new."

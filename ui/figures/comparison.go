@@ -20,7 +20,7 @@ func (s *handler) comparison(ctx context.Context, st state) (trend.Comparison, e
 
 // than returns the name of the period to compare with; empty: none.
 func (st state) than() string {
-	_, name, _ := st.period.compared(st.compare)
+	_, name, _ := st.period.compared(st.compare, st.now)
 	return name
 }
 

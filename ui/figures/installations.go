@@ -122,7 +122,8 @@ func (s *handler) installations(ctx context.Context, st state) *installations {
 	p.Any, p.End, p.Total = len(found.Versions) > 0, newPeriodEnd(found.End, st.period), found.AtEnd()
 	p.Average = card{Figure: display.Mean(average.PerDay), Change: average.Change()}
 	if average.Previous != nil && *average.Previous > 0 {
-		p.Any, p.Average.Than = true, "from "+display.Mean(*average.Previous)
+		p.Any = true
+		p.Average.compareWith(display.Mean(*average.Previous))
 	}
 
 	// The versions of different packages have nothing to do with each other.

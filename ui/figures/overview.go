@@ -75,7 +75,8 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		jobs = append(jobs, func(ctx context.Context) { data.Steps = s.steps(ctx, r) })
 	}
 	own, shared := s.hasPackages(st)
-	if whole, others := s.withOneOwner(st); own && len(others) == 0 && s.MayEdit(user, whole.owner) {
+	whole, others := s.withOneOwner(st)
+	if own && len(others) == 0 && s.MayEdit(user, whole.owner) {
 		data.Share = display.URL(previewPath(whole.owner, allPackages), st.periodPairs())
 	}
 
@@ -85,7 +86,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Bar.Exclude = "" // it would apply to the user's own packages
 		s.loadPanels(ctx, jobs...)
 	case l.AllLists:
-		data.figures = s.figures(ctx, st, append(jobs, func(ctx context.Context) { data.Installed = s.installationsOnPage(ctx, st) })...)
+		data.figures = s.figures(ctx, st, append(jobs, func(ctx context.Context) { data.Installed = s.installationsOnPage(ctx, whole) })...)
 		data.Bare = false
 	case !shared && !v.Has("by") && s.isYoung(ctx, st):
 		st = st.untilNow()

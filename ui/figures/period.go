@@ -288,29 +288,30 @@ func (p period) rule(with trend.With) trend.Rule {
 }
 
 // compared returns the whole period to compare with, and its name: "previous 28 days". ok is false if none exists.
-func (p period) compared(with trend.With) (q period, name string, ok bool) {
+func (p period) compared(with trend.With, now time.Time) (q period, name string, ok bool) {
 	q = p.named()
 	q.Key = customPeriod
 
 	rule := p.rule(with)
-	earlier := rule.Earlier(p.span())
+	earlier, byMonths := rule.Earlier(p.span(), now), rule.ByMonths(p.span(), now)
+	weeks := int(p.From.Sub(earlier.From).Round(24*time.Hour) / (7 * 24 * time.Hour))
+	isAdjacent := rule.Weeks > 0 || rule.Months == 0 && !earlier.To.Before(p.From)
+
 	switch {
 	case rule.With == trend.Nothing:
 		return q, "", false
-	case with == trend.YearBefore && rule.IsPartOfMonth(p.span()):
-		name = "same weekdays a year before"
+	case with == trend.YearBefore && !byMonths:
+		name = "same weekdays a year earlier"
 	case with == trend.YearBefore && rule.Months == 1:
 		name = "same month a year earlier"
-	case with == trend.YearBefore && rule.Months > 1:
-		name = "same months a year earlier"
 	case with == trend.YearBefore:
-		name = "same weekdays a year earlier"
-	case rule.Months == 0 && rule.Weeks == 0 && p.days() < 7:
-		name = "same time a week earlier"
-	case rule.IsPartOfMonth(p.span()), rule.Months == 0 && rule.Weeks == 0 && earlier.To.Before(p.From):
-		name = "same weekdays " + strconv.Itoa(report.WholeDays(report.Day.Start(earlier.From), report.Day.Start(p.From))/7) + " weeks before"
-	default:
+		name = "same months a year earlier"
+	case byMonths || isAdjacent:
 		name = "previous " + p.Length()
+	case weeks == 1:
+		name = "same time a week earlier"
+	default:
+		name = "same weekdays " + strconv.Itoa(weeks) + " weeks earlier"
 	}
 
 	q.From, q.To = earlier.From, earlier.To

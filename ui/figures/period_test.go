@@ -120,23 +120,25 @@ func TestComparedPeriods(t *testing.T) {
 	for _, c := range []struct{ query, from, to, name string }{
 		{"", "2026-09-29T00:00", "2026-10-27T00:00", "previous 28 days"},
 		{"from=2026-10-28&to=2026-11-24", "2026-09-30T00:00", "2026-10-27T12:00", "previous 28 days"}, // compared up to the current hour
-		{"period=this-quarter", "2026-07-01T00:00", "2026-08-24T00:00", "previous 3 months"},
+		{"period=this-quarter", "2026-07-02T00:00", "2026-08-25T00:00", "same weekdays 13 weeks earlier"},
+		{"from=2026-11-01&to=2026-11-30", "2026-10-04T00:00", "2026-10-27T12:00", "same weekdays 4 weeks earlier"},
+		{"from=2026-11-02T06:00&to=2026-11-12T12:00", "2026-10-19T06:00", "2026-10-29T12:00", "same weekdays 2 weeks earlier"},
 		{"period=7d", "2026-11-10T00:00", "2026-11-17T00:00", "previous 7 days"},
 		{"period=90d", "2026-05-25T00:00", "2026-08-24T00:00", "previous 13 weeks"},
 		{"period=24h", "2026-11-16T13:00", "2026-11-17T12:30", "same time a week earlier"},
 		{"period=today", "2026-11-17T00:00", "2026-11-17T12:30", "same time a week earlier"},
-		{"period=this-month", "2026-10-04T00:00", "2026-10-27T00:00", "same weekdays 4 weeks before"},
+		{"period=this-month", "2026-10-04T00:00", "2026-10-27T00:00", "same weekdays 4 weeks earlier"},
 		{"period=last-month", "2026-09-01T00:00", "2026-10-01T00:00", "previous month"},
 		{"period=12-months", "2024-12-01T00:00", "2025-11-25T00:00", "previous 12 months"},
 		{"period=7d&compare=year", "2025-11-18T00:00", "2025-11-25T00:00", "same weekdays a year earlier"},
 		{"period=last-month&compare=year", "2025-10-01T00:00", "2025-11-01T00:00", "same month a year earlier"},
 		{"from=2026-11-02&to=2026-11-04", "2026-10-26T00:00", "2026-10-29T00:00", "same time a week earlier"},
-		{"from=2026-11-02&to=2026-11-11", "2026-10-19T00:00", "2026-10-29T00:00", "same weekdays 2 weeks before"},
+		{"from=2026-11-02&to=2026-11-11", "2026-10-19T00:00", "2026-10-29T00:00", "same weekdays 2 weeks earlier"},
 		{"from=2026-03-01&to=2026-03-31", "2026-02-01T00:00", "2026-03-01T00:00", "previous month"},
 	} {
 		v := query(t, c.query)
 		p, _ := parsePeriod(v, noon)
-		_, name, ok := p.compared(trend.With(v.Get("compare")))
+		_, name, ok := p.compared(trend.With(v.Get("compare")), noon)
 		q := comparedWith(t, p, trend.With(v.Get("compare")), noon)
 		if from, to := q.From.Format(hourLayout), q.To.Format(hourLayout); !ok || name != c.name || from != c.from || to != c.to {
 			t.Errorf("%q is compared with %s to %s, %q; want %s to %s, %q", c.query, from, to, name, c.from, c.to, c.name)
@@ -145,7 +147,7 @@ func TestComparedPeriods(t *testing.T) {
 	for _, s := range []string{"compare=none", "period=all"} {
 		v := query(t, s)
 		p, _ := parsePeriod(v, noon)
-		if _, name, ok := p.compared(trend.With(v.Get("compare"))); ok || name != "" {
+		if _, name, ok := p.compared(trend.With(v.Get("compare")), noon); ok || name != "" {
 			t.Errorf("%q is compared with %q", s, name)
 		}
 	}
@@ -160,7 +162,7 @@ func comparedWith(t *testing.T, p period, with trend.With, now time.Time) period
 		t.Fatal(err)
 	}
 
-	earlier, _, _ := p.compared(with)
+	earlier, _, _ := p.compared(with, now)
 	earlier.From, earlier.To = c.Earlier.From, c.Earlier.To
 	return earlier
 }
@@ -215,15 +217,16 @@ func FuzzPeriod(f *testing.F) {
 }
 
 func TestDaysAreComparedByDateAroundLeapDays(t *testing.T) {
-	for year, want := range map[int][]int64{2028: {228, report.Unknown, 301}, 2029: {227, 228, 301}} {
-		p, _ := parsePeriod(url.Values{"period": {"this-year"}, "step": {"day"}}, time.Date(year, 3, 2, 9, 0, 0, 0, time.UTC))
-		earlier, _, _ := p.compared(trend.YearBefore)
+	for year, want := range map[int][]int64{2028: {228, report.Unknown, 301}, 2029: {228, 301, 302}} {
+		now := time.Date(year, 6, 2, 9, 0, 0, 0, time.UTC)
+		p, _ := parsePeriod(url.Values{"period": {"this-year"}, "step": {"day"}}, now)
+		earlier, _, _ := p.compared(trend.YearBefore, now)
 		var dates []int64
 		for _, day := range earlier.buckets() {
 			dates = append(dates, int64(100*int(day.Month())+day.Day()))
 		}
-		if got := p.byDate(earlier, dates); len(got) != p.days() || !slices.Equal(got[len(got)-3:], want) {
-			t.Errorf("%d: got %v, want it to end with %v", year, got, want)
+		if got := p.byDate(earlier, dates); len(got) != p.days() || !slices.Equal(got[58:61], want) {
+			t.Errorf("%d: got %v, want %v from 28 February on", year, got, want)
 		}
 	}
 }

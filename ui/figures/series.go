@@ -178,7 +178,7 @@ func (s *handler) undivided(ctx context.Context, st state, counts []int64, p *se
 	if c, err := s.comparison(ctx, st); err != nil || !c.OK() {
 		return lines, err
 	}
-	earlier, than, _ := st.period.compared(st.compare)
+	earlier, than, _ := st.period.compared(st.compare, st.now)
 	before, err := s.counts(ctx, st.withPeriod(earlier))
 	if gone, err := expired(err); gone || err != nil {
 		p.Hint = "The events of the " + than + " have expired."

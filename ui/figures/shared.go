@@ -191,7 +191,7 @@ func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error
 		data.Installed = nil
 	}
 	if st.link.Preview {
-		data.Back, data.Period = linksURL(st.owner), display.EncodeQuery(st.period.values())
+		data.Back, data.Period = linksURL(st.owner), display.EncodeQuery(st.periodPairs())
 		if len(s.Catalog().WithInstallations(st.owner, st.query().PackageID)) > 0 {
 			data.Toggle = st.withOppositeInstallations().href()
 		}
@@ -210,7 +210,7 @@ func (st state) withOppositeInstallations() state {
 func linksURL(owner string) string { return display.URL("/segments", [][2]string{{"owner", owner}}) }
 
 // makeShare creates a link and shows it once.
-func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
+func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	in := map[string]any{"package_id": r.PostFormValue("package"), "segment_id": r.PostFormValue("segment"), "all_packages": r.PostForm.Has("all")}
 	if r.PostFormValue(installationsParameter) == "off" {
 		in["installations"] = false
@@ -223,8 +223,8 @@ func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, _ *catalog.U
 
 	// The link opens with the period of its preview.
 	view, _ := url.ParseQuery(r.PostFormValue("period")) // invalid: the default
-	period, _ := parsePeriod(view, s.Now())
-	link, framed := display.URL(made.Path, period.values()), display.URL(made.Path, append(period.values(), [2]string{"embed", "1"}))
+	pairs := s.readState(r.Context(), view, user, nil).periodPairs()
+	link, framed := display.URL(made.Path, pairs), display.URL(made.Path, append(pairs, [2]string{"embed", "1"}))
 
 	s.ShowSecret(w, r, page.SecretPage{
 		Title2: "Share this link", Token: s.BaseURL(r) + link, What: "link",

@@ -64,8 +64,8 @@ func TestInstallationsAreAChoiceOfTheLink(t *testing.T) {
 
 func TestALinkOpensWithThePeriodOfItsPreview(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
-	form := s.see(s.see("/?period=90d").link("Share statistics")).fields(".offer")
-	if link := parsed(t, s.post("/shares", form)).text("#secret"); !strings.HasSuffix(link, "?period=90d") {
+	form := s.see(s.see("/?period=90d&compare=none").link("Share statistics")).fields(".offer")
+	if link := parsed(t, s.post("/shares", form)).text("#secret"); !strings.HasSuffix(link, "?period=90d&compare=none") {
 		t.Errorf("the link is %s", link)
 	}
 }

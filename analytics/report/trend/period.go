@@ -32,27 +32,36 @@ type Rule struct {
 }
 
 // Earlier returns the whole period that corresponds to p. It has the same weekdays, except that whole months correspond to months.
-func (r Rule) Earlier(p report.Span) report.Span {
+func (r Rule) Earlier(p report.Span, now time.Time) report.Span {
 	switch {
-	case r.IsPartOfMonth(p) && r.With == YearBefore:
-		return WeeksBefore(p, 52)
-	case r.IsPartOfMonth(p):
-		return WeeksBefore(p, max(4, (p.Days()+week-1)/week))
-	case r.Months > 0 && r.With == YearBefore:
+	case r.ByMonths(p, now) && r.With == YearBefore:
 		return MonthsBefore(p, 12)
-	case r.Months > 0:
+	case r.ByMonths(p, now):
 		return MonthsBefore(p, r.Months)
 	case r.With == YearBefore:
 		return WeeksBefore(p, 52)
+	case r.Months > 0:
+		return WeeksBefore(p, max(r.Months*52/12, (daysPassed(p, now)+week-1)/week))
 	case r.Weeks > 0:
 		return WeeksBefore(p, r.Weeks)
 	}
 	return Previous(p)
 }
 
-// IsPartOfMonth reports whether p is the beginning of a month. The same dates of another month have other weekdays, so a
-// month that begins with a weekend would look like a fall.
-func (r Rule) IsPartOfMonth(p report.Span) bool { return r.Months == 1 && WholeMonths(p) == 0 }
+// ByMonths reports whether p is compared with the same dates of earlier months. The beginning of a month, a quarter or a year
+// isn't: those dates have other weekdays, so one that begins with a weekend would look like a fall.
+func (r Rule) ByMonths(p report.Span, now time.Time) bool {
+	const quarter = 92 // days, after which weekdays hardly matter
+
+	isWhole := WholeMonths(p) == r.Months && !p.To.After(now)
+	return r.Months > 0 && (isWhole || daysPassed(p, now) > quarter)
+}
+
+// daysPassed returns the number of days of a period that have begun.
+func daysPassed(p report.Span, now time.Time) int {
+	end := timex.Earliest(p.To, report.DaysAfter(now.In(p.From.Location()), 1))
+	return max(int(end.Sub(p.From).Round(24*time.Hour)/(24*time.Hour)), 0)
+}
 
 // LastDays returns the last n whole days, in the time zone of now. Today would look like a fall.
 func LastDays(now time.Time, n int) report.Span {

@@ -69,7 +69,7 @@ func (r Reader) Compare(ctx context.Context, q report.Query, rule Rule) (Compari
 		return Comparison{}, nil
 	}
 
-	c := Comparison{Earlier: rule.Earlier(q.Period()), Scale: 1, Running: q.To.After(r.Now)}
+	c := Comparison{Earlier: rule.Earlier(q.Period(), r.Now), Scale: 1, Running: q.To.After(r.Now)}
 	length := q.To.Sub(q.From)
 	if c.Running && q.From.Before(r.Now) {
 		length = r.Now.Sub(q.From)

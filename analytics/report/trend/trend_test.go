@@ -182,6 +182,14 @@ func TestTheBeginningOfAMonthIsComparedWithTheSameWeekdays(t *testing.T) {
 		if got := figures(t, reports, period.To.Add(9*time.Hour), period, trend.Rule{Months: 1}); strings.Count(got, "steady") != 4 {
 			t.Errorf("after %d days: %s", days, got)
 		}
+
+		// A quarter, and a whole month that isn't over.
+		now := period.To.Add(9 * time.Hour)
+		for months, p := range map[int]report.Span{3: period, 1: {From: period.From, To: date(time.December, 1)}} {
+			if earlier := (trend.Rule{Months: months}).Earlier(p, now); earlier.From.Weekday() != time.Saturday {
+				t.Errorf("after %d days, %v is compared with %v", days, p, earlier)
+			}
+		}
 	}
 }
 
