@@ -6,7 +6,10 @@ replicas: 1
 clusterKeySecret: "" # secret with the field cluster.key
 
 region: local
-settings: {} # flags of `tallygate run`, such as gateway-tls-listen: ":8443", which adds port 443 to the service
+# Flags of `tallygate run`, written as in its settings file. For example:
+#   trusted-proxies: [10.0.0.0/8, cloudflare]
+#   gateway-tls-listen: ":8443" # adds port 443 to the service
+settings: {}
 settingsSecret: "" # environment variables, such as TALLYGATE_ADMIN_TOKEN
 
 service: {type: LoadBalancer, annotations: {}}

@@ -1,6 +1,6 @@
 {{- define "labels" -}}
 app.kubernetes.io/name: tallygate
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "image" -}}
@@ -9,5 +9,5 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $pair := splitn "=" 2 (trim .) }}
 {{- $_ := set $env $pair._0 $pair._1 }}
 {{- end -}}
-{{ .Values.image.repository | default $env.IMAGE_REPOSITORY }}:{{ .Values.image.tag | default $env.IMAGE_TAG }}
+{{ .Values.image.repository | default $env.IMAGE_REPOSITORY }}:{{ include "text" .Values.image.tag | default $env.IMAGE_TAG }}
 {{- end }}

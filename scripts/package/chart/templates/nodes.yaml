@@ -1,10 +1,22 @@
 {{- if and (gt (int .Values.replicas) 1) (not .Values.clusterKeySecret) }}
 {{- fail "replicas above 1 need clusterKeySecret: start one node first, and store its key as NOTES.txt says" }}
 {{- end }}
+{{- $settings := include "settings" . | fromJson }}
+{{- $ports := include "ports" . | fromJson }}
+
+{{- /* The chart's own settings. Those in the values replace them, because a variable must not be listed twice. */}}
+{{- $own := list (list "region" (include "text" .Values.region)) }}
+{{- if .Values.clusterKeySecret }}
+  {{- $seed := printf "%s-nodes:%v" .Release.Name (get $ports "gossip-listen") | trimSuffix ":7946" }}
+  {{- $own = concat $own (list (list "join" $seed) (list "cluster-key-file" "/key/cluster.key")) }}
+{{- end }}
+{{- if .Values.serviceMonitor }}
+  {{- $own = concat $own (list (list "admin-listen" ":8090") (list "admin-insecure" "true")) }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ .Release.Name | quote }}
   labels: {{- include "labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
@@ -31,29 +43,27 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [run]
           env:
+            {{- if not (hasKey $settings "name") }}
             - {name: TALLYGATE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: TALLYGATE_REGION, value: {{ .Values.region | quote }}}
-            {{- if .Values.clusterKeySecret }}
-            - {name: TALLYGATE_JOIN, value: "{{ .Release.Name }}-nodes"}
-            - {name: TALLYGATE_CLUSTER_KEY_FILE, value: /key/cluster.key}
             {{- end }}
-            {{- if .Values.serviceMonitor }}
-            - {name: TALLYGATE_ADMIN_LISTEN, value: ":8090"}
-            - {name: TALLYGATE_ADMIN_INSECURE, value: "true"}
+            {{- range $own }}
+            {{- if not (hasKey $settings (first .)) }}
+            - {name: TALLYGATE_{{ first . | upper | replace "-" "_" }}, value: {{ last . | quote }}}
             {{- end }}
-            {{- range $name, $value := .Values.settings }}
+            {{- end }}
+            {{- range $name, $value := $settings }}
             - {name: TALLYGATE_{{ $name | upper | replace "-" "_" }}, value: {{ $value | quote }}}
             {{- end }}
           {{- with .Values.settingsSecret }}
-          envFrom: [{secretRef: {name: {{ . | quote }}}}]
+          envFrom: [{secretRef: {name: {{ include "text" . | quote }}}}]
           {{- end }}
           ports:
-            - {name: http, containerPort: 8080}
-            - {name: admin, containerPort: 8090}
-            - {name: gossip, containerPort: 7946}
-            - {name: gossip-udp, containerPort: 7946, protocol: UDP}
-            - {name: cluster, containerPort: 7947}
-            - {name: events, containerPort: 7948}
+            - {name: http, containerPort: {{ get $ports "gateway-listen" }}}
+            - {name: admin, containerPort: {{ get $ports "admin-listen" }}}
+            - {name: gossip, containerPort: {{ get $ports "gossip-listen" }}}
+            - {name: gossip-udp, containerPort: {{ get $ports "gossip-listen" }}, protocol: UDP}
+            - {name: cluster, containerPort: {{ get $ports "cluster-listen" }}}
+            - {name: events, containerPort: {{ get $ports "nats-listen" }}}
           # A large catalog takes a while to load.
           startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 5, failureThreshold: 120}
           livenessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 10, failureThreshold: 6}
@@ -69,21 +79,21 @@ spec:
       volumes:
         - {name: tmp, emptyDir: {}}
         {{- with .Values.clusterKeySecret }}
-        - {name: key, secret: {secretName: {{ . | quote }}, defaultMode: 0400}}
+        - {name: key, secret: {secretName: {{ include "text" . | quote }}, defaultMode: 0400}}
         {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ . | quote }}
+        storageClassName: {{ include "text" . | quote }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        resources: {requests: {storage: {{ include "text" .Values.storage.size | quote }}}}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ .Release.Name | quote }}
   labels: {{- include "labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1

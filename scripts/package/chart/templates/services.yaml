@@ -1,10 +1,16 @@
+{{- $ports := include "ports" . | fromJson -}}
 # Downloads.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ .Release.Name | quote }}
   labels: {{- include "labels" . | nindent 4 }}
-  annotations: {{- toYaml .Values.service.annotations | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations:
+    {{- range $name, $value := . }}
+    {{ $name | quote }}: {{ include "text" $value | quote }}
+    {{- end }}
+  {{- end }}
 spec:
   type: {{ .Values.service.type }}
   {{- if ne .Values.service.type "ClusterIP" }}
@@ -13,8 +19,8 @@ spec:
   selector: {{- include "labels" . | nindent 4 }}
   ports:
     - {name: http, port: 80, targetPort: http}
-    {{- with index .Values.settings "gateway-tls-listen" }}
-    - {name: https, port: 443, targetPort: {{ splitList ":" . | last | int }}}
+    {{- with get $ports "gateway-tls-listen" }}
+    - {name: https, port: 443, targetPort: {{ . }}}
     {{- end }}
 ---
 # Lets nodes find each other, also before they are ready.
@@ -29,16 +35,16 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "labels" . | nindent 4 }}
   ports:
-    - {name: gossip, port: 7946}
-    - {name: cluster, port: 7947}
-    - {name: events, port: 7948}
-    - {name: admin, port: 8090}
+    - {name: gossip, port: {{ get $ports "gossip-listen" }}}
+    - {name: cluster, port: {{ get $ports "cluster-listen" }}}
+    - {name: events, port: {{ get $ports "nats-listen" }}}
+    - {name: admin, port: {{ get $ports "admin-listen" }}}
 {{- if .Values.serviceMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ .Release.Name | quote }}
   labels: {{- include "labels" . | nindent 4 }}
 spec:
   jobLabel: app.kubernetes.io/name # the alert rules select job="tallygate"
