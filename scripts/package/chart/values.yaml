@@ -11,6 +11,8 @@ region: local
 #   gateway-tls-listen: ":8443" # adds port 443 to the service
 settings: {}
 settingsSecret: "" # environment variables, such as TALLYGATE_ADMIN_TOKEN
+mountedSecrets: [] # names of secrets; each field becomes the file /secrets/NAME/FIELD
+serviceAccountName: "" # an existing service account, such as one with a role for a bucket
 
 service: {type: LoadBalancer, annotations: {}}
 storage: {size: 20Gi, className: ""}

@@ -3,6 +3,7 @@
 {{- end }}
 {{- $settings := include "settings" . | fromJson }}
 {{- $ports := include "ports" . | fromJson }}
+{{- $secrets := include "text" .Values.mountedSecrets | splitList "," | compact | uniq }}
 
 {{- /* The chart's own settings. Those in the values replace them, because a variable must not be listed twice. */}}
 {{- $own := list (list "region" (include "text" .Values.region)) }}
@@ -28,6 +29,9 @@ spec:
     metadata:
       labels: {{- include "labels" . | nindent 8 }}
     spec:
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ include "text" . | quote }}
+      {{- end }}
       terminationGracePeriodSeconds: 60
       enableServiceLinks: false # their variables would be read as settings
       securityContext: {runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, runAsNonRoot: true}
@@ -76,10 +80,17 @@ spec:
             {{- if .Values.clusterKeySecret }}
             - {name: key, mountPath: /key, readOnly: true}
             {{- end }}
+            {{- range $i, $name := $secrets }}
+            - {name: secret-{{ $i }}, mountPath: {{ print "/secrets/" $name | quote }}, readOnly: true}
+            {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
         {{- with .Values.clusterKeySecret }}
         - {name: key, secret: {secretName: {{ include "text" . | quote }}, defaultMode: 0400}}
+        {{- end }}
+        {{- /* Volumes are numbered, because a secret's name may have dots, and a volume's may not. */}}
+        {{- range $i, $name := $secrets }}
+        - {name: secret-{{ $i }}, secret: {secretName: {{ $name | quote }}, defaultMode: 0440}}
         {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
