@@ -5,6 +5,10 @@ image: {repository: "", tag: "", pullPolicy: IfNotPresent} # empty: as in image.
 replicas: 1
 clusterKeySecret: "" # secret with the field cluster.key
 
+# Parallel or OrderedReady. Empty: an installed release keeps its policy, and a new one gets Parallel.
+# `helm template` and Argo CD can't see what is installed. With them, set the policy that the stateful set has.
+podManagementPolicy: ""
+
 region: local
 # Flags of `tallygate run`, written as in its settings file. For example:
 #   trusted-proxies: [10.0.0.0/8, cloudflare]

@@ -1,6 +1,7 @@
 {{- if and (gt (int .Values.replicas) 1) (not .Values.clusterKeySecret) }}
 {{- fail "replicas above 1 need clusterKeySecret: start one node first, and store its key as NOTES.txt says" }}
 {{- end }}
+{{- include "checkPolicy" . }}
 {{- $settings := include "settings" . | fromJson }}
 {{- $ports := include "ports" . | fromJson }}
 {{- $secrets := include "text" .Values.mountedSecrets | splitList "," | compact | uniq }}
@@ -22,7 +23,9 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ .Release.Name }}-nodes
-  podManagementPolicy: OrderedReady
+  # In order, a first pod without its volume would wait for the others, and they for it. Parallel pods can't create
+  # two clusters: several replicas need the key, and a node that has the key only joins.
+  podManagementPolicy: {{ .Values.podManagementPolicy | default (include "installedPolicy" .) | default "Parallel" }}
   selector:
     matchLabels: {{- include "labels" . | nindent 6 }}
   template:
