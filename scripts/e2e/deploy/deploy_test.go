@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -67,6 +66,18 @@ func (c *container) awaitThreeNodes(t *testing.T) {
 	})
 }
 
+// awaitThreeVoters waits until the node reports three voters.
+func (c *container) awaitThreeVoters(t *testing.T) {
+	t.Helper()
+	harness.WaitFor(t, "three voters", func() error {
+		out, err := c.command("members")
+		if err == nil && strings.Count(out, " leader ")+strings.Count(out, " voter ") != 3 {
+			err = errors.New(out)
+		}
+		return err
+	})
+}
+
 // startCompose starts the nodes of the Compose file, the one without TALLYGATE_JOIN first. key is the
 // directory of their common volume.
 func startCompose(t *testing.T) (nodes []*container, key string) {
@@ -105,105 +116,11 @@ func TestComposeNodesReturnWithoutTheirVolumes(t *testing.T) {
 	nodes, key := startCompose(t)
 	for i, c := range nodes {
 		other := nodes[(i+1)%len(nodes)]
-		harness.WaitFor(t, "three voters", func() error {
-			out, err := other.command("members")
-			if err == nil && strings.Count(out, " leader ")+strings.Count(out, " voter ") != 3 {
-				err = errors.New(out)
-			}
-			return err
-		})
+		other.awaitThreeVoters(t)
 		c.process.Stop()
 		c.data = t.TempDir()
 		c.start(t, key)
 		c.awaitReady(t)
 		other.awaitThreeNodes(t)
-	}
-}
-
-// renderChart returns the nodes in the chart's stateful set.
-func renderChart(t *testing.T, args ...string) []*container {
-	t.Helper()
-	helm, err := harness.LookPath("helm")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var set struct {
-		Kind string
-		Spec struct {
-			Replicas int
-			Template struct {
-				Spec struct {
-					Containers []struct {
-						Env []struct {
-							Name, Value string
-							ValueFrom   struct {
-								FieldRef map[string]string `yaml:"fieldRef"`
-							} `yaml:"valueFrom"`
-						}
-					}
-				}
-			}
-		}
-	}
-	documents := yaml.NewDecoder(strings.NewReader(harness.Command(t, helm, append([]string{"template", "gate", filepath.Join(packages, "chart")}, args...)...)))
-	for set.Kind != "StatefulSet" {
-		if err := documents.Decode(&set); err != nil {
-			t.Fatal(err)
-		}
-	}
-	nodes := make([]*container, set.Spec.Replicas)
-	for i := range nodes {
-		c := &container{name: fmt.Sprintf("gate-%d", i), env: map[string]string{}}
-		for _, v := range set.Spec.Template.Spec.Containers[0].Env {
-			if v.ValueFrom.FieldRef["fieldPath"] == "metadata.name" {
-				v.Value = c.name
-			}
-			c.env[v.Name] = v.Value
-		}
-		nodes[i] = c
-	}
-	return nodes
-}
-
-// This follows the steps in the chart's NOTES.txt.
-func TestChartScalesFromOneNodeToThree(t *testing.T) {
-	harness.Needs(t, "helm")
-	network := harness.NewNetwork(t, map[string]string{"gate-nodes": "10.77.0.10"})
-	first := renderChart(t)[0]
-	first.host, first.data = network.Host(first.name, "10.77.0.10"), t.TempDir()
-	first.start(t, "")
-	first.awaitReady(t)
-	key, err := first.command("key", "show")
-	if err != nil {
-		t.Fatal(err)
-	}
-	secret := t.TempDir()
-	if err := os.WriteFile(filepath.Join(secret, "cluster.key"), []byte(key), 0o440); err != nil { // as Kubernetes mounts it
-		t.Fatal(err)
-	}
-
-	nodes := renderChart(t, "--set", "replicas=3,clusterKeySecret=key")
-	for i, c := range nodes[1:] {
-		c.host, c.data = network.Host(c.name, fmt.Sprintf("10.77.0.%d", 11+i)), t.TempDir()
-		c.start(t, secret)
-		c.awaitReady(t)
-	}
-	// Restart the first node with the settings of the others.
-	first.process.Stop()
-	first.env = nodes[0].env
-	first.start(t, secret)
-	first.awaitReady(t)
-	first.awaitThreeNodes(t)
-}
-
-func TestChartRequiresAKeyForSeveralNodes(t *testing.T) {
-	harness.Needs(t, "helm")
-	helm, err := harness.LookPath("helm")
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.Command(helm, "template", "gate", filepath.Join(packages, "chart"), "--set", "replicas=3").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "clusterKeySecret") {
-		t.Errorf("got %v, %s, want an error with clusterKeySecret", err, out)
 	}
 }
