@@ -269,6 +269,14 @@ func TestChartMountsSecretsAndTakesAServiceAccount(t *testing.T) {
 	}
 }
 
+// Kubernetes expands $(NAME) only if that variable is listed earlier.
+func TestChartSettingsCanUseThePodsName(t *testing.T) {
+	env := render(t, "settings: {archive-url: 's3://bucket/$(TALLYGATE_NAME)'}").set.Spec.Template.Spec.Containers[0].Env
+	if env[0].Name != "TALLYGATE_NAME" || env[len(env)-1].Value != "s3://bucket/$(TALLYGATE_NAME)" {
+		t.Errorf("got %v", env)
+	}
+}
+
 // With --reuse-values, Helm doesn't add the defaults of a newer chart.
 func TestChartNeedsNoNewValues(t *testing.T) {
 	spec := render(t, "{mountedSecrets: null, serviceAccountName: null, podManagementPolicy: null}").set.Spec.Template.Spec
