@@ -24,7 +24,7 @@ type restoreCommand struct {
 	SkipDamaged    bool   `env:"-" help:"Restore an archive without its damaged or missing files."`
 	OldKeyFile     string `name:"old-key-file" env:"-" help:"cluster.key of the original cluster, for a backup without a passphrase." placeholder:"FILE"`
 
-	ArchiveCredentials string `name:"archive-credentials" help:"AWS credentials file for an archive in a bucket. The default profile is used." placeholder:"FILE"`
+	ArchiveCredentials string `name:"archive-credentials" help:"AWS credentials file for an archive in a bucket. The default profile is used. Without a file: the AWS_ variables, and for s3:// also a profile or role." placeholder:"FILE"`
 	AnalyticsMemory    string `name:"analytics-memory" default:"auto" help:"Memory for restoring the statistics, as for tallygate run." placeholder:"SIZE"`
 }
 

@@ -34,7 +34,7 @@ func (v *validator) export(c *Config) Export {
 		return e
 	}
 	if !filepath.IsAbs(e.To) && !isBucketURL(e.To) {
-		v.wrong("export-to", e.To, "must be an absolute path or the URL of a bucket, such as /srv/exports or https://s3.example.com/bucket/prefix?region=eu-west-1")
+		v.wrong("export-to", e.To, "must be an absolute path or the URL of a bucket, such as /srv/exports, s3://bucket/prefix or https://s3.example.com/bucket/prefix?region=eu-west-1")
 	}
 	v.readable("export-credentials", e.Credentials)
 	switch e.Format {
@@ -87,7 +87,7 @@ func (v *validator) archive(c *Config) (passphrase string) {
 	isDirectory := filepath.IsAbs(c.ArchiveURL)
 	switch {
 	case !isDirectory && !isBucketURL(c.ArchiveURL):
-		v.wrong(address, c.ArchiveURL, "must be an absolute path or the URL of a bucket, such as /mnt/backup/tallygate or https://s3.example.com/bucket/prefix?region=eu-west-1")
+		v.wrong(address, c.ArchiveURL, "must be an absolute path or the URL of a bucket, such as /mnt/backup/tallygate, s3://bucket/prefix or https://s3.example.com/bucket/prefix?region=eu-west-1")
 	case isDirectory && isWithin(c.ArchiveURL, c.DataDir):
 		v.wrong(address, c.ArchiveURL, "is in --data-dir, and would be lost with it; choose a directory on another disk")
 	case isDirectory && filepath.Clean(c.ArchiveURL) == filepath.Clean(c.ExportTo):

@@ -117,12 +117,12 @@ type Config struct {
 
 	Retention             string `name:"retention" default:"400d" help:"How many days to keep individual events, or 0 to keep them forever. Daily totals are always kept." placeholder:"DAYS"`
 	ArchiveAfter          int    `name:"archive-after" default:"2" help:"Number of full months to keep in the database besides the current one. Older months are moved to Parquet files. -1: never." placeholder:"MONTHS"`
-	ArchiveURL            string `name:"archive-url" help:"Directory or S3-compatible bucket for a continuous backup, with all events as Parquet files: /PATH or https://HOST/BUCKET[/PREFIX][?region=REGION][&lookup=host]. Use a different one for each node." placeholder:"URL"`
-	ArchiveCredentials    string `name:"archive-credentials" help:"AWS credentials file for --archive-url. The default profile is used." placeholder:"FILE"`
+	ArchiveURL            string `name:"archive-url" help:"Directory or S3-compatible bucket for a continuous backup, with all events as Parquet files: /PATH, s3://BUCKET[/PREFIX] or https://HOST/BUCKET[/PREFIX][?region=REGION][&lookup=host]. Use a different one for each node." placeholder:"URL"`
+	ArchiveCredentials    string `name:"archive-credentials" help:"AWS credentials file for --archive-url. The default profile is used. Without a file: the AWS_ variables, and for s3:// also a profile or role." placeholder:"FILE"`
 	ArchivePassphraseFile string `name:"archive-passphrase-file" help:"File with a passphrase in its first line. With it, --archive-url also gets the catalog and the month's salt, encrypted." placeholder:"FILE"`
 
-	ExportTo          string `name:"export-to" help:"Where to export the events of each day, one file per owner: an absolute directory path or https://HOST/BUCKET[/PREFIX][?region=REGION][&lookup=host]. The leader does this, so set it on all voters." placeholder:"DIR|URL"`
-	ExportCredentials string `name:"export-credentials" help:"AWS credentials file for a bucket in --export-to. The default profile is used." placeholder:"FILE"`
+	ExportTo          string `name:"export-to" help:"Where to export the events of each day, one file per owner: an absolute directory path, s3://BUCKET[/PREFIX] or https://HOST/BUCKET[/PREFIX][?region=REGION][&lookup=host]. The leader does this, so set it on all voters." placeholder:"DIR|URL"`
+	ExportCredentials string `name:"export-credentials" help:"AWS credentials file for a bucket in --export-to. The default profile is used. Without a file: the AWS_ variables, and for s3:// also a profile or role." placeholder:"FILE"`
 	ExportFormat      string `name:"export-format" default:"parquet" help:"Format of the exported files: parquet, csv or ndjson." placeholder:"FORMAT"`
 	ExportDays        int    `name:"export-days" default:"7" help:"How many past days to export if they have not been exported yet." placeholder:"DAYS"`
 	ExportDelay       string `name:"export-delay" default:"2h" help:"How long to wait after a day ends (UTC) before exporting it. Events that arrive later are not in its file." placeholder:"DURATION"`

@@ -18,8 +18,12 @@ func webURL(s string) *url.URL {
 	return u
 }
 
-// isBucketURL reports whether a URL has a path for a bucket, and no credentials.
+// isBucketURL reports whether a URL names a bucket, and has no credentials.
 func isBucketURL(s string) bool {
+	if u, err := url.Parse(s); err == nil && u.Scheme == "s3" {
+		return u.Host != "" && u.Port() == "" && u.User == nil
+	}
+
 	u := webURL(s)
 	return u != nil && strings.Trim(u.Path, "/") != "" && u.User == nil
 }

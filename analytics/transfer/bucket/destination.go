@@ -29,7 +29,7 @@ import (
 
 var (
 	// ErrURL is returned by [Open] for an invalid address.
-	ErrURL = errors.New("must be an absolute directory path or https://HOST/BUCKET[/PREFIX][?region=REGION]")
+	ErrURL = errors.New("must be an absolute directory path, s3://BUCKET[/PREFIX] or https://HOST/BUCKET[/PREFIX][?region=REGION]")
 	// ErrExists is returned by Add if the file exists. It stays as it is.
 	ErrExists = errors.New("the file already exists")
 )
@@ -57,8 +57,9 @@ type Object struct {
 }
 
 // Open returns the destination for an address: a directory, which is created, or a bucket.
-// credentialsFile is an AWS credentials file, section [default]; if it is empty, requests are
-// anonymous. Open doesn't connect.
+// credentialsFile is an AWS credentials file, section [default]. If it is empty, an s3:// URL gets its keys from
+// variables, profiles or a role, as in AWS's tools. Other URLs use the keys in the AWS_ variables, or none, and never
+// ask for a role. Open doesn't connect.
 func Open(address, credentialsFile string) (Destination, error) {
 	if !filepath.IsAbs(address) {
 		return openBucket(address, credentialsFile)

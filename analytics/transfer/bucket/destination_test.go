@@ -139,7 +139,7 @@ func TestExportToABucket(t *testing.T) {
 func TestOpenChecksTheAddress(t *testing.T) {
 	for address, ok := range map[string]bool{
 		"https://s3.test/b": true, "https://s3.test/b/p/q?region=eu": true, "http://127.0.0.1:1/b": true, t.TempDir() + "/new": true,
-		"s3://b": false, "ftp://s3.test/b": false, "https:///b": false, "https://s3.test/": false, "https://k:s@s3.test/b": false, "": false, "relative": false, "://": false,
+		"s3:///b": false, "ftp://s3.test/b": false, "https:///b": false, "https://s3.test/": false, "https://k:s@s3.test/b": false, "": false, "relative": false, "://": false,
 	} {
 		if _, err := Open(address, ""); (err == nil) != ok || err != nil && !errors.Is(err, ErrURL) {
 			t.Errorf("%q: %v", address, err)
