@@ -152,7 +152,7 @@ func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 			"POST /v1/apply", "POST /v1/commands", "POST /v1/credentials", "DELETE /v1/credentials/{id}", "POST /v1/apt-keys",
 			"POST /v1/certificates", "POST /v1/certificates/{domain}/renew", "DELETE /v1/certificates/{domain}",
 		},
-		catalog.ScopeSQL: {"POST /v1/sql"},
+		catalog.ScopeSQL: {"POST /v1/sql", "GET /v1/sql", "HEAD /v1/sql"},
 		catalog.ScopeCluster: {
 			"GET /debug/pprof/{name}", "POST /v1/sign-in-links", "POST /v1/tokens", "DELETE /v1/tokens/{id}", "PUT /v1/address",
 			"POST /v1/users", "PATCH /v1/users/{name}", "POST /v1/users/{name}/reset",
@@ -160,7 +160,7 @@ func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 			"POST /v1/cluster/backup/saved",
 		},
 	}
-	forMembers := []string{"POST /v1/apply", "GET /v1/export", "POST /v1/sql"}
+	forMembers := []string{"POST /v1/apply", "GET /v1/export", "POST /v1/sql", "GET /v1/sql", "HEAD /v1/sql"}
 	member := f.tokenOf("kim")
 	for scope, patterns := range operations {
 		with, without := f.token(scope), f.token(slices.DeleteFunc(slices.Clone(AllScopes), func(s catalog.Scope) bool { return s == scope })...)

@@ -4,8 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/transfer/exports"
@@ -39,20 +43,65 @@ func (a *API) sqlScope(c *api.Call, owner string) (sql.Scope, error) {
 	}
 }
 
-// sql runs one read-only query. After the first row was sent, an error can only close the
-// connection, and a row limit can only be reported in a trailer, so that a truncated response
-// doesn't look complete.
-func (a *API) sql(w http.ResponseWriter, c *api.Call) error {
-	var in struct {
-		Query  string `json:"query"`
-		Format string `json:"format"`
-		Owner  string `json:"owner"`
-	}
+// sqlRequest is the body of POST /v1/sql, or the parameters of GET.
+type sqlRequest struct {
+	Query  string `json:"query"`
+	Format string `json:"format"`
+	Owner  string `json:"owner"`
+}
+
+func (a *API) postSQL(w http.ResponseWriter, c *api.Call) error {
+	var in sqlRequest
 	if err := readJSON(c, &in); errors.Is(err, errLargeJSON) {
 		return sqlError(sql.ErrTooLong)
 	} else if err != nil {
 		return err
 	}
+	return a.sql(w, c, in)
+}
+
+// getSQL serves programs that read from a URL. It rejects parameters that it doesn't know, because an unencoded "&"
+// would otherwise cut the statement short, and the rest may still be valid.
+func (a *API) getSQL(w http.ResponseWriter, c *api.Call) error {
+	const encode = "percent-encode the query: write % as %25, & as %26, + as %2B, # as %23 and ; as %3B"
+	parameters, err := url.ParseQuery(c.URL.RawQuery)
+	if err != nil {
+		return &api.Error{Status: http.StatusBadRequest, Title: "the URL's parameters are not valid", Message: err.Error() + "; " + encode}
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(parameters)) {
+		switch {
+		case name != "query" && name != "format" && name != "owner":
+			return &api.Error{Status: http.StatusBadRequest, Title: "unknown parameter " + strconv.Quote(name), Message: "use query, format and owner, and " + encode}
+		case len(parameters[name]) > 1:
+			return &api.Error{Status: http.StatusBadRequest, Title: "repeated parameter " + strconv.Quote(name), Message: "set it once"}
+		}
+	}
+
+	in := sqlRequest{Query: parameters.Get("query"), Format: parameters.Get("format"), Owner: parameters.Get("owner")}
+	if in.Query == "" {
+		return &api.Error{Status: http.StatusBadRequest, Title: "query is missing", Errors: []api.FieldError{{Field: "query", Message: "set it to a SQL statement"}}}
+	}
+
+	// Each request runs the query again, so parts of two responses wouldn't fit together.
+	w.Header().Set("Accept-Ranges", "none")
+	return a.sql(w, c, in)
+}
+
+// withoutCookies hides the session from a handler. Browsers send cookies with a link on any site, and the
+// protection against other sites admits every GET.
+func withoutCookies(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r = r.Clone(r.Context())
+		r.Header.Del("Cookie")
+		next.ServeHTTP(w, r)
+	})
+}
+
+// sql runs one read-only query. After the first row was sent, an error can only close the
+// connection, and a row limit can only be reported in a trailer, so that a truncated response
+// doesn't look complete.
+func (a *API) sql(w http.ResponseWriter, c *api.Call, in sqlRequest) error {
 	format, err := sql.ParseFormat(cmp.Or(in.Format, "json"))
 	if err != nil {
 		return &api.Error{Status: http.StatusUnprocessableEntity, Title: "unknown format", Errors: []api.FieldError{{Field: "format", Message: err.Error()}}}
@@ -61,16 +110,46 @@ func (a *API) sql(w http.ResponseWriter, c *api.Call) error {
 	if err != nil {
 		return err
 	}
+
+	// DuckDB begins with HEAD. If that has no Content-Length, it fetches the whole result once, and no ranges.
+	if c.Method == http.MethodHead {
+		w.Header().Set("Content-Type", format.ContentType())
+		return nil
+	}
+
 	var result sql.Result
+	var queryErr error
 	err = exports.Respond(w, c.Request, a.opts.Logger, func() {
 		w.Header().Set("Content-Type", format.ContentType())
 		w.Header().Set("Trailer", wire.TruncatedTrailer)
-	}, func(out io.Writer) (err error) {
-		result, err = a.opts.SQL.Write(c.Context(), out, scope, in.Query, format)
-		return err
+	}, func(out io.Writer) error {
+		result, queryErr = a.opts.SQL.Write(c.Context(), out, scope, in.Query, format)
+		return withoutQuery(queryErr)
 	})
-	if err == nil && result.Truncated {
+	if status, _, _ := sql.Describe(queryErr); status != 0 {
+		return sqlError(queryErr) // for the caller only
+	}
+	if err != nil {
+		return err
+	}
+
+	if result.Truncated {
 		w.Header().Set(wire.TruncatedTrailer, strconv.FormatInt(result.Rows, 10))
 	}
-	return sqlError(err)
+	return nil
+}
+
+// withoutQuery returns an error that may be logged. DuckDB's messages about a statement quote its values, and
+// any message may end with an excerpt of it.
+func withoutQuery(err error) error {
+	if err == nil {
+		return nil
+	}
+	if errors.As(err, new(*sql.Failed)) || errors.As(err, new(*sql.Refused)) {
+		return errors.New("the query failed")
+	}
+	if cause, _, hasExcerpt := strings.Cut(err.Error(), "\nLINE "); hasExcerpt {
+		return errors.New(strings.TrimSpace(cause))
+	}
+	return err
 }
