@@ -1,0 +1,151 @@
+package delta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"testing"
+	"time"
+)
+
+// memory is a folder in memory, with a clock of its own.
+type memory struct {
+	files   map[string][]byte
+	written map[string]time.Time
+	now     time.Time
+}
+
+func newMemory() *memory {
+	return &memory{files: map[string][]byte{}, written: map[string]time.Time{}, now: time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)}
+}
+
+func (m *memory) Read(_ context.Context, name string) ([]byte, error) {
+	if content, ok := m.files[name]; ok {
+		return content, nil
+	}
+	return nil, fs.ErrNotExist
+}
+
+func (m *memory) List(context.Context, string) (map[string]time.Time, error) { return m.written, nil }
+
+func (m *memory) Add(ctx context.Context, name string, content []byte) error {
+	if _, exists := m.files[name]; exists {
+		return fs.ErrExist
+	}
+	return m.Replace(ctx, name, content)
+}
+
+func (m *memory) Replace(_ context.Context, name string, content []byte) error {
+	m.files[name], m.written[name] = content, m.now
+	return nil
+}
+
+func (m *memory) Remove(_ context.Context, name string) error {
+	delete(m.files, name)
+	delete(m.written, name)
+	return nil
+}
+
+func load(t *testing.T, m *memory, columns ...Column) *Table {
+	t.Helper()
+	table := &Table{Folder: m, Columns: append([]Column{{"time", "TIMESTAMP"}, {"owner", "VARCHAR"}}, columns...), Partitions: []string{"owner"}, TimeColumn: "time", Scratch: t.TempDir()}
+	if err := table.Load(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return table
+}
+
+func commit(t *testing.T, table *Table, now time.Time, files ...File) {
+	t.Helper()
+	if err := table.Commit(t.Context(), files, now); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestACommitFollowsTheProtocol(t *testing.T) {
+	m := newMemory()
+	commit(t, load(t, m), m.now,
+		File{Path: "owner=a%20b/1.parquet", Bytes: 9, Rows: 2, Partition: map[string]string{"owner": "a b"}, Oldest: m.now.Add(999 * time.Microsecond), Newest: m.now.Add(1001 * time.Microsecond)},
+		File{Path: "none.parquet"})
+
+	for _, want := range []string{
+		`{"protocol":{"minReaderVersion":1,"minWriterVersion":2}}`,
+		`"partitionColumns":["owner"]`,
+		`{"add":{"path":"owner=a%2520b/1.parquet","partitionValues":{"owner":"a b"},"size":9,`,
+		`\"maxValues\":{\"time\":\"2026-11-01T00:00:00.002Z\"},\"minValues\":{\"time\":\"2026-11-01T00:00:00.000Z\"}`,
+		`"partitionValues":{"owner":null}`,
+	} {
+		if got := string(m.files[commitName(0)]); !strings.Contains(got, want) {
+			t.Errorf("no %s in:\n%s", want, got)
+		}
+	}
+}
+
+func TestOnlyChangesAreCommitted(t *testing.T) {
+	m, f := newMemory(), File{Path: "1.parquet"}
+	commit(t, load(t, m), m.now, f)
+	commit(t, load(t, m), m.now, f)
+	if len(m.files) != 1 {
+		t.Errorf("%d files in the log, want 1", len(m.files))
+	}
+
+	id := load(t, m).state.metadata.ID
+	commit(t, load(t, m, Column{"sender", "VARCHAR"}), m.now, f)
+	if got := string(m.files[commitName(1)]); !strings.Contains(got, "sender") || !strings.Contains(got, id) || strings.Contains(got, `"add"`) {
+		t.Errorf("the commit of a new column is %s", got)
+	}
+}
+
+func TestTheLogStaysShortAndIsContinuedFromItsCheckpoint(t *testing.T) {
+	m, kept := newMemory(), File{Path: "owner=a%20b/kept.parquet"}
+	day := func(i int) string { return fmt.Sprint(i, ".parquet") }
+
+	const rounds = 61
+	for i := range rounds {
+		m.now = m.now.Add(50 * time.Minute)
+		table := load(t, m)
+		if i > 2 && (!table.Has(kept.Path) || !table.Has(day(i-1)) || !table.Needs(day(i-2), m.now) || table.Needs(day(i-3), m.now)) {
+			t.Fatalf("in round %d, the table has %v and has removed %v", i, table.state.files, table.state.removed)
+		}
+		commit(t, table, m.now, kept, File{Path: day(i)})
+	}
+
+	if _, exists := m.files[commitName(29)]; exists || m.files[commitName(30)] == nil || m.files[checkpointName(30)] == nil {
+		t.Errorf("the log doesn't begin with the checkpoint of a day ago: %v", m.written)
+	}
+	if got := string(m.files[lastCheckpoint]); got != `{"size":6,"version":60}` {
+		t.Errorf("the last checkpoint is %s", got)
+	}
+}
+
+func TestASecondWriterOverwritesNoCommit(t *testing.T) {
+	m := newMemory()
+	first, second := load(t, m), load(t, m)
+	commit(t, first, m.now, File{Path: "first"})
+
+	if err := second.Commit(t.Context(), []File{{Path: "second"}}, m.now); err == nil || !second.Needs("anything", m.now) {
+		t.Errorf("got %v, want an error and that nothing may be deleted", err)
+	}
+	if !load(t, m).Has("first") {
+		t.Error("the first commit is lost")
+	}
+}
+
+func TestLogsThatCannotBeContinued(t *testing.T) {
+	for name, files := range map[string]map[string]string{
+		"a gap":             {commitName(1): `{"commitInfo":{}}`},
+		"an empty commit":   {commitName(0): ""},
+		"a cut checkpoint":  {checkpointName(10): "PAR1…"},
+		"a higher protocol": {commitName(0): `{"protocol":{"minReaderVersion":3,"minWriterVersion":7}}`},
+	} {
+		m := newMemory()
+		for file, content := range files {
+			m.files[file], m.written[file] = []byte(content), m.now
+		}
+		if err := (&Table{Folder: m}).Load(t.Context()); !errors.Is(err, ErrLog) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
