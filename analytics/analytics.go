@@ -92,7 +92,8 @@ type Options struct {
 
 // Archive configures the continuous backup; see [bucket.ArchiveOptions].
 type Archive struct {
-	URL, Credentials string // see [bucket.Open]; without a URL, no copy is made
+	URL, Credentials string         // see [bucket.Open]; without a URL, no copy is made
+	Retention        *time.Duration // nil: as the archive has stored
 	Passphrase       string
 	Catalog          bucket.Catalog
 	OnRound          func(status.Shortfall)
@@ -206,7 +207,7 @@ func Open(o Options) (_ *Analytics, err error) {
 	}
 	a.store, err = store.Open(store.Options{
 		Dir: storeDir, ID: database, MemoryLimit: o.StoreMemory,
-		Retention: o.Retention, ArchiveAfter: o.ArchiveAfter, MinFree: o.MinFree, Clock: a.clock.Time,
+		Retention: o.Retention, HoldRows: o.Archive.URL != "", ArchiveAfter: o.ArchiveAfter, MinFree: o.MinFree, Clock: a.clock.Time,
 		Logger: o.Logger, Registerer: o.Registerer,
 		Clustered: func() bool { return a.peers != nil && peers.HasOthers(a.peers.Nodes(), a.self) },
 		Fault:     storeFault,
@@ -241,6 +242,8 @@ func Open(o Options) (_ *Analytics, err error) {
 			OnRound:     o.Archive.OnRound,
 			Logger:      o.Logger,
 			Registerer:  o.Registerer,
+
+			ArchiveRetention: o.Archive.Retention,
 		})
 		a.services = append(a.services, service{"ship", a.archive.Serve})
 	}

@@ -111,6 +111,7 @@ func (n *adminLayer) apiOptions(transfers *transfer.Handler) api.Options {
 		Counters:      publiccounts.New(n.releases.publicCounts).Of,
 		Problem:       n.cluster.StuckDuties,
 		Problems:      n.problems.List,
+		SealedMonths:  n.problems.SealedMonths,
 		Notifications: n.notify,
 
 		Document:   transfer.Document,
@@ -152,6 +153,8 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 			Setup:       n.operations,
 			Counters:    publiccounts.New(n.releases.publicCounts).Of,
 			CountersOff: !n.settings.PublicCounts,
+
+			SealedMonths: n.problems.SealedMonths,
 		},
 		Manage: manage.Options{
 			Editor:    editor,

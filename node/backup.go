@@ -96,6 +96,7 @@ func (n *process) archiveOptions() analytics.Archive {
 	return analytics.Archive{
 		URL:         s.ArchiveURL,
 		Credentials: s.ArchiveCredentials,
+		Retention:   s.ArchiveRetention,
 		Passphrase:  s.ArchivePassphrase,
 		Catalog:     archivedCatalog{n},
 		OnRound: func(shortfall status.Shortfall) {

@@ -74,6 +74,9 @@ func (n *gatewayLayer) observed(recording *status.Recording) problems.Observed {
 		o.FirstDay = recording.Store.FirstDay
 		o.LastEvent = recording.Store.Newest
 	}
+	if recording.Store != nil && recording.Store.Bucket != nil {
+		o.Sealed = recording.Store.Bucket.Sealed
+	}
 	return o
 }
 
@@ -159,6 +162,10 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 	}
 	if store != nil && store.Bucket != nil {
 		faults.add(problems.ArchiveFails, store.Bucket.Error, "")
+		faults.add(problems.TableFails, store.Bucket.TableError, "")
+		if months := store.Bucket.Unmerged; len(months) > 0 {
+			faults.add(problems.ArchiveUnmerged, "it has files of an earlier database of this node, for "+display.Months(months), "")
+		}
 	}
 
 	for _, database := range recording.Networks {

@@ -17,6 +17,12 @@ type SQLView struct {
 // SQLColumn is a column of a view.
 type SQLColumn struct{ Name, Type, Doc string }
 
+// InDownloads selects the rows of the view events that the view downloads has.
+const InDownloads = isDownload + " AND NOT bot"
+
+// NotInDownloads returns the columns of events that the view downloads lacks, because they would be the same in all rows.
+func NotInDownloads() []string { return []string{"bot", "counted", "uncounted"} }
+
 // ofRow has the expressions for the counts of one row, 1 or 0.
 const ofRow = isDownload + "::INTEGER AS downloads, " + isView + "::INTEGER AS views, " + isCollected + "::INTEGER AS events"
 
@@ -93,7 +99,7 @@ func (s viewInput) views() []SQLView {
 			Name:    "downloads",
 			Doc:     "Events that reports count as downloads, without bots.",
 			Example: "SELECT version, count(*) AS downloads FROM downloads WHERE package = 'my-package' AND time > now()::TIMESTAMP - INTERVAL 30 DAYS GROUP BY version ORDER BY downloads DESC",
-			SQL:     "SELECT * EXCLUDE (bot, counted, uncounted) FROM " + s.events + " WHERE " + isDownload + " AND NOT bot",
+			SQL:     "SELECT * EXCLUDE (" + strings.Join(NotInDownloads(), ", ") + ") FROM " + s.events + " WHERE " + InDownloads,
 		},
 		{
 			Name:    "daily",

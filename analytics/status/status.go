@@ -84,4 +84,8 @@ type Archive struct {
 	Pending int       `json:"pending"`          // missing ones
 	Updated time.Time `json:"updated,omitzero"` // last time that nothing was missing since the start
 	Error   string    `json:"error,omitempty"`  // of the last attempt
+
+	TableError string   `json:"table_error,omitempty"`     // why the table wasn't updated in the last complete round
+	Sealed     []string `json:"sealed_months,omitempty"`   // months such as 2026-03, whose events only the archive has
+	Unmerged   []string `json:"unmerged_months,omitempty"` // months with files of an earlier database, which the table leaves out
 }

@@ -45,8 +45,8 @@ const (
 	archiveGrace = time.Hour
 	// archiveFolder is the name of [Store.ArchiveDir].
 	archiveFolder = "parquet"
-	// nullOwner is Hive's name for NULL.
-	nullOwner = "__HIVE_DEFAULT_PARTITION__"
+	// NullOwner is Hive's name for NULL.
+	NullOwner = "__HIVE_DEFAULT_PARTITION__"
 )
 
 // file is a Parquet file of the archive.
@@ -199,10 +199,14 @@ func (s *Store) candidates(ctx context.Context, now time.Time) (list []part, err
 	if s.opts.ArchiveAfter < 0 {
 		limit = minTime // files from before that setting are still rewritten, because they may have erased values
 	}
+	if s.holding.Load() { // months expire only from files
+		retained, _ := monthBounds(s.firstRetainedMonth(now))
+		limit = max(limit, retained)
+	}
 	err = each(ctx, db, `SELECT owner, (year(m) * 12 + month(m) - 1)::BIGINT AS n FROM (
 			SELECT owner, date_trunc('month', time) AS m FROM events_raw WHERE time < `+timestamp(limit)+`
 			UNION ALL SELECT owner, date_trunc('month', oldest) FROM archive_files SEMI JOIN archive_gone USING (file))
-		WHERE owner IS DISTINCT FROM '`+nullOwner+`' GROUP BY owner, n ORDER BY n, owner`, func(rows *sql.Rows) error {
+		WHERE owner IS DISTINCT FROM '`+NullOwner+`' GROUP BY owner, n ORDER BY n, owner`, func(rows *sql.Rows) error {
 		var p part
 		err := rows.Scan(&p.owner, &p.month)
 		list = append(list, p)
@@ -276,7 +280,7 @@ type chunk struct {
 
 // dir returns the directory of a part's files.
 func (p part) dir() string {
-	owner := nullOwner
+	owner := NullOwner
 	if p.owner.Valid {
 		owner = escape(p.owner.String)
 	}

@@ -106,7 +106,7 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 		return err
 	}
 	var limit time.Time // the first day that this store keeps
-	if s.opts.Retention > 0 {
+	if s.opts.Retention > 0 && !s.holdsRows() {
 		now, err := s.opts.Clock(time.Now())
 		if err == nil {
 			limit = now.Add(-s.opts.Retention).UTC().Truncate(24 * time.Hour)

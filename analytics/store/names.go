@@ -95,6 +95,23 @@ func (s *Store) Names(ctx context.Context) *report.Names {
 	return s.names.Load()
 }
 
+// CurrentNames returns today's owner and names for each combination in the rows, including those that have expired.
+func (s *Store) CurrentNames(ctx context.Context) (map[report.Subject]report.Subject, error) {
+	s.resolve(ctx)
+	if err := s.mu.LockContext(ctx); err != nil {
+		return nil, err
+	}
+	defer s.mu.Unlock()
+
+	names, today := s.names.Load(), subjects{}
+	for was := range s.subjects {
+		is := was
+		is.Owner, is.Package, is.Pixel = names.Owner(was), names.Package(was.PackageID, was.Package), names.Pixel(was.PixelID, was.Pixel)
+		today[was] = is
+	}
+	return today, nil
+}
+
 // resolve updates the names from the catalog. If that fails, the old names stay in use and the
 // next reader tries again.
 func (s *Store) resolve(ctx context.Context) {

@@ -13,6 +13,7 @@ import (
 
 // Day selects an owner's events of one day that are in no archive file.
 type Day struct {
+	Start   time.Time
 	Path    string    // like an archive file's, with the date as its name
 	Changed time.Time // its events haven't changed later; zero: unknown
 	// Corrects is true if the files of its month still have rows that were changed or replaced. So the day
@@ -44,7 +45,7 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 	err = s.read(ctx, func(conn *sql.Conn) error {
 		return each(ctx, conn, `SELECT owner, epoch_us(day::TIMESTAMP), epoch_us(built)
 				FROM (SELECT DISTINCT owner, time::DATE AS day FROM events_raw) LEFT JOIN rolled_days USING (day)
-				WHERE owner IS DISTINCT FROM '`+nullOwner+`' ORDER BY ALL`, func(rows *sql.Rows) error {
+				WHERE owner IS DISTINCT FROM '`+NullOwner+`' ORDER BY ALL`, func(rows *sql.Rows) error {
 			var p part
 			var day int64
 			var built sql.NullInt64
@@ -54,6 +55,7 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 
 			p.month = monthOf(day)
 			d := Day{
+				Start:    time.UnixMicro(day).UTC(),
 				Path:     path.Join(p.dir(), time.UnixMicro(day).UTC().Format(time.DateOnly)+".parquet"),
 				Corrects: changed[p],
 				rows:     p.between(day, day+microDay),

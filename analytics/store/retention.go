@@ -29,23 +29,17 @@ const (
 // Expire deletes the rows of days that are older than the retention at now, and returns the number
 // of days. While the clock may be wrong, it deletes nothing. [Store.Serve] calls it.
 func (s *Store) Expire(ctx context.Context, now time.Time) (days int, err error) {
-	if s.opts.Retention <= 0 {
+	now, ok := s.expiryTime(now)
+	if !ok || s.holdsRows() {
 		return 0, nil
 	}
-	if now.Sub(s.started).Abs() < startGrace && s.opts.Clustered != nil && s.opts.Clustered() {
-		return 0, nil
-	}
-	if now, err = s.opts.Clock(now); err != nil {
-		return 0, nil //nolint:nilerr // Options.Clock reports it
-	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.dirty || s.writer == nil || s.instance() == nil || s.days.rollingMonth != noMonth { // both delete unique_ids
+	if !s.canExpire() {
 		return 0, nil
 	}
-	if !s.settled() { // totals can't be corrected
-		return 0, nil
-	}
+
 	limit := dayOf(now.Add(-s.opts.Retention).UnixMicro()) // the first day that has not expired yet
 	old, gone := false, s.archive.Load().expired
 	for day := range s.days.rolled {
@@ -59,12 +53,27 @@ func (s *Store) Expire(ctx context.Context, now time.Time) (days int, err error)
 		return 0, err
 	}
 	if err := s.expire(ctx, list); err != nil {
-		return 0, fmt.Errorf("expire: %w", err)
+		return 0, err
 	}
-	s.dirty = false
-	s.epoch++ // a move that is under way has rows that are gone now
-	s.log.Info("events beyond the retention removed", "days", len(list))
-	return len(list), s.reach("expired")
+	return len(list), nil
+}
+
+// expiryTime returns the time by which rows expire. ok is false if none may.
+func (s *Store) expiryTime(now time.Time) (_ time.Time, ok bool) {
+	awaitsOthers := now.Sub(s.started).Abs() < startGrace && s.opts.Clustered != nil && s.opts.Clustered()
+	if s.opts.Retention <= 0 || awaitsOthers {
+		return now, false
+	}
+
+	now, doubt := s.opts.Clock(now) // Options.Clock reports it
+	return now, doubt == nil
+}
+
+// canExpire reports whether the store is ready to delete rows. The caller holds mu.
+func (s *Store) canExpire() bool {
+	isOpen := !s.closed && !s.dirty && s.writer != nil && s.instance() != nil
+	isMerging := s.days.rollingMonth != noMonth // both delete unique_ids
+	return isOpen && !isMerging && s.settled()  // totals can't be corrected
 }
 
 // Expired reports whether events with this time are older than the retention, so that new ones are
@@ -162,11 +171,18 @@ func (s *Store) DayTotals(ctx context.Context, before time.Time) (list []DayTota
 	return list, nil
 }
 
+// resetFutureRollups corrects the days that were rolled up while the clock was ahead. They would never be old enough.
+func (s *Store) resetFutureRollups(ctx context.Context, now time.Time) error {
+	if _, err := s.writer.ExecContext(ctx, `UPDATE rolled_days SET built = $1 WHERE built > $1`, now.UTC()); err != nil {
+		return fmt.Errorf("expire: %w", err)
+	}
+	return nil
+}
+
 // expiring returns the days that may expire.
 func (s *Store) expiring(ctx context.Context, limit int64, now time.Time) ([]int64, error) {
-	// Days that were rolled up while the clock was ahead would never be old enough.
-	if _, err := s.writer.ExecContext(ctx, `UPDATE rolled_days SET built = $1 WHERE built > $1`, now.UTC()); err != nil {
-		return nil, fmt.Errorf("expire: %w", err)
+	if err := s.resetFutureRollups(ctx, now); err != nil {
+		return nil, err
 	}
 	list, err := column[int64](ctx, s.writer, fmt.Sprintf(`SELECT (day - DATE '1970-01-01')::BIGINT AS n FROM rolled_days
 		WHERE NOT expired AND day < DATE '1970-01-01' + %d AND built <= %s ORDER BY n`, limit, timestamp(now.Add(-expireGrace).UnixMicro())))
@@ -178,6 +194,7 @@ func (s *Store) expiring(ctx context.Context, limit int64, now time.Time) ([]int
 	return list[:min(len(list), expireDays)], nil
 }
 
+// expire deletes the rows of some days. The caller holds mu.
 func (s *Store) expire(ctx context.Context, list []int64) error {
 	present, next := s.archive.Load(), &archive{files: map[string]file{}, gone: map[string]bool{}}
 	days := append([]int64(nil), list...)
@@ -219,17 +236,28 @@ func (s *Store) expire(ctx context.Context, list []int64) error {
 	}
 	statements = append(statements, next.viewStatements(s.ArchiveDir())...)
 	err := s.transact(ctx, func(tx *sql.Tx) error {
+		if err := s.listEmptyDays(ctx, tx, list); err != nil {
+			return err
+		}
 		if err := run(ctx, tx, statements...); err != nil {
 			return err
 		}
 		return s.reach("expiring")
 	})
 	if err != nil {
-		return err
+		return fmt.Errorf("expire: %w", err)
 	}
+
 	s.archive.Store(next)
 	s.retireLater(dropped)
-	return nil
+	for _, day := range list {
+		s.days.rolled[day] = true
+	}
+	s.dirty = false
+	s.epoch++ // a move that is under way has rows that are gone now
+
+	s.log.Info("events beyond the retention removed", "days", len(list))
+	return s.reach("expired")
 }
 
 // allExpired reports whether all rows of a file have expired. Days without rows may never do so.

@@ -56,6 +56,8 @@ type Options struct {
 
 	// Retention is how long rows are kept. Zero means forever. Rollups are never deleted.
 	Retention time.Duration
+	// HoldRows keeps all rows until [Store.HoldRows] is called. An archive learns only from its destination whether it needs them.
+	HoldRows bool
 	// Clustered reports whether other nodes may have recorded events while this one was down. If nil, there are none.
 	Clustered func() bool
 	// Clock returns the time by which rows expire and move to files, or an error while the clock
@@ -93,6 +95,9 @@ type Store struct {
 	metrics *metrics
 	lock    *os.File
 	started time.Time
+
+	undecided, holding atomic.Bool // see [Store.HoldRows]
+
 	db      atomic.Pointer[sql.DB]          // nil while not available
 	fault   atomic.Pointer[error]           // why it isn't available
 	archive atomic.Pointer[archive]         // replaced by the writer; nil before the first opening
@@ -166,6 +171,7 @@ func Open(o Options) (*Store, error) {
 
 	s := &Store{mu: make(semaphore, 1), heavy: make(semaphore, max(1, o.MemoryLimit/100_000_000)), late: map[int64]time.Time{}, moving: noMonth, opts: o, log: o.Logger.With("component", "store")}
 	s.started = time.Now()
+	s.undecided.Store(o.HoldRows)
 	s.merged = s.started
 	s.pace = pace{attempts: map[int64]attempt{}, rows: o.RollRows}
 	s.judging.wake = make(chan struct{}, 1)

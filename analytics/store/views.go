@@ -48,6 +48,14 @@ func columnNames(columns []*event.Column) string {
 // neither Parquet's UUID nor, as a number, its unsigned 64-bit integers.
 var fileTypes = map[string]string{"UUID": "BLOB", "UINTEGER": "BIGINT", "UBIGINT": "BIGINT"}
 
+// FileColumn is a column of files, with its type in DuckDB.
+type FileColumn struct{ Name, Type string }
+
+// FileColumns returns the columns of new files, and the owner, which is in their path. Older files lack the last ones.
+func FileColumns() []FileColumn {
+	return slicesx.Map(rowColumns, func(c *event.Column) FileColumn { return FileColumn{c.Name, cmp.Or(fileTypes[c.Type], c.Type)} })
+}
+
 // toFile returns the select list for the columns of a file. The owner is part of the path, as in
 // Hive.
 func toFile() string {

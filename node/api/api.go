@@ -70,6 +70,8 @@ type Options struct {
 	// Problem returns a problem of this node's work for the cluster, or nil. It may be nil.
 	Problem func() error
 
+	// SealedMonths is [problems.Finder.SealedMonths]. Nil: there are none.
+	SealedMonths func(context.Context) []string
 	// Problems returns the list of problems, see [problems.Finder.List]. Nil: there are none.
 	Problems func(context.Context, problems.Scope, time.Duration) (list problems.List, complete bool)
 

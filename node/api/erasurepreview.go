@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
@@ -64,7 +65,7 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 
 	// Only counts includes events in which the variable is empty.
 	out := ErasurePreview{Events: max(stored.Total().Requests, counts[variable]), Similar: similarVariables(variable, counts)}
-	out.Notes = out.sentences(variable)
+	out.Notes = append(out.sentences(variable), c.sealedNotes(time.Time{}, time.Time{})...)
 	return &output[ErasurePreview]{Body: out}, nil
 }
 

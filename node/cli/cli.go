@@ -41,6 +41,7 @@ type grammar struct {
 
 	Stats  statsCommand  `cmd:"" group:"figures" help:"Show downloads, how they changed, and the top versions, clients, countries and companies."`
 	SQL    sqlCommand    `cmd:"" group:"figures" name:"sql" help:"Run a read-only SQL query on recorded events."`
+	Views  viewsCommand  `cmd:"" group:"figures" help:"Print the statements that give another query engine the views events and downloads on an archive."`
 	Import importCommand `cmd:"" group:"figures" help:"Import access logs or past events."`
 	MCP    mcpCommand    `cmd:"" group:"figures" name:"mcp" help:"Connect an assistant that starts programs as MCP servers."`
 

@@ -76,6 +76,24 @@ func (v *validator) days(field, value string) time.Duration {
 	return time.Duration(n) * 24 * time.Hour
 }
 
+// archiveRetention returns the value of that flag, or nil if it isn't set. retention is that of the node.
+func (v *validator) archiveRetention(c *Config, retention time.Duration) *time.Duration {
+	const field = "archive-retention"
+	if c.ArchiveRetention == "" {
+		return nil
+	}
+	if c.ArchiveURL == "" {
+		v.unused("requires --archive-url", map[string]string{field: c.ArchiveRetention})
+		return nil
+	}
+
+	kept := v.days(field, c.ArchiveRetention)
+	if isShorter := kept > 0 && (retention == 0 || kept < retention); isShorter {
+		v.wrong(field, c.ArchiveRetention, "is shorter than --retention, but the archive is the backup of all that the node has; lower --retention too")
+	}
+	return &kept
+}
+
 // archive checks the flags of the continuous backup, and returns its passphrase.
 func (v *validator) archive(c *Config) (passphrase string) {
 	const address, credentials, passphraseFile = "archive-url", "archive-credentials", "archive-passphrase-file"

@@ -118,6 +118,7 @@ type Config struct {
 	Retention             string `name:"retention" default:"400d" help:"How many days to keep individual events, or 0 to keep them forever. Daily totals are always kept." placeholder:"DAYS"`
 	ArchiveAfter          int    `name:"archive-after" default:"2" help:"Number of full months to keep in the database besides the current one. Older months are moved to Parquet files. -1: never." placeholder:"MONTHS"`
 	ArchiveURL            string `name:"archive-url" help:"Directory or S3-compatible bucket for a continuous backup, with all events as Parquet files: /PATH, s3://BUCKET[/PREFIX] or https://HOST/BUCKET[/PREFIX][?region=REGION][&lookup=host]. Use a different one for each node." placeholder:"URL"`
+	ArchiveRetention      string `name:"archive-retention" help:"How many days --archive-url keeps individual events, or 0 to keep them forever. If that is longer than --retention, the node deletes whole months, once the archive has sealed them. The archive remembers this setting. Default: as it was last set, or else --retention." placeholder:"DAYS"`
 	ArchiveCredentials    string `name:"archive-credentials" help:"AWS credentials file for --archive-url. The default profile is used. Without a file: the AWS_ variables, and for s3:// also a profile or role." placeholder:"FILE"`
 	ArchivePassphraseFile string `name:"archive-passphrase-file" help:"File with a passphrase in its first line. With it, --archive-url also gets the catalog and the month's salt, encrypted." placeholder:"FILE"`
 
@@ -185,11 +186,12 @@ type Settings struct {
 	SpoolMaxBytes   int64
 	AnalyticsMemory int64 // bytes
 
-	Retention          time.Duration // of individual events; 0: forever
-	ArchiveAfter       int           // months; 0: the store's default, negative: never
-	ArchiveURL         string        // directory or URL of a bucket; empty: none
-	ArchiveCredentials string        // path of a file
-	ArchivePassphrase  string        // empty: the archive gets no catalog
+	Retention          time.Duration  // of individual events; 0: forever
+	ArchiveAfter       int            // months; 0: the store's default, negative: never
+	ArchiveURL         string         // directory or URL of a bucket; empty: none
+	ArchiveRetention   *time.Duration // 0: forever; nil: not set
+	ArchiveCredentials string         // path of a file
+	ArchivePassphrase  string         // empty: the archive gets no catalog
 
 	Export Export
 	Mail   *Mail // nil: no e-mail
@@ -318,6 +320,7 @@ func (c *Config) Validate() (*Settings, error) {
 	s.ArchiveAfter = c.ArchiveAfter
 	s.ArchiveURL, s.ArchiveCredentials = c.ArchiveURL, c.ArchiveCredentials
 	s.ArchivePassphrase = v.archive(c)
+	s.ArchiveRetention = v.archiveRetention(c, s.Retention)
 	s.Export = v.export(c)
 	s.Mail = v.mail(c)
 	s.NATS = v.nats(c)

@@ -300,6 +300,14 @@ func limitText(t time.Time, days int) string {
 	return t.Format(time.RFC3339)
 }
 
+// sealedNotes is [display.SealedNotes] for the cluster's archives.
+func (s *handler) sealedNotes(ctx context.Context, from, to time.Time) []string {
+	if s.opts.SealedMonths == nil {
+		return nil
+	}
+	return display.SealedNotes(s.opts.SealedMonths(ctx), from, to)
+}
+
 // addPreview adds what the page's exclusion would take away.
 func (s *handler) addPreview(r *http.Request, st state, data *excludePage) {
 	selection := judge.Selection(&data.Exclusion)
@@ -320,6 +328,7 @@ func (s *handler) addPreview(r *http.Request, st state, data *excludePage) {
 	data.Events = st.eventsBetween(selection.From, selection.To)
 
 	data.Preview, data.Notes = newPreview(found), display.ExclusionNotes(&data.Exclusion, found)
+	data.Notes = append(data.Notes, s.sealedNotes(r.Context(), selection.From, selection.To)...)
 	if selection.To.After(st.now.Add(time.Second)) {
 		data.Notes = slices.Insert(data.Notes, 0, "New events that match are excluded too, until the period ends.")
 	}

@@ -54,6 +54,9 @@ type Options struct {
 	// Releases returns the releases that the host of a package lists, the highest first.
 	Releases func(ctx context.Context, p *catalog.Package) []Release
 
+	// SealedMonths returns the months that an archive has sealed, such as 2026-03. Nil: there are none.
+	SealedMonths func(context.Context) []string
+
 	// Address returns the address of a client, as the gateway would see it.
 	Address func(*http.Request) netip.Addr
 

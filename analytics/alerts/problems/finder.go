@@ -142,6 +142,17 @@ func (f *Finder) FindOrigins(ctx context.Context) (*Findings, error) {
 	return s, s.failures.err
 }
 
+// SealedMonths returns the months that the archive of any node has sealed, in order. When ctx ends, it returns the last known ones.
+func (f *Finder) SealedMonths(ctx context.Context) (months []string) {
+	facts, _ := f.nodes.get(ctx, f.question(Fresh))
+	for _, n := range facts.Nodes {
+		months = append(months, n.Sealed...)
+	}
+
+	slices.Sort(months)
+	return slices.Compact(months)
+}
+
 // FindDomains returns only the observations about domains and their certificates.
 func (f *Finder) FindDomains(ctx context.Context) *Findings {
 	s := &Findings{f: f}

@@ -56,6 +56,9 @@ type Observed struct {
 	// FirstDay and LastEvent are the bounds of what its store has. They are zero without a store.
 	FirstDay  time.Time `json:"first_day,omitzero"`
 	LastEvent time.Time `json:"last_event,omitzero"`
+
+	// Sealed are the months, such as 2026-03, that its archive has sealed.
+	Sealed []string `json:"sealed,omitempty"`
 }
 
 type nodeFacts struct {

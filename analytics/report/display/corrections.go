@@ -2,6 +2,7 @@ package display
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -35,6 +36,45 @@ func ExclusionNotes(x *catalog.Exclusion, preview report.Preview) (notes []strin
 	return append(notes,
 		"Deleting the exclusion brings the events back, except for days that are past the retention period by then.",
 		"Finished export files don't change.")
+}
+
+// SealedNotes returns a sentence about those of the sealed months that a correction of a period would have changed, or none.
+// A zero time is no limit.
+func SealedNotes(sealed []string, from, to time.Time) []string {
+	missed := slices.DeleteFunc(slices.Clone(sealed), func(month string) bool {
+		start, _ := time.Parse(monthLayout, month) // invalid: long ago
+		return !start.AddDate(0, 1, 0).After(from) || !to.IsZero() && !start.Before(to)
+	})
+	if len(missed) == 0 {
+		return nil
+	}
+	return []string{"This doesn't change the archive's sealed files of " + Months(missed) + "."}
+}
+
+const monthLayout = "2006-01"
+
+// Months returns some months such as 2026-03, which are in order, with the consecutive ones as ranges.
+func Months(months []string) string {
+	follows := func(i int) bool {
+		before, _ := time.Parse(monthLayout, months[i-1]) // invalid: no month follows
+		return before.AddDate(0, 1, 0).Format(monthLayout) == months[i]
+	}
+
+	var ranges []string
+	first := 0
+	for i := range months {
+		if i+1 < len(months) && follows(i+1) {
+			continue
+		}
+
+		if i == first {
+			ranges = append(ranges, months[i])
+		} else {
+			ranges = append(ranges, months[first]+" to "+months[i])
+		}
+		first = i + 1
+	}
+	return Enumerate(ranges, "and")
 }
 
 // Ranges that are wider than these, in bits, usually have more than one organization's machines.

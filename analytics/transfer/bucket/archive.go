@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
@@ -37,6 +38,13 @@ type Store interface {
 	TotalsStamp(ctx context.Context) (string, error)
 	WriteTotals(ctx context.Context) (path string, err error)
 	Summary(ctx context.Context) (status.Summary, error)
+	CurrentNames(ctx context.Context) (map[report.Subject]report.Subject, error)
+
+	// With these, the store deletes only rows that are sealed.
+	HoldRows(hold bool)
+	FinalMonths(ctx context.Context, now time.Time) ([]store.FinalMonth, error)
+	ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) error
+	ExpiredPeriods() (list []store.Period, ok bool)
 }
 
 // ArchiveOptions configure an [Archive].
@@ -46,7 +54,12 @@ type ArchiveOptions struct {
 	Database    string // [DatabaseID] of the store
 	Dir         string // of the store, where a [Succession] may be
 	Store       Store
-	Retention   time.Duration // how long events are kept; zero means forever
+	Retention   time.Duration // how long the store keeps events; zero means forever
+	// ArchiveRetention is how long the archive keeps them, if that is longer; zero means forever. The archive stores it.
+	// Nil: as it has stored, or else as long as the store.
+	ArchiveRetention *time.Duration
+
+	Now func() time.Time // default: time.Now
 	// Clock returns the time by which data may be deleted, or an error while it is in doubt; see
 	// [clock.Guard]. Default: the clock's.
 	Clock func(now time.Time) (time.Time, error)
@@ -67,7 +80,7 @@ type ArchiveOptions struct {
 
 // Archive is the continuous backup of a node. It copies all events of the store, with all columns: the
 // Parquet files of old months, with the same names as on disk, and the days that are still in the database.
-// It adds what [OpenBackup] needs to bring the node back.
+// It adds what [OpenBackup] needs to bring the node back, and the log of a table for other engines (table.go).
 //
 // If the database was lost or restored, the archive may have the only copy of some events. So the files of
 // the next database have names of their own, and replace none of the earlier ones.
@@ -77,6 +90,7 @@ type Archive struct {
 	metrics struct{ files, bytes, failures prometheus.Counter }
 
 	// Used by Sync alone:
+	tables  tables
 	known   map[string]bool   // files that this node's database has had since the start
 	secrets map[string]string // digests of the catalog and the salts that were written since the start, by name
 
@@ -89,8 +103,12 @@ func NewArchive(o ArchiveOptions) *Archive {
 	if o.Clock == nil {
 		o.Clock = func(now time.Time) (time.Time, error) { return now, nil }
 	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
 	o.Database = cmp.Or(o.Database, firstDatabase)
 	a := &Archive{opts: o, log: o.Logger.With("component", "ship"), known: map[string]bool{}, secrets: map[string]string{}}
+	a.tables = newTables(o.Destination, o.Store.ExportDir())
 
 	set := metric.NewSet("ship")
 	set.GaugeFunc("pending_files", "Archive files not copied to the bucket yet.", func() float64 { return float64(a.Status().Pending) })
@@ -129,7 +147,7 @@ func (a *Archive) Status() status.Archive {
 
 // Sync brings the archive up to date. It is not safe for concurrent use.
 func (a *Archive) Sync(ctx context.Context) error {
-	r := &round{Archive: a, began: time.Now(), pending: len(a.opts.Store.Archived())}
+	r := &round{Archive: a, began: time.Now(), dayRows: map[string]int64{}, pending: len(a.opts.Store.Archived())}
 	err := r.run(ctx)
 
 	next := a.Status()
@@ -137,9 +155,13 @@ func (a *Archive) Sync(ctx context.Context) error {
 	switch {
 	case err == nil:
 		next.Updated, next.Error = time.Now(), r.loss()
+		next.TableError, next.Unmerged, next.Sealed = r.tableProblem(), r.unmergedMonths(), r.sealedMonths()
 	case !errors.Is(err, store.ErrMoved):
 		next.Error = err.Error()
 		a.metrics.failures.Inc()
+	}
+	if r.tableErr != nil && ctx.Err() == nil {
+		a.log.Warn("cannot update the table in the archive; retrying", "err", r.tableErr)
 	}
 	if err == nil && a.opts.OnRound != nil {
 		a.opts.OnRound(r.shortfall)

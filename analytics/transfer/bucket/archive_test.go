@@ -17,8 +17,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/analytics/transfer/delta"
+	"github.com/tallygate/tallygate/analytics/transfer/engines"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -38,15 +41,26 @@ func (m *fakeArchive) Summary(context.Context) (status.Summary, error)     { ret
 func (m *fakeArchive) Positions(context.Context) ([]store.Position, error) { return nil, nil }
 func (m *fakeArchive) TotalsStamp(context.Context) (string, error)         { return "0123456789abcdef", nil }
 
+func (m *fakeArchive) HoldRows(bool)                          {}
+func (m *fakeArchive) ExpiredPeriods() ([]store.Period, bool) { return nil, true }
+
+func (m *fakeArchive) CurrentNames(context.Context) (map[report.Subject]report.Subject, error) {
+	return nil, nil
+}
+
 func (m *fakeArchive) WriteTotals(context.Context) (string, error) {
 	path := filepath.Join(m.dir, "totals")
 	return path, os.WriteFile(path, []byte("totals"), 0o600)
 }
 
-// eventFiles returns the files of an archive, without those that only a restore reads.
+// eventFiles returns the files of an archive, without those that only a restore or the table reads.
 func eventFiles(t *testing.T, dir string) []string {
 	t.Helper()
-	return slices.DeleteFunc(listFiles(t, dir), func(name string) bool { return strings.HasPrefix(name, restoreDir) })
+	return slices.DeleteFunc(listFiles(t, dir), func(name string) bool { return strings.HasPrefix(name, restoreDir) || isOfTable(name) })
+}
+
+func isOfTable(name string) bool {
+	return strings.HasPrefix(name, delta.LogDir) || strings.HasPrefix(name, daysDir) || strings.HasPrefix(name, engines.NamesDir)
 }
 
 func (m *fakeArchive) add(t *testing.T, n int, size int) {
@@ -102,11 +116,21 @@ func newArchive(t *testing.T, to Destination, node string, s Store, retention ti
 	})
 }
 
+// settle makes a round, and another when no query of the table reads the files that the first has replaced.
+func settle(t *testing.T, a *Archive) {
+	t.Helper()
+	must(t, a.Sync(t.Context()))
+
+	a.opts.Now = func() time.Time { return time.Now().Add(2 * delta.Grace) }
+	defer func() { a.opts.Now = time.Now }()
+	must(t, a.Sync(t.Context()))
+}
+
 func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 	s3, _ := newBucket(t)
 	writes, fail := 0, ""
 	to := &hookedDestination{s3, func(name string) error {
-		if name != listFile {
+		if name != listFile && !isOfTable(name) {
 			writes++
 		}
 		if fail != "" && strings.Contains(name, fail) {
@@ -149,6 +173,7 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 	if err := a.Sync(t.Context()); err != nil || writes != 1 {
 		t.Errorf("%v, %d copies, want one", err, writes)
 	}
+	settle(t, a)
 	m.check(t, to)
 
 	// An incomplete object is replaced.
@@ -205,7 +230,7 @@ func TestSyncKeepsObjectsWhenTheStoreIsEmpty(t *testing.T) {
 	}
 	copyAll := func(retention time.Duration) {
 		t.Helper()
-		must(t, newArchive(t, to, "n1", m, retention).Sync(t.Context()))
+		settle(t, newArchive(t, to, "n1", m, retention))
 	}
 	copyAll(0)
 	all := m.list
@@ -281,8 +306,16 @@ func expectEvents(t *testing.T, what, dir string, n int) {
 	db, err := sql.Open("duckdb", "?threads=1")
 	must(t, err)
 	defer db.Close()
+
+	var files []string
+	for _, name := range eventFiles(t, dir) {
+		if strings.HasSuffix(name, ".parquet") {
+			files = append(files, "'"+filepath.Join(dir, name)+"'")
+		}
+	}
+
 	var rows, events int
-	err = db.QueryRowContext(t.Context(), `SELECT count(*), count(DISTINCT id) FROM read_parquet('`+dir+`/**/*.parquet', hive_partitioning = true) WHERE owner IN ('acme', 'other')`).Scan(&rows, &events)
+	err = db.QueryRowContext(t.Context(), `SELECT count(*), count(DISTINCT id) FROM read_parquet([`+strings.Join(files, ", ")+`], hive_partitioning = true) WHERE owner IN ('acme', 'other')`).Scan(&rows, &events)
 	if err != nil || rows != n || events != n {
 		t.Errorf("%s: %d rows of %d events, want %d, %v", what, rows, events, n, err)
 	}
@@ -391,9 +424,7 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 	to, dir := newDirectory(t)
 	a := newArchive(t, to, "n1", s, 0)
 	for _, step := range []string{"before the move", "after an interrupted move", "after the move"} {
-		if err := a.Sync(t.Context()); err != nil {
-			t.Fatalf("%s: %v", step, err)
-		}
+		settle(t, a)
 		expectEvents(t, step, dir, 30)
 		for _, name := range listFiles(t, filepath.Join(dir, recentDir)) { // as if they had been written hours after the totals
 			later := time.Now().Add(2 * clockSkew)
@@ -410,7 +441,7 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 			must(t, err)
 			err = newArchive(t, &stoppingDestination{Destination: again, last: last}, "n1", s, 0).Sync(t.Context())
 			ended = err == nil
-			must(t, newArchive(t, again, "n1", s, 0).Sync(t.Context()))
+			settle(t, newArchive(t, again, "n1", s, 0))
 			expectEvents(t, fmt.Sprintf("%s, copied up to step %d", step, last), copied, 30)
 		}
 	}

@@ -50,7 +50,7 @@ func OpenBackup(ctx context.Context, address, credentialsFile string) (*Backup, 
 	if !filepath.IsAbs(address) {
 		bucket, err := openBucket(address, credentialsFile)
 		if errors.Is(err, ErrURL) {
-			return nil, errors.New("the URL of an archive must be like https://HOST/BUCKET/PREFIX?region=REGION")
+			return nil, errors.New("the URL of an archive must be like s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX?region=REGION")
 		}
 		if err != nil {
 			return nil, err
@@ -98,7 +98,7 @@ func (b *Backup) readList(ctx context.Context) (*fileList, error) {
 		if catalogFile.MatchString(name) {
 			b.catalogs[name] = object
 		}
-		if _, listed := list.Files[name]; !listed && isListable(name) {
+		if _, listed := list.Files[name]; !listed && isListable(name) && !list.leavesOut(name) {
 			list.Files[name] = listedFile{}
 		}
 	}

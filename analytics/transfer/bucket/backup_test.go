@@ -354,7 +354,7 @@ func TestRestoredNodeTakesTheArchiveOver(t *testing.T) {
 
 	(&history{Store: s, t: t, node: "n2", sequence: 10}).download("p", daysAgo(3), "")
 	second := successor(t, dir, "n2", s, b.Succession())
-	must(t, second.Sync(t.Context()))
+	settle(t, second)
 	expectEvents(t, "after the takeover", dir, 3)
 	expectRestored(t, "after the takeover", dir, figures(t, s))
 

@@ -58,7 +58,7 @@ func TestNewDatabaseReplacesNoFilesOfTheLostOne(t *testing.T) {
 				m.add(t, n, 800)
 				a := newArchive(t, to, "n1", m, 0)
 				a.opts.Database = cmp.Or(database, a.opts.Database)
-				must(t, a.Sync(t.Context()))
+				settle(t, a)
 				return eventFiles(t, dir)
 			}
 			before := run(lost, 7)
@@ -102,7 +102,7 @@ func TestMonthsExpireByATrustedClock(t *testing.T) {
 	} {
 		a := newArchive(t, to, "n1", m, tt.retention)
 		a.opts.Clock = func(time.Time) (time.Time, error) { return tt.now, tt.doubt }
-		if must(t, a.Sync(t.Context())); len(eventFiles(t, dir)) != tt.files {
+		if settle(t, a); len(eventFiles(t, dir)) != tt.files {
 			t.Errorf("%+v: files %q", tt, eventFiles(t, dir))
 		}
 	}

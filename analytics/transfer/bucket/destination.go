@@ -4,6 +4,7 @@
 //	owner=acme/date=2026-11-23/events.parquet    a finished day: see [Export]
 //	owner=acme/month=2026-08/UUID.parquet        an old month: see [Archive]
 //	_recent/owner=acme/…                         events that have no such file yet
+//	_delta_log/, _days/, _names/                 the same as a Delta Lake table: see table.go
 //	_restore/…                                   what else a restore needs: see [OpenBackup]
 //
 // The destination itself holds the state, so that a node which was interrupted or replaced

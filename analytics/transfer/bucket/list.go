@@ -12,6 +12,7 @@ import (
 	"io"
 	"maps"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/status"
@@ -25,6 +26,8 @@ const (
 	listFile = restoreDir + "files.json.gz"
 	// listFormat increases if earlier versions would restore an archive wrongly.
 	listFormat = 1
+	// sealedListFormat is that of an archive with sealed months, which earlier versions would delete.
+	sealedListFormat = 2
 )
 
 // The names of the files that a list can have.
@@ -61,6 +64,10 @@ type fileList struct {
 	CatalogTime time.Time `json:"catalog_time,omitzero"`
 
 	Files map[string]listedFile `json:"files"`
+
+	// Retired are obsolete files that queries of the table may still read.
+	Retired []string `json:"retired,omitempty"`
+	Seals   seals    `json:"seals,omitzero"`
 }
 
 // listedFile is what a file must be like. It is zero if that isn't known: the file is about to be replaced, or
@@ -73,26 +80,30 @@ type listedFile struct {
 // matches reports whether the checksum is known, and is likely to be that of an object.
 func (f listedFile) matches(o Object) bool { return f.SHA256 != "" && f.Bytes == o.Size }
 
+// leavesOut reports whether a file that exists isn't listed on purpose.
+func (l *fileList) leavesOut(name string) bool {
+	return l.Seals.has(name) || slices.Contains(l.Retired, name)
+}
+
 // errListDamaged is returned by readList if the list can't be decoded.
 var errListDamaged = errors.New(listFile + " is damaged")
 
 // readList returns the list of an archive. Errors: [fs.ErrNotExist], errListDamaged, [ErrFormat], and those of from.
 func readList(ctx context.Context, from Destination) (*fileList, error) {
-	var packed bytes.Buffer
-	if err := from.Get(ctx, listFile, &packed); err != nil {
-		return nil, err
-	}
-
 	list := &fileList{Files: map[string]listedFile{}}
-	if err := unpackJSON(&packed, list); err != nil {
+	err := readPacked(ctx, from, listFile, list)
+	if errors.Is(err, errDamagedFile) {
 		return nil, fmt.Errorf("%w: %w", errListDamaged, err)
 	}
-	if list.Format > listFormat {
-		return nil, fmt.Errorf("%w: it has format %d, but this version reads up to %d; install a newer version", ErrFormat, list.Format, listFormat)
+	if err != nil {
+		return nil, err
+	}
+	if list.Format > sealedListFormat {
+		return nil, fmt.Errorf("%w: it has format %d, but this version reads up to %d; install a newer version", ErrFormat, list.Format, sealedListFormat)
 	}
 
 	// A restore makes paths of the names.
-	for name := range list.Files {
+	for _, name := range slices.AppendSeq(slices.Clone(list.Retired), maps.Keys(list.Files)) {
 		if !isListable(name) {
 			return nil, fmt.Errorf("%w: it names %q", errListDamaged, name)
 		}
@@ -101,6 +112,21 @@ func readList(ctx context.Context, from Destination) (*fileList, error) {
 		return nil, fmt.Errorf("%w: it names %q", errListDamaged, list.Catalog)
 	}
 	return list, nil
+}
+
+// errDamagedFile is returned by readPacked.
+var errDamagedFile = errors.New("it can't be decoded")
+
+// readPacked reads a file of compressed JSON. Errors: errDamagedFile, and those of from.
+func readPacked(ctx context.Context, from Destination, name string, into any) error {
+	var packed bytes.Buffer
+	if err := from.Get(ctx, name, &packed); err != nil {
+		return err
+	}
+	if err := unpackJSON(&packed, into); err != nil {
+		return fmt.Errorf("%w: %w", errDamagedFile, err)
+	}
+	return nil
 }
 
 func unpackJSON(packed io.Reader, into any) error {
@@ -115,13 +141,13 @@ func unpackJSON(packed io.Reader, into any) error {
 	return json.Unmarshal(text, into)
 }
 
-func writeList(ctx context.Context, to Destination, list *fileList) error {
+func writePacked(ctx context.Context, to Destination, name string, value any) error {
 	var packed bytes.Buffer
 	packer := gzip.NewWriter(&packed)
-	if err := errors.Join(json.NewEncoder(packer).Encode(list), packer.Close()); err != nil {
+	if err := errors.Join(json.NewEncoder(packer).Encode(value), packer.Close()); err != nil {
 		return err
 	}
-	return replaceBytes(ctx, to, listFile, packed.Bytes())
+	return replaceBytes(ctx, to, name, packed.Bytes())
 }
 
 func replaceBytes(ctx context.Context, to Destination, name string, content []byte) error {

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"path"
 	"slices"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/text"
@@ -37,10 +37,58 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 			r.lost = append(r.lost, name)
 		}
 	}
+
+	for _, s := range r.seals.Months {
+		for _, f := range s.Files {
+			if r.present[f.Name].Size != f.Bytes {
+				r.lost = append(r.lost, f.Name)
+			}
+		}
+	}
 	return obsolete, nil
 }
 
-// theRest returns the files that the list lacks so far: those that exist, and those that should.
+// retire gives the list the obsolete files that queries of the table may still read, and returns those that can be deleted.
+func (r *round) retire(obsolete []string) (deletable []string) {
+	for _, name := range r.earlier.Retired {
+		if _, exists := r.present[name]; exists && r.isRetired(name) {
+			obsolete = append(obsolete, name)
+		}
+	}
+
+	// A file stays retired until it is gone, or a restore would read it after a failed deletion.
+	r.list.Retired = nil
+	for _, name := range slices.Sorted(slices.Values(obsolete)) {
+		isNeeded := monthFile.MatchString(name) && r.tables.events.Needs(name, r.opts.Now())
+		if isNeeded || r.isRetired(name) {
+			r.list.Retired = append(r.list.Retired, name)
+		}
+		if !isNeeded {
+			deletable = append(deletable, name)
+		}
+	}
+	return deletable
+}
+
+// isRetired reports whether an earlier round has retired a file, and it is still obsolete.
+func (r *round) isRetired(name string) bool {
+	return slices.Contains(r.earlier.Retired, name) && !r.current[name] && !r.seals.has(name)
+}
+
+// unmergedMonths returns the months in which the archive has events of earlier databases, which the table leaves out.
+func (r *round) unmergedMonths() (months []string) {
+	for name := range r.list.Files {
+		hasEvents := monthFile.MatchString(name) || dayFile.MatchString(name)
+		if hasEvents && suffixOf(name) != r.suffix && r.seals.Months[monthOf(name)] == nil {
+			months = append(months, monthOf(name))
+		}
+	}
+	slices.Sort(months)
+	return slices.Compact(months)
+}
+
+// theRest returns the files that the list lacks so far: those that exist, and those that should. Sealed and retired
+// ones aren't among them.
 func (r *round) theRest() map[string]listedFile {
 	rest := map[string]listedFile{}
 	for name := range r.present {
@@ -56,6 +104,7 @@ func (r *round) theRest() map[string]listedFile {
 	for name := range r.list.Files {
 		delete(rest, name)
 	}
+	maps.DeleteFunc(rest, func(name string, _ listedFile) bool { return r.seals.has(name) || r.isRetired(name) })
 	return rest
 }
 
@@ -76,7 +125,6 @@ func (r *round) superseded() func(name string) bool {
 		month := path.Dir(f.Path)
 		rewritten[month] = rewritten[month] || !f.Missing
 	}
-	now, doubt := r.opts.Clock(time.Now())
 
 	return func(name string) bool {
 		own := suffixOf(name) == r.suffix
@@ -84,10 +132,7 @@ func (r *round) superseded() func(name string) bool {
 			return own
 		}
 
-		month := monthDir(name)
-		start, err := time.Parse("month=2006-01", path.Base(month))
-		expired := err == nil && doubt == nil && r.opts.Retention > 0 && now.Sub(start.AddDate(0, 1, 0)) > r.opts.Retention
-		return expired || r.known[name] || own && rewritten[month]
+		return r.hasExpired(monthOf(name)) || r.known[name] || own && rewritten[monthDir(name)]
 	}
 }
 

@@ -20,9 +20,10 @@ import (
 //
 //  1. Files that the list lacks are written.
 //  2. The list gets them. It loses obsolete files, and the checksums of the days that step 4 replaces.
-//  3. Obsolete files are deleted. Until then, other programs see their rows twice.
+//  3. Obsolete files are deleted, or retired if the table may need them. Until they are gone, readers of the folders see their rows twice.
 //  4. The files of days that have changed are replaced.
 //  5. The list gets their checksums, and the time at which the round began.
+//  6. The tables are committed (table.go), and final months are sealed (seal.go).
 type round struct {
 	*Archive
 	began time.Time
@@ -40,6 +41,10 @@ type round struct {
 	months          []store.ArchivedFile
 	current         map[string]bool // names of the files that the database has now
 	copied, pending int             // files of months
+
+	seals, savedSeals seals
+	dayRows           map[string]int64 // of the files of days that were written
+	tableErr          error            // stops the work on the tables, but not the backup
 }
 
 func (r *round) run(ctx context.Context) error {
@@ -65,6 +70,7 @@ func (r *round) begin(ctx context.Context) (err error) {
 	}
 
 	r.earlier, err = readList(ctx, r.opts.Destination)
+	listFound := err == nil
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errListDamaged) {
 		r.earlier, err = new(fileList), nil
 	}
@@ -76,8 +82,9 @@ func (r *round) begin(ctx context.Context) (err error) {
 	}
 
 	r.list = *r.earlier
-	r.list.Format, r.list.FirstDatabase = listFormat, r.claimed.Database
-	return nil
+	r.list.FirstDatabase = r.claimed.Database
+	r.tableErr = r.tables.events.Load(ctx)
+	return r.loadSeals(ctx, listFound)
 }
 
 func (r *round) copyEvents(ctx context.Context) error {
@@ -109,6 +116,7 @@ func (r *round) copyEvents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	obsolete = r.retire(obsolete)
 	if !r.earlier.Time.IsZero() && (len(obsolete)+len(changed) > 0 || addErr != nil) {
 		if err := r.saveList(ctx); err != nil {
 			return err
@@ -119,7 +127,22 @@ func (r *round) copyEvents(ctx context.Context) error {
 	if err := errors.Join(addErr, r.copyDays(ctx, changed)); err != nil {
 		return errors.Join(err, removeErr)
 	}
-	return errors.Join(r.finish(ctx), removeErr)
+	if err := r.finish(ctx); err != nil {
+		return errors.Join(err, removeErr)
+	}
+
+	if r.tableErr == nil {
+		r.tableErr = r.updateTables(ctx, days)
+	}
+	return removeErr
+}
+
+// updateTables commits the files of a complete round.
+func (r *round) updateTables(ctx context.Context, days []store.Day) error {
+	if err := r.commitEvents(ctx, days); err != nil {
+		return err
+	}
+	return errors.Join(r.commitNames(ctx), r.sealMonths(ctx))
 }
 
 // copyMonths copies the files of months that the archive lacks. It returns the days that have the other events.
@@ -213,7 +236,7 @@ func (r *round) divide(days []store.Day) (added, changed []store.Day) {
 		switch {
 		case !exists || !isListed:
 			added = append(added, day)
-		case listed.matches(object) && object.writtenAfter(day.Changed):
+		case listed.matches(object) && object.writtenAfter(day.Changed) && !r.lacksCopy(day, listed):
 			r.list.Files[name] = listed
 		default:
 			r.list.Files[name] = listedFile{}
@@ -249,11 +272,13 @@ func (r *round) copyDays(ctx context.Context, days []store.Day) error {
 			listed, err := r.uploadFrom(ctx, name, from, size)
 			if err == nil {
 				r.list.Files[name] = listed
+				r.copyForTable(ctx, day, from, listed)
 			}
 			return err
 		}
 
-		_, _, err := put(ctx, keep, r.opts.Store.ExportDir(), name, write)
+		rows, _, err := put(ctx, keep, r.opts.Store.ExportDir(), name, write)
+		r.dayRows[name] = rows
 		if errors.Is(err, store.ErrMoved) || err != nil && ctx.Err() != nil {
 			return err
 		}
@@ -312,16 +337,21 @@ func (r *round) remove(ctx context.Context, names []string) error {
 	return errors.Join(errs...)
 }
 
-// saveList writes the list, unless a restored node has taken the prefix over during the round.
-func (r *round) saveList(ctx context.Context) error {
+// checkClaim returns an error if a restored node has taken the prefix over during the round.
+func (r *round) checkClaim(ctx context.Context) error {
 	c, err := readClaim(ctx, r.opts.Destination)
 	if err != nil {
 		return err
 	}
-	if err := c.check(r.opts.Node); err != nil {
+	return c.check(r.opts.Node)
+}
+
+// saveList writes the list, if the prefix is still this node's.
+func (r *round) saveList(ctx context.Context) error {
+	if err := r.checkClaim(ctx); err != nil {
 		return err
 	}
-	return writeList(ctx, r.opts.Destination, &r.list)
+	return writePacked(ctx, r.opts.Destination, listFile, &r.list)
 }
 
 // finish writes the list of a complete round.

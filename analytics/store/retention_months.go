@@ -1,0 +1,128 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// An archive may keep rows longer than the store. It then holds them here until it has a month's final files, and lets the
+// month expire as a whole.
+
+// HoldRows chooses whether rows stay beyond the retention until [Store.ExpireMonth]. See [Options.HoldRows].
+func (s *Store) HoldRows(hold bool) {
+	s.undecided.Store(false)
+	s.holding.Store(hold)
+}
+
+// holdsRows reports whether only [Store.ExpireMonth] may delete rows.
+func (s *Store) holdsRows() bool { return s.undecided.Load() || s.holding.Load() }
+
+// FinalMonth is a month beyond the retention whose files have all its rows, with all corrections.
+type FinalMonth struct {
+	Start time.Time
+	Files []ArchivedFile // of all owners
+}
+
+// FinalMonths returns the months that may expire at now, oldest first.
+func (s *Store) FinalMonths(ctx context.Context, now time.Time) ([]FinalMonth, error) {
+	s.resolve(ctx) // rows are judged by current names
+	if err := s.mu.LockContext(ctx); err != nil {
+		return nil, err
+	}
+	defer s.mu.Unlock()
+	return s.finalMonths(ctx, now)
+}
+
+// finalMonths is [Store.FinalMonths] for a caller that holds mu.
+func (s *Store) finalMonths(ctx context.Context, now time.Time) ([]FinalMonth, error) {
+	now, ok := s.expiryTime(now)
+	if !ok || !s.canExpire() {
+		return nil, nil
+	}
+
+	limit := s.firstRetainedMonth(now)
+	files := map[int64][]ArchivedFile{}
+	for _, f := range s.Archived() {
+		if month := monthOf(f.Oldest.UnixMicro()); month < limit {
+			files[month] = append(files[month], f)
+		}
+	}
+	if len(files) == 0 {
+		return nil, nil
+	}
+
+	if err := s.resetFutureRollups(ctx, now); err != nil {
+		return nil, err
+	}
+	end, _ := monthBounds(limit)
+	unfinished, err := column[int64](ctx, s.writer, `SELECT DISTINCT (year(day) * 12 + month(day) - 1)::BIGINT FROM (
+		SELECT time::DATE AS day FROM events_raw WHERE time < `+timestamp(end)+` AND owner IS DISTINCT FROM '`+NullOwner+`'
+		UNION ALL SELECT day FROM unrolled_days
+		UNION ALL SELECT day FROM rolled_days WHERE NOT expired AND built > `+timestamp(now.Add(-expireGrace).UnixMicro())+`)`)
+	if err != nil {
+		return nil, fmt.Errorf("expire: %w", err)
+	}
+	for _, f := range s.missingFiles() {
+		unfinished = append(unfinished, f.month)
+	}
+
+	var list []FinalMonth
+	for _, month := range slices.Sorted(maps.Keys(files)) {
+		isCorrected := slices.ContainsFunc(files[month], func(f ArchivedFile) bool { return !f.Current })
+		if !isCorrected && !slices.Contains(unfinished, month) {
+			start, _ := monthBounds(month)
+			list = append(list, FinalMonth{Start: time.UnixMicro(start).UTC(), Files: files[month]})
+		}
+	}
+	return list, nil
+}
+
+// firstRetainedMonth returns the first month that has a day within the retention at now.
+func (s *Store) firstRetainedMonth(now time.Time) int64 {
+	return monthOf(now.Add(-s.opts.Retention).UnixMicro())
+}
+
+// ExpireMonth deletes the rows of a month, if it is still as [Store.FinalMonths] returned it. Its days without rows expire
+// too, so that no import adds events that the archive would lack.
+func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) error {
+	if err := s.mu.LockContext(ctx); err != nil {
+		return err
+	}
+	defer s.mu.Unlock()
+
+	final, err := s.finalMonths(ctx, now)
+	isUnchanged := slices.ContainsFunc(final, func(f FinalMonth) bool { return slices.Equal(f.Files, m.Files) })
+	if err != nil || !isUnchanged {
+		return err
+	}
+
+	var days []int64
+	expired := s.archive.Load().expired
+	lo, hi := monthBounds(monthOf(m.Start.UnixMicro()))
+	for day := dayOf(lo); day < dayOf(hi); day++ {
+		if !expired.contains(day * microDay) {
+			days = append(days, day)
+		}
+	}
+	if len(days) == 0 {
+		return nil
+	}
+	return s.expire(ctx, days)
+}
+
+// listEmptyDays gives the days without rows their empty totals.
+func (s *Store) listEmptyDays(ctx context.Context, tx *sql.Tx, days []int64) error {
+	for _, day := range days {
+		if s.days.rolled[day] {
+			continue
+		}
+		if err := run(ctx, tx, fmt.Sprintf("INSERT INTO rolled_days VALUES (DATE '1970-01-01' + %d, now()::TIMESTAMP, false, NULL, NULL)", day)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

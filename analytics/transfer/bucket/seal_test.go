@@ -1,0 +1,214 @@
+package bucket
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/store"
+)
+
+const (
+	oneDay        = 24 * time.Hour
+	nodeRetention = 90 * oneDay
+	afterGrace    = 2 * oneDay // totals are old enough for their rows to expire
+)
+
+// oldHistory has the downloads 1 and 2 in months beyond the node's retention, and 3 within it.
+func oldHistory(t *testing.T) *history {
+	h := newHistory(t, "n1", store.Options{Retention: nodeRetention, HoldRows: true})
+	h.download("p", daysAgo(400), "")
+	h.download("p", daysAgo(200), "")
+	h.download("p", daysAgo(1), "")
+	h.age()
+	return h
+}
+
+func keeping(a *Archive, retention time.Duration) *Archive {
+	a.opts.ArchiveRetention = &retention
+	return a
+}
+
+func rowsOf(t *testing.T, s *store.Store) string {
+	_, rows, _ := strings.Cut(figures(t, s), "rows: ")
+	return rows
+}
+
+// sealedArchive returns an archive that keeps all rows, and has sealed the old months of its history.
+func sealedArchive(t *testing.T) (h *history, to Destination, dir string) {
+	h = oldHistory(t)
+	to, dir = newDirectory(t)
+	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
+	syncAt(t, a, afterGrace)
+	syncAt(t, a, afterGrace) // copies the totals
+	return h, to, dir
+}
+
+func TestArchiveKeepsTheMonthsThatTheNodeDeletes(t *testing.T) {
+	h, to, dir := sealedArchive(t)
+	if got := rowsOf(t, h.Store); got != "3" {
+		t.Errorf("the node has %q, want 3", got)
+	}
+
+	// The setting needn't be repeated, and corrections don't reach sealed files.
+	h.apply(organization("acme"), excluding("1"))
+	a := newArchive(t, to, "n1", h, nodeRetention)
+	syncAt(t, a, 10*oneDay)
+	expectTable(t, "without the setting", dir, "1 2 3")
+	if got, want := a.Status().Sealed, []string{daysAgo(400).Format(monthLayout), daysAgo(200).Format(monthLayout)}; !slices.Equal(got, want) {
+		t.Errorf("sealed months %v, want %v", got, want)
+	}
+
+	// A day without events can't get any that the table would lack.
+	first := daysAgo(200).AddDate(0, 0, 1-daysAgo(200).Day())
+	if !h.Expired(first) || !h.Expired(first.AddDate(0, 1, -1)) || h.Expired(first.AddDate(0, 1, 0)) {
+		t.Errorf("the month of %v hasn't expired as a whole", first)
+	}
+
+	if list, err := readList(t.Context(), to); err != nil || list.Format <= listFormat {
+		t.Errorf("earlier versions would use the list %+v, %v", list, err)
+	}
+}
+
+func TestRestoreGetsOnlyTheTotalsOfSealedMonths(t *testing.T) {
+	h, to, dir := sealedArchive(t)
+	s, b := restored(t, dir)
+	if got, want := figures(t, s), figures(t, h.Store); got != want || len(b.fetched) != 2 {
+		t.Errorf("from the files %v:\ngot  %s\nwant %s", b.fetched, got, want)
+	}
+
+	a, succession := ofNextDatabase(t, to, s, nodeRetention), b.Succession()
+	succession.Database = a.opts.Database
+	must(t, succession.Save(a.opts.Dir))
+	for _, later := range []time.Duration{3 * oneDay, 4 * oneDay} {
+		syncAt(t, a, later)
+		expectTable(t, "after the takeover", dir, "1 2 3")
+	}
+	if got := a.Status().Unmerged; got != nil {
+		t.Errorf("unmerged months: %v", got)
+	}
+}
+
+func TestSealedFilesStayWhenAnOldBackupHasTheirMonths(t *testing.T) {
+	_, to, dir := sealedArchive(t)
+
+	old := newHistory(t, "n1", store.Options{Retention: nodeRetention, HoldRows: true})
+	old.sequence = 7
+	old.download("p", daysAgo(200), "")
+	old.age()
+	a := ofNextDatabase(t, to, old, nodeRetention)
+	for _, later := range []time.Duration{0, afterGrace, 3 * oneDay} {
+		syncAt(t, a, later)
+		expectTable(t, later.String(), dir, "1 2")
+	}
+	if got := rowsOf(t, old.Store); got != "" {
+		t.Errorf("the node still has %q", got)
+	}
+}
+
+func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
+	for last, ended := 0, false; !ended; last++ {
+		h := oldHistory(t)
+		want := figures(t, h.Store)
+		to, dir := newDirectory(t)
+		syncAt(t, keeping(newArchive(t, to, "n1", h, nodeRetention), 0), 0)
+
+		stopping := &stoppingDestination{Destination: to, last: last}
+		a := newArchive(t, stopping, "n1", h, nodeRetention)
+		a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
+		_ = a.Sync(t.Context())
+		ended = stopping.steps <= last
+
+		what := fmt.Sprint("stopped after step ", last)
+		expectRestored(t, what, dir, want)
+		for _, later := range []time.Duration{3 * oneDay, 4 * oneDay} {
+			syncAt(t, newArchive(t, to, "n1", h, nodeRetention), later)
+			expectTable(t, what, dir, "1 2 3")
+		}
+		if got := rowsOf(t, h.Store); got != "3" {
+			t.Errorf("%s: the node has %q, want 3", what, got)
+		}
+		must(t, h.Close(t.Context()))
+	}
+}
+
+// lateStore gets an event just before a month expires.
+type lateStore struct{ *history }
+
+func (s lateStore) ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) error {
+	if s.sequence == 3 {
+		s.download("p", daysAgo(200), "")
+	}
+	return s.history.ExpireMonth(ctx, m, now)
+}
+
+func TestAMonthThatChangesWhileItIsSealedWaits(t *testing.T) {
+	h := oldHistory(t)
+	to, dir := newDirectory(t)
+	a := keeping(newArchive(t, to, "n1", lateStore{h}, nodeRetention), 0)
+	syncAt(t, a, afterGrace)
+	if got := rowsOf(t, h.Store); got != "2 3 4" || len(a.Status().Sealed) != 1 {
+		t.Errorf("the node has %q, and %v is sealed", got, a.Status().Sealed)
+	}
+
+	h.age()
+	syncAt(t, a, afterGrace)
+	expectTable(t, "after the rewrite", dir, "1 2 3 4")
+	if got := rowsOf(t, h.Store); got != "3" {
+		t.Errorf("the node has %q, want 3", got)
+	}
+}
+
+func TestOnlyTheSettingShortensTheRetention(t *testing.T) {
+	for _, lost := range []string{listFile, sealsFile} {
+		h, to, dir := sealedArchive(t)
+		must(t, os.WriteFile(filepath.Join(dir, lost), []byte("damaged"), 0o600))
+		syncAt(t, newArchive(t, to, "n1", h, nodeRetention), 3*oneDay)
+		expectTable(t, "without "+lost, dir, "1 2 3")
+
+		a := keeping(newArchive(t, to, "n1", h, nodeRetention), 300*oneDay)
+		syncAt(t, a, 4*oneDay)
+		expectTable(t, "with a shorter retention", dir, "2 3")
+		syncAt(t, a, 5*oneDay)
+		if files, _ := filepath.Glob(filepath.Join(dir, "owner=*", "*", "*")); len(files) != 1 {
+			t.Errorf("the archive has %v, want one month", files)
+		}
+	}
+}
+
+func TestWithoutTheSettingTheNodeDeletesDaysByItself(t *testing.T) {
+	h := oldHistory(t)
+	if got := rowsOf(t, h.Store); got != "1 2 3" {
+		t.Errorf("before it knows the archive, the node has %q", got)
+	}
+
+	to, dir := newDirectory(t)
+	a := newArchive(t, to, "n1", h, nodeRetention)
+	syncAt(t, a, 0)
+	h.age()
+	syncAt(t, a, afterGrace)
+	expectTable(t, "after the retention", dir, "3")
+	if list, err := readList(t.Context(), to); err != nil || list.Format != listFormat {
+		t.Errorf("earlier versions can't use the list %+v, %v", list, err)
+	}
+}
+
+func TestALostSealedFileIsReportedAndBreaksNoQuery(t *testing.T) {
+	h, to, dir := sealedArchive(t)
+	must(t, os.RemoveAll(filepath.Join(dir, "owner=acme", "month="+daysAgo(400).Format(monthLayout))))
+
+	a := newArchive(t, to, "n1", h, nodeRetention)
+	must(t, a.Sync(t.Context()))
+	expectTable(t, "without a file", dir, "2 3")
+	if got := a.Status().Error; !strings.Contains(got, "has lost 1 file") {
+		t.Errorf("the problem is %q", got)
+	}
+
+	must(t, os.Remove(filepath.Join(dir, listFile))) // as the problem says
+	syncAt(t, a, 3*oneDay)
+}
