@@ -207,7 +207,7 @@ func Open(o Options) (_ *Analytics, err error) {
 	}
 	a.store, err = store.Open(store.Options{
 		Dir: storeDir, ID: database, MemoryLimit: o.StoreMemory,
-		Retention: o.Retention, HoldRows: o.Archive.URL != "", ArchiveAfter: o.ArchiveAfter, MinFree: o.MinFree, Clock: a.clock.Time,
+		Retention: o.Retention, HasArchive: o.Archive.URL != "", ArchiveAfter: o.ArchiveAfter, MinFree: o.MinFree, Clock: a.clock.Time,
 		Logger: o.Logger, Registerer: o.Registerer,
 		Clustered: func() bool { return a.peers != nil && peers.HasOthers(a.peers.Nodes(), a.self) },
 		Fault:     storeFault,
@@ -226,6 +226,11 @@ func Open(o Options) (_ *Analytics, err error) {
 		to, err := bucket.Open(o.Archive.URL, o.Archive.Credentials)
 		if err != nil {
 			return nil, err
+		}
+		if bucket.KeepsLonger(o.Retention, o.Archive.Retention) { // also while the archive can't be reached
+			if err := a.store.HoldRows(true); err != nil {
+				return nil, err
+			}
 		}
 		a.archive = bucket.NewArchive(bucket.ArchiveOptions{
 			Destination: to,

@@ -21,6 +21,7 @@ func (a *Analytics) Status(ctx context.Context) status.Recording {
 			Events: s.Events, Oldest: s.Oldest, Newest: s.Newest, Bytes: s.Bytes, Error: text(err), FirstDay: s.FirstDay,
 			Files: s.Archived.Files, FileEvents: s.Archived.Rows, FileBytes: s.Archived.Bytes, MissingFiles: s.Archived.Missing,
 		}
+		st.Store.HoldsRows = a.store.HoldsRows()
 		if a.archive != nil {
 			st.Store.Bucket = new(a.archive.Status())
 		}

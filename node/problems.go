@@ -75,7 +75,7 @@ func (n *gatewayLayer) observed(recording *status.Recording) problems.Observed {
 		o.LastEvent = recording.Store.Newest
 	}
 	if recording.Store != nil && recording.Store.Bucket != nil {
-		o.Sealed = recording.Store.Bucket.Sealed
+		o.Sealed, o.ArchiveRetention = recording.Store.Bucket.Sealed, recording.Store.Bucket.Retention
 	}
 	return o
 }
@@ -159,6 +159,9 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 	store := recording.Store
 	if store != nil && store.MissingFiles > 0 {
 		faults.add(problems.ArchiveDamaged, display.Plural(int64(store.MissingFiles), "file is", "files are")+" missing or damaged", "")
+	}
+	if store != nil && store.HoldsRows && store.Bucket == nil {
+		faults.add(problems.RowsHeld, "they are kept for an archive with --archive-retention, but the node has no --archive-url", "")
 	}
 	if store != nil && store.Bucket != nil {
 		faults.add(problems.ArchiveFails, store.Bucket.Error, "")

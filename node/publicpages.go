@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -113,5 +115,19 @@ func (n *clusterLayer) recording() front.Recording {
 		Archived:  s.ArchiveURL != "",
 		Located:   n.hasNetworkDatabase() || namesNetworks,
 		Proxied:   len(s.Proxies)+len(s.Balancers) > 0,
+
+		ArchiveRetention: n.archiveRetention(),
 	}
+}
+
+// archiveRetention returns the longest time for which the archive of any node keeps events beyond its node's retention, or nil.
+func (n *clusterLayer) archiveRetention() *time.Duration {
+	started := n.serving.get()
+	if started == nil {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // afterwards, the last known answer is used
+	defer cancel()
+	return started.problems.ArchiveRetention(ctx)
 }

@@ -41,7 +41,8 @@ type Store struct {
 	FileBytes    int64 `json:"file_bytes,omitempty"`
 	MissingFiles int   `json:"missing_files,omitempty"`
 
-	Bucket *Archive `json:"bucket,omitempty"` // nil: none
+	Bucket    *Archive `json:"bucket,omitempty"`     // nil: none
+	HoldsRows bool     `json:"holds_rows,omitempty"` // it deletes events only once its archive has sealed them
 }
 
 // Stream describes how far a stream has been read. Counts are since the start.
@@ -84,6 +85,8 @@ type Archive struct {
 	Pending int       `json:"pending"`          // missing ones
 	Updated time.Time `json:"updated,omitzero"` // last time that nothing was missing since the start
 	Error   string    `json:"error,omitempty"`  // of the last attempt
+
+	Retention *time.Duration `json:"retention,omitempty"` // if it is longer than the node's; zero: forever
 
 	TableError string   `json:"table_error,omitempty"`     // why the table wasn't updated in the last complete round
 	Sealed     []string `json:"sealed_months,omitempty"`   // months such as 2026-03, whose events only the archive has

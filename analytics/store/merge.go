@@ -100,13 +100,13 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 	const judgedLater = `(NOT o.expired OR coalesce(o.judged > t.judged, false))`
 	err := run(ctx, conn,
 		`CREATE TEMP TABLE expired_days AS SELECT day FROM rolled_days WHERE expired UNION SELECT day FROM merged.rolled_days WHERE expired`,
-		`CREATE TEMP TABLE choices AS SELECT day, o.expired, o.n > coalesce(t.n, 0) OR o.n = coalesce(t.n, 0) AND `+judgedLater+` AS ours
+		`CREATE TEMP TABLE choices AS SELECT day, o.expired, o.n > coalesce(t.n, 0) OR o.expired AND t.n IS NULL OR o.n = coalesce(t.n, 0) AND `+judgedLater+` AS ours
 			FROM (`+events("", "events_all")+`) o LEFT JOIN (`+events("merged.", "merged_events")+`) t USING (day)`)
 	if err != nil {
 		return err
 	}
 	var limit time.Time // the first day that this store keeps
-	if s.opts.Retention > 0 && !s.holdsRows() {
+	if s.opts.Retention > 0 && !s.awaitsArchive(time.Now()) {
 		now, err := s.opts.Clock(time.Now())
 		if err == nil {
 			limit = now.Add(-s.opts.Retention).UTC().Truncate(24 * time.Hour)

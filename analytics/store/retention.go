@@ -29,8 +29,11 @@ const (
 // Expire deletes the rows of days that are older than the retention at now, and returns the number
 // of days. While the clock may be wrong, it deletes nothing. [Store.Serve] calls it.
 func (s *Store) Expire(ctx context.Context, now time.Time) (days int, err error) {
+	if s.awaitsArchive(now) {
+		return 0, nil
+	}
 	now, ok := s.expiryTime(now)
-	if !ok || s.holdsRows() {
+	if !ok {
 		return 0, nil
 	}
 

@@ -5,21 +5,48 @@ import (
 	"database/sql"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
 // An archive may keep rows longer than the store. It then holds them here until it has a month's final files, and lets the
 // month expire as a whole.
 
-// HoldRows chooses whether rows stay beyond the retention until [Store.ExpireMonth]. See [Options.HoldRows].
-func (s *Store) HoldRows(hold bool) {
-	s.undecided.Store(false)
+// HoldFile is next to the database while the store holds its rows. So a start without the archive deletes none.
+const HoldFile = "rows-held-for-archive"
+
+// Hold makes the store in a directory hold its rows when it is opened.
+func Hold(dir string) error { return durable.WriteFile(filepath.Join(dir, HoldFile), nil) }
+
+// HoldRows chooses whether rows stay beyond the retention until [Store.ExpireMonth], also after a restart.
+func (s *Store) HoldRows(hold bool) (err error) {
+	switch {
+	case hold && !s.holding.Load():
+		err = Hold(s.opts.Dir)
+	case !hold && s.holding.Load():
+		err = durable.Remove(filepath.Join(s.opts.Dir, HoldFile))
+	}
+	if err != nil {
+		return fmt.Errorf("note that the archive keeps events longer: %w", err)
+	}
+
 	s.holding.Store(hold)
+	s.toldToHold.Store(true)
+	return nil
 }
 
-// holdsRows reports whether only [Store.ExpireMonth] may delete rows.
-func (s *Store) holdsRows() bool { return s.undecided.Load() || s.holding.Load() }
+// HoldsRows reports whether [Store.HoldRows] has chosen that.
+func (s *Store) HoldsRows() bool { return s.holding.Load() }
+
+// awaitsArchive reports whether only [Store.ExpireMonth] may delete rows at now. After a start, an archive gets some time to
+// say so, because it may remember a retention that a restored store doesn't know.
+func (s *Store) awaitsArchive(now time.Time) bool {
+	isUndecided := s.opts.HasArchive && !s.toldToHold.Load() && now.Sub(s.started).Abs() < startGrace
+	return isUndecided || s.holding.Load()
+}
 
 // FinalMonth is a month beyond the retention whose files have all its rows, with all corrections.
 type FinalMonth struct {
@@ -86,18 +113,18 @@ func (s *Store) firstRetainedMonth(now time.Time) int64 {
 	return monthOf(now.Add(-s.opts.Retention).UnixMicro())
 }
 
-// ExpireMonth deletes the rows of a month, if it is still as [Store.FinalMonths] returned it. Its days without rows expire
+// ExpireMonth deletes the rows of a month, if it is still as [Store.FinalMonths] returned it, and reports whether it did. Its days without rows expire
 // too, so that no import adds events that the archive would lack.
-func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) error {
+func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) (bool, error) {
 	if err := s.mu.LockContext(ctx); err != nil {
-		return err
+		return false, err
 	}
 	defer s.mu.Unlock()
 
 	final, err := s.finalMonths(ctx, now)
 	isUnchanged := slices.ContainsFunc(final, func(f FinalMonth) bool { return slices.Equal(f.Files, m.Files) })
 	if err != nil || !isUnchanged {
-		return err
+		return false, err
 	}
 
 	var days []int64
@@ -109,9 +136,9 @@ func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) er
 		}
 	}
 	if len(days) == 0 {
-		return nil
+		return true, nil
 	}
-	return s.expire(ctx, days)
+	return true, s.expire(ctx, days)
 }
 
 // listEmptyDays gives the days without rows their empty totals.

@@ -56,8 +56,8 @@ type Options struct {
 
 	// Retention is how long rows are kept. Zero means forever. Rollups are never deleted.
 	Retention time.Duration
-	// HoldRows keeps all rows until [Store.HoldRows] is called. An archive learns only from its destination whether it needs them.
-	HoldRows bool
+	// HasArchive is true if an archive will call [Store.HoldRows].
+	HasArchive bool
 	// Clustered reports whether other nodes may have recorded events while this one was down. If nil, there are none.
 	Clustered func() bool
 	// Clock returns the time by which rows expire and move to files, or an error while the clock
@@ -96,7 +96,7 @@ type Store struct {
 	lock    *os.File
 	started time.Time
 
-	undecided, holding atomic.Bool // see [Store.HoldRows]
+	holding, toldToHold atomic.Bool // see [Store.HoldRows]
 
 	db      atomic.Pointer[sql.DB]          // nil while not available
 	fault   atomic.Pointer[error]           // why it isn't available
@@ -171,7 +171,8 @@ func Open(o Options) (*Store, error) {
 
 	s := &Store{mu: make(semaphore, 1), heavy: make(semaphore, max(1, o.MemoryLimit/100_000_000)), late: map[int64]time.Time{}, moving: noMonth, opts: o, log: o.Logger.With("component", "store")}
 	s.started = time.Now()
-	s.undecided.Store(o.HoldRows)
+	_, notHeld := os.Stat(filepath.Join(o.Dir, HoldFile))
+	s.holding.Store(notHeld == nil)
 	s.merged = s.started
 	s.pace = pace{attempts: map[int64]attempt{}, rows: o.RollRows}
 	s.judging.wake = make(chan struct{}, 1)

@@ -17,6 +17,8 @@ type Recording struct {
 	Archived  bool          // events are also in the archive, with the same retention
 	Located   bool          // places or networks are looked up
 	Proxied   bool          // clients connect to a proxy or load balancer
+
+	ArchiveRetention *time.Duration // of the archive of any node, if it is longer; zero: forever
 }
 
 // answer is a reader's question, and what holds on this host. Each string of Text is a paragraph.
@@ -127,7 +129,12 @@ func (f *facts) kept() answer {
 		text += "."
 	}
 	a := answer{Question: "For how long?", Text: []string{text}}
-	if f.Archived {
+	switch kept := f.ArchiveRetention; {
+	case kept != nil && *kept == 0:
+		a.Text = []string{"Indefinitely, in an archive."}
+	case kept != nil:
+		a.Text = []string{"For " + display.Plural(int64(*kept/(24*time.Hour)), "day", "days") + " in an archive, and up to 31 days longer in monthly files. Only daily totals are kept indefinitely."}
+	case f.Archived:
 		a.Text = append(a.Text, "The same records are also kept in a backup for the same period.")
 	}
 	if f.Exported {

@@ -40,6 +40,7 @@ const (
 	ArchiveFails     = "archive-fails"
 	TableFails       = "table-fails"
 	ArchiveUnmerged  = "archive-unmerged"
+	RowsHeld         = "events-held"
 	ExportFails      = "export-fails"
 
 	PasswordRefused = "password-refused" // by a registry
@@ -90,13 +91,17 @@ var faultTexts = map[string]faultText{
 	NetworkDatabase: {check: Statistics, title: "A network database on NODES must be replaced", remedy: "Run `tallygate geo update`."},
 	ClockDoubted:    {check: Clocks, title: "Old data isn’t being deleted on NODES", remedy: "Check the machine’s clock."},
 	ArchiveFails:    {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would be missing the latest events.", remedy: "Check the directory or bucket set in --archive-url."},
+	RowsHeld: {
+		check: Backups, title: "Old events aren’t being deleted on NODES", effect: "Downloads continue, but the disk fills up with events beyond --retention.",
+		remedy: "Set --archive-url again. To delete events without an archive, stop the node and remove analytics/rows-held-for-archive from its data directory.",
+	},
 	TableFails: {
 		check: Backups, title: "The table in the archive of NODES is out of date", remedy: "Check the directory or bucket set in --archive-url.",
 		effect: "Downloads and the backup continue, but other engines miss the latest events, and no month is sealed.",
 	},
 	ArchiveUnmerged: {
 		check: Backups, title: "The archive of NODES may have events that the node lacks",
-		effect: "Downloads continue, but these events are missing from the archive’s table, and may be missing from reports.",
+		effect: "Downloads continue, but these events are missing from the archive’s table, and may be missing from reports. These months aren’t sealed.",
 		remedy: "Stop the node, run `tallygate restore URL --statistics-only` with its --archive-url, and start it again. Events that it has already count once.",
 	},
 	ExportFails: {check: Backups, title: "Scheduled exports fail on NODES", effect: "Downloads continue, and missed days are exported later.", remedy: "Check --export-to and its credentials."},

@@ -153,6 +153,18 @@ func (f *Finder) SealedMonths(ctx context.Context) (months []string) {
 	return slices.Compact(months)
 }
 
+// ArchiveRetention returns the longest [Observed.ArchiveRetention] of all nodes, or nil. It asks them at most once a minute.
+func (f *Finder) ArchiveRetention(ctx context.Context) (longest *time.Duration) {
+	facts, _ := f.nodes.get(ctx, f.question(slowAge))
+	for _, n := range facts.Nodes {
+		kept := n.ArchiveRetention
+		if isLonger := kept != nil && (longest == nil || *longest != 0 && (*kept == 0 || *kept > *longest)); isLonger {
+			longest = kept
+		}
+	}
+	return longest
+}
+
 // FindDomains returns only the observations about domains and their certificates.
 func (f *Finder) FindDomains(ctx context.Context) *Findings {
 	s := &Findings{f: f}

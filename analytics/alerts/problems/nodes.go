@@ -59,6 +59,8 @@ type Observed struct {
 
 	// Sealed are the months, such as 2026-03, that its archive has sealed.
 	Sealed []string `json:"sealed,omitempty"`
+	// ArchiveRetention is how long its archive keeps events, if that is longer than the node does; zero means forever.
+	ArchiveRetention *time.Duration `json:"archive_retention,omitempty"`
 }
 
 type nodeFacts struct {

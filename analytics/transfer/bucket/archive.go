@@ -20,8 +20,9 @@ import (
 const (
 	archiveInterval = recentInterval
 	archiveRetry    = 5 * time.Minute
-	// movedRetry is the pause after a round that met a move of events to files, as there are many after a restore.
-	movedRetry = 10 * time.Second
+	// firstRetry is the pause after a first failure. Most pass by themselves: events have moved to files during the round, or the
+	// database was replaced.
+	firstRetry = 10 * time.Second
 )
 
 // Store has the events. *store.Store is one.
@@ -41,10 +42,9 @@ type Store interface {
 	CurrentNames(ctx context.Context) (map[report.Subject]report.Subject, error)
 
 	// With these, the store deletes only rows that are sealed.
-	HoldRows(hold bool)
+	HoldRows(hold bool) error
 	FinalMonths(ctx context.Context, now time.Time) ([]store.FinalMonth, error)
-	ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) error
-	ExpiredPeriods() (list []store.Period, ok bool)
+	ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) (bool, error)
 }
 
 // ArchiveOptions configure an [Archive].
@@ -121,17 +121,23 @@ func NewArchive(o ArchiveOptions) *Archive {
 
 // Serve copies until ctx ends.
 func (a *Archive) Serve(ctx context.Context) error {
+	failedBefore := false
 	for {
 		err := a.Sync(ctx)
+		failed := err != nil && !errors.Is(err, store.ErrMoved)
+		if failed && ctx.Err() == nil {
+			a.log.Warn("cannot copy events to the archive; retrying", "err", err)
+		}
 
 		pause := archiveInterval
 		switch {
-		case errors.Is(err, store.ErrMoved):
-			pause = movedRetry
-		case err != nil && ctx.Err() == nil:
-			a.log.Warn("cannot copy events to the archive; retrying", "err", err)
+		case failed && failedBefore:
 			pause = archiveRetry
+		case err != nil:
+			pause = firstRetry
 		}
+		failedBefore = failed
+
 		if loop.Sleep(ctx, pause) != nil {
 			return ctx.Err()
 		}
@@ -156,6 +162,9 @@ func (a *Archive) Sync(ctx context.Context) error {
 	case err == nil:
 		next.Updated, next.Error = time.Now(), r.loss()
 		next.TableError, next.Unmerged, next.Sealed = r.tableProblem(), r.unmergedMonths(), r.sealedMonths()
+		if next.Retention = nil; r.keepsLonger() {
+			next.Retention = new(r.retention())
+		}
 	case !errors.Is(err, store.ErrMoved):
 		next.Error = err.Error()
 		a.metrics.failures.Inc()

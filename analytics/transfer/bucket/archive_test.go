@@ -41,8 +41,7 @@ func (m *fakeArchive) Summary(context.Context) (status.Summary, error)     { ret
 func (m *fakeArchive) Positions(context.Context) ([]store.Position, error) { return nil, nil }
 func (m *fakeArchive) TotalsStamp(context.Context) (string, error)         { return "0123456789abcdef", nil }
 
-func (m *fakeArchive) HoldRows(bool)                          {}
-func (m *fakeArchive) ExpiredPeriods() ([]store.Period, bool) { return nil, true }
+func (m *fakeArchive) HoldRows(bool) error { return nil }
 
 func (m *fakeArchive) CurrentNames(context.Context) (map[report.Subject]report.Subject, error) {
 	return nil, nil
@@ -272,8 +271,8 @@ func TestArchiveIsCopiedRegularlyAndSoonAfterAFailure(t *testing.T) {
 			status.Archive
 		}{
 			{9, status.Archive{Pending: 1, Error: "write bucket: test"}},
-			{29, status.Archive{Files: 1, Updated: begun.Add(10 * time.Minute)}},
-			{31, status.Archive{Files: 1, Updated: begun.Add(30 * time.Minute)}},
+			{29, status.Archive{Files: 1, Updated: begun.Add(10*time.Minute + firstRetry)}},
+			{31, status.Archive{Files: 1, Updated: begun.Add(30*time.Minute + firstRetry)}},
 		} {
 			time.Sleep(time.Duration(want.minute)*time.Minute - time.Since(begun))
 			if got := a.Status(); fmt.Sprint(got) != fmt.Sprint(want.Archive) {

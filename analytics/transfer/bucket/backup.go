@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/status"
@@ -194,9 +196,32 @@ func (b *Backup) Succession() Succession {
 	return s
 }
 
-// Check reads all files of events and totals, and compares them with the list.
+// Check reads all files of events and totals, and compares them with the list. That includes sealed files, which a restore
+// doesn't need.
 func (b *Backup) Check(ctx context.Context) error {
-	return b.fetch(ctx, func(_ string, write func(io.Writer) error) error { return write(io.Discard) })
+	if err := b.fetch(ctx, func(_ string, write func(io.Writer) error) error { return write(io.Discard) }); err != nil {
+		return err
+	}
+
+	var damage []error
+	for i, month := range slices.Sorted(maps.Keys(b.list.Seals.Months)) {
+		b.progress("reading sealed months", i, len(b.list.Seals.Months))
+		for _, f := range b.list.Seals.Months[month].all() {
+			got, err := describe(func(w io.Writer) error { return b.from.Get(ctx, f.Name, w) })
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("read %s: %w", f.Name, err)
+			}
+			if got.SHA256 != f.SHA256 {
+				damage = append(damage, fmt.Errorf("the sealed file %s is missing or damaged, and no node can write it again", f.Name))
+			}
+		}
+	}
+	return b.damaged(damage...)
+}
+
+// KeepsLonger reports whether the archive keeps rows longer than its node did.
+func (b *Backup) KeepsLonger() bool {
+	return b.list.Retention != nil && KeepsLonger(*b.list.Retention, b.list.Seals.Retention)
 }
 
 // damaged returns the error for damaged files, or nil if there are none or they are skipped.

@@ -28,6 +28,8 @@ type claim struct {
 	Former   []string `json:"former,omitempty"`   // nodes from which the prefix was taken over
 	// Listed is true if the archive is incomplete without its list. Earlier releases wrote none.
 	Listed bool `json:"listed,omitempty"`
+	// Sealed is true if the archive has had seals, so that losing them isn't taken for having none.
+	Sealed bool `json:"sealed,omitempty"`
 }
 
 // Succession is what a restore leaves next to the store, for the archive of the restored node.

@@ -185,7 +185,13 @@ func (d directory) write(ctx context.Context, name string, from io.ReaderAt, siz
 	if err := move(f.Name(), to); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(to))
+
+	// The folders may be new, too.
+	for dir := filepath.Dir(to); ; dir = filepath.Dir(dir) {
+		if err := durable.SyncDir(dir); err != nil || len(dir) <= len(filepath.Clean(string(d))) {
+			return err
+		}
+	}
 }
 
 func (d directory) Remove(_ context.Context, name string) error {

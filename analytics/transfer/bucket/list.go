@@ -26,7 +26,7 @@ const (
 	listFile = restoreDir + "files.json.gz"
 	// listFormat increases if earlier versions would restore an archive wrongly.
 	listFormat = 1
-	// sealedListFormat is that of an archive with sealed months, which earlier versions would delete.
+	// sealedListFormat is that of an archive that keeps months longer than its node. Earlier versions would delete them.
 	sealedListFormat = 2
 )
 

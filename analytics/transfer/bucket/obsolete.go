@@ -39,7 +39,7 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 	}
 
 	for _, s := range r.seals.Months {
-		for _, f := range s.Files {
+		for _, f := range s.all() {
 			if r.present[f.Name].Size != f.Bytes {
 				r.lost = append(r.lost, f.Name)
 			}

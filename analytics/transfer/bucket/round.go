@@ -43,8 +43,9 @@ type round struct {
 	copied, pending int             // files of months
 
 	seals, savedSeals seals
-	dayRows           map[string]int64 // of the files of days that were written
-	tableErr          error            // stops the work on the tables, but not the backup
+	copies            map[string]Object // of days for the table, at the beginning
+	dayRows           map[string]int64  // of the files of days that were written
+	tableErr          error             // stops the work on the tables, but not the backup
 }
 
 func (r *round) run(ctx context.Context) error {
@@ -83,7 +84,7 @@ func (r *round) begin(ctx context.Context) (err error) {
 
 	r.list = *r.earlier
 	r.list.FirstDatabase = r.claimed.Database
-	r.tableErr = r.tables.events.Load(ctx)
+	r.tableErr = r.loadTable(ctx)
 	return r.loadSeals(ctx, listFound)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"path"
@@ -18,10 +19,10 @@ import (
 // An archive that keeps rows longer than its node has the only copy of old months. So the node deletes a month's rows only as a
 // whole, in these steps:
 //
-//  1. The month is final in the store, and the table has its files.
+//  1. The month is final in the store, the table has its files, and they read back intact.
 //  2. The files are sealed, and the seal is pending.
 //  3. The store deletes the rows, unless they have changed since step 1.
-//  4. The seal is confirmed. If the rows weren't deleted, it is dropped instead. After a crash, the next round does this.
+//  4. The seal is confirmed, or else dropped. After a crash, it is dropped only if the store still has these very files.
 //
 // Sealed files stay as they are until the archive's retention ends. No restore reads them, once the totals of their month
 // are in the archive.
@@ -38,7 +39,13 @@ type seals struct {
 type seal struct {
 	Files   []tableFile `json:"files"`
 	Pending bool        `json:"pending,omitempty"`
+
+	// Spares are the files of rows that came back to the node after the month was sealed, with a backup or from another
+	// node. Most likely they repeat Files, so the table leaves them out. But nothing proves that, so they are kept.
+	Spares []tableFile `json:"spares,omitempty"`
 }
+
+func (s *seal) all() []tableFile { return slices.Concat(s.Files, s.Spares) }
 
 const monthLayout = "2006-01"
 
@@ -48,23 +55,23 @@ func monthOf(name string) string { return strings.TrimPrefix(path.Base(path.Dir(
 // has reports whether a file is sealed.
 func (s seals) has(name string) bool {
 	month := s.Months[monthOf(name)]
-	return month != nil && slices.ContainsFunc(month.Files, func(f tableFile) bool { return f.Name == name })
+	return month != nil && slices.ContainsFunc(month.all(), func(f tableFile) bool { return f.Name == name })
 }
+
+// KeepsLonger reports whether an archive's retention is longer than its node's. Zero means forever, and nil the same.
+func KeepsLonger(node time.Duration, archive *time.Duration) bool {
+	return archive != nil && node > 0 && (*archive == 0 || *archive > node)
+}
+
+func (r *round) keepsLonger() bool { return KeepsLonger(r.opts.Retention, r.seals.Retention) }
 
 // retention returns how long the archive keeps rows; zero means forever.
 func (r *round) retention() time.Duration {
-	node, own := r.opts.Retention, r.seals.Retention
-	switch {
-	case own == nil:
-		return node
-	case node == 0 || *own == 0:
-		return 0
+	if r.keepsLonger() {
+		return *r.seals.Retention
 	}
-	return max(node, *own)
+	return r.opts.Retention
 }
-
-// keepsLonger reports whether the archive keeps rows longer than the node.
-func (r *round) keepsLonger() bool { return r.retention() != r.opts.Retention }
 
 // hasExpired reports whether the archive's retention has ended for all of a month. It hasn't while the clock is in doubt.
 func (r *round) hasExpired(month string) bool {
@@ -76,15 +83,14 @@ func (r *round) hasExpired(month string) bool {
 // loadSeals reads the seals and brings them up to date. listFound tells whether the list could be read.
 func (r *round) loadSeals(ctx context.Context, listFound bool) error {
 	err := readPacked(ctx, r.opts.Destination, sealsFile, &r.savedSeals)
-	isDamaged := errors.Is(err, errDamagedFile)
-	if isDamaged && !listFound {
-		return fmt.Errorf("%s is damaged, and so is or was %s. Put an intact copy of either there; or remove both, and set --archive-retention first, "+
-			"or the events that only the archive has are deleted", sealsFile, listFile)
-	}
+	isLost := errors.Is(err, errDamagedFile) || errors.Is(err, fs.ErrNotExist)
 
 	r.seals = r.savedSeals
 	switch {
-	case isDamaged || errors.Is(err, fs.ErrNotExist):
+	case isLost && !listFound && r.claimed.Sealed:
+		return fmt.Errorf("%s and %s are both missing or damaged, so it isn't known which files only the archive has, and nothing there is changed. "+
+			"Put an intact copy of either there, or give --archive-url a new prefix and keep this one for its table", sealsFile, listFile)
+	case isLost:
 		r.seals, r.savedSeals = r.earlier.Seals, seals{}
 	case err != nil:
 		return fmt.Errorf("read %s: %w", sealsFile, err)
@@ -98,42 +104,45 @@ func (r *round) loadSeals(ctx context.Context, listFound bool) error {
 	if !listFound {
 		r.forgetLostFiles()
 	}
-	if err := r.settleSeals(ctx); err != nil {
+	r.settlePendingSeals()
+
+	if err := r.opts.Store.HoldRows(r.keepsLonger()); err != nil {
 		return err
 	}
-
-	r.opts.Store.HoldRows(r.keepsLonger())
-	return nil
+	return r.saveSeals(ctx)
 }
 
 // forgetLostFiles takes the files that don't exist out of the seals. Removing the list is how operators do without lost files.
 func (r *round) forgetLostFiles() {
+	isLost := func(f tableFile) bool { return r.present[f.Name] == Object{} }
 	for month, s := range r.seals.Months {
-		isLost := func(f tableFile) bool { return r.present[f.Name] == Object{} }
-		r.seals.Months[month] = &seal{Files: slices.DeleteFunc(slices.Clone(s.Files), isLost), Pending: s.Pending}
+		r.seals.Months[month] = &seal{Files: slices.DeleteFunc(slices.Clone(s.Files), isLost), Spares: slices.DeleteFunc(slices.Clone(s.Spares), isLost), Pending: s.Pending}
 	}
 }
 
-// settleSeals confirms the pending seals of the months whose rows the store has deleted, drops the others, and saves the result.
-func (r *round) settleSeals(ctx context.Context) error {
-	expired, ok := r.opts.Store.ExpiredPeriods()
-	for month, s := range r.seals.Months {
-		if !s.Pending {
-			continue
-		}
-		if !ok {
-			return store.ErrUnavailable
-		}
+// settlePendingSeals decides about the seals of an interrupted round.
+func (r *round) settlePendingSeals() {
+	stored := map[string]bool{}
+	for _, f := range r.opts.Store.Archived() {
+		stored[withSuffix(f.Path, r.suffix)] = true
+	}
 
-		start, _ := time.Parse(monthLayout, month) // invalid: in no period
-		covers := func(p store.Period) bool { return !p.From.After(start) && !p.To.Before(start.AddDate(0, 1, 0)) }
-		if slices.ContainsFunc(expired, covers) {
-			r.seals.Months[month] = &seal{Files: s.Files}
-		} else {
-			delete(r.seals.Months, month)
+	for month, s := range r.seals.Months {
+		if s.Pending {
+			r.settle(month, slices.ContainsFunc(s.Files, func(f tableFile) bool { return !stored[f.Name] }))
 		}
 	}
-	return r.saveSeals(ctx)
+}
+
+// settle confirms or drops the seal of a month, if it is pending.
+func (r *round) settle(month string, confirm bool) {
+	switch s := r.seals.Months[month]; {
+	case !s.Pending:
+	case confirm:
+		r.seals.Months[month] = &seal{Files: s.Files}
+	default:
+		delete(r.seals.Months, month)
+	}
 }
 
 // saveSeals writes the seals if they have changed, and gives them to the list.
@@ -149,10 +158,16 @@ func (r *round) saveSeals(ctx context.Context) error {
 			return err
 		}
 	}
+	if r.seals.Months != nil && !r.claimed.Sealed {
+		r.claimed.Sealed = true
+		if err := r.claimed.write(ctx, r.opts.Destination); err != nil {
+			return err
+		}
+	}
 
 	r.savedSeals = seals{Retention: r.seals.Retention, Months: maps.Clone(r.seals.Months)}
 	r.list.Seals, r.list.Format = r.savedSeals, listFormat
-	if len(r.seals.Months) > 0 {
+	if r.seals.Months != nil || r.keepsLonger() {
 		r.list.Format = sealedListFormat
 	}
 	return nil
@@ -168,43 +183,82 @@ func (r *round) sealMonths(ctx context.Context) error {
 		return err
 	}
 
-	// A month that has changed during the round waits for the next one.
-	final = slices.DeleteFunc(final, func(m store.FinalMonth) bool {
-		return slices.ContainsFunc(m.Files, func(f store.ArchivedFile) bool { return !slices.Contains(r.months, f) })
-	})
-	if len(final) == 0 {
-		return nil
-	}
-
+	var sealed []store.FinalMonth
+	var errs []error
 	for _, m := range final {
-		r.addSeal(m.Start.Format(monthLayout))
-	}
-	if err := r.saveSealsAndList(ctx); err != nil {
-		return err
-	}
+		if !r.isReadyToSeal(m) {
+			continue
+		}
 
-	for _, m := range final {
-		if err := r.opts.Store.ExpireMonth(ctx, m, r.opts.Now()); err != nil {
-			return err
+		files, err := r.checkedFiles(ctx, m.Start.Format(monthLayout))
+		if errs = append(errs, err); err == nil {
+			r.addSeal(m.Start.Format(monthLayout), files)
+			sealed = append(sealed, m)
 		}
 	}
-	if err := r.settleSeals(ctx); err != nil {
-		return err
+	if len(sealed) > 0 {
+		errs = append(errs, r.expireMonths(ctx, sealed))
 	}
-	return r.saveList(ctx)
+	return errors.Join(errs...)
 }
 
-// addSeal adds a pending seal. If a restored database has rows of a month that is sealed already, the earlier files stay.
-func (r *round) addSeal(month string) {
-	if r.seals.Months[month] != nil {
-		return
+// isReadyToSeal reports whether the round has committed the files of a final month, and these have all its events.
+func (r *round) isReadyToSeal(m store.FinalMonth) bool {
+	hasChanged := slices.ContainsFunc(m.Files, func(f store.ArchivedFile) bool { return !slices.Contains(r.months, f) })
+	return !hasChanged && !slices.Contains(r.unmergedMonths(), m.Start.Format(monthLayout))
+}
+
+// checkedFiles reads the copies of a month's files back, and returns them with their checksums. It deletes a damaged one, which the
+// next round writes again.
+func (r *round) checkedFiles(ctx context.Context, month string) ([]tableFile, error) {
+	files := slices.DeleteFunc(r.monthFiles(), func(f tableFile) bool { return monthOf(f.Name) != month })
+	for i, f := range files {
+		got, err := describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, f.Name, w) })
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", f.Name, err)
+		}
+		if got != r.list.Files[f.Name] {
+			return nil, errors.Join(fmt.Errorf("%s has a wrong checksum, and is written again", f.Name), r.opts.Destination.Remove(ctx, f.Name))
+		}
+		files[i].SHA256 = got.SHA256
 	}
+	return files, nil
+}
+
+// addSeal adds a pending seal or, if the month has one already, its spares.
+func (r *round) addSeal(month string, files []tableFile) {
 	if r.seals.Months == nil {
 		r.seals.Months = map[string]*seal{}
 	}
 
-	files := slices.DeleteFunc(r.monthFiles(), func(f tableFile) bool { return monthOf(f.Name) != month })
-	r.seals.Months[month] = &seal{Files: files, Pending: true}
+	s := r.seals.Months[month]
+	if s == nil {
+		r.seals.Months[month] = &seal{Files: files, Pending: true}
+		return
+	}
+	spares := slices.DeleteFunc(files, func(f tableFile) bool { return r.seals.has(f.Name) })
+	r.seals.Months[month] = &seal{Files: s.Files, Spares: slices.Concat(s.Spares, spares)}
+}
+
+// expireMonths takes the steps 2 to 4.
+func (r *round) expireMonths(ctx context.Context, months []store.FinalMonth) error {
+	if err := r.saveSealsAndList(ctx); err != nil {
+		return err
+	}
+
+	for _, m := range months {
+		expired, err := r.opts.Store.ExpireMonth(ctx, m, r.opts.Now())
+		if err != nil {
+			return err
+		}
+		r.settle(m.Start.Format(monthLayout), expired)
+	}
+
+	// From here on, a restore needs their totals.
+	if err := r.copyTotals(ctx); err != nil {
+		return err
+	}
+	return r.saveSealsAndList(ctx)
 }
 
 func (r *round) saveSealsAndList(ctx context.Context) error {

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,10 +22,11 @@ const (
 
 // oldHistory has the downloads 1 and 2 in months beyond the node's retention, and 3 within it.
 func oldHistory(t *testing.T) *history {
-	h := newHistory(t, "n1", store.Options{Retention: nodeRetention, HoldRows: true})
+	h := newHistory(t, "n1", store.Options{Retention: nodeRetention, HasArchive: true})
 	h.download("p", daysAgo(400), "")
 	h.download("p", daysAgo(200), "")
 	h.download("p", daysAgo(1), "")
+	must(t, h.HoldRows(true))
 	h.age()
 	return h
 }
@@ -97,7 +99,8 @@ func TestRestoreGetsOnlyTheTotalsOfSealedMonths(t *testing.T) {
 func TestSealedFilesStayWhenAnOldBackupHasTheirMonths(t *testing.T) {
 	_, to, dir := sealedArchive(t)
 
-	old := newHistory(t, "n1", store.Options{Retention: nodeRetention, HoldRows: true})
+	old := newHistory(t, "n1", store.Options{Retention: nodeRetention, HasArchive: true})
+	must(t, old.HoldRows(true))
 	old.sequence = 7
 	old.download("p", daysAgo(200), "")
 	old.age()
@@ -109,12 +112,17 @@ func TestSealedFilesStayWhenAnOldBackupHasTheirMonths(t *testing.T) {
 	if got := rowsOf(t, old.Store); got != "" {
 		t.Errorf("the node still has %q", got)
 	}
+
+	// Nothing proves that the sealed files have its event.
+	if spares, _ := filepath.Glob(filepath.Join(dir, "owner=*", "*", "*-0000000b.parquet")); len(spares) != 1 {
+		t.Errorf("the archive has %v of the node's files, want one", spares)
+	}
 }
 
 func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 	for last, ended := 0, false; !ended; last++ {
 		h := oldHistory(t)
-		want := figures(t, h.Store)
+		want, _, _ := strings.Cut(figures(t, h.Store), ";")
 		to, dir := newDirectory(t)
 		syncAt(t, keeping(newArchive(t, to, "n1", h, nodeRetention), 0), 0)
 
@@ -125,7 +133,12 @@ func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 		ended = stopping.steps <= last
 
 		what := fmt.Sprint("stopped after step ", last)
-		expectRestored(t, what, dir, want)
+		back, _ := restored(t, dir)
+		if got, _, _ := strings.Cut(figures(t, back), ";"); got != want {
+			t.Errorf("%s: restored totals:\ngot  %s\nwant %s", what, got, want)
+		}
+		must(t, back.Close(t.Context()))
+
 		for _, later := range []time.Duration{3 * oneDay, 4 * oneDay} {
 			syncAt(t, newArchive(t, to, "n1", h, nodeRetention), later)
 			expectTable(t, what, dir, "1 2 3")
@@ -140,7 +153,7 @@ func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 // lateStore gets an event just before a month expires.
 type lateStore struct{ *history }
 
-func (s lateStore) ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) error {
+func (s lateStore) ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) (bool, error) {
 	if s.sequence == 3 {
 		s.download("p", daysAgo(200), "")
 	}
@@ -183,10 +196,6 @@ func TestOnlyTheSettingShortensTheRetention(t *testing.T) {
 
 func TestWithoutTheSettingTheNodeDeletesDaysByItself(t *testing.T) {
 	h := oldHistory(t)
-	if got := rowsOf(t, h.Store); got != "1 2 3" {
-		t.Errorf("before it knows the archive, the node has %q", got)
-	}
-
 	to, dir := newDirectory(t)
 	a := newArchive(t, to, "n1", h, nodeRetention)
 	syncAt(t, a, 0)
@@ -211,4 +220,107 @@ func TestALostSealedFileIsReportedAndBreaksNoQuery(t *testing.T) {
 
 	must(t, os.Remove(filepath.Join(dir, listFile))) // as the problem says
 	syncAt(t, a, 3*oneDay)
+}
+
+func TestAMonthWithEventsOfAnEarlierDatabaseIsNotSealed(t *testing.T) {
+	to, _ := newDirectory(t)
+	syncAt(t, keeping(newArchive(t, to, "n1", oldHistory(t), nodeRetention), 0), 0)
+
+	h := newHistory(t, "n2", store.Options{Retention: nodeRetention})
+	must(t, h.HoldRows(true))
+	h.download("p", daysAgo(200), "")
+	h.age()
+	a := ofNextDatabase(t, to, h, nodeRetention)
+	syncAt(t, a, afterGrace)
+
+	if s := a.Status(); rowsOf(t, h.Store) != "1" || s.Sealed != nil || !slices.Contains(s.Unmerged, daysAgo(200).Format(monthLayout)) {
+		t.Errorf("the node has %q, and the archive %+v", rowsOf(t, h.Store), s)
+	}
+}
+
+// zeroMonth overwrites the beginning of the archive's file of a day's month.
+func zeroMonth(t *testing.T, dir string, day time.Time) {
+	files, err := filepath.Glob(filepath.Join(dir, "owner=acme", "month="+day.Format(monthLayout), "*"))
+	must(t, err)
+	content, err := os.ReadFile(files[0])
+	must(t, err)
+	clear(content[4:40])
+	must(t, os.WriteFile(files[0], content, 0o600))
+}
+
+func TestOnlyIntactFilesAreSealed(t *testing.T) {
+	h := oldHistory(t)
+	to, dir := newDirectory(t)
+	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
+	syncAt(t, a, 0)
+
+	zeroMonth(t, dir, daysAgo(200))
+	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
+	must(t, a.Sync(t.Context()))
+	if got := rowsOf(t, h.Store); got != "2 3" || !strings.Contains(a.Status().TableError, "wrong checksum") {
+		t.Errorf("the node has %q, and the archive %+v", got, a.Status())
+	}
+	syncAt(t, a, afterGrace)
+	expectTable(t, "after the file was written again", dir, "1 2 3")
+
+	syncAt(t, a, afterGrace)
+	zeroMonth(t, dir, daysAgo(400))
+	b, err := OpenBackup(t.Context(), dir, "")
+	must(t, err)
+	if err := b.Check(t.Context()); !errors.Is(err, ErrDamaged) {
+		t.Errorf("a check of a damaged sealed file: %v", err)
+	}
+}
+
+func TestAStoreRemembersThatItHoldsItsRows(t *testing.T) {
+	h := oldHistory(t)
+	must(t, h.Close(t.Context()))
+
+	s, err := store.Open(store.Options{Dir: filepath.Dir(h.ArchiveDir()), Retention: nodeRetention, Clock: func(now time.Time) (time.Time, error) { return now, nil }})
+	must(t, err)
+	defer s.Close(context.Background())
+	if days, err := s.Expire(t.Context(), time.Now().Add(afterGrace)); days > 0 || err != nil {
+		t.Errorf("without its archive, %d days expired, %v", days, err)
+	}
+}
+
+func TestWithoutItsSealsAnArchiveIsLeftAlone(t *testing.T) {
+	h, to, dir := sealedArchive(t)
+	must(t, errors.Join(os.Remove(filepath.Join(dir, listFile)), os.Remove(filepath.Join(dir, sealsFile))))
+	before := listFiles(t, dir)
+
+	err := newArchive(t, to, "n1", h, nodeRetention).Sync(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "new prefix") || !slices.Equal(listFiles(t, dir), before) {
+		t.Errorf("got %v, and the files %v", err, listFiles(t, dir))
+	}
+}
+
+func TestTheRoundThatSealsAMonthCopiesItsTotals(t *testing.T) {
+	h := oldHistory(t)
+	want := figures(t, h.Store)
+	to, dir := newDirectory(t)
+	syncAt(t, keeping(newArchive(t, to, "n1", h, nodeRetention), 0), afterGrace)
+
+	// The database is lost, and the node starts without one.
+	syncAt(t, ofNextDatabase(t, to, newHistory(t, "n2", store.Options{Retention: nodeRetention}), nodeRetention), afterGrace)
+	expectRestored(t, "after the loss", dir, strings.Replace(want, "rows: 1 2 3", "rows: 3", 1))
+}
+
+func TestEmptyDaysOfASealedMonthStayClosedAfterAMerge(t *testing.T) {
+	h, _, _ := sealedArchive(t)
+	other := newHistory(t, "n2", store.Options{})
+	other.download("p", daysAgo(2), "")
+	must(t, errors.Join(h.Close(t.Context()), other.Close(t.Context())))
+
+	o := store.Options{Dir: filepath.Dir(h.ArchiveDir()), Threads: 1}
+	must(t, store.AddTo(t.Context(), o, filepath.Dir(other.ArchiveDir())))
+	o.Dir = filepath.Dir(other.ArchiveDir())
+	merged, err := store.Open(o)
+	must(t, err)
+	defer merged.Close(context.Background())
+
+	first := daysAgo(200).AddDate(0, 0, 1-daysAgo(200).Day())
+	if !merged.Expired(first) || !merged.Expired(first.AddDate(0, 1, -1)) {
+		t.Errorf("the month of %v is open again", first)
+	}
 }

@@ -43,6 +43,15 @@ func newTables(to Destination, scratch string) tables {
 	}
 }
 
+// loadTable reads the log of the table of events, and lists its copies of days.
+func (r *round) loadTable(ctx context.Context) (err error) {
+	if err := r.tables.events.Load(ctx); err != nil {
+		return err
+	}
+	r.copies, err = r.opts.Destination.List(ctx, daysDir)
+	return err
+}
+
 // copyName returns the name of the table's copy of a day's file.
 func copyName(name string, content listedFile) string {
 	return daysDir + strings.TrimSuffix(strings.TrimPrefix(name, recentDir), ".parquet") + "-" + content.SHA256[:min(len(content.SHA256), 16)] + ".parquet"
@@ -55,7 +64,8 @@ func (r *round) belongsInTable(day store.Day) bool {
 
 // lacksCopy reports whether the table should have a day with this content, and doesn't.
 func (r *round) lacksCopy(day store.Day, content listedFile) bool {
-	return r.belongsInTable(day) && !r.tables.events.Has(copyName(r.dayName(day), content))
+	name := copyName(r.dayName(day), content)
+	return r.belongsInTable(day) && (!r.tables.events.Has(name) || r.copies[name].Size != content.Bytes)
 }
 
 // copyForTable gives the table its copy of a day. A failure doesn't hold up the backup.
@@ -105,6 +115,7 @@ type tableFile struct {
 	Rows   int64     `json:"rows"`
 	Oldest time.Time `json:"oldest"`
 	Newest time.Time `json:"newest"`
+	SHA256 string    `json:"sha256"` // once it is sealed
 }
 
 // monthFiles returns the archive's copies of the database's files of months.
@@ -148,7 +159,11 @@ func (r *round) commitNames(ctx context.Context) error {
 
 	rows := engines.NameRows(names)
 	f := delta.File{Path: fmt.Sprintf("%s%.8x.parquet", namesData, sha256.Sum256(fmt.Append(nil, rows))), Rows: int64(len(rows))}
-	if !table.Has(f.Path) {
+	existing, err := table.Folder.List(ctx, namesData)
+	if err != nil {
+		return err
+	}
+	if _, exists := existing[f.Path]; !exists || !table.Has(f.Path) {
 		content, err := delta.Parquet(ctx, table.Scratch, table.Columns, rows)
 		if err == nil {
 			err = table.Folder.Replace(ctx, f.Path, content)

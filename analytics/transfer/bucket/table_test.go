@@ -263,3 +263,22 @@ func TestADamagedLogStopsOnlyTheTable(t *testing.T) {
 	syncAt(t, a, 0)
 	expectTable(t, "after the remedy", dir, "1 2")
 }
+
+func TestLostFilesOfTheTablesAreWrittenAgain(t *testing.T) {
+	h := newHistory(t, "n1", store.Options{})
+	h.download("p", daysAgo(3), "")
+	h.age()
+	to, dir := newDirectory(t)
+	a := newArchive(t, to, "n1", h, 0)
+	syncAt(t, a, 0)
+
+	later := time.Now().Add(2 * clockSkew) // so that the day is known to be up to date
+	for _, name := range listFiles(t, filepath.Join(dir, recentDir)) {
+		must(t, os.Chtimes(filepath.Join(dir, recentDir, name), later, later))
+	}
+	must(t, os.RemoveAll(filepath.Join(dir, daysDir)))
+	must(t, os.RemoveAll(filepath.Join(dir, engines.NamesDir, namesData)))
+
+	syncAt(t, a, 0)
+	expectTable(t, "after the loss", dir, "1")
+}

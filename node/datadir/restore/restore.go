@@ -239,6 +239,11 @@ func (r *run) installStatistics() (err error) {
 	if err := os.MkdirAll(r.storeDir, 0o700); err != nil {
 		return err
 	}
+	if archive := r.backup.archive; archive != nil && archive.KeepsLonger() {
+		if err := store.Hold(r.storeDir); err != nil {
+			return err
+		}
+	}
 	if r.staged == "" {
 		return succession.Save(r.storeDir)
 	}
