@@ -11,7 +11,7 @@ import (
 type backup struct {
 	path        string
 	unlock      []string // flags for restore
-	isArchive   bool
+	archive     *archive // nil for a file
 	catalogOnly bool
 	model       *model // what it should have
 }
@@ -61,18 +61,24 @@ func (w *world) saveBackup(n *node, catalogOnly bool) backup {
 	return b
 }
 
-// archive has a node update its archive, which it does when it starts, and keeps a copy of that.
-func (w *world) archive() bool {
+// archive has a node update its archive, which it does when it starts, and keeps a copy of that. With keepAll, the
+// archive keeps all rows from now on.
+func (w *world) archive(keepAll bool) bool {
 	n := w.anyAnalyticsNode()
-	if n.archive == "" {
-		n.archive = w.newPath("archive")
-		w.must(os.Mkdir(n.archive, 0o700))
+	if n.archive == nil {
+		n.archive = &archive{dir: w.newPath("archive"), sealed: map[int]event{}, months: map[string]bool{}, unsealed: map[int]bool{}}
+		w.must(os.Mkdir(n.archive.dir, 0o700))
 	}
+	if keepAll {
+		n.keepAll, n.archive.keepsAll = true, true
+	}
+
 	w.letMonthsMove(n)
 	w.restart(n)
-	w.awaitStatus(n, "to update its archive", func(s status) bool { return !s.Recording.Store.Bucket.Updated.IsZero() })
+	w.compareTable(n)
 
-	b := backup{path: w.copyArchive(n.archive), unlock: []string{"--passphrase-file", w.passphrase}, isArchive: true, model: w.model.clone()}
+	saved := w.copyArchive(n.archive)
+	b := backup{path: saved.dir, unlock: []string{"--passphrase-file", w.passphrase}, archive: saved, model: w.model.clone()}
 	w.archives = append(w.archives, b)
 	return true
 }
@@ -86,7 +92,7 @@ func (w *world) letMonthsMove(n *node) {
 	}
 
 	w.restart(n)
-	month := "month=" + w.date(dayInFiles)[:len("2006-01")]
+	month := "month=" + w.month(dayInFiles)
 	for end := time.Now().Add(8 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 		if strings.Contains(n.Log(), month) {
 			w.t.Logf("%s has moved a month to files", n.name)
@@ -95,10 +101,10 @@ func (w *world) letMonthsMove(n *node) {
 	}
 }
 
-func (w *world) copyArchive(from string) string {
-	to := w.newPath("archive")
-	w.note("%s is copied to %s", from, to)
-	w.must(os.CopyFS(to, os.DirFS(from)))
+func (w *world) copyArchive(from *archive) *archive {
+	to := from.cloneAt(w.newPath("archive"))
+	w.note("%s is copied to %s", from.dir, to.dir)
+	w.must(os.CopyFS(to.dir, os.DirFS(from.dir)))
 	return to
 }
 
@@ -117,13 +123,14 @@ func (w *world) restore(from []backup) bool {
 
 	w.crashAll()
 	n := w.newNode()
-	if b.isArchive {
-		b.path = w.copyArchive(b.path)
-		n.archive = b.path
+	if b.archive != nil {
+		n.archive = w.copyArchive(b.archive)
+		b.path = n.archive.dir
 	}
 	w.restoreOn(n, b)
 
 	w.model = b.model.clone()
+	w.compareTable(n)
 	return true
 }
 
@@ -146,6 +153,7 @@ func (w *world) restoreReplace(from []backup) bool {
 	restored.merge(w.model)
 	restored.merge(b.model)
 	w.model = restored
+	w.compareTable(n)
 	return true
 }
 
@@ -161,11 +169,15 @@ func (w *world) restoreStatistics(from []backup) bool {
 	w.restoreOn(n, b, "--statistics-only")
 
 	w.model.merge(b.model)
+	w.compareTable(n)
 	return true
 }
 
 func (w *world) restoreOn(n *node, b backup, flags ...string) {
 	w.run(n, slices.Concat([]string{"restore", b.path}, b.unlock, flags)...)
+	if n.archive != nil && !b.catalogOnly {
+		n.archive.hasEarlierFiles = b.path != n.archive.dir
+	}
 	w.start(n)
 }
 

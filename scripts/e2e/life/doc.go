@@ -5,6 +5,7 @@
 //
 // It runs random sequences of operations on real nodes, through commands and HTTP, and on a model that
 // shares no code with them. After each step, SQL, reports and exports of every node must agree with the model.
+// So must the table in an archive, after each step that updates, restores or expires one; table_test.go says what may lag.
 //
 //	make life                          # 20 seeds of 40 steps
 //	make life SEED=7 STEPS=12          # the beginning of one sequence

@@ -32,16 +32,32 @@ func (w *world) expire() bool {
 		w.remove(other)
 	}
 	w.computeTotals(n, p)
+	w.rememberStates()
 
+	// Nodes rewrite files that are a day old or from the future. With the same clock as in an earlier step, those of
+	// that step would be neither. The clock can't get later each time, because nodes doubt a step of over 50 hours.
 	w.note("a day passes")
-	n.clockAhead = 25 * time.Hour
+	n.clockAhead = max(25*time.Hour, 48*time.Hour-time.Duration(w.daysPassed)*time.Hour)
+	w.daysPassed++
 	w.restart(n)
-	w.model.expire()
+	if n.archive != nil {
+		w.finishMonths(n)
+	}
+
+	step := 2
+	if n.archive != nil && n.archive.keepsAll {
+		w.seal(n.archive)
+		step = longestMonth + 1
+	} else {
+		w.model.expire()
+	}
 	w.compare()
+	w.compareTable(n)
 
 	n.clockAhead = 0
 	w.restart(n)
-	w.oldDay += 2
+	w.compareTable(n)
+	w.oldDay += step
 	return true
 }
 

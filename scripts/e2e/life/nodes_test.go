@@ -20,8 +20,9 @@ type node struct {
 	name       string
 	gossip     string
 	args       []string
-	join       string // gossip address of another node; may be empty
-	archive    string // directory; may be empty
+	join       string   // gossip address of another node; may be empty
+	archive    *archive // may be nil
+	keepAll    bool     // it has --archive-retention 0
 	analytics  bool
 	debug      bool
 	clockAhead time.Duration
@@ -34,8 +35,10 @@ type status struct {
 		Salt  struct{ Local bool }
 		Store struct {
 			Bucket struct {
-				Updated time.Time
-				Error   string
+				Updated    time.Time
+				Error      string
+				TableError string   `json:"table_error"`
+				Unmerged   []string `json:"unmerged_months"`
 			}
 		}
 	}
@@ -67,8 +70,11 @@ func (w *world) start(n *node) {
 	if n.join != "" {
 		args = append(args, "--join", n.join)
 	}
-	if n.archive != "" {
-		args = append(args, "--archive-url", n.archive, "--archive-passphrase-file", w.passphrase)
+	if n.archive != nil {
+		args = append(args, "--archive-url", n.archive.dir, "--archive-passphrase-file", w.passphrase)
+	}
+	if n.keepAll {
+		args = append(args, "--archive-retention", "0")
 	}
 
 	w.note("%s starts %v", n.name, args)

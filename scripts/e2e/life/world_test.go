@@ -29,10 +29,12 @@ type world struct {
 	files             []*file
 	exports           []export
 	backups, archives []backup
-	recordedAs        map[int]string // how exclusions name an undone import, by its number
+	recordedAs        map[int]string  // how exclusions name an undone import, by its number
+	states            map[int][]event // that old events have had, by their number
 
 	lastNumber int
 	oldDay     int // a day beyond the retention that hasn't expired
+	daysPassed int // steps that set a clock ahead
 
 	played  []string // steps, as -play takes them
 	journal []string // what they did
@@ -55,6 +57,7 @@ func newWorld(t *testing.T) *world {
 		today:      time.Now().UTC().Truncate(24 * time.Hour),
 		origin:     startOrigin(t),
 		recordedAs: map[int]string{},
+		states:     map[int][]event{},
 		oldDay:     firstOldDay,
 	}
 	t.Cleanup(w.printFailure)
@@ -84,6 +87,7 @@ func (w *world) step(k kind, seed uint64) bool {
 	}
 
 	w.model.trackMixedDays(len(filter(w.nodes, hasAnalytics)))
+	w.rememberStates()
 	w.compare()
 	return true
 }
@@ -160,6 +164,9 @@ func (w *world) write(name string, content []byte) string {
 
 // date returns the date of a day of the model.
 func (w *world) date(day int) string { return w.today.AddDate(0, 0, -day).Format(time.DateOnly) }
+
+// month returns the month of a day of the model, such as 2026-03.
+func (w *world) month(day int) string { return w.date(day)[:len("2006-01")] }
 
 func (w *world) oneIn(n int) bool { return w.random.IntN(n) == 0 }
 

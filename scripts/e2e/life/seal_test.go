@@ -1,0 +1,87 @@
+package life
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// longestMonth is in days.
+const longestMonth = 31
+
+// maxRounds is the number of rounds in which a node must rewrite and seal its old months.
+const maxRounds = 4
+
+// finishMonths has a node whose clock is ahead rewrite its old months, and seal them if its archive keeps all rows.
+// A node has a round only when it starts, and moves months afterwards.
+func (w *world) finishMonths(n *node) {
+	const oldRows = "SELECT count(*) FROM events WHERE time < '%s'"
+	for range maxRounds {
+		w.awaitRound(n)
+		unmoved := w.unmovedMonths(n.archive)
+		awaitsSeal := n.archive.keepsAll && n.Count(oldRows, w.date(retentionDays)) > 0
+		if len(unmoved) == 0 && !awaitsSeal {
+			return
+		}
+
+		w.await(n.name+" to move its months to files", func() error {
+			for _, month := range unmoved {
+				if !strings.Contains(n.Log(), month) {
+					return errors.New("the log doesn't name " + month)
+				}
+			}
+			return nil
+		})
+		w.restart(n)
+	}
+	w.t.Fatalf("%s hasn't rewritten and sealed its old months in %d rounds", n.name, maxRounds)
+}
+
+// unmovedMonths returns the months that the archive still has as days, although they should be in files after a day.
+// They are named as in a node's log.
+func (w *world) unmovedMonths(a *archive) (months []string) {
+	for _, name := range slices.Concat(w.dayFiles(a, "_recent"), w.dayFiles(a, correctingDays)) {
+		dir := filepath.Dir(name)
+		owner, month := filepath.Base(filepath.Dir(dir)), filepath.Base(dir)
+
+		isRetained := month == "month="+w.month(dayInFiles)
+		isToBeSealed := a.keepsAll && month < "month="+w.month(retentionDays)
+		if isRetained || isToBeSealed {
+			months = append(months, fmt.Sprint(owner, " ", month))
+		}
+	}
+	return months
+}
+
+// seal lets the model's months beyond the retention expire as a whole, and gives the archive their events.
+func (w *world) seal(a *archive) {
+	m := w.model
+	deleted := m.eventsWhere(func(e event) bool { return e.day > retentionDays && !m.expired[e.day] })
+	months := map[string]bool{}
+	for _, e := range deleted {
+		months[w.month(e.day)] = true
+		if _, isSealed := a.sealed[e.number]; !isSealed {
+			e.wasExcluded = m.excluded(e)
+			a.sealed[e.number] = e
+		}
+	}
+
+	var days []int
+	for day := retentionDays; day <= w.oldDay+longestMonth; day++ {
+		if months[w.month(day)] {
+			days = append(days, day)
+		}
+	}
+	for _, day := range days {
+		if m.expired[day] && !a.months[w.month(day)] {
+			a.unsealed[day] = true
+		}
+	}
+
+	m.expire()
+	for _, day := range days {
+		m.expired[day], a.months[w.month(day)] = true, true
+	}
+}
