@@ -3,8 +3,11 @@ package store
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -15,11 +18,32 @@ import (
 // An archive may keep rows longer than the store. It then holds them here until it has a month's final files, and lets the
 // month expire as a whole.
 
-// HoldFile is next to the database while the store holds its rows. So a start without the archive deletes none.
+// HoldFile is next to the database while the store holds its rows. So a start without the archive deletes none. It has the
+// archive's ID, once that is known.
 const HoldFile = "rows-held-for-archive"
 
 // Hold makes the store in a directory hold its rows when it is opened.
-func Hold(dir string) error { return durable.WriteFile(filepath.Join(dir, HoldFile), nil) }
+func Hold(dir string) error {
+	file := filepath.Join(dir, HoldFile)
+	if _, err := os.Stat(file); err == nil {
+		return nil
+	}
+	return durable.WriteFile(file, nil)
+}
+
+// HeldFor returns the ID that [Store.HoldFor] has noted, or "".
+func (s *Store) HeldFor() (string, error) {
+	id, err := os.ReadFile(filepath.Join(s.opts.Dir, HoldFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return string(id), err
+}
+
+// HoldFor notes for which archive the store holds its rows.
+func (s *Store) HoldFor(id string) error {
+	return durable.WriteFile(filepath.Join(s.opts.Dir, HoldFile), []byte(id))
+}
 
 // HoldRows chooses whether rows stay beyond the retention until [Store.ExpireMonth], also after a restart.
 func (s *Store) HoldRows(hold bool) (err error) {
@@ -113,32 +137,49 @@ func (s *Store) firstRetainedMonth(now time.Time) int64 {
 	return monthOf(now.Add(-s.opts.Retention).UnixMicro())
 }
 
-// ExpireMonth deletes the rows of a month, if it is still as [Store.FinalMonths] returned it, and reports whether it did. Its days without rows expire
+// ExpireMonth deletes the rows of a month, if it is still as [Store.FinalMonths] returned it. Its days without rows expire
 // too, so that no import adds events that the archive would lack.
-func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) (bool, error) {
+func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) error {
 	if err := s.mu.LockContext(ctx); err != nil {
-		return false, err
+		return err
 	}
 	defer s.mu.Unlock()
 
 	final, err := s.finalMonths(ctx, now)
 	isUnchanged := slices.ContainsFunc(final, func(f FinalMonth) bool { return slices.Equal(f.Files, m.Files) })
 	if err != nil || !isUnchanged {
-		return false, err
+		return err
 	}
 
-	var days []int64
-	expired := s.archive.Load().expired
-	lo, hi := monthBounds(monthOf(m.Start.UnixMicro()))
+	_, retained := s.daysOfMonth(m.Start)
+	if len(retained) == 0 {
+		return nil
+	}
+	return s.expire(ctx, retained)
+}
+
+// ExpiredIn reports whether some days of a month have expired, and whether all have. Until the database has been opened, it
+// reports both, so that nobody counts on its rows.
+func (s *Store) ExpiredIn(month time.Time) (some, all bool) {
+	if s.archive.Load() == nil {
+		return true, true
+	}
+
+	expired, retained := s.daysOfMonth(month)
+	return len(expired) > 0, len(retained) == 0
+}
+
+func (s *Store) daysOfMonth(month time.Time) (expired, retained []int64) {
+	ranges := s.archive.Load().expired
+	lo, hi := monthBounds(monthOf(month.UnixMicro()))
 	for day := dayOf(lo); day < dayOf(hi); day++ {
-		if !expired.contains(day * microDay) {
-			days = append(days, day)
+		if ranges.contains(day * microDay) {
+			expired = append(expired, day)
+		} else {
+			retained = append(retained, day)
 		}
 	}
-	if len(days) == 0 {
-		return true, nil
-	}
-	return true, s.expire(ctx, days)
+	return expired, retained
 }
 
 // listEmptyDays gives the days without rows their empty totals.

@@ -59,6 +59,9 @@ func TestInvalidArguments(t *testing.T) {
 		"unknown flag": {
 			[]string{"run", "--regoin", "eu"}, []string{`unknown flag --regoin (did you mean "region"?)`, "run --help"},
 		},
+		"an archive without a place": {
+			[]string{"views", "trino", "archive"}, []string{"must be an absolute path, s3://"},
+		},
 		"several unknown flags and invalid values": {
 			[]string{"run", "--regoin", "eu", "--frobnicate", "--log-level", "loud", "--gateway-listen", "x"},
 			[]string{"--regoin", "--frobnicate", "--log-level", "--gateway-listen"},

@@ -235,6 +235,7 @@ func TestInvalidFlags(t *testing.T) {
 		{"--archive-url=s3:///p", "--archive-url=s3://s3.test:9000/b", "--archive-url=s3://u:pa55word@b", "--archive-url=https://s3.test", "--archive-url=https://u:pa55word@s3.test/b", "--archive-url=b"},
 		{"--data-dir=/srv/gate --archive-url=/srv/gate/archive → would be lost with it", "--export-to=/srv/out --archive-url=/srv/out/ → twice"},
 		{"--archive-passphrase-file=$secret → requires --archive-url", "--archive-url=/srv/a --archive-passphrase-file=$secret → too short"},
+		{"--archive-retention=0 → requires --archive-url", "--archive-url=/srv/a --archive-retention=30d → shorter than --retention", "--archive-url=/srv/a --archive-retention=1h"},
 		{"--archive-credentials=$secret", "--archive-url=https://s3.test/b --archive-credentials=/ → is a directory"},
 		{"--export-to=exports", "--export-to=https://s3.test/", "--export-credentials=$secret", "--export-to=/x --export-credentials=/nonexistent"},
 		{"--export-to=/x --export-format=xml", "--export-to=/x --export-days=401", "--export-to=/x --export-days=-1"},

@@ -111,6 +111,22 @@ func TestFrontPageDescribesRecording(t *testing.T) {
 	matchFile(t, "front pages", all.String())
 }
 
+func TestFrontPageNamesTheLongerRetentionOfAnArchive(t *testing.T) {
+	const day = 24 * time.Hour
+
+	for kept, want := range map[time.Duration]string{0: "Indefinitely, in an archive.", 730 * day: "For 730 days in an archive"} {
+		opts, w := frontOptions(published(t).View), httptest.NewRecorder()
+		opts.Recording = func() front.Recording {
+			return front.Recording{Retention: 90 * day, Archived: true, ArchiveRetention: &kept}
+		}
+		ui.NewFront(opts, quiet).Of("get.orbit.example", "orbit").ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+
+		if page := w.Body.String(); !strings.Contains(page, want) || strings.Contains(page, "90 days") {
+			t.Errorf("the page should say %q, and nothing of the node's 90 days:\n%s", want, page)
+		}
+	}
+}
+
 func TestFrontPageIsKeptForAMinuteOrUntilAChange(t *testing.T) {
 	store, now, downloads := published(t), fake.Now, "1"
 	opts := frontOptions(store.View)

@@ -43,8 +43,11 @@ type Store interface {
 
 	// With these, the store deletes only rows that are sealed.
 	HoldRows(hold bool) error
+	HoldFor(archive string) error
+	HeldFor() (archive string, err error)
+	ExpiredIn(month time.Time) (some, all bool)
 	FinalMonths(ctx context.Context, now time.Time) ([]store.FinalMonth, error)
-	ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) (bool, error)
+	ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) error
 }
 
 // ArchiveOptions configure an [Archive].

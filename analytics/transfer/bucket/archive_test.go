@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -41,7 +42,10 @@ func (m *fakeArchive) Summary(context.Context) (status.Summary, error)     { ret
 func (m *fakeArchive) Positions(context.Context) ([]store.Position, error) { return nil, nil }
 func (m *fakeArchive) TotalsStamp(context.Context) (string, error)         { return "0123456789abcdef", nil }
 
-func (m *fakeArchive) HoldRows(bool) error { return nil }
+func (m *fakeArchive) HoldRows(bool) error                  { return nil }
+func (m *fakeArchive) HoldFor(string) error                 { return nil }
+func (m *fakeArchive) HeldFor() (string, error)             { return "", nil }
+func (m *fakeArchive) ExpiredIn(time.Time) (some, all bool) { return false, false }
 
 func (m *fakeArchive) CurrentNames(context.Context) (map[report.Subject]report.Subject, error) {
 	return nil, nil
@@ -284,7 +288,7 @@ func TestArchiveIsCopiedRegularlyAndSoonAfterAFailure(t *testing.T) {
 
 func openStore(t *testing.T, o store.Options) *store.Store {
 	t.Helper()
-	o.Dir, o.Threads, o.MemoryLimit, o.Logger = t.TempDir(), 1, 256<<20, slog.New(slog.NewTextHandler(t.Output(), nil))
+	o.Dir, o.Threads, o.MemoryLimit, o.Logger = cmp.Or(o.Dir, t.TempDir()), 1, 256<<20, slog.New(slog.NewTextHandler(t.Output(), nil))
 	s, err := store.Open(o)
 	must(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })

@@ -21,7 +21,7 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 
 	for name, listed := range r.theRest() {
 		remove := !r.current[name] && superseded(name)
-		if whole && !remove {
+		if whole && !remove && !r.mayHaveDroppedRows(name) {
 			if remove, err = r.wasRestored(ctx, name, listed); err != nil {
 				return nil, err
 			}
@@ -46,6 +46,14 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 		}
 	}
 	return obsolete, nil
+}
+
+// mayHaveDroppedRows reports whether a restore may have left out rows of a file, which the archive must keep. Of a day that has
+// expired in the store with greater totals, it takes no rows.
+func (r *round) mayHaveDroppedRows(name string) bool {
+	_, restored := r.succession.Files[name]
+	some, _ := r.expiredIn(monthOf(name))
+	return restored && r.succession.Database == r.opts.Database && some && r.keepsLonger()
 }
 
 // retire gives the list the obsolete files that queries of the table may still read, and returns those that can be deleted.
@@ -79,7 +87,8 @@ func (r *round) isRetired(name string) bool {
 func (r *round) unmergedMonths() (months []string) {
 	for name := range r.list.Files {
 		hasEvents := monthFile.MatchString(name) || dayFile.MatchString(name)
-		if hasEvents && suffixOf(name) != r.suffix && r.seals.Months[monthOf(name)] == nil {
+		isOfEarlier := suffixOf(name) != r.suffix && !r.mayHaveDroppedRows(name) // a second restore would add nothing
+		if hasEvents && isOfEarlier && r.seals.Months[monthOf(name)] == nil {
 			months = append(months, monthOf(name))
 		}
 	}

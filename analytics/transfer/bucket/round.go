@@ -71,7 +71,7 @@ func (r *round) begin(ctx context.Context) (err error) {
 	}
 
 	r.earlier, err = readList(ctx, r.opts.Destination)
-	listFound := err == nil
+	listErr := err
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errListDamaged) {
 		r.earlier, err = new(fileList), nil
 	}
@@ -85,7 +85,7 @@ func (r *round) begin(ctx context.Context) (err error) {
 	r.list = *r.earlier
 	r.list.FirstDatabase = r.claimed.Database
 	r.tableErr = r.loadTable(ctx)
-	return r.loadSeals(ctx, listFound)
+	return r.loadSeals(ctx, listErr)
 }
 
 func (r *round) copyEvents(ctx context.Context) error {

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -22,7 +23,7 @@ import (
 //  1. The month is final in the store, the table has its files, and they read back intact.
 //  2. The files are sealed, and the seal is pending.
 //  3. The store deletes the rows, unless they have changed since step 1.
-//  4. The seal is confirmed, or else dropped. After a crash, it is dropped only if the store still has these very files.
+//  4. The list gets the month's totals, and the seal is confirmed. If this store hasn't deleted the rows, it is dropped.
 //
 // Sealed files stay as they are until the archive's retention ends. No restore reads them, once the totals of their month
 // are in the archive.
@@ -32,6 +33,8 @@ const sealsFile = restoreDir + "sealed.json.gz"
 
 // seals says how long the archive keeps rows, and which only it has.
 type seals struct {
+	ID        string           `json:"id,omitempty"`        // of the archive, once it keeps rows longer
+	Version   int              `json:"version,omitempty"`   // grows with each change
 	Retention *time.Duration   `json:"retention,omitempty"` // zero: forever; nil: as long as the node
 	Months    map[string]*seal `json:"months,omitempty"`    // by names such as 2026-03
 }
@@ -80,8 +83,51 @@ func (r *round) hasExpired(month string) bool {
 	return err == nil && doubt == nil && r.retention() > 0 && now.Sub(start.AddDate(0, 1, 0)) > r.retention()
 }
 
-// loadSeals reads the seals and brings them up to date. listFound tells whether the list could be read.
-func (r *round) loadSeals(ctx context.Context, listFound bool) error {
+// loadSeals reads the seals and brings them up to date. listErr is why the list couldn't be read, or nil.
+func (r *round) loadSeals(ctx context.Context, listErr error) error {
+	if err := r.readSeals(ctx, listErr == nil); err != nil {
+		return err
+	}
+
+	// An empty mount point looks like a new archive. Rows that were sealed there would be lost with it.
+	heldFor, err := r.opts.Store.HeldFor()
+	if err != nil {
+		return err
+	}
+	if heldFor != "" && heldFor != r.seals.ID {
+		return errOtherArchive
+	}
+
+	if r.opts.ArchiveRetention != nil {
+		r.seals.Retention = r.opts.ArchiveRetention
+	}
+	if r.keepsLonger() && r.seals.ID == "" {
+		r.seals.ID = rand.Text()
+	}
+
+	r.seals.Months = maps.Clone(r.seals.Months)
+	maps.DeleteFunc(r.seals.Months, func(month string, s *seal) bool { return r.hasExpired(month) || s.Pending && !r.wasDeleted(month) })
+	if errors.Is(listErr, fs.ErrNotExist) {
+		r.forgetLostFiles()
+	}
+
+	if err := r.opts.Store.HoldRows(r.keepsLonger()); err != nil {
+		return err
+	}
+	if err := r.saveSeals(ctx); err != nil {
+		return err
+	}
+	if r.keepsLonger() && heldFor == "" {
+		return r.opts.Store.HoldFor(r.seals.ID)
+	}
+	return nil
+}
+
+var errOtherArchive = errors.New("this isn't the archive for which the node holds its old events; is its disk mounted? " +
+	"To change the archive, stop the node and remove analytics/" + store.HoldFile + " from its data directory")
+
+// readSeals takes the seals from their file or from the list, whichever has the later ones.
+func (r *round) readSeals(ctx context.Context, listFound bool) error {
 	err := readPacked(ctx, r.opts.Destination, sealsFile, &r.savedSeals)
 	isLost := errors.Is(err, errDamagedFile) || errors.Is(err, fs.ErrNotExist)
 
@@ -89,27 +135,29 @@ func (r *round) loadSeals(ctx context.Context, listFound bool) error {
 	switch {
 	case isLost && !listFound && r.claimed.Sealed:
 		return fmt.Errorf("%s and %s are both missing or damaged, so it isn't known which files only the archive has, and nothing there is changed. "+
-			"Put an intact copy of either there, or give --archive-url a new prefix and keep this one for its table", sealsFile, listFile)
-	case isLost:
-		r.seals, r.savedSeals = r.earlier.Seals, seals{}
-	case err != nil:
+			"Put the latest copy of either there, or give --archive-url a new prefix and keep this one for its table", sealsFile, listFile)
+	case err != nil && !isLost:
 		return fmt.Errorf("read %s: %w", sealsFile, err)
+	case isLost || r.earlier.Seals.Version > r.seals.Version:
+		r.seals, r.savedSeals = r.earlier.Seals, seals{}
 	}
+	return nil
+}
 
-	if r.opts.ArchiveRetention != nil {
-		r.seals.Retention = r.opts.ArchiveRetention
-	}
-	r.seals.Months = maps.Clone(r.seals.Months)
-	maps.DeleteFunc(r.seals.Months, func(month string, _ *seal) bool { return r.hasExpired(month) })
-	if !listFound {
-		r.forgetLostFiles()
-	}
-	r.settlePendingSeals()
+// wasDeleted reports whether this database has deleted the rows of a month with a pending seal. If that was another database, its
+// totals may be lost, so its files are treated like all its others.
+func (r *round) wasDeleted(month string) bool {
+	_, all := r.expiredIn(month)
+	return all && !slices.ContainsFunc(r.seals.Months[month].Files, func(f tableFile) bool { return suffixOf(f.Name) != r.suffix })
+}
 
-	if err := r.opts.Store.HoldRows(r.keepsLonger()); err != nil {
-		return err
+// expiredIn is [store.Store.ExpiredIn] for the name of a month.
+func (r *round) expiredIn(month string) (some, all bool) {
+	start, err := time.Parse(monthLayout, month)
+	if err != nil {
+		return false, false
 	}
-	return r.saveSeals(ctx)
+	return r.opts.Store.ExpiredIn(start)
 }
 
 // forgetLostFiles takes the files that don't exist out of the seals. Removing the list is how operators do without lost files.
@@ -120,29 +168,25 @@ func (r *round) forgetLostFiles() {
 	}
 }
 
-// settlePendingSeals decides about the seals of an interrupted round.
-func (r *round) settlePendingSeals() {
-	stored := map[string]bool{}
-	for _, f := range r.opts.Store.Archived() {
-		stored[withSuffix(f.Path, r.suffix)] = true
-	}
-
+// settlePendingSeals confirms or drops them. The list must have the totals of the store.
+func (r *round) settlePendingSeals(ctx context.Context) error {
+	settled := false
 	for month, s := range r.seals.Months {
-		if s.Pending {
-			r.settle(month, slices.ContainsFunc(s.Files, func(f tableFile) bool { return !stored[f.Name] }))
+		switch {
+		case !s.Pending:
+			continue
+		case r.wasDeleted(month):
+			r.seals.Months[month] = &seal{Files: s.Files, Spares: s.Spares}
+		default:
+			delete(r.seals.Months, month)
 		}
+		settled = true
 	}
-}
 
-// settle confirms or drops the seal of a month, if it is pending.
-func (r *round) settle(month string, confirm bool) {
-	switch s := r.seals.Months[month]; {
-	case !s.Pending:
-	case confirm:
-		r.seals.Months[month] = &seal{Files: s.Files}
-	default:
-		delete(r.seals.Months, month)
+	if !settled {
+		return nil
 	}
+	return r.saveSealsAndList(ctx)
 }
 
 // saveSeals writes the seals if they have changed, and gives them to the list.
@@ -154,6 +198,7 @@ func (r *round) saveSeals(ctx context.Context) error {
 		if err := r.checkClaim(ctx); err != nil {
 			return err
 		}
+		r.seals.Version++
 		if err := writePacked(ctx, r.opts.Destination, sealsFile, r.seals); err != nil {
 			return err
 		}
@@ -165,7 +210,8 @@ func (r *round) saveSeals(ctx context.Context) error {
 		}
 	}
 
-	r.savedSeals = seals{Retention: r.seals.Retention, Months: maps.Clone(r.seals.Months)}
+	r.savedSeals = r.seals
+	r.savedSeals.Months = maps.Clone(r.seals.Months)
 	r.list.Seals, r.list.Format = r.savedSeals, listFormat
 	if r.seals.Months != nil || r.keepsLonger() {
 		r.list.Format = sealedListFormat
@@ -175,8 +221,8 @@ func (r *round) saveSeals(ctx context.Context) error {
 
 // sealMonths seals the months that are final, and lets the store delete their rows. The table must have the round's files.
 func (r *round) sealMonths(ctx context.Context) error {
-	if !r.keepsLonger() {
-		return nil
+	if err := r.settlePendingSeals(ctx); err != nil || !r.keepsLonger() {
+		return err
 	}
 	final, err := r.opts.Store.FinalMonths(ctx, r.opts.Now())
 	if err != nil {
@@ -208,10 +254,10 @@ func (r *round) isReadyToSeal(m store.FinalMonth) bool {
 	return !hasChanged && !slices.Contains(r.unmergedMonths(), m.Start.Format(monthLayout))
 }
 
-// checkedFiles reads the copies of a month's files back, and returns them with their checksums. It deletes a damaged one, which the
+// checkedFiles reads the copies of a month's unsealed files back, and returns them with their checksums. It deletes a damaged one, which the
 // next round writes again.
 func (r *round) checkedFiles(ctx context.Context, month string) ([]tableFile, error) {
-	files := slices.DeleteFunc(r.monthFiles(), func(f tableFile) bool { return monthOf(f.Name) != month })
+	files := slices.DeleteFunc(r.monthFiles(), func(f tableFile) bool { return monthOf(f.Name) != month || r.seals.has(f.Name) })
 	for i, f := range files {
 		got, err := describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, f.Name, w) })
 		if err != nil {
@@ -236,8 +282,7 @@ func (r *round) addSeal(month string, files []tableFile) {
 		r.seals.Months[month] = &seal{Files: files, Pending: true}
 		return
 	}
-	spares := slices.DeleteFunc(files, func(f tableFile) bool { return r.seals.has(f.Name) })
-	r.seals.Months[month] = &seal{Files: s.Files, Spares: slices.Concat(s.Spares, spares)}
+	r.seals.Months[month] = &seal{Files: s.Files, Spares: slices.Concat(s.Spares, files)}
 }
 
 // expireMonths takes the steps 2 to 4.
@@ -247,18 +292,19 @@ func (r *round) expireMonths(ctx context.Context, months []store.FinalMonth) err
 	}
 
 	for _, m := range months {
-		expired, err := r.opts.Store.ExpireMonth(ctx, m, r.opts.Now())
-		if err != nil {
+		if err := r.opts.Store.ExpireMonth(ctx, m, r.opts.Now()); err != nil {
 			return err
 		}
-		r.settle(m.Start.Format(monthLayout), expired)
 	}
 
 	// From here on, a restore needs their totals.
 	if err := r.copyTotals(ctx); err != nil {
 		return err
 	}
-	return r.saveSealsAndList(ctx)
+	if err := r.saveList(ctx); err != nil {
+		return err
+	}
+	return r.settlePendingSeals(ctx)
 }
 
 func (r *round) saveSealsAndList(ctx context.Context) error {

@@ -153,7 +153,7 @@ func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 // lateStore gets an event just before a month expires.
 type lateStore struct{ *history }
 
-func (s lateStore) ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) (bool, error) {
+func (s lateStore) ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) error {
 	if s.sequence == 3 {
 		s.download("p", daysAgo(200), "")
 	}
