@@ -31,6 +31,8 @@ VERSITYGW     := v1.8.0
 MAILPIT       := v1.33.1
 UV            := 0.12.21
 GITEA         := 1.25.5
+TRINO         := 434
+DELTALAKE     := 1.5.0
 CONFORMANCE   := v0.0.0-20260831232431-97274622c111
 
 # The binary takes its version from the commit that it is built from, or from VERSION, for
@@ -126,8 +128,17 @@ e2e: setup-test build $(CLIENT) $(NODE_MODULES) $(TOOLS)/crane $(TOOLS)/pebble $
 screenshots: build setup-pictures ## The pictures that the docs use, of a real node with made-up events. ALL=1 takes every page, into bin/screenshots
 	go run ./scripts/screenshots $(if $(ALL),-all)
 
+# The binary of a released commit. Tests can't download its modules, because their network is closed.
+bin/released/%/tallygate: | setup-build
+	rm -rf $(@D)/source && mkdir -p $(@D)/source
+	git archive $* | tar -x -C $(@D)/source
+	go build -C $(@D)/source -buildvcs=false -o ../new ./node/tallygate
+	mv $(@D)/new $@ && rm -r $(@D)/source
+
+ENGINES := $(TOOLS)/versitygw $(TOOLS)/trino-server $(TOOLS)/deltalake-python bin/released/9c62e965/tallygate
+
 .PHONY: e2e-full
-e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/versitygw $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, an S3 server and mail servers; as root. MATRIX=FILE writes what was run
+e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea $(ENGINES) e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
 	go test -count=1 -timeout 60m $$(go list ./... | grep -v /scripts/e2e)
 	go test -count=1 -timeout 20m -v -run 'TestOperators|TestEachType|TestMailServers' ./scripts/e2e -long
 	go test -count=1 -timeout 20m -v ./scripts/e2e/load -full
@@ -299,6 +310,13 @@ $(TOOLS)/uv: | setup-test
 $(TOOLS)/gitea: | setup-build
 	micromamba create --quiet --yes --prefix $(TOOLS)/gitea-$(GITEA) --override-channels --channel conda-forge gitea=$(GITEA) || true
 	if [ -x $(TOOLS)/gitea-$(GITEA)/bin/gitea ]; then ln -sf gitea-$(GITEA)/bin/gitea $@; else echo "cannot install Gitea with micromamba; its test is skipped. Install micromamba, or put gitea into PATH" >&2; fi
+# Trino and delta-rs read the archive. Without conda-forge, their test is skipped.
+$(TOOLS)/trino-server: | setup-build
+	micromamba create --quiet --yes --prefix $(TOOLS)/trino-$(TRINO) --override-channels --channel conda-forge trino-server=$(TRINO) || true
+	if [ -x $(TOOLS)/trino-$(TRINO)/bin/trino-server ]; then ln -sf trino-$(TRINO)/bin/trino-server $@; else echo "cannot install Trino with micromamba; its test is skipped" >&2; fi
+$(TOOLS)/deltalake-python: | setup-build
+	micromamba create --quiet --yes --prefix $(TOOLS)/deltalake-$(DELTALAKE) --override-channels --channel conda-forge deltalake=$(DELTALAKE) pyarrow || true
+	if [ -x $(TOOLS)/deltalake-$(DELTALAKE)/bin/python ]; then ln -sf deltalake-$(DELTALAKE)/bin/python $@; else echo "cannot install delta-rs with micromamba; its test is skipped" >&2; fi
 $(TOOLS)/regctl: | setup-build
 	GOBIN=$(TOOLS) go install github.com/regclient/regclient/cmd/regctl@$(REGCTL)
 $(TOOLS)/oras: | setup-build

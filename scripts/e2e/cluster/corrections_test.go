@@ -19,7 +19,7 @@ func TestExclusionsWaitForAnUpgradeAndReachLaterNodes(t *testing.T) {
 	harness.NeedsSandbox(t)
 	specs := []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}}
 	c := newCluster(t, specs)
-	for i, binary := range []string{buildReleased(t, beforeExclusions), ""} {
+	for i, binary := range []string{harness.Released(t, beforeExclusions), ""} {
 		m := c.newMember(i, specs[i])
 		options := c.nodeOptions(m, specs[i])
 		options.Binary = binary

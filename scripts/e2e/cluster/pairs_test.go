@@ -161,10 +161,10 @@ func startChaos(t *testing.T, seed uint64) *chaos {
 	t.Helper()
 	specs := []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}, {"eu2", "eu"}, {"us2", "us"}}[:3+seed%3]
 	c := &chaos{testCluster: newCluster(t, specs), logs: t.ArtifactDir(), events: map[string]string{}}
-	c.lastRelease = buildReleased(t, released[len(released)-1])
+	c.lastRelease = harness.Released(t, released[len(released)-1])
 	binary := ""
 	if n := seed / 3 % uint64(len(released)+1); n > 0 {
-		binary = buildReleased(t, released[n-1])
+		binary = harness.Released(t, released[n-1])
 	}
 	for i, spec := range specs {
 		m := c.newMember(i, spec)

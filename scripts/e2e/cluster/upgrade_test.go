@@ -105,28 +105,6 @@ func buildNextFormat(t *testing.T) (binary, format string) {
 // released are the commits of the released versions, the oldest first.
 var released = []string{"bc6605d", "3cc15e95", "2710faf9", "be5570c5", "f9e569ee", "e35abb70", "9c62e965"}
 
-// buildReleased returns the path of a released version's binary, which it builds once.
-func buildReleased(t *testing.T, commit string) string {
-	t.Helper()
-	dir := filepath.Join(harness.Root(), "bin", "released", commit)
-	binary := filepath.Join(dir, "tallygate")
-	if _, err := os.Stat(binary); err == nil {
-		return binary
-	}
-	build := exec.Command("bash", "-euc", `
-		mkdir -p "$0/source"
-		git archive "$1" | tar -x -C "$0/source"
-		cd "$0/source"
-		go build -buildvcs=false -o ../new ./node/tallygate
-		mv ../new ../tallygate
-		rm -r "$0/source"`, dir, commit)
-	build.Dir = harness.Root()
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
-	}
-	return binary
-}
-
 // TestRollingUpgradeToANewCatalogFormat upgrades a cluster node by node to a build with one more
 // operation.
 func TestRollingUpgradeToANewCatalogFormat(t *testing.T) {
