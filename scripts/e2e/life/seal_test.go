@@ -62,7 +62,7 @@ func (w *world) seal(a *archive) {
 	months := map[string]bool{}
 	for _, e := range deleted {
 		months[w.month(e.day)] = true
-		if _, isSealed := a.sealed[e.number]; !isSealed {
+		if !a.months[w.month(e.day)] { // what a restore brings back for a sealed month stays out of the table
 			e.wasExcluded = m.excluded(e)
 			a.sealed[e.number] = e
 		}

@@ -17,7 +17,7 @@ import (
 //
 //   - A month that is in files takes changed rows only with its rewrite. Until then, the archive has those days apart
 //     from the table. Only their events may be missing or in an earlier state, and today's exclusions apply to that.
-//   - A sealed month has exactly the events that the node deleted, as they were then.
+//   - A sealed month has exactly the events that the node deleted when it sealed the month, as they were then.
 //   - Other expired days may still have any of their events, in any state that these have had.
 
 // archive is a node's archive, or a copy of it.
