@@ -56,6 +56,7 @@ func AddTo(ctx context.Context, o Options, other string) error {
 			return err
 		}
 		opened = true
+		s.holding.Store(false) // and so would holding them
 
 		if err := errors.Join(os.RemoveAll(s.IncomingDir()), os.Mkdir(s.IncomingDir(), 0o700)); err != nil {
 			return err

@@ -22,13 +22,13 @@ import (
 // archive's ID, once that is known.
 const HoldFile = "rows-held-for-archive"
 
-// Hold makes the store in a directory hold its rows when it is opened.
-func Hold(dir string) error {
+// Hold makes the store in a directory hold its rows for an archive when it is opened, unless it holds them already.
+func Hold(dir, archive string) error {
 	file := filepath.Join(dir, HoldFile)
 	if _, err := os.Stat(file); err == nil {
 		return nil
 	}
-	return durable.WriteFile(file, nil)
+	return durable.WriteFile(file, []byte(archive))
 }
 
 // HeldFor returns the ID that [Store.HoldFor] has noted, or "".
@@ -49,7 +49,7 @@ func (s *Store) HoldFor(id string) error {
 func (s *Store) HoldRows(hold bool) (err error) {
 	switch {
 	case hold && !s.holding.Load():
-		err = Hold(s.opts.Dir)
+		err = Hold(s.opts.Dir, "")
 	case !hold && s.holding.Load():
 		err = durable.Remove(filepath.Join(s.opts.Dir, HoldFile))
 	}

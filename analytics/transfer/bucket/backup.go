@@ -224,6 +224,9 @@ func (b *Backup) KeepsLonger() bool {
 	return b.list.Retention != nil && KeepsLonger(*b.list.Retention, b.list.Seals.Retention)
 }
 
+// ID returns the ID that the archive has if it keeps rows longer.
+func (b *Backup) ID() string { return b.list.Seals.ID }
+
 // damaged returns the error for damaged files, or nil if there are none or they are skipped.
 func (b *Backup) damaged(damage ...error) error {
 	if len(damage) == 0 || b.SkipDamaged {

@@ -53,7 +53,7 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 func (r *round) mayHaveDroppedRows(name string) bool {
 	_, restored := r.succession.Files[name]
 	some, _ := r.expiredIn(monthOf(name))
-	return restored && r.succession.Database == r.opts.Database && some && r.keepsLonger()
+	return restored && r.succession.Database == r.opts.Database && some && r.seals.Retention != nil
 }
 
 // retire gives the list the obsolete files that queries of the table may still read, and returns those that can be deleted.

@@ -60,6 +60,9 @@ func (r *round) run(ctx context.Context) error {
 
 // begin claims the prefix, and reads what it has.
 func (r *round) begin(ctx context.Context) (err error) {
+	if err := r.refuseEmptyPlace(ctx); err != nil {
+		return err
+	}
 	if r.succession, err = ReadSuccession(r.opts.Dir); err != nil {
 		return err
 	}

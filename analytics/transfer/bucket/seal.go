@@ -23,7 +23,7 @@ import (
 //  1. The month is final in the store, the table has its files, and they read back intact.
 //  2. The files are sealed, and the seal is pending.
 //  3. The store deletes the rows, unless they have changed since step 1.
-//  4. The list gets the month's totals, and the seal is confirmed. If this store hasn't deleted the rows, it is dropped.
+//  4. The list gets the month's totals, and the seal is confirmed. If the month hasn't expired in the store, it is dropped.
 //
 // Sealed files stay as they are until the archive's retention ends. No restore reads them, once the totals of their month
 // are in the archive.
@@ -89,7 +89,6 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 		return err
 	}
 
-	// An empty mount point looks like a new archive. Rows that were sealed there would be lost with it.
 	heldFor, err := r.opts.Store.HeldFor()
 	if err != nil {
 		return err
@@ -126,6 +125,21 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 var errOtherArchive = errors.New("this isn't the archive for which the node holds its old events; is its disk mounted? " +
 	"To change the archive, stop the node and remove analytics/" + store.HoldFile + " from its data directory")
 
+// refuseEmptyPlace returns an error if the store holds its rows for an archive, and there is none. An empty mount point would be
+// claimed as a new archive, and rows that were sealed there would be lost with it.
+func (r *round) refuseEmptyPlace(ctx context.Context) error {
+	heldFor, err := r.opts.Store.HeldFor()
+	if err != nil || heldFor == "" {
+		return err
+	}
+
+	files, err := r.opts.Destination.List(ctx, restoreDir)
+	if err == nil && len(files) == 0 {
+		return errOtherArchive
+	}
+	return err
+}
+
 // readSeals takes the seals from their file or from the list, whichever has the later ones.
 func (r *round) readSeals(ctx context.Context, listFound bool) error {
 	err := readPacked(ctx, r.opts.Destination, sealsFile, &r.savedSeals)
@@ -144,11 +158,10 @@ func (r *round) readSeals(ctx context.Context, listFound bool) error {
 	return nil
 }
 
-// wasDeleted reports whether this database has deleted the rows of a month with a pending seal. If that was another database, its
-// totals may be lost, so its files are treated like all its others.
+// wasDeleted reports whether the store has only the totals of a month. A new database hasn't: it must get them from the files.
 func (r *round) wasDeleted(month string) bool {
 	_, all := r.expiredIn(month)
-	return all && !slices.ContainsFunc(r.seals.Months[month].Files, func(f tableFile) bool { return suffixOf(f.Name) != r.suffix })
+	return all
 }
 
 // expiredIn is [store.Store.ExpiredIn] for the name of a month.

@@ -127,25 +127,95 @@ func TestFilesStayIfARestoreLeftTheirRowsOut(t *testing.T) {
 		peer.download("p", daysAgo(ago), "")
 	}
 	peer.age()
-	must(t, peer.Close(t.Context()))
 
+	_, a := takeOver(t, to, dir, peer)
+	for _, later := range []time.Duration{0, afterGrace, 4 * oneDay} {
+		syncAt(t, a, later)
+	}
+	a.opts.Retention = 0
+	syncAt(t, a, 5*oneDay)
+
+	if _, err := os.Stat(old[0]); err != nil || slices.Contains(a.Status().Unmerged, daysAgo(200).Format(monthLayout)) {
+		t.Errorf("the only file with event 2: %v; the archive: %+v", err, a.Status())
+	}
+}
+
+// takeOver restores an archive as the command does, into the directory of a history unless that is nil. It returns the new node.
+func takeOver(t *testing.T, to Destination, dir string, into *history) (*store.Store, *Archive) {
 	b, err := OpenBackup(t.Context(), dir, "")
 	must(t, err)
 	staged, err := b.Rebuild(t.Context(), store.Options{Dir: t.TempDir(), Threads: 1})
 	must(t, err)
-	must(t, errors.Join(store.AddTo(t.Context(), store.Options{Dir: filepath.Dir(peer.ArchiveDir()), Threads: 1}, staged), store.Hold(staged)))
+	if into != nil {
+		must(t, into.Close(t.Context()))
+		must(t, store.AddTo(t.Context(), store.Options{Dir: filepath.Dir(into.ArchiveDir()), Threads: 1}, staged))
+	}
+	must(t, store.Hold(staged, b.ID()))
 
-	merged := openStore(t, store.Options{Dir: staged, Retention: nodeRetention})
-	a := newArchive(t, to, "n1", merged, nodeRetention)
+	s := openStore(t, store.Options{Dir: staged, Retention: nodeRetention})
+	a := newArchive(t, to, "n9", s, nodeRetention)
 	a.opts.Database = "0000000c"
+
 	succession := b.Succession()
 	succession.Database = a.opts.Database
 	must(t, succession.Save(a.opts.Dir))
-	for _, later := range []time.Duration{0, afterGrace, 4 * oneDay} {
-		syncAt(t, a, later)
+	return s, a
+}
+
+func TestARestoredNodeWaitsForItsArchiveToBeMounted(t *testing.T) {
+	_, to, dir := sealedArchive(t)
+	_, a := takeOver(t, to, dir, nil)
+
+	must(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)))
+	if err := failAt(t, a, afterGrace); !errors.Is(err, errOtherArchive) {
+		t.Errorf("got %v", err)
 	}
 
-	if _, err := os.Stat(old[0]); err != nil || slices.Contains(a.Status().Unmerged, daysAgo(200).Format(monthLayout)) {
-		t.Errorf("the only file with event 2: %v; the archive: %+v", err, a.Status())
+	must(t, errors.Join(os.Remove(dir), os.Rename(dir+".away", dir)))
+	syncAt(t, a, afterGrace)
+	expectTable(t, "mounted", dir, "1 2 3")
+}
+
+func TestARestoredNodeConfirmsAPendingSeal(t *testing.T) {
+	to, dir := newDirectory(t)
+	hooked := &hookedDestination{to, func(string) error { return nil }}
+	a := keeping(newArchive(t, hooked, "n1", oldHistory(t), nodeRetention), 0)
+	syncAt(t, a, 0)
+
+	writes := 0
+	hooked.before = func(name string) error {
+		if name == sealsFile {
+			writes++
+		}
+		if isConfirmation := writes >= 2; isConfirmation {
+			return errTest
+		}
+		return nil
+	}
+	_ = failAt(t, a, afterGrace)
+
+	_, a = takeOver(t, to, dir, nil)
+	syncAt(t, a, afterGrace)
+	syncAt(t, a, 4*oneDay)
+	expectTable(t, "after the restore", dir, "1 2 3")
+}
+
+func TestHeldRowsDontReplaceTheTotalsOfASealedMonth(t *testing.T) {
+	h := oldHistory(t)
+	h.download("p", daysAgo(200), "")
+	h.age()
+	to, dir := newDirectory(t)
+	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
+	syncAt(t, a, afterGrace)
+	syncAt(t, a, afterGrace) // takes the sealed files out of the list
+
+	old := newHistory(t, "n1", store.Options{Retention: nodeRetention})
+	must(t, old.HoldRows(true))
+	old.sequence = 1
+	old.download("p", daysAgo(200), "")
+
+	s, _ := takeOver(t, to, dir, old)
+	if got, want := figures(t, s), figures(t, h.Store); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }

@@ -240,7 +240,7 @@ func (r *run) installStatistics() (err error) {
 		return err
 	}
 	if archive := r.backup.archive; archive != nil && archive.KeepsLonger() {
-		if err := store.Hold(r.storeDir); err != nil {
+		if err := store.Hold(r.storeDir, archive.ID()); err != nil {
 			return err
 		}
 	}
