@@ -347,6 +347,7 @@ func compareReports(t *testing.T, got, want peers.Reports) {
 			[]string{"type"},
 			[]uint32{64500},
 			report.Cursor{},
+			report.CompanyList{Earlier: report.Span{From: day(-3), To: day(-1)}, Scale: 1, Limit: 3},
 			report.Selection{Owner: "acme"},
 		}
 		var args []reflect.Value

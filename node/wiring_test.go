@@ -352,6 +352,7 @@ func (w *world) eventWires() []wiring {
 		{first, "archive-credentials", keys("ARCHIVIST"), w.log.String, "Credential=ARCHIVIST/"},
 		{alone, "analytics", "true", alone.shows("/v1/status"), `"store": {`},
 		{alone, "archive-url", archive, w.files(archive), "_tallygate.json"},
+		{alone, "archive-retention", "4321d", alone.shows("/v1/status"), fmt.Sprint(`"retention": `, int64(4321*24*time.Hour))},
 		{alone, "archive-passphrase-file", w.file("correct horse battery\n"), w.files(filepath.Join(archive, "_restore")), "catalog-"},
 		{first, "export-to", exports, w.files(exports), "owner=acme"},
 		{first, "export-to", exports, w.gets(first, wiredHost, "/"), "exported every day"},

@@ -46,7 +46,7 @@ Downloads rose by 20%.
 ·▁▄█  up to 800 per day
 
 INSTALLATIONS BY LAST VERSION, 1–4 Nov (4 days)
-  1.2  45  90%
+  1.2  45   90%
 
 VERSIONS
   1.2 [2J  1,195  >99%

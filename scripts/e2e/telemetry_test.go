@@ -234,7 +234,7 @@ type fleetPages struct {
 }
 
 func (f fleetPages) checkInstallations(first time.Time) {
-	want := []string{fmt.Sprint("Last 30 days ", fleetSize)}
+	want := []string{fmt.Sprintf(" %d Installations per day", fleetSize)} // the unique ones stand before the chart
 	for version, n := range countVersions(lastRuns(f.runs)) {
 		want = append(want, fmt.Sprintf("%s %d %.0f%%", version, n, 100*float64(n)/fleetSize))
 	}
