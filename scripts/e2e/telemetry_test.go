@@ -251,10 +251,15 @@ func (f fleetPages) checkInstallations(first time.Time) {
 			buckets[name] = append(buckets[name], r)
 		}
 
+		after := " "
+		if step == "week" {
+			after = "," // and the mean of its days
+		}
+
 		var rows []string
 		for name, runs := range buckets {
 			for version, n := range countVersions(lastRuns(runs)) {
-				rows = append(rows, fmt.Sprintf(` %s,%s,%d `, name, version, n))
+				rows = append(rows, fmt.Sprintf(` %s,%s,%d%s`, name, version, n, after))
 			}
 		}
 		f.expect("/download/installations?format=csv&step="+step+"&"+f.query, rows...)
