@@ -305,9 +305,10 @@ func (in *installation) expectSame(what, ofTrino, ofNode string) {
 
 func (in *installation) expectDeltaRS() {
 	const script = `
-import sys, deltalake
+import os, sys, deltalake
 table = deltalake.DeltaTable(sys.argv[1], storage_options={"allow_http": "true"})
-print(table.to_pyarrow_table().num_rows, flush=True)`
+print(table.to_pyarrow_table().num_rows, flush=True)
+os._exit(0)  # Arrow's threads sometimes abort an ordinary exit`
 
 	got := harness.Command(in.t, "env", append(in.s3.env(), tool(in.t, "deltalake-python"), "-c", script, archive)...)
 	if want := in.askTrino("SELECT count(id) FROM events")[0]; strings.TrimSpace(got) != want {
