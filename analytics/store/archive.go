@@ -280,12 +280,15 @@ type chunk struct {
 
 // dir returns the directory of a part's files.
 func (p part) dir() string {
-	owner := NullOwner
+	owner := "owner=" + NullOwner
 	if p.owner.Valid {
-		owner = escape(p.owner.String)
+		owner = OwnerDir(p.owner.String)
 	}
-	return "owner=" + owner + "/month=" + monthName(p.month)
+	return owner + "/month=" + monthName(p.month)
 }
+
+// OwnerDir returns the name of the directory from which engines read this owner back.
+func OwnerDir(owner string) string { return "owner=" + escape(owner) }
 
 // where returns the condition for the rows of a chunk.
 func (p part) where(c chunk) string {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/metric"
@@ -240,7 +241,7 @@ type File struct {
 }
 
 func (e *Export) name(owner string, day time.Time) string {
-	return "owner=" + url.PathEscape(owner) + "/date=" + day.Format(time.DateOnly) + "/events." + string(e.opts.Format)
+	return store.OwnerDir(owner) + "/date=" + day.Format(time.DateOnly) + "/events." + string(e.opts.Format)
 }
 
 func (e *Export) write(ctx context.Context, w io.Writer, owner string, day time.Time) (rows int64, err error) {

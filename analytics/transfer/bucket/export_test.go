@@ -109,6 +109,19 @@ func TestFinishedDaysAreExportedOnce(t *testing.T) {
 	}
 }
 
+// DuckDB reads the folder owner=null as no owner.
+func TestExportOfAnOwnerNamedNullHasAnEscapedFolder(t *testing.T) {
+	to, dir := newDirectory(t)
+	s := newExport(t, &fakeExports{rows: map[string]int64{"null": 2}}, to, fixedClock(noon))
+	s.opts.Owners = func() []string { return []string{"null"} }
+	must(t, s.Once(t.Context()))
+
+	const want = "owner=%6Eull/date=2026-11-23/events.csv"
+	if got := listFiles(t, dir); !slices.Contains(got, want) {
+		t.Errorf("files are %q, want %s among them", got, want)
+	}
+}
+
 func TestRecentFilesAreReplacedByTheExport(t *testing.T) {
 	to, dir := newDirectory(t)
 	r := &fakeExports{rows: map[string]int64{"acme": 1}}
