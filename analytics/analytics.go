@@ -60,11 +60,11 @@ type Options struct {
 	StoreMemory int64
 
 	// Retention is how long events are kept; zero means forever. Daily totals are always kept.
-	// ArchiveAfter is the number of full months, besides the current one, that stay in the
-	// database before they move to Parquet files. Zero means 2; negative means all.
-	Retention    time.Duration
-	ArchiveAfter int
-	Archive      Archive
+	// MonthsInDatabase is the number of full months, besides the current one, that stay in the
+	// database before they move to month files. Zero means 2; negative means all.
+	Retention        time.Duration
+	MonthsInDatabase int
+	Archive          Archive
 
 	// Country and ASN are network databases in any format that [geo] supports. Either may have no
 	// file, and both may have the same. Those with a URL are updated automatically.
@@ -207,7 +207,7 @@ func Open(o Options) (_ *Analytics, err error) {
 	}
 	a.store, err = store.Open(store.Options{
 		Dir: storeDir, ID: database, MemoryLimit: o.StoreMemory,
-		Retention: o.Retention, HasArchive: o.Archive.URL != "", ArchiveAfter: o.ArchiveAfter, MinFree: o.MinFree, Clock: a.clock.Time,
+		Retention: o.Retention, HasArchive: o.Archive.URL != "", MonthsInDatabase: o.MonthsInDatabase, MinFree: o.MinFree, Clock: a.clock.Time,
 		Logger: o.Logger, Registerer: o.Registerer,
 		Clustered: func() bool { return a.peers != nil && peers.HasOthers(a.peers.Nodes(), a.self) },
 		Fault:     storeFault,

@@ -465,7 +465,7 @@ func TestReadingContinuesAfterMissingAndUnreadableMessages(t *testing.T) {
 }
 
 func TestOptionsReachTheirComponents(t *testing.T) {
-	n := start(t, Options{SpoolBytes: 5 << 20, ArchiveAfter: 1, Archive: Archive{URL: t.TempDir()}})
+	n := start(t, Options{SpoolBytes: 5 << 20, MonthsInDatabase: 1, Archive: Archive{URL: t.TempDir()}})
 	if limit := streamOf(t, n.Analytics).CachedInfo().Config.MaxBytes; limit != 5<<20 {
 		t.Errorf("the spool has a limit of %d bytes", limit)
 	}
@@ -475,10 +475,10 @@ func TestOptionsReachTheirComponents(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.stored()
-	if _, err := n.store.Archive(t.Context(), time.Date(at.Year(), at.Month()+2, 1, 0, 0, 0, 0, time.UTC)); err != nil {
+	if _, err := n.store.MoveMonth(t.Context(), time.Date(at.Year(), at.Month()+2, 1, 0, 0, 0, 0, time.UTC)); err != nil {
 		t.Fatal(err)
 	}
-	st, files := n.Status(t.Context()).Store, n.store.Archived()
+	st, files := n.Status(t.Context()).Store, n.store.MonthFiles()
 	if len(files) != 1 || st.Files != 1 || st.FileEvents != 2 || st.FileBytes != files[0].Bytes || st.Bytes == 0 || st.Bucket == nil ||
 		!st.Oldest.Equal(events[0].Time) || !st.Newest.Equal(at) {
 		t.Errorf("status %+v, files %+v", st, files)

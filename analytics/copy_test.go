@@ -135,16 +135,16 @@ func TestStoresWithMissingFilesAreCopied(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
 	a, b := c.start("a", true), c.start("b", true)
-	a.mustPut("/archived")
+	a.mustPut("/old")
 	c.settled(a, b)
-	if moved, err := b.store.Archive(t.Context(), time.Now().AddDate(1, 0, 0)); err != nil || !moved {
+	if moved, err := b.store.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0)); err != nil || !moved {
 		t.Fatal(moved, err)
 	}
 	b.stop()
-	if err := os.Remove(filepath.Join(b.store.ArchiveDir(), b.store.Archived()[0].Path)); err != nil {
+	if err := os.Remove(filepath.Join(b.store.MonthFilesDir(), b.store.MonthFiles()[0].Path)); err != nil {
 		t.Fatal(err)
 	}
-	c.whole([]*node{c.restart(b)}, "/archived")
+	c.whole([]*node{c.restart(b)}, "/old")
 }
 
 // A power failure, or a lost disk, takes events from a stream that only one of two stores has read.

@@ -127,7 +127,7 @@ func prepare(b *testing.B, s *store.Store) {
 			b.Fatal(err)
 		}
 		fmt.Printf("%s: %d events, database %d MiB, %d files of %d events, %d MiB; %.1f MB per million events in files; %v\n", what, st.Events, st.Bytes>>20,
-			st.Archived.Files, st.Archived.Rows, st.Archived.Bytes>>20, float64(st.Archived.Bytes)/float64(max(st.Archived.Rows, 1)), time.Since(now).Round(time.Millisecond))
+			st.MonthFiles.Files, st.MonthFiles.Rows, st.MonthFiles.Bytes>>20, float64(st.MonthFiles.Bytes)/float64(max(st.MonthFiles.Rows, 1)), time.Since(now).Round(time.Millisecond))
 	}
 	status("before")
 	rollups := 0
@@ -182,7 +182,7 @@ func prepare(b *testing.B, s *store.Store) {
 		}
 	}()
 	for {
-		moved, err := s.Archive(ctx, now)
+		moved, err := s.MoveMonth(ctx, now)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -19,7 +19,7 @@ func (a *Analytics) Status(ctx context.Context) status.Recording {
 		s, err := a.store.Status(ctx)
 		st.Store = &status.Store{
 			Events: s.Events, Oldest: s.Oldest, Newest: s.Newest, Bytes: s.Bytes, Error: text(err), FirstDay: s.FirstDay,
-			Files: s.Archived.Files, FileEvents: s.Archived.Rows, FileBytes: s.Archived.Bytes, MissingFiles: s.Archived.Missing,
+			Files: s.MonthFiles.Files, FileEvents: s.MonthFiles.Rows, FileBytes: s.MonthFiles.Bytes, MissingFiles: s.MonthFiles.Missing,
 		}
 		st.Store.HoldsRows = a.store.HoldsRows()
 		if a.archive != nil {

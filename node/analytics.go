@@ -34,11 +34,11 @@ func (n *storageLayer) openAnalytics(nodeID string) (*analytics.Analytics, error
 		SpoolSync:  s.SpoolSync,
 		SpoolBytes: s.SpoolMaxBytes,
 
-		Store:        s.Analytics,
-		StoreMemory:  s.AnalyticsMemory,
-		Retention:    s.Retention,
-		ArchiveAfter: s.ArchiveAfter,
-		Archive:      n.archiveOptions(),
+		Store:            s.Analytics,
+		StoreMemory:      s.AnalyticsMemory,
+		Retention:        s.Retention,
+		MonthsInDatabase: s.MonthsInDatabase,
+		Archive:          n.archiveOptions(),
 
 		NATSURL:         s.NATS.URL,
 		NATSCredentials: s.NATS.Credentials,

@@ -88,7 +88,7 @@ func TestHealthChecks(t *testing.T) {
 	recording.Store = &status.Store{MissingFiles: 1}
 	faults := n.observed(&recording).Faults
 	for _, want := range []problems.Fault{
-		{Kind: problems.StoreFails, Detail: "stuck"}, {Kind: problems.ClockDoubted, Detail: "stepped"}, {Kind: problems.ArchiveDamaged, Detail: "1 file is missing or damaged"},
+		{Kind: problems.StoreFails, Detail: "stuck"}, {Kind: problems.ClockDoubted, Detail: "stepped"}, {Kind: problems.MonthFilesDamaged, Detail: "1 file is missing or damaged"},
 	} {
 		if got := slices.DeleteFunc(slices.Clone(faults), func(f problems.Fault) bool { return f.Kind != want.Kind }); len(got) != 1 || got[0].Detail != want.Detail {
 			t.Errorf("got faults %+v, want %+v", got, want)

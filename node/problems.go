@@ -158,7 +158,7 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 
 	store := recording.Store
 	if store != nil && store.MissingFiles > 0 {
-		faults.add(problems.ArchiveDamaged, display.Plural(int64(store.MissingFiles), "file is", "files are")+" missing or damaged", "")
+		faults.add(problems.MonthFilesDamaged, display.Plural(int64(store.MissingFiles), "file is", "files are")+" missing or damaged", "")
 	}
 	if store != nil && store.HoldsRows && store.Bucket == nil {
 		faults.add(problems.RowsHeld, "they are kept for an archive with --archive-retention, but the node has no --archive-url", "")

@@ -22,7 +22,7 @@ func TestReportsAreUnchangedAfterRowsExpire(t *testing.T) {
 }
 
 // compareExpired lets four days expire in some steps.
-func compareExpired(t *testing.T, archived bool, steps int) {
+func compareExpired(t *testing.T, inFiles bool, steps int) {
 	now := time.Now().Add(25 * time.Hour)                 // days can expire one day after their rollup
 	kept := time.Date(2026, 11, 12, 0, 0, 0, 0, time.UTC) // the first day that doesn't expire
 	s := openStore(t, now.AddDate(0, 0, 4-4/steps).Sub(kept))
@@ -33,8 +33,8 @@ func compareExpired(t *testing.T, archived bool, steps int) {
 	}
 	writeEvents(t, s, 1, events)
 	rollUp(t, s, now)
-	if archived {
-		archive(t, s)
+	if inFiles {
+		moveToFiles(t, s)
 	}
 	r := report.New(s)
 	type request struct {

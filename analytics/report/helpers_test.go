@@ -141,12 +141,12 @@ func served(kind string, change func(*event.Event)) *event.Event {
 	return e
 }
 
-// archive moves all rows to files.
-func archive(t *testing.T, s *store.Store) {
+// moveToFiles moves all rows to files.
+func moveToFiles(t *testing.T, s *store.Store) {
 	t.Helper()
 	for moved := true; moved; {
 		var err error
-		if moved, err = s.Archive(t.Context(), time.Now().AddDate(1, 0, 0)); err != nil {
+		if moved, err = s.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -21,7 +21,7 @@ type plan struct {
 	rest    []span
 	filter  Query // the query it is for
 
-	archived span // of the oldest to the newest row in files
+	inFiles span // of the oldest to the newest row in files
 }
 
 // dayRange is days since 1970, [first, end).
@@ -44,7 +44,7 @@ func (r *Reader) planned(ctx context.Context, q Query, by summaries, f func(*pla
 	if err := check(q.Filters); err != nil {
 		return err
 	}
-	p := &plan{db: r.db, filter: q, rest: []span{q.span()}, archived: span{beginning, forever}}
+	p := &plan{db: r.db, filter: q, rest: []span{q.span()}, inFiles: span{beginning, forever}}
 	db, ok := r.db.(Connector)
 	if !ok {
 		return r.memoryError(f(p))
@@ -52,7 +52,7 @@ func (r *Reader) planned(ctx context.Context, q Query, by summaries, f func(*pla
 	return r.memoryError(ReadOnly(ctx, db, func(conn *sql.Conn) error {
 		p.db = conn
 		if err := conn.QueryRowContext(ctx, "SELECT coalesce(epoch_us(min(oldest)), ?::BIGINT), coalesce(epoch_us(max(newest)), ?::BIGINT) FROM archive_files",
-			int64(forever), int64(beginning)).Scan(&p.archived.from, &p.archived.to); err != nil {
+			int64(forever), int64(beginning)).Scan(&p.inFiles.from, &p.inFiles.to); err != nil {
 			return fmt.Errorf("report: %w", err)
 		}
 		if by != singleEvents {
@@ -66,7 +66,7 @@ func (r *Reader) planned(ctx context.Context, q Query, by summaries, f func(*pla
 
 // sibling returns the plan for another query in the same transaction.
 func (p *plan) sibling(ctx context.Context, q Query, by summaries) (*plan, error) {
-	other := &plan{db: p.db, filter: q, rest: []span{q.span()}, archived: p.archived}
+	other := &plan{db: p.db, filter: q, rest: []span{q.span()}, inFiles: p.inFiles}
 	if _, ok := p.db.(*sql.Conn); !ok {
 		return other, nil // no rollups
 	}
@@ -74,10 +74,10 @@ func (p *plan) sibling(ctx context.Context, q Query, by summaries) (*plan, error
 }
 
 // from adds "FROM events_all WHERE …" with the query's conditions. For a period after all
-// archived rows, it uses the view without files, because planning a statement over years of
+// month files, it uses the view without files, because planning a statement over years of
 // files takes longer than running it.
 func (s *Statement) from(p *plan, q Query) {
-	if !q.From.IsZero() && CeilMicro(q.From) > p.archived.to || !q.To.IsZero() && CeilMicro(q.To) <= p.archived.from {
+	if !q.From.IsZero() && CeilMicro(q.From) > p.inFiles.to || !q.To.IsZero() && CeilMicro(q.To) <= p.inFiles.from {
 		s.Add(" FROM events_recent")
 	} else {
 		s.Add(" FROM events_all")

@@ -78,7 +78,7 @@ func (p *plan) figures(s *Statement, table, columns string) {
 func (p *plan) companies(ctx context.Context) (n int64, err error) {
 	if by, _ := p.filter.filteredBy(); by != "" && by != ByCompany {
 		// A rollup has either the companies or the filter's dimension.
-		p = &plan{db: p.db, filter: p.filter, rest: []span{p.filter.span()}, archived: p.archived}
+		p = &plan{db: p.db, filter: p.filter, rest: []span{p.filter.span()}, inFiles: p.inFiles}
 	}
 	var s Statement
 	s.Add("SELECT count(DISTINCT key) FROM (")

@@ -66,7 +66,7 @@ func TestValuesOfEachReadFilesAndCheckDimensions(t *testing.T) {
 	}
 
 	want, wantErr := read("variable:cores", "variable:it's ?")
-	archive(t, s)
+	moveToFiles(t, s)
 	got, err := read("variable:it's ?", "variable:cores", "variable:cores")
 	compareResults(t, "from files", got, want, err, wantErr)
 

@@ -58,8 +58,8 @@ func TestSQLViewsMatchTheRows(t *testing.T) {
 	write(20)
 	rollUp(t, s, rollNow)
 	check("with rollups of all days")
-	archive(t, s)
-	check("with archived rows")
+	moveToFiles(t, s)
+	check("with month files")
 
 	// Rollups don't include companies by country.
 	german := report.Query{

@@ -54,7 +54,7 @@ func openTwoOwners(t testing.TB, o sql.Options) *fixture {
 			break
 		}
 	}
-	if moved, err := f.store.Archive(t.Context(), time.Date(2027, 1, 2, 0, 0, 0, 0, time.UTC)); err != nil || !moved {
+	if moved, err := f.store.MoveMonth(t.Context(), time.Date(2027, 1, 2, 0, 0, 0, 0, time.UTC)); err != nil || !moved {
 		t.Fatal(moved, err)
 	}
 	return f
@@ -162,8 +162,8 @@ func TestConditionsIgnoreRowsOfOthers(t *testing.T) {
 // The error for a missing file contains its path, which contains the data directory and the owner.
 func TestMembersDoNotSeeFileErrors(t *testing.T) {
 	f := openTwoOwners(t, sql.Options{})
-	for _, file := range f.store.Archived() {
-		if err := os.Remove(filepath.Join(f.store.ArchiveDir(), filepath.FromSlash(file.Path))); err != nil {
+	for _, file := range f.store.MonthFiles() {
+		if err := os.Remove(filepath.Join(f.store.MonthFilesDir(), filepath.FromSlash(file.Path))); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -69,13 +69,13 @@ func (f *fixture) write(t testing.TB, n int) {
 	}
 }
 
-// archive moves all events to files and returns the path of one.
-func (f *fixture) archive(t testing.TB) string {
+// moveToFiles moves all events to files and returns the path of one.
+func (f *fixture) moveToFiles(t testing.TB) string {
 	t.Helper()
-	if moved, err := f.store.Archive(t.Context(), time.Now().AddDate(2, 0, 0)); err != nil || !moved {
+	if moved, err := f.store.MoveMonth(t.Context(), time.Now().AddDate(2, 0, 0)); err != nil || !moved {
 		t.Fatal(moved, err)
 	}
-	return filepath.Join(f.store.ArchiveDir(), filepath.FromSlash(f.store.Archived()[0].Path))
+	return filepath.Join(f.store.MonthFilesDir(), filepath.FromSlash(f.store.MonthFiles()[0].Path))
 }
 
 // with returns a fixture with the same store and other options.
@@ -100,7 +100,7 @@ func (f *fixture) text(t testing.TB, query string, format sql.Format) string {
 func TestHostileStatementsAreRefused(t *testing.T) {
 	f := open(t, sql.Options{})
 	f.write(t, 10)
-	archived := f.archive(t)
+	monthFile := f.moveToFiles(t)
 	secret := filepath.Join(t.TempDir(), "secret.csv")
 	if err := os.WriteFile(secret, []byte("a,b\n1,2\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -109,19 +109,19 @@ func TestHostileStatementsAreRefused(t *testing.T) {
 	const deep = `(SELECT string_agg('[', '') || string_agg(']', '') FROM range(1000000))::JSON`
 	statements := []string{
 		// Files of old events, which only the views may read.
-		`SELECT * FROM read_parquet('` + archived + `')`,
-		`SELECT * FROM read_parquet('` + f.store.ArchiveDir() + `/**/*.parquet', hive_partitioning = true, filename = true)`,
-		`SELECT * FROM parquet_scan('` + archived + `')`,
-		`SELECT * FROM '` + archived + `'`,
-		`FROM "` + archived + `"`,
-		`SELECT * FROM parquet_metadata('` + archived + `')`,
-		`SELECT * FROM parquet_schema('` + archived + `')`,
-		`SELECT * FROM parquet_file_metadata('` + archived + `')`,
-		`SELECT * FROM parquet_kv_metadata('` + archived + `')`,
-		`SELECT * FROM parquet_bloom_probe('` + archived + `', 'package_id', 'p1')`,
-		`SELECT * FROM parquet_full_metadata('` + archived + `')`,
-		`SELECT * FROM glob('` + f.store.ArchiveDir() + `/*')`,
-		`SELECT * FROM read_blob('` + archived + `')`,
+		`SELECT * FROM read_parquet('` + monthFile + `')`,
+		`SELECT * FROM read_parquet('` + f.store.MonthFilesDir() + `/**/*.parquet', hive_partitioning = true, filename = true)`,
+		`SELECT * FROM parquet_scan('` + monthFile + `')`,
+		`SELECT * FROM '` + monthFile + `'`,
+		`FROM "` + monthFile + `"`,
+		`SELECT * FROM parquet_metadata('` + monthFile + `')`,
+		`SELECT * FROM parquet_schema('` + monthFile + `')`,
+		`SELECT * FROM parquet_file_metadata('` + monthFile + `')`,
+		`SELECT * FROM parquet_kv_metadata('` + monthFile + `')`,
+		`SELECT * FROM parquet_bloom_probe('` + monthFile + `', 'package_id', 'p1')`,
+		`SELECT * FROM parquet_full_metadata('` + monthFile + `')`,
+		`SELECT * FROM glob('` + f.store.MonthFilesDir() + `/*')`,
+		`SELECT * FROM read_blob('` + monthFile + `')`,
 		`SELECT * FROM events_all`,
 		`SELECT file FROM events_archived`,
 		`SELECT * FROM archive_files`,
@@ -133,7 +133,7 @@ func TestHostileStatementsAreRefused(t *testing.T) {
 		`SELECT sql FROM duckdb_views()`,
 		`SELECT view_definition FROM information_schema.views`,
 		`SELECT * FROM pg_views`,
-		`COPY (FROM events) TO '` + f.store.ArchiveDir() + `/x.parquet'`,
+		`COPY (FROM events) TO '` + f.store.MonthFilesDir() + `/x.parquet'`,
 		`SELECT * FROM duckdb_external_file_cache()`,
 		`SELECT * FROM which_secret('x', 's3')`,
 		`SELECT * FROM duckdb_logs_parsed('QueryLog')`,

@@ -42,7 +42,7 @@ func (w *write) mark(ctx context.Context, tx *sql.Tx, rows []storedRow) (lo, hi 
 // recountStored changes the column counted of stored rows. With the time range, DuckDB can skip
 // most of the table.
 func (w *write) recountStored(ctx context.Context, tx *sql.Tx) error {
-	w.changed = slices.DeleteFunc(w.changed, func(r storedRow) bool { return w.archive.expired.contains(r.order.time) })
+	w.changed = slices.DeleteFunc(w.changed, func(r storedRow) bool { return w.monthFiles.expired.contains(r.order.time) })
 	if len(w.changed) == 0 {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (w *write) recountStored(ctx context.Context, tx *sql.Tx) error {
 	if err != nil {
 		return err
 	}
-	if err := w.archivedMarked(ctx, tx, lo, hi, true); err != nil {
+	if err := w.takeMarkedFromFiles(ctx, tx, lo, hi, true); err != nil {
 		return err
 	}
 	w.store.metrics.recounted.Add(float64(len(w.changed)))
@@ -61,26 +61,26 @@ func (w *write) recountStored(ctx context.Context, tx *sql.Tx) error {
 	return err
 }
 
-// archivedMarked deletes marked rows from files. If keep is set, they are stored in the table
+// takeMarkedFromFiles deletes marked rows from files. If keep is set, they are stored in the table
 // instead, with their new value of counted. Later statements of the transaction see the change.
-func (w *write) archivedMarked(ctx context.Context, tx *sql.Tx, lo, hi int64, keep bool) error {
-	if !w.archive.has(lo, hi) {
+func (w *write) takeMarkedFromFiles(ctx context.Context, tx *sql.Tx, lo, hi int64, keep bool) error {
+	if !w.monthFiles.has(lo, hi) {
 		return nil
 	}
 	const same = `a.time = m.time AND a.incarnation = m.incarnation AND a.sequence = m.sequence AND a.position = m.position`
-	if _, err := tx.ExecContext(ctx, fmt.Sprintf(`CREATE OR REPLACE TEMP TABLE marked_archived AS SELECT a.* REPLACE (m.counted AS counted)
+	if _, err := tx.ExecContext(ctx, fmt.Sprintf(`CREATE OR REPLACE TEMP TABLE marked_in_files AS SELECT a.* REPLACE (m.counted AS counted)
 		FROM events_archived a JOIN marked m ON %s WHERE a.time BETWEEN %s AND %s`, same, timestamp(lo), timestamp(hi))); err != nil {
 		return err
 	}
-	files, err := column[string](ctx, tx, `SELECT DISTINCT file FROM marked_archived`)
+	files, err := column[string](ctx, tx, `SELECT DISTINCT file FROM marked_in_files`)
 	if err != nil || len(files) == 0 {
 		return err
 	}
-	if _, err := tx.ExecContext(ctx, `INSERT INTO archive_gone SELECT file, row FROM marked_archived`); err != nil {
+	if _, err := tx.ExecContext(ctx, `INSERT INTO archive_gone SELECT file, row FROM marked_in_files`); err != nil {
 		return err
 	}
 	if keep {
-		if _, err := tx.ExecContext(ctx, `INSERT INTO events_raw BY NAME SELECT * EXCLUDE (file, row) FROM marked_archived`); err != nil {
+		if _, err := tx.ExecContext(ctx, `INSERT INTO events_raw BY NAME SELECT * EXCLUDE (file, row) FROM marked_in_files`); err != nil {
 			return err
 		}
 		w.store.judging.leftFiles = true
@@ -90,13 +90,13 @@ func (w *write) archivedMarked(ctx context.Context, tx *sql.Tx, lo, hi int64, ke
 
 // noteGone makes the views leave out the rows of files that archive_gone has.
 func (w *write) noteGone(ctx context.Context, tx *sql.Tx, files ...string) error {
-	gone := maps.Clone(w.archive.gone)
+	gone := maps.Clone(w.monthFiles.gone)
 	for _, name := range files {
 		gone[name] = true
 	}
-	if len(gone) == len(w.archive.gone) {
+	if len(gone) == len(w.monthFiles.gone) {
 		return nil
 	}
-	w.archive = &archive{files: w.archive.files, gone: gone, expired: w.archive.expired}
-	return w.store.makeViews(ctx, tx, w.archive)
+	w.monthFiles = &monthFileSet{files: w.monthFiles.files, gone: gone, expired: w.monthFiles.expired}
+	return w.store.makeViews(ctx, tx, w.monthFiles)
 }

@@ -30,7 +30,7 @@ func (s *Store) connect(ctx context.Context, path string) (*sql.DB, error) {
 		// Otherwise, now() and current_date would use the machine's time zone, but columns with
 		// times are in UTC.
 		"SET GLOBAL TimeZone = 'UTC'",
-		"SET allowed_directories = ["+literal(s.ExportDir())+", "+literal(s.ArchiveDir())+", "+literal(s.IncomingDir())+"]",
+		"SET allowed_directories = ["+literal(s.ExportDir())+", "+literal(s.MonthFilesDir())+", "+literal(s.IncomingDir())+"]",
 		"SET enable_external_access = false",
 		"SET lock_configuration = true",
 	)

@@ -122,7 +122,7 @@ func (s *Store) excludeInTable(ctx context.Context, p *pass, part slice, owner s
 // noteCorrected makes the write give days new totals. An expired day keeps its totals, although a file may still have its rows.
 func (w *write) noteCorrected(days map[int64]int64) {
 	for day, rows := range days {
-		if !w.archive.expired.contains(day * microDay) {
+		if !w.monthFiles.expired.contains(day * microDay) {
 			w.touched[day] = true
 			w.result.Corrected += int(rows)
 		}

@@ -9,15 +9,15 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// A file with wrong exclusions is replaced by a copy, in the steps of a move (archive.go). The copy has every row at its
+// A file with wrong exclusions is replaced by a copy, in the steps of a move (monthfiles_move.go). The copy has every row at its
 // old position, also those in archive_gone. So writes may take rows out of the file meanwhile. It also keeps the
 // file's age, so that exclusions don't postpone the rewrite that removes erased values.
 
-var errNoRoomForCopies = errors.New("the disk is almost full; free some space, or wait an hour until replaced archive files are deleted")
+var errNoRoomForCopies = errors.New("the disk is almost full; free some space, or wait an hour until replaced month files are deleted")
 
 // excludeInFile replaces a file by a corrected copy. Writes wait only while the copy is recorded.
 func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdict) error {
-	old, recorded := s.archive.Load().files[path]
+	old, recorded := s.monthFiles.Load().files[path]
 	if !recorded {
 		return errReloaded
 	}
@@ -79,14 +79,14 @@ func (w *write) replaceFile(ctx context.Context, tx *sql.Tx, old, corrected file
 		return err
 	}
 
-	next := &archive{files: maps.Clone(w.archive.files), gone: maps.Clone(w.archive.gone), expired: w.archive.expired}
+	next := &monthFileSet{files: maps.Clone(w.monthFiles.files), gone: maps.Clone(w.monthFiles.gone), expired: w.monthFiles.expired}
 	next.files[corrected.path] = corrected
 	if next.gone[old.path] {
 		next.gone[corrected.path] = true
 	}
 	delete(next.files, old.path)
 	delete(next.gone, old.path)
-	w.archive = next
+	w.monthFiles = next
 	return w.store.makeViews(ctx, tx, next)
 }
 

@@ -27,7 +27,7 @@ func FuzzExclusionsInSQLAgreeWithTheJudge(f *testing.F) {
 		for range 5 {
 			h.changeRules()
 			h.changeRules()
-			h.store.opts.Fault = once("archive written", func() error {
+			h.store.opts.Fault = once("month file written", func() error {
 				h.write(10)
 				h.changeRules()
 				return nil
@@ -63,12 +63,12 @@ func newRandomHistory(t *testing.T, seed uint64) *randomHistory {
 
 	h.write(400)
 	repeat(t, h.store.Roll, later)
-	repeat(t, h.store.Archive, later)
+	repeat(t, h.store.MoveMonth, later)
 	if days, err := h.store.Expire(t.Context(), later); err != nil || days == 0 {
 		t.Fatalf("%d days expired: %v", days, err)
 	}
 
-	name := h.store.fileName(h.store.Archived()[1].Path)
+	name := h.store.fileName(h.store.MonthFiles()[1].Path)
 	newer := columnNames(columnsWhere(event.Columns, func(c *event.Column) bool { return c.Since > 0 }))
 	mustExec(t, h.store, fmt.Sprintf(`COPY (SELECT * EXCLUDE (owner, month, %s) FROM %s) TO %s`, newer, parquetFile(name), literal(name)))
 	mustExec(t, h.store, fmt.Sprintf(`UPDATE archive_files SET version = NULL, bytes = %d WHERE ends_with(%s, file)`, fileSize(name), literal(name)))

@@ -26,7 +26,7 @@ func openWithFile(t *testing.T, o Options, versions ...string) (*Store, testCata
 
 	s := open(t, o)
 	mustWrite(t, s, message(1, events...))
-	repeat(t, s.Archive, time.Now().Add(time.Hour))
+	repeat(t, s.MoveMonth, time.Now().Add(time.Hour))
 	return s, newCatalog(t)
 }
 
@@ -44,10 +44,10 @@ func TestExcludedRowsStayInFiles(t *testing.T) {
 	c.applyTo(t, s, excluding("version=spam"))
 	expectRows(t, s, exclusionsInFiles, "1.0,NULL; spam,query")
 
-	files := s.Archived()
+	files := s.MonthFiles()
 	c.applyTo(t, s, excluding("version!=1.0"))
-	if !slices.Equal(files, s.Archived()) || !files[0].Current {
-		t.Errorf("an exclusion that changes no row has turned %+v into %+v", files, s.Archived())
+	if !slices.Equal(files, s.MonthFiles()) || !files[0].Current {
+		t.Errorf("an exclusion that changes no row has turned %+v into %+v", files, s.MonthFiles())
 	}
 }
 
@@ -56,12 +56,12 @@ func TestCorrectedFilesKeepPositionsAndAge(t *testing.T) {
 	for i := range versions {
 		versions[i] = fmt.Sprint(i)
 	}
-	s, c := openWithFile(t, Options{Threads: 4, ArchiveRows: 10_000}, versions...)
+	s, c := openWithFile(t, Options{Threads: 4, FileRows: 10_000}, versions...)
 	const others = `SELECT sum(hash(e)) FROM (SELECT * EXCLUDE (file, exclusion) FROM events_archived WHERE version <> '7000') e`
 	const age = `SELECT created FROM archive_files`
 	rows, created := query(t, s, others), query(t, s, age)
 
-	s.opts.Fault = once("archive written", func() error {
+	s.opts.Fault = once("month file written", func() error {
 		replacement := downloadOf("new", time.Now())
 		replacement.UniqueID = "7000"
 		mustWrite(t, s, message(2, replacement))
@@ -75,7 +75,7 @@ func TestCorrectedFilesKeepPositionsAndAge(t *testing.T) {
 }
 
 func TestCorrectionOfAFileSurvivesFailuresAndCrashes(t *testing.T) {
-	for _, step := range []string{"archiving", "archive written", "written", "committed"} {
+	for _, step := range []string{"writing month file", "month file written", "written", "committed"} {
 		t.Run(step, func(t *testing.T) {
 			failed, c := openWithFile(t, Options{}, "1.0", "spam")
 			crashed := t.TempDir()
@@ -87,13 +87,13 @@ func TestCorrectionOfAFileSurvivesFailuresAndCrashes(t *testing.T) {
 			}
 
 			for _, s := range []*Store{failed, open(t, Options{Dir: crashed})} {
-				s.retire(time.Now().Add(2 * archiveGrace))
+				s.retire(time.Now().Add(2 * replacedFileGrace))
 				c.tell(s)
 				rejudge(t, s)
-				s.retire(time.Now().Add(2 * archiveGrace))
+				s.retire(time.Now().Add(2 * replacedFileGrace))
 
 				expectRows(t, s, exclusionsInFiles, "1.0,NULL; spam,query")
-				aside, _ := filepath.Glob(s.ArchiveDir() + ".unrecorded-*")
+				aside, _ := filepath.Glob(s.MonthFilesDir() + ".unrecorded-*")
 				if files := append(filesIn(t, s), aside...); len(files) != 1 {
 					t.Errorf("got the files %v, want one", files)
 				}
@@ -156,7 +156,7 @@ func TestExclusionsWaitWhileReplacedFilesFillTheDisk(t *testing.T) {
 		t.Fatalf("got %v, want %v", err, errNoRoomForCopies)
 	}
 
-	s.retire(time.Now().Add(2 * archiveGrace))
+	s.retire(time.Now().Add(2 * replacedFileGrace))
 	rejudge(t, s)
 	expectRows(t, s, exclusionsInFiles, "1.0,NULL; spam,NULL")
 }

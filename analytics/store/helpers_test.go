@@ -33,7 +33,7 @@ func setRapidChecks(t *testing.T, n int) {
 	t.Cleanup(func() { flag.Set("rapid.checks", checks) }) //nolint:errcheck // a valid value
 }
 
-// repeat calls step, which is [Store.Roll] or [Store.Archive], until there is nothing left to do.
+// repeat calls step, which is [Store.Roll] or [Store.MoveMonth], until there is nothing left to do.
 func repeat(t *testing.T, step func(context.Context, time.Time) (bool, error), now time.Time) {
 	t.Helper()
 	for {
@@ -170,10 +170,10 @@ func fail() error { return errors.New("simulated failure") }
 // trusted is an [Options.Clock] that is never in doubt.
 func trusted(now time.Time) (time.Time, error) { return now, nil }
 
-// filesIn returns the files in the directories of the archive's months.
+// filesIn returns the files in the directories of the months.
 func filesIn(t *testing.T, s *Store) []string {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(s.ArchiveDir(), "*", "*", "*"))
+	names, err := filepath.Glob(filepath.Join(s.MonthFilesDir(), "*", "*", "*"))
 	if err != nil {
 		t.Fatal(err)
 	}

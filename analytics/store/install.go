@@ -9,7 +9,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// A restored store has a database and archive files, which one rename can't install together. So:
+// A restored store has a database and month files, which one rename can't install together. So:
 //
 //  1. its files move to restoredFolder, next to those of the previous database;
 //  2. its database replaces the previous one;
@@ -17,7 +17,7 @@ import (
 //
 // After a crash, the next opening undoes step 1 or does step 3, depending on the database that it finds.
 
-const restoredFolder = archiveFolder + ".restored"
+const restoredFolder = monthFilesFolder + ".restored"
 
 // Install moves the store of one directory to another one on the same file system. A store there must have been
 // closed properly. After a crash, that has either its old rows or the new ones.
@@ -35,9 +35,9 @@ func Install(from, to string) error {
 	return useRestoredFiles(to)
 }
 
-// bringRestoredFiles durably moves the archive files of one directory to restoredFolder in another.
+// bringRestoredFiles durably moves the month files of one directory to restoredFolder in another.
 func bringRestoredFiles(from, to string) error {
-	files := filepath.Join(from, archiveFolder)
+	files := filepath.Join(from, monthFilesFolder)
 	err := filepath.WalkDir(files, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -58,9 +58,9 @@ func bringRestoredFiles(from, to string) error {
 	return durable.SyncDir(to)
 }
 
-// useRestoredFiles replaces the archive files of a directory by those in restoredFolder.
+// useRestoredFiles replaces the month files of a directory by those in restoredFolder.
 func useRestoredFiles(dir string) error {
-	files := filepath.Join(dir, archiveFolder)
+	files := filepath.Join(dir, monthFilesFolder)
 	if err := os.RemoveAll(files); err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func useRestoredFiles(dir string) error {
 }
 
 // recoverInstall completes or undoes an interrupted [Install]. a has the files that the database records.
-func (s *Store) recoverInstall(a *archive) error {
+func (s *Store) recoverInstall(a *monthFileSet) error {
 	restored := filepath.Join(s.opts.Dir, restoredFolder)
 	entries, err := os.ReadDir(restored)
 	switch {
@@ -100,7 +100,7 @@ func replaceDatabase(copied, dir string) error {
 	if err := renameDatabase(copied, dir); err != nil { // the previous database needs its files until then
 		return err
 	}
-	files := filepath.Join(dir, archiveFolder)
+	files := filepath.Join(dir, monthFilesFolder)
 	return errors.Join(os.RemoveAll(files), os.Mkdir(files, 0o700))
 }
 

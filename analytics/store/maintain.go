@@ -30,7 +30,7 @@ const (
 	// of 122,880 rows each, DuckDB rewrites them with all their rows in memory.
 	checkpointRows = 100_000
 	// A smaller log is merged at this age. If it is damaged, the spool then still has its events, and
-	// the files that it has replaced still exist (archiveGrace).
+	// the files that it has replaced still exist (replacedFileGrace).
 	checkpointAge = 30 * time.Minute
 	patience      = time.Minute // before failing checkpoints are logged
 )
@@ -42,7 +42,7 @@ func (s *Store) checkpointLimit() int64 { return min(max(s.opts.MemoryLimit/8, 4
 func (s *Store) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
-	background.Go(func() { s.runArchiver(ctx) })
+	background.Go(func() { s.maintainOldRows(ctx) })
 	background.Go(func() { s.runJudge(ctx) })
 	background.Go(func() { s.watchDisk(ctx) })
 	defer background.Wait()
@@ -120,9 +120,9 @@ func (s *Store) catchUp(ctx context.Context) {
 // keepInterval is how often to check for old rows.
 const keepInterval = time.Minute
 
-// runArchiver moves old months to files, and deletes expired rows and erased values. It runs concurrently with the rest
+// maintainOldRows moves old months to files, and deletes expired rows and erased values. It runs concurrently with the rest
 // of Serve, because a move takes a while.
-func (s *Store) runArchiver(ctx context.Context) {
+func (s *Store) maintainOldRows(ctx context.Context) {
 	for pause := maintainInterval; loop.Sleep(ctx, pause) == nil; {
 		now := time.Now()
 		if _, err := s.Expire(ctx, now); err != nil && ctx.Err() == nil {
@@ -134,8 +134,8 @@ func (s *Store) runArchiver(ctx context.Context) {
 		moved := false
 		now, err := s.opts.Clock(now)
 		if err == nil { // otherwise this month might be moved, and then rewritten again and again
-			if moved, err = s.Archive(ctx, now); err != nil && ctx.Err() == nil {
-				s.log.Warn("cannot move old events to archive files; retrying", "err", err)
+			if moved, err = s.MoveMonth(ctx, now); err != nil && ctx.Err() == nil {
+				s.log.Warn("cannot move old events to month files; retrying", "err", err)
 			}
 		}
 		pause = keepInterval
@@ -160,7 +160,7 @@ func (s *Store) maintain(ctx context.Context) {
 	s.checkpoint(ctx)
 }
 
-// checkpoint merges the log into the file if necessary. This is impossible while an archive file is
+// checkpoint merges the log into the file if necessary. This is impossible while a month file is
 // being written, so failures are only logged if they last longer than writing such a file. The
 // caller holds mu.
 func (s *Store) checkpoint(ctx context.Context) {
@@ -197,9 +197,9 @@ type Status struct {
 	Bytes          int64     // of the file and its log
 	FirstDay       time.Time // with totals or events; zero without both
 
-	// Archived describes the Parquet files. Missing counts those that are recorded but missing
+	// MonthFiles describes the month files. Missing counts those that are recorded but missing
 	// or incomplete.
-	Archived struct {
+	MonthFiles struct {
 		Files, Missing int
 		Rows, Bytes    int64
 	}
@@ -208,12 +208,12 @@ type Status struct {
 // Status counts the rows and files.
 func (s *Store) Status(ctx context.Context) (Status, error) {
 	st := Status{Bytes: s.bytes()}
-	for _, f := range s.Archived() {
-		st.Archived.Files++
-		st.Archived.Rows += f.Rows
-		st.Archived.Bytes += f.Bytes
+	for _, f := range s.MonthFiles() {
+		st.MonthFiles.Files++
+		st.MonthFiles.Rows += f.Rows
+		st.MonthFiles.Bytes += f.Bytes
 		if f.Missing {
-			st.Archived.Missing++
+			st.MonthFiles.Missing++
 			continue
 		}
 		st.Events += f.Rows
@@ -313,28 +313,30 @@ func dirSize(dir string) (size int64) {
 }
 
 type metrics struct {
-	rows, failures, reopened, recounted, refolded, corrected, replaced, expired, archivedRows prometheus.Counter
-	duration, checkpoint, rolled, archived, archiveWait                                       prometheus.Histogram
+	rows, failures, reopened, recounted, refolded, corrected, replaced, expired, movedRows prometheus.Counter
+	duration, checkpoint, rolled, moveDuration, moveCommitDuration                         prometheus.Histogram
 }
 
 func newMetrics(reg prometheus.Registerer, s *Store) *metrics {
 	set := metric.NewSet("store")
 	histogram := func(name, help string) prometheus.Histogram { return set.Histogram(name, help, 0.001, 3, 9) }
 	m := &metrics{
-		rows:         set.Counter("rows_total", "Rows stored."),
-		failures:     set.Counter("write_failures_total", "Failed transactions."),
-		reopened:     set.Counter("reopened_total", "Times the database was reopened after a fatal error."),
-		recounted:    set.Counter("recounted_rows_total", "Stored rows whose column counted was changed by a later row."),
-		refolded:     set.Counter("refolded_chains_total", "Late rows that required reading earlier pulls from the database."),
-		corrected:    set.Counter("corrected_rows_total", "Stored rows that changed because of an exclusion, a network, a variable override or an erasure."),
-		replaced:     set.Counter("replaced_rows_total", "Rows replaced by another with the same $unique_id."),
-		expired:      set.Counter("expired_rows_total", "Rows dropped because they are older than --retention."),
-		archivedRows: set.Counter("archived_rows_total", "Rows written to Parquet files."),
-		archived:     histogram("archive_duration_seconds", "Time to move a month of an owner's events to Parquet files."),
-		archiveWait:  histogram("archive_commit_duration_seconds", "Time that writes wait while rows moved to Parquet files are deleted from the table."),
-		duration:     histogram("write_duration_seconds", "Duration of committed transactions."),
-		checkpoint:   histogram("checkpoint_duration_seconds", "Duration of checkpoints, during which writes wait."),
-		rolled:       histogram("rollup_duration_seconds", "Time to compute the totals of a day."),
+		rows:      set.Counter("rows_total", "Rows stored."),
+		failures:  set.Counter("write_failures_total", "Failed transactions."),
+		reopened:  set.Counter("reopened_total", "Times the database was reopened after a fatal error."),
+		recounted: set.Counter("recounted_rows_total", "Stored rows whose column counted was changed by a later row."),
+		refolded:  set.Counter("refolded_chains_total", "Late rows that required reading earlier pulls from the database."),
+		corrected: set.Counter("corrected_rows_total", "Stored rows that changed because of an exclusion, a network, a variable override or an erasure."),
+		replaced:  set.Counter("replaced_rows_total", "Rows replaced by another with the same $unique_id."),
+		expired:   set.Counter("expired_rows_total", "Rows dropped because they are older than --retention."),
+
+		// In these names, "archive" refers to month files.
+		movedRows:          set.Counter("archived_rows_total", "Rows written to month files."),
+		moveDuration:       histogram("archive_duration_seconds", "Time to move a month of an owner's events to month files."),
+		moveCommitDuration: histogram("archive_commit_duration_seconds", "Time that writes wait while rows moved to month files are deleted from the table."),
+		duration:           histogram("write_duration_seconds", "Duration of committed transactions."),
+		checkpoint:         histogram("checkpoint_duration_seconds", "Duration of checkpoints, during which writes wait."),
+		rolled:             histogram("rollup_duration_seconds", "Time to compute the totals of a day."),
 	}
 	set.GaugeFunc("file_bytes", "Size of the database, including its log.", func() float64 { return float64(s.bytes()) })
 	set.MustRegister(reg)

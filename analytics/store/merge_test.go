@@ -62,7 +62,7 @@ func TestMergedStoreHasTheRowsOfBoth(t *testing.T) {
 	mustWrite(t, whole, append(messages, detailed, newer, aside(message(9002)))...)
 	for _, s := range []*Store{ours, theirs} {
 		repeat(t, s.Roll, time.Now())
-		repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+		repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	}
 	if err := mergeFrom(t, ours, theirs); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 
 // missingFiles returns the files that were missing when the database was opened, or have disappeared since.
 func (s *Store) missingFiles() (list []file) {
-	a := s.archive.Load()
+	a := s.monthFiles.Load()
 	if a == nil {
 		return nil
 	}

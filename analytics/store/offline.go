@@ -77,10 +77,10 @@ func AddTo(ctx context.Context, o Options, other string) error {
 	return err
 }
 
-// moveStore moves a database and its archive files to a directory that has neither.
+// moveStore moves a database and its month files to a directory that has neither.
 func moveStore(from, to string) error {
 	move := func(name string) error { return os.Rename(filepath.Join(from, name), filepath.Join(to, name)) }
-	return errors.Join(move(DatabaseFile), move(archiveFolder))
+	return errors.Join(move(DatabaseFile), move(monthFilesFolder))
 }
 
 // Correct judges the rows of the store in o.Dir by a catalog, as a node would in the background.

@@ -17,11 +17,11 @@ import (
 // Nothing here is crash-safe, because an interrupted restore starts again.
 
 // hidesRowsOf reports whether the views may leave out rows of a file.
-func (a *archive) hidesRowsOf(f file) bool {
+func (a *monthFileSet) hidesRowsOf(f file) bool {
 	return a.gone[f.path] || len(a.expired.within(f.oldest, f.newest+1)) > 0
 }
 
-// keepFile moves the file at name, which f describes, to the archive files. Call [Store.useRecordedFiles] afterwards.
+// keepFile moves the file at name, which f describes, to the month files. Call [Store.useRecordedFiles] afterwards.
 func (s *Store) keepFile(ctx context.Context, name string, f file) error {
 	// Even a file with the right checksum may have been damaged before it was copied.
 	readAll := "SELECT bit_xor(hash(*COLUMNS(*))) FROM (SELECT " + fromFile(f.version) + " FROM " + parquetFile(name) + ")"
@@ -36,7 +36,7 @@ func (s *Store) keepFile(ctx context.Context, name string, f file) error {
 	}
 	f.path = path
 	f.bytes = fileSize(name)
-	f.created = time.Now().Add(-archiveRewrite).UnixMicro() // corrections by the restored catalog needn't wait for a day
+	f.created = time.Now().Add(-minRewriteAge).UnixMicro() // corrections by the restored catalog needn't wait for a day
 
 	if err := os.Rename(name, s.fileName(f.path)); err != nil {
 		return err
@@ -46,30 +46,30 @@ func (s *Store) keepFile(ctx context.Context, name string, f file) error {
 
 // useRecordedFiles makes the views read the files that the database records.
 func (s *Store) useRecordedFiles(ctx context.Context) error {
-	a, err := readArchive(ctx, s.writer)
+	a, err := readMonthFiles(ctx, s.writer)
 	if err != nil {
 		return err
 	}
 
-	s.archive.Store(a)
+	s.monthFiles.Store(a)
 	return s.makeViews(ctx, s.writer, a)
 }
 
 // loadChangedFiles calls [Store.loadFiles] for the files with rows that are no longer valid.
 func (s *Store) loadChangedFiles(ctx context.Context) error {
-	a := s.archive.Load()
+	a := s.monthFiles.Load()
 	unchanged := func(path string) bool { return !a.hidesRowsOf(a.files[path]) }
 	return s.loadFiles(ctx, slices.DeleteFunc(slices.Sorted(maps.Keys(a.files)), unchanged))
 }
 
-// loadFiles moves the valid rows of archive files to the table, and deletes the files.
+// loadFiles moves the valid rows of month files to the table, and deletes the files.
 func (s *Store) loadFiles(ctx context.Context, paths []string) error {
 	if len(paths) == 0 {
 		return nil
 	}
 
 	for _, path := range paths {
-		f := s.archive.Load().files[path]
+		f := s.monthFiles.Load().files[path]
 		ofFile := " WHERE file = " + literal(path)
 		err := run(ctx, s.writer,
 			"INSERT INTO events_raw BY NAME SELECT "+fromFile(f.version)+" FROM "+parquetFile(s.fileName(path))+
@@ -93,7 +93,7 @@ func viewMergedRows(ctx context.Context, conn *sql.Conn, dir string) error {
 	err := each(ctx, conn, `SELECT file, coalesce(version, 0) FROM merged.archive_files`, func(rows *sql.Rows) error {
 		f := new(copiedFile)
 		err := rows.Scan(&f.path, &f.version)
-		f.name = filepath.Join(dir, archiveFolder, filepath.FromSlash(f.path))
+		f.name = filepath.Join(dir, monthFilesFolder, filepath.FromSlash(f.path))
 		byVersion[f.version] = append(byVersion[f.version], f)
 		return err
 	})

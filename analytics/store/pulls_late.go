@@ -77,7 +77,7 @@ func (w *write) load(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span, e
 		JOIN wanted_pulls w ON e.package_id = w.package_id AND e.origin_id = w.origin_id AND e.time BETWEEN w.lo AND w.hi
 		WHERE `+isPull+` AND e.time BETWEEN `+timestamp(lo)+` AND `+timestamp(hi)+`
 		UNION ALL SELECT `+pullColumns+` FROM fold_edges e
-		JOIN wanted_pulls w ON e.package_id = w.package_id AND e.origin_id = w.origin_id AND e.time BETWEEN w.lo AND w.hi`, w.archive.expired)
+		JOIN wanted_pulls w ON e.package_id = w.package_id AND e.origin_id = w.origin_id AND e.time BETWEEN w.lo AND w.hi`, w.monthFiles.expired)
 }
 
 const (
@@ -141,7 +141,7 @@ func (s *Store) loadRecentPulls(ctx context.Context) (*recentPulls, error) {
 	m := newRecentPulls(now.Add(-s.opts.Horizon).UnixMicro())
 	recent := ` AND e.time >= ` + timestamp(m.floor-pullWindow)
 	chains, err := readPulls(ctx, s.writer, `SELECT `+pullColumns+` FROM events_all e WHERE `+isPull+recent+`
-		UNION ALL SELECT `+pullColumns+` FROM fold_edges e WHERE true`+recent, s.archive.Load().expired)
+		UNION ALL SELECT `+pullColumns+` FROM fold_edges e WHERE true`+recent, s.monthFiles.Load().expired)
 	if err != nil {
 		return nil, fmt.Errorf("read pulls: %w", err)
 	}

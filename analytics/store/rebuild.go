@@ -11,10 +11,10 @@ import (
 // Copies are the files from which [Rebuild] makes a store. They may be from different moments. So a row may be in
 // several of them, of which the first counts, or may have been replaced or have expired since its file was written.
 type Copies struct {
-	// Paths are below [IncomingFolder], and have the folders of archive files.
+	// Paths are below [IncomingFolder], and have the folders of month files.
 	Paths []string
 
-	// IsMonth reports whether a path is that of an archive file, not of a day. The store may take such a file away.
+	// IsMonth reports whether a path is that of a month file, not of a day. The store may take such a file away.
 	IsMonth func(path string) bool
 
 	// Until has positions up to which the files have every row. Set it if the streams still exist. The store then
@@ -26,7 +26,7 @@ type Copies struct {
 	Read func(path string, whole bool, damage error) error
 }
 
-// Rebuild fills a store from copies of its archive files and of its recent days. o.Dir may have the result of
+// Rebuild fills a store from copies of its month files and of its recent days. o.Dir may have the result of
 // [Store.WriteTotals] as its database.
 func Rebuild(ctx context.Context, o Options, c Copies) error {
 	return with(ctx, o, func(s *Store) error {

@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Most copies need no comparison with others. Those of archive files become archive files again, and the days are loaded
+// Most copies need no comparison with others. Those of month files become month files again, and the days are loaded
 // together. Only the rest goes through [Store.insertFile].
 
 // copiedFile is one of [Copies.Paths].
@@ -62,7 +62,7 @@ func (s *Store) takeWholeFiles(ctx context.Context, c Copies, files []*copiedFil
 			continue
 		}
 
-		keepable := c.IsMonth(f.path) && f.rows > 0 && monthOf(f.newest) == f.month && !s.archive.Load().hidesRowsOf(f.file)
+		keepable := c.IsMonth(f.path) && f.rows > 0 && monthOf(f.newest) == f.month && !s.monthFiles.Load().hidesRowsOf(f.file)
 		if !keepable {
 			load = append(load, f)
 			continue
@@ -184,11 +184,11 @@ func (s *Store) partsFor(ctx context.Context, rows string) (int64, error) {
 }
 
 // loadTogether adds the rows of files to the table, except those of expired days. A statement reads files with the same
-// columns, and at most as many rows as an archive file has.
+// columns, and at most as many rows as a month file has.
 func (s *Store) loadTogether(ctx context.Context, files []*copiedFile) error {
 	for len(files) > 0 {
 		n, rows, version := 1, files[0].rows, files[0].version
-		for n < len(files) && files[n].version == version && rows+files[n].rows <= s.opts.ArchiveRows {
+		for n < len(files) && files[n].version == version && rows+files[n].rows <= s.opts.FileRows {
 			rows += files[n].rows
 			n++
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// dayOf2024 returns a time on a day that is old enough for an archive file.
+// dayOf2024 returns a time on a day that is old enough for a month file.
 func dayOf2024(month time.Month, day int) time.Time {
 	return time.Date(2024, month, day, 9, 41, 7, 0, time.UTC)
 }
@@ -28,14 +28,14 @@ func succeed(t *testing.T, err error) {
 	}
 }
 
-// moveToFiles computes the totals, expires days, and writes all archive files.
+// moveToFiles computes the totals, expires days, and writes all month files.
 func moveToFiles(t *testing.T, s *Store) {
 	t.Helper()
 	later := time.Now().AddDate(0, 0, 2)
 	repeat(t, s.Roll, time.Now())
 	_, err := s.Expire(t.Context(), later)
 	succeed(t, err)
-	repeat(t, s.Archive, later)
+	repeat(t, s.MoveMonth, later)
 }
 
 // springStore returns a store with a file for each of March, April and May, and today's event in its table.
@@ -94,7 +94,7 @@ func (c *copiesOf) put(path, from string) {
 
 // add copies what a store has now. Earlier files stay, as after an interrupted round.
 func (c *copiesOf) add(s *Store) {
-	for _, f := range s.Archived() {
+	for _, f := range s.MonthFiles() {
 		c.put(f.Path, s.fileName(f.Path))
 	}
 
@@ -125,8 +125,8 @@ func expectRestored(t *testing.T, s *Store, versions, months string) {
 	expectRows(t, s, `SELECT string_agg(strftime(oldest, '%b'), ' ' ORDER BY oldest) FROM archive_files`, months)
 	expectRows(t, s, `FROM archive_gone`, "")
 
-	folders, _ := filepath.Glob(s.ArchiveDir() + "*")
-	if files := filesIn(t, s); len(files) != len(s.Archived()) || len(folders) != 1 {
+	folders, _ := filepath.Glob(s.MonthFilesDir() + "*")
+	if files := filesIn(t, s); len(files) != len(s.MonthFiles()) || len(folders) != 1 {
 		t.Errorf("the directory has %q and %q", files, folders)
 	}
 }
@@ -183,7 +183,7 @@ func TestRebuildKeepsTheFilesThatNeedNoCorrection(t *testing.T) {
 }
 
 func TestKeptFilesTakePartInLaterWrites(t *testing.T) {
-	s := open(t, newCopies(t, springStore(t, Options{ArchiveRows: 1})).rebuild())
+	s := open(t, newCopies(t, springStore(t, Options{FileRows: 1})).rebuild())
 	expectRestored(t, s, "1 2 3 4 5 6", "Mar Mar Apr Apr May")
 
 	correction := downloadOf("7", time.Now())
@@ -211,7 +211,7 @@ func TestRebuildReadsFilesOfOlderSchemas(t *testing.T) {
 	c := newCopies(t, original)
 
 	added := columnNames(columnsWhere(event.Columns, func(c *event.Column) bool { return c.Since > 0 }))
-	for _, path := range []string{original.Archived()[1].Path, c.find("2024-04-10"), c.find("2024-04-12")} {
+	for _, path := range []string{original.MonthFiles()[1].Path, c.find("2024-04-10"), c.find("2024-04-12")} {
 		name := filepath.Join(original.ExportDir(), filepath.Base(path))
 		succeed(t, os.Rename(c.name(path), name))
 		mustExec(t, original, "COPY (SELECT * EXCLUDE ("+added+") FROM "+literal(name)+") TO "+literal(name+".old")+" (FORMAT parquet)")
@@ -255,7 +255,7 @@ func TestErasureDuringARestoreLeavesNoFileWithTheValue(t *testing.T) {
 	succeed(t, Correct(t.Context(), o, c.View()))
 
 	s := open(t, o)
-	files := literal(filepath.Join(s.ArchiveDir(), "*", "*", "*.parquet"))
+	files := literal(filepath.Join(s.MonthFilesDir(), "*", "*", "*.parquet"))
 	expectRows(t, s, `SELECT count(variables['email']) FROM `+files, "0")
 	expectRows(t, s, `SELECT count(*), count(variables['email']) FROM events_all`, "6,0")
 }
@@ -339,7 +339,7 @@ func TestInterruptedInstallLeavesOneOfTheStoresWhole(t *testing.T) {
 	succeed(t, renameDatabase(filepath.Join(rebuilt.Dir, DatabaseFile), to))
 	expectRestored(t, crash(), "1 2 3 4 5 6", "Mar Apr May")
 
-	succeed(t, os.RemoveAll(previous.ArchiveDir()))
+	succeed(t, os.RemoveAll(previous.MonthFilesDir()))
 	expectRestored(t, crash(), "1 2 3 4 5 6", "Mar Apr May")
 }
 
@@ -354,7 +354,7 @@ func TestInterruptedInstallOfAStoreWithoutFilesDeletesThePreviousOnes(t *testing
 	succeed(t, renameDatabase(restored.Path(), to))
 	open(t, Options{Dir: to})
 
-	left, err := filepath.Glob(filepath.Join(to, archiveFolder+"*", "*"))
+	left, err := filepath.Glob(filepath.Join(to, monthFilesFolder+"*", "*"))
 	if err != nil || len(left) > 0 {
 		t.Errorf("got %v and the error %v, want no files", left, err)
 	}

@@ -11,26 +11,26 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// Day selects an owner's events of one day that are in no archive file.
+// Day selects an owner's events of one day that are in no month file.
 type Day struct {
 	Start   time.Time
-	Path    string    // like an archive file's, with the date as its name
+	Path    string    // like a month file's, with the date as its name
 	Changed time.Time // its events haven't changed later; zero: unknown
 	// Corrects is true if the files of its month still have rows that were changed or replaced. So the day
 	// may repeat rows of these files, until they are rewritten, usually after a day.
 	Corrects bool
 
-	rows    string   // condition
-	archive *archive // when it was listed
+	rows       string        // condition
+	monthFiles *monthFileSet // when it was listed
 }
 
-// ErrMoved is returned by [Store.WriteDay] if the events may be in archive files by now.
-var ErrMoved = errors.New("the archive files have changed meanwhile")
+// ErrMoved is returned by [Store.WriteDay] if the events may be in month files by now.
+var ErrMoved = errors.New("the month files have changed meanwhile")
 
-// RecentDays returns the days that, together with the archive files, have all events. See [Day.Corrects] for
+// RecentDays returns the days that, together with the month files, have all events. See [Day.Corrects] for
 // when they have one twice.
 func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
-	a := s.archive.Load()
+	a := s.monthFiles.Load()
 	if a == nil {
 		return nil, s.Err()
 	}
@@ -55,11 +55,11 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 
 			p.month = monthOf(day)
 			d := Day{
-				Start:    time.UnixMicro(day).UTC(),
-				Path:     path.Join(p.dir(), time.UnixMicro(day).UTC().Format(time.DateOnly)+".parquet"),
-				Corrects: changed[p],
-				rows:     p.between(day, day+microDay),
-				archive:  a,
+				Start:      time.UnixMicro(day).UTC(),
+				Path:       path.Join(p.dir(), time.UnixMicro(day).UTC().Format(time.DateOnly)+".parquet"),
+				Corrects:   changed[p],
+				rows:       p.between(day, day+microDay),
+				monthFiles: a,
 			}
 			if built.Valid && !moved[p] {
 				d.Changed = time.UnixMicro(built.Int64)
@@ -72,7 +72,7 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 }
 
 // WriteDay writes the events of a day to a Parquet file in [Store.ExportDir], with the columns of
-// archive files.
+// month files.
 func (s *Store) WriteDay(ctx context.Context, day Day, file string) (rows int64, err error) {
 	err = s.read(ctx, func(conn *sql.Conn) error {
 		res, err := conn.ExecContext(ctx, "COPY (SELECT "+toFile()+" FROM events_raw WHERE "+day.rows+" ORDER BY package_id, time) TO "+
@@ -83,7 +83,7 @@ func (s *Store) WriteDay(ctx context.Context, day Day, file string) (rows int64,
 		rows, err = res.RowsAffected()
 		return err
 	})
-	if err == nil && s.archive.Load() != day.archive {
+	if err == nil && s.monthFiles.Load() != day.monthFiles {
 		err = ErrMoved
 	}
 	return rows, err

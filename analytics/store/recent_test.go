@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-func TestRecentDaysExcludeArchivedMonths(t *testing.T) {
+func TestRecentDaysExcludeMonthsInFiles(t *testing.T) {
 	s := open(t, Options{})
 	old := &event.Event{ID: [16]byte{1}, Time: time.Now().UTC().AddDate(0, -6, 0), Type: event.BinaryDownload, Owner: "acme", PackageID: "p", UniqueID: "u"}
 	recent := func() int {
@@ -24,21 +24,21 @@ func TestRecentDaysExcludeArchivedMonths(t *testing.T) {
 	}
 	mustWrite(t, s, message(1, old))
 	if n := recent(); n != 1 {
-		t.Errorf("%d recent days before archiving, want 1", n)
+		t.Errorf("%d recent days before the move, want 1", n)
 	}
-	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	if n := recent(); n != 0 {
-		t.Errorf("%d recent days after archiving, want 0", n)
+		t.Errorf("%d recent days after the move, want 0", n)
 	}
 	again := *old
 	again.ID = [16]byte{2}
 	mustWrite(t, s, message(2, &again))
 	if days, err := s.RecentDays(t.Context()); err != nil || len(days) != 1 || !days[0].Corrects {
-		t.Errorf("after an archived event was replaced: got %+v, %v, want one day that corrects its month", days, err)
+		t.Errorf("after an event in a month file was replaced: got %+v, %v, want one day that corrects its month", days, err)
 	}
 }
 
-func TestDaysAreWrittenByOwnerUntilTheyAreArchived(t *testing.T) {
+func TestDaysAreWrittenByOwnerUntilTheyAreInMonthFiles(t *testing.T) {
 	s := open(t, Options{})
 	at := func(owner string, hours time.Duration) *event.Event {
 		return &event.Event{Time: time.Date(2024, 3, 5, 0, 0, 0, 0, time.UTC).Add(hours * time.Hour), Owner: owner}
@@ -62,14 +62,14 @@ func TestDaysAreWrittenByOwnerUntilTheyAreArchived(t *testing.T) {
 	}; !slices.Equal(got, want) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
-	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	if _, err := s.WriteDay(t.Context(), days[0], file); !errors.Is(err, ErrMoved) {
-		t.Errorf("after archiving: %v", err)
+		t.Errorf("after the move: %v", err)
 	}
 	// The file of this day would have fewer events than before, although its totals are unchanged.
 	mustWrite(t, s, message(2, at("acme", 1)))
 	repeat(t, s.Roll, time.Now())
 	if days, err := s.RecentDays(t.Context()); err != nil || len(days) != 1 || !days[0].Changed.IsZero() {
-		t.Errorf("a late event of an archived month: %+v, %v", days, err)
+		t.Errorf("a late event of a month in files: %+v, %v", days, err)
 	}
 }

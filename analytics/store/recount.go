@@ -80,7 +80,7 @@ func (s *Store) recountDay(ctx context.Context, day int64) (corrected int, err e
 	if err != nil || len(spans) == 0 {
 		return 0, err
 	}
-	w := &write{store: s, touched: map[int64]bool{}, archive: s.archive.Load()}
+	w := &write{store: s, touched: map[int64]bool{}, monthFiles: s.monthFiles.Load()}
 	err = s.transact(ctx, func(tx *sql.Tx) error {
 		if err := w.countFromDatabase(ctx, tx, spans); err != nil {
 			return err

@@ -37,7 +37,7 @@ func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
 		}
 	}
 	mustExec(t, s, statement+")")
-	repeat(t, s.Archive, time.Now().AddDate(0, 0, 1))
+	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 1))
 	repeat(t, s.Roll, time.Now())
 	s = restart(t, s)
 	if got := query(t, s, rows); got == want {

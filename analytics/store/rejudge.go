@@ -79,8 +79,8 @@ func (s *Store) Rejudge(ctx context.Context) (more bool, err error) {
 	}
 
 	// A move would put rows that the pass hasn't reached into files that it doesn't know.
-	s.archiving.Lock()
-	defer s.archiving.Unlock()
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
 
 	start := time.Now()
 	err = s.runPass(ctx, p)

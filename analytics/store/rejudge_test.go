@@ -205,7 +205,7 @@ func checkCorrections(t *testing.T) func(*rapid.T) {
 				writesLeft = -1
 			case "move":
 				repeat(t, s.Roll, later)
-				repeat(t, s.Archive, later)
+				repeat(t, s.MoveMonth, later)
 			case "restart":
 				stores[i] = restart(t, s)
 				c.tell(stores[i])
@@ -243,7 +243,7 @@ func TestExclusionsTakeEventsOutOfReportsUntilTheyAreDeleted(t *testing.T) {
 	c.tell(s)
 	mustWrite(t, s, message(1, downloadOf("1.0", old), downloadOf("spam", old), downloadOf("spam", recent), check))
 	repeat(t, s.Roll, later)
-	repeat(t, s.Archive, later)
+	repeat(t, s.MoveMonth, later)
 
 	reports, q := report.New(s), report.Query{Owner: "acme", From: old.AddDate(0, 0, -1), To: later}
 	expect := func(downloads, installations int64, reasons string) {
@@ -385,8 +385,8 @@ func TestErasedValuesLeaveTheDisk(t *testing.T) {
 		rejudge(t, s)
 		repeat(t, s.Roll, now)
 		repeat(t, s.Scrub, now)
-		repeat(t, s.Archive, now)
-		repeat(t, s.Archive, now.Add(2*archiveGrace))
+		repeat(t, s.MoveMonth, now)
+		repeat(t, s.MoveMonth, now.Add(2*replacedFileGrace))
 	}
 	filesWithSecret := func() (names []string) {
 		err := filepath.WalkDir(s.opts.Dir, func(name string, d fs.DirEntry, err error) error {
@@ -450,17 +450,17 @@ func TestErasureRewritesFilesWithExpiredDays(t *testing.T) {
 
 	later := now.Add(26 * time.Hour)
 	repeat(t, s.Roll, later)
-	repeat(t, s.Archive, later)
+	repeat(t, s.MoveMonth, later)
 	if days, err := s.Expire(t.Context(), later); err != nil || days == 0 {
 		t.Fatalf("%d days expired: %v", days, err)
 	}
 
-	s.opts.ArchiveAfter = -1 // which doesn't keep old files as they are
+	s.opts.MonthsInDatabase = -1 // which doesn't keep old files as they are
 	c.must(catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "a", Variable: "email"}})
 	c.tell(s)
 	rejudge(t, s)
-	repeat(t, s.Archive, later)
-	if files := s.Archived(); len(files) != 1 || files[0].Rows != 1 {
+	repeat(t, s.MoveMonth, later)
+	if files := s.MonthFiles(); len(files) != 1 || files[0].Rows != 1 {
 		t.Errorf("got the files %+v, want one without the expired row", files)
 	}
 }

@@ -44,7 +44,7 @@ func (s *Store) Expire(ctx context.Context, now time.Time) (days int, err error)
 	}
 
 	limit := dayOf(now.Add(-s.opts.Retention).UnixMicro()) // the first day that has not expired yet
-	old, gone := false, s.archive.Load().expired
+	old, gone := false, s.monthFiles.Load().expired
 	for day := range s.days.rolled {
 		old = old || day < limit && !gone.contains(day*microDay)
 	}
@@ -82,7 +82,7 @@ func (s *Store) canExpire() bool {
 // Expired reports whether events with this time are older than the retention, so that new ones are
 // dropped. It doesn't wait for writes.
 func (s *Store) Expired(t time.Time) bool {
-	a := s.archive.Load()
+	a := s.monthFiles.Load()
 	return a != nil && a.expired.contains(t.UnixMicro())
 }
 
@@ -92,7 +92,7 @@ type Period = lookup.Period
 // ExpiredPeriods returns the periods for which [Store.Expired] is true, in order. ok is false while the
 // database can't be read. It doesn't wait for writes.
 func (s *Store) ExpiredPeriods() (list []Period, ok bool) {
-	a := s.archive.Load()
+	a := s.monthFiles.Load()
 	if a == nil {
 		return nil, false
 	}
@@ -199,7 +199,7 @@ func (s *Store) expiring(ctx context.Context, limit int64, now time.Time) ([]int
 
 // expire deletes the rows of some days. The caller holds mu.
 func (s *Store) expire(ctx context.Context, list []int64) error {
-	present, next := s.archive.Load(), &archive{files: map[string]file{}, gone: map[string]bool{}}
+	present, next := s.monthFiles.Load(), &monthFileSet{files: map[string]file{}, gone: map[string]bool{}}
 	days := append([]int64(nil), list...)
 	for _, r := range present.expired {
 		for day := r.first; day < r.end; day++ {
@@ -237,7 +237,7 @@ func (s *Store) expire(ctx context.Context, list []int64) error {
 	for _, f := range dropped {
 		statements = append(statements, "DELETE FROM archive_files WHERE file = "+literal(f.path), "DELETE FROM archive_gone WHERE file = "+literal(f.path))
 	}
-	statements = append(statements, next.viewStatements(s.ArchiveDir())...)
+	statements = append(statements, next.viewStatements(s.MonthFilesDir())...)
 	err := s.transact(ctx, func(tx *sql.Tx) error {
 		if err := s.listEmptyDays(ctx, tx, list); err != nil {
 			return err
@@ -251,7 +251,7 @@ func (s *Store) expire(ctx context.Context, list []int64) error {
 		return fmt.Errorf("expire: %w", err)
 	}
 
-	s.archive.Store(next)
+	s.monthFiles.Store(next)
 	s.retireLater(dropped)
 	for _, day := range list {
 		s.days.rolled[day] = true
@@ -277,7 +277,7 @@ func (d *days) allExpired(f file, expired dayRanges) bool {
 // been compared with others that have the same unique ID.
 func (w *write) dropExpired() {
 	before := len(w.rows)
-	w.rows = slices.DeleteFunc(w.rows, func(r *Row) bool { return w.archive.expired.contains(r.order.time) })
+	w.rows = slices.DeleteFunc(w.rows, func(r *Row) bool { return w.monthFiles.expired.contains(r.order.time) })
 	w.result.Expired = before - len(w.rows)
 }
 

@@ -75,7 +75,7 @@ func (s *Store) awaitsArchive(now time.Time) bool {
 // FinalMonth is a month beyond the retention whose files have all its rows, with all corrections.
 type FinalMonth struct {
 	Start time.Time
-	Files []ArchivedFile // of all owners
+	Files []MonthFile // of all owners
 }
 
 // FinalMonths returns the months that may expire at now, oldest first.
@@ -96,8 +96,8 @@ func (s *Store) finalMonths(ctx context.Context, now time.Time) ([]FinalMonth, e
 	}
 
 	limit := s.firstRetainedMonth(now)
-	files := map[int64][]ArchivedFile{}
-	for _, f := range s.Archived() {
+	files := map[int64][]MonthFile{}
+	for _, f := range s.MonthFiles() {
 		if month := monthOf(f.Oldest.UnixMicro()); month < limit {
 			files[month] = append(files[month], f)
 		}
@@ -123,7 +123,7 @@ func (s *Store) finalMonths(ctx context.Context, now time.Time) ([]FinalMonth, e
 
 	var list []FinalMonth
 	for _, month := range slices.Sorted(maps.Keys(files)) {
-		isCorrected := slices.ContainsFunc(files[month], func(f ArchivedFile) bool { return !f.Current })
+		isCorrected := slices.ContainsFunc(files[month], func(f MonthFile) bool { return !f.Current })
 		if !isCorrected && !slices.Contains(unfinished, month) {
 			start, _ := monthBounds(month)
 			list = append(list, FinalMonth{Start: time.UnixMicro(start).UTC(), Files: files[month]})
@@ -161,7 +161,7 @@ func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) er
 // ExpiredIn reports whether some days of a month have expired, and whether all have. Until the database has been opened, it
 // reports both, so that nobody counts on its rows.
 func (s *Store) ExpiredIn(month time.Time) (some, all bool) {
-	if s.archive.Load() == nil {
+	if s.monthFiles.Load() == nil {
 		return true, true
 	}
 
@@ -170,7 +170,7 @@ func (s *Store) ExpiredIn(month time.Time) (some, all bool) {
 }
 
 func (s *Store) daysOfMonth(month time.Time) (expired, retained []int64) {
-	ranges := s.archive.Load().expired
+	ranges := s.monthFiles.Load().expired
 	lo, hi := monthBounds(monthOf(month.UnixMicro()))
 	for day := dayOf(lo); day < dayOf(hi); day++ {
 		if ranges.contains(day * microDay) {

@@ -71,13 +71,13 @@ func TestRowsInFilesExpireDayByDay(t *testing.T) {
 	march := func(day int) time.Time { return time.Date(2024, 3, day, 0, 0, 0, 0, time.UTC) }
 	s := open(t, Options{Retention: now.Sub(march(31).Add(23 * time.Hour)), Clock: trusted})
 	mustWrite(t, s, message(1, pullOf("img", 1, march(1)), pullOf("img", 1, march(11).Add(-time.Second)), pullOf("img", 1, march(31))))
-	repeat(t, s.Archive, now)
+	repeat(t, s.MoveMonth, now)
 	repeat(t, s.Roll, now)
 	mustExec(t, s, `UPDATE rolled_days SET built = now()::TIMESTAMP + INTERVAL 36 HOURS WHERE day = '2024-03-10'`)
 	expire := func(now time.Time, days string, files int) {
 		t.Helper()
-		if _, err := s.Expire(t.Context(), now); err != nil || len(s.Archived()) != files {
-			t.Errorf("%d files, want %d, %v", len(s.Archived()), files, err)
+		if _, err := s.Expire(t.Context(), now); err != nil || len(s.MonthFiles()) != files {
+			t.Errorf("%d files, want %d, %v", len(s.MonthFiles()), files, err)
 		}
 		expectRows(t, s, `SELECT day(time), counted FROM events ORDER BY time`, days)
 	}
@@ -92,7 +92,7 @@ func TestRowsInFilesExpireDayByDay(t *testing.T) {
 	}
 	expire(now.Add(time.Hour), "10,true", 1)
 	expire(now.Add(24*time.Hour), "", 0)
-	repeat(t, s.Archive, now)
+	repeat(t, s.MoveMonth, now)
 	if files := filesIn(t, s); len(files) > 0 {
 		t.Errorf("files are left: %q", files)
 	}
@@ -149,7 +149,7 @@ func TestReplacedRowsOfFilesStayDeletedWhenDaysExpire(t *testing.T) {
 	for uniqueID, day := range map[string]int{"expired": 1, "march": 10, "kept": 11, "april": 40} {
 		write(uniqueID, march(day))
 	}
-	repeat(t, s.Archive, now)
+	repeat(t, s.MoveMonth, now)
 	write("march", time.Now())
 	repeat(t, s.Roll, now)
 	if n, err := s.Expire(t.Context(), now); n != 1 || err != nil {
@@ -158,7 +158,7 @@ func TestReplacedRowsOfFilesStayDeletedWhenDaysExpire(t *testing.T) {
 	expect("after expiry")
 	write("april", time.Now())
 	expect("after a change of another file")
-	repeat(t, s.Archive, now)
+	repeat(t, s.MoveMonth, now)
 	expect("after rewriting the files")
 	expectRows(t, s, `SELECT (SELECT count(*) FROM archive_gone), sum(rows) FROM archive_files`, "0,1")
 }
@@ -179,8 +179,8 @@ func TestExpiryWaitsForOtherWorkOrMakesItStartAgain(t *testing.T) {
 	s.opts.Clustered = func() bool { return false }
 	s.opts.Fault = once("rolling month", func() error { return expire("while the month is merged", 0) })
 	repeat(t, s.RollMonth, now)
-	s.opts.Fault = once("archive written", func() error { return expire("during a move", 1) })
-	repeat(t, s.Archive, now)
+	s.opts.Fault = once("month file written", func() error { return expire("during a move", 1) })
+	repeat(t, s.MoveMonth, now)
 	expectRows(t, s, `SELECT rows, day(oldest) FROM archive_files`, "1,10")
 }
 

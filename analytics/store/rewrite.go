@@ -47,7 +47,7 @@ func (w *write) judgeStale(ctx context.Context, tx *sql.Tx, part slice, selected
 	var changed, sameChain []*Row
 	for i := range rows {
 		r := &rows[i]
-		if w.archive.expired.contains(r.order.time) { // its file waits for the end of the month
+		if w.monthFiles.expired.contains(r.order.time) { // its file waits for the end of the month
 			continue
 		}
 

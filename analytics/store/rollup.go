@@ -180,7 +180,7 @@ func (s *Store) beginRoll(ctx context.Context, now time.Time, quiet time.Duratio
 		return nil, nil, nil
 	}
 
-	files := s.archive.Load()
+	files := s.monthFiles.Load()
 	due := func(day int64) bool {
 		written, ok := s.days.waiting[day]
 		if !ok || day >= finished(now) || time.Since(written) < quiet || quiet > 0 && s.pace.delays(day) {

@@ -25,9 +25,11 @@ func eventsTable() string {
 	return "CREATE TABLE IF NOT EXISTS events_raw (" + slicesx.Join(event.Columns, ", ", definition) + ");"
 }
 
-// schema creates missing tables: for positions in the streams, unreadable messages, archive
+// schema creates missing tables: for positions in the streams, unreadable messages, month
 // files and expired rows. Package report defines the tables for rollups. The views are created at
 // each start (views.go).
+//
+// In the names of tables and views, "archive" refers to month files, not to the continuous backup.
 const schema = `CREATE TABLE IF NOT EXISTS offsets (node VARCHAR NOT NULL, incarnation UUID NOT NULL, sequence UBIGINT NOT NULL, updated TIMESTAMP NOT NULL);
 CREATE TABLE IF NOT EXISTS unreadable (node VARCHAR NOT NULL, incarnation UUID NOT NULL, sequence UBIGINT NOT NULL, received TIMESTAMP NOT NULL, reason VARCHAR, payload BLOB);
 CREATE TABLE IF NOT EXISTS archive_files (file VARCHAR NOT NULL, owner VARCHAR, oldest TIMESTAMP NOT NULL, newest TIMESTAMP NOT NULL,
@@ -94,7 +96,7 @@ func upgradeFrom(version int) (statements string) {
 		statements += `ALTER TABLE fold_edges ADD COLUMN version VARCHAR;` + namedTable + report.RerollEvents + report.RerollUniques
 		fallthrough
 	case 9:
-		// A day whose events have moved away may still have outdated rollups. readDays adds the days of archive files.
+		// A day whose events have moved away may still have outdated rollups. readDays adds the days of month files.
 		statements += unrolledTable + `INSERT INTO unrolled_days
 			FROM (SELECT time::DATE FROM events_raw UNION SELECT day FROM rollup_hours) EXCEPT SELECT day FROM rolled_days;`
 		fallthrough

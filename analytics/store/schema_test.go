@@ -23,8 +23,8 @@ func TestStoresOfTheFirstReleaseAreUpgraded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const archived = "owner=acme/month=2026-03/0.parquet"
-	file := filepath.Join(dir, "parquet", filepath.FromSlash(archived))
+	const path = "owner=acme/month=2026-03/0.parquet"
+	file := filepath.Join(dir, "parquet", filepath.FromSlash(path))
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestStoresOfTheFirstReleaseAreUpgraded(t *testing.T) {
 		`INSERT INTO schema_migrations VALUES (7, now()::TIMESTAMP)`,
 		row("2026-03-01", "binary-download", false, true, true, 0),
 		"COPY (SELECT " + columns + " FROM events_raw) TO " + literal(file) + " (FORMAT parquet)",
-		"INSERT INTO archive_files VALUES (" + literal(archived) + ", 'acme', '2026-03-01', '2026-03-01', 1, " + size + ", now()::TIMESTAMP)",
+		"INSERT INTO archive_files VALUES (" + literal(path) + ", 'acme', '2026-03-01', '2026-03-01', 1, " + size + ", now()::TIMESTAMP)",
 		`DELETE FROM events_raw`,
 		row("2026-11-01", "manifest-fetch", false, true, true, 1),
 		row("2026-11-02", "manifest-fetch", false, false, true, 2),

@@ -31,7 +31,7 @@ var errBusy = errors.New("a query or an export is still running")
 // noteErasure records that files must be written again, after a pass has erased variables.
 //
 // A pass doesn't see the rows of expired days, which stay in their file until its whole month has expired. Any entry in
-// archive_gone makes [Store.Archive] rewrite a file, which leaves them out. No row has the number -1.
+// archive_gone makes [Store.MoveMonth] rewrite a file, which leaves them out. No row has the number -1.
 func noteErasure(ctx context.Context, tx *sql.Tx) error {
 	_, err := tx.ExecContext(ctx, `INSERT INTO erased VALUES (?)`, time.Now().UTC())
 	if err != nil {
@@ -56,8 +56,8 @@ func (s *Store) Scrub(ctx context.Context, now time.Time) (scrubbed bool, err er
 		return false, nil
 	}
 
-	s.archiving.Lock()
-	defer s.archiving.Unlock()
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
 	if now.Sub(s.scrubbed).Abs() < scrubPause || !s.awaitNoReaders(ctx, db, 0) {
 		return false, nil
 	}

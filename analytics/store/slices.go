@@ -67,7 +67,7 @@ func (s *Store) rowsOf(sl slice, selected report.Statement) (from report.Stateme
 		from.Add("events_raw WHERE " + sl.inTable())
 	} else {
 		within := fmt.Sprintf("row >= %d AND row < %d", sl.from, sl.to)
-		from.Add(s.numberedRows(s.archive.Load().files[sl.file]) + " WHERE " + within)
+		from.Add(s.numberedRows(s.monthFiles.Load().files[sl.file]) + " WHERE " + within)
 		from.Add(" AND row NOT IN (SELECT row FROM archive_gone WHERE file = " + literal(sl.file) + " AND " + within + ")")
 	}
 	from.Add(" AND "+selected.Text, selected.Args...)

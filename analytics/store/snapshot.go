@@ -26,7 +26,7 @@ var ErrSnapshot = errors.New("the copy of the database is incomplete")
 
 // ErrMissing is returned by [Store.Snapshot] while files of old events can't be read. Otherwise, an
 // incomplete copy could replace a complete store.
-var ErrMissing = errors.New("archive files are missing on this node")
+var ErrMissing = errors.New("month files are missing on this node")
 
 // snapshotDiskError is [ErrDisk] with the space that a snapshot needs.
 type snapshotDiskError struct {
@@ -56,7 +56,7 @@ func (s *Store) SnapshotOfReadable(ctx context.Context) (path string, c status.C
 // snapshotBytes estimates the size of a snapshot. Rows take about twice as much space in it as in files.
 func (s *Store) snapshotBytes() int64 {
 	size := s.bytes()
-	for _, f := range s.Archived() {
+	for _, f := range s.MonthFiles() {
 		size += 2 * f.Bytes
 	}
 	return size
@@ -86,7 +86,7 @@ func (s *Store) snapshot(ctx context.Context, whole bool) (path string, c status
 		if err := copyTables(ctx, conn, to); err != nil {
 			return err
 		}
-		return unarchive(ctx, conn, to)
+		return addRowsOfFiles(ctx, conn, to)
 	})
 	if err != nil {
 		return "", c, fmt.Errorf("snapshot: %w", err)
@@ -158,9 +158,9 @@ func (s *Store) empty(ctx context.Context, path string) (err error) {
 	return migrate(ctx, db)
 }
 
-// unarchive adds the rows of files to the table of the copy, which is then complete without files.
+// addRowsOfFiles adds the rows of files to the table of the copy, which is then complete without files.
 // The other node moves them to its own files.
-func unarchive(ctx context.Context, conn *sql.Conn, to string) error {
+func addRowsOfFiles(ctx context.Context, conn *sql.Conn, to string) error {
 	return run(ctx, conn,
 		"INSERT INTO "+to+".events_raw BY NAME SELECT * EXCLUDE (file, row) FROM events_archived",
 		"DELETE FROM "+to+".archive_files",

@@ -140,9 +140,9 @@ func TestRestoreInterruptsBackgroundWork(t *testing.T) {
 	from := open(t, Options{})
 	mustWrite(t, from, message(1, pullOf("img", 1, time.Now())))
 	for step, work := range map[string]func(context.Context, *Store) (bool, error){
-		"rolling":         func(ctx context.Context, s *Store) (bool, error) { return s.Roll(ctx, later) },
-		"rolling month":   func(ctx context.Context, s *Store) (bool, error) { return s.RollMonth(ctx, later) },
-		"archive written": func(ctx context.Context, s *Store) (bool, error) { return s.Archive(ctx, later) },
+		"rolling":            func(ctx context.Context, s *Store) (bool, error) { return s.Roll(ctx, later) },
+		"rolling month":      func(ctx context.Context, s *Store) (bool, error) { return s.RollMonth(ctx, later) },
+		"month file written": func(ctx context.Context, s *Store) (bool, error) { return s.MoveMonth(ctx, later) },
 	} {
 		t.Run(step, func(t *testing.T) {
 			path, contents, err := from.Snapshot(t.Context())

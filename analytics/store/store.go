@@ -63,12 +63,12 @@ type Options struct {
 	// Clock returns the time by which rows expire and move to files, or an error while the clock
 	// may be wrong. The default trusts the clock unless it changes by days.
 	Clock func(now time.Time) (time.Time, error)
-	// ArchiveAfter is the number of full months, besides the current one, that stay in the
-	// table before they move to Parquet files. The default is 2; negative means all.
-	ArchiveAfter int
-	// ArchiveRows is the approximate number of rows in a file. They are sorted in memory, so the
+	// MonthsInDatabase is the number of full months, besides the current one, that stay in the
+	// table before they move to month files. The default is 2; negative means all.
+	MonthsInDatabase int
+	// FileRows is the approximate number of rows in a file. They are sorted in memory, so the
 	// default is one for each 2 kB of MemoryLimit, but at most 1 million.
-	ArchiveRows int64
+	FileRows int64
 	// RollRows limits the rows of days that are rolled up together. The default is one for each 2 kB of
 	// MemoryLimit, but at most 1 million. A day with more is rolled up alone.
 	RollRows int64
@@ -98,11 +98,11 @@ type Store struct {
 
 	holding, toldToHold atomic.Bool // see [Store.HoldRows]
 
-	db      atomic.Pointer[sql.DB]          // nil while not available
-	fault   atomic.Pointer[error]           // why it isn't available
-	archive atomic.Pointer[archive]         // replaced by the writer; nil before the first opening
-	life    atomic.Pointer[context.Context] // ends when the instance is about to be closed
-	end     context.CancelFunc              // of life; guarded by mu
+	db         atomic.Pointer[sql.DB]          // nil while not available
+	fault      atomic.Pointer[error]           // why it isn't available
+	monthFiles atomic.Pointer[monthFileSet]    // replaced by the writer; nil before the first opening
+	life       atomic.Pointer[context.Context] // ends when the instance is about to be closed
+	end        context.CancelFunc              // of life; guarded by mu
 
 	scratch    atomic.Pointer[context.Context] // of disposable work; replaced by watchDisk
 	endScratch context.CancelFunc              // of scratch
@@ -126,8 +126,8 @@ type Store struct {
 	moved         bool                // it has been written to since
 	late          map[int64]time.Time // when a month was last written to
 	retired       []retired
-	archiving     sync.Mutex // one move, pass of Rejudge or Scrub at a time; taken before mu
-	scrubbed      time.Time  // of the last attempt; guarded by archiving
+	rewriting     sync.Mutex // one move, pass of Rejudge or Scrub at a time; taken before mu
+	scrubbed      time.Time  // of the last attempt; guarded by rewriting
 	loggedExpired bool       // once after each start
 	dirty         bool       // memory may differ from the database: read it again first
 	closed        bool
@@ -150,8 +150,8 @@ type stream struct {
 func Open(o Options) (*Store, error) {
 	o.MemoryLimit = cmp.Or(o.MemoryLimit, 1<<30)
 	o.Threads = cmp.Or(o.Threads, max(1, min(runtime.GOMAXPROCS(0), int(o.MemoryLimit/100_000_000))))
-	o.ArchiveAfter = cmp.Or(o.ArchiveAfter, 2)
-	o.ArchiveRows = cmp.Or(o.ArchiveRows, min(1_000_000, o.MemoryLimit/2000))
+	o.MonthsInDatabase = cmp.Or(o.MonthsInDatabase, 2)
+	o.FileRows = cmp.Or(o.FileRows, min(1_000_000, o.MemoryLimit/2000))
 	o.RollRows = cmp.Or(o.RollRows, min(1_000_000, o.MemoryLimit/2000))
 	o.JudgeRows = cmp.Or(o.JudgeRows, 20_000)
 	o.MinFree = cmp.Or(o.MinFree, 256<<20)
@@ -177,7 +177,7 @@ func Open(o Options) (*Store, error) {
 	s.pace = pace{attempts: map[int64]attempt{}, rows: o.RollRows}
 	s.judging.wake = make(chan struct{}, 1)
 	s.renewScratch()
-	for _, d := range []string{o.Dir, s.spillDir(), s.ExportDir(), s.ArchiveDir()} {
+	for _, d := range []string{o.Dir, s.spillDir(), s.ExportDir(), s.MonthFilesDir()} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
 			return nil, fmt.Errorf("open store: %w", err)
 		}
@@ -249,7 +249,7 @@ func (s *Store) open() (err error) {
 	if err := runUnlessLost(func() error { return makeReportViews(ctx, writer, s.names.Load()) }); err != nil {
 		return errors.Join(err, runUnlessLost(writer.Close))
 	}
-	if err := s.removeUnrecorded(s.archive.Load(), errors.Is(absent, fs.ErrNotExist)); err != nil {
+	if err := s.removeUnrecorded(s.monthFiles.Load(), errors.Is(absent, fs.ErrNotExist)); err != nil {
 		return errors.Join(err, writer.Close())
 	}
 	life, end := context.WithCancel(ctx)
@@ -391,15 +391,15 @@ func (s *Store) reload(ctx context.Context) error {
 		return fmt.Errorf("read positions: %w", err)
 	}
 	s.epoch++
-	files, err := readArchive(ctx, s.writer)
+	files, err := readMonthFiles(ctx, s.writer)
 	if err != nil {
-		return fmt.Errorf("read archive: %w", err)
+		return fmt.Errorf("read the list of month files: %w", err)
 	}
 	if err := s.recoverInstall(files); err != nil {
 		return fmt.Errorf("clean up after an interrupted restore: %w", err)
 	}
 	s.inspect(files)
-	s.archive.Store(files)
+	s.monthFiles.Store(files)
 	if err := s.makeViews(ctx, s.writer, files); err != nil {
 		return err
 	}

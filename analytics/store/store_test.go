@@ -438,7 +438,7 @@ func TestUniqueIDsAreSearchedOnTheirDays(t *testing.T) {
 	}
 	expect := func(id string, days ...int) {
 		t.Helper()
-		w := &write{store: s, archive: s.archive.Load()}
+		w := &write{store: s, monthFiles: s.monthFiles.Load()}
 		var got dayRanges
 		err := s.transact(t.Context(), func(tx *sql.Tx) (err error) {
 			listed, err := w.listUniques(t.Context(), tx, map[uniqueKey]*Row{{}: {Event: &event.Event{UniqueID: clean(id)}, order: order{time: now.UnixMicro()}}})

@@ -93,7 +93,7 @@ func (w *write) remove(ctx context.Context, tx *sql.Tx, gone []storedRow) error 
 	if err != nil {
 		return err
 	}
-	if err := w.archivedMarked(ctx, tx, lo, hi, false); err != nil {
+	if err := w.takeMarkedFromFiles(ctx, tx, lo, hi, false); err != nil {
 		return err
 	}
 	_, err = tx.ExecContext(ctx, `DELETE FROM events_raw USING marked m

@@ -165,7 +165,7 @@ func (w *write) listUniques(ctx context.Context, tx *sql.Tx, rows map[uniqueKey]
 	}
 
 	isListed := slicesx.Set(listed)
-	entries = slices.DeleteFunc(entries, func(e uniqueEntry) bool { return isListed[e] || w.archive.expired.contains(e.day*microDay) })
+	entries = slices.DeleteFunc(entries, func(e uniqueEntry) bool { return isListed[e] || w.monthFiles.expired.contains(e.day*microDay) })
 	err = appendTo(w.store.writer, "", "unique_ids", len(entries), func(i int, buf []driver.Value) []driver.Value {
 		e := entries[i]
 		return append(buf, uint8(e.kind), e.hash, time.UnixMicro(e.day*microDay).UTC())

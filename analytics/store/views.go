@@ -89,7 +89,7 @@ func checkFolders(dir string) error {
 	return nil
 }
 
-// parquetFile returns the table of one file that is in the folders of archive files.
+// parquetFile returns the table of one file that is in the folders of month files.
 func parquetFile(name string) string {
 	return "read_parquet(" + literal(name) + ", " + hiveOptions + ")"
 }
@@ -131,8 +131,8 @@ func monthBounds(month int64) (lo, hi int64) {
 
 func timestamp(us int64) string { return fmt.Sprintf("make_timestamp(%d)", us) }
 
-// viewStatements returns the statements that create the views of an archive.
-func (a *archive) viewStatements(dir string) []string {
+// viewStatements returns the statements that create the views of the table and the month files.
+func (a *monthFileSet) viewStatements(dir string) []string {
 	columns := columnNames(rowColumns)
 	type branch struct{ month, version int64 }
 	branches := map[branch][]file{}
@@ -207,9 +207,9 @@ func makeReportViews(ctx context.Context, db database, names *report.Names) erro
 	return nil
 }
 
-// makeViews creates the views for the current archive.
-func (s *Store) makeViews(ctx context.Context, db database, a *archive) error {
-	if err := run(ctx, db, a.viewStatements(s.ArchiveDir())...); err != nil {
+// makeViews creates the views for a set of month files.
+func (s *Store) makeViews(ctx context.Context, db database, a *monthFileSet) error {
+	if err := run(ctx, db, a.viewStatements(s.MonthFilesDir())...); err != nil {
 		return fmt.Errorf("make views: %w", err)
 	}
 	return nil

@@ -89,7 +89,7 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 			return Result{}, err
 		}
 	}
-	w := &write{store: s, offsets: map[stream]uint64{}, touched: map[int64]bool{}, archive: s.archive.Load()}
+	w := &write{store: s, offsets: map[stream]uint64{}, touched: map[int64]bool{}, monthFiles: s.monthFiles.Load()}
 	fill(w)
 	if len(w.offsets)+len(w.reread)+len(w.rows)+len(w.twins) == 0 && w.stale == nil {
 		return w.result, nil
@@ -167,7 +167,7 @@ type write struct {
 	result     Result
 	named      subjects // new ones
 
-	archive *archive // after this transaction
+	monthFiles *monthFileSet // after this transaction
 }
 
 // collect adds the rows of messages that aren't stored yet.
@@ -277,7 +277,7 @@ func (w *write) judgeNew(ctx context.Context, tx *sql.Tx, touched map[pullKey]*s
 
 // hasExpiredDays reports whether a new row isn't later than the last day that --retention has deleted.
 func (w *write) hasExpiredDays() bool {
-	expired := w.archive.expired
+	expired := w.monthFiles.expired
 	return len(expired) > 0 && slices.ContainsFunc(w.rows, func(r *Row) bool { return dayOf(r.order.time) < expired[len(expired)-1].end })
 }
 
@@ -360,7 +360,7 @@ func (w *write) updateCaches() {
 	if len(w.named) > 0 {
 		w.settleNames()
 	}
-	s.archive.Store(w.archive)
+	s.monthFiles.Store(w.monthFiles)
 	if w.result.Expired > 0 {
 		s.countExpired(w.result.Expired)
 	}

@@ -116,7 +116,7 @@ type Config struct {
 	AnalyticsMemory string `name:"analytics-memory" default:"auto" help:"Memory for storing events and for queries, such as 512MB or 512Mi. Queries that need more use temporary files or fail. auto: a quarter of the memory of the machine or its cgroup, at most 1GB." placeholder:"SIZE"`
 
 	Retention             string `name:"retention" default:"400d" help:"How many days to keep individual events, or 0 to keep them forever. Daily totals are always kept." placeholder:"DAYS"`
-	ArchiveAfter          int    `name:"archive-after" default:"2" help:"Number of full months to keep in the database besides the current one. Older months are moved to Parquet files. -1: never." placeholder:"MONTHS"`
+	ArchiveAfter          int    `name:"archive-after" default:"2" help:"Number of full months to keep in the database besides the current one. Older months are moved to month files (Parquet) in the data directory. -1: never." placeholder:"MONTHS"`
 	ArchiveURL            string `name:"archive-url" help:"Directory or S3-compatible bucket for a continuous backup, with all events as Parquet files: /PATH, s3://BUCKET[/PREFIX] or https://HOST/BUCKET[/PREFIX][?region=REGION][&lookup=host]. Use a different one for each node." placeholder:"URL"`
 	ArchiveRetention      string `name:"archive-retention" help:"How many days --archive-url keeps individual events, or 0 to keep them forever. If that is longer than --retention, the node deletes whole months, once the archive has sealed them. The archive remembers this setting. Default: as it was last set, or else --retention." placeholder:"DAYS"`
 	ArchiveCredentials    string `name:"archive-credentials" help:"AWS credentials file for --archive-url. The default profile is used. Without a file: the AWS_ variables, and for s3:// also a profile or role." placeholder:"FILE"`
@@ -187,7 +187,7 @@ type Settings struct {
 	AnalyticsMemory int64 // bytes
 
 	Retention          time.Duration  // of individual events; 0: forever
-	ArchiveAfter       int            // months; 0: the store's default, negative: never
+	MonthsInDatabase   int            // before they move to month files; 0: the store's default, negative: all
 	ArchiveURL         string         // directory or URL of a bucket; empty: none
 	ArchiveRetention   *time.Duration // 0: forever; nil: not set
 	ArchiveCredentials string         // path of a file
@@ -317,7 +317,7 @@ func (c *Config) Validate() (*Settings, error) {
 	s.Geo = v.geo(c.DataDir, c.GeoCountry, c.GeoCountryURL, c.GeoASN, c.GeoASNURL)
 	s.SpoolSync = v.sync("spool-sync", c.SpoolSync)
 	s.Retention = v.days("retention", c.Retention)
-	s.ArchiveAfter = c.ArchiveAfter
+	s.MonthsInDatabase = c.ArchiveAfter // the flag refers to month files, not to the archive
 	s.ArchiveURL, s.ArchiveCredentials = c.ArchiveURL, c.ArchiveCredentials
 	s.ArchivePassphrase = v.archive(c)
 	s.ArchiveRetention = v.archiveRetention(c, s.Retention)

@@ -128,9 +128,9 @@ func (b *bench) fill(m *meter, h history) error {
 
 // awaitMonthFiles waits until all events that are old enough are in files, and returns their number.
 func (p *process) awaitMonthFiles() (int, error) {
-	const archiveAfter = 2 // the default of --archive-after
+	const monthsInDatabase = 2 // the default of --archive-after
 	year, month, _ := time.Now().UTC().Date()
-	limit := time.Date(year, month-archiveAfter, 1, 0, 0, 0, 0, time.UTC)
+	limit := time.Date(year, month-monthsInDatabase, 1, 0, 0, 0, 0, time.UTC)
 
 	old, err := p.count("select count(*) from events where time < '" + limit.Format(time.DateOnly) + "'")
 	if err != nil {

@@ -21,27 +21,27 @@ type Fault struct {
 
 // Kinds of faults. They are also those of the problems.
 const (
-	NotReady         = "not-ready"
-	HTTPSClosed      = "https-closed"
-	CertificateFile  = "certificate-file"
-	DutyHangs        = "duty-hangs"
-	LeaderStuck      = "leader-stuck"
-	CatalogUnsynced  = "catalog-unsynced"
-	SignInFails      = "sign-in-fails"
-	RecordingStopped = "recording-stopped"
-	EventsLost       = "events-lost"
-	StoreFails       = "store-fails"
-	StoreIncomplete  = "store-incomplete"
-	ReportsLack      = "reports-incomplete"
-	ArchiveDamaged   = "archive-damaged"
-	ProxyUntrusted   = "proxy-untrusted"
-	NetworkDatabase  = "network-database"
-	ClockDoubted     = "clock-doubted"
-	ArchiveFails     = "archive-fails"
-	TableFails       = "table-fails"
-	ArchiveUnmerged  = "archive-unmerged"
-	RowsHeld         = "events-held"
-	ExportFails      = "export-fails"
+	NotReady          = "not-ready"
+	HTTPSClosed       = "https-closed"
+	CertificateFile   = "certificate-file"
+	DutyHangs         = "duty-hangs"
+	LeaderStuck       = "leader-stuck"
+	CatalogUnsynced   = "catalog-unsynced"
+	SignInFails       = "sign-in-fails"
+	RecordingStopped  = "recording-stopped"
+	EventsLost        = "events-lost"
+	StoreFails        = "store-fails"
+	StoreIncomplete   = "store-incomplete"
+	ReportsLack       = "reports-incomplete"
+	MonthFilesDamaged = "archive-damaged" // the API's name, though it refers to month files
+	ProxyUntrusted    = "proxy-untrusted"
+	NetworkDatabase   = "network-database"
+	ClockDoubted      = "clock-doubted"
+	ArchiveFails      = "archive-fails"
+	TableFails        = "table-fails"
+	ArchiveUnmerged   = "archive-unmerged"
+	RowsHeld          = "events-held"
+	ExportFails       = "export-fails"
 
 	PasswordRefused = "password-refused" // by a registry
 	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
@@ -86,11 +86,11 @@ var faultTexts = map[string]faultText{
 		check: Statistics, title: "Statistics are incomplete on NODES", public: "Statistics are incomplete", local: true,
 		remedy: "Keep all nodes running until the events are copied.",
 	},
-	ArchiveDamaged:  {check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may be missing these events.", remedy: "Copy the files back from another analytics node or the archive."},
-	ProxyUntrusted:  {check: Statistics, title: "Clients of NODES can’t be told apart", effect: "Downloads continue, but their sources, countries and companies are wrong."},
-	NetworkDatabase: {check: Statistics, title: "A network database on NODES must be replaced", remedy: "Run `tallygate geo update`."},
-	ClockDoubted:    {check: Clocks, title: "Old data isn’t being deleted on NODES", remedy: "Check the machine’s clock."},
-	ArchiveFails:    {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would be missing the latest events.", remedy: "Check the directory or bucket set in --archive-url."},
+	MonthFilesDamaged: {check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may be missing these events.", remedy: "Copy the files back from another analytics node or the archive."},
+	ProxyUntrusted:    {check: Statistics, title: "Clients of NODES can’t be told apart", effect: "Downloads continue, but their sources, countries and companies are wrong."},
+	NetworkDatabase:   {check: Statistics, title: "A network database on NODES must be replaced", remedy: "Run `tallygate geo update`."},
+	ClockDoubted:      {check: Clocks, title: "Old data isn’t being deleted on NODES", remedy: "Check the machine’s clock."},
+	ArchiveFails:      {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would be missing the latest events.", remedy: "Check the directory or bucket set in --archive-url."},
 	RowsHeld: {
 		check: Backups, title: "Old events aren’t being deleted on NODES", effect: "Downloads continue, but the disk fills up with events beyond --retention.",
 		remedy: "Set --archive-url again. To delete events without an archive, stop the node and remove analytics/rows-held-for-archive from its data directory.",

@@ -27,9 +27,9 @@ const (
 
 // Store has the events. *store.Store is one.
 type Store interface {
-	ArchiveDir() string
-	Archived() []store.ArchivedFile
-	// RecentDays returns the days of owners whose events are in no archive file, and WriteDay writes
+	MonthFilesDir() string
+	MonthFiles() []store.MonthFile
+	// RecentDays returns the days of owners whose events are in no month file, and WriteDay writes
 	// the events of one to a file in ExportDir.
 	RecentDays(ctx context.Context) ([]store.Day, error)
 	WriteDay(ctx context.Context, day store.Day, file string) (rows int64, err error)
@@ -114,10 +114,10 @@ func NewArchive(o ArchiveOptions) *Archive {
 	a.tables = newTables(o.Destination, o.Store.ExportDir())
 
 	set := metric.NewSet("ship")
-	set.GaugeFunc("pending_files", "Archive files not copied to the bucket yet.", func() float64 { return float64(a.Status().Pending) })
-	a.metrics.files = set.Counter("files_total", "Archive files copied to the bucket.")
-	a.metrics.bytes = set.Counter("bytes_total", "Bytes of archive files copied to the bucket.")
-	a.metrics.failures = set.Counter("failures_total", "Failed attempts to copy archive files to the bucket.")
+	set.GaugeFunc("pending_files", "Month files not copied to the bucket yet.", func() float64 { return float64(a.Status().Pending) })
+	a.metrics.files = set.Counter("files_total", "Month files copied to the bucket.")
+	a.metrics.bytes = set.Counter("bytes_total", "Bytes of month files copied to the bucket.")
+	a.metrics.failures = set.Counter("failures_total", "Failed attempts to copy month files to the bucket.")
 	set.MustRegister(o.Registerer)
 	return a
 }
@@ -156,7 +156,7 @@ func (a *Archive) Status() status.Archive {
 
 // Sync brings the archive up to date. It is not safe for concurrent use.
 func (a *Archive) Sync(ctx context.Context) error {
-	r := &round{Archive: a, began: time.Now(), dayRows: map[string]int64{}, pending: len(a.opts.Store.Archived())}
+	r := &round{Archive: a, began: time.Now(), dayRows: map[string]int64{}, pending: len(a.opts.Store.MonthFiles())}
 	err := r.run(ctx)
 
 	next := a.Status()

@@ -26,32 +26,32 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// fakeArchive is a store with generated archive files.
-type fakeArchive struct {
+// fakeStore is a store with generated month files.
+type fakeStore struct {
 	Store
 	dir  string
-	list []store.ArchivedFile
+	list []store.MonthFile
 }
 
-func (m *fakeArchive) ArchiveDir() string                              { return m.dir }
-func (m *fakeArchive) ExportDir() string                               { return m.dir }
-func (m *fakeArchive) Archived() []store.ArchivedFile                  { return m.list }
-func (m *fakeArchive) RecentDays(context.Context) ([]store.Day, error) { return nil, nil }
+func (m *fakeStore) MonthFilesDir() string                           { return m.dir }
+func (m *fakeStore) ExportDir() string                               { return m.dir }
+func (m *fakeStore) MonthFiles() []store.MonthFile                   { return m.list }
+func (m *fakeStore) RecentDays(context.Context) ([]store.Day, error) { return nil, nil }
 
-func (m *fakeArchive) Summary(context.Context) (status.Summary, error)     { return status.Summary{}, nil }
-func (m *fakeArchive) Positions(context.Context) ([]store.Position, error) { return nil, nil }
-func (m *fakeArchive) TotalsStamp(context.Context) (string, error)         { return "0123456789abcdef", nil }
+func (m *fakeStore) Summary(context.Context) (status.Summary, error)     { return status.Summary{}, nil }
+func (m *fakeStore) Positions(context.Context) ([]store.Position, error) { return nil, nil }
+func (m *fakeStore) TotalsStamp(context.Context) (string, error)         { return "0123456789abcdef", nil }
 
-func (m *fakeArchive) HoldRows(bool) error                  { return nil }
-func (m *fakeArchive) HoldFor(string) error                 { return nil }
-func (m *fakeArchive) HeldFor() (string, error)             { return "", nil }
-func (m *fakeArchive) ExpiredIn(time.Time) (some, all bool) { return false, false }
+func (m *fakeStore) HoldRows(bool) error                  { return nil }
+func (m *fakeStore) HoldFor(string) error                 { return nil }
+func (m *fakeStore) HeldFor() (string, error)             { return "", nil }
+func (m *fakeStore) ExpiredIn(time.Time) (some, all bool) { return false, false }
 
-func (m *fakeArchive) CurrentNames(context.Context) (map[report.Subject]report.Subject, error) {
+func (m *fakeStore) CurrentNames(context.Context) (map[report.Subject]report.Subject, error) {
 	return nil, nil
 }
 
-func (m *fakeArchive) WriteTotals(context.Context) (string, error) {
+func (m *fakeStore) WriteTotals(context.Context) (string, error) {
 	path := filepath.Join(m.dir, "totals")
 	return path, os.WriteFile(path, []byte("totals"), 0o600)
 }
@@ -66,18 +66,18 @@ func isOfTable(name string) bool {
 	return strings.HasPrefix(name, delta.LogDir) || strings.HasPrefix(name, daysDir) || strings.HasPrefix(name, engines.NamesDir)
 }
 
-func (m *fakeArchive) add(t *testing.T, n int, size int) {
+func (m *fakeStore) add(t *testing.T, n int, size int) {
 	t.Helper()
 	name := fmt.Sprintf("owner=acme/month=2026-%02d/01a20f0a-4ea3-7f26-bf1b-%012d.parquet", n%12+1, n)
 	full := filepath.Join(m.dir, filepath.FromSlash(name))
 	must(t, os.MkdirAll(filepath.Dir(full), 0o700))
 	content := []byte(strings.Repeat(fmt.Sprintf("%08d", n), size/8))
 	must(t, os.WriteFile(full, content, 0o600))
-	m.list = append(m.list, store.ArchivedFile{Path: name, Rows: 1, Bytes: int64(len(content))})
+	m.list = append(m.list, store.MonthFile{Path: name, Rows: 1, Bytes: int64(len(content))})
 }
 
 // check compares the bucket with the files.
-func (m *fakeArchive) check(t *testing.T, to Destination) {
+func (m *fakeStore) check(t *testing.T, to Destination) {
 	t.Helper()
 	present, err := to.List(t.Context(), "owner=")
 	if err != nil || len(present) != len(m.list) {
@@ -141,7 +141,7 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 		}
 		return nil
 	}}
-	m := &fakeArchive{dir: t.TempDir()}
+	m := &fakeStore{dir: t.TempDir()}
 	m.add(t, 1, 1000)
 	m.add(t, 2, 2000)
 	a := newArchive(t, to, "n1", m, 0)
@@ -210,7 +210,7 @@ func TestOnlyOneNodeCopiesToABucket(t *testing.T) {
 	}}
 	errs := make(chan error)
 	for _, node := range []string{"n1", "n2"} {
-		m := &fakeArchive{dir: t.TempDir()}
+		m := &fakeStore{dir: t.TempDir()}
 		m.add(t, 1, 1000)
 		a := newArchive(t, to, node, m, 0)
 		go func() { errs <- a.Sync(t.Context()) }()
@@ -227,7 +227,7 @@ func TestOnlyOneNodeCopiesToABucket(t *testing.T) {
 // A database that can't be opened has no files, and a new one has different files.
 func TestSyncKeepsObjectsWhenTheStoreIsEmpty(t *testing.T) {
 	to, _ := newBucket(t)
-	m := &fakeArchive{dir: t.TempDir()}
+	m := &fakeStore{dir: t.TempDir()}
 	for n := range 3 {
 		m.add(t, n, 1000)
 	}
@@ -261,7 +261,7 @@ func TestSyncKeepsObjectsWhenTheStoreIsEmpty(t *testing.T) {
 func TestArchiveIsCopiedRegularlyAndSoonAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		to, _ := newDirectory(t)
-		m, begun := &fakeArchive{dir: t.TempDir()}, time.Now()
+		m, begun := &fakeStore{dir: t.TempDir()}, time.Now()
 		m.add(t, 1, 800)
 		a := newArchive(t, &hookedDestination{to, func(string) error {
 			if time.Since(begun) < 6*time.Minute {
@@ -360,9 +360,9 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 	check("new events", 3)
 	write("acme", now)
 	check("a later event of the same day", 3)
-	must(t, repeat(t, s.Archive, now.AddDate(0, 0, 2)))
-	if len(s.Archived()) != 1 {
-		t.Fatalf("archive %v", s.Archived())
+	must(t, repeat(t, s.MoveMonth, now.AddDate(0, 0, 2)))
+	if len(s.MonthFiles()) != 1 {
+		t.Fatalf("month files %v", s.MonthFiles())
 	}
 	check("after a month was moved", 3)
 	write("acme", old.Add(time.Minute))
@@ -403,8 +403,8 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 // once.
 func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 	written := 0
-	s := openStore(t, store.Options{ArchiveRows: 10, Fault: func(step string) error {
-		if step == "archive written" {
+	s := openStore(t, store.Options{FileRows: 10, Fault: func(step string) error {
+		if step == "month file written" {
 			if written++; written == 2 {
 				return errTest
 			}
@@ -433,9 +433,9 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 			later := time.Now().Add(2 * clockSkew)
 			must(t, os.Chtimes(filepath.Join(dir, recentDir, name), later, later))
 		}
-		err := repeat(t, s.Archive, now.AddDate(0, 0, 2))
-		if step == "before the move" && (!errors.Is(err, errTest) || len(s.Archived()) != 1) {
-			t.Fatalf("the move wasn't interrupted: %v, %v", err, s.Archived())
+		err := repeat(t, s.MoveMonth, now.AddDate(0, 0, 2))
+		if step == "before the move" && (!errors.Is(err, errTest) || len(s.MonthFiles()) != 1) {
+			t.Fatalf("the move wasn't interrupted: %v, %v", err, s.MonthFiles())
 		}
 		copied := filepath.Join(t.TempDir(), "copy")
 		for last, ended := 0, false; !ended; last++ { // the next copy is interrupted, and the node restarts
@@ -452,7 +452,7 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 
 func TestFilesThatAppearDuringASyncAreCopied(t *testing.T) {
 	to, _ := newDirectory(t)
-	m := &fakeArchive{dir: t.TempDir()}
+	m := &fakeStore{dir: t.TempDir()}
 	m.add(t, 1, 800)
 	a := newArchive(t, &hookedDestination{to, func(name string) error {
 		if name == m.list[0].Path {

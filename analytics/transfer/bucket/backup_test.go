@@ -55,7 +55,7 @@ func (h *history) age() {
 	must(h.t, repeat(h.t, h.Roll, time.Now()))
 	_, err := h.Expire(h.t.Context(), later)
 	must(h.t, err)
-	must(h.t, repeat(h.t, h.Archive, later))
+	must(h.t, repeat(h.t, h.MoveMonth, later))
 }
 
 // figures returns the downloads by day and package, and the versions of the rows.
@@ -125,8 +125,8 @@ func TestRestoreAfterAnInterruptedRound(t *testing.T) {
 	h.age()
 	h.download("p", daysAgo(2), "corrected")
 	after := figures(t, h.Store)
-	if len(h.Archived()) != 1 || !h.Expired(daysAgo(350)) {
-		t.Fatalf("the store has the files %v and %s", h.Archived(), after)
+	if len(h.MonthFiles()) != 1 || !h.Expired(daysAgo(350)) {
+		t.Fatalf("the store has the files %v and %s", h.MonthFiles(), after)
 	}
 
 	// Which of the two it is for each event doesn't matter.
@@ -387,8 +387,8 @@ func TestKeptMonthCountsOnceInTheNextRestore(t *testing.T) {
 		ended = a.Sync(t.Context()) == nil
 
 		third, _ := restored(t, copied)
-		if got := figures(t, third); got != want || len(third.Archived()) != 1 {
-			t.Errorf("stopped after step %d: files %v\ngot  %s\nwant %s", last/2, third.Archived(), got, want)
+		if got := figures(t, third); got != want || len(third.MonthFiles()) != 1 {
+			t.Errorf("stopped after step %d: files %v\ngot  %s\nwant %s", last/2, third.MonthFiles(), got, want)
 		}
 		must(t, third.Close(t.Context()))
 	}
@@ -509,7 +509,7 @@ func TestCatalogAndSalts(t *testing.T) {
 	const passphrase = "long enough"
 	to, dir := newDirectory(t)
 	catalog, salts := &fakeCatalog{cluster: "c1"}, map[string][]byte{"2026-11": []byte("of November")}
-	a := newArchive(t, to, "n1", &fakeArchive{dir: t.TempDir()}, 0)
+	a := newArchive(t, to, "n1", &fakeStore{dir: t.TempDir()}, 0)
 	a.opts.Catalog, a.opts.Salts = catalog, func() map[string][]byte { return salts }
 
 	expect := func(what, wantCatalog string, wantSalts map[string][]byte) {

@@ -14,7 +14,7 @@ import (
 )
 
 // dayStore is a store with an old month in a file, and one recent day.
-type dayStore struct{ *fakeArchive }
+type dayStore struct{ *fakeStore }
 
 func (dayStore) RecentDays(context.Context) ([]store.Day, error) {
 	return []store.Day{{Path: "owner=acme/month=2026-11/2026-11-23.parquet"}}, nil
@@ -54,7 +54,7 @@ func TestNewDatabaseReplacesNoFilesOfTheLostOne(t *testing.T) {
 			to, dir := newDirectory(t)
 			run := func(database string, n int) []string {
 				t.Helper()
-				m := dayStore{&fakeArchive{dir: t.TempDir()}}
+				m := dayStore{&fakeStore{dir: t.TempDir()}}
 				m.add(t, n, 800)
 				a := newArchive(t, to, "n1", m, 0)
 				a.opts.Database = cmp.Or(database, a.opts.Database)
@@ -84,7 +84,7 @@ func TestNewDatabaseReplacesNoFilesOfTheLostOne(t *testing.T) {
 
 func TestMonthsExpireByATrustedClock(t *testing.T) {
 	to, dir := newDirectory(t)
-	m := &fakeArchive{dir: t.TempDir()}
+	m := &fakeStore{dir: t.TempDir()}
 	m.add(t, 3, 800) // April
 	must(t, newArchive(t, to, "n1", m, 0).Sync(t.Context()))
 	m.list = nil

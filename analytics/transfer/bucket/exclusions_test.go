@@ -49,7 +49,7 @@ func TestArchiveGetsTheFilesThatAnExclusionHasCorrected(t *testing.T) {
 	expectRestored(t, "without the catalog", dir, want)
 	settle(t, newArchive(t, directory(dir), "n1", h, 0))
 	files, err := filepath.Glob(filepath.Join(dir, "owner=acme", "*", "*"))
-	if err != nil || len(files) != 1 || filepath.Base(files[0]) != filepath.Base(h.Archived()[0].Path) {
+	if err != nil || len(files) != 1 || filepath.Base(files[0]) != filepath.Base(h.MonthFiles()[0].Path) {
 		t.Errorf("the archive has %v, %v, want only the corrected file", files, err)
 	}
 }

@@ -17,7 +17,7 @@ import (
 // has a file for each day.
 func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string, err error) {
 	superseded := r.superseded()
-	whole = whole && !slices.ContainsFunc(r.months, func(f store.ArchivedFile) bool { return f.Missing })
+	whole = whole && !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
 
 	for name, listed := range r.theRest() {
 		remove := !r.current[name] && superseded(name)

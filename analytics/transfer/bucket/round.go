@@ -38,7 +38,7 @@ type round struct {
 	positions       []store.Position // of the store, before any file was written
 	shortfall       status.Shortfall // at these positions
 	lost            []string         // files that only the archive had
-	months          []store.ArchivedFile
+	months          []store.MonthFile
 	current         map[string]bool // names of the files that the database has now
 	copied, pending int             // files of months
 
@@ -152,7 +152,7 @@ func (r *round) updateTables(ctx context.Context, days []store.Day) error {
 // copyMonths copies the files of months that the archive lacks. It returns the days that have the other events.
 func (r *round) copyMonths(ctx context.Context) ([]store.Day, error) {
 	for {
-		r.months = r.opts.Store.Archived()
+		r.months = r.opts.Store.MonthFiles()
 		r.copied, r.pending = 0, len(r.months)
 		r.current, r.list.Files = map[string]bool{}, map[string]listedFile{}
 
@@ -168,7 +168,7 @@ func (r *round) copyMonths(ctx context.Context) ([]store.Day, error) {
 
 		// Events may have moved from the days to new files meanwhile.
 		days, err := r.opts.Store.RecentDays(ctx)
-		if err != nil || slices.Equal(r.months, r.opts.Store.Archived()) {
+		if err != nil || slices.Equal(r.months, r.opts.Store.MonthFiles()) {
 			return days, err
 		}
 	}
@@ -176,14 +176,14 @@ func (r *round) copyMonths(ctx context.Context) ([]store.Day, error) {
 
 // copyMonth copies a file unless the archive has it. Files of months never change and their names are never
 // reused, so a copy of the same size is correct.
-func (r *round) copyMonth(ctx context.Context, f store.ArchivedFile) (err error) {
+func (r *round) copyMonth(ctx context.Context, f store.MonthFile) (err error) {
 	name := withSuffix(f.Path, r.suffix)
 	r.current[name] = true
 	if f.Missing {
 		return nil // the archive's copy may be the only one
 	}
 
-	local := filepath.Join(r.opts.Store.ArchiveDir(), filepath.FromSlash(f.Path))
+	local := filepath.Join(r.opts.Store.MonthFilesDir(), filepath.FromSlash(f.Path))
 	object, exists := r.present[name]
 	listed := r.earlier.Files[name]
 	switch {
@@ -193,7 +193,7 @@ func (r *round) copyMonth(ctx context.Context, f store.ArchivedFile) (err error)
 		}
 		r.metrics.files.Inc()
 		r.metrics.bytes.Add(float64(f.Bytes))
-		r.log.Info("archive file copied to the bucket", "file", f.Path, "bytes", f.Bytes)
+		r.log.Info("month file copied to the bucket", "file", f.Path, "bytes", f.Bytes)
 	case !listed.matches(object):
 		if listed, err = describeFile(local); err != nil {
 			return err

@@ -263,7 +263,7 @@ func (r *round) sealMonths(ctx context.Context) error {
 
 // isReadyToSeal reports whether the round has committed the files of a final month, and these have all its events.
 func (r *round) isReadyToSeal(m store.FinalMonth) bool {
-	hasChanged := slices.ContainsFunc(m.Files, func(f store.ArchivedFile) bool { return !slices.Contains(r.months, f) })
+	hasChanged := slices.ContainsFunc(m.Files, func(f store.MonthFile) bool { return !slices.Contains(r.months, f) })
 	return !hasChanged && !slices.Contains(r.unmergedMonths(), m.Start.Format(monthLayout))
 }
 

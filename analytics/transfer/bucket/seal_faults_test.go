@@ -148,7 +148,7 @@ func takeOver(t *testing.T, to Destination, dir string, into *history) (*store.S
 	must(t, err)
 	if into != nil {
 		must(t, into.Close(t.Context()))
-		must(t, store.AddTo(t.Context(), store.Options{Dir: filepath.Dir(into.ArchiveDir()), Threads: 1}, staged))
+		must(t, store.AddTo(t.Context(), store.Options{Dir: filepath.Dir(into.MonthFilesDir()), Threads: 1}, staged))
 	}
 	must(t, store.Hold(staged, b.ID()))
 

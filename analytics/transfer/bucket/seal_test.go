@@ -276,7 +276,7 @@ func TestAStoreRemembersThatItHoldsItsRows(t *testing.T) {
 	h := oldHistory(t)
 	must(t, h.Close(t.Context()))
 
-	s, err := store.Open(store.Options{Dir: filepath.Dir(h.ArchiveDir()), Retention: nodeRetention, Clock: func(now time.Time) (time.Time, error) { return now, nil }})
+	s, err := store.Open(store.Options{Dir: filepath.Dir(h.MonthFilesDir()), Retention: nodeRetention, Clock: func(now time.Time) (time.Time, error) { return now, nil }})
 	must(t, err)
 	defer s.Close(context.Background())
 	if days, err := s.Expire(t.Context(), time.Now().Add(afterGrace)); days > 0 || err != nil {
@@ -312,9 +312,9 @@ func TestEmptyDaysOfASealedMonthStayClosedAfterAMerge(t *testing.T) {
 	other.download("p", daysAgo(2), "")
 	must(t, errors.Join(h.Close(t.Context()), other.Close(t.Context())))
 
-	o := store.Options{Dir: filepath.Dir(h.ArchiveDir()), Threads: 1}
-	must(t, store.AddTo(t.Context(), o, filepath.Dir(other.ArchiveDir())))
-	o.Dir = filepath.Dir(other.ArchiveDir())
+	o := store.Options{Dir: filepath.Dir(h.MonthFilesDir()), Threads: 1}
+	must(t, store.AddTo(t.Context(), o, filepath.Dir(other.MonthFilesDir())))
+	o.Dir = filepath.Dir(other.MonthFilesDir())
 	merged, err := store.Open(o)
 	must(t, err)
 	defer merged.Close(context.Background())

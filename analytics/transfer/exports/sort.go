@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// Rows aren't stored by time: imports come in any order, and archive files are sorted by package. A
+// Rows aren't stored by time: imports come in any order, and month files are sorted by package. A
 // statement for each window of time would read all of them again and again. ORDER BY would take the
 // memory that DuckDB needs for writes and reports, and the driver keeps a whole result in memory. So
 // this is an external merge sort: DuckDB writes the rows to a CSV file in the order in which they are

@@ -149,7 +149,7 @@ func TestEventsOfTheDirectoryAreKept(t *testing.T) {
 	id, err := bucket.DatabaseID(storeDir, store.DatabaseFile)
 	must(t, err)
 	s := storeWith(t, storeDir, 2, 3)
-	_, err = s.Archive(t.Context(), time.Now().AddDate(1, 0, 0))
+	_, err = s.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0))
 	must(t, errors.Join(err, s.Close(t.Context())))
 
 	r, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir, Replace: true})

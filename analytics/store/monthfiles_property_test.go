@@ -26,14 +26,14 @@ type simulation struct {
 // stepsOf lists the steps of each operation at which the process may crash.
 var stepsOf = map[string][]string{
 	"write":  {"begun", "written", "committed"},
-	"move":   {"archiving", "archive written", "archive recorded", "archive committed"},
+	"move":   {"writing month file", "month file written", "move recorded", "move committed"},
 	"roll":   {"rolling", "rolled"},
 	"expire": {"expiring", "expired"},
 }
 
 func simulate(t *testing.T, fatal func(...any)) *simulation {
 	s := &simulation{t: t, fatal: fatal, model: model{expired: map[int64]bool{}}}
-	s.Store = open(t, Options{Horizon: 3 * time.Minute, Retention: 200 * 24 * time.Hour, ArchiveRows: 3, ArchiveAfter: 1, Fault: func(step string) error {
+	s.Store = open(t, Options{Horizon: 3 * time.Minute, Retention: 200 * 24 * time.Hour, FileRows: 3, MonthsInDatabase: 1, Fault: func(step string) error {
 		if step != s.crashAt {
 			return nil
 		}
@@ -58,7 +58,7 @@ func (s *simulation) do(what string, now time.Time, events ...*event.Event) {
 		case "write":
 			_, err = s.Write(ctx, []Message{message(s.sequence, events...)})
 		case "move":
-			more, err = s.Archive(ctx, now)
+			more, err = s.MoveMonth(ctx, now)
 		case "roll":
 			more, err = s.Roll(ctx, now)
 		case "expire":
@@ -77,7 +77,7 @@ func (s *simulation) do(what string, now time.Time, events ...*event.Event) {
 		}
 	}
 	s.model.write(message(s.sequence, events...))
-	for _, r := range s.archive.Load().expired {
+	for _, r := range s.monthFiles.Load().expired {
 		for day := r.first; day < r.end; day++ {
 			s.model.expire(day)
 		}
@@ -85,7 +85,7 @@ func (s *simulation) do(what string, now time.Time, events ...*event.Event) {
 	if err := s.model.check(s.t, s.Store); err != nil {
 		s.fatal("after ", what, ": ", err)
 	}
-	if aside, err := filepath.Glob(s.ArchiveDir() + ".*"); err != nil || len(aside) > 0 {
+	if aside, err := filepath.Glob(s.MonthFilesDir() + ".*"); err != nil || len(aside) > 0 {
 		s.fatal("files of this database were moved aside: ", aside, err)
 	}
 }
@@ -113,16 +113,16 @@ func TestACrashAtAnyStepLosesAndRepeatsNothing(t *testing.T) {
 
 // Rows move to files, are replaced there and expire, others arrive late, and the process may crash
 // at each step. Reports must match the model.
-func TestArchivingAndCrashesKeepReportsCorrect(t *testing.T) {
+func TestMovesAndCrashesKeepReportsCorrect(t *testing.T) {
 	setRapidChecks(t, 18)
-	rapid.Check(t, checkArchiving(t))
+	rapid.Check(t, checkMoves(t))
 }
 
-func FuzzArchivingAndCrashes(f *testing.F) {
-	f.Fuzz(func(t *testing.T, data []byte) { rapid.MakeFuzz(checkArchiving(t))(t, data) })
+func FuzzMovesAndCrashes(f *testing.F) {
+	f.Fuzz(func(t *testing.T, data []byte) { rapid.MakeFuzz(checkMoves(t))(t, data) })
 }
 
-func checkArchiving(t *testing.T) func(*rapid.T) {
+func checkMoves(t *testing.T) func(*rapid.T) {
 	later, midnight := time.Now().Add(49*time.Hour), time.Now().UTC().Truncate(24*time.Hour)
 	days := []int{0, 1, 70, 71, 130, 199, 200, 240} // 199 and later expire, the last of them a day earlier
 	draw := rapid.Custom(func(rt *rapid.T) *event.Event {

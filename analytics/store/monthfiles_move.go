@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// Old months are moved to Parquet files, in one directory per owner and month (Hive layout),
+// Old months are moved to month files: Parquet, in one directory per owner and month (Hive layout),
 // sorted by package and time, so that the history of a package is a small part of a file. Files
 // never change. A late row is stored in the table. A changed row of a file is recorded in
 // archive_gone by its position and, unless it is deleted, stored in the table. The files of
@@ -33,25 +33,25 @@ import (
 // start. Other files that are not recorded belong to another database, and are kept.
 
 const (
-	// archiveGroup is the number of rows in a row group, the smallest unit that a statement reads.
+	// rowGroupSize is the number of rows in a row group, the smallest unit that a statement reads.
 	// With little memory, it is an eighth of a file, because a group is in memory until it is
 	// written.
-	archiveGroup = 32768
-	// archiveQuiet is the time without writes to a month before it is moved.
-	archiveQuiet = 10 * time.Minute
-	// archiveRewrite is the minimum age of files that are rewritten.
-	archiveRewrite = 24 * time.Hour
-	// archiveGrace is how long a replaced file is kept for running queries.
-	archiveGrace = time.Hour
-	// archiveFolder is the name of [Store.ArchiveDir].
-	archiveFolder = "parquet"
+	rowGroupSize = 32768
+	// quietBeforeMove is the time without writes to a month before it is moved.
+	quietBeforeMove = 10 * time.Minute
+	// minRewriteAge is the minimum age of files that are rewritten.
+	minRewriteAge = 24 * time.Hour
+	// replacedFileGrace is how long a replaced file is kept for running queries.
+	replacedFileGrace = time.Hour
+	// monthFilesFolder is the name of [Store.MonthFilesDir].
+	monthFilesFolder = "parquet"
 	// NullOwner is Hive's name for NULL.
 	NullOwner = "__HIVE_DEFAULT_PARTITION__"
 )
 
-// file is a Parquet file of the archive.
+// file is a month file.
 type file struct {
-	path           string // below ArchiveDir, with slashes
+	path           string // below MonthFilesDir, with slashes
 	owner          sql.NullString
 	month          int64
 	rows, bytes    int64
@@ -61,15 +61,15 @@ type file struct {
 	missing        bool  // recorded, but missing or incomplete
 }
 
-// archive is the state of the files in memory. It is immutable.
-type archive struct {
+// monthFileSet is the state of the month files in memory. It is immutable.
+type monthFileSet struct {
 	files   map[string]file
 	gone    map[string]bool // files with rows in archive_gone
 	expired dayRanges
 }
 
 // has reports whether rows of a period, [lo, hi], may be in files.
-func (a *archive) has(lo, hi int64) bool {
+func (a *monthFileSet) has(lo, hi int64) bool {
 	for _, f := range a.files {
 		if !f.missing && f.oldest <= hi && lo <= f.newest {
 			return true
@@ -79,7 +79,7 @@ func (a *archive) has(lo, hi int64) bool {
 }
 
 // lacks reports whether rows of a day may be in files that are missing.
-func (a *archive) lacks(day int64) bool {
+func (a *monthFileSet) lacks(day int64) bool {
 	for _, f := range a.files {
 		if f.missing && f.covers(day) {
 			return true
@@ -88,13 +88,13 @@ func (a *archive) lacks(day int64) bool {
 	return false
 }
 
-// ArchiveDir returns the directory of the Parquet files. Other programs may read those in
-// [Store.Archived].
-func (s *Store) ArchiveDir() string { return filepath.Join(s.opts.Dir, archiveFolder) }
+// MonthFilesDir returns the directory of the month files. Other programs may read those in
+// [Store.MonthFiles].
+func (s *Store) MonthFilesDir() string { return filepath.Join(s.opts.Dir, monthFilesFolder) }
 
-// readArchive reads the recorded files.
-func readArchive(ctx context.Context, conn *sql.Conn) (*archive, error) {
-	a := &archive{files: map[string]file{}, gone: map[string]bool{}}
+// readMonthFiles reads the recorded files.
+func readMonthFiles(ctx context.Context, conn *sql.Conn) (*monthFileSet, error) {
+	a := &monthFileSet{files: map[string]file{}, gone: map[string]bool{}}
 	err := each(ctx, conn, `SELECT file, owner, epoch_us(oldest), epoch_us(newest), rows, bytes, epoch_us(created), coalesce(version, 0) FROM archive_files`, func(rows *sql.Rows) error {
 		var f file
 		err := rows.Scan(&f.path, &f.owner, &f.oldest, &f.newest, &f.rows, &f.bytes, &f.created, &f.version)
@@ -123,18 +123,18 @@ type part struct {
 	month int64
 }
 
-// Archive moves an owner's month to files if it is old enough at now, or rewrites its files if
+// MoveMonth moves an owner's month to files if it is old enough at now, or rewrites its files if
 // enough of their rows have changed. It returns false if there was nothing to do. [Store.Serve]
 // calls it.
-func (s *Store) Archive(ctx context.Context, now time.Time) (moved bool, err error) {
-	s.archiving.Lock()
-	defer s.archiving.Unlock()
+func (s *Store) MoveMonth(ctx context.Context, now time.Time) (moved bool, err error) {
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
 	s.retire(now)
 	list, err := s.candidates(ctx, now)
 	if err != nil || len(list) == 0 {
 		return false, err
 	}
-	p, conn, epoch, err := s.beginArchive(ctx, list, now)
+	p, conn, epoch, err := s.beginMove(ctx, list, now)
 	if err != nil || conn == nil {
 		return false, err
 	}
@@ -143,7 +143,7 @@ func (s *Store) Archive(ctx context.Context, now time.Time) (moved bool, err err
 	defer func() { err = end(err) }()
 	chunks, err := s.chunks(ctx, conn, p)
 	if err != nil {
-		return false, fmt.Errorf("archive: %w", err)
+		return false, fmt.Errorf("move events to month files: %w", err)
 	}
 	old := s.filesOf(p)
 	// If there are no files yet, move each chunk separately, so that the writer only waits for a
@@ -159,17 +159,17 @@ func (s *Store) Archive(ctx context.Context, now time.Time) (moved bool, err err
 			return err
 		})
 		if err != nil {
-			return false, errors.Join(fmt.Errorf("archive: %w", err), s.discard(written))
+			return false, errors.Join(fmt.Errorf("move events to month files: %w", err), s.discard(written))
 		}
 		written, ranges = append(written, f), append(ranges, c)
 		if len(old) > 0 && i < len(chunks)-1 {
 			continue
 		}
-		done, err := s.commitArchive(ctx, p, epoch, old, written, ranges)
+		done, err := s.commitMove(ctx, p, epoch, old, written, ranges)
 		if err != nil {
 			// The commit may have succeeded despite the error, so keep the files. The next start
 			// removes them if they aren't recorded.
-			return false, fmt.Errorf("archive: %w", err)
+			return false, fmt.Errorf("move events to month files: %w", err)
 		}
 		if !done {
 			return true, s.discard(written)
@@ -177,12 +177,12 @@ func (s *Store) Archive(ctx context.Context, now time.Time) (moved bool, err err
 		written, ranges = nil, nil
 	}
 	if len(chunks) == 0 && len(old) > 0 { // all rows are gone
-		if _, err := s.commitArchive(ctx, p, epoch, old, nil, nil); err != nil {
-			return false, fmt.Errorf("archive: %w", err)
+		if _, err := s.commitMove(ctx, p, epoch, old, nil, nil); err != nil {
+			return false, fmt.Errorf("move events to month files: %w", err)
 		}
 	}
-	s.metrics.archived.Observe(time.Since(start).Seconds())
-	s.log.Info("moved a month of events to archive files", "owner", p.owner.String, "month", monthName(p.month), "files", len(chunks), "elapsed", time.Since(start))
+	s.metrics.moveDuration.Observe(time.Since(start).Seconds())
+	s.log.Info("moved a month of events to month files", "owner", p.owner.String, "month", monthName(p.month), "files", len(chunks), "elapsed", time.Since(start))
 	return true, nil
 }
 
@@ -195,8 +195,8 @@ func (s *Store) candidates(ctx context.Context, now time.Time) (list []part, err
 	if db == nil {
 		return nil, nil
 	}
-	limit, _ := monthBounds(monthOf(now.UnixMicro()) - int64(s.opts.ArchiveAfter))
-	if s.opts.ArchiveAfter < 0 {
+	limit, _ := monthBounds(monthOf(now.UnixMicro()) - int64(s.opts.MonthsInDatabase))
+	if s.opts.MonthsInDatabase < 0 {
 		limit = minTime // files from before that setting are still rewritten, because they may have erased values
 	}
 	if s.holding.Load() { // months expire only from files
@@ -213,14 +213,14 @@ func (s *Store) candidates(ctx context.Context, now time.Time) (list []part, err
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("archive: %w", err)
+		return nil, fmt.Errorf("move events to month files: %w", err)
 	}
 	return list, nil
 }
 
-// beginArchive chooses one of the parts and begins a transaction while no write is running. It
+// beginMove chooses one of the parts and begins a transaction while no write is running. It
 // returns a nil connection if no part is due.
-func (s *Store) beginArchive(ctx context.Context, list []part, now time.Time) (p part, conn *sql.Conn, epoch int, err error) {
+func (s *Store) beginMove(ctx context.Context, list []part, now time.Time) (p part, conn *sql.Conn, epoch int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.moving, s.moved = noMonth, false
@@ -233,7 +233,7 @@ func (s *Store) beginArchive(ctx context.Context, list []part, now time.Time) (p
 		return p, nil, 0, nil
 	}
 	if conn, err = begin(ctx, db, "BEGIN TRANSACTION READ ONLY"); err != nil {
-		return p, nil, 0, fmt.Errorf("archive: %w", err)
+		return p, nil, 0, fmt.Errorf("move events to month files: %w", err)
 	}
 	s.moving = list[i].month
 	return list[i], conn, s.epoch, nil
@@ -244,15 +244,15 @@ const noMonth = int64(-1 << 62)
 
 // due reports whether a part may be moved now. The caller holds mu.
 func (s *Store) due(p part, now time.Time) bool {
-	if now.Sub(s.late[p.month]) < archiveQuiet {
+	if now.Sub(s.late[p.month]) < quietBeforeMove {
 		return false
 	}
-	for _, f := range s.archive.Load().files {
+	for _, f := range s.monthFiles.Load().files {
 		if f.month != p.month || f.owner != p.owner {
 			continue
 		}
 		age := now.Sub(time.UnixMicro(f.created)) // negative if the clock was ahead
-		if f.missing || age >= 0 && age < archiveRewrite {
+		if f.missing || age >= 0 && age < minRewriteAge {
 			// Missing files may be restored, so don't change the others.
 			return false
 		}
@@ -262,7 +262,7 @@ func (s *Store) due(p part, now time.Time) bool {
 
 // filesOf returns the recorded files of a part.
 func (s *Store) filesOf(p part) (list []file) {
-	for _, f := range s.archive.Load().files {
+	for _, f := range s.monthFiles.Load().files {
 		if f.owner == p.owner && f.month == p.month {
 			list = append(list, f)
 		}
@@ -304,14 +304,14 @@ func (p part) between(from, to int64) string {
 	return fmt.Sprintf("%s AND time >= %s AND time < %s", owner, timestamp(from), timestamp(to))
 }
 
-// chunks divides a part into files of at most ArchiveRows rows, or of one hour of a package.
+// chunks divides a part into files of at most FileRows rows, or of one hour of a package.
 func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p part) (list []chunk, err error) {
 	lo, hi := monthBounds(p.month)
 	// Hours only matter for packages that are too large for a file.
 	err = each(ctx, conn, fmt.Sprintf(`SELECT p, if(total > %d, h, NULL) AS from_hour, sum(n)::BIGINT FROM (
 			SELECT coalesce(package_id, '') AS p, epoch_us(date_trunc('hour', time)) AS h, count(*) AS n, sum(n) OVER (PARTITION BY p) AS total
 			FROM events_all WHERE %s GROUP BY p, h)
-		GROUP BY p, from_hour ORDER BY p, from_hour`, s.opts.ArchiveRows, p.between(lo, hi)), func(rows *sql.Rows) error {
+		GROUP BY p, from_hour ORDER BY p, from_hour`, s.opts.FileRows, p.between(lo, hi)), func(rows *sql.Rows) error {
 		next := chunk{from: lo, to: hi}
 		var hour sql.NullInt64
 		if err := rows.Scan(&next.first, &hour, &next.rows); err != nil {
@@ -321,7 +321,7 @@ func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p part) (list []chun
 		if len(list) > 0 {
 			c := &list[len(list)-1]
 			same := c.last == next.first
-			if (same || !hour.Valid && c.from == lo) && c.rows+next.rows <= s.opts.ArchiveRows {
+			if (same || !hour.Valid && c.from == lo) && c.rows+next.rows <= s.opts.FileRows {
 				c.last, c.rows = next.last, c.rows+next.rows
 				return nil
 			}
@@ -362,12 +362,12 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 	if err := s.markDeletable(f); err != nil {
 		return f, err
 	}
-	if err := s.reach("archiving"); err != nil {
+	if err := s.reach("writing month file"); err != nil {
 		return f, err
 	}
 
 	res, err := conn.ExecContext(ctx, fmt.Sprintf(`COPY (SELECT %s FROM %s) TO %s (FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE %d)`,
-		toFile(), from.Text, literal(name), max(2048, min(archiveGroup, s.opts.ArchiveRows/8))), from.Args...)
+		toFile(), from.Text, literal(name), max(2048, min(rowGroupSize, s.opts.FileRows/8))), from.Args...)
 	if err != nil {
 		return f, err
 	}
@@ -382,17 +382,17 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 	if f.bytes, err = syncFile(name); err != nil {
 		return f, err
 	}
-	for _, dir := range []string{filepath.Dir(name), filepath.Dir(filepath.Dir(name)), s.ArchiveDir()} {
+	for _, dir := range []string{filepath.Dir(name), filepath.Dir(filepath.Dir(name)), s.MonthFilesDir()} {
 		if err := durable.SyncDir(dir); err != nil {
 			return f, err
 		}
 	}
-	return f, s.reach("archive written")
+	return f, s.reach("month file written")
 }
 
-// commitArchive records new files, and removes the old ones and the rows in the table. It returns
+// commitMove records new files, and removes the old ones and the rows in the table. It returns
 // false if the month was written to in the meantime, or if the database was reopened.
-func (s *Store) commitArchive(ctx context.Context, p part, epoch int, old, written []file, ranges []chunk) (done bool, err error) {
+func (s *Store) commitMove(ctx context.Context, p part, epoch int, old, written []file, ranges []chunk) (done bool, err error) {
 	if s.mu.LockContext(ctx) != nil {
 		return false, nil
 	}
@@ -401,8 +401,8 @@ func (s *Store) commitArchive(ctx context.Context, p part, epoch int, old, writt
 		return false, nil
 	}
 	start := time.Now()
-	present := s.archive.Load()
-	next := &archive{files: maps.Clone(present.files), gone: maps.Clone(present.gone), expired: present.expired}
+	present := s.monthFiles.Load()
+	next := &monthFileSet{files: maps.Clone(present.files), gone: maps.Clone(present.gone), expired: present.expired}
 	moved := int64(0)
 	err = s.transact(ctx, func(tx *sql.Tx) error {
 		for _, f := range written {
@@ -447,19 +447,19 @@ func (s *Store) commitArchive(ctx context.Context, p part, epoch int, old, writt
 		if err := s.makeViews(ctx, tx, next); err != nil {
 			return err
 		}
-		return s.reach("archive recorded")
+		return s.reach("move recorded")
 	})
 	if err != nil {
 		return false, err
 	}
 	s.dirty = false
-	s.archive.Store(next)
+	s.monthFiles.Store(next)
 	s.retireLater(old)
 	for _, f := range written {
 		s.unmarkDeletable(f)
 	}
-	s.metrics.archivedRows.Add(float64(moved))
-	s.metrics.archiveWait.Observe(time.Since(start).Seconds())
-	s.log.Debug("deleted archived rows from the table", "rows", moved, "elapsed", time.Since(start))
-	return true, s.reach("archive committed")
+	s.metrics.movedRows.Add(float64(moved))
+	s.metrics.moveCommitDuration.Observe(time.Since(start).Seconds())
+	s.log.Debug("deleted moved rows from the table", "rows", moved, "elapsed", time.Since(start))
+	return true, s.reach("move committed")
 }

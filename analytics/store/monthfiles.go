@@ -17,7 +17,7 @@ import (
 
 // fileName returns the location of the file with a recorded path.
 func (s *Store) fileName(path string) string {
-	return filepath.Join(s.ArchiveDir(), filepath.FromSlash(path))
+	return filepath.Join(s.MonthFilesDir(), filepath.FromSlash(path))
 }
 
 // newPath returns an unused path for a file, and creates its directory.
@@ -38,13 +38,13 @@ func recordFile(ctx context.Context, db database, f file) error {
 	return err
 }
 
-// inspect checks the files of the archive, and excludes those that are missing or incomplete,
+// inspect checks the month files, and excludes those that are missing or incomplete,
 // in memory only.
-func (s *Store) inspect(a *archive) {
+func (s *Store) inspect(a *monthFileSet) {
 	for name, f := range a.files {
 		err := checkParquet(s.fileName(name), f.bytes)
 		if f.missing = err != nil; f.missing {
-			s.log.Error("cannot read an archive file; reports leave out its events until another analytics node provides a copy, or the file is restored and the node restarted",
+			s.log.Error("cannot read a month file; reports leave out its events until another analytics node provides a copy, or the file is restored and the node restarted",
 				"file", name, "rows", f.rows, "err", err)
 		}
 		a.files[name] = f
@@ -96,9 +96,9 @@ func (s *Store) unmarkDeletable(f file) {
 // move, and empty directories. Other files have the rows of another database, which was moved away
 // or restored from an older copy, and are moved aside. So are all files next to a new database,
 // because there is no record of which ones the previous one used.
-func (s *Store) removeUnrecorded(a *archive, made bool) error {
+func (s *Store) removeUnrecorded(a *monthFileSet, made bool) error {
 	var folders []string
-	root := s.ArchiveDir()
+	root := s.MonthFilesDir()
 	aside := root + ".unrecorded-" + time.Now().UTC().Format("20060102T150405Z")
 	files, size := 0, int64(0)
 	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
@@ -131,10 +131,10 @@ func (s *Store) removeUnrecorded(a *archive, made bool) error {
 		return os.Rename(name, to)
 	})
 	if err != nil {
-		return fmt.Errorf("clear archive: %w", err)
+		return fmt.Errorf("remove unrecorded month files: %w", err)
 	}
 	if files > 0 {
-		s.log.Error("moved archive files aside because they belong to another events.duckdb; stop the node and restore both, or delete the folder if another analytics node has the events",
+		s.log.Error("moved month files aside because they belong to another events.duckdb; stop the node and restore both, or delete the folder if another analytics node has the events",
 			"folder", aside, "files", files, "bytes", size)
 	}
 	slices.Reverse(folders)
@@ -154,7 +154,7 @@ type retired struct {
 func (s *Store) retireLater(files []file) {
 	for _, f := range files {
 		if err := s.markDeletable(f); err != nil && !errors.Is(err, fs.ErrNotExist) { // its folder may be missing
-			s.log.Warn("cannot mark a replaced archive file", "file", f.path, "err", err)
+			s.log.Warn("cannot mark a replaced month file", "file", f.path, "err", err)
 		}
 		s.retired = slices.DeleteFunc(s.retired, func(r retired) bool { return r.path == f.path })
 		s.retired = append(s.retired, retired{f.path, time.Now()})
@@ -169,17 +169,17 @@ func (s *Store) retire(now time.Time) {
 		return
 	}
 
-	recorded := s.archive.Load().files
+	recorded := s.monthFiles.Load().files
 	s.retired = slices.DeleteFunc(s.retired, func(r retired) bool {
 		if f, ok := recorded[r.path]; ok {
 			s.unmarkDeletable(f)
 			return true
 		}
-		if now.Sub(r.at) < archiveGrace {
+		if now.Sub(r.at) < replacedFileGrace {
 			return false
 		}
 		if err := s.discard([]file{{path: r.path}}); err != nil {
-			s.log.Warn("cannot delete a replaced archive file; retrying", "file", r.path, "err", err)
+			s.log.Warn("cannot delete a replaced month file; retrying", "file", r.path, "err", err)
 			return false
 		}
 		return true
@@ -196,15 +196,15 @@ func (s *Store) discard(files []file) error {
 				errs = append(errs, err)
 			}
 		}
-		for dir := filepath.Dir(name); dir != s.ArchiveDir() && os.Remove(dir) == nil; dir = filepath.Dir(dir) {
+		for dir := filepath.Dir(name); dir != s.MonthFilesDir() && os.Remove(dir) == nil; dir = filepath.Dir(dir) {
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// ArchivedFile is a file of old events.
-type ArchivedFile struct {
-	Path           string // below [Store.ArchiveDir], with slashes
+// MonthFile is a Parquet file with events of one owner and one old month.
+type MonthFile struct {
+	Path           string // below [Store.MonthFilesDir], with slashes
 	Rows           int64
 	Bytes          int64
 	Oldest, Newest time.Time // of its rows
@@ -214,23 +214,23 @@ type ArchivedFile struct {
 	Current bool
 }
 
-// Archived returns the recorded files, sorted by path. It doesn't wait for writes.
-func (s *Store) Archived() []ArchivedFile {
-	a := s.archive.Load()
+// MonthFiles returns the recorded files, sorted by path. It doesn't wait for writes.
+func (s *Store) MonthFiles() []MonthFile {
+	a := s.monthFiles.Load()
 	if a == nil {
 		return nil
 	}
-	list := make([]ArchivedFile, 0, len(a.files))
+	list := make([]MonthFile, 0, len(a.files))
 	for _, f := range a.files {
-		list = append(list, ArchivedFile{f.path, f.rows, f.bytes, time.UnixMicro(f.oldest), time.UnixMicro(f.newest), f.missing, !a.gone[f.path]})
+		list = append(list, MonthFile{f.path, f.rows, f.bytes, time.UnixMicro(f.oldest), time.UnixMicro(f.newest), f.missing, !a.gone[f.path]})
 	}
-	slices.SortFunc(list, func(a, b ArchivedFile) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(list, func(a, b MonthFile) int { return strings.Compare(a.Path, b.Path) })
 	return list
 }
 
 // Partial reports whether recorded files are missing, so that some events can't be read.
 func (s *Store) Partial() bool {
-	return slices.ContainsFunc(s.Archived(), func(f ArchivedFile) bool { return f.Missing })
+	return slices.ContainsFunc(s.MonthFiles(), func(f MonthFile) bool { return f.Missing })
 }
 
 // escape encodes a value for a path like Hive does, but escapes more characters.

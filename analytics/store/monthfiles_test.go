@@ -15,9 +15,9 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// openArchived returns a store with one event on each of n days whose months moved to files, and
+// openWithMonthFiles returns a store with one event on each of n days whose months moved to files, and
 // one current event in the table.
-func openArchived(t *testing.T, o Options, n int) *Store {
+func openWithMonthFiles(t *testing.T, o Options, n int) *Store {
 	t.Helper()
 	s := open(t, o)
 	base := time.Now().UTC().AddDate(0, -8, 0)
@@ -29,18 +29,18 @@ func openArchived(t *testing.T, o Options, n int) *Store {
 	}
 	events = append(events, pullOf("img", 1, time.Now()))
 	mustWrite(t, s, message(1, events...))
-	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	return s
 }
 
 func TestOldMonthsMoveToFilesInHiveLayout(t *testing.T) {
-	s := openArchived(t, Options{}, 9)
+	s := openWithMonthFiles(t, Options{}, 9)
 	expectRows(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events_archived), (SELECT count(*) FROM events)`, "1,9,10")
-	for _, f := range s.Archived() {
+	for _, f := range s.MonthFiles() {
 		if !strings.HasPrefix(f.Path, "owner=acme/month=20") || f.Missing || !f.Current {
 			t.Errorf("%+v", f)
 		}
-		name := literal(filepath.Join(s.ArchiveDir(), f.Path))
+		name := literal(filepath.Join(s.MonthFilesDir(), f.Path))
 		if got := query(t, s, `SELECT string_agg(name || ' ' || coalesce(type, '') || ' ' || coalesce(logical_type, ''), ', ' ORDER BY name) FROM parquet_schema(`+name+`) WHERE name IN ('id', 'owner', 'sequence', 'time')`); got !=
 			"id BYTE_ARRAY , sequence INT64 , time INT64 TimestampType(isAdjustedToUTC=0, unit=TimeUnit(MILLIS=<null>, MICROS=MicroSeconds(), NANOS=<null>))" {
 			t.Errorf("Parquet columns: %s", got)
@@ -55,7 +55,7 @@ func TestOldMonthsMoveToFilesInHiveLayout(t *testing.T) {
 }
 
 func TestLargePackagesAreSplitByTime(t *testing.T) {
-	s := open(t, Options{ArchiveRows: 3})
+	s := open(t, Options{FileRows: 3})
 	begin := time.Date(2024, 3, 31, 12, 0, 0, 0, time.UTC)
 	var events []*event.Event
 	for i, image := range []string{"a", "b", "b", "b", "b", "b", "b", "b", "c", "d"} {
@@ -64,7 +64,7 @@ func TestLargePackagesAreSplitByTime(t *testing.T) {
 		events = append(events, e)
 	}
 	mustWrite(t, s, message(1, events...))
-	repeat(t, s.Archive, time.Now().Add(48*time.Hour))
+	repeat(t, s.MoveMonth, time.Now().Add(48*time.Hour))
 	got := query(t, s, `SELECT string_agg(packages, ' ' ORDER BY packages) FROM (SELECT string_agg(package_id, '' ORDER BY time) AS packages FROM events_archived GROUP BY file)`)
 	if want := "a b bbb bbb cd"; got != want {
 		t.Errorf("files with rows of %q, want %q", got, want)
@@ -76,40 +76,40 @@ func TestLargePackagesAreSplitByTime(t *testing.T) {
 	if st, err := s.Status(t.Context()); err != nil || !st.Oldest.Equal(begin.Add(-time.Hour)) || !st.Newest.Equal(begin.Add(9*time.Hour)) {
 		t.Errorf("status %+v, %v", st, err)
 	}
-	repeat(t, s.Archive, time.Now().Add(48*time.Hour))
-	if st, err := s.Status(t.Context()); err != nil || st.Events != 11 || st.Archived.Rows != 11 || st.Archived.Files != 5 || st.Archived.Bytes != dirSize(s.ArchiveDir()) {
+	repeat(t, s.MoveMonth, time.Now().Add(48*time.Hour))
+	if st, err := s.Status(t.Context()); err != nil || st.Events != 11 || st.MonthFiles.Rows != 11 || st.MonthFiles.Files != 5 || st.MonthFiles.Bytes != dirSize(s.MonthFilesDir()) {
 		t.Errorf("after a late row: status %+v, %v", st, err)
 	}
 }
 
 func TestLateRowsMoveToFilesAfterADay(t *testing.T) {
-	s := openArchived(t, Options{}, 3)
-	files := len(s.Archived())
+	s := openWithMonthFiles(t, Options{}, 3)
+	files := len(s.MonthFiles())
 	late := pullOf("img0", 99, time.Now().UTC().AddDate(0, -8, 0))
 	late.Owner = "acme"
 	mustWrite(t, s, message(2, late))
-	repeat(t, s.Archive, time.Now().Add(23*time.Hour))
+	repeat(t, s.MoveMonth, time.Now().Add(23*time.Hour))
 	expectRows(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events)`, "2,5")
-	if moved, err := s.Archive(t.Context(), time.Now().Add(25*time.Hour)); err != nil || !moved {
+	if moved, err := s.MoveMonth(t.Context(), time.Now().Add(25*time.Hour)); err != nil || !moved {
 		t.Fatal(moved, err)
 	}
-	if got := query(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events)`); got != "1,5" || len(s.Archived()) != files {
-		t.Errorf("a day later: %s, %d files, want %d", got, len(s.Archived()), files)
+	if got := query(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events)`); got != "1,5" || len(s.MonthFiles()) != files {
+		t.Errorf("a day later: %s, %d files, want %d", got, len(s.MonthFiles()), files)
 	}
 	// The replaced file stays for a while, because queries may still be reading it.
-	repeat(t, s.Archive, time.Now().Add(30*time.Minute))
+	repeat(t, s.MoveMonth, time.Now().Add(30*time.Minute))
 	if n := len(filesIn(t, s)); n != files+2 { // with its marker
 		t.Errorf("%d files on disk", n)
 	}
-	repeat(t, s.Archive, time.Now().Add(time.Hour))
+	repeat(t, s.MoveMonth, time.Now().Add(time.Hour))
 	if n := len(filesIn(t, s)); n != files {
 		t.Errorf("%d files on disk after the grace period", n)
 	}
 }
 
 func TestLeftoverFilesAreRemovedAtStart(t *testing.T) {
-	s := openArchived(t, Options{}, 3)
-	leftover := filepath.Join(s.ArchiveDir(), "owner=x", "month=2026-01", "a.parquet")
+	s := openWithMonthFiles(t, Options{}, 3)
+	leftover := filepath.Join(s.MonthFilesDir(), "owner=x", "month=2026-01", "a.parquet")
 	if err := os.MkdirAll(filepath.Dir(leftover), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func TestLeftoverFilesAreRemovedAtStart(t *testing.T) {
 		t.Error(err)
 	}
 	expectRows(t, s, `SELECT count(*) FROM events`, "4")
-	if aside, _ := filepath.Glob(s.ArchiveDir() + ".*"); len(aside) > 0 {
+	if aside, _ := filepath.Glob(s.MonthFilesDir() + ".*"); len(aside) > 0 {
 		t.Errorf("moved aside: %q", aside)
 	}
 }
@@ -134,9 +134,9 @@ func TestFilesOfAnotherDatabaseAreKept(t *testing.T) {
 		s := open(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		mustClose(t, s)
 		backup, err := os.ReadFile(s.Path())
-		s = openArchived(t, s.opts, 1)
+		s = openWithMonthFiles(t, s.opts, 1)
 		mustClose(t, s)
-		file := s.Archived()[0].Path
+		file := s.MonthFiles()[0].Path
 		if older {
 			err = errors.Join(err, os.WriteFile(s.Path(), backup, 0o600))
 		} else { // the marker isn't about the new database
@@ -146,11 +146,11 @@ func TestFilesOfAnotherDatabaseAreKept(t *testing.T) {
 			t.Fatal(err)
 		}
 		s = open(t, s.opts)
-		kept, err := filepath.Glob(s.ArchiveDir() + ".unrecorded-*/" + file)
-		if err != nil || len(kept) != 1 || !strings.Contains(log.String(), "moved archive files aside") {
+		kept, err := filepath.Glob(s.MonthFilesDir() + ".unrecorded-*/" + file)
+		if err != nil || len(kept) != 1 || !strings.Contains(log.String(), "moved month files aside") {
 			t.Errorf("older %v: kept %q, %v, log: %s", older, kept, err, log.String())
 		}
-		if left, err := os.ReadDir(s.ArchiveDir()); err != nil || len(left) != 0 {
+		if left, err := os.ReadDir(s.MonthFilesDir()); err != nil || len(left) != 0 {
 			t.Errorf("older %v: remaining files %v, %v", older, left, err)
 		}
 	}
@@ -158,8 +158,8 @@ func TestFilesOfAnotherDatabaseAreKept(t *testing.T) {
 
 func TestMissingAndDamagedFilesAreReported(t *testing.T) {
 	var log strings.Builder
-	s := openArchived(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, 3)
-	f := s.Archived()[0]
+	s := openWithMonthFiles(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, 3)
+	f := s.MonthFiles()[0]
 	name := s.fileName(f.Path)
 	content, err := os.ReadFile(name)
 	if err != nil {
@@ -174,14 +174,14 @@ func TestMissingAndDamagedFilesAreReported(t *testing.T) {
 		if !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), f.Path) || err != nil {
 			t.Errorf("%s: %v, log: %s", damage, err, log.String())
 		}
-		if st, err := s.Status(t.Context()); err != nil || st.Archived.Missing != 1 || st.Events != 4-f.Rows {
+		if st, err := s.Status(t.Context()); err != nil || st.MonthFiles.Missing != 1 || st.Events != 4-f.Rows {
 			t.Errorf("%s: %+v, %v", damage, st, err)
 		}
 	}
 	late := pullOf("img", 2, f.Oldest) // its month must not be rewritten without the missing rows
 	late.Owner = "acme"
 	mustWrite(t, s, message(2, late))
-	repeat(t, s.Archive, time.Now().Add(48*time.Hour))
+	repeat(t, s.MoveMonth, time.Now().Add(48*time.Hour))
 	repeat(t, s.Roll, time.Now().Add(48*time.Hour))
 	if path, _, err := s.Snapshot(t.Context()); !errors.Is(err, ErrMissing) || dirSize(s.ExportDir()) > 0 {
 		t.Errorf("Snapshot without the missing rows: %q, %v, %d bytes are left", path, err, dirSize(s.ExportDir()))
@@ -194,17 +194,17 @@ func TestMissingAndDamagedFilesAreReported(t *testing.T) {
 	expectRows(t, s, `SELECT (SELECT count(*) FROM events), sum(downloads) FROM rollup_hours`, "5,5")
 }
 
-func TestSnapshotsIncludeArchivedRows(t *testing.T) {
-	s, other := openArchived(t, Options{}, 6), openArchived(t, Options{}, 2)
+func TestSnapshotsIncludeRowsOfMonthFiles(t *testing.T) {
+	s, other := openWithMonthFiles(t, Options{}, 6), openWithMonthFiles(t, Options{}, 2)
 	replaceBy(t, other, s)
-	if files, _ := filepath.Glob(other.ArchiveDir() + "*/*"); len(files) > 0 {
+	if files, _ := filepath.Glob(other.MonthFilesDir() + "*/*"); len(files) > 0 {
 		t.Errorf("files of the replaced database are left: %q", files)
 	}
 	for _, when := range []string{"after restoring", "after moving to files"} {
 		if got, want := mustHash(t, other), mustHash(t, s); got != want {
 			t.Errorf("%s: hash %s, want %s", when, got, want)
 		}
-		repeat(t, other.Archive, time.Now().Add(48*time.Hour))
+		repeat(t, other.MoveMonth, time.Now().Add(48*time.Hour))
 	}
 }
 
@@ -215,13 +215,13 @@ func TestMonthsMoveWhenTheyAreOldAndQuiet(t *testing.T) {
 		mustWrite(t, s, message(1, pullOf("old", 1, november.Add(-time.Microsecond)), pullOf("recent", 1, november)))
 		move := func(after time.Duration, want string) {
 			t.Helper()
-			repeat(t, s.Archive, time.Now().Add(after))
+			repeat(t, s.MoveMonth, time.Now().Add(after))
 			expectRows(t, s, `SELECT package_id FROM events_archived`, want)
 		}
 		move(10*time.Minute-1, "")
-		s.opts.ArchiveAfter = -1
+		s.opts.MonthsInDatabase = -1
 		move(10*time.Minute, "")
-		s.opts.ArchiveAfter = 2
+		s.opts.MonthsInDatabase = 2
 		move(10*time.Minute, "old")
 	})
 }
@@ -233,19 +233,19 @@ func TestAMoveIsRepeatedAfterAWriteToItsMonth(t *testing.T) {
 	current := message(3, pullOf("img", 1, time.Now()))
 	late.Events[0].Owner = "other"
 	mustWrite(t, s, first)
-	s.opts.Fault = once("archive written", func() error {
+	s.opts.Fault = once("month file written", func() error {
 		mustWrite(t, s, late)
 		mustWrite(t, s, current)
 		return nil
 	})
-	if _, err := s.Archive(t.Context(), time.Now().Add(time.Hour)); err != nil || len(filesIn(t, s)) > 0 {
+	if _, err := s.MoveMonth(t.Context(), time.Now().Add(time.Hour)); err != nil || len(filesIn(t, s)) > 0 {
 		t.Errorf("files %q, %v", filesIn(t, s), err)
 	}
-	s.opts.Fault = once("archive written", fail)
-	if _, err := s.Archive(t.Context(), time.Now().Add(time.Hour)); err == nil || len(filesIn(t, s)) > 0 {
+	s.opts.Fault = once("month file written", fail)
+	if _, err := s.MoveMonth(t.Context(), time.Now().Add(time.Hour)); err == nil || len(filesIn(t, s)) > 0 {
 		t.Errorf("after a failure: files %q, %v", filesIn(t, s), err)
 	}
-	repeat(t, s.Archive, time.Now().Add(time.Hour))
+	repeat(t, s.MoveMonth, time.Now().Add(time.Hour))
 	expectRows(t, s, `SELECT count(*) FROM events_archived`, "2")
 	compare(t, s, first, late, current)
 }
@@ -258,15 +258,15 @@ func TestReplacedRowsLeaveTheirFiles(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		st, err := s.Status(t.Context())
-		current := !slices.ContainsFunc(s.Archived(), func(f ArchivedFile) bool { return !f.Current })
-		got := fmt.Sprintf("%s of %d events; %d rows in %d files, current: %v", query(t, s, `SELECT count(*) FROM events`), st.Events, st.Archived.Rows, st.Archived.Files, current)
+		current := !slices.ContainsFunc(s.MonthFiles(), func(f MonthFile) bool { return !f.Current })
+		got := fmt.Sprintf("%s of %d events; %d rows in %d files, current: %v", query(t, s, `SELECT count(*) FROM events`), st.Events, st.MonthFiles.Rows, st.MonthFiles.Files, current)
 		if got != want || err != nil {
 			t.Errorf("got %s, %v, want %s", got, err, want)
 		}
 	}
 	write(1, "a", at)
 	write(2, "b", at.Add(time.Hour))
-	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	write(3, "a", time.Now())
 	expect("2 of 2 events; 2 rows in 1 files, current: false")
 	s = restart(t, s)
@@ -274,17 +274,17 @@ func TestReplacedRowsLeaveTheirFiles(t *testing.T) {
 	if st, _ := s.Status(t.Context()); !st.Oldest.Equal(at) || st.Newest.Year() == at.Year() {
 		t.Errorf("events from %v to %v", st.Oldest, st.Newest)
 	}
-	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	expect("2 of 2 events; 1 rows in 1 files, current: true")
 	write(4, "b", time.Now())
-	repeat(t, s.Archive, time.Now().AddDate(0, 0, 2))
+	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	expect("2 of 2 events; 0 rows in 0 files, current: true")
 }
 
 func TestFilesCoverTheirFirstAndLastMoment(t *testing.T) {
 	const oldest, newest = 2 * microDay, 4*microDay - 1
 	for _, missing := range []bool{false, true} {
-		a := archive{files: map[string]file{"f": {oldest: oldest, newest: newest, missing: missing}}}
+		a := monthFileSet{files: map[string]file{"f": {oldest: oldest, newest: newest, missing: missing}}}
 		for at, within := range map[int64]bool{oldest - 1: false, oldest: true, newest: true, newest + 1: false} {
 			if has, lacks := a.has(at, at), a.lacks(dayOf(at)); has != (within && !missing) || lacks != (within && missing) {
 				t.Errorf("missing %v, at %d: has %v, lacks %v", missing, at, has, lacks)
@@ -301,9 +301,9 @@ func TestOwnersAreEscapedInPaths(t *testing.T) {
 }
 
 func TestDaysOfMissingFilesDontExpire(t *testing.T) {
-	s, now := openArchived(t, Options{Retention: 30 * 24 * time.Hour}, 1), time.Now().Add(48*time.Hour)
+	s, now := openWithMonthFiles(t, Options{Retention: 30 * 24 * time.Hour}, 1), time.Now().Add(48*time.Hour)
 	repeat(t, s.Roll, now)
-	f, aside := s.Archived()[0], filepath.Join(t.TempDir(), "aside")
+	f, aside := s.MonthFiles()[0], filepath.Join(t.TempDir(), "aside")
 	name := s.fileName(f.Path)
 	if err := os.Rename(name, aside); err != nil {
 		t.Fatal(err)
