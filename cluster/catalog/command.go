@@ -273,9 +273,6 @@ func (op *Op) since() int {
 	if op.Network != nil && op.Network.Type == Other {
 		return CorrectionsFormat
 	}
-	if op.Package != nil && len(op.Package.Withdrawn) > MaxWithdrawals {
-		return CorrectionsFormat // some may be undone, which older formats count
-	}
 	if op.Address != nil || op.Delete != nil && op.Delete.Kind == KindAddress {
 		return AddressFormat
 	}
@@ -289,6 +286,8 @@ func (op *Op) since() int {
 		switch {
 		case p.needsMovedDomainsFormat():
 			return MovedDomainsFormat
+		case len(p.Withdrawn) > MaxWithdrawals:
+			return CorrectionsFormat // some may be undone, which older formats count
 		case p.LatestOfHost, p.Telemetry != nil:
 			return CorrectionsFormat
 		case p.Installer != nil || p.Apt || len(p.Advisories)+len(p.Withdrawn)+len(p.Confirmed) > 0:

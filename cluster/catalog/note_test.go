@@ -81,6 +81,7 @@ func TestFormatOfEachFeature(t *testing.T) {
 			{Invitation: &Invitation{PackageID: "x"}},
 		},
 		7: {{Exclusion: &Exclusion{}}, {Erasure: &Erasure{}}, {Network: &Network{Type: Other}}, remove(KindExclusion, "x")},
+		8: {put(&Package{FirstMatch: true, Withdrawn: make([]Withdrawal, MaxWithdrawals+1)})},
 	} {
 		for i, op := range ops {
 			if got := FormatOf([]Op{org("before"), op, org("after")}); got != want {
