@@ -415,15 +415,15 @@ func (e *AuditEntry) transferredFrom() string {
 // PublicCounts begins the names of secrets with public download counts.
 const PublicCounts = "public-counts/"
 
-// isReading reports whether a secret has what the leader read from other services. It changes them every
+// isFetchedData reports whether a secret has what the leader read from other services. It changes them every
 // day, so queries only return these changes if they ask for secrets.
-func isReading(name string) bool {
+func isFetchedData(name string) bool {
 	return strings.HasPrefix(name, PublicCounts) || strings.HasPrefix(name, ReleaseLists) || strings.HasPrefix(name, AptIndexes)
 }
 
 func (q *AuditQuery) chooses(e *AuditEntry) bool {
 	return (q.Kind == "" || e.Kind == q.Kind) &&
-		(q.Kind == KindSecret || e.Kind != KindSecret || !isReading(e.Label)) &&
+		(q.Kind == KindSecret || e.Kind != KindSecret || !isFetchedData(e.Label)) &&
 		(q.ID == "" || e.ID == q.ID) &&
 		(q.By == "" || e.Actor.Name == q.By) &&
 		(q.From.IsZero() || !e.Time.Before(q.From)) &&

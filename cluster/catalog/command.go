@@ -255,60 +255,19 @@ func (v *View) FormatFor(actor Actor, ops []Op) int {
 	return format
 }
 
-// since returns the format that introduced the operation.
+// since returns the oldest format that has all [features] that the operation uses.
 func (op *Op) since() int {
-	if op.Erasure != nil && op.Erasure.LastOwner != "" {
-		return PackageCorrectionsFormat
-	}
-	if op.Domain != nil && op.Domain.State == Ready {
-		return ReadyFormat
-	}
-	if s := op.Share; s != nil && (s.AllPackages || s.Installations) {
-		return SharingFormat
-	}
-	deletesCorrection := op.Delete != nil && (op.Delete.Kind == KindExclusion || op.Delete.Kind == KindErasure)
-	if op.Exclusion != nil || op.Erasure != nil || deletesCorrection {
-		return CorrectionsFormat
-	}
-	if op.Network != nil && op.Network.Type == Other {
-		return CorrectionsFormat
-	}
-	if op.Address != nil || op.Delete != nil && op.Delete.Kind == KindAddress {
-		return AddressFormat
-	}
-	if op.Approve != nil || op.AptKeys != nil {
-		return ReleasesFormat
-	}
-	if p, i := op.Permission, op.Invitation; p != nil && p.OrganizationID+p.InvitationID != "" || i != nil && i.PackageID != "" {
-		return ReleasesFormat
-	}
-	if p := op.Package; p != nil {
-		switch {
-		case p.needsMovedDomainsFormat():
-			return MovedDomainsFormat
-		case len(p.Withdrawn) > MaxWithdrawals:
-			return CorrectionsFormat // some may be undone, which older formats count
-		case p.LatestOfHost, p.Telemetry != nil:
-			return CorrectionsFormat
-		case p.Installer != nil || p.Apt || len(p.Advisories)+len(p.Withdrawn)+len(p.Confirmed) > 0:
-			return ReleasesFormat
-		case p.Index != nil && slices.ContainsFunc(p.Index.Files, func(f PythonFile) bool { return f.UploadTime != "" }):
-			return 4
-		case len(p.PublicCounts)+len(p.HiddenPublicCounts) > 0, p.HasMirrors(),
-			slices.ContainsFunc(p.Routes, func(r Route) bool { return r.Kind == CheckRoute || r.Counts != nil || r.LatestVersion != "" }):
-			return 3
-		case len(p.Notes) > 0:
-			return 2
+	format := 1
+	for _, f := range features {
+		if f.usedBy(op) {
+			format = max(format, f.format)
 		}
 	}
-	if s := op.Secret; s != nil && isReading(s.Name) {
-		return 3 // the audit log has no entries for updates, which older nodes would add
-	}
-	if org := op.Organization; org != nil && (len(org.Notes) > 0 || org.HideFrontPage) {
-		return 2
-	}
-	return 1
+	return format
 }
+
+// deletes reports whether the operation deletes an object of a kind.
+func (op *Op) deletes(kind Kind) bool { return op.Delete != nil && op.Delete.Kind == kind }
 
 // Format returns the newest format that every member can read. Commands must not have a newer one.
 func (v *View) Format() int {

@@ -55,42 +55,6 @@ func TestNewFieldsNeedANewerFormat(t *testing.T) {
 	}
 }
 
-func TestFormatOfEachFeature(t *testing.T) {
-	mirrors := []Mirror{{}}
-	for want, ops := range map[int][]Op{
-		1: everything(),
-		2: {put(&Package{Notes: []Note{{}}})},
-		3: {
-			put(&Package{PublicCounts: []string{""}}), put(&Package{HiddenPublicCounts: []string{""}}),
-			put(&Package{Image: &Image{Mirrors: mirrors}}), put(&Package{Index: &PythonProject{Mirrors: mirrors}}),
-			put(&Package{Routes: []Route{{Kind: CheckRoute}}}), put(&Package{Routes: []Route{{Counts: ptr(false)}}}), put(&Package{Routes: []Route{{LatestVersion: "1"}}}),
-			{Secret: &Secret{Name: PublicCounts}},
-			{Secret: &Secret{Name: ReleaseLists}},
-			{Secret: &Secret{Name: AptIndexes}},
-		},
-		4: {put(&Package{Notes: []Note{{}}, PublicCounts: []string{""}, Index: &PythonProject{Files: []PythonFile{{UploadTime: "x"}}}})},
-		6: {
-			put(&Package{Installer: &Installer{}}), put(&Package{Apt: true}), put(&Package{Advisories: []Advisory{{}}}),
-			put(&Package{Withdrawn: []Withdrawal{{}}}), put(&Package{Confirmed: []ConfirmedFile{{}}}),
-			{Approve: &Approval{}},
-			{AptKeys: &AptKeys{}},
-			{Address: &Address{}},
-			remove(KindAddress, AddressObject),
-			{Permission: &Permission{OrganizationID: "x"}},
-			{Permission: &Permission{InvitationID: "x"}},
-			{Invitation: &Invitation{PackageID: "x"}},
-		},
-		7: {{Exclusion: &Exclusion{}}, {Erasure: &Erasure{}}, {Network: &Network{Type: Other}}, remove(KindExclusion, "x")},
-		8: {put(&Package{FirstMatch: true, Withdrawn: make([]Withdrawal, MaxWithdrawals+1)})},
-	} {
-		for i, op := range ops {
-			if got := FormatOf([]Op{org("before"), op, org("after")}); got != want {
-				t.Errorf("operation %d has format %d, want %d", i, got, want)
-			}
-		}
-	}
-}
-
 // A node stops at a command that needs an upgrade, but skips a damaged one.
 func TestNewerCommandIsNotReportedAsDamaged(t *testing.T) {
 	for _, tt := range []struct {

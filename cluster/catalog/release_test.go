@@ -66,7 +66,7 @@ func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 				for _, use := range uses[item] {
 					if got := FormatOf([]Op{use.op}); got <= format {
 						t.Errorf("%s (in %s) has format %d, but this release reads formats up to %d and doesn't know it: "+
-							"return a newer format in Op.since, and increase Format if a release already has that", item, use.path, got, format)
+							"add it to features.go with a newer format, and increase Format if a release already has that", item, use.path, got, format)
 					}
 				}
 			}

@@ -11,12 +11,6 @@ import (
 // [Package.FirstMatch], [Route.AlwaysProxy], [Route.Version] and [Route.PlatformURLs].
 const MovedDomainsFormat = 8
 
-func (p *Package) needsMovedDomainsFormat() bool {
-	return p.FirstMatch || slices.ContainsFunc(p.Routes, func(r Route) bool {
-		return r.AlwaysProxy || r.Version != "" || len(r.PlatformURLs) > 0
-	})
-}
-
 // LatestVersion is the [Route.Version] that leads to the newest release.
 const LatestVersion = "latest"
 
