@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"iter"
-	"net/mail"
 	"slices"
 	"strings"
 	"time"
@@ -99,11 +98,13 @@ func (t *Token) cascade(tx *transaction, after object) {
 	if after != nil {
 		return
 	}
+
 	for s := range tx.SessionsOf(t.UserID) {
 		if s.MadeBy == t.ID {
 			tx.remove(s)
 		}
 	}
+
 	for made := range tx.TokensOf(t.UserID) {
 		if made.MadeBy == t.ID {
 			tx.remove(made)
@@ -114,12 +115,14 @@ func (t *Token) cascade(tx *transaction, after object) {
 
 func (t *Token) check(c *checker, before object) {
 	t.LastUsedAt = time.Time{}
-	if b, ok := before.(*Token); ok {
-		t.LastUsedAt = b.LastUsedAt // only [TokenUse] changes it
+	if was, ok := before.(*Token); ok {
+		t.LastUsedAt = was.LastUsedAt // only [TokenUse] changes it
 	}
+
 	c.user(t.UserID)
 	c.required("name", t.Name, MaxNameBytes)
 	c.secretHash(t, t.Hash)
+
 	c.count("scopes", len(t.Scopes), 5, "scopes", "list each scope once")
 	for i, s := range t.Scopes {
 		switch s {
@@ -128,12 +131,22 @@ func (t *Token) check(c *checker, before object) {
 			c.fail(at("scopes", i, ""), CodeScopeInvalid, "%s is not a scope; use read, write, export, sql or cluster", quoted(string(s)))
 		}
 	}
+
 	c.time("expires_at", t.ExpiresAt)
 	t.ExpiresAt = t.ExpiresAt.UTC()
-	if t.MadeBy != "" {
-		if by := c.tx.Token(t.MadeBy); by == nil || by.UserID != t.UserID {
-			c.fail("made_by", CodeNotFound, "doesn't belong to the user")
-		}
+
+	c.madeBy(t.MadeBy, t.UserID)
+}
+
+// madeBy checks that the token which creates a token or a session belongs to the same user. tokenID may be empty.
+func (c *checker) madeBy(tokenID, userID string) {
+	if tokenID == "" {
+		return
+	}
+
+	t := c.tx.Token(tokenID)
+	if t == nil || t.UserID != userID {
+		c.fail("made_by", CodeNotFound, "doesn't belong to the user")
 	}
 }
 
@@ -145,12 +158,14 @@ func (s *Session) check(c *checker, _ object) {
 	c.user(s.UserID)
 	c.secretHash(s, s.Hash)
 	c.text("user_agent", s.UserAgent, MaxDescriptionBytes)
+
 	if s.ExpiresAt.IsZero() {
 		c.fail("expires_at", CodeFieldIsEmpty, "is required, because sessions must expire")
 	} else {
 		c.time("expires_at", s.ExpiresAt)
 	}
 	s.ExpiresAt = s.ExpiresAt.UTC()
+
 	if s.Previous != "" && c.sha256Hex("previous", s.Previous) {
 		if other := c.tx.SessionByHash(s.Previous); other != nil && other.ID != s.ID {
 			c.fail("previous", CodeHashInUse, "is already used by another session")
@@ -159,18 +174,16 @@ func (s *Session) check(c *checker, _ object) {
 			c.fail("previous", CodeHashInUse, "is the current one; create a new secret")
 		}
 	}
+
 	c.time("rotated_at", s.RotatedAt)
 	s.RotatedAt = s.RotatedAt.UTC()
+
 	switch s.Method {
 	case "", SignInByPassword, SignInByProvider, SignInByLink, SignInByToken, SignInByInvitation:
 	default:
 		c.fail("method", CodeFieldNotForType, "%s is not a sign-in method", quoted(string(s.Method)))
 	}
-	if s.MadeBy != "" {
-		if t := c.tx.Token(s.MadeBy); t == nil || t.UserID != s.UserID {
-			c.fail("made_by", CodeNotFound, "doesn't belong to the user")
-		}
-	}
+	c.madeBy(s.MadeBy, s.UserID)
 }
 
 func (l *SignInLink) kind() Kind    { return KindSignInLink }
@@ -208,14 +221,17 @@ type TokenUse struct {
 	At     time.Time `json:"at"`
 }
 
-func (tx *transaction) used(c *checker, u *TokenUse) {
+// recordUse applies a [TokenUse].
+func (tx *transaction) recordUse(c *checker, u *TokenUse) {
 	c.kind = KindToken
 	c.operatorOnly("used", true)
 	if !c.time("used.at", u.At) || !c.count("used.tokens", len(u.Tokens), MaxOps, "tokens", "use several commands") {
 		return
 	}
+
 	for _, id := range u.Tokens {
-		if t := tx.Token(id); t != nil && u.At.After(t.LastUsedAt) {
+		t := tx.Token(id)
+		if t != nil && u.At.After(t.LastUsedAt) {
 			used := *t
 			used.LastUsedAt = u.At.UTC().Round(0)
 			tx.set(&used)
@@ -273,27 +289,33 @@ func (l *Login) kind() Kind    { return KindLogin }
 func (l *Login) id() string    { return l.ID }
 func (l *Login) label() string { return l.ID }
 
-// cascade deletes the sessions and tokens of a user who was disabled.
+// cascade deletes the sessions and sign-in links of a user who was disabled.
 func (l *Login) cascade(tx *transaction, after object) {
-	if after, ok := after.(*Login); !ok || !after.Disabled || l.Disabled {
+	is, ok := after.(*Login)
+	becomesDisabled := ok && is.Disabled && !l.Disabled
+	if !becomesDisabled {
 		return
 	}
+
 	removeAll(tx, tx.SessionsOf(l.ID))
 	removeAll(tx, tx.SignInLinksOf(l.ID))
 }
 
 func (l *Login) check(c *checker, before object) {
-	b, _ := before.(*Login)
-	b = cmp.Or(b, &Login{})
+	was, _ := before.(*Login)
+	was = cmp.Or(was, &Login{})
+
 	if c.tx.User(l.ID) == nil {
 		c.fail("id", CodeUserNotFound, "no user has the ID %s", quoted(l.ID))
 	}
-	if !c.trusted() && c.tx.actorUser() != l.ID {
+	if !c.mayActFor(l.ID) {
 		c.fail("id", CodeForbidden, "only the user or an operator can change how a user signs in")
 	}
-	l.checkEmail(c, b)
-	c.operatorOnly("disabled", l.Disabled != b.Disabled)
+
+	l.checkEmail(c, was)
+	c.operatorOnly("disabled", l.Disabled != was.Disabled)
 	c.text("password", l.Password, MaxPasswordHashBytes)
+
 	if f := l.Factor; f != nil {
 		c.bytes("factor.sealed", f.Sealed, MaxFactorBytes)
 		c.count("factor.recovery", len(f.Recovery), MaxRecoveryCodes, "recovery codes", "create fewer")
@@ -301,8 +323,9 @@ func (l *Login) check(c *checker, before object) {
 			c.sha256Hex(at("factor.recovery", i, ""), hash)
 		}
 	}
+
 	if i := l.Identity; i != nil {
-		c.operatorOnly("identity", b.Identity == nil || *b.Identity != *i)
+		c.operatorOnly("identity", was.Identity == nil || *was.Identity != *i)
 		c.required("identity.issuer", i.Issuer, MaxURLBytes)
 		c.required("identity.subject", i.Subject, MaxNameBytes)
 		if other := c.tx.LoginByIdentity(i.Issuer, i.Subject); other != nil && other.ID != l.ID {
@@ -315,9 +338,10 @@ func (l *Login) checkEmail(c *checker, before *Login) {
 	if l.Email == "" || !c.text("email", l.Email, MaxNameBytes) {
 		return
 	}
+
 	l.Email = strings.ToLower(l.Email)
 	c.operatorOnly("email", l.Email != before.Email)
-	if a, err := mail.ParseAddress(l.Email); err != nil || a.Address != l.Email {
+	if !isEmailAddress(l.Email) {
 		c.fail("email", CodeTextInvalid, "must be an e-mail address, such as kim@example.com")
 	}
 	if other := c.tx.LoginByEmail(l.Email); other != nil && other.ID != l.ID {

@@ -71,9 +71,11 @@ func (t auditTrail) append(entries []*AuditEntry) auditTrail {
 	if len(entries) == 0 {
 		return t
 	}
+
 	t.first = cmp.Or(t.first, 1)
 	t.chunks = slices.Clone(t.chunks)
 	shared := true // the previous trail uses the last chunk too
+
 	for _, e := range entries {
 		e.Number = t.first + uint64(t.count)
 		last := len(t.chunks) - 1
@@ -84,20 +86,33 @@ func (t auditTrail) append(entries []*AuditEntry) auditTrail {
 		case shared:
 			t.chunks[last] = slices.Clone(t.chunks[last])
 		}
+
 		shared = false
 		t.chunks[last] = append(t.chunks[last], e)
 		t.count++
 		t.bytes += e.size()
 	}
-	for t.count > 1 && (t.count > MaxAuditEntries || t.bytes > MaxAuditBytes) {
-		t.bytes -= t.chunks[0][t.skip].size()
-		t.first++
-		t.count--
-		if t.skip++; t.skip == auditChunk {
-			t.chunks, t.skip = t.chunks[1:], 0
-		}
+
+	for t.count > 1 && t.exceedsLimits() {
+		t.dropOldest()
 	}
 	return t
+}
+
+func (t *auditTrail) exceedsLimits() bool {
+	return t.count > MaxAuditEntries || t.bytes > MaxAuditBytes
+}
+
+func (t *auditTrail) dropOldest() {
+	t.bytes -= t.at(0).size()
+	t.first++
+	t.count--
+
+	t.skip++
+	if t.skip == auditChunk {
+		t.chunks = t.chunks[1:]
+		t.skip = 0
+	}
 }
 
 func (t *auditTrail) at(i int) *AuditEntry {
@@ -112,6 +127,7 @@ func (v *View) AuditBefore(number uint64) iter.Seq[*AuditEntry] {
 	if number > 0 && number < t.first+uint64(t.count) {
 		from = int(max(number, t.first) - t.first)
 	}
+
 	return func(yield func(*AuditEntry) bool) {
 		for i := from - 1; i >= 0; i-- {
 			if !yield(t.at(i)) {
@@ -128,6 +144,7 @@ func (v *View) AuditAfter(number uint64) iter.Seq[*AuditEntry] {
 	if number >= t.first {
 		from = int(min(number-t.first+1, uint64(t.count)))
 	}
+
 	return func(yield func(*AuditEntry) bool) {
 		for i := from; i < t.count; i++ {
 			if !yield(t.at(i)) {
@@ -144,29 +161,17 @@ func (v *View) AuditCount() int { return v.audit.count }
 func (tx *transaction) auditOf(cmd *Command, before *View, changes []Change) []*AuditEntry {
 	entries := make([]*AuditEntry, 0, len(changes))
 	for _, ch := range changes {
+		if !isAudited(ch, cmd.Actor, before) {
+			continue
+		}
+
 		was, _ := ch.Before.(object)
 		is, _ := ch.After.(object)
-		if ch.Kind == KindSession && was != nil && is != nil {
-			continue // sessions are renewed automatically, not by a user
-		}
-		if was != nil && is != nil && was.meta().Version == is.meta().Version {
-			continue // a recorded use
-		}
-		if ch.Kind == KindSecret && was != nil && is != nil && cmd.Actor.Kind == "node" && before.Format() >= 3 {
-			continue // nodes renew secrets automatically, public counts every day, which would displace all other entries
-		}
-		if ch.renamed {
-			continue // recorded in the owner's entry; otherwise a few renames would displace all other entries
-		}
-		if ch.Kind == KindDomainCheck || ch.Kind == KindFormerName {
-			continue // the result of a check is recorded as a change of the domain, and a name with its owner
-		}
 		e := &AuditEntry{Version: tx.next, Time: tx.now, Actor: cmd.Actor, Kind: ch.Kind, ID: ch.ID}
-		switch {
-		case is != nil:
+		if is != nil {
 			e.Label = tx.auditLabel(is)
 			e.Owner = tx.auditOwner(is)
-		default:
+		} else {
 			e.Label = before.auditLabel(was)
 			e.Owner = before.auditOwner(was)
 		}
@@ -174,6 +179,28 @@ func (tx *transaction) auditOf(cmd *Command, before *View, changes []Change) []*
 		entries = append(entries, e)
 	}
 	return entries
+}
+
+// isAudited reports whether a change gets an entry in the audit log. before is the state before its command.
+func isAudited(ch Change, actor Actor, before *View) bool {
+	was, _ := ch.Before.(object)
+	is, _ := ch.After.(object)
+	isUpdate := was != nil && is != nil
+
+	switch {
+	case ch.renamed:
+		return false // recorded in the owner's entry; otherwise a few renames would displace all other entries
+	case ch.Kind == KindDomainCheck, ch.Kind == KindFormerName:
+		return false // the result of a check is recorded as a change of the domain, and a name with its owner
+	case isUpdate && ch.Kind == KindSession:
+		return false // sessions are renewed automatically, not by a user
+	case isUpdate && was.meta().Version == is.meta().Version:
+		return false // a recorded use
+	case isUpdate && ch.Kind == KindSecret && actor.Kind == "node":
+		// Nodes renew secrets automatically, public counts every day, which would displace all other entries.
+		return before.Format() < countsFormat
+	}
+	return true
 }
 
 // auditLabel returns a readable name of an object, where its own label contains IDs.
@@ -184,6 +211,7 @@ func (v *View) auditLabel(o object) string {
 		}
 		return userID
 	}
+
 	switch o := o.(type) {
 	case *Membership:
 		return name(o.UserID)
@@ -233,6 +261,7 @@ func (v *View) auditOwner(o object) string {
 		}
 		return ""
 	}
+
 	switch o := o.(type) {
 	case *Organization:
 		return o.Name
@@ -274,16 +303,17 @@ func (v *View) auditOwner(o object) string {
 
 // auditValues returns an object before and after a change, as JSON without secrets.
 func auditValues(before, after object, format int) (was, is string, secrets []string) {
-	b, a := auditFields(before), auditFields(after)
+	wasFields, isFields := auditFields(before), auditFields(after)
 	if before != nil && after != nil {
-		b, a = differing(b, a)
+		wasFields, isFields = differing(wasFields, isFields)
 		if format >= AuditListsFormat {
-			reduceFields(b, a)
+			reduceFields(wasFields, isFields)
 		}
+
 		secrets = changedSecrets(reflect.ValueOf(before).Elem(), reflect.ValueOf(after).Elem(), "")
 		slices.Sort(secrets)
 	}
-	return auditJSON(b, format), auditJSON(a, format), secrets
+	return auditJSON(wasFields, format), auditJSON(isFields, format), secrets
 }
 
 // Fields with the tag audit:"secret" are never in the audit log.
@@ -302,6 +332,7 @@ func secretsOf(t reflect.Type) typeSecrets {
 	if s, ok := secretsCache.Load(t); ok {
 		return s.(typeSecrets)
 	}
+
 	var s typeSecrets
 	for i := range t.NumField() {
 		f := t.Field(i)
@@ -309,13 +340,16 @@ func secretsOf(t reflect.Type) typeSecrets {
 		if inner.Kind() == reflect.Pointer {
 			inner = inner.Elem()
 		}
+		isNested := inner.Kind() == reflect.Struct && inner != reflect.TypeFor[time.Time]()
+
 		switch {
 		case f.Tag.Get("audit") == secretTag:
 			s.secret = append(s.secret, i)
-		case inner.Kind() == reflect.Struct && inner != reflect.TypeFor[time.Time]() && secretsOf(inner).any:
+		case isNested && secretsOf(inner).any:
 			s.inner = append(s.inner, i)
 		}
 	}
+
 	s.any = len(s.secret)+len(s.inner) > 0
 	secretsCache.Store(t, s)
 	return s
@@ -325,6 +359,7 @@ func secretsOf(t reflect.Type) typeSecrets {
 func withoutSecrets(v reflect.Value) reflect.Value {
 	c := reflect.New(v.Type()).Elem()
 	c.Set(v)
+
 	s := secretsOf(v.Type())
 	for _, i := range s.secret {
 		c.Field(i).SetZero()
@@ -349,11 +384,13 @@ func changedSecrets(before, after reflect.Value, prefix string) (names []string)
 		n, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
 		return prefix + n
 	}
+
 	for _, i := range s.secret {
 		if !reflect.DeepEqual(before.Field(i).Interface(), after.Field(i).Interface()) {
 			names = append(names, name(i))
 		}
 	}
+
 	for _, i := range s.inner {
 		b, a := before.Field(i), after.Field(i)
 		if b.Kind() == reflect.Pointer {
@@ -382,25 +419,54 @@ type AuditQuery struct {
 // at most 100,000 entries.
 func (v *View) Audit(q AuditQuery) iter.Seq[*AuditEntry] {
 	return func(yield func(*AuditEntry) bool) {
-		owners := v.NamesOf(q.Owner)
-		taken := sync.OnceValue(func() map[string]taking { return v.IDs().taken })
-		named := q.Before > 0 // an owner may have got one of the names after the entry, which is then about someone else
+		owner := ownerFilter{
+			names:       v.NamesOf(q.Owner),
+			taken:       sync.OnceValue(func() map[string]nameClaim { return v.IDs().taken }),
+			mayBeOthers: q.Before > 0, // the entries that are skipped may have given the owner its name
+		}
+
 		for e := range v.AuditBefore(q.Before) {
 			if q.Owner != "" {
-				owner := e.Owner
-				if !slices.Contains(owners, owner) {
-					owner = e.transferredFrom()
-				}
-				if !slices.Contains(owners, owner) || named && e.Version < taken()[owner].version {
+				if !owner.matches(e) {
 					continue
 				}
-				named = named || (e.Kind == KindOrganization || e.Kind == KindUser) && (e.Before == "" || strings.Contains(e.Before, `"name"`))
+				owner.mayBeOthers = owner.mayBeOthers || e.mayNameOwner()
 			}
-			if q.chooses(e) && !yield(e) {
+
+			if q.matches(e) && !yield(e) {
 				return
 			}
 		}
 	}
+}
+
+// ownerFilter selects the entries of [AuditQuery.Owner], from the newest to the oldest.
+type ownerFilter struct {
+	names []string                    // the current and the former ones
+	taken func() map[string]nameClaim // as in [IDs]; the first call reads the whole log
+
+	// mayBeOthers is set if the owner may have got one of its names after the entry, which is then about someone else.
+	mayBeOthers bool
+}
+
+func (f *ownerFilter) matches(e *AuditEntry) bool {
+	name := e.Owner
+	if !slices.Contains(f.names, name) {
+		name = e.transferredFrom()
+	}
+	if !slices.Contains(f.names, name) {
+		return false
+	}
+
+	return !f.mayBeOthers || e.Version >= f.taken()[name].version
+}
+
+// concernsOwner reports whether an entry is about an organization or a user.
+func (e *AuditEntry) concernsOwner() bool { return e.Kind == KindOrganization || e.Kind == KindUser }
+
+// mayNameOwner reports whether an entry creates an owner, or may rename one.
+func (e *AuditEntry) mayNameOwner() bool {
+	return e.concernsOwner() && (e.Before == "" || strings.Contains(e.Before, `"name"`))
 }
 
 // transferredFrom returns the owner from whom an entry took a package, or "".
@@ -415,15 +481,19 @@ func (e *AuditEntry) transferredFrom() string {
 // PublicCounts begins the names of secrets with public download counts.
 const PublicCounts = "public-counts/"
 
-// isFetchedData reports whether a secret has what the leader read from other services. It changes them every
-// day, so queries only return these changes if they ask for secrets.
+// isFetchedData reports whether a secret has data that the leader fetched from other services, or built from that.
+// They change every day, so queries only return these changes if they ask for secrets.
 func isFetchedData(name string) bool {
 	return strings.HasPrefix(name, PublicCounts) || strings.HasPrefix(name, ReleaseLists) || strings.HasPrefix(name, AptIndexes)
 }
 
-func (q *AuditQuery) chooses(e *AuditEntry) bool {
+// matches compares an entry with all fields but Owner and Before.
+func (q *AuditQuery) matches(e *AuditEntry) bool {
+	if e.Kind == KindSecret && q.Kind != KindSecret && isFetchedData(e.Label) {
+		return false
+	}
+
 	return (q.Kind == "" || e.Kind == q.Kind) &&
-		(q.Kind == KindSecret || e.Kind != KindSecret || !isFetchedData(e.Label)) &&
 		(q.ID == "" || e.ID == q.ID) &&
 		(q.By == "" || e.Actor.Name == q.By) &&
 		(q.From.IsZero() || !e.Time.Before(q.From)) &&
@@ -441,9 +511,8 @@ func (e *AuditEntry) Action() string {
 	return "update"
 }
 
-// people tells whether a name that was given up came to the same people or to others. Counts of a
-// deleted organization continue for the former, and are hidden from the latter. It reads the audit log
-// from the newest to the oldest entry.
+// people finds out whether the next owner of a name consists of the same people as the deleted one. If so, the counts of
+// the deleted owner continue; otherwise they are hidden. It reads the audit log from the newest to the oldest entry.
 type people struct {
 	view    *View
 	members map[string]Membership      // by ID, as far as they are known
@@ -458,39 +527,52 @@ type departure struct {
 }
 
 func newPeople(v *View) *people {
-	return &people{v, map[string]Membership{}, map[string]map[string]bool{}, map[departure][]string{}, map[string]string{}}
+	return &people{
+		view:    v,
+		members: map[string]Membership{},
+		owners:  map[string]map[string]bool{},
+		left:    map[departure][]string{},
+		emails:  map[string]string{},
+	}
 }
 
-// read reads an entry about a membership or a login.
-func (p *people) read(e *AuditEntry) {
-	if e.Kind == KindLogin {
-		for _, value := range []string{e.After, e.Before} {
-			var login struct{ Email string }
-			if json.Unmarshal([]byte(value), &login) == nil && p.emails[e.ID] == "" {
-				p.emails[e.ID] = login.Email
-			}
+// readLogin records the last e-mail address of a user.
+func (p *people) readLogin(e *AuditEntry) {
+	for _, value := range []string{e.After, e.Before} {
+		var login struct{ Email string }
+		err := json.Unmarshal([]byte(value), &login)
+		if err == nil && p.emails[e.ID] == "" {
+			p.emails[e.ID] = login.Email
 		}
-		return
 	}
-	m, known := p.members[e.ID]
-	if now := p.view.Membership(e.ID); !known && now != nil {
-		m = *now
-	}
+}
+
+// readMembership records who owned an organization, and who left it.
+func (p *people) readMembership(e *AuditEntry) {
 	var was, is struct {
 		OrganizationID string `json:"organization_id"`
 		UserID         string `json:"user_id"`
 		Role           Role   `json:"role"`
 	}
-	_, _ = json.Unmarshal([]byte(e.Before), &was), json.Unmarshal([]byte(e.After), &is)
+	_ = json.Unmarshal([]byte(e.Before), &was) // one of the values may be empty
+	_ = json.Unmarshal([]byte(e.After), &is)
+
+	// An update has only the changed fields, so the IDs come from a later entry or the catalog.
+	m, known := p.members[e.ID]
+	if stored := p.view.Membership(e.ID); !known && stored != nil {
+		m = *stored
+	}
 	m.OrganizationID = cmp.Or(m.OrganizationID, was.OrganizationID, is.OrganizationID)
 	m.UserID = cmp.Or(m.UserID, was.UserID, is.UserID)
 	p.members[e.ID] = m
+
 	if was.Role == RoleOwner || is.Role == RoleOwner {
 		if p.owners[m.OrganizationID] == nil {
 			p.owners[m.OrganizationID] = map[string]bool{}
 		}
 		p.owners[m.OrganizationID][m.UserID] = true
 	}
+
 	if e.After == "" && was.Role.Includes(RoleAdmin) {
 		from := departure{m.OrganizationID, e.Version}
 		p.left[from] = append(p.left[from], m.UserID)
@@ -499,33 +581,52 @@ func (p *people) read(e *AuditEntry) {
 
 // same reports whether the next owner of a name is the same people as the one that an entry deletes: one
 // of the last owners and admins has owned the next one. Operators are in many organizations, which they
-// create for others, so they only count if nobody else owns the next one.
+// create for others, so they only count if the next one has no other owners.
 func (p *people) same(deleted *AuditEntry, nextKind Kind, nextID string) bool {
 	before := []string{deleted.ID} // a user
 	if deleted.Kind == KindOrganization {
 		before = p.left[departure{deleted.ID, deleted.Version}]
 	}
-	after := map[string]bool{nextID: true}
+
+	after := []string{nextID} // a user
 	if nextKind == KindOrganization {
-		after = maps.Clone(p.owners[nextID])
-		if after == nil {
-			after = map[string]bool{}
-		}
-		for m := range p.view.MembershipsOf(nextID) {
-			if m.Role == RoleOwner {
-				after[m.UserID] = true
-			}
+		after = p.ownersOf(nextID)
+	}
+
+	onlyOperatorsAfter := p.areOperators(after...)
+	if onlyOperatorsAfter && p.areOperators(before...) {
+		return true
+	}
+
+	personsAfter := map[string]bool{}
+	for _, id := range after {
+		personsAfter[p.person(id)] = true
+	}
+	return slices.ContainsFunc(before, func(id string) bool {
+		counts := onlyOperatorsAfter || !p.areOperators(id)
+		return counts && personsAfter[p.person(id)]
+	})
+}
+
+// ownersOf returns the IDs of the users who have owned an organization after the entry, in no order and perhaps repeated.
+func (p *people) ownersOf(organizationID string) []string {
+	ids := slices.Collect(maps.Keys(p.owners[organizationID]))
+	for m := range p.view.MembershipsOf(organizationID) {
+		if m.Role == RoleOwner {
+			ids = append(ids, m.UserID)
 		}
 	}
-	isOperator := func(id string) bool { u := p.view.User(id); return u != nil && u.Operator }
-	persons := map[string]bool{}
-	others := false
-	for id := range after {
-		persons[p.person(id)] = true
-		others = others || !isOperator(id)
+	return ids
+}
+
+// areOperators reports whether all of the users exist and are operators.
+func (p *people) areOperators(userIDs ...string) bool {
+	for _, id := range userIDs {
+		if u := p.view.User(id); u == nil || !u.Operator {
+			return false
+		}
 	}
-	return slices.ContainsFunc(before, func(id string) bool { return persons[p.person(id)] && !(others && isOperator(id)) }) ||
-		!others && !slices.ContainsFunc(before, func(id string) bool { return !isOperator(id) })
+	return true
 }
 
 // person identifies a user, also after an operator deleted the user and created it again with the same

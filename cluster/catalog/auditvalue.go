@@ -17,13 +17,19 @@ const AuditListsFormat = 5
 // Such a command doesn't need [AuditListsFormat], but its entry in the audit log is better with it.
 func (v *View) ChangesLists(cmd *Command) bool {
 	several := func(p *Package) bool {
-		return p != nil && (len(p.Routes) > 1 || p.Index != nil && len(p.Index.Files) > 1)
+		if p == nil {
+			return false
+		}
+		severalFiles := p.Index != nil && len(p.Index.Files) > 1
+		return len(p.Routes) > 1 || severalFiles
 	}
+
 	return slices.ContainsFunc(cmd.Ops, func(op Op) bool {
 		ref, _ := op.Target()
 		if ref.Kind != KindPackage {
 			return false
 		}
+
 		before := v.Package(ref.ID)
 		return before != nil && (several(before) || several(op.Package))
 	})
@@ -35,6 +41,7 @@ func (e *AuditEntry) Changed() (before, after string) {
 	if e.Action() != "update" {
 		return e.Before, e.After
 	}
+
 	b, a := reduce([]byte(e.Before), []byte(e.After))
 	return string(b), string(a)
 }
@@ -51,14 +58,16 @@ func auditFields(o object) []auditField {
 	if o == nil {
 		return nil
 	}
+
 	v := reflect.ValueOf(o).Elem()
-	if s := secretsOf(v.Type()); s.any {
+	if secretsOf(v.Type()).any {
 		v = withoutSecrets(v)
 	}
 	b, err := json.Marshal(v.Addr().Interface())
 	if err != nil {
 		panic("catalog: audit: " + err.Error()) // impossible for strings, numbers and times that Apply has checked
 	}
+
 	fields := slices.DeleteFunc(fieldsOf(b), func(f auditField) bool {
 		return f.name == "id" || f.name == "created_at" || f.name == "updated_at" || f.name == "version"
 	})
@@ -92,7 +101,12 @@ func elementsOf(b []byte) (elements []string) {
 
 // endOfValue returns the position after the value that starts at i, inside an object or an array.
 func endOfValue(b []byte, i int) int {
-	for depth := 0; depth > 0 || b[i] != ',' && b[i] != '}' && b[i] != ']'; i++ {
+	for depth := 0; ; i++ {
+		isDelimiter := b[i] == ',' || b[i] == '}' || b[i] == ']'
+		if isDelimiter && depth == 0 {
+			return i
+		}
+
 		switch b[i] {
 		case '{', '[':
 			depth++
@@ -102,7 +116,6 @@ func endOfValue(b []byte, i int) int {
 			i = endOfString(b, i)
 		}
 	}
-	return i
 }
 
 // endOfString returns the position of the closing quote of the string that starts at i.
@@ -119,14 +132,18 @@ func endOfString(b []byte, i int) int {
 func differing(b, a []auditField) (before, after []auditField) {
 	before, after = b[:0], a[:0]
 	for len(b) > 0 && len(a) > 0 {
-		switch c := strings.Compare(b[0].name, a[0].name); {
-		case c < 0:
-			before, b = append(before, b[0]), b[1:]
-		case c > 0:
-			after, a = append(after, a[0]), a[1:]
+		order := strings.Compare(b[0].name, a[0].name)
+		switch {
+		case order < 0:
+			before = append(before, b[0])
+			b = b[1:]
+		case order > 0:
+			after = append(after, a[0])
+			a = a[1:]
 		default:
 			if string(b[0].value) != string(a[0].value) {
-				before, after = append(before, b[0]), append(after, a[0])
+				before = append(before, b[0])
+				after = append(after, a[0])
 			}
 			b, a = b[1:], a[1:]
 		}
@@ -151,12 +168,13 @@ func reduce(before, after []byte) (b, a []byte) {
 
 // reduceFields reduces the values of the fields that both versions of an object have.
 func reduceFields(before, after []auditField) {
-	at := make(map[string]int, len(after))
+	positions := make(map[string]int, len(after))
 	for i, f := range after {
-		at[f.name] = i
+		positions[f.name] = i
 	}
+
 	for i, f := range before {
-		if j, ok := at[f.name]; ok {
+		if j, ok := positions[f.name]; ok {
 			before[i].value, after[j].value = reduce(f.value, after[j].value)
 		}
 	}
@@ -165,14 +183,18 @@ func reduceFields(before, after []auditField) {
 // changedElements returns the elements that only one of two lists has. Order matters, so if the others
 // were reordered, it also returns those from the first to the last one that moved.
 func changedElements(before, after []string) (b, a []string) {
-	kept, same := sharedWith(before, after), sharedWith(after, before)
-	for len(kept) > 0 && before[kept[0]] == after[same[0]] {
-		before[kept[0]], after[same[0]] = "", ""
-		kept, same = kept[1:], same[1:]
+	// Both lists of positions have the same length.
+	inBefore, inAfter := sharedWith(before, after), sharedWith(after, before)
+
+	// Empty the shared elements that have kept their order, from the start and from the end.
+	for len(inBefore) > 0 && before[inBefore[0]] == after[inAfter[0]] {
+		before[inBefore[0]], after[inAfter[0]] = "", ""
+		inBefore, inAfter = inBefore[1:], inAfter[1:]
 	}
-	for n := len(kept) - 1; n >= 0 && before[kept[n]] == after[same[n]]; n-- {
-		before[kept[n]], after[same[n]] = "", ""
+	for n := len(inBefore) - 1; n >= 0 && before[inBefore[n]] == after[inAfter[n]]; n-- {
+		before[inBefore[n]], after[inAfter[n]] = "", ""
 	}
+
 	unchanged := func(element string) bool { return element == "" }
 	return slices.DeleteFunc(before, unchanged), slices.DeleteFunc(after, unchanged)
 }
@@ -184,6 +206,7 @@ func sharedWith(list, other []string) (positions []int) {
 	for _, element := range other {
 		left[element]++
 	}
+
 	for i, element := range list {
 		if left[element] > 0 {
 			left[element]--
@@ -198,10 +221,13 @@ func auditJSON(fields []auditField, format int) string {
 	if fields == nil {
 		return ""
 	}
+
 	b := objectOf(fields)
-	for omitted := 0; len(b) > MaxAuditValueBytes; {
+	omitted := 0
+	for len(b) > MaxAuditValueBytes {
 		if format < AuditListsFormat {
-			fields, omitted = nil, len(b)
+			fields = nil
+			omitted = len(b)
 		} else {
 			longest := slices.MaxFunc(fields, func(x, y auditField) int { return cmp.Compare(len(x.value), len(y.value)) })
 			fields = slices.DeleteFunc(fields, func(f auditField) bool { return f.name == longest.name })
@@ -218,12 +244,15 @@ func objectOf(fields []auditField) []byte {
 	for _, f := range fields {
 		size += len(f.name) + len(f.value) + 4
 	}
+
 	b := append(make([]byte, 0, size), '{')
 	for i, f := range fields {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = append(append(append(b, '"'), f.name...), '"', ':')
+		b = append(b, '"')
+		b = append(b, f.name...)
+		b = append(b, '"', ':')
 		b = append(b, f.value...)
 	}
 	return append(b, '}')

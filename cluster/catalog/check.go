@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,6 +23,12 @@ type checker struct {
 	op     int
 	kind   Kind
 	object string
+}
+
+// about sets the object that the following errors name.
+func (c *checker) about(kind Kind, label string) {
+	c.kind = kind
+	c.object = label
 }
 
 func (c *checker) fail(field string, code Code, format string, args ...any) {
@@ -55,6 +62,13 @@ func (c *checker) lines(field, s string, limit int) bool {
 // textLike rejects text that can't be encoded (invalid UTF-8), can't be displayed safely
 // (control characters), or is too long.
 func (c *checker) textLike(field, s string, limit int, lines bool) bool {
+	isForbidden := func(r rune) bool {
+		if r == '\n' || r == '\t' || r == '\r' {
+			return !lines
+		}
+		return isInvisible(r)
+	}
+
 	switch {
 	case len(s) > limit:
 		c.fail(field, CodeFieldTooLong, "is %d bytes long, but the limit is %d", len(s), limit)
@@ -62,9 +76,7 @@ func (c *checker) textLike(field, s string, limit int, lines bool) bool {
 		return true
 	case !utf8.ValidString(s), strings.ContainsRune(s, utf8.RuneError): // JSON decoders replace invalid UTF-8 by the latter
 		c.fail(field, CodeTextInvalid, "is not valid UTF-8; send it again as UTF-8")
-	case strings.ContainsFunc(s, func(r rune) bool {
-		return unicode.IsControl(r) && (!lines || r != '\n' && r != '\t' && r != '\r') || unicode.Is(deceptive, r)
-	}):
+	case strings.ContainsFunc(s, isForbidden):
 		c.fail(field, CodeTextInvalid, "contains control characters or invisible ones; remove them")
 	default:
 		return true
@@ -76,9 +88,12 @@ func isPrintableASCII(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
+// isInvisible reports whether r is a control character or in [deceptive].
+func isInvisible(r rune) bool { return unicode.IsControl(r) || unicode.Is(deceptive, r) }
+
 // Cleaned removes the characters from a text that the catalog rejects.
 func Cleaned(s string) string {
-	return text.ReplaceFunc(s, func(r rune) bool { return unicode.IsControl(r) || unicode.Is(deceptive, r) || r == utf8.RuneError }, -1)
+	return text.ReplaceFunc(s, func(r rune) bool { return isInvisible(r) || r == utf8.RuneError }, -1)
 }
 
 // deceptive contains characters that make text look like different text: those that change the
@@ -102,11 +117,10 @@ func (c *checker) required(field, s string, limit int) bool {
 
 func (c *checker) id(field, s string) bool { return c.required(field, s, MaxIDBytes) }
 
-// count checks the length of a list. things names its elements, and remedy says what to do about
-// too many.
-func (c *checker) count(field string, n, limit int, things, remedy string) bool {
+// count checks the length of a list. elements is their name in the message, and remedy says how to have fewer.
+func (c *checker) count(field string, n, limit int, elements, remedy string) bool {
 	if n > limit {
-		c.fail(field, CodeTooMany, "has %d %s, but the limit is %d; %s", n, things, limit, remedy)
+		c.fail(field, CodeTooMany, "has %d %s, but the limit is %d; %s", n, elements, limit, remedy)
 		return false
 	}
 	return true
@@ -213,6 +227,7 @@ func (c *checker) website(s string) {
 	if s == "" || !c.text("website", s, MaxURLBytes) {
 		return
 	}
+
 	if !strings.Contains(s, "://") {
 		s = "https://" + s
 	}
@@ -227,12 +242,9 @@ func checkURL(s string, schemes ...string) error {
 	if err != nil {
 		return fmt.Errorf("is not a URL")
 	}
-	known := false
-	for _, scheme := range schemes {
-		known = known || u.Scheme == scheme
-	}
+
 	switch {
-	case !known:
+	case !slices.Contains(schemes, u.Scheme):
 		return fmt.Errorf("must start with %s://", strings.Join(schemes, ":// or "))
 	case u.User != nil:
 		return fmt.Errorf("must not contain a username or password")
@@ -243,26 +255,28 @@ func checkURL(s string, schemes ...string) error {
 // checkHostPort checks host or host:port, where the host is a domain name or an IP address. Private
 // addresses are only rejected when a connection is opened.
 func checkHostPort(s string) error {
-	host, port, hasPort := s, "", false
-	if i := strings.LastIndexByte(s, ':'); i >= 0 && !strings.HasSuffix(s, "]") {
-		host, port, hasPort = s[:i], s[i+1:], true
-	}
+	host := s
+	i := strings.LastIndexByte(s, ':')
+	hasPort := i >= 0 && !strings.HasSuffix(s, "]")
 	if hasPort {
+		host = s[:i]
+		port := s[i+1:]
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 			return fmt.Errorf("%s is not a valid port", quoted(port))
 		}
 	}
+
 	if inner, ok := strings.CutPrefix(host, "["); ok {
-		ip, err := netip.ParseAddr(strings.TrimSuffix(inner, "]"))
-		if err != nil || !ip.Is6() || ip.Zone() != "" || !strings.HasSuffix(host, "]") {
+		address, closed := strings.CutSuffix(inner, "]")
+		ip, err := netip.ParseAddr(address)
+		if err != nil || !closed || !ip.Is6() || ip.Zone() != "" {
 			return fmt.Errorf("%s is not an IPv6 address", quoted(host))
 		}
 		return nil
 	}
-	if _, err := CanonicalDomain(host); err != nil {
-		return err
-	}
-	return nil
+
+	_, err := CanonicalDomain(host)
+	return err
 }
 
 // Errors of Restore and DecodeCommand, in addition to those of their input.

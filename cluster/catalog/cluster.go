@@ -90,29 +90,38 @@ func (cl *Cluster) check(c *checker, before object) {
 		c.fail("id", CodeOperationInvalid, "this kind has only one object, with the ID %s", ClusterObject)
 	}
 	c.id("cluster_id", cl.ClusterID)
-	if b, ok := before.(*Cluster); ok {
-		switch {
-		case b.ClusterID != cl.ClusterID:
-			c.fail("cluster_id", CodeClusterMismatch, "is %s, but this is cluster %s; it can't be changed", quoted(cl.ClusterID), quoted(b.ClusterID))
-		case cl.KeyGeneration < b.KeyGeneration:
-			c.fail("key_generation", CodeClusterMismatch, "is %d, but the cluster already uses key generation %d", cl.KeyGeneration, b.KeyGeneration)
-		case cl.Format < b.Format:
-			// There is no maximum, because the result must not depend on what this build can read.
-			c.fail("format", CodeClusterMismatch, "is %d, but the cluster already uses format %d", cl.Format, b.Format)
-		}
+	if was, ok := before.(*Cluster); ok {
+		cl.checkChange(c, was)
 	}
-	if n := len(cl.Authorities); n == 0 {
+
+	if len(cl.Authorities) == 0 {
 		c.fail("authorities", CodeFieldIsMissing, "must contain the certificate of the cluster's certificate authority")
-	} else {
-		c.count("authorities", n, MaxAuthorities, "certificate authorities", "finish the key rotation first")
 	}
+	c.count("authorities", len(cl.Authorities), MaxAuthorities, "certificate authorities", "finish the key rotation first")
 	for i, der := range cl.Authorities {
 		c.bytes(at("authorities", i, ""), der, MaxCertificateBytes)
 	}
-	r := cl.Rotation
-	if r == nil {
-		return
+
+	if cl.Rotation != nil {
+		cl.checkRotation(c)
 	}
+}
+
+// checkChange rejects another cluster's ID, and a return to an older key or format.
+func (cl *Cluster) checkChange(c *checker, was *Cluster) {
+	switch {
+	case was.ClusterID != cl.ClusterID:
+		c.fail("cluster_id", CodeClusterMismatch, "is %s, but this is cluster %s; it can't be changed", quoted(cl.ClusterID), quoted(was.ClusterID))
+	case cl.KeyGeneration < was.KeyGeneration:
+		c.fail("key_generation", CodeClusterMismatch, "is %d, but the cluster already uses key generation %d", cl.KeyGeneration, was.KeyGeneration)
+	case cl.Format < was.Format:
+		// There is no maximum, because the result must not depend on what this build can read.
+		c.fail("format", CodeClusterMismatch, "is %d, but the cluster already uses format %d", cl.Format, was.Format)
+	}
+}
+
+func (cl *Cluster) checkRotation(c *checker) {
+	r := cl.Rotation
 	if r.Generation != cl.KeyGeneration+1 && r.Generation != cl.KeyGeneration {
 		c.fail("rotation.generation", CodeClusterMismatch, "is %d, but the generation after %d must be %d", r.Generation, cl.KeyGeneration, cl.KeyGeneration+1)
 	}
@@ -137,6 +146,7 @@ func (n *Node) check(c *checker, before object) {
 	if len(n.PublicKey) != ed25519.PublicKeySize {
 		c.fail("public_key", CodeFieldIsMissing, "must be an Ed25519 key of %d bytes", ed25519.PublicKeySize)
 	}
+
 	switch n.State {
 	case NodeMember, NodeLeft, NodeRemoved:
 	default:
@@ -145,14 +155,16 @@ func (n *Node) check(c *checker, before object) {
 	if n.Voter && n.State != NodeMember {
 		c.fail("voter", CodeNodeState, "only a member can be a voter")
 	}
-	if b, ok := before.(*Node); ok {
-		if b.State == NodeRemoved && n.State != NodeRemoved {
+
+	if was, ok := before.(*Node); ok {
+		if was.State == NodeRemoved && n.State != NodeRemoved {
 			c.fail("state", CodeNodeState, "node %s was permanently removed; start it with a different, empty --data-dir", quoted(n.Name))
 		}
-		if string(b.PublicKey) != string(n.PublicKey) {
+		if string(was.PublicKey) != string(n.PublicKey) {
 			c.fail("public_key", CodeNodeIdentity, "the private key of node %s has changed; restore its data directory, or start it with an empty one", quoted(n.Name))
 		}
 	}
+
 	if n.State != NodeMember {
 		return
 	}
@@ -211,16 +223,21 @@ func (a *Address) check(c *checker, before object) {
 	if a.ID != AddressObject {
 		c.fail("id", CodeOperationInvalid, "this kind has only one object, with the ID %s", AddressObject)
 	}
-	if _, err := netip.ParseAddr(a.IP); a.IP != "" && c.text("ip", a.IP, MaxNameBytes) && err != nil {
-		c.fail("ip", CodeTextInvalid, "%s is not an IP address; use one such as 203.0.113.7", quoted(a.IP))
+
+	if a.IP != "" && c.text("ip", a.IP, MaxNameBytes) {
+		if _, err := netip.ParseAddr(a.IP); err != nil {
+			c.fail("ip", CodeTextInvalid, "%s is not an IP address; use one such as 203.0.113.7", quoted(a.IP))
+		}
 	}
+
 	a.Former = nil
 	if a.Name == "" {
 		return
 	}
 	c.domainName("name", a.Name, domainCodes)
-	if b, ok := before.(*Address); ok && b.Name != "" {
-		former := slices.DeleteFunc(append([]string{b.Name}, b.Former...), func(name string) bool { return name == a.Name })
+	if was, ok := before.(*Address); ok && was.Name != "" {
+		former := append([]string{was.Name}, was.Former...)
+		former = slices.DeleteFunc(former, func(name string) bool { return name == a.Name })
 		a.Former = append(a.Former, former[:min(len(former), MaxFormerAddresses)]...)
 	}
 }
@@ -234,7 +251,7 @@ func (a *Address) Has(host string) bool {
 	return a != nil && host != "" && (host == a.Name || slices.Contains(a.Former, host))
 }
 
-// Host returns the name, or "" if there is none. a may be nil.
+// Host returns the name, or "" if a is nil.
 func (a *Address) Host() string {
 	if a == nil {
 		return ""
@@ -266,7 +283,11 @@ func (v *View) Address() *Address { return get[Address](v, byID, AddressObject) 
 // first owner for whom an operator adds a package gets it.
 func (v *View) DefaultDomain(owner string, operator bool) string {
 	name := v.Address().Host()
-	if d := v.ServingDomain(name); d != nil && d.Owner == owner || d == nil && operator {
+	d := v.ServingDomain(name)
+
+	ownerHasIt := d != nil && d.Owner == owner
+	mayTake := d == nil && operator
+	if ownerHasIt || mayTake {
 		return name
 	}
 	return ""

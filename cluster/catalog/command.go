@@ -61,10 +61,9 @@ type Command struct {
 // Only the leader creates such commands.
 func (cmd *Command) Governs() bool {
 	return slices.ContainsFunc(cmd.Ops, func(op Op) bool {
-		if d := op.Delete; d != nil && (d.Kind == KindCluster || d.Kind == KindNode || d.Kind == KindDataKey) {
-			return true
-		}
-		return op.Cluster != nil || op.Node != nil || op.DataKey != nil
+		puts := op.Cluster != nil || op.Node != nil || op.DataKey != nil
+		deletes := op.deletes(KindCluster) || op.deletes(KindNode) || op.deletes(KindDataKey)
+		return puts || deletes
 	})
 }
 
@@ -152,15 +151,16 @@ type Change struct {
 // MergeChanges combines the changes of consecutive commands, so that each object occurs once, with
 // its state before the first and after the last change. It reuses the slice.
 func MergeChanges(changes []Change) []Change {
-	at := make(map[Ref]int, len(changes))
+	positions := make(map[Ref]int, len(changes))
 	merged := changes[:0]
 	for _, ch := range changes {
 		ref := Ref{Kind: ch.Kind, ID: ch.ID}
-		if i, ok := at[ref]; ok {
+		if i, ok := positions[ref]; ok {
 			merged[i].After = ch.After
 			continue
 		}
-		at[ref] = len(merged)
+
+		positions[ref] = len(merged)
 		merged = append(merged, ch)
 	}
 	return remaining(merged)
@@ -232,21 +232,21 @@ func FormatOf(ops []Op) int {
 // on the actor and the catalog.
 func (v *View) FormatFor(actor Actor, ops []Op) int {
 	format := FormatOf(ops)
-	c := checker{tx: &transaction{View: v, actor: actor}}
+	tx := &transaction{View: v, actor: actor}
 	for i := range ops {
 		if ops[i].Package != nil {
 			break // exclusions that follow are those of [Transfers], which need no newer format
 		}
 
 		x := ops[i].Exclusion
-		if ref := ops[i].Delete; ref != nil && ref.Kind == KindExclusion {
-			x = v.Exclusion(ref.ID)
+		if ops[i].deletes(KindExclusion) {
+			x = v.Exclusion(ops[i].Delete.ID)
 		}
 		if x == nil {
 			continue
 		}
 
-		byPackageAdmin := !c.trusted() && !v.Role(c.tx.actorUser(), x.Owner).Includes(RoleAdmin)
+		byPackageAdmin := !actor.trusted() && !tx.actorRole(x.Owner).Includes(RoleAdmin)
 		forDeletedPackage := x.PackageID != "" && v.Package(x.PackageID) == nil && v.Exclusion(x.ID) == nil
 		if byPackageAdmin || forDeletedPackage {
 			return max(format, PackageCorrectionsFormat)
@@ -337,13 +337,15 @@ func DecodeCommand(b []byte) (*Command, error) {
 	if err == nil && cmd.Format <= Format {
 		return cmd, nil
 	}
+
 	if format, ok := commandFormat(b); ok && format > Format {
 		return nil, fmt.Errorf("%w: format %d, but this version reads up to %d", ErrCommandFormat, format, Format)
 	}
 	if _, ok := errors.AsType[*cbor.UnknownFieldError](err); ok {
-		// The version that wrote it also applies it. Rejecting it here would cause a difference.
+		// The version that wrote the command applies it. If this one rejected it, their catalogs would diverge.
 		return nil, fmt.Errorf("%w: it has an unknown field of a newer version", ErrCommandFormat)
 	}
+
 	if err == nil {
 		err = errors.New("missing format")
 	}

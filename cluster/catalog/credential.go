@@ -47,6 +47,7 @@ func (cr *Credential) check(c *checker, before object) {
 	} else {
 		cr.Owner = c.owner(cr.Owner)
 	}
+
 	cr.Registry = c.registry("registry", cr.Registry)
 	if c.required("username", cr.Username, MaxNameBytes) && strings.Contains(cr.Username, ":") {
 		c.fail("username", CodeTextInvalid, "must not contain a colon, which separates name and password in HTTP Basic authentication") // RFC 7617 section 2
@@ -55,15 +56,22 @@ func (cr *Credential) check(c *checker, before object) {
 	if cr.TokenHost != "" {
 		cr.TokenHost = c.registry("token_host", cr.TokenHost)
 	}
-	if b, ok := before.(*Credential); ok && bytes.Equal(b.Sealed, cr.Sealed) &&
-		(b.Registry != cr.Registry || b.TokenHost != cr.TokenHost || b.Owner != cr.Owner) {
-		// Users who may change a credential must not be able to send its password to another
-		// server.
+
+	// Users who may change a credential must not be able to send its password to another server.
+	was, ok := before.(*Credential)
+	keepsPassword := ok && bytes.Equal(was.Sealed, cr.Sealed)
+	if keepsPassword && !cr.sameUse(was) {
 		c.fail("sealed", CodeFieldIsMissing, "changing the registry, token server or owner of a credential requires its password")
 	}
+
 	if other := c.tx.CredentialFor(cr.Owner, cr.Registry); other != nil && other.ID != cr.ID {
 		c.fail("registry", CodeDuplicate, "credential %s already exists for this registry", quoted(other.ID))
 	}
+}
+
+// sameUse reports whether two credentials send their passwords to the same servers, for the same owner.
+func (cr *Credential) sameUse(other *Credential) bool {
+	return cr.Registry == other.Registry && cr.TokenHost == other.TokenHost && cr.Owner == other.Owner
 }
 
 // Credential returns the credential with an ID, or nil.
@@ -158,28 +166,41 @@ func (v *View) AptKeys(owner string) *Secret { return get[Secret](v, byID, aptKe
 // AptPackages returns the packages in the apt repository of an owner and a domain, which is empty for the owner's own
 // host. Without arguments, it returns those of all repositories, each once for each of its domains.
 func (v *View) AptPackages(ownerAndDomain ...string) []*Package {
-	return slices.Collect(list[Package](v, byServed, join(slices.Concat([]string{"apt"}, ownerAndDomain, []string{""})...)))
+	prefix := join(slices.Concat([]string{"apt"}, ownerAndDomain, []string{""})...)
+	return slices.Collect(list[Package](v, byServed, prefix))
 }
 
+// setAptKeys applies [AptKeys].
 func (tx *transaction) setAptKeys(c *checker, k *AptKeys, ifVersion *uint64) {
-	c.kind, c.object = KindSecret, k.Name
-	id := aptKeys + tx.OwnerID(c.owner(k.Owner))
-	if tx.actor.Kind != "user" && tx.actor.Kind != "local" || !c.trusted() && !tx.Role(tx.actorUser(), k.Owner).Includes(RoleAdmin) {
-		c.fail("", CodeForbidden, "only admins and owners of %s can change its keys, and not with a token", quoted(k.Owner))
+	c.about(KindSecret, k.Name)
+	owner := c.owner(k.Owner)
+	id := aptKeys + tx.OwnerID(owner)
+
+	isAdmin := c.trusted() || tx.actorRole(owner).Includes(RoleAdmin)
+	if !isAdmin || !tx.actor.isPerson() {
+		c.fail("", CodeForbidden, "only admins and owners of %s can change its keys, and not with a token", quoted(owner))
 	}
 	c.precondition(tx.find(KindSecret, id), ifVersion)
-	secret := &Secret{ID: id, Name: k.Name, Sealed: k.Sealed, Meta: Meta{CreatedAt: tx.now, UpdatedAt: tx.now, Version: tx.next}}
+
+	secret := &Secret{ID: id, Name: k.Name, Sealed: k.Sealed, Meta: tx.newMeta()}
 	secret.checkContent(c)
 	tx.set(secret)
 }
 
 // moveAptKeys gives the keys of an owner to another, by their IDs, or deletes them if to is empty.
 func (tx *transaction) moveAptKeys(from, to string) {
-	if secret := get[Secret](tx.View, byID, aptKeys+from); secret != nil {
-		tx.remove(secret)
-		if moved := *secret; to != "" {
-			moved.ID, moved.Version = aptKeys+to, tx.next
-			tx.set(&moved)
-		}
+	secret := get[Secret](tx.View, byID, aptKeys+from)
+	if secret == nil {
+		return
 	}
+
+	tx.remove(secret)
+	if to == "" {
+		return
+	}
+
+	moved := *secret
+	moved.ID = aptKeys + to
+	moved.Version = tx.next
+	tx.set(&moved)
 }

@@ -80,31 +80,37 @@ func (db *database) replace(number int, before, after object) {
 		}
 		db.editing[number] = true
 	}
+
 	for i, t := range db.tables[number] {
 		var room [2][1]string // most objects have one key
-		old, now := schema[number][i].keysOf(before, room[0][:0]), schema[number][i].keysOf(after, room[1][:0])
-		for _, key := range old {
-			if !slices.Contains(now, key) {
+		oldKeys := schema[number][i].keysOf(before, room[0][:0])
+		newKeys := schema[number][i].keysOf(after, room[1][:0])
+
+		for _, key := range oldKeys {
+			if !slices.Contains(newKeys, key) {
 				t.Delete(key)
 			}
 		}
-		for _, key := range now {
+		for _, key := range newKeys {
 			t.Set(key, after)
 		}
 	}
 }
 
-// use changes the number of objects that use a domain name.
-func (db *database) use(key string, n int) {
+// use adds delta to the number of objects that use a domain name.
+func (db *database) use(key string, delta int) {
 	if !db.editingUses {
-		db.uses, db.editingUses = copyTree(db.uses), true
+		db.uses = copyTree(db.uses)
+		db.editingUses = true
 	}
-	have, _ := db.uses.Get(key)
-	if have+n == 0 {
+
+	uses, _ := db.uses.Get(key)
+	uses += delta
+	if uses == 0 {
 		db.uses.Delete(key)
 		return
 	}
-	db.uses.Set(key, have+n)
+	db.uses.Set(key, uses)
 }
 
 // first returns the object with a complete key, or nil.
@@ -150,13 +156,14 @@ func (w *walk) next() object {
 		w.begun = true
 		ok = w.iter.Seek(w.from)
 	}
+
 	if !ok || !strings.HasPrefix(w.iter.Key(), w.prefix) {
 		return nil
 	}
 	return w.iter.Value()
 }
 
-// Names of indexes. Every key is unique. Where necessary, it ends with the ID, so that the objects
+// indexName is the name of an index. Every key is unique. Where necessary, it ends with the ID, so that the objects
 // of one owner or user share a prefix.
 type indexName string
 
@@ -237,6 +244,7 @@ func (x *index) keysOf(o object, room []string) []string {
 	case x.keys != nil:
 		return x.keys(o)
 	}
+
 	if key := x.key(o); key != "" {
 		return append(room, key)
 	}
@@ -345,6 +353,7 @@ func join(parts ...string) string {
 	for _, p := range parts {
 		n += len(p)
 	}
+
 	b := make([]byte, 0, n)
 	for i, p := range parts {
 		if i > 0 {

@@ -64,7 +64,7 @@ func (d *Domain) id() string    { return d.ID }
 func (d *Domain) label() string { return d.Name }
 
 func (d *Domain) check(c *checker, before object) {
-	b, _ := before.(*Domain)
+	was, _ := before.(*Domain)
 	c.domainName("name", d.Name, domainCodes)
 	d.Owner = c.owner(d.Owner)
 	c.text("code", d.Code, MaxNameBytes)
@@ -79,41 +79,57 @@ func (d *Domain) check(c *checker, before object) {
 	default:
 		c.fail("state", CodeDomainState, "%s is not a domain state; use pending for a new domain", quoted(string(d.State)))
 	}
-	if (b == nil || b.State != d.State) && d.State != Pending && !c.trusted() {
-		c.fail("state", CodeOperatorOnly, "only an operator or a DNS check can set the state %s; use pending for a new domain", quoted(string(d.State)))
+	if !c.trusted() {
+		d.checkOperatorOnly(c, was)
 	}
-	if b != nil && !c.trusted() { // the proof is only valid for this name and code
-		if b.Name != d.Name {
-			c.fail("name", CodeOperatorOnly, "the name of a domain can't be changed; add the new name, and remove this one")
-		}
-		if b.Code != d.Code {
-			c.fail("code", CodeOperatorOnly, "the verification code can't be changed")
-		}
-	}
+
 	if other := c.tx.Claim(d.Owner, d.Name); other != nil && other.ID != d.ID {
 		c.fail("name", CodeDomainInUse, "%s has already added this name: domain %s", quoted(d.Owner), quoted(other.ID))
 	}
-	if b == nil && !d.State.Serves() && !c.trusted() {
-		d.checkRoom(c)
+	if was == nil && !d.State.Serves() && !c.trusted() {
+		d.checkUnprovedLimit(c)
 	}
 	if d.State.Serves() {
-		if other := c.tx.ServingDomain(d.Name); other != nil && other.ID != d.ID && other.Owner != d.Owner {
+		other := c.tx.ServingDomain(d.Name)
+		if other != nil && other.ID != d.ID && other.Owner != d.Owner {
 			c.fail("name", CodeDomainInUse, "this name is served for another owner, who must remove it first")
 		}
 	}
-	if b != nil && (b.Name != d.Name || b.Owner != d.Owner) {
-		b.checkDelete(c)
+
+	// Objects refer to a claim by its name and owner, so these can't change while it is in use.
+	if was != nil && (was.Name != d.Name || was.Owner != d.Owner) {
+		was.checkDelete(c)
 	}
 }
 
-// checkRoom limits the number of an owner's unverified claims.
-func (d *Domain) checkRoom(c *checker) {
+// checkOperatorOnly rejects the changes that only operators and DNS checks may make. was may be nil.
+func (d *Domain) checkOperatorOnly(c *checker, was *Domain) {
+	setsState := was == nil || was.State != d.State
+	if setsState && d.State != Pending {
+		c.fail("state", CodeOperatorOnly, "only an operator or a DNS check can set the state %s; use pending for a new domain", quoted(string(d.State)))
+	}
+	if was == nil {
+		return
+	}
+
+	// The proof is only valid for this name and code.
+	if was.Name != d.Name {
+		c.fail("name", CodeOperatorOnly, "the name of a domain can't be changed; add the new name, and remove this one")
+	}
+	if was.Code != d.Code {
+		c.fail("code", CodeOperatorOnly, "the verification code can't be changed")
+	}
+}
+
+// checkUnprovedLimit limits the number of an owner's unverified claims.
+func (d *Domain) checkUnprovedLimit(c *checker) {
 	unproved := 0
 	for other := range c.tx.DomainsOf(d.Owner) {
 		if !other.State.Established() {
 			unproved++
 		}
 	}
+
 	if unproved >= MaxUnprovedDomains {
 		c.fail("name", CodeTooMany, "%s has %d unverified domains; create their DNS records or remove some of them, then add this one", quoted(d.Owner), unproved)
 	}
@@ -125,17 +141,19 @@ func (d *Domain) checkDelete(c *checker) {
 	if n == 0 {
 		return
 	}
-	user, others := "another object", ""
+
+	example := "another object"
 	for p := range c.tx.PackagesOf(d.Owner) {
 		if p.hasDomain(d.Name) {
-			user = "package " + quoted(p.Name)
+			example = "package " + quoted(p.Name)
 			break
 		}
 	}
 	if n > 1 {
-		others = fmt.Sprintf(" (and %d more)", n-1)
+		example += fmt.Sprintf(" (and %d more)", n-1)
 	}
-	c.fail("", CodeDomainStillInUse, "%s%s still uses this domain; detach it there first", user, others)
+
+	c.fail("", CodeDomainStillInUse, "%s still uses this domain; detach it there first", example)
 }
 
 // cascade deletes the result of the last check if the name changes.
@@ -143,8 +161,9 @@ func (d *Domain) cascade(tx *transaction, after object) {
 	if after, ok := after.(*Domain); ok && after.Name == d.Name {
 		return
 	}
-	if seen := tx.DomainCheck(d.ID); seen != nil {
-		tx.remove(seen)
+
+	if last := tx.DomainCheck(d.ID); last != nil {
+		tx.remove(last)
 	}
 }
 
@@ -161,13 +180,17 @@ func CanonicalDomain(name string) (string, error) {
 func isPlainDomain(name string) bool {
 	last := ""
 	for label := range strings.SplitSeq(name, ".") {
-		if last = label; !isLabel(label) {
+		if !isLabel(label) {
 			return false
 		}
+		last = label
 	}
-	return len(name) <= 253 && last[0] >= 'a' && !strings.Contains(name, "--")
+
+	endsInWord := last[0] >= 'a' // unlike an IPv4 address
+	return len(name) <= 253 && endsInWord && !strings.Contains(name, "--")
 }
 
+// mapDomain is [CanonicalDomain] for any name.
 func mapDomain(name string) (string, error) {
 	trimmed := strings.TrimSuffix(name, ".")
 	if trimmed == "" {
@@ -177,23 +200,26 @@ func mapDomain(name string) (string, error) {
 	if len(trimmed) > 4*253 {
 		return "", fmt.Errorf("must be at most 253 characters long")
 	}
+
 	if ip, err := netip.ParseAddr(trimmed); err == nil {
 		if ip.Is4() {
 			return ip.String(), nil
 		}
 		return "", fmt.Errorf("%s is not a domain name", quoted(name))
 	}
+
 	// IDNA 2008 doesn't allow such punctuation, but package idna does.
-	if strings.ContainsFunc(trimmed, func(r rune) bool {
-		return r > unicode.MaxASCII && unicode.In(r, unicode.Pi, unicode.Pf, unicode.Ps, unicode.Pe, unicode.Pd)
-	}) {
+	if strings.ContainsFunc(trimmed, isTypographicPunctuation) {
 		return "", fmt.Errorf("%s is not a domain name: it has typographic quotes, dashes or brackets; type it again without them", quoted(name))
 	}
+
+	// For invalid UTF-8, package idna returns names that it rejects itself. So map the result again.
 	ascii, err := idna.Lookup.ToASCII(trimmed)
-	// For invalid UTF-8, package idna returns names that it rejects itself.
-	if again, err2 := idna.Lookup.ToASCII(ascii); err != nil || err2 != nil || again != ascii {
+	again, errAgain := idna.Lookup.ToASCII(ascii)
+	if err != nil || errAgain != nil || again != ascii {
 		return "", fmt.Errorf("%s is not a domain name; use only letters, digits, hyphens and dots, without scheme, port or path", quoted(name))
 	}
+
 	if len(ascii) > 253 {
 		return "", fmt.Errorf("must be at most 253 characters long")
 	}
@@ -203,6 +229,11 @@ func mapDomain(name string) (string, error) {
 		}
 	}
 	return ascii, nil
+}
+
+// isTypographicPunctuation reports whether r is a quote, a bracket or a dash outside ASCII.
+func isTypographicPunctuation(r rune) bool {
+	return r > unicode.MaxASCII && unicode.In(r, unicode.Pi, unicode.Pf, unicode.Ps, unicode.Pe, unicode.Pd)
 }
 
 // domainErrors are the error codes for a domain name, which depend on the object that contains it.
@@ -235,10 +266,12 @@ func (c *checker) attach(field, owner, name string, codes domainErrors) string {
 	if !c.domainName(field, name, codes) {
 		return name
 	}
+
 	if claim := c.tx.Claim(owner, name); claim != nil {
 		return claim.Name
 	}
-	if other := c.tx.ServingDomain(name); other != nil {
+
+	if c.tx.ServingDomain(name) != nil {
 		c.fail(field, codes.inUse, "%s is served for another owner; to transfer a package with its domains by file, add the package's id", name)
 	} else {
 		c.fail(field, CodeDomainNotClaimed, "%s has not added the domain %s; add it first", quoted(owner), name)
@@ -262,21 +295,23 @@ func (v *View) uses(o object, name string) bool {
 }
 
 // CheckReserved returns errors for domain names in a command that belong to the gateway itself:
-// its base domain and all names below it. The base domain can
-// differ between nodes, so the proposer calls this first. base must be in canonical form. Names
-// that an object already has in v are allowed, because the base domain may have changed since.
-// Operators can give the gateway's [Address] to an owner, who can then use it.
+// its base domain and all names below it. The base domain can differ between nodes, so the
+// proposer calls this first. base must be in canonical form. Names that an object already has
+// in v are allowed, because the base domain may have changed in the meantime.
+// Operators can add the gateway's [Address] as a domain of an owner, whose objects can then use it.
 func CheckReserved(v *View, cmd *Command, base string) []*Error {
 	var errs []*Error
 	address := v.Address()
 	base = address.Base(base)
+
 	check := func(op int, o object, field, name string, code Code) {
 		var message string
 		switch {
 		case v.uses(o, name):
 			return
 		case address.Has(name):
-			if cmd.Actor.trusted() || o.kind() != KindDomain && v.ServingDomain(name) != nil {
+			usesServingClaim := o.kind() != KindDomain && v.ServingDomain(name) != nil
+			if cmd.Actor.trusted() || usesServingClaim {
 				return
 			}
 			message = fmt.Sprintf("%s is an address of the gateway itself; ask an operator to add it as your domain", quoted(name))
@@ -287,6 +322,7 @@ func CheckReserved(v *View, cmd *Command, base string) []*Error {
 		}
 		errs = append(errs, &Error{Code: code, Op: op, Kind: o.kind(), Object: printable(o.label()), Field: field, Message: message})
 	}
+
 	for i := range cmd.Ops {
 		op := &cmd.Ops[i]
 		if d := op.Domain; d != nil {

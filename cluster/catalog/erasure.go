@@ -28,7 +28,8 @@ type Erasure struct {
 func (v *View) NewErasure(id string, p *Package, variable string) *Erasure {
 	e := &Erasure{ID: id, PackageID: p.ID, Variable: variable}
 	if v.Package(p.ID) == nil {
-		e.LastOwner, e.Paths = p.Owner, p.pathsWith(variable)
+		e.LastOwner = p.Owner
+		e.Paths = p.pathsWith(variable)
 	}
 	return e
 }
@@ -75,7 +76,8 @@ func (e *Erasure) check(c *checker, before object) {
 	p := c.tx.Package(e.PackageID)
 	switch {
 	case p != nil:
-		e.LastOwner, e.Paths = "", p.pathsWith(e.Variable)
+		e.LastOwner = ""
+		e.Paths = p.pathsWith(e.Variable)
 	case e.LastOwner != "":
 		c.text("last_owner", e.LastOwner, MaxNameBytes)
 		p = &Package{ID: e.PackageID, Owner: e.LastOwner, Name: e.PackageID}
@@ -88,6 +90,7 @@ func (e *Erasure) check(c *checker, before object) {
 	if org := c.tx.Organization(p.Owner); org != nil {
 		e.CountedAs = org.VariableOverrides[e.Variable]
 	}
+
 	e.checkOthers(c, p)
 }
 

@@ -28,12 +28,15 @@ func (v *View) WithErasuresOf(replaced *View) (_ *View, dropped []*Exclusion) {
 		added = append(added, &kept)
 	}
 
+	isBroken := func(x *Exclusion) bool {
+		return slices.ContainsFunc(erasures, func(e *Erasure) bool {
+			p := cmp.Or(v.Package(e.PackageID), replaced.Package(e.PackageID))
+			return e.breaks(x, p)
+		})
+	}
+
 	next := v.branch(nil, added, func(obj any) any {
-		x, ok := obj.(*Exclusion)
-		breaks := func(e *Erasure) bool {
-			return e.breaks(x, cmp.Or(v.Package(e.PackageID), replaced.Package(e.PackageID)))
-		}
-		if ok && slices.ContainsFunc(erasures, breaks) {
+		if x, ok := obj.(*Exclusion); ok && isBroken(x) {
 			dropped = append(dropped, x)
 			return nil
 		}

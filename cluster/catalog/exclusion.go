@@ -132,8 +132,8 @@ func (x *Exclusion) check(c *checker, before object) {
 	// A deleted package keeps its events, and so its exclusions.
 	newPackage := x.PackageID != "" && (was == nil || was.PackageID != x.PackageID)
 	p := c.tx.Package(x.PackageID)
-	isOwners := p != nil && p.Owner == x.Owner
-	if newPackage && !isOwners && !c.tx.restoresExclusion(x) {
+	ownerHasIt := p != nil && p.Owner == x.Owner
+	if newPackage && !ownerHasIt && !c.tx.restoresExclusion(x) {
 		c.fail("package_id", CodePackageNotFound, "%s has no package with the ID %s", quoted(x.Owner), quoted(x.PackageID))
 	}
 
@@ -142,6 +142,7 @@ func (x *Exclusion) check(c *checker, before object) {
 		if other.ID == x.ID {
 			continue
 		}
+
 		count++
 		if other.SameEvents(x) {
 			c.fail("", CodeDuplicate, "exclusion %s already excludes these events", quoted(other.ID))
@@ -157,6 +158,7 @@ func (tx *transaction) restoresExclusion(x *Exclusion) bool {
 	if tx.format < PackageCorrectionsFormat || tx.Package(x.PackageID) != nil {
 		return false
 	}
+
 	for e := range tx.before.Audit(AuditQuery{Kind: KindExclusion, ID: x.ID}) {
 		return e.Action() == "delete"
 	}
@@ -165,9 +167,9 @@ func (tx *transaction) restoresExclusion(x *Exclusion) bool {
 
 // checkSelection validates the fields that select events.
 func (x *Exclusion) checkSelection(c *checker) {
-	ways := slices.DeleteFunc([]string{x.Query, x.Import, x.CIDR}, func(s string) bool { return s == "" })
+	selectors := slices.DeleteFunc([]string{x.Query, x.Import, x.CIDR}, func(s string) bool { return s == "" })
 	switch {
-	case len(ways) > 1:
+	case len(selectors) > 1:
 		c.fail("query", CodeFieldNotForType, "set only one of query, import and cidr")
 	case x.Query != "":
 		x.checkQuery(c)
@@ -190,6 +192,7 @@ func (x *Exclusion) checkQuery(c *checker) {
 	if !c.text("query", x.Query, MaxLongTextBytes) {
 		return
 	}
+
 	filters, err := url.ParseQuery(x.Query)
 	if err != nil || len(filters) == 0 || hasPartWithoutValue(x.Query) {
 		c.fail("query", CodeTextInvalid, "is not a URL query; use one such as country=DE&client!=pip")
@@ -215,7 +218,8 @@ func hasPartWithoutValue(query string) bool {
 
 func (x *Exclusion) checkPeriod(c *checker) {
 	for _, limit := range [...]struct{ field, text string }{{"from", x.From}, {"to", x.To}} {
-		if _, _, ok := parseDateOrTime(limit.text); !ok && limit.text != "" {
+		_, _, ok := parseDateOrTime(limit.text)
+		if !ok && limit.text != "" {
 			c.fail(limit.field, CodeTimeInvalid, "%s is not a date or a time; use one such as 2026-11-30 or 2026-11-30T14:00:00Z", quoted(limit.text))
 		}
 	}
@@ -232,7 +236,8 @@ func (tx *transaction) transferExclusions(p *Package, to string) {
 	for x := range tx.ExclusionsOf(p.Owner) {
 		if x.PackageID == p.ID && x.CIDR == "" {
 			moved := *x
-			moved.Owner, moved.UpdatedAt, moved.Version = to, tx.now, tx.next
+			moved.Owner = to
+			tx.touch(&moved)
 			tx.set(&moved)
 		}
 	}

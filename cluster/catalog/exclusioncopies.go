@@ -39,8 +39,15 @@ func withExclusions(v *View, ops []Op, from []int) (out []Op, outFrom []int, err
 		return ops, from, nil
 	}
 
-	c := exclusionCopies{before: v, after: v.With(ops), deleted: map[Ref]bool{}, has: map[string][]*Exclusion{}}
-	c.inForce, c.inherited = v.ExclusionsInForce(""), c.after.InheritedExclusions()
+	after := v.With(ops)
+	c := exclusionCopies{
+		before:    v,
+		after:     after,
+		inForce:   v.ExclusionsInForce(""),
+		inherited: after.InheritedExclusions(),
+		deleted:   map[Ref]bool{},
+		has:       map[string][]*Exclusion{},
+	}
 	for i := range ops {
 		if ref := ops[i].Delete; ref != nil {
 			c.deleted[*ref] = true
@@ -48,20 +55,24 @@ func withExclusions(v *View, ops []Op, from []int) (out []Op, outFrom []int, err
 	}
 
 	for i := range ops {
-		out, outFrom = append(out, ops[i]), append(outFrom, from[i])
+		out = append(out, ops[i])
+		outFrom = append(outFrom, from[i])
+
 		added, err := c.neededBy(&ops[i])
 		if err != nil {
 			err.Op = from[i]
 			errs = append(errs, err)
 		}
+
 		for _, x := range added {
-			out, outFrom = append(out, Op{Exclusion: x}), append(outFrom, from[i])
+			out = append(out, Op{Exclusion: x})
+			outFrom = append(outFrom, from[i])
 		}
 	}
 	return out, outFrom, errs
 }
 
-// mayNeedExclusions spares most commands the preview.
+// mayNeedExclusions is a quick test, so that most commands need no preview.
 func (v *View) mayNeedExclusions(ops []Op) bool {
 	creates := false
 	for i := range ops {
@@ -99,11 +110,13 @@ type exclusionCopies struct {
 	has           map[string][]*Exclusion // after it, with the added ones, by owner
 }
 
+// neededBy returns the exclusions to create after an operation.
 func (c *exclusionCopies) neededBy(op *Op) (added []*Exclusion, err *Error) {
 	from, to := c.before.Handover(op)
 	if c.before.OwnerID(from) == c.after.OwnerID(to) { // no handover, or the owner is renamed
 		return nil, nil
 	}
+
 	if c.has[to] == nil {
 		c.has[to] = slices.Collect(c.after.ExclusionsOf(to))
 	}
@@ -111,7 +124,9 @@ func (c *exclusionCopies) neededBy(op *Op) (added []*Exclusion, err *Error) {
 
 	if p := op.Package; p != nil && from != "" {
 		c.copy(p, from)
-		if n := len(c.has[to]); n > had && n > MaxExclusions {
+
+		n := len(c.has[to])
+		if n > had && n > MaxExclusions {
 			return nil, &Error{
 				Code: CodeTooMany, Kind: KindPackage, Object: printable(p.label()), Field: "owner",
 				Message: fmt.Sprintf("would have %d exclusions with those of this package, but the limit is %d; delete or combine some of either owner first", n, MaxExclusions),
@@ -135,7 +150,9 @@ func (c *exclusionCopies) copy(p *Package, from string) {
 		if x.Owner != from || c.deleted[Ref{Kind: KindExclusion, ID: x.ID}] {
 			continue
 		}
-		if copied := x.CopyFor(p.Owner, p.ID); copied != nil && !c.movesItself(x) {
+
+		copied := x.CopyFor(p.Owner, p.ID)
+		if copied != nil && !c.movesItself(x) {
 			copied.ID = NewID()
 			c.add(copied)
 		}

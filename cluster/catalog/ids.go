@@ -16,17 +16,17 @@ import (
 // that is created again gets its old id, and continues its counts.
 type IDs struct {
 	view    *View
-	deleted map[string]deletion // the last one, by ID
-	named   map[deletion]string // the ID of the last one
-	taken   map[string]taking   // who got a name that other people had before, by name
+	deleted map[string]deletion  // the last one, by ID
+	named   map[deletion]string  // the ID of the last one
+	taken   map[string]nameClaim // who got a name that other people had before, by name
 
 	packages   map[string]string // deleted ones as JSON, by ID
 	exclusions *exclusionHistory
 	orphans    func() map[string][]Orphan // by kind, owner and name; may be nil
 }
 
-// taking is the creation of an owner, or its renaming.
-type taking struct {
+// nameClaim is the creation of an owner, or its renaming.
+type nameClaim struct {
 	id      string // of the owner
 	kind    Kind
 	version uint64
@@ -43,81 +43,149 @@ type deletion struct {
 
 // IDs reads the audit log once. Deleted objects are only known while it contains them.
 func (v *View) IDs() *IDs {
-	ids := &IDs{view: v, deleted: map[string]deletion{}, named: map[deletion]string{}, taken: map[string]taking{}}
-	ids.packages, ids.exclusions = map[string]string{}, newExclusionHistory()
-	seen := map[string]bool{}
-	holders := map[string]string{} // IDs of renamed or deleted owners, by name at the time of the entry
-	heirs := map[string]string{}   // IDs of owners that have what another one had, by its ID
-	people := newPeople(v)
-	takers := map[string]taking{} // who took a name next after the entry
-	var made struct {             // the last created organization
-		version  uint64
-		name, id string
+	ids := &IDs{
+		view:       v,
+		deleted:    map[string]deletion{},
+		named:      map[deletion]string{},
+		taken:      map[string]nameClaim{},
+		packages:   map[string]string{},
+		exclusions: newExclusionHistory(),
 	}
-	holderOf := func(name string) string {
-		if id, changed := holders[name]; changed {
-			return id
-		}
-		return v.OwnerID(name)
+	h := &ownerHistory{
+		ids:     ids,
+		people:  newPeople(v),
+		seen:    map[string]bool{},
+		holders: map[string]string{},
+		heirs:   map[string]string{},
+		claims:  map[string]nameClaim{},
 	}
 
 	for e := range v.AuditBefore(0) {
-		var was, is struct {
-			Name string
-			Type PackageType
-		}
 		switch e.Kind {
-		case KindMembership, KindLogin:
-			people.read(e)
+		case KindMembership:
+			h.people.readMembership(e)
+		case KindLogin:
+			h.people.readLogin(e)
 		case KindExclusion:
-			ids.exclusions.read(e, holderOf(e.Owner))
+			ids.exclusions.read(e, h.holderOf(e.Owner))
 		case KindOrganization, KindUser:
-			// Empty and shortened values have no name, and neither have changes of other fields.
-			_, _ = json.Unmarshal([]byte(e.After), &is), json.Unmarshal([]byte(e.Before), &was)
-			if e.Kind == KindOrganization && e.Before == "" {
-				made.version, made.name, made.id = e.Version, is.Name, e.ID
-			}
-			if was.Name != "" {
-				next := takers[was.Name]
-				if e.Kind == KindUser && made.version == e.Version && made.name == was.Name { // a [Conversion]
-					heirs[e.ID] = made.id
-				} else if e.After == "" && next.id != "" && people.same(e, next.kind, next.id) {
-					heirs[e.ID] = cmp.Or(heirs[next.id], next.id)
-				}
-				holder := cmp.Or(heirs[e.ID], e.ID)
-				if next.id != "" && cmp.Or(heirs[next.id], next.id) != holder && ids.taken[was.Name].version == 0 {
-					ids.taken[was.Name] = next
-				}
-				holders[was.Name] = holder
-				if e.After == "" {
-					ids.exclusions.readDeletedOwner(e, holder)
-				}
-			}
-			if is.Name != "" {
-				takers[is.Name] = taking{e.ID, e.Kind, e.Version, e.Time}
-				holders[is.Name] = ""
-			}
+			h.readOwner(e)
 		case KindPackage, KindPixel:
-			if seen[e.ID] {
-				continue
-			}
-			seen[e.ID] = true
-			if e.After != "" || json.Unmarshal([]byte(e.Before), &was) != nil || was.Name == "" {
-				continue
-			}
-			ownerID := holderOf(e.Owner)
-			d := deletion{e.Kind, was.Type, ownerID, "", was.Name}
-			if ids.named[d] == "" && ownerID != "" {
-				ids.named[d] = e.ID
-			}
-			d.owner = e.Owner
-			ids.deleted[e.ID] = d
-			if e.Kind == KindPackage {
-				ids.packages[e.ID] = e.Before
-			}
+			h.readPackageOrPixel(e)
 		}
 	}
 	return ids
+}
+
+// ownerHistory fills [IDs]. It reads the audit log from the newest to the oldest entry, and follows who had which name
+// at the time of the entry.
+type ownerHistory struct {
+	ids    *IDs
+	people *people
+
+	seen    map[string]bool      // IDs of packages and pixels with a later entry
+	holders map[string]string    // IDs of renamed or deleted owners, by name at the time of the entry
+	heirs   map[string]string    // IDs of owners that have what another one had, by its ID
+	claims  map[string]nameClaim // who took a name next after the entry
+
+	// The first organization that was created after the entry.
+	created struct {
+		version  uint64
+		name, id string
+	}
+}
+
+// auditedName has the fields of a value in the audit log that identify an owner, a package or a pixel.
+type auditedName struct {
+	Name string
+	Type PackageType
+}
+
+// holderOf returns the ID of the owner that had a name at the time of the entry, or of its heir.
+func (h *ownerHistory) holderOf(name string) string {
+	if id, ok := h.holders[name]; ok {
+		return id
+	}
+	return h.ids.view.OwnerID(name)
+}
+
+// heirOf returns the ID of the owner that has the objects of another one today. That may be the same one.
+func (h *ownerHistory) heirOf(id string) string { return cmp.Or(h.heirs[id], id) }
+
+// readOwner reads an entry about an organization or a user.
+func (h *ownerHistory) readOwner(e *AuditEntry) {
+	// Empty and shortened values have no name, and neither have changes of other fields.
+	var was, is auditedName
+	_ = json.Unmarshal([]byte(e.Before), &was)
+	_ = json.Unmarshal([]byte(e.After), &is)
+
+	if e.Kind == KindOrganization && e.Before == "" {
+		h.created.version = e.Version
+		h.created.name = is.Name
+		h.created.id = e.ID
+	}
+
+	if was.Name != "" {
+		h.readReleasedName(e, was.Name)
+	}
+	if is.Name != "" {
+		h.claims[is.Name] = nameClaim{id: e.ID, kind: e.Kind, version: e.Version, time: e.Time}
+		h.holders[is.Name] = ""
+	}
+}
+
+// readReleasedName reads an entry in which an owner gives up a name, because it is renamed, converted or deleted.
+func (h *ownerHistory) readReleasedName(e *AuditEntry, name string) {
+	next := h.claims[name]
+	claimedAgain := next.id != ""
+	deleted := e.After == ""
+	converted := e.Kind == KindUser && h.created.version == e.Version && h.created.name == name // see [Conversion]
+
+	switch {
+	case converted:
+		h.heirs[e.ID] = h.created.id
+	case deleted && claimedAgain && h.people.same(e, next.kind, next.id):
+		h.heirs[e.ID] = h.heirOf(next.id)
+	}
+
+	holder := h.heirOf(e.ID)
+	h.holders[name] = holder
+
+	claimedByOthers := claimedAgain && h.heirOf(next.id) != holder
+	if claimedByOthers && h.ids.taken[name].version == 0 { // the latest time counts
+		h.ids.taken[name] = next
+	}
+
+	if deleted {
+		h.ids.exclusions.readDeletedOwner(e, holder)
+	}
+}
+
+// readPackageOrPixel records the deletion of a package or a pixel, if that is its last entry.
+func (h *ownerHistory) readPackageOrPixel(e *AuditEntry) {
+	if h.seen[e.ID] {
+		return
+	}
+	h.seen[e.ID] = true
+	if e.After != "" {
+		return
+	}
+
+	var was auditedName
+	if err := json.Unmarshal([]byte(e.Before), &was); err != nil || was.Name == "" {
+		return
+	}
+
+	d := deletion{kind: e.Kind, packageType: was.Type, ownerID: h.holderOf(e.Owner), name: was.Name}
+	if h.ids.named[d] == "" && d.ownerID != "" {
+		h.ids.named[d] = e.ID
+	}
+
+	d.owner = e.Owner
+	h.ids.deleted[e.ID] = d
+	if e.Kind == KindPackage {
+		h.ids.packages[e.ID] = e.Before
+	}
 }
 
 // OwnerID returns the ID of the organization or user with the name, or "".
@@ -129,6 +197,17 @@ func (v *View) OwnerID(name string) string {
 		return u.ID
 	}
 	return ""
+}
+
+// ownerNameByID returns the name of the organization or user with the ID.
+func (v *View) ownerNameByID(id string) (name string, ok bool) {
+	if o := v.OrganizationByID(id); o != nil {
+		return o.Name, true
+	}
+	if u := v.User(id); u != nil {
+		return u.Name, true
+	}
+	return "", false
 }
 
 // View returns the state for which the IDs are chosen.
@@ -143,11 +222,8 @@ func (ids *IDs) Deleted(id string) (owner, name string) {
 
 // nameToday returns the name under which reports show an owner, which may be deleted. was is an earlier name of it.
 func (ids *IDs) nameToday(ownerID, was string) string {
-	if o := ids.view.OrganizationByID(ownerID); o != nil {
-		return o.Name
-	}
-	if u := ids.view.User(ownerID); u != nil {
-		return u.Name
+	if name, ok := ids.view.ownerNameByID(ownerID); ok {
+		return name
 	}
 	if ids.view.HasOwner(was) {
 		return was + DeletedSuffix
@@ -158,9 +234,10 @@ func (ids *IDs) nameToday(ownerID, was string) string {
 // DeletedPackage returns a deleted package as the audit log has it, with the owner of [IDs.Deleted], or nil.
 func (ids *IDs) DeletedPackage(id string) *Package {
 	p := &Package{ID: id}
-	if json.Unmarshal([]byte(ids.packages[id]), p) != nil {
+	if err := json.Unmarshal([]byte(ids.packages[id]), p); err != nil {
 		return nil
 	}
+
 	p.Owner, _ = ids.Deleted(id)
 	return p
 }
@@ -168,13 +245,15 @@ func (ids *IDs) DeletedPackage(id string) *Package {
 // DeletedPackages returns the deleted packages of an owner, or of all for "", ordered by name.
 func (ids *IDs) DeletedPackages(owner string) (list []*Package) {
 	for id := range ids.packages {
-		if last, _ := ids.Deleted(id); owner != "" && last != owner {
+		lastOwner, _ := ids.Deleted(id)
+		if owner != "" && lastOwner != owner {
 			continue
 		}
 		if p := ids.DeletedPackage(id); p != nil {
 			list = append(list, p)
 		}
 	}
+
 	slices.SortFunc(list, func(a, b *Package) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	return list
 }
@@ -199,26 +278,28 @@ func (ids *IDs) Since(owner string) time.Time { return ids.taken[owner].time }
 // Pixel returns the ID of a deleted pixel or an orphan with this name, or "".
 func (ids *IDs) Pixel(owner, name string) string { return ids.former(owner, KindPixel, "", name) }
 
-// Package returns the id that a new package needs to continue existing counts: that of a
-// deleted package or an orphan with its name, or the id that pulls of its image were recorded with. It
-// returns "" if there are none.
+// Package returns the ID that a new package needs to continue existing counts: that of a
+// deleted package or an orphan with its name, or the ID that pulls of its image were recorded with. It
+// returns "" if the package has no earlier counts.
 func (ids *IDs) Package(p *Package) string {
 	if ids.view.PackageByName(p.Owner, p.Type, p.Name) != nil {
 		return "" // it will be rejected because of its name
 	}
+
 	if id := ids.former(p.Owner, KindPackage, p.Type, p.Name); id != "" {
 		return id
 	}
-	if p.Type == Docker && p.Image != nil {
-		for range ids.view.CollectionsOf(p.Owner) {
-			return ids.unused(p.Owner, p.Image.PublicName())
-		}
+
+	if p.Type == Docker && p.Image != nil && hasAny(ids.view.CollectionsOf(p.Owner)) {
+		return ids.unused(p.Owner, p.Image.PublicName())
 	}
 	return ""
 }
 
+// former returns the ID of a deleted package or pixel with these names, or of an orphan, or "".
 func (ids *IDs) former(owner string, kind Kind, t PackageType, name string) string {
-	if id := ids.named[deletion{kind, t, ids.view.OwnerID(owner), "", name}]; id != "" {
+	key := deletion{kind: kind, packageType: t, ownerID: ids.view.OwnerID(owner), name: name}
+	if id := ids.named[key]; id != "" {
 		return id
 	}
 	return ids.orphan(owner, kind, t, name)
@@ -238,9 +319,9 @@ func (ids *IDs) Image(owner, repository string) string {
 
 // unused returns an ID that is derived from an owner and a repository.
 func (ids *IDs) unused(owner, repository string) string {
-	of := ids.view.OwnerID(owner)
+	ownerID := ids.view.OwnerID(owner)
 	for n := 0; ; n++ {
-		id := uuid.NewHash(sha256.New(), uuid.Nil, []byte(join(of, repository, strconv.Itoa(n))), 4).String()
+		id := uuid.NewHash(sha256.New(), uuid.Nil, []byte(join(ownerID, repository, strconv.Itoa(n))), 4).String()
 		if ids.view.Package(id) == nil && ids.deleted[id].kind == "" {
 			return id // otherwise, it was renamed or transferred with its counts
 		}
@@ -266,7 +347,7 @@ func (f *FormerName) checkDelete(c *checker) { c.operatorOnly("", true) }
 
 // reserveName reserves the name that an owner gives up.
 func (tx *transaction) reserveName(name, ownerID string) {
-	f := &FormerName{ID: name, OwnerID: ownerID, Meta: Meta{CreatedAt: tx.now, UpdatedAt: tx.now, Version: tx.next}}
+	f := &FormerName{ID: name, OwnerID: ownerID, Meta: tx.newMeta()}
 	for m := range tx.MembershipsOf(ownerID) {
 		if m.Role == RoleOwner {
 			f.Heirs = append(f.Heirs, m.UserID)
@@ -280,48 +361,47 @@ func (tx *transaction) reserveName(name, ownerID string) {
 // Operators may assign any name.
 func (c *checker) checkReservedName(field, name, ownerID string) {
 	f := c.tx.FormerName(name)
-	switch {
-	case f == nil:
-		if !c.trusted() && (c.tx.reservedNames(ownerID) >= MaxFormerNames || c.tx.reservedNames(c.tx.actorUser()) >= MaxFormerNames) {
+	if f == nil {
+		if !c.trusted() && c.tx.hasTooManyFormerNames(ownerID) {
 			c.fail(field, CodeTooMany, "%d of your former names are still reserved for you; use one of them again, or ask an operator", MaxFormerNames)
 		}
-	case c.trusted(), f.OwnerID == ownerID, slices.Contains(f.Heirs, c.tx.actorUser()):
-		c.tx.remove(f) // if the command has errors, this has no effect
-	default:
-		c.fail(field, CodeEntityAlreadyExists, "%s was the name of another owner, and URLs with it are still in use; choose another one, or ask an operator", quoted(name))
+		return
 	}
+
+	mayTake := c.trusted() || f.OwnerID == ownerID || slices.Contains(f.Heirs, c.tx.actorUser())
+	if !mayTake {
+		c.fail(field, CodeEntityAlreadyExists, "%s was the name of another owner, and URLs with it are still in use; choose another one, or ask an operator", quoted(name))
+		return
+	}
+
+	c.tx.remove(f) // if the command has errors, this has no effect
+}
+
+// hasTooManyFormerNames reports whether an owner or the actor has reached [MaxFormerNames].
+func (tx *transaction) hasTooManyFormerNames(ownerID string) bool {
+	return tx.reservedNames(ownerID) >= MaxFormerNames || tx.reservedNames(tx.actorUser()) >= MaxFormerNames
 }
 
 // FormerName returns the record of a name that an owner has given up. It returns nil if the
 // name was never used, or is in use now.
 func (v *View) FormerName(name string) *FormerName { return get[FormerName](v, byID, name) }
 
-// CurrentName returns the present name of the owner who gave up a name, or "" if there is none.
+// CurrentName returns the current name of the owner who gave up a name, or "" if that owner was deleted or is unknown.
 func (v *View) CurrentName(former string) string {
 	f := v.FormerName(former)
 	if f == nil {
 		return ""
 	}
-	if o := v.OrganizationByID(f.OwnerID); o != nil {
-		return o.Name
-	}
-	if u := v.User(f.OwnerID); u != nil {
-		return u.Name
-	}
-	return ""
+
+	name, _ := v.ownerNameByID(f.OwnerID)
+	return name
 }
 
 // NamesOf returns the names under which an owner's events may be recorded: its own, and its
 // earlier ones that no other owner has taken since.
 func (v *View) NamesOf(owner string) []string {
 	names := []string{owner}
-	id := ""
-	if o := v.Organization(owner); o != nil {
-		id = o.ID
-	} else if u := v.UserByName(owner); u != nil {
-		id = u.ID
-	}
-	for f := range v.formerNamesOf(id) {
+	for f := range v.formerNamesOf(v.OwnerID(owner)) {
 		names = append(names, f.ID)
 	}
 	return names

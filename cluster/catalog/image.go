@@ -46,14 +46,17 @@ type PrivatePulls struct {
 	ServeStored bool `json:"serve_with_stored_credentials,omitempty"`
 }
 
-func (p *PrivatePulls) checked(c *checker, prefix string) {
-	switch {
-	case p.TokenHost == "":
-	case !p.AllowPrivatePulls:
-		c.fail(prefix+"token_host", CodeFieldNotForType, "has no effect unless allow_private_pulls is true")
-	default:
-		p.TokenHost = c.registry(prefix+"token_host", p.TokenHost)
+// check checks the token server. prefix begins the names of the fields in errors.
+func (p *PrivatePulls) check(c *checker, prefix string) {
+	if p.TokenHost == "" {
+		return
 	}
+	if !p.AllowPrivatePulls {
+		c.fail(prefix+"token_host", CodeFieldNotForType, "has no effect unless allow_private_pulls is true")
+		return
+	}
+
+	p.TokenHost = c.registry(prefix+"token_host", p.TokenHost)
 }
 
 // PublicName returns the repository in the address that clients use.
@@ -81,28 +84,36 @@ func (i *Image) checked(c *checker, before *Package) *Image {
 			img.Name = img.Repository // share the memory
 		}
 	}
+
 	if c.count("image.failover_registries", len(img.FailoverRegistries), MaxFailovers, "failover registries", "remove some") {
 		img.FailoverRegistries = append([]string(nil), img.FailoverRegistries...)
 		for j, r := range img.FailoverRegistries {
 			img.FailoverRegistries[j] = c.registry(at("image.failover_registries", j, ""), r)
 		}
 	}
-	img.Mirrors = c.mirrors("image.mirrors", img.Mirrors, func(field, s string) string {
-		host, repository, found := strings.Cut(s, "/")
-		switch {
-		case strings.Contains(s, "://"):
-			c.fail(field, CodeRegistryInvalidCharacters, "must be a registry without a scheme, such as registry.example, or with the repository there")
-			return s
-		case !found:
-			return c.registry(field, s)
-		}
-		c.imageName(field, repository)
-		return c.registry(field, host) + "/" + repository
-	})
-	img.PrivatePulls.checked(c, "image.")
-	c.operatorOnly("image.plain_http", img.PlainHTTP &&
-		(before == nil || before.Image == nil || !before.Image.PlainHTTP))
+	img.Mirrors = c.mirrors("image.mirrors", img.Mirrors, c.imageMirror)
+
+	img.PrivatePulls.check(c, "image.")
+
+	wasPlain := before != nil && before.Image != nil && before.Image.PlainHTTP
+	c.operatorOnly("image.plain_http", img.PlainHTTP && !wasPlain)
 	return &img
+}
+
+// imageMirror checks the [Mirror.Origin] of an image, and returns what to store.
+func (c *checker) imageMirror(field, origin string) string {
+	if strings.Contains(origin, "://") {
+		c.fail(field, CodeRegistryInvalidCharacters, "must be a registry without a scheme, such as registry.example, or with the repository there")
+		return origin
+	}
+
+	host, repository, found := strings.Cut(origin, "/")
+	if !found {
+		return c.registry(field, origin)
+	}
+
+	c.imageName(field, repository)
+	return c.registry(field, host) + "/" + repository
 }
 
 // registry checks the host[:port] of a registry. It returns a string that is shared with other
@@ -121,6 +132,7 @@ func (c *checker) registry(field, s string) string {
 		c.fail(field, CodeRegistryInvalidCharacters, "must be in lower case: write %s", quoted(strings.ToLower(s)))
 		return s
 	}
+
 	if err := checkHostPort(s); err != nil {
 		c.fail(field, CodeRegistryInvalidCharacters, "%s", err)
 		return s
@@ -142,7 +154,8 @@ func (c *checker) imageName(field, name string) {
 		c.fail(field, CodeImageNameEmptySegments, "%s has an empty segment; use a name such as acme/app", quoted(name))
 		return
 	}
-	// Otherwise, its first segment could look like a host.
+
+	// Without a host before the name, its first segment could look like one.
 	named, err := reference.WithName("registry.invalid/" + name)
 	if err != nil || reference.Path(named) != name {
 		c.fail(field, CodeImageNameInvalidCharacters,
@@ -150,9 +163,9 @@ func (c *checker) imageName(field, name string) {
 	}
 }
 
-// maxPatternWilds limits the number of stars and braces in a pattern, and so the cost of matching
+// maxPatternWildcards limits the number of stars and braces in a pattern, and so the cost of matching
 // it.
-const maxPatternWilds = 15
+const maxPatternWildcards = 15
 
 // imagePattern checks the pattern of a collection: an image name whose segments
 // may hold "*" (anything within the segment), "**" (alone in its segment: any
@@ -161,23 +174,26 @@ func (c *checker) imagePattern(field, pattern string) {
 	invalid := func(format string, args ...any) {
 		c.fail(field, CodePatternIsInvalid, format, args...)
 	}
+	isForbidden := func(r rune) bool { return !isLowerAlphanumeric(r) && !strings.ContainsRune("._-/*{}, ", r) }
+
 	switch {
 	case pattern == "":
 		c.fail(field, CodePatternIsEmpty, "must not be empty; use \"**\" to match every image")
 		return
 	case !c.text(field, pattern, MaxImageNameBytes):
 		return
-	case strings.ContainsFunc(pattern, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && !strings.ContainsRune("._-/*{}, ", r)
-	}):
+	case strings.ContainsFunc(pattern, isForbidden):
 		c.fail(field, CodePatternInvalidCharacters,
 			"%s contains characters that are not allowed; use only a-z, 0-9, \".\", \"_\", \"-\", \"/\", \"*\" and \"{a, b}\"", quoted(pattern))
 		return
 	}
-	if n := strings.Count(strings.ReplaceAll(pattern, "**", "*"), "*") + strings.Count(pattern, "{"); n > maxPatternWilds {
-		invalid("has %d stars and braces; a pattern has at most %d", n, maxPatternWilds)
+
+	wildcards := strings.Count(strings.ReplaceAll(pattern, "**", "*"), "*") + strings.Count(pattern, "{")
+	if wildcards > maxPatternWildcards {
+		invalid("has %d stars and braces; a pattern has at most %d", wildcards, maxPatternWildcards)
 		return
 	}
+
 	for segment := range strings.SplitSeq(pattern, "/") {
 		switch {
 		case segment == "":
@@ -188,16 +204,15 @@ func (c *checker) imagePattern(field, pattern string) {
 		case strings.Contains(segment, "**"):
 			invalid("%s: \"**\" must be alone between slashes", quoted(segment))
 			return
-		}
-		if !checkAlternatives(segment) {
+		case !hasValidAlternatives(segment):
 			invalid("%s: alternatives must have the form {a, b}, within one segment, without stars or nested braces", quoted(segment))
 			return
 		}
 	}
 }
 
-// checkAlternatives checks the braces of one segment of a pattern.
-func checkAlternatives(segment string) bool {
+// hasValidAlternatives reports whether the braces in one segment of a pattern have the form {a, b}.
+func hasValidAlternatives(segment string) bool {
 	for {
 		before, rest, found := strings.Cut(segment, "{")
 		if strings.ContainsAny(before, "}, ") {
@@ -206,12 +221,15 @@ func checkAlternatives(segment string) bool {
 		if !found {
 			return true
 		}
+
 		inside, after, closed := strings.Cut(rest, "}")
 		if !closed || strings.ContainsAny(inside, "{*") {
 			return false
 		}
+
 		for alternative := range strings.SplitSeq(inside, ",") {
-			if a := strings.TrimSpace(alternative); a == "" || strings.Contains(a, " ") {
+			alternative = strings.TrimSpace(alternative)
+			if alternative == "" || strings.Contains(alternative, " ") {
 				return false
 			}
 		}
@@ -231,26 +249,29 @@ func matchesMostOwners(pattern string) bool {
 	if !strings.Contains(first, "*") {
 		return false
 	}
+
 	// Count only one list of alternatives, with its shortest element: several lists of single
 	// letters could match any prefix.
-	own, best := 0, 0
+	outsideBraces, bestList := 0, 0
 	for rest := first; rest != ""; {
 		before, after, _ := strings.Cut(rest, "{")
 		inside, next, _ := strings.Cut(after, "}")
-		own += letters(before)
+		outsideBraces += letters(before)
+
 		shortest := minPrefix
 		for alternative := range strings.SplitSeq(inside, ",") {
 			shortest = min(shortest, letters(alternative))
 		}
-		best, rest = max(best, shortest), next
+		bestList = max(bestList, shortest)
+		rest = next
 	}
-	return own+best < minPrefix
+	return outsideBraces+bestList < minPrefix
 }
 
 // letters returns the number of letters and digits in a part of a pattern.
 func letters(s string) (n int) {
-	for i := range len(s) {
-		if c := s[i]; c >= 'a' && c <= 'z' || c >= '0' && c <= '9' {
+	for _, r := range s {
+		if isLowerAlphanumeric(r) {
 			n++
 		}
 	}

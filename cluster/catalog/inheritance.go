@@ -21,7 +21,9 @@ func (v *View) InheritedExclusions() (list []*Exclusion) {
 	for _, left := range ids.exclusions.left {
 		x := left.Exclusion
 		x.Owner = ids.nameToday(left.ownerID, x.Owner)
-		if p := v.Package(x.PackageID); p == nil || p.Owner == x.Owner {
+
+		p := v.Package(x.PackageID)
+		if p == nil || p.Owner == x.Owner {
 			list = append(list, &x)
 		}
 	}
@@ -43,13 +45,16 @@ func (v *View) ExclusionsInForce(owner string) []*Exclusion {
 
 // hasDeletedOwnerWithExclusions is much faster than [View.IDs], because it decodes nothing.
 func (v *View) hasDeletedOwnerWithExclusions() bool {
-	var version uint64 // that deleted an exclusion
+	var version uint64 // of the command that deleted an exclusion
 	for e := range v.AuditBefore(0) {
-		switch {
-		case e.After != "":
-		case e.Kind == KindExclusion:
+		if e.After != "" {
+			continue // not a deletion
+		}
+
+		if e.Kind == KindExclusion {
 			version = e.Version
-		case e.Version == version && (e.Kind == KindOrganization || e.Kind == KindUser):
+		}
+		if e.Version == version && e.concernsOwner() {
 			return true
 		}
 	}
@@ -82,9 +87,9 @@ func (ch Change) ConcernsOwners() bool {
 type exclusionHistory struct {
 	left []leftExclusion
 
-	seen    map[string]bool          // IDs with a later entry
-	created map[string][]*AuditEntry // later, by the ID of the owner or its heir
-	deleted map[uint64][]*AuditEntry // for good, by version
+	seen    map[string]bool          // IDs of exclusions with a later entry
+	created map[string][]*AuditEntry // later creations, by the ID of the owner or its heir
+	deleted map[uint64][]*AuditEntry // deletions of exclusions that never returned, by version
 }
 
 type leftExclusion struct {
@@ -110,18 +115,18 @@ func (h *exclusionHistory) read(e *AuditEntry, ownerID string) {
 // readDeletedOwner reads the deletion of an owner. An exclusion that its heir has created again, as from a catalog file,
 // isn't inherited: it would outlast the deletion of the new one.
 func (h *exclusionHistory) readDeletedOwner(owner *AuditEntry, heirID string) {
-	var again []*Exclusion
+	var recreated []*Exclusion
 	for _, e := range h.created[heirID] {
 		x := new(Exclusion)
 		_ = json.Unmarshal([]byte(e.After), x) // written by auditJSON
 		x.Owner = owner.Owner
-		again = append(again, x)
+		recreated = append(recreated, x)
 	}
 
 	for _, e := range h.deleted[owner.Version] {
 		x := Exclusion{ID: e.ID, Meta: Meta{CreatedAt: e.Time, UpdatedAt: e.Time, Version: e.Version}}
 		_ = json.Unmarshal([]byte(e.Before), &x)
-		if x.Owner == owner.Owner && !slices.ContainsFunc(again, x.SameEvents) {
+		if x.Owner == owner.Owner && !slices.ContainsFunc(recreated, x.SameEvents) {
 			h.left = append(h.left, leftExclusion{x, heirID})
 		}
 	}

@@ -67,15 +67,17 @@ func (m *Membership) label() string { return m.UserID + "@" + m.OrganizationID }
 // cascade revokes the invitations of a user who may no longer create them. Otherwise, a removed
 // member could return with one. A member who is removed also loses access to single packages.
 func (m *Membership) cascade(tx *transaction, after object) {
-	role := Role("")
+	var role Role // empty if the member was removed
 	if after, ok := after.(*Membership); ok {
 		role = after.Role
 	}
+
 	for i := range tx.InvitationsOf(m.OrganizationID) {
 		if i.InvitedBy == m.UserID && !MayAppoint(role, false, "", i.Role) {
 			tx.remove(i)
 		}
 	}
+
 	for p := range tx.PermissionsOfUser(m.UserID) {
 		if role == "" && p.OrganizationID == m.OrganizationID {
 			tx.remove(p)
@@ -84,34 +86,46 @@ func (m *Membership) cascade(tx *transaction, after object) {
 }
 
 func (m *Membership) check(c *checker, before object) {
-	b, _ := before.(*Membership)
+	was, _ := before.(*Membership)
 	org := c.organization(m.OrganizationID)
 	c.user(m.UserID)
 	c.role("role", m.Role)
-	if b != nil && (b.OrganizationID != m.OrganizationID || b.UserID != m.UserID) {
+
+	if was != nil && (was.OrganizationID != m.OrganizationID || was.UserID != m.UserID) {
 		c.fail("user_id", CodeOperationInvalid, "the user and organization of a membership can't be changed; create a new one")
 		return
 	}
 	if other := c.tx.MembershipOf(m.OrganizationID, m.UserID); other != nil && other.ID != m.ID {
 		c.fail("user_id", CodeDuplicate, "the user is already a member: membership %s", quoted(other.ID))
 	}
+
 	if org == nil {
 		return
 	}
+
 	if m.InvitationID != "" {
-		m.accept(c, b)
+		m.accept(c, was)
 		return
 	}
-	was := Role("")
-	if b != nil {
-		was = b.Role
+
+	var oldRole Role
+	if was != nil {
+		oldRole = was.Role
 	}
-	own := c.tx.Role(c.tx.actorUser(), org.Name)
-	if m.UserID == c.tx.actorUser() && c.tx.isNew(org) && c.tx.owners(org.ID) == 0 {
+	m.checkRoleChange(c, org, oldRole)
+}
+
+// checkRoleChange checks that the actor may give the member its role, and that the organization keeps an owner.
+func (m *Membership) checkRoleChange(c *checker, org *Organization, oldRole Role) {
+	own := c.tx.actorRole(org.Name)
+	isCreator := m.UserID == c.tx.actorUser() && c.tx.isNew(org) && c.tx.countOwners(org.ID) == 0
+	if isCreator {
 		own = RoleOwner // the creator of an organization is its first owner
 	}
-	c.mayAppoint(own, m.UserID, was, m.Role)
-	if was == RoleOwner && m.Role != RoleOwner && c.tx.owners(m.OrganizationID) == 1 {
+	c.mayAppoint(own, m.UserID, oldRole, m.Role)
+
+	demotesOwner := oldRole == RoleOwner && m.Role != RoleOwner
+	if demotesOwner && c.tx.countOwners(org.ID) == 1 {
 		c.fail("role", CodeCannotRevokeOwnership, "is the only owner of %s; make another member an owner first", quoted(org.Name))
 	}
 }
@@ -120,11 +134,15 @@ func (m *Membership) check(c *checker, before object) {
 func (m *Membership) accept(c *checker, before *Membership) {
 	inv := c.tx.Invitation(m.InvitationID)
 	m.InvitationID = ""
-	switch {
-	case inv == nil || inv.OrganizationID != m.OrganizationID || inv.Role != m.Role || !inv.ExpiresAt.After(c.tx.now):
+
+	valid := inv != nil && inv.OrganizationID == m.OrganizationID && inv.grants(m.Role, c.tx.now)
+	if !valid {
 		c.fail("invitation_id", CodeInvitationInvalid, "the invitation was revoked or already used; ask for a new one")
 		return
-	case !c.trusted() && c.tx.actorUser() != m.UserID:
+	}
+
+	switch {
+	case !c.mayActFor(m.UserID):
 		c.fail("invitation_id", CodeForbidden, "only the user who becomes a member can accept an invitation")
 	case before != nil:
 		c.fail("user_id", CodeDuplicate, "the user is already a member")
@@ -137,8 +155,9 @@ func (m *Membership) checkDelete(c *checker) {
 	if org == nil {
 		return
 	}
-	c.mayAppoint(c.tx.Role(c.tx.actorUser(), org.Name), m.UserID, m.Role, "")
-	if m.Role == RoleOwner && c.tx.owners(m.OrganizationID) == 1 {
+
+	c.mayAppoint(c.tx.actorRole(org.Name), m.UserID, m.Role, "")
+	if c.tx.isOnlyOwner(m) {
 		c.fail("", CodeCannotDeleteOwner, "is the only owner of %s; make another member an owner first", quoted(org.Name))
 	}
 }
@@ -146,6 +165,11 @@ func (m *Membership) checkDelete(c *checker) {
 func (i *Invitation) kind() Kind    { return KindInvitation }
 func (i *Invitation) id() string    { return i.ID }
 func (i *Invitation) label() string { return i.ID }
+
+// grants reports whether the invitation is for a role, and hasn't expired.
+func (i *Invitation) grants(role Role, now time.Time) bool {
+	return i.Role == role && i.ExpiresAt.After(now)
+}
 
 func (i *Invitation) check(c *checker, before object) {
 	switch {
@@ -156,23 +180,27 @@ func (i *Invitation) check(c *checker, before object) {
 	default:
 		c.fail("package_id", CodeOperationInvalid, "an invitation is for an organization or for a package, not both")
 	}
+
 	i.InvitedBy = c.tx.actorUser()
-	if b, ok := before.(*Invitation); ok {
-		i.InvitedBy = b.InvitedBy
+	if was, ok := before.(*Invitation); ok {
+		i.InvitedBy = was.InvitedBy
 	}
+
 	c.role("role", i.Role)
 	c.text("email", i.Email, MaxNameBytes)
 	c.secretHash(i, i.Hash)
+
 	if c.time("expires_at", i.ExpiresAt) && i.ExpiresAt.IsZero() {
 		c.fail("expires_at", CodeFieldIsEmpty, "is required, because invitations must expire")
 	}
 	i.ExpiresAt = i.ExpiresAt.UTC()
+
 	i.checkDelete(c) // the same people may create and revoke it
 }
 
 func (i *Invitation) checkDelete(c *checker) {
 	if org := c.tx.OrganizationByID(i.OrganizationID); org != nil {
-		c.mayAppoint(c.tx.Role(c.tx.actorUser(), org.Name), "", "", i.Role)
+		c.mayAppoint(c.tx.actorRole(org.Name), "", "", i.Role)
 	} else if p := c.tx.Package(i.PackageID); p != nil {
 		c.mayAppoint(c.tx.GrantingRole(c.tx.actorUser(), p), "", "", i.Role)
 	}
@@ -180,9 +208,13 @@ func (i *Invitation) checkDelete(c *checker) {
 
 // mayAppoint rejects a change of a user's role that the actor's own role doesn't allow.
 func (c *checker) mayAppoint(own Role, userID string, from, to Role) {
+	if c.trusted() {
+		return
+	}
+
 	self := userID != "" && userID == c.tx.actorUser()
-	if why := againstAppointing(own, self, from, to); why != "" && !c.trusted() {
-		c.fail("role", CodeForbidden, "%s", why)
+	if reason := whyNotAppoint(own, self, from, to); reason != "" {
+		c.fail("role", CodeForbidden, "%s", reason)
 	}
 }
 
@@ -190,13 +222,15 @@ func (c *checker) mayAppoint(own Role, userID string, from, to Role) {
 // means none. Admins can't change owners or other admins, nor make anyone an owner. All users
 // may lower their own role or leave (self).
 func MayAppoint(own Role, self bool, from, to Role) bool {
-	return againstAppointing(own, self, from, to) == ""
+	return whyNotAppoint(own, self, from, to) == ""
 }
 
-func againstAppointing(own Role, self bool, from, to Role) string {
+// whyNotAppoint returns the reason why [MayAppoint] is false, or "".
+func whyNotAppoint(own Role, self bool, from, to Role) string {
+	stepsDown := self && from != "" && to.Level() <= from.Level()
 	switch {
-	case own == RoleOwner:
-	case self && from != "" && to.Level() <= from.Level():
+	case own == RoleOwner, stepsDown:
+		return ""
 	case own != RoleAdmin:
 		return "only owners and admins can change members"
 	case from.Level() >= RoleAdmin.Level():
@@ -235,13 +269,21 @@ func (tx *transaction) actorUser() string {
 	return ""
 }
 
+// actorRole returns the actor's role for an owner; see [View.Role].
+func (tx *transaction) actorRole(owner string) Role { return tx.Role(tx.actorUser(), owner) }
+
 // isNew reports whether this command created an object.
 func (tx *transaction) isNew(o object) bool {
-	i, changed := tx.changed[Ref{Kind: o.kind(), ID: o.id()}]
-	return changed && tx.changes[i].Before == nil
+	ch := tx.changeOf(o)
+	return ch != nil && ch.Before == nil
 }
 
-func (tx *transaction) owners(organizationID string) (n int) {
+// isOnlyOwner reports whether a stored membership is that of its organization's only owner.
+func (tx *transaction) isOnlyOwner(m *Membership) bool {
+	return m.Role == RoleOwner && tx.countOwners(m.OrganizationID) == 1
+}
+
+func (tx *transaction) countOwners(organizationID string) (n int) {
 	for m := range tx.MembershipsOf(organizationID) {
 		if m.Role == RoleOwner {
 			n++
@@ -289,12 +331,14 @@ func (v *View) Role(userID, owner string) Role {
 	if userID == "" {
 		return ""
 	}
+
 	if org := v.Organization(owner); org != nil {
 		if m := v.MembershipOf(org.ID, userID); m != nil {
 			return m.Role
 		}
 		return ""
 	}
+
 	if u := v.UserByName(owner); u != nil && u.ID == userID {
 		return RoleOwner
 	}

@@ -31,13 +31,14 @@ func ParseMirror(line string) (m Mirror) {
 	line = strings.TrimSpace(line)
 	i := strings.LastIndexAny(line, " \t") + 1
 	m.Origin = line[i:]
-	clients := systems.ReplaceAllString(strings.TrimRight(line[:i], " \t:"), "AS$1$2")
+
+	clients := asnPattern.ReplaceAllString(strings.TrimRight(line[:i], " \t:"), "AS$1$2")
 	m.For = strings.FieldsFunc(clients, func(r rune) bool { return r == ' ' || r == '\t' || r == ',' })
 	return m
 }
 
-// systems finds numbers of autonomous systems in the forms that people use, such as ASN 64500.
-var systems = regexp.MustCompile(`(?i)\basn?[ \t]*([0-9]+)([ \t,]|$)`)
+// asnPattern finds numbers of autonomous systems in the forms that people use, such as ASN 64500.
+var asnPattern = regexp.MustCompile(`(?i)\basn?[ \t]*([0-9]+)([ \t,]|$)`)
 
 // MirrorsFor appends the indexes of a client's mirrors to a list, the most specific first.
 func MirrorsFor(list []uint8, mirrors []Mirror, client Place) []uint8 {
@@ -49,11 +50,12 @@ func MirrorsFor(list []uint8, mirrors []Mirror, client Place) []uint8 {
 		if precision[i] == 0 {
 			continue
 		}
-		at := len(list)
-		for at > 0 && precision[list[at-1]] < precision[i] {
-			at--
+
+		position := len(list)
+		for position > 0 && precision[list[position-1]] < precision[i] {
+			position--
 		}
-		list = slices.Insert(list, at, uint8(i))
+		list = slices.Insert(list, position, uint8(i))
 	}
 	return list
 }
@@ -72,6 +74,7 @@ func PlaceOf(client string, locate func(netip.Addr) Place) (*Place, error) {
 	if client == "" {
 		return nil, nil
 	}
+
 	if addr, err := netip.ParseAddr(client); err == nil {
 		place := Place{Addr: addr}
 		if locate != nil {
@@ -79,6 +82,7 @@ func PlaceOf(client string, locate func(netip.Addr) Place) (*Place, error) {
 		}
 		return &place, nil
 	}
+
 	clients, err := CanonicalClients(client)
 	if RegionOf(clients) != "" {
 		return &Place{Country: clients}, nil
@@ -86,8 +90,9 @@ func PlaceOf(client string, locate func(netip.Addr) Place) (*Place, error) {
 	if number, ok := asnOf(clients); ok {
 		return &Place{ASN: number}, nil
 	}
-	if code := CountryCode(client); code != "" {
-		return nil, fmt.Errorf("%s %w", quoted(client), err)
+
+	if CountryCode(client) != "" {
+		return nil, fmt.Errorf("%s %w", quoted(client), err) // err names the country's code
 	}
 	return nil, fmt.Errorf("%s is not a client; use an IP address, a country code such as CN, or a network such as AS64500", quoted(client))
 }
@@ -136,15 +141,17 @@ func CanonicalClients(s string) (string, error) {
 	if RegionOf(upper) != "" {
 		return upper, nil
 	}
+
 	if cidr, err := CanonicalCIDR(s); err == nil {
 		return cidr, nil
 	}
-	if number, ok := asnOf(systems.ReplaceAllString(upper, "AS$1$2")); ok {
+	if number, ok := asnOf(asnPattern.ReplaceAllString(upper, "AS$1$2")); ok {
 		return "AS" + strconv.FormatUint(uint64(number), 10), nil
 	}
 	if number, ok := asnOf("AS" + s); ok {
 		return "", fmt.Errorf("is not a network; use AS%d", number)
 	}
+
 	var regions []string
 	for _, c := range countries() {
 		if c.region == lower {
@@ -154,9 +161,11 @@ func CanonicalClients(s string) (string, error) {
 			regions = append(regions, c.region)
 		}
 	}
+
 	if domain, err := CanonicalDomain(lower); err == nil && strings.Contains(domain, ".") {
 		return domain, nil
 	}
+
 	if code := CountryCode(s); code != "" {
 		return "", fmt.Errorf("is not a country code; use %s", code)
 	}
@@ -173,26 +182,35 @@ func (c *checker) mirrors(list string, mirrors []Mirror, origin func(field, s st
 	if len(mirrors) == 0 || !c.count(list, len(mirrors), MaxMirrors, "mirrors", "list all clients of an origin in one mirror") {
 		return nil
 	}
+
 	mirrors = slices.Clone(mirrors)
 	for i := range mirrors {
-		m, field := &mirrors[i], at(list, i, "for")
-		if len(m.For) == 0 {
-			c.fail(field, CodeFieldIsMissing, "must name the clients that use the mirror, such as CN or AS64500")
-		}
-		if c.count(field, len(m.For), MaxMirrorClients, "countries and networks", "use regions or larger networks, or add another mirror with the same origin") {
-			m.For = slices.Clone(m.For)
-			for j, s := range m.For {
-				clients, err := CanonicalClients(s)
-				if err != nil {
-					c.fail(at(field, j, ""), CodeTextInvalid, "%s %s", quoted(s), err)
-					continue
-				}
-				m.For[j] = unique.Make(clients).Value()
-			}
-		}
+		m := &mirrors[i]
+		m.For = c.mirrorClients(at(list, i, "for"), m.For)
 		m.Origin = origin(at(list, i, "origin"), m.Origin)
 	}
 	return mirrors
+}
+
+// mirrorClients checks [Mirror.For], and returns a canonical copy to store.
+func (c *checker) mirrorClients(field string, given []string) []string {
+	if len(given) == 0 {
+		c.fail(field, CodeFieldIsMissing, "must name the clients that use the mirror, such as CN or AS64500")
+	}
+	if !c.count(field, len(given), MaxMirrorClients, "countries and networks", "use regions or larger networks, or add another mirror with the same origin") {
+		return given
+	}
+
+	canonical := slices.Clone(given)
+	for i, s := range given {
+		clients, err := CanonicalClients(s)
+		if err != nil {
+			c.fail(at(field, i, ""), CodeTextInvalid, "%s %s", quoted(s), err)
+			continue
+		}
+		canonical[i] = unique.Make(clients).Value()
+	}
+	return canonical
 }
 
 // countries.tsv has the officially assigned codes of ISO 3166-1 alpha-2, and XK, which databases use
@@ -235,6 +253,7 @@ func CountryCode(name string) string {
 	case "USA":
 		return "US"
 	}
+
 	for code, c := range countries() {
 		if strings.EqualFold(c.name, name) {
 			return code

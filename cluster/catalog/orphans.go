@@ -26,7 +26,8 @@ func (ids *IDs) WithOrphans(find func() []Orphan) *IDs {
 		byName := map[string][]Orphan{}
 		for _, o := range find() {
 			// The node that found it may have an older catalog.
-			if changedHands := ids.taken[o.Owner].version > 0; !changedHands && !ids.Knows(o.Kind, o.ID) {
+			changedHands := ids.taken[o.Owner].version > 0
+			if !changedHands && !ids.Knows(o.Kind, o.ID) {
 				key := join(string(o.Kind), o.Owner, o.Name)
 				byName[key] = append(byName[key], o)
 			}
@@ -41,18 +42,21 @@ func (ids *IDs) Knows(kind Kind, id string) bool {
 	return ids.view.find(kind, id) != nil || ids.deleted[id].kind == kind
 }
 
-// Orphans returns the orphans that a new package or pixel may be. There are none if other people had the owner's name before.
+// Orphans returns the orphans whose counts a new package or pixel may continue. It returns nil if other people had the
+// owner's name before.
 func (ids *IDs) Orphans(owner string, kind Kind, t PackageType, name string) []Orphan {
 	if ids.orphans == nil {
 		return nil
 	}
+
 	named := slices.Clone(ids.orphans()[join(string(kind), owner, name)])
 	return slices.DeleteFunc(named, func(o Orphan) bool { return o.Type != t && o.Type != "" })
 }
 
 // orphan returns the ID of the only orphan with these names and this type, or "".
 func (ids *IDs) orphan(owner string, kind Kind, t PackageType, name string) string {
-	if found := ids.Orphans(owner, kind, t, name); len(found) == 1 && found[0].Type == t {
+	found := ids.Orphans(owner, kind, t, name)
+	if len(found) == 1 && found[0].Type == t {
 		return found[0].ID
 	}
 	return ""

@@ -65,28 +65,31 @@ func (o *Organization) check(c *checker, before object) {
 	if c.tx.UserByName(o.Name) != nil {
 		c.fail("name", CodeEntityAlreadyExists, "a user already has this name; choose another one")
 	}
-	if b, ok := before.(*Organization); !ok || b.Name != o.Name {
+	if was, ok := before.(*Organization); !ok || was.Name != o.Name {
 		c.checkReservedName("name", o.Name, o.ID)
 	}
+
 	c.lines("description", o.Description, MaxLongTextBytes)
 	c.website(o.Website)
-	if o.BillingEmail != "" && c.text("billing_email", o.BillingEmail, MaxNameBytes) {
-		if a, err := mail.ParseAddress(o.BillingEmail); err != nil || a.Address != o.BillingEmail {
-			c.fail("billing_email", CodeInvalidBillingEmail, "must be an e-mail address, such as billing@example.com")
-		}
+	if o.BillingEmail != "" && c.text("billing_email", o.BillingEmail, MaxNameBytes) && !isEmailAddress(o.BillingEmail) {
+		c.fail("billing_email", CodeInvalidBillingEmail, "must be an e-mail address, such as billing@example.com")
 	}
 	o.checkOverrides(c)
 	c.notes(o.Notes)
+}
+
+// isEmailAddress reports whether s is a bare address, without a name or angle brackets.
+func isEmailAddress(s string) bool {
+	parsed, err := mail.ParseAddress(s)
+	return err == nil && parsed.Address == s
 }
 
 // VariableName returns the name of a variable that a user entered, without surrounding spaces and
 // the braces that it has in routes.
 func VariableName(typed string) string {
 	name := strings.TrimSpace(typed)
-	if inner, ok := strings.CutPrefix(name, "{"); ok {
-		if inner, ok = strings.CutSuffix(inner, "}"); ok {
-			return strings.TrimSpace(inner)
-		}
+	if strings.HasPrefix(name, "{") && strings.HasSuffix(name, "}") {
+		return strings.TrimSpace(name[1 : len(name)-1])
 	}
 	return name
 }
@@ -105,12 +108,13 @@ func (o *Organization) checkOverrides(c *checker) {
 	if !c.count("variable_overrides", len(o.VariableOverrides), MaxOverrides, "variable overrides", "remove some, or use the same variable names in more routes") {
 		return
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(o.VariableOverrides)) { // the same order on every node
 		field := "variable_overrides." + printable(name)
 		c.required(field, name, MaxNameBytes)
-		switch target := o.VariableOverrides[name]; target {
-		case "page", "platform", "version":
-		default:
+
+		target := o.VariableOverrides[name]
+		if !slices.Contains([]string{"page", "platform", "version"}, target) {
 			c.fail(field, CodeOverrideInvalid, "%s is not a default variable; use page, platform or version", quoted(target))
 		}
 	}
@@ -118,18 +122,14 @@ func (o *Organization) checkOverrides(c *checker) {
 
 func (o *Organization) checkDelete(c *checker) { c.ownsNothing(o.Name) }
 
+// cascade passes a new name on to the organization's objects, or deletes its memberships and invitations with it.
 func (o *Organization) cascade(tx *transaction, after object) {
 	if after, ok := after.(*Organization); ok {
-		if after.Name != o.Name {
-			tx.renameOwner(o.Name, after.Name)
-			tx.reserveName(o.Name, o.ID)
-		}
+		tx.renameOwner(o.ID, o.Name, after.Name)
 		return
 	}
-	tx.reserveName(o.Name, o.ID)
-	tx.endSegments(o.Name)
-	removeAll(tx, tx.ExclusionsOf(o.Name))
-	tx.moveAptKeys(o.ID, "")
+
+	tx.cleanUpOwner(o.ID, o.Name) // first, because it reads the memberships
 	removeAll(tx, tx.MembershipsOf(o.ID))
 	removeAll(tx, tx.InvitationsOf(o.ID))
 }
@@ -146,47 +146,60 @@ func (u *User) check(c *checker, before object) {
 	if c.tx.Organization(u.Name) != nil {
 		c.fail("name", CodeEntityAlreadyExists, "an organization already has this name; choose another one")
 	}
-	b, _ := before.(*User)
-	if b == nil || b.Name != u.Name {
+
+	was, _ := before.(*User)
+	if was == nil || was.Name != u.Name {
 		c.checkReservedName("name", u.Name, u.ID)
 	}
-	c.operatorOnly("operator", u.Operator && (b == nil || !b.Operator))
+
+	wasOperator := was != nil && was.Operator
+	c.operatorOnly("operator", u.Operator && !wasOperator)
 }
 
 func (u *User) checkDelete(c *checker) {
 	c.ownsNothing(u.Name)
+
 	for m := range c.tx.MembershipsOfUser(u.ID) {
-		if org := c.tx.OrganizationByID(m.OrganizationID); m.Role == RoleOwner && c.tx.owners(m.OrganizationID) == 1 {
+		if c.tx.isOnlyOwner(m) {
+			org := c.tx.OrganizationByID(m.OrganizationID)
 			c.fail("", CodeCannotDeleteOwner, "is the only owner of %s; make another member an owner first", quoted(org.Name))
 			break
 		}
 	}
 }
 
-// cascade deletes a deleted user's credentials and memberships.
+// cascade passes a new name on to the user's objects, or deletes the user's credentials and roles with the user.
 func (u *User) cascade(tx *transaction, after object) {
 	if after, ok := after.(*User); ok {
-		if after.Name != u.Name {
-			tx.renameOwner(u.Name, after.Name)
-			tx.reserveName(u.Name, u.ID)
-		}
+		tx.renameOwner(u.ID, u.Name, after.Name)
 		return
 	}
-	tx.reserveName(u.Name, u.ID)
-	tx.endSegments(u.Name)
-	removeAll(tx, tx.ExclusionsOf(u.Name))
-	tx.moveAptKeys(u.ID, "")
+
+	tx.cleanUpOwner(u.ID, u.Name)
+
 	removeAll(tx, tx.TokensOf(u.ID))
 	removeAll(tx, tx.SessionsOf(u.ID))
 	removeAll(tx, tx.SignInLinksOf(u.ID))
 	if l := tx.Login(u.ID); l != nil {
 		tx.remove(l)
 	}
+
 	for m := range tx.MembershipsOfUser(u.ID) {
 		tx.remove(m)
 		m.cascade(tx, nil)
 	}
 	removeAll(tx, tx.PermissionsOfUser(u.ID))
+}
+
+// cleanUpOwner reserves the name of a deleted organization or user, and deletes the objects that
+// [checker.ownsNothing] allows it to have.
+func (tx *transaction) cleanUpOwner(id, name string) {
+	tx.reserveName(name, id)
+
+	removeAll(tx, tx.SharesOf(name))
+	removeAll(tx, tx.SegmentsOf(name))
+	removeAll(tx, tx.ExclusionsOf(name))
+	tx.moveAptKeys(id, "")
 }
 
 // ownerName checks the name of an organization or a user. It must be a DNS label (RFC 1123, section
@@ -203,10 +216,10 @@ func isLabel(s string) bool {
 	if s == "" || len(s) > MaxOwnerBytes || s[0] == '-' || s[len(s)-1] == '-' {
 		return false
 	}
-	return !strings.ContainsFunc(s, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-'
-	})
+	return !strings.ContainsFunc(s, func(r rune) bool { return !isLowerAlphanumeric(r) && r != '-' })
 }
+
+func isLowerAlphanumeric(r rune) bool { return 'a' <= r && r <= 'z' || '0' <= r && r <= '9' }
 
 // operatorOnly rejects a field that only operators may set.
 func (c *checker) operatorOnly(field string, set bool) {
@@ -235,6 +248,7 @@ func (c *checker) ownsNothing(name string) {
 	stillOwns(c, "credential for", c.tx.CredentialsOf(name), func(cr *Credential) string { return cr.Registry })
 }
 
+// stillOwns reports an error for the first of the objects, if there is one.
 func stillOwns[T object](c *checker, what string, objects iter.Seq[T], name func(T) string) {
 	for o := range objects {
 		c.fail("", CodeOwnerInUse, "still owns %s %s; delete everything it owns first", what, quoted(name(o)))
@@ -242,21 +256,27 @@ func stillOwns[T object](c *checker, what string, objects iter.Seq[T], name func
 	}
 }
 
-// renameOwner changes the owner's name in all of the owner's objects. Its cost is proportional
-// to their number.
-func (tx *transaction) renameOwner(from, to string) {
+// renameOwner changes the owner's name in all of the owner's objects, and reserves the old one. Its cost is
+// proportional to their number. It does nothing if the names are the same.
+func (tx *transaction) renameOwner(id, from, to string) {
+	if from == to {
+		return
+	}
+
 	renameIn(tx, tx.SegmentsOf(from), to)
 	renameIn(tx, tx.SharesOf(from), to)
 	renameIn(tx, tx.ExclusionsOf(from), to)
 	for d := range tx.DomainsOf(from) {
-		n := *d
-		n.ClaimedAs = cmp.Or(n.ClaimedAs, from)
-		tx.setOwner(&n, to)
+		renamed := *d
+		renamed.ClaimedAs = cmp.Or(d.ClaimedAs, from) // the TXT record that proves the claim stays valid
+		tx.setOwner(&renamed, to)
 	}
 	renameIn(tx, tx.PackagesOf(from), to)
 	renameIn(tx, tx.PixelsOf(from), to)
 	renameIn(tx, tx.CollectionsOf(from), to)
 	renameIn(tx, tx.CredentialsOf(from), to)
+
+	tx.reserveName(from, id)
 }
 
 func renameIn[T owned](tx *transaction, objects iter.Seq[T], owner string) {
@@ -268,12 +288,13 @@ func renameIn[T owned](tx *transaction, objects iter.Seq[T], owner string) {
 // setOwner stores a copy of an object with its owner's new name. The audit log doesn't list it,
 // unless something else in it changes too.
 func (tx *transaction) setOwner(o owned, name string) {
+	earlier := tx.changeOf(o)
+	onlyRenamed := earlier == nil || earlier.renamed
+
 	*o.owner() = name
-	o.meta().UpdatedAt, o.meta().Version = tx.now, tx.next
-	i, changed := tx.changed[Ref{Kind: o.kind(), ID: o.id()}]
-	onlyRenamed := !changed || tx.changes[i].renamed
+	tx.touch(o)
 	tx.set(o)
-	tx.changes[tx.changed[Ref{Kind: o.kind(), ID: o.id()}]].renamed = onlyRenamed
+	tx.changeOf(o).renamed = onlyRenamed
 }
 
 // Conversion converts a user to an organization. The organization gets the user's name and
@@ -288,74 +309,99 @@ type Conversion struct {
 	MembershipID   string `json:"membership_id"`
 }
 
-func (tx *transaction) convert(c *checker, v *Conversion, ifVersion *uint64) {
-	c.kind = KindUser
-	c.object = v.UserID
-	user := tx.User(v.UserID)
+// convert applies a [Conversion].
+func (tx *transaction) convert(c *checker, conv *Conversion, ifVersion *uint64) {
+	user := tx.User(conv.UserID)
 	if user == nil {
-		c.fail("user_id", CodeUserNotFound, "no user has the ID %s", quoted(v.UserID))
+		c.about(KindUser, conv.UserID)
+		c.fail("user_id", CodeUserNotFound, "no user has the ID %s", quoted(conv.UserID))
 		return
 	}
-	c.object = user.Name
+
+	c.about(KindUser, user.Name)
 	c.precondition(user, ifVersion)
-	if !c.trusted() && tx.actorUser() != user.ID {
-		c.fail("user_id", CodeForbidden, "only the user or an operator can convert a user to an organization")
+	if !conv.check(c) {
 		return
 	}
-	if !isLabel(v.NewName) {
-		c.ownerName("new_name", v.NewName, CodeInvalidUserName)
-		return
-	}
-	if _, taken := tx.ownerName(v.NewName); taken {
-		c.fail("new_name", CodeEntityAlreadyExists, "%s is already the name of an organization or user; choose another one", quoted(v.NewName))
-		return
-	}
-	c.checkReservedName("new_name", v.NewName, v.UserID)
-	if !c.id("organization_id", v.OrganizationID) || !c.id("membership_id", v.MembershipID) {
-		return
-	}
-	if tx.OrganizationByID(v.OrganizationID) != nil || tx.Membership(v.MembershipID) != nil {
-		c.fail("organization_id", CodeDuplicate, "the IDs must be new")
-		return
-	}
-	fresh := Meta{CreatedAt: tx.now, UpdatedAt: tx.now, Version: tx.next}
-	name := user.Name
+
+	// The user's objects keep the old name, which becomes the organization's. So there is no cascade.
 	renamed := *user
-	renamed.Name, renamed.UpdatedAt, renamed.Version = v.NewName, tx.now, tx.next
-	tx.set(&renamed) // without follow, because the objects that it owns keep the name
-	tx.set(&Organization{ID: v.OrganizationID, Name: name, Meta: fresh})
-	tx.set(&Membership{ID: v.MembershipID, OrganizationID: v.OrganizationID, UserID: user.ID, Role: RoleOwner, Meta: fresh})
-	tx.moveAptKeys(user.ID, v.OrganizationID)
-	for p := range tx.PackagesOf(name) {
-		tx.endPermissions(p.ID)
+	renamed.Name = conv.NewName
+	tx.touch(&renamed)
+	tx.set(&renamed)
+
+	tx.set(&Organization{ID: conv.OrganizationID, Name: user.Name, Meta: tx.newMeta()})
+	tx.set(&Membership{ID: conv.MembershipID, OrganizationID: conv.OrganizationID, UserID: user.ID, Role: RoleOwner, Meta: tx.newMeta()})
+
+	tx.moveAptKeys(user.ID, conv.OrganizationID)
+	for p := range tx.PackagesOf(user.Name) {
+		tx.removeAccess(p.ID)
 	}
-	for f := range tx.formerNamesOf(user.ID) { // the events recorded under them belong to the packages
-		n := *f
-		n.OwnerID, n.Heirs, n.Version = v.OrganizationID, []string{user.ID}, tx.next
-		tx.set(&n)
+
+	// Events that were recorded under the user's former names belong to the packages.
+	for former := range tx.formerNamesOf(user.ID) {
+		moved := *former
+		moved.OwnerID = conv.OrganizationID
+		moved.Heirs = []string{user.ID}
+		moved.Version = tx.next
+		tx.set(&moved)
 	}
+}
+
+// check checks the conversion of a user who exists, and reports whether its objects can be stored.
+func (conv *Conversion) check(c *checker) bool {
+	if !c.mayActFor(conv.UserID) {
+		c.fail("user_id", CodeForbidden, "only the user or an operator can convert a user to an organization")
+		return false
+	}
+
+	if !isLabel(conv.NewName) {
+		c.ownerName("new_name", conv.NewName, CodeInvalidUserName)
+		return false
+	}
+	if c.tx.HasOwner(conv.NewName) {
+		c.fail("new_name", CodeEntityAlreadyExists, "%s is already the name of an organization or user; choose another one", quoted(conv.NewName))
+		return false
+	}
+	c.checkReservedName("new_name", conv.NewName, conv.UserID)
+
+	if !c.id("organization_id", conv.OrganizationID) || !c.id("membership_id", conv.MembershipID) {
+		return false
+	}
+	if c.tx.OrganizationByID(conv.OrganizationID) != nil || c.tx.Membership(conv.MembershipID) != nil {
+		c.fail("organization_id", CodeDuplicate, "the IDs must be new")
+		return false
+	}
+	return true
 }
 
 // ConvertedTo returns the organization to which a user was converted after a time, or nil. The first
 // one counts, because it got what the user owned at that time. It is known while the audit log has the
 // [Conversion].
 func (v *View) ConvertedTo(userID string, after time.Time) (first *Organization) {
-	made := map[string]*Organization{} // by the user, perhaps in a conversion
+	candidates := map[string]*Organization{} // created by the user, perhaps in a conversion
 	for m := range v.MembershipsOfUser(userID) {
-		if o := v.OrganizationByID(m.OrganizationID); o != nil && !o.CreatedAt.Before(after) && o.CreatedAt.Equal(m.CreatedAt) {
-			made[o.ID] = o
+		org := v.OrganizationByID(m.OrganizationID)
+		if org != nil && !org.CreatedAt.Before(after) && org.CreatedAt.Equal(m.CreatedAt) {
+			candidates[org.ID] = org
 		}
 	}
-	if len(made) == 0 {
+	if len(candidates) == 0 {
 		return nil
 	}
-	var created *AuditEntry
+
+	var created *AuditEntry // of the first organization after the entry
 	for e := range v.AuditBefore(0) {
-		switch {
-		case e.Kind == KindOrganization && e.Before == "":
+		if e.Kind == KindOrganization && e.Before == "" {
 			created = e
-		case e.Kind == KindUser && e.ID == userID && e.Action() == "update" && created != nil && created.Version == e.Version && made[created.ID] != nil:
-			first = made[created.ID] // only a conversion changes a user and creates an organization at once
+			continue
+		}
+
+		// Only a conversion changes a user and creates an organization at once.
+		changesUser := e.Kind == KindUser && e.ID == userID && e.Action() == "update"
+		createsCandidate := created != nil && created.Version == e.Version && candidates[created.ID] != nil
+		if changesUser && createsCandidate {
+			first = candidates[created.ID]
 		}
 	}
 	return first

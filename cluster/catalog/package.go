@@ -94,13 +94,16 @@ func (p *Package) attached() []string {
 	return slicesx.Map(p.Domains, func(d PackageDomain) string { return join(p.Owner, d.Name) })
 }
 
-func (p *Package) hasDomain(name string) bool {
-	return slices.ContainsFunc(p.Domains, func(d PackageDomain) bool { return d.Name == name })
+// domainIndex returns the position of a name in Domains, or -1.
+func (p *Package) domainIndex(name string) int {
+	return slices.IndexFunc(p.Domains, func(d PackageDomain) bool { return d.Name == name })
 }
 
+func (p *Package) hasDomain(name string) bool { return p.domainIndex(name) >= 0 }
+
 // servedKeys returns the names under which an image, a Python project or an installer is served: on each domain,
-// or on the owner's own host. They are unique. npm packages have none: they are found by name,
-// which several may have if an operator allows it.
+// or on the owner's own host. They are unique. The key of an npm package has its ID instead of a host,
+// because several may have the same name if an operator allows it.
 func (p *Package) servedKeys() []string {
 	var name string
 	switch {
@@ -115,6 +118,7 @@ func (p *Package) servedKeys() []string {
 	default:
 		return nil
 	}
+
 	if len(p.Domains) == 0 {
 		return []string{join(string(p.Type), "@"+p.Owner, name)}
 	}
@@ -122,44 +126,59 @@ func (p *Package) servedKeys() []string {
 }
 
 func (p *Package) check(c *checker, before object) {
-	b, _ := before.(*Package)
+	was, _ := before.(*Package)
 	p.Owner = c.owner(p.Owner)
-	if !c.keepsAddresses(b, p) {
+	if !c.checkAddressChange(was, p) {
 		return
 	}
+
 	p.checkType(c)
 	p.checkName(c)
-	p.checkInstalls(c, b)
+	p.checkNPMName(c, was)
+
 	c.text("short_description", p.ShortDescription, MaxDescriptionBytes)
 	c.lines("long_description", p.LongDescription, MaxLongTextBytes)
 	c.website(p.Website)
-	p.checkDomains(c, b)
-	p.checkRoutes(c, b)
+
+	p.checkDomains(c, was)
+	p.checkRoutes(c, was)
+
 	c.notes(p.Notes)
 	c.publicCounts("public_counts", p.PublicCounts)
 	c.publicCounts("hidden_public_counts", p.HiddenPublicCounts)
-	p.checkReleases(c, b)
-	p.checkTelemetry(c, b)
+	p.checkReleases(c, was)
+	p.checkTelemetry(c, was)
+
 	if p.Image != nil {
-		p.Image = p.Image.checked(c, b)
+		p.Image = p.Image.checked(c, was)
 	}
 	if p.Index != nil {
-		p.Index = p.Index.checked(c, p, b)
+		p.Index = p.Index.checked(c, p, was)
 	}
 	if p.Events != nil {
 		p.Events.check(c)
 	}
+
+	p.checkServedName(c)
+}
+
+// checkServedName prevents two images or Python projects from having the same name on one host.
+func (p *Package) checkServedName(c *checker) {
+	if p.Type == File {
+		return // its name is unique already
+	}
+
+	field := "image"
+	if p.Type == Python {
+		field = "index.project"
+	}
+
 	for _, key := range p.servedKeys() {
 		other := get[Package](c.tx.View, byServed, key)
-		if other == nil || other.ID == p.ID || p.Type == File { // whose name is unique already
-			continue
+		if other != nil && other.ID != p.ID {
+			c.fail(field, CodePackageIsConflicting, "package %s already serves the same name on this host", quoted(other.label()))
+			return // a package with the same name conflicts on each host
 		}
-		field := "image"
-		if p.Type == Python {
-			field = "index.project"
-		}
-		c.fail(field, CodePackageIsConflicting, "package %s already serves the same name on this host", quoted(other.label()))
-		break // a package with the same name conflicts on each host
 	}
 }
 
@@ -172,19 +191,22 @@ func (p *Package) checkType(c *checker) {
 		return
 	}
 	p.Type = types[i] // share the constant's memory
-	only := func(field string, there bool, allowed bool, code Code) {
-		if there && !allowed {
+
+	only := func(field string, set, allowed bool, code Code) {
+		if set && !allowed {
 			c.fail(field, code, "a %s package has no %s; remove it or change the type", p.Type, field)
 		}
 	}
-	only("routes", len(p.Routes) > 0, p.Type == File || p.Type == Event, CodeNotAFilePackage)
-	only("first_match", p.FirstMatch, p.Type == File || p.Type == Event, CodeNotAFilePackage)
+	takesRoutes := p.Type == File || p.Type == Event
+	only("routes", len(p.Routes) > 0, takesRoutes, CodeNotAFilePackage)
+	only("first_match", p.FirstMatch, takesRoutes, CodeNotAFilePackage)
 	only("image", p.Image != nil, p.Type == Docker, CodeFieldNotForType)
 	only("index", p.Index != nil, p.Type == Python, CodeFieldNotForType)
 	only("installer", p.Installer != nil, p.Type == File, CodeNotAFilePackage)
 	only("apt", p.Apt, p.Type == File, CodeNotAFilePackage)
 	only("latest_of_host", p.LatestOfHost, p.Type == File, CodeNotAFilePackage)
 	only("events", p.Events != nil, p.Type == Event, CodeFieldNotForType)
+
 	if p.Type == Docker && p.Image == nil {
 		c.fail("image", CodeRegistryIsEmpty, "a docker package requires an image: its registry and repository")
 	}
@@ -203,17 +225,20 @@ func (p *Package) checkName(c *checker) {
 	default:
 		c.text("name", p.Name, MaxNameBytes)
 	}
+
 	if other := c.tx.PackageByName(p.Owner, p.Type, p.Name); other != nil && other.ID != p.ID {
 		c.fail("name", CodePackageAlreadyExists, "%s already has a %s package with this name: package %s", quoted(p.Owner), p.Type, quoted(other.ID))
 	}
 }
 
-// checkInstalls prevents two owners from using the same name for an npm package, because events of
+// checkNPMName prevents two owners from using the same name for an npm package, because events of
 // installations only contain the name.
-func (p *Package) checkInstalls(c *checker, before *Package) {
-	if p.Type != NPM || c.trusted() || before != nil && before.Type == NPM && before.Name == p.Name && before.Owner == p.Owner {
+func (p *Package) checkNPMName(c *checker, before *Package) {
+	unchanged := before != nil && before.Type == NPM && before.Name == p.Name && before.Owner == p.Owner
+	if p.Type != NPM || c.trusted() || unchanged {
 		return
 	}
+
 	for other := range list[Package](c.tx.View, byServed, join(string(NPM), p.Name, "")) {
 		if other.Owner != p.Owner && other.ID != p.ID {
 			c.fail("name", CodePackageIsConflicting,
@@ -228,11 +253,15 @@ func (c *checker) publicCounts(field string, sources []string) {
 	if !c.count(field, len(sources), MaxPublicCounts, "sources", "remove some") {
 		return
 	}
+
 	for i, s := range sources {
-		service, name, ok := strings.Cut(s, ":")
+		if !c.text(at(field, i, ""), s, MaxNameBytes) {
+			continue
+		}
+
+		service, name, _ := strings.Cut(s, ":")
 		switch {
-		case !c.text(at(field, i, ""), s, MaxNameBytes):
-		case !ok || service == "" || name == "" || strings.ContainsAny(s, " \t\n"):
+		case service == "" || name == "" || strings.ContainsAny(s, " \t\n"):
 			c.fail(at(field, i, ""), CodeTextInvalid, "%s is not a source of public counts; use a form such as github:acme/rocket", quoted(s))
 		case slices.Index(sources, s) < i:
 			c.fail(at(field, i, ""), CodeDuplicate, "%s is listed twice", quoted(s))
@@ -244,19 +273,23 @@ func (p *Package) checkDomains(c *checker, before *Package) {
 	if !c.count("domains", len(p.Domains), MaxDomains, "domains", "move some to another package") {
 		return
 	}
+
 	p.Domains = slices.Clone(p.Domains)
 	ids, names := make(map[string]bool), make(map[string]bool)
 	for i := range p.Domains {
 		d := &p.Domains[i]
 		c.unique(at("domains", i, "id"), d.ID, ids)
+
 		d.Name = c.attach(at("domains", i, "name"), p.Owner, d.Name, publicCodes)
 		if names[d.Name] {
 			c.fail(at("domains", i, "name"), CodeDuplicate, "%s is listed twice", quoted(d.Name))
 		}
 		names[d.Name] = true
+
 		c.time(at("domains", i, "created_at"), d.CreatedAt)
 		if d.CreatedAt.IsZero() && before != nil {
-			if j := slices.IndexFunc(before.Domains, func(o PackageDomain) bool { return o.ID == d.ID }); j >= 0 {
+			j := slices.IndexFunc(before.Domains, func(o PackageDomain) bool { return o.ID == d.ID })
+			if j >= 0 {
 				d.CreatedAt = before.Domains[j].CreatedAt
 			}
 		}
@@ -289,7 +322,8 @@ func (p *Package) onDomain(c *checker, field, name string) string {
 	if name == "" {
 		return ""
 	}
-	i := slices.IndexFunc(p.Domains, func(d PackageDomain) bool { return d.Name == name })
+
+	i := p.domainIndex(name)
 	if i < 0 {
 		c.fail(field, CodeDomainNotAttached, "%s is not a domain of the package; add it to the package's domains, or remove it here", quoted(name))
 		return name
@@ -297,8 +331,8 @@ func (p *Package) onDomain(c *checker, field, name string) string {
 	return p.Domains[i].Name
 }
 
-// cascade detaches pixels that can no longer belong to the package, and deletes permissions that its
-// previous owner granted.
+// cascade follows the transfer or the deletion of a package. It deletes the permissions and links that the previous
+// owner granted, and detaches that owner's pixels.
 func (p *Package) cascade(tx *transaction, after object) {
 	if after, ok := after.(*Package); ok {
 		if after.Owner == p.Owner {
@@ -306,13 +340,15 @@ func (p *Package) cascade(tx *transaction, after object) {
 		}
 		tx.transferExclusions(p, after.Owner)
 	}
-	tx.endPermissions(p.ID)
-	tx.endShares(p.Owner, func(s *Share) bool { return s.PackageID == p.ID })
-	for px := range tx.PixelsOfPackage(p.ID) {
-		n := *px
-		n.PackageID = ""
-		n.UpdatedAt, n.Version = tx.now, tx.next
-		tx.set(&n)
+
+	tx.removeAccess(p.ID)
+	tx.removeShares(p.Owner, func(s *Share) bool { return s.PackageID == p.ID })
+
+	for pixel := range tx.PixelsOfPackage(p.ID) {
+		detached := *pixel
+		detached.PackageID = ""
+		tx.touch(&detached)
+		tx.set(&detached)
 	}
 }
 
@@ -320,6 +356,7 @@ func (a *EventAccess) check(c *checker) {
 	if !c.count("events.token_hashes", len(a.TokenHashes), MaxTokenHashes, "tokens", "revoke unused ones") {
 		return
 	}
+
 	for i, h := range a.TokenHashes {
 		c.sha256Hex(at("events.token_hashes", i, ""), h)
 	}
@@ -333,8 +370,9 @@ func PackageTypes() []PackageType { return []PackageType{Docker, Event, File, Ha
 
 // HasMirrors reports whether certain clients use other origins.
 func (p *Package) HasMirrors() bool {
-	return p.Image != nil && len(p.Image.Mirrors) > 0 || p.Index != nil && len(p.Index.Mirrors) > 0 ||
-		slices.ContainsFunc(p.Routes, func(r Route) bool { return len(r.Mirrors) > 0 })
+	inImage := p.Image != nil && len(p.Image.Mirrors) > 0
+	inIndex := p.Index != nil && len(p.Index.Mirrors) > 0
+	return inImage || inIndex || slices.ContainsFunc(p.Routes, func(r Route) bool { return len(r.Mirrors) > 0 })
 }
 
 // PyPI is the index of Python packages that name no other one and list no files.
@@ -354,7 +392,7 @@ type PythonProject struct {
 }
 
 // Indexes returns the URLs of all package indexes: the general ones in their order, then those of
-// mirrors. There are none if only Files are served.
+// mirrors. It returns nil if only Files are served.
 func (p *PythonProject) Indexes() []string {
 	if p.RepositoryURL == "" {
 		return nil
@@ -399,6 +437,7 @@ func NormalizePythonProject(name string) string {
 			separated = true
 			continue
 		}
+
 		if separated {
 			b.WriteByte('-')
 			separated = false
@@ -418,7 +457,8 @@ func isPythonProject(s string) bool { return isPlainWord(s, "._-") && isAlphanum
 // checked checks the project and returns a copy to store.
 func (p *PythonProject) checked(c *checker, pkg, before *Package) *PythonProject {
 	project := *p
-	switch normal := NormalizePythonProject(p.Project); {
+	normal := NormalizePythonProject(p.Project)
+	switch {
 	case len(p.Project) > MaxNameBytes || !isPythonProject(p.Project):
 		c.fail("index.project", CodeInvalidPythonProject,
 			"%s is not a project name; use letters and digits, with \".\", \"_\" and \"-\" between them (PEP 508)", quoted(p.Project))
@@ -435,6 +475,7 @@ func (p *PythonProject) checked(c *checker, pkg, before *Package) *PythonProject
 	} else if len(p.Files) == 0 {
 		c.fail("index.repository_url", CodeRepositoryURLInvalid, "must be the URL of the origin's simple index, such as https://pypi.org/simple/, unless files are listed")
 	}
+
 	if c.count("index.failover_indexes", len(p.FailoverIndexes), MaxFailovers, "failover indexes", "remove some") {
 		project.FailoverIndexes = slices.Clone(p.FailoverIndexes)
 		for i, u := range p.FailoverIndexes {
@@ -444,26 +485,37 @@ func (p *PythonProject) checked(c *checker, pkg, before *Package) *PythonProject
 	if p.RepositoryURL == "" && len(p.FailoverIndexes) > 0 {
 		c.fail("index.failover_indexes", CodeRepositoryURLInvalid, "requires repository_url")
 	}
+
 	if p.RepositoryURL == "" && len(p.Mirrors) > 0 {
 		c.fail("index.mirrors", CodeRepositoryURLInvalid, "requires repository_url, for other clients")
 	}
 	project.Mirrors = c.mirrors("index.mirrors", p.Mirrors, func(field, u string) string { return c.indexURL(field, u, p.PlainHTTP) })
 
-	if c.count("index.files", len(p.Files), MaxPythonFiles, "files", "remove old ones, or serve them from a package index with repository_url") {
-		project.Files = slices.Clone(p.Files)
-		type fileKey struct{ domain, name string }
-		seen := make(map[fileKey]bool)
-		for i := range project.Files {
-			f := &project.Files[i]
-			f.Domain = pkg.onDomain(c, at("index.files", i, "domain"), f.Domain)
-			f.check(c, i)
-			if seen[fileKey{f.Domain, f.FileName}] {
-				c.fail(at("index.files", i, "file_name"), CodeDuplicate, "%s is listed twice", quoted(f.FileName))
-			}
-			seen[fileKey{f.Domain, f.FileName}] = true
-		}
-	}
+	project.Files = c.pythonFiles(p.Files, pkg)
 	return &project
+}
+
+// pythonFiles checks the files of a package's project, and returns a copy to store.
+func (c *checker) pythonFiles(given []PythonFile, pkg *Package) []PythonFile {
+	if !c.count("index.files", len(given), MaxPythonFiles, "files", "remove old ones, or serve them from a package index with repository_url") {
+		return given
+	}
+
+	type fileKey struct{ domain, name string }
+	seen := make(map[fileKey]bool)
+	files := slices.Clone(given)
+	for i := range files {
+		f := &files[i]
+		f.Domain = pkg.onDomain(c, at("index.files", i, "domain"), f.Domain)
+		f.check(c, i)
+
+		key := fileKey{f.Domain, f.FileName}
+		if seen[key] {
+			c.fail(at("index.files", i, "file_name"), CodeDuplicate, "%s is listed twice", quoted(f.FileName))
+		}
+		seen[key] = true
+	}
+	return files
 }
 
 // indexURL checks the URL of a simple index.
@@ -475,6 +527,7 @@ func (c *checker) indexURL(field, s string, plainHTTP bool) string {
 		c.fail(field, CodeRepositoryURLInvalid, "%s; use a URL such as https://pypi.org/simple/", err)
 		return s
 	}
+
 	if !plainHTTP && !strings.HasPrefix(strings.ToLower(s), "https:") {
 		c.fail(field, CodeRepositoryURLNotHTTPS, "must start with https://, unless an operator allows plain HTTP")
 	}
@@ -499,11 +552,13 @@ func (f *PythonFile) check(c *checker, i int) {
 	}
 	c.required(field("version"), f.Version, MaxNameBytes)
 	c.text(field("requires_python"), f.RequiresPython, MaxNameBytes)
+
 	if c.text(field("url"), f.URL, MaxURLBytes) {
 		if err := checkURL(f.URL, "https", "http"); err != nil {
 			c.fail(field("url"), CodeFileURLInvalid, "%s", err)
 		}
 	}
+
 	if f.UploadTime != "" {
 		uploaded, err := CanonicalTime(f.UploadTime)
 		if err != nil {
@@ -511,6 +566,7 @@ func (f *PythonFile) check(c *checker, i int) {
 		}
 		f.UploadTime = uploaded
 	}
+
 	if f.HashType == "" && f.Hash == "" {
 		return
 	}

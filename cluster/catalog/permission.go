@@ -40,47 +40,57 @@ func (p *Permission) id() string    { return p.ID }
 func (p *Permission) label() string { return p.UserID + "@" + p.PackageID }
 
 func (p *Permission) check(c *checker, before object) {
-	b, _ := before.(*Permission)
+	was, _ := before.(*Permission)
 	c.user(p.UserID)
 	c.role("level", p.Level)
-	if b != nil && (b.PackageID != p.PackageID || b.UserID != p.UserID) {
+
+	if was != nil && (was.PackageID != p.PackageID || was.UserID != p.UserID) {
 		c.fail("user_id", CodeOperationInvalid, "the user and package of a permission can't be changed; create a new one")
 		return
 	}
 	if other := c.tx.PermissionOf(p.PackageID, p.UserID); other != nil && other.ID != p.ID {
 		c.fail("user_id", CodeDuplicate, "the user already has a permission: %s", quoted(other.ID))
 	}
+
 	pkg := c.sharedPackage(p.PackageID, "level", p.Level)
 	if pkg == nil {
 		return
 	}
-	if p.OrganizationID != c.tx.NewPermission(p.ID, pkg, p.UserID, p.Level).OrganizationID {
+
+	expected := c.tx.NewPermission(p.ID, pkg, p.UserID, p.Level)
+	if p.OrganizationID != expected.OrganizationID {
 		c.fail("package_id", CodeInvalidPackageOwner, "the package belongs to %s; organization_id must be its ID, or empty for a user", quoted(pkg.Owner))
 		return
 	}
 	if owner := c.tx.UserByName(pkg.Owner); owner != nil && owner.ID == p.UserID {
 		c.fail("user_id", CodeCannotRevokeOwnership, "%s owns the package; transfer it first", quoted(pkg.Owner))
 	}
+
 	if p.InvitationID != "" {
 		p.accept(c, pkg)
 		return
 	}
-	was := Role("")
-	if b != nil {
-		was = b.Level
+
+	var oldLevel Role
+	if was != nil {
+		oldLevel = was.Level
 	}
-	c.mayAppoint(c.tx.GrantingRole(c.tx.actorUser(), pkg), p.UserID, was, p.Level)
+	c.mayAppoint(c.tx.GrantingRole(c.tx.actorUser(), pkg), p.UserID, oldLevel, p.Level)
 }
 
 // accept deletes the used invitation. If the command has errors, this has no effect.
 func (p *Permission) accept(c *checker, pkg *Package) {
 	inv := c.tx.Invitation(p.InvitationID)
 	p.InvitationID = ""
-	switch {
-	case inv == nil || inv.PackageID != p.PackageID || inv.Role != p.Level || !inv.ExpiresAt.After(c.tx.now) || !c.tx.MayStillInvite(inv, pkg):
+
+	valid := inv != nil && inv.PackageID == p.PackageID && inv.grants(p.Level, c.tx.now) && c.tx.MayStillInvite(inv, pkg)
+	if !valid {
 		c.fail("invitation_id", CodeInvitationInvalid, "the invitation was revoked or already used; ask for a new one")
 		return
-	case !c.trusted() && c.tx.actorUser() != p.UserID:
+	}
+
+	switch {
+	case !c.mayActFor(p.UserID):
 		c.fail("invitation_id", CodeForbidden, "only the user who gets access can accept an invitation")
 	case c.tx.PackageRole(p.UserID, pkg).Includes(p.Level):
 		c.fail("user_id", CodeDuplicate, "the user already has access")
@@ -107,8 +117,8 @@ func (c *checker) sharedPackage(id, field string, role Role) *Package {
 	return pkg
 }
 
-// GrantingRole returns the role with which a user gives and takes access to a package; see [MayAppoint].
-// Admins of its organization decide about all of it.
+// GrantingRole returns the role with which a user grants and revokes access to a package; see [MayAppoint].
+// Admins of its owner count as owners of the package.
 func (v *View) GrantingRole(userID string, p *Package) Role {
 	if v.Role(userID, p.Owner).Includes(RoleAdmin) {
 		return RoleOwner
@@ -122,8 +132,12 @@ func (v *View) MayStillInvite(i *Invitation, p *Package) bool {
 	if i.InvitedBy == "" {
 		return true
 	}
+
 	u := v.User(i.InvitedBy)
-	return u != nil && !v.IsDisabled(u.ID) && (u.Operator || MayAppoint(v.GrantingRole(u.ID, p), false, "", i.Role))
+	if u == nil || v.IsDisabled(u.ID) {
+		return false
+	}
+	return u.Operator || MayAppoint(v.GrantingRole(u.ID, p), false, "", i.Role)
 }
 
 // InvitationsTo returns the invitations to a package, ordered by ID.
@@ -137,34 +151,43 @@ func (v *View) InvitationsTo(packageID string) iter.Seq[*Invitation] {
 	}
 }
 
-// endPermissions ends all access that was given to a package.
-func (tx *transaction) endPermissions(packageID string) {
+// removeAccess deletes the permissions for a package, and the invitations to it.
+func (tx *transaction) removeAccess(packageID string) {
 	removeAll(tx, tx.PermissionsOf(packageID))
 	removeAll(tx, tx.InvitationsTo(packageID))
 }
 
-// keepsAddresses rejects new names, domains and paths from an admin of only this package of an organization.
+// checkAddressChange rejects new names, domains and paths from an admin of only this package of an organization.
 // Its packages share domains, so these could take the downloads of the others, and conflicts would reveal them.
-func (c *checker) keepsAddresses(before, after *Package) bool {
-	if c.trusted() || before == nil || before.Owner != after.Owner || c.tx.Organization(before.Owner) == nil {
+// It reports whether the change is allowed.
+func (c *checker) checkAddressChange(before, after *Package) bool {
+	staysInOrganization := before != nil && before.Owner == after.Owner && c.tx.Organization(before.Owner) != nil
+	if c.trusted() || !staysInOrganization {
 		return true
 	}
-	user := c.tx.actorUser()
-	if c.tx.PermissionOf(before.ID, user) == nil || c.tx.Role(user, before.Owner).Includes(RoleAdmin) {
+
+	hasPermission := c.tx.PermissionOf(before.ID, c.tx.actorUser()) != nil
+	onlyForPackage := hasPermission && !c.tx.actorRole(before.Owner).Includes(RoleAdmin)
+	if !onlyForPackage || keepsAddresses(before, after) {
 		return true
 	}
-	isNew := func(r Route) bool {
-		return !slices.ContainsFunc(before.Routes, func(was Route) bool {
-			return was.IncomingPath == r.IncomingPath && was.Domain == r.Domain &&
-				cmp.Or(was.Kind.For(was.IncomingPath), TemplateRoute) == cmp.Or(r.Kind.For(r.IncomingPath), TemplateRoute)
-		})
-	}
-	if before.Name == after.Name && before.Type == after.Type && slices.Equal(before.attached(), after.attached()) &&
-		slices.Equal(before.servedKeys(), after.servedKeys()) && !slices.ContainsFunc(after.Routes, isNew) {
-		return true
-	}
+
 	c.fail("", CodeForbidden, "only admins of %s can change the name, domains and paths of its packages; ask one of them", quoted(before.Owner))
 	return false
+}
+
+// keepsAddresses reports whether a package keeps its names and domains, and gets no new paths.
+func keepsAddresses(before, after *Package) bool {
+	kindOf := func(r Route) RouteKind { return cmp.Or(r.Kind.For(r.IncomingPath), TemplateRoute) }
+	isNew := func(r Route) bool {
+		return !slices.ContainsFunc(before.Routes, func(was Route) bool {
+			return was.IncomingPath == r.IncomingPath && was.Domain == r.Domain && kindOf(was) == kindOf(r)
+		})
+	}
+
+	sameNames := before.Name == after.Name && before.Type == after.Type && slices.Equal(before.servedKeys(), after.servedKeys())
+	sameDomains := slices.Equal(before.attached(), after.attached())
+	return sameNames && sameDomains && !slices.ContainsFunc(after.Routes, isNew)
 }
 
 // PermissionOf returns the permission of a user for a package, by their IDs, or nil.
@@ -212,7 +235,9 @@ func (v *View) PackageRole(userID string, p *Package) Role {
 	if userID == "" || role == RoleOwner {
 		return role
 	}
-	if perm := v.PermissionOf(p.ID, userID); perm != nil && perm.Level.Level() > role.Level() {
+
+	perm := v.PermissionOf(p.ID, userID)
+	if perm != nil && perm.Level.Level() > role.Level() {
 		return perm.Level
 	}
 	return role
@@ -225,21 +250,27 @@ func (c *checker) authorize(before, after object) {
 	if c.trusted() {
 		return
 	}
-	owner, may := "", true
+
 	for _, o := range [...]object{before, after} {
-		if o != nil && may {
-			owner, may = c.tx.mayChange(o, before, after)
+		if o == nil {
+			continue
 		}
-	}
-	if !may {
-		c.fail("", CodeForbidden, "only admins and owners of %s can change this", quoted(owner))
+
+		owner, ok := c.tx.mayChange(o, before, after)
+		if !ok {
+			c.fail("", CodeForbidden, "only admins and owners of %s can change this", quoted(owner))
+			return
+		}
 	}
 }
 
-// actorGone returns the reason why the actor may no longer change anything, although the node
+// mayActFor reports whether the actor is the user, or has the rights of an operator.
+func (c *checker) mayActFor(userID string) bool { return c.trusted() || c.tx.actorUser() == userID }
+
+// actorRevoked returns the reason why the actor may no longer change anything, although the node
 // that received the request didn't know yet, or "". Users who are just joining are created by
 // the command itself.
-func (tx *transaction) actorGone() string {
+func (tx *transaction) actorRevoked() string {
 	a := tx.actor
 	switch {
 	case a.Kind != "user" && a.Kind != "token":
@@ -249,8 +280,10 @@ func (tx *transaction) actorGone() string {
 	case a.SessionID != "" && tx.Session(a.SessionID) == nil:
 		return "this session has ended; sign in again"
 	}
+
 	user := tx.User(tx.actorUser())
-	if a.Operator && (user == nil || !user.Operator) {
+	isOperator := user != nil && user.Operator
+	if a.Operator && !isOperator {
 		return "you are no longer an operator"
 	}
 	if tx.IsDisabled(tx.actorUser()) {
@@ -259,24 +292,27 @@ func (tx *transaction) actorGone() string {
 	return ""
 }
 
-// mayChange reports whether the actor may change an object, and returns its owner.
+// mayChange reports whether the actor may change an object, and returns its owner. o is either before or after.
 func (tx *transaction) mayChange(o, before, after object) (owner string, ok bool) {
 	user := tx.actorUser()
 	admin := func(owner string) (string, bool) { return owner, tx.Role(user, owner).Includes(RoleAdmin) }
+
 	switch o := o.(type) {
 	case *Package:
 		was, _ := before.(*Package)
 		is, _ := after.(*Package)
 		switch {
-		case was == nil || was.Owner != o.Owner:
+		case was == nil || was.Owner != o.Owner: // the owner gets the package
 			return admin(o.Owner)
-		case is != nil && is.Owner != was.Owner:
+		case is != nil && is.Owner != was.Owner: // the owner gives it away
 			return o.Owner, tx.MayGiveAway(user, was)
 		}
 		return o.Owner, tx.PackageRole(user, was).Includes(RoleAdmin)
+
 	case *Domain:
 		// Admins of another user's package can claim domains for it.
 		return o.Owner, tx.Role(user, o.Owner).Includes(RoleAdmin) || tx.administersPackageOf(user, o.Owner)
+
 	case *Exclusion:
 		p := tx.Package(o.PackageID)
 		undoesImportOfPackage := o.Import != "" && p != nil && p.Owner == o.Owner
@@ -284,10 +320,12 @@ func (tx *transaction) mayChange(o, before, after object) (owner string, ok bool
 			return o.Owner, tx.PackageRole(user, p).Includes(RoleAdmin)
 		}
 		return admin(o.Owner)
+
 	case *Pixel, *Collection, *Segment, *Share:
 		return admin(*o.(owned).owner())
 	case *Erasure:
 		return admin(tx.auditOwner(o))
+
 	case *Organization:
 		need := RoleAdmin
 		if after == nil {
@@ -295,6 +333,7 @@ func (tx *transaction) mayChange(o, before, after object) (owner string, ok bool
 		}
 		was, _ := before.(*Organization)
 		return o.Name, was == nil || tx.Role(user, was.Name).Includes(need)
+
 	case *Token:
 		return tx.auditOwner(o), o.UserID == user
 	case *Session:
@@ -309,8 +348,12 @@ func (tx *transaction) mayChange(o, before, after object) (owner string, ok bool
 
 // administersPackageOf reports whether a user is an admin of any package of another user.
 func (tx *transaction) administersPackageOf(userID, owner string) bool {
-	return slices.ContainsFunc(slices.Collect(tx.PermissionsOfUser(userID)), func(p *Permission) bool {
-		pkg := tx.Package(p.PackageID)
-		return pkg != nil && pkg.Owner == owner && p.OrganizationID == "" && p.Level.Includes(RoleAdmin)
-	})
+	for perm := range tx.PermissionsOfUser(userID) {
+		pkg := tx.Package(perm.PackageID)
+		isUsersPackage := pkg != nil && pkg.Owner == owner && perm.OrganizationID == ""
+		if isUsersPackage && perm.Level.Includes(RoleAdmin) {
+			return true
+		}
+	}
+	return false
 }

@@ -44,6 +44,7 @@ func (p *Pixel) attached() []string {
 
 func (p *Pixel) check(c *checker, _ object) {
 	p.Owner = c.owner(p.Owner)
+
 	if p.Name == "" {
 		c.fail("name", CodeNameIsEmpty, "must not be empty")
 	} else {
@@ -52,8 +53,10 @@ func (p *Pixel) check(c *checker, _ object) {
 	if other := c.tx.PixelByName(p.Owner, p.Name); other != nil && other.ID != p.ID {
 		c.fail("name", CodeNameAlreadyExists, "%s already has a tracking pixel with this name: pixel %s", quoted(p.Owner), quoted(other.ID))
 	}
+
 	if p.PackageID != "" {
-		switch pkg := c.tx.Package(p.PackageID); {
+		pkg := c.tx.Package(p.PackageID)
+		switch {
 		case pkg == nil:
 			c.fail("package_id", CodePackageNotFound, "no package has the ID %s", quoted(p.PackageID))
 		case pkg.Owner != p.Owner:
@@ -62,6 +65,7 @@ func (p *Pixel) check(c *checker, _ object) {
 			p.PackageID = pkg.ID
 		}
 	}
+
 	if !c.count("domains", len(p.Domains), MaxDomains, "domains", "move some to another pixel") {
 		return
 	}
@@ -86,26 +90,37 @@ func (col *Collection) attached() []string {
 }
 
 func (col *Collection) check(c *checker, before object) {
-	b, _ := before.(*Collection)
+	was, _ := before.(*Collection)
 	col.Owner = c.owner(col.Owner)
 	c.imagePattern("pattern", col.Pattern)
 	if col.Domain != "" {
 		col.Domain = c.attach("domain", col.Owner, col.Domain, publicCodes)
 	}
 	col.Registry = c.registry("registry", col.Registry)
-	col.PrivatePulls.checked(c, "")
-	if !c.trusted() && matchesMostOwners(col.Pattern) && (b == nil || b.Pattern != col.Pattern || b.Registry != col.Registry) {
+	col.PrivatePulls.check(c, "")
+
+	selectsOtherImages := was == nil || was.Pattern != col.Pattern || was.Registry != col.Registry
+	if selectsOtherImages && !c.trusted() && matchesMostOwners(col.Pattern) {
 		c.fail("pattern", CodeOperatorOnly, "%s matches every image of the registry, which only an operator can set; start the pattern with a name, such as acme/*", quoted(col.Pattern))
 	}
-	c.operatorOnly("plain_http", col.PlainHTTP && (b == nil || !b.PlainHTTP))
+
+	wasPlain := was != nil && was.PlainHTTP
+	c.operatorOnly("plain_http", col.PlainHTTP && !wasPlain)
+
+	col.checkPatternIsUnique(c)
+}
+
+// checkPatternIsUnique rejects a pattern that another collection has on the same host, in any spelling.
+func (col *Collection) checkPatternIsUnique(c *checker) {
 	other := get[Collection](c.tx.View, byOwner, join(col.Owner, col.Domain, col.Pattern))
 	if other != nil && other.ID != col.ID {
 		c.fail("pattern", CodePatternIsDuplicated, "collection %s already has this pattern on the same host", quoted(other.ID))
 		return
 	}
-	same := canonicalPattern(col.Pattern)
+
+	canonical := canonicalPattern(col.Pattern)
 	for other := range c.tx.CollectionsOf(col.Owner) {
-		if other.ID != col.ID && other.Domain == col.Domain && canonicalPattern(other.Pattern) == same {
+		if other.ID != col.ID && other.Domain == col.Domain && canonicalPattern(other.Pattern) == canonical {
 			c.fail("pattern", CodeCollectionConflict, "collection %s matches the same images on the same host, with the pattern %s", quoted(other.ID), quoted(other.Pattern))
 			return
 		}
@@ -122,13 +137,15 @@ func canonicalPattern(pattern string) string {
 		if !found {
 			return out.String()
 		}
+
 		inside, after, _ := strings.Cut(rest, "}")
-		list := strings.Split(inside, ",")
-		for i := range list {
-			list[i] = strings.TrimSpace(list[i])
+		alternatives := strings.Split(inside, ",")
+		for i := range alternatives {
+			alternatives[i] = strings.TrimSpace(alternatives[i])
 		}
-		slices.Sort(list)
-		out.WriteString("{" + strings.Join(slices.Compact(list), ",") + "}")
+		slices.Sort(alternatives)
+
+		out.WriteString("{" + strings.Join(slices.Compact(alternatives), ",") + "}")
 		pattern = after
 	}
 }

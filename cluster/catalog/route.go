@@ -106,23 +106,26 @@ func (p *Package) checkRoutes(c *checker, before *Package) {
 	if !c.count("routes", len(p.Routes), MaxRoutes, "routes", "combine similar routes with variables such as {version}, or move some to another package on the same domain") {
 		return
 	}
-	p.Routes = slices.Clone(p.Routes)
-	var made map[string]time.Time
+
+	var createdAt map[string]time.Time // of the stored routes, by ID
 	if before != nil && len(before.Routes) > 0 {
-		made = make(map[string]time.Time, len(before.Routes))
+		createdAt = make(map[string]time.Time, len(before.Routes))
 		for i := range before.Routes {
-			made[before.Routes[i].ID] = before.Routes[i].CreatedAt
+			createdAt[before.Routes[i].ID] = before.Routes[i].CreatedAt
 		}
 	}
+
+	p.Routes = slices.Clone(p.Routes)
 	ids := make(map[string]bool)
 	for i := range p.Routes {
 		r := &p.Routes[i]
 		c.unique(at("routes", i, "id"), r.ID, ids)
 		r.Domain = p.onDomain(c, at("routes", i, "domain"), r.Domain)
 		r.check(c, i, p)
+
 		c.time(at("routes", i, "created_at"), r.CreatedAt)
 		if r.CreatedAt.IsZero() {
-			r.CreatedAt = made[r.ID]
+			r.CreatedAt = createdAt[r.ID]
 		}
 		r.CreatedAt = c.created(r.CreatedAt)
 	}
@@ -135,14 +138,16 @@ type incoming struct {
 }
 
 func (r *Route) check(c *checker, i int, p *Package) {
-	var in incoming
 	kinds := [...]RouteKind{"", TemplateRoute, RegexpRoute, CatchAllRoute, CheckRoute}
 	k := slices.Index(kinds[:], r.Kind)
-	if k < 0 || r.Kind == CheckRoute && c.tx.format < 3 {
+	tooNew := r.Kind == CheckRoute && c.tx.format < countsFormat
+	if k < 0 || tooNew {
 		c.fail(at("routes", i, "kind"), CodeRouteKind, "%s is not a route kind; use template, regexp, catch-all or check", quoted(string(r.Kind)))
 		return
 	}
 	r.Kind = kinds[k] // share the constant's memory
+
+	var in incoming
 	field := at("routes", i, "incoming_path")
 	switch r.Kind {
 	case RegexpRoute:
@@ -160,11 +165,23 @@ func (r *Route) check(c *checker, i int, p *Package) {
 		c.fail(at("routes", i, "always_proxy"), CodeOutgoingURLIsEmpty, "requires an outgoing URL, from which the file is fetched")
 	}
 
+	r.checkOrigins(c, i, in)
+
+	switch r.RedirectStatus {
+	case 0, 301, 302, 307, 308:
+	default:
+		c.fail(at("routes", i, "redirect_status"), CodeRedirectStatus, "%d is not a redirect status; use 301, 302, 307 or 308, or remove it", r.RedirectStatus)
+	}
+}
+
+// checkOrigins checks the templates of [Route.Origins].
+func (r *Route) checkOrigins(c *checker, i int, in incoming) {
 	if r.OutgoingURL != nil {
 		r.checkOutgoing(c, at("routes", i, "outgoing_url"), *r.OutgoingURL, in)
 	} else if len(r.FailoverOrigins) > 0 {
 		c.fail(at("routes", i, "failover_origins"), CodeOutgoingURLIsEmpty, "requires an outgoing URL")
 	}
+
 	list := at("routes", i, "failover_origins")
 	if c.count(list, len(r.FailoverOrigins), MaxFailovers, "failover origins", "remove some") {
 		for j, u := range r.FailoverOrigins {
@@ -179,23 +196,23 @@ func (r *Route) check(c *checker, i int, p *Package) {
 		r.checkOutgoing(c, field, u, in)
 		return u
 	})
-
-	switch r.RedirectStatus {
-	case 0, 301, 302, 307, 308:
-	default:
-		c.fail(at("routes", i, "redirect_status"), CodeRedirectStatus, "%d is not a redirect status; use 301, 302, 307 or 308, or remove it", r.RedirectStatus)
-	}
 }
 
 // checkUpdates checks what only routes for update checks have, and what they can't have.
 func (r *Route) checkUpdates(c *checker, i int, p *Package) {
 	latest := at("routes", i, "latest_version")
-	switch {
-	case r.Kind != CheckRoute:
+	if r.Kind != CheckRoute {
 		if r.LatestVersion != "" {
 			c.fail(latest, CodeFieldNotForType, "is only for update checks; remove it, or set kind to check")
 		}
 		return
+	}
+
+	mayLeadToVersions := func(other Route) bool {
+		return other.Kind != CheckRoute && other.OutgoingURL != nil && strings.Contains(*other.OutgoingURL, "{")
+	}
+
+	switch {
 	case p.Type != File:
 		c.fail(at("routes", i, "kind"), CodeRouteKind, "check is only for file packages; add one for the update checks")
 	case r.Counts != nil:
@@ -204,9 +221,7 @@ func (r *Route) checkUpdates(c *checker, i int, p *Package) {
 		c.fail(latest, CodeFieldNotForType, "must be a version, such as 1.2; leave it out to use that of the package's files")
 	case r.LatestVersion != "" && r.OutgoingURL != nil:
 		c.fail(latest, CodeFieldNotForType, "has no effect with an outgoing URL, whose file has the version; remove one of them")
-	case r.LatestVersion == "" && r.OutgoingURL == nil && !slices.ContainsFunc(p.Routes, func(o Route) bool {
-		return o.Kind != CheckRoute && o.OutgoingURL != nil && strings.Contains(*o.OutgoingURL, "{")
-	}):
+	case r.LatestVersion == "" && r.OutgoingURL == nil && !slices.ContainsFunc(p.Routes, mayLeadToVersions):
 		c.fail(latest, CodeFieldIsMissing, "must be set, because no other route of the package leads to files by {version}; or add such a route")
 	}
 	c.text(latest, r.LatestVersion, MaxNameBytes)
@@ -218,6 +233,7 @@ func (c *checker) pathStart(field, path string) bool {
 	case path == "":
 		c.fail(field, CodeIncomingPathIsEmpty, "must not be empty; the shortest path is \"/\"")
 	case !c.text(field, path, MaxURLBytes):
+		// It has reported the error.
 	case strings.Contains(path, "://"):
 		c.fail(field, CodeIncomingPathNotRelative, "must be a path without scheme and host; the hosts are the package's domains")
 	case path[0] != '/':
@@ -232,6 +248,7 @@ func (c *checker) incomingTemplate(field, path string) incoming {
 	if !c.pathStart(field, path) {
 		return incoming{}
 	}
+
 	t, err := parseTemplate(path)
 	if err == nil {
 		err = t.matchable()
@@ -240,6 +257,7 @@ func (c *checker) incomingTemplate(field, path string) incoming {
 		c.fail(field, CodeIncomingPathInvalidTemplate, "%s", err)
 		return incoming{}
 	}
+
 	if strings.Contains(path, "#") {
 		c.fail(field, CodeIncomingPathInvalidTemplate, "must not have a fragment (#…), because clients don't send it")
 		return incoming{}
@@ -255,6 +273,7 @@ func (c *checker) incomingRegexp(field, expr string) incoming {
 	case !c.text(field, expr, MaxRegexpBytes):
 		return incoming{}
 	}
+
 	groups, err := regexpGroups(expr)
 	if err != nil {
 		c.fail(field, CodeRegexpInvalid, "%s", err)
@@ -267,6 +286,7 @@ func (c *checker) incomingCatchAll(field, path string) incoming {
 	if !c.pathStart(field, path) {
 		return incoming{}
 	}
+
 	prefix, ok := strings.CutSuffix(path, "/*")
 	if !ok || strings.ContainsAny(prefix, "{}*?#") {
 		c.fail(field, CodeCatchAllInvalid, "must be a path that ends with \"/*\", such as /docs/*, without variables or a query")
@@ -285,6 +305,7 @@ func (r *Route) checkOutgoing(c *checker, field, url string, in incoming) {
 	if !c.text(field, url, MaxURLBytes) {
 		return
 	}
+
 	literal := url
 	if r.Kind == CatchAllRoute {
 		// "*" represents the rest of the request's path.
@@ -294,6 +315,7 @@ func (r *Route) checkOutgoing(c *checker, field, url string, in incoming) {
 			return
 		}
 	}
+
 	t, err := parseTemplate(literal)
 	if err != nil {
 		c.fail(field, CodeOutgoingURLInvalidTemplate, "%s", err)
@@ -302,12 +324,14 @@ func (r *Route) checkOutgoing(c *checker, field, url string, in incoming) {
 	if !c.outgoingAuthority(field, t) || !in.ok {
 		return
 	}
+
 	var missing []string
 	for _, name := range t.variables() {
 		if !slices.Contains(in.variables, name) {
 			missing = append(missing, "{"+name+"}")
 		}
 	}
+
 	if len(missing) > 0 {
 		remedy := "add " + pronoun(len(missing)) + " there"
 		if slices.Equal(missing, []string{"{version}"}) && c.tx.format >= MovedDomainsFormat {
@@ -332,11 +356,14 @@ func (c *checker) outgoingAuthority(field string, t template) bool {
 		c.fail(field, CodeOutgoingURLNotAbsolute, "must be an absolute URL, such as https://example.com/file.tar.gz")
 		return false
 	}
+
 	scheme, rest, _ := strings.Cut(head, "://")
-	if s := strings.ToLower(scheme); s != "http" && s != "https" {
+	scheme = strings.ToLower(scheme)
+	if scheme != "http" && scheme != "https" {
 		c.fail(field, CodeOutgoingURLNotAbsolute, "must start with https:// or http://")
 		return false
 	}
+
 	end := strings.IndexAny(rest, "/?#")
 	if end < 0 {
 		if len(t) > 1 && !t[1].delimits() {
@@ -345,6 +372,7 @@ func (c *checker) outgoingAuthority(field string, t template) bool {
 		}
 		end = len(rest)
 	}
+
 	if err := checkAuthority(rest[:end]); err != nil {
 		c.fail(field, CodeOutgoingURLNotAbsolute, "%s", err)
 		return false
@@ -374,6 +402,7 @@ func regexpGroups(expr string) ([]string, error) {
 	if size := regexpSize(re); size > MaxRegexpSize {
 		return nil, fmt.Errorf("is too complex (%d instructions, but the limit is %d); use fewer or smaller repetitions", size, MaxRegexpSize)
 	}
+
 	var names []string
 	for _, name := range re.CapNames() {
 		if name != "" {
@@ -422,12 +451,13 @@ type templateVariable struct {
 // parseTemplate parses a template by the grammar of RFC 6570, section 2.
 func parseTemplate(s string) (template, error) {
 	t := make(template, 0, 2*min(strings.Count(s, "{"), MaxVariables)+1)
-	n := 0
+	variables := 0
 	for s != "" {
 		open := strings.IndexAny(s, "{}")
 		if open < 0 {
 			open = len(s)
 		}
+
 		if open > 0 {
 			if err := checkLiteral(s[:open]); err != nil {
 				return nil, err
@@ -436,6 +466,7 @@ func parseTemplate(s string) (template, error) {
 			s = s[open:]
 			continue
 		}
+
 		if s[0] == '}' {
 			return nil, fmt.Errorf("has a \"}\" without a \"{\" before it; write a literal brace as %%7D")
 		}
@@ -443,13 +474,17 @@ func parseTemplate(s string) (template, error) {
 		if end < 0 {
 			return nil, fmt.Errorf("has a \"{\" without a \"}\"; write a literal brace as %%7B")
 		}
+
 		part, err := parseExpression(s[1:end])
 		if err != nil {
 			return nil, err
 		}
-		if n += len(part.specs); n > MaxVariables {
+
+		variables += len(part.specs)
+		if variables > MaxVariables {
 			return nil, fmt.Errorf("has more than %d variables", MaxVariables)
 		}
+
 		t = append(t, part)
 		s = s[end+1:]
 	}
@@ -460,28 +495,33 @@ func parseTemplate(s string) (template, error) {
 // grammar doesn't allow, such as spaces and "é", are accepted.
 func checkLiteral(s string) error {
 	for i := range len(s) {
-		if s[i] == '%' && (i+2 >= len(s) || !isHexDigit(s[i+1]) || !isHexDigit(s[i+2])) {
+		if s[i] == '%' && !isPercentEncoded(s[i:]) {
 			return fmt.Errorf("has a \"%%\" that isn't followed by two hex digits; write a literal one as %%25")
 		}
 	}
 	return nil
 }
 
-func parseExpression(s string) (templatePart, error) {
-	text := s
-	whole := func() string { return "{" + printable(text) + "}" }
+// parseExpression parses the text between braces.
+func parseExpression(expression string) (templatePart, error) {
+	whole := func() string { return "{" + printable(expression) + "}" }
+
 	var part templatePart
-	if s != "" && strings.IndexByte("+#./;?&", s[0]) >= 0 {
-		part.operator = s[0]
-		s = s[1:]
-	} else if s != "" && strings.IndexByte("=,!@|", s[0]) >= 0 {
-		return part, fmt.Errorf("%s: the operator %q is reserved (RFC 6570, section 2.2)", whole(), s[0])
+	specs := expression
+	switch {
+	case startsWithAny(expression, "+#./;?&"):
+		part.operator = expression[0]
+		specs = expression[1:]
+	case startsWithAny(expression, "=,!@|"):
+		return part, fmt.Errorf("%s: the operator %q is reserved (RFC 6570, section 2.2)", whole(), expression[0])
 	}
-	for spec := range strings.SplitSeq(s, ",") {
+
+	for spec := range strings.SplitSeq(specs, ",") {
 		v := templateVariable{name: spec}
 		if i := strings.IndexAny(spec, ":*"); i >= 0 {
 			v.name, v.modifier = spec[:i], spec[i:]
 		}
+
 		if !isVariableName(v.name) {
 			return part, fmt.Errorf("%s: %s is not a variable name; use letters, digits and \"_\"", whole(), quoted(v.name))
 		}
@@ -493,6 +533,13 @@ func parseExpression(s string) (templatePart, error) {
 	return part, nil
 }
 
+func startsWithAny(s, chars string) bool { return s != "" && strings.IndexByte(chars, s[0]) >= 0 }
+
+// isPercentEncoded reports whether s starts with a percent-encoded byte.
+func isPercentEncoded(s string) bool {
+	return len(s) >= 3 && s[0] == '%' && isHexDigit(s[1]) && isHexDigit(s[2])
+}
+
 // isVariableName checks a varname: ALPHA, DIGIT, "_" and percent-encoded bytes,
 // with single dots between them (section 2.3).
 func isVariableName(s string) bool {
@@ -500,12 +547,11 @@ func isVariableName(s string) bool {
 		if label == "" {
 			return false
 		}
+
 		for i := 0; i < len(label); i++ {
-			switch ch := label[i]; {
-			case isAlphanumeric(ch), ch == '_':
-			case ch == '%' && i+2 < len(label) && isHexDigit(label[i+1]) && isHexDigit(label[i+2]):
+			if isPercentEncoded(label[i:]) {
 				i += 2
-			default:
+			} else if !isAlphanumeric(label[i]) && label[i] != '_' {
 				return false
 			}
 		}
@@ -526,9 +572,10 @@ func isModifier(s string) bool {
 	if s == "" || s == "*" {
 		return true
 	}
+
 	digits, ok := strings.CutPrefix(s, ":")
-	return ok && digits != "" && len(digits) <= 4 && digits[0] != '0' &&
-		strings.Trim(digits, "0123456789") == ""
+	isNumber := digits != "" && digits[0] != '0' && strings.Trim(digits, "0123456789") == ""
+	return ok && isNumber && len(digits) <= 4
 }
 
 // variables returns the names in order of first appearance.

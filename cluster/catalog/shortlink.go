@@ -26,7 +26,10 @@ func (r *Route) ForPlatform(platform string) *Route {
 	}
 
 	own := *r
-	own.OutgoingURL, own.FailoverOrigins, own.Mirrors, own.PlatformURLs = &url, nil, nil, nil
+	own.OutgoingURL = &url
+	own.FailoverOrigins = nil
+	own.Mirrors = nil
+	own.PlatformURLs = nil
 	return &own
 }
 
@@ -67,7 +70,8 @@ func (r *Route) checkVersion(c *checker, i int, p *Package, in incoming) incomin
 		return in
 	}
 
-	field, variable := at("routes", i, "version"), r.SeriesVariable()
+	field := at("routes", i, "version")
+	variable := r.SeriesVariable()
 	namesVariable := r.Version == "{"+variable+"}" && variable != ""
 	usesVersion := func(url string) bool {
 		t, err := parseTemplate(url)

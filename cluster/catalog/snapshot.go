@@ -58,14 +58,8 @@ func (v *View) WriteSnapshot(w io.Writer) error {
 	sw := &snapshotWriter{out: bufio.NewWriterSize(w, 256<<10), hash: sha256.New()}
 	sw.write([]byte(snapshotMagic))
 	sw.write([]byte{snapshotFormat})
-	header := snapshotHeader{Version: v.version, Digest: v.digest[:]}
-	for number, n := range v.counts {
-		if number >= kindIndex(KindAddress) && slices.Max(v.counts[number:]) == 0 {
-			break // the same bytes as from releases without these last kinds
-		}
-		header.Counts = append(header.Counts, uint64(n))
-	}
-	sw.record(recordHeader, header)
+	sw.record(recordHeader, v.snapshotHeader())
+
 	for number, kind := range kinds {
 		for obj := range v.objects(kind) {
 			if sw.err != nil {
@@ -74,6 +68,7 @@ func (v *View) WriteSnapshot(w io.Writer) error {
 			sw.record(recordObject+byte(number), obj)
 		}
 	}
+
 	for a := range v.remembered.at(v.version) {
 		sw.record(recordApplied, snapshotApplied{ID: a.id, Version: a.version})
 	}
@@ -83,17 +78,24 @@ func (v *View) WriteSnapshot(w io.Writer) error {
 		}
 		sw.record(recordAudit, e)
 	}
+
 	sw.write([]byte{recordEnd})
-	if sw.err == nil {
-		_, sw.err = sw.out.Write(sw.hash.Sum(nil))
-	}
-	if sw.err == nil {
-		sw.err = sw.out.Flush()
-	}
-	if sw.err != nil {
-		return fmt.Errorf("write catalog snapshot: %w", sw.err)
+	if err := sw.finish(); err != nil {
+		return fmt.Errorf("write catalog snapshot: %w", err)
 	}
 	return nil
+}
+
+func (v *View) snapshotHeader() snapshotHeader {
+	header := snapshotHeader{Version: v.version, Digest: v.digest[:]}
+	for number, n := range v.counts {
+		restIsNewAndUnused := number >= kindIndex(KindAddress) && slices.Max(v.counts[number:]) == 0
+		if restIsNewAndUnused {
+			break // the same bytes as from releases without these kinds
+		}
+		header.Counts = append(header.Counts, uint64(n))
+	}
+	return header
 }
 
 // snapshotWriter keeps the first error, so that callers only check once.
@@ -116,13 +118,28 @@ func (sw *snapshotWriter) record(number byte, value any) {
 	if sw.err != nil {
 		return
 	}
+
 	sw.buf.Reset()
-	if sw.err = encoding.MarshalToBuffer(value, &sw.buf); sw.err != nil {
+	sw.err = encoding.MarshalToBuffer(value, &sw.buf)
+	if sw.err != nil {
 		return
 	}
+
 	head := binary.AppendUvarint([]byte{number}, uint64(sw.buf.Len()))
 	sw.write(head)
 	sw.write(sw.buf.Bytes())
+}
+
+// finish writes the checksum, flushes the output, and returns the first error.
+func (sw *snapshotWriter) finish() error {
+	if sw.err != nil {
+		return sw.err
+	}
+
+	if _, err := sw.out.Write(sw.hash.Sum(nil)); err != nil {
+		return err
+	}
+	return sw.out.Flush()
 }
 
 // objects returns all objects of a kind. Packages are ordered by name, so that one of the indexes
@@ -132,6 +149,7 @@ func (v *View) objects(kind Kind) func(yield func(object) bool) {
 	if kind == KindPackage {
 		by = byName
 	}
+
 	return func(yield func(object) bool) {
 		w := v.db.walk(kind, by, "", "")
 		for obj := w.next(); obj != nil; obj = w.next() {
@@ -149,10 +167,12 @@ func readSnapshot(r io.Reader) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	if string(start[:len(snapshotMagic)]) != snapshotMagic {
+
+	magic, format := string(start[:len(snapshotMagic)]), start[len(snapshotMagic)]
+	if magic != snapshotMagic {
 		return nil, fmt.Errorf("%w: it is not a catalog snapshot", ErrSnapshotDamaged)
 	}
-	if format := start[len(snapshotMagic)]; format > snapshotFormat {
+	if format > snapshotFormat {
 		return nil, fmt.Errorf("%w: format %d, but this version reads up to %d", ErrSnapshotFormat, format, snapshotFormat)
 	}
 
@@ -160,6 +180,7 @@ func readSnapshot(r io.Reader) (*View, error) {
 	if err := sr.records(l.load); err != nil {
 		return nil, err
 	}
+
 	v, err := l.finish()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSnapshotDamaged, err)
@@ -180,8 +201,14 @@ func readError(err error) error {
 	return fmt.Errorf("read catalog snapshot: %w", err)
 }
 
-// errRecord is returned for a kind of record that only newer versions know.
-var errRecord = errors.New("an unknown record")
+// errUnknownRecord is returned for a kind of record that only newer versions know.
+var errUnknownRecord = errors.New("an unknown record")
+
+// isFromNewerVersion reports whether a record couldn't be loaded because its kind or a field is unknown.
+func isFromNewerVersion(err error) bool {
+	_, unknownField := errors.AsType[*cbor.UnknownFieldError](err)
+	return unknownField || errors.Is(err, errUnknownRecord)
+}
 
 // records reads all records and the checksum. The bytes passed to load are overwritten by the next
 // record.
@@ -198,24 +225,33 @@ func (sr *snapshotReader) records(load func(number byte, body []byte) error) err
 		if newer != nil {
 			continue
 		}
-		var field *cbor.UnknownFieldError
-		switch err := load(number, body); {
-		case errors.As(err, &field), errors.Is(err, errRecord):
+
+		err = load(number, body)
+		if isFromNewerVersion(err) {
 			newer = err
-		case err != nil:
+		} else if err != nil {
 			return fmt.Errorf("%w: %w", ErrSnapshotDamaged, err)
 		}
 	}
-	expected := sr.hash.Sum(nil)
-	var got [sha256.Size]byte
-	if _, err := io.ReadFull(sr.in, got[:]); err != nil {
-		return readError(err)
-	}
-	if !bytes.Equal(expected, got[:]) {
-		return fmt.Errorf("%w: wrong checksum", ErrSnapshotDamaged)
+
+	if err := sr.verifyChecksum(); err != nil {
+		return err
 	}
 	if newer != nil {
 		return fmt.Errorf("%w: %w", ErrSnapshotFormat, newer)
+	}
+	return nil
+}
+
+// verifyChecksum reads the checksum, and compares it with that of everything before it.
+func (sr *snapshotReader) verifyChecksum() error {
+	var stored [sha256.Size]byte
+	if _, err := io.ReadFull(sr.in, stored[:]); err != nil {
+		return readError(err)
+	}
+
+	if !bytes.Equal(sr.hash.Sum(nil), stored[:]) {
+		return fmt.Errorf("%w: wrong checksum", ErrSnapshotDamaged)
 	}
 	return nil
 }
@@ -230,6 +266,7 @@ func (sr *snapshotReader) record() (number byte, body []byte, err error) {
 		_, err := sr.take(1)
 		return recordEnd, nil, err
 	}
+
 	size, n := binary.Uvarint(head[1:])
 	switch {
 	case n == 0 && err != nil:
@@ -239,6 +276,7 @@ func (sr *snapshotReader) record() (number byte, body []byte, err error) {
 	case size > maxRecordBytes:
 		return 0, nil, fmt.Errorf("%w: a record of %d bytes", ErrSnapshotDamaged, size)
 	}
+
 	number = head[0]
 	all, err := sr.take(1 + n + int(size))
 	if err != nil {
@@ -259,6 +297,7 @@ func (sr *snapshotReader) take(n int) ([]byte, error) {
 		_, err = sr.in.Discard(n)
 		return b, err
 	}
+
 	sr.buf = sr.buf[:0]
 	for len(sr.buf) < n { // allocate memory only as data arrives, because a damaged length may be far too large
 		part, err := sr.take(min(sr.in.Size(), n-len(sr.buf)))
@@ -272,68 +311,92 @@ func (sr *snapshotReader) take(n int) ([]byte, error) {
 
 // loader adds the records of a snapshot to an empty database.
 type loader struct {
-	db      *database
-	strings *stringPacker
-	header  *snapshotHeader
-	counts  [len(kinds)]int
-	last    int            // kind of the previous object; they are in order
-	uses    map[string]int // as in database
-	trail   []*AuditEntry
+	db       *database
+	strings  *stringPacker
+	header   *snapshotHeader
+	counts   [len(kinds)]int
+	lastKind int            // of the previous object; they are in order
+	uses     map[string]int // as in database
+	audit    []*AuditEntry
 
-	remembered remembered
-	remembers  uint64 // version of the latest remembered command
+	remembered     remembered
+	lastRemembered uint64 // version of the latest remembered command
 }
 
 func newLoader() *loader {
 	return &loader{db: newDatabase(), uses: make(map[string]int), strings: newStringPacker()}
 }
 
+// load adds a record.
 func (l *loader) load(number byte, body []byte) error {
-	if (l.header == nil) != (number == recordHeader) {
+	isFirst, isHeader := l.header == nil, number == recordHeader
+	if isFirst != isHeader {
 		return errors.New("the header isn't the first record")
 	}
+
 	switch {
 	case number == recordHeader:
-		l.header = new(snapshotHeader)
-		if err := decoding.Unmarshal(body, l.header); err != nil {
-			return err
-		}
-		if len(l.header.Digest) != sha256.Size {
-			return errors.New("a digest of the wrong length")
-		}
-		return nil
+		return l.loadHeader(body)
 	case number == recordApplied:
-		var a snapshotApplied
-		if err := decoding.Unmarshal(body, &a); err != nil {
-			return err
-		}
-		if a.ID == "" || a.Version <= l.remembers || a.Version > l.header.Version {
-			return errors.New("an invalid remembered command")
-		}
-		l.remembers = a.Version
-		l.remembered = l.remembered.add(applied{id: a.ID, version: a.Version})
-		return nil
+		return l.loadApplied(body)
 	case number == recordAudit:
-		e := new(AuditEntry)
-		if err := decoding.Unmarshal(body, e); err != nil {
-			return err
-		}
-		if e.Number == 0 || len(l.trail) > 0 && e.Number != l.trail[len(l.trail)-1].Number+1 {
-			return errors.New("an audit log with gaps")
-		}
-		l.trail = append(l.trail, e)
-		return nil
+		return l.loadAuditEntry(body)
 	case number >= recordObject && int(number-recordObject) < len(kinds):
-		return l.object(int(number-recordObject), body)
+		return l.loadObject(int(number-recordObject), body)
 	}
-	return fmt.Errorf("%w, number %d", errRecord, number)
+	return fmt.Errorf("%w, number %d", errUnknownRecord, number)
 }
 
-func (l *loader) object(number int, body []byte) error {
-	if number < l.last {
+func (l *loader) loadHeader(body []byte) error {
+	l.header = new(snapshotHeader)
+	if err := decoding.Unmarshal(body, l.header); err != nil {
+		return err
+	}
+
+	if len(l.header.Digest) != sha256.Size {
+		return errors.New("a digest of the wrong length")
+	}
+	return nil
+}
+
+func (l *loader) loadApplied(body []byte) error {
+	var a snapshotApplied
+	if err := decoding.Unmarshal(body, &a); err != nil {
+		return err
+	}
+
+	inOrder := l.lastRemembered < a.Version && a.Version <= l.header.Version
+	if a.ID == "" || !inOrder {
+		return errors.New("an invalid remembered command")
+	}
+
+	l.lastRemembered = a.Version
+	l.remembered = l.remembered.add(applied{id: a.ID, version: a.Version})
+	return nil
+}
+
+func (l *loader) loadAuditEntry(body []byte) error {
+	e := new(AuditEntry)
+	if err := decoding.Unmarshal(body, e); err != nil {
+		return err
+	}
+
+	inOrder := len(l.audit) == 0 || e.Number == l.audit[len(l.audit)-1].Number+1
+	if e.Number == 0 || !inOrder {
+		return errors.New("an audit log with gaps")
+	}
+
+	l.audit = append(l.audit, e)
+	return nil
+}
+
+// loadObject adds an object to the indexes of its kind. number is the kind's position in kinds.
+func (l *loader) loadObject(number int, body []byte) error {
+	if number < l.lastKind {
 		return errors.New("kinds out of order")
 	}
-	l.last = number
+	l.lastKind = number
+
 	obj := newObject(kinds[number])
 	if err := decoding.Unmarshal(body, obj); err != nil {
 		return err
@@ -342,6 +405,7 @@ func (l *loader) object(number int, body []byte) error {
 	if obj.id() == "" {
 		return fmt.Errorf("a %s without an ID", kinds[number])
 	}
+
 	l.counts[number]++
 	for _, key := range obj.attached() {
 		l.uses[key]++
@@ -355,10 +419,12 @@ func (l *loader) object(number int, body []byte) error {
 	return nil
 }
 
+// finish compares the loaded objects with the header, and returns the view.
 func (l *loader) finish() (*View, error) {
 	if l.header == nil {
 		return nil, errors.New("no header")
 	}
+
 	for i, n := range l.counts {
 		var expected uint64
 		if i < len(l.header.Counts) {
@@ -371,15 +437,17 @@ func (l *loader) finish() (*View, error) {
 			return nil, fmt.Errorf("two objects of kind %s with the same ID", kinds[i])
 		}
 	}
+
 	for key, n := range l.uses {
 		l.db.use(key, n)
 	}
 	l.db.freeze()
 	l.db.compact()
+
 	v := &View{db: l.db, version: l.header.Version, digest: [32]byte(l.header.Digest), counts: l.counts, remembered: l.remembered}
-	if len(l.trail) > 0 {
-		v.audit.first = l.trail[0].Number
-		v.audit = v.audit.append(l.trail)
+	if len(l.audit) > 0 {
+		v.audit.first = l.audit[0].Number
+		v.audit = v.audit.append(l.audit)
 	}
 	return v, nil
 }
@@ -408,8 +476,10 @@ func newStringPacker() *stringPacker {
 
 // pack replaces the strings of an object by equal ones.
 func (p *stringPacker) pack(obj object) {
-	p.text, p.own = p.text[:0], p.own[:0]
+	p.text = p.text[:0]
+	p.own = p.own[:0]
 	p.visit(reflect.ValueOf(obj), false)
+
 	text := string(p.text)
 	for _, field := range p.own {
 		n := field.Len()
@@ -421,15 +491,7 @@ func (p *stringPacker) pack(obj object) {
 func (p *stringPacker) visit(v reflect.Value, shared bool) {
 	switch v.Kind() {
 	case reflect.String:
-		switch s := v.String(); {
-		case s == "":
-		case !shared:
-			p.text, p.own = append(p.text, s...), append(p.own, v)
-		case p.shared[s] == "":
-			p.shared[s] = s
-		default:
-			v.SetString(p.shared[s])
-		}
+		p.visitString(v, shared)
 	case reflect.Pointer:
 		p.visit(v.Elem(), shared)
 	case reflect.Slice:
@@ -443,15 +505,36 @@ func (p *stringPacker) visit(v reflect.Value, shared bool) {
 	}
 }
 
-func (p *stringPacker) fieldsOf(t reflect.Type) []packedField {
-	fields, ok := p.fields[t]
-	if !ok {
-		for i := range t.NumField() {
-			if f := t.Field(i); f.IsExported() {
-				fields = append(fields, packedField{i, f.Tag.Get("memory") == "shared"})
-			}
-		}
-		p.fields[t] = fields
+func (p *stringPacker) visitString(v reflect.Value, shared bool) {
+	s := v.String()
+	if s == "" {
+		return
 	}
+
+	if !shared {
+		p.text = append(p.text, s...)
+		p.own = append(p.own, v)
+		return
+	}
+
+	if first, ok := p.shared[s]; ok {
+		v.SetString(first)
+	} else {
+		p.shared[s] = s
+	}
+}
+
+func (p *stringPacker) fieldsOf(t reflect.Type) []packedField {
+	if fields, ok := p.fields[t]; ok {
+		return fields
+	}
+
+	var fields []packedField
+	for i := range t.NumField() {
+		if f := t.Field(i); f.IsExported() {
+			fields = append(fields, packedField{index: i, shared: f.Tag.Get("memory") == "shared"})
+		}
+	}
+	p.fields[t] = fields
 	return fields
 }

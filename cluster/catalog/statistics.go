@@ -49,7 +49,7 @@ func (s *Segment) check(c *checker, before object) {
 	if other := c.tx.SegmentByName(s.Owner, s.Name); other != nil && other.ID != s.ID {
 		c.fail("name", CodeNameAlreadyExists, "%s already has a saved filter with this name: segment %s", quoted(s.Owner), quoted(other.ID))
 	}
-	if b, ok := before.(*Segment); ok && b.Owner != s.Owner {
+	if was, ok := before.(*Segment); ok && was.Owner != s.Owner {
 		c.fail("owner", CodeOperationInvalid, "the owner of a saved filter can't be changed; create a new one")
 	}
 }
@@ -57,7 +57,7 @@ func (s *Segment) check(c *checker, before object) {
 // cascade deletes the links to a deleted segment.
 func (s *Segment) cascade(tx *transaction, after object) {
 	if after == nil {
-		tx.endShares(s.Owner, func(sh *Share) bool { return sh.SegmentID == s.ID })
+		tx.removeShares(s.Owner, func(sh *Share) bool { return sh.SegmentID == s.ID })
 	}
 }
 
@@ -68,39 +68,48 @@ func (s *Share) label() string { return s.Owner + "/" + s.ID }
 func (s *Share) check(c *checker, before object) {
 	s.Owner = c.owner(s.Owner)
 	c.secretHash(s, s.Hash)
-	switch {
-	case s.AllPackages && s.PackageID+s.SegmentID != "":
-		c.fail("all_packages", CodeOperationInvalid, "a link to all packages has no package_id or segment_id; remove them")
-	case s.AllPackages:
-	case (s.PackageID == "") == (s.SegmentID == ""):
-		c.fail("package_id", CodeOperationInvalid, "set either package_id or segment_id")
-	case s.PackageID != "":
-		if p := c.tx.Package(s.PackageID); p == nil || p.Owner != s.Owner {
-			c.fail("package_id", CodePackageNotFound, "%s has no package with the ID %s", quoted(s.Owner), quoted(s.PackageID))
-		}
-	default:
-		if g := c.tx.Segment(s.SegmentID); g == nil || g.Owner != s.Owner {
-			c.fail("segment_id", CodeNotFound, "%s has no saved filter with the ID %s", quoted(s.Owner), quoted(s.SegmentID))
-		}
-	}
-	if b, ok := before.(*Share); ok && (b.Owner != s.Owner || b.PackageID != s.PackageID || b.SegmentID != s.SegmentID) {
+	s.checkSubject(c)
+
+	was, ok := before.(*Share)
+	if ok && !s.sameSubject(was) {
 		c.fail("package_id", CodeOperationInvalid, "the package or saved filter of a link can't be changed; create a new link")
 	}
 }
 
-// endShares deletes an owner's matching links.
-func (tx *transaction) endShares(owner string, which func(*Share) bool) {
-	for sh := range tx.SharesOf(owner) {
-		if which(sh) {
-			tx.remove(sh)
+// checkSubject checks that the link shows exactly one of these: all of its owner's packages, one of them, or a segment.
+func (s *Share) checkSubject(c *checker) {
+	hasPackage, hasSegment := s.PackageID != "", s.SegmentID != ""
+	switch {
+	case s.AllPackages:
+		if hasPackage || hasSegment {
+			c.fail("all_packages", CodeOperationInvalid, "a link to all packages has no package_id or segment_id; remove them")
+		}
+	case hasPackage == hasSegment:
+		c.fail("package_id", CodeOperationInvalid, "set either package_id or segment_id")
+	case hasPackage:
+		p := c.tx.Package(s.PackageID)
+		if p == nil || p.Owner != s.Owner {
+			c.fail("package_id", CodePackageNotFound, "%s has no package with the ID %s", quoted(s.Owner), quoted(s.PackageID))
+		}
+	default:
+		segment := c.tx.Segment(s.SegmentID)
+		if segment == nil || segment.Owner != s.Owner {
+			c.fail("segment_id", CodeNotFound, "%s has no saved filter with the ID %s", quoted(s.Owner), quoted(s.SegmentID))
 		}
 	}
 }
 
-// endSegments deletes the segments and links of a deleted owner.
-func (tx *transaction) endSegments(owner string) {
-	tx.endShares(owner, func(*Share) bool { return true })
-	removeAll(tx, tx.SegmentsOf(owner))
+func (s *Share) sameSubject(other *Share) bool {
+	return s.Owner == other.Owner && s.PackageID == other.PackageID && s.SegmentID == other.SegmentID
+}
+
+// removeShares deletes an owner's matching links.
+func (tx *transaction) removeShares(owner string, matches func(*Share) bool) {
+	for sh := range tx.SharesOf(owner) {
+		if matches(sh) {
+			tx.remove(sh)
+		}
+	}
 }
 
 // Segment returns the segment with an ID, or nil.
@@ -143,6 +152,7 @@ func (c *checker) notes(notes []Note) {
 	if !c.count("notes", len(notes), MaxNotes, "notes", "delete old ones") {
 		return
 	}
+
 	ids := make(map[string]bool)
 	for i, n := range notes {
 		c.unique(at("notes", i, "id"), n.ID, ids)
@@ -218,12 +228,13 @@ const (
 func CanonicalCIDR(s string) (string, error) {
 	p, err := netip.ParsePrefix(s)
 	if err != nil {
-		addr, aerr := netip.ParseAddr(s)
-		if aerr != nil {
+		addr, addrErr := netip.ParseAddr(s)
+		if addrErr != nil {
 			return "", err
 		}
 		p = netip.PrefixFrom(addr.WithZone(""), addr.BitLen())
 	}
+
 	if p.Addr().Is4In6() {
 		if p.Bits() < 96 {
 			return "", fmt.Errorf("%s mixes IPv4 and IPv6", s)
@@ -249,6 +260,7 @@ func (n *Network) checkDelete(c *checker) { c.operatorOnly("id", true) }
 
 func (n *Network) check(c *checker, _ object) {
 	c.operatorOnly("id", true)
+
 	switch {
 	case n.Number != 0 && n.CIDR != "":
 		c.fail("cidr", CodeFieldNotForType, "contradicts asn; remove one of them")
@@ -262,13 +274,16 @@ func (n *Network) check(c *checker, _ object) {
 	case n.Number == 0:
 		c.fail("asn", CodeFieldIsMissing, "set asn, such as 64500, or cidr")
 	}
+
 	if !slices.Contains(NetworkTypes(), n.Type) {
 		c.fail("network_type", CodeTypeIsInvalid, "%s is not a network type; use business, education, government, hosting, isp or other", quoted(string(n.Type)))
 	}
+
 	c.text("company", n.Company, MaxNameBytes)
 	if n.Company != "" && !n.Type.Tells() {
 		c.fail("company", CodeFieldNotForType, "can only be set for business, education and government networks")
 	}
+
 	if n.Domain != "" {
 		domain, err := CanonicalDomain(strings.ToLower(n.Domain))
 		switch {
@@ -280,11 +295,13 @@ func (n *Network) check(c *checker, _ object) {
 			n.Domain = domain
 		}
 	}
+
 	switch n.Confidence {
 	case "", High, Medium, Low:
 	default:
 		c.fail("confidence", CodeOperationInvalid, "%s must be high, medium or low", quoted(string(n.Confidence)))
 	}
+
 	if other := c.tx.NetworkByName(n.Name()); other != nil && other.ID != n.ID {
 		c.fail("", CodeDuplicate, "network %s already covers it", quoted(other.ID))
 	}
@@ -302,7 +319,8 @@ func (v *View) Networks() iter.Seq[*Network] { return list[Network](v, byName, "
 // WithInstallations returns the packages that count installations: of an owner or, unless packageID is empty, only that one.
 func (v *View) WithInstallations(owner, packageID string) (list []*Package) {
 	for p := range v.PackagesOf(owner) {
-		if p.CountsInstallations() && (packageID == "" || p.ID == packageID) {
+		selected := packageID == "" || p.ID == packageID
+		if selected && p.CountsInstallations() {
 			list = append(list, p)
 		}
 	}
@@ -311,5 +329,6 @@ func (v *View) WithInstallations(owner, packageID string) (list []*Package) {
 
 // CountsInstallations reports whether the package has update checks, or events with an installation ID.
 func (p *Package) CountsInstallations() bool {
-	return p.HasUpdateChecks() || p.Type == Event && p.TelemetrySettings().InstallationID != ""
+	eventsHaveID := p.Type == Event && p.TelemetrySettings().InstallationID != ""
+	return eventsHaveID || p.HasUpdateChecks()
 }

@@ -75,6 +75,7 @@ func (s *Store) Apply(cmd *Command) (Result, []Change) { return s.ApplyEncoded(c
 func (s *Store) ApplyEncoded(cmd *Command, encoded []byte) (Result, []Change) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	next, result, changes := s.view.Load().apply(cmd, encoded, true)
 	if next != nil {
 		s.view.Store(next)
@@ -92,6 +93,7 @@ func (s *Store) Restore(r io.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	s.Reset(v)
 	return nil
 }
@@ -113,56 +115,69 @@ func Validate(v *View, cmd *Command) []*Error {
 // apply applies a command to the view. next is nil if the command changes nothing, because it was
 // rejected or applied before. Without audit, next is only valid for a preview.
 func (v *View) apply(cmd *Command, encoded []byte, audit bool) (next *View, result Result, changes []Change) {
-	refused := func(errs []*Error) (*View, Result, []Change) {
+	rejected := func(errs ...*Error) (*View, Result, []Change) {
 		return nil, Result{Version: v.version, Errors: errs}, nil
 	}
+
 	inUse := v.Format()
 	if !audit {
 		inUse = Format // the first command of a newer format raises it
 	}
 	if err := checkFormat(cmd.Format, inUse); err != nil {
-		return refused([]*Error{err})
+		return rejected(err)
 	}
+
 	if version, ok := v.Applied(cmd.ID); ok {
 		return nil, Result{Version: version}, nil
 	}
 
 	tx := newTransaction(v, cmd)
-	if tx.head(cmd) {
+	mayRun := tx.checkCommand(cmd)
+	if mayRun {
 		tx.run(cmd.Ops)
 	}
 	if len(tx.errors) > 0 {
-		return refused(tx.errors)
+		return rejected(tx.errors...)
 	}
+
 	if encoded == nil {
 		var err error
-		if encoded, err = EncodeCommand(cmd); err != nil {
-			return refused([]*Error{{Code: CodeCommandInvalid, Message: err.Error()}})
+		encoded, err = EncodeCommand(cmd)
+		if err != nil {
+			return rejected(&Error{Code: CodeCommandInvalid, Message: err.Error()})
 		}
 	}
 	if len(encoded) > MaxCommandBytes {
-		return refused([]*Error{sizeError(len(encoded))})
+		return rejected(sizeError(len(encoded)))
 	}
 
 	tx.db.freeze()
 	changes = remaining(tx.changes)
-	next = &View{db: tx.db}
+	next = &View{
+		db:         tx.db,
+		version:    tx.next,
+		digest:     chainDigest(v.digest, encoded),
+		counts:     v.countsAfter(changes),
+		remembered: v.remembered.add(applied{id: cmd.ID, version: tx.next}),
+	}
 	if audit {
 		next.audit = v.audit.append(tx.auditOf(cmd, v, changes))
 	}
-	next.version = v.version + 1
-	next.remembered = v.remembered.add(applied{id: cmd.ID, version: next.version})
-	next.digest = chainDigest(v.digest, encoded)
-	next.counts = v.counts
+	return next, Result{Version: next.version}, changes
+}
+
+// countsAfter returns the number of objects of each kind after changes to the view.
+func (v *View) countsAfter(changes []Change) [len(kinds)]int {
+	counts := v.counts
 	for _, ch := range changes {
-		switch i := kindIndex(ch.Kind); {
+		switch {
 		case ch.Before == nil:
-			next.counts[i]++
+			counts[kindIndex(ch.Kind)]++
 		case ch.After == nil:
-			next.counts[i]--
+			counts[kindIndex(ch.Kind)]--
 		}
 	}
-	return next, Result{Version: next.version}, changes
+	return counts
 }
 
 // chainDigest returns the digest after a command: a hash of the previous digest and the command's
@@ -192,8 +207,8 @@ func (v *View) Preview(actor Actor, now time.Time, ops []Op) (next *View, change
 	return &View{db: tx.db, version: tx.next}, remaining(tx.changes)
 }
 
-// With is like [View.Preview] for an operator, but the result has the audit log, which [View.IDs] needs. That gains
-// only the entries about owners and exclusions.
+// With is like [View.Preview] for an operator, but the result has the audit log, which [View.IDs] needs. Only the
+// entries about owners and exclusions are added to that log.
 func (v *View) With(ops []Op) *View {
 	cmd := &Command{Format: Format, Actor: Actor{Kind: "local", Operator: true}}
 	tx := newTransaction(v, cmd)
@@ -245,6 +260,7 @@ func (v *View) branch(seed []byte, added []object, edit func(object any) any) *V
 			if after.kind() != kind || after.id() != obj.id() {
 				panic("catalog: a branch must not turn " + string(kind) + " " + obj.id() + " into another object")
 			}
+
 			next.db.replace(i, nil, after)
 			for _, key := range after.attached() {
 				next.db.use(key, +1)
@@ -252,6 +268,7 @@ func (v *View) branch(seed []byte, added []object, edit func(object any) any) *V
 			next.counts[i]++
 		}
 	}
+
 	next.db.freeze()
 	next.digest = branchDigest(v.digest, seed)
 	return next
@@ -294,10 +311,12 @@ func (r remembered) add(a applied) remembered {
 	if len(recent) < rememberedPerChunk {
 		return remembered{chunks: r.chunks, recent: recent}
 	}
+
 	full := &rememberedChunk{commands: recent, versions: make(map[string]uint64, len(recent))}
 	for _, a := range recent {
 		full.versions[a.id] = a.version
 	}
+
 	chunks := r.chunks
 	for len(chunks) > 0 && !isRemembered(chunks[0].commands[rememberedPerChunk-1], a.version) {
 		chunks = chunks[1:]
@@ -316,6 +335,7 @@ func (r *remembered) find(id string, at uint64) (version uint64, ok bool) {
 			return r.recent[i].version, isRemembered(r.recent[i], at)
 		}
 	}
+
 	for i := len(r.chunks) - 1; i >= 0; i-- {
 		if version, ok := r.chunks[i].versions[id]; ok {
 			return version, isRemembered(applied{version: version}, at)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Telemetry says what is recorded of the events of an event package, or of the update checks of a file package.
+// Telemetry defines which data is recorded from the events of an event package, or the update checks of a file package.
 type Telemetry struct {
 	// InstallationID is the variable that identifies an installation. Only a pseudonym of its value is recorded.
 	InstallationID string `json:"installation_id,omitempty"`
@@ -29,8 +29,8 @@ const maxVariableBytes = 128
 // defaultVariables need no declaration. Pixels are documented with both spellings of page.
 var defaultVariables = []string{"version", "platform", "page", "Page"}
 
-// TelemetryChange has the settings that a catalog file or a request names. Those that are nil stay as they are, so that a
-// file from before a decision on a page doesn't make the package record more again.
+// TelemetryChange has the settings that a catalog file or a request names. Those that are nil stay as they are.
+// Otherwise, applying an older file would undo a restriction that was made on a page.
 type TelemetryChange struct {
 	InstallationID *string
 	Variables      []string // empty but not nil: only the default ones
@@ -44,11 +44,14 @@ func (c TelemetryChange) Apply(t Telemetry) *Telemetry {
 	t.InstallationID = *cmp.Or(c.InstallationID, &t.InstallationID)
 	t.PublicPage = *cmp.Or(c.PublicPage, &t.PublicPage)
 	t.OptOut = *cmp.Or(c.OptOut, &t.OptOut)
+
 	switch {
 	case c.AllVariables:
-		t.Declared, t.Variables = false, nil
+		t.Declared = false
+		t.Variables = nil
 	case c.Variables != nil:
-		t.Declared, t.Variables = true, append([]string(nil), c.Variables...)
+		t.Declared = true
+		t.Variables = append([]string(nil), c.Variables...)
 	}
 
 	if t.equal(&Telemetry{}) {
@@ -79,7 +82,13 @@ func (t *Telemetry) Declares(name string) bool {
 
 // Keeps reports whether an event keeps a variable that it has. t may be nil.
 func (t *Telemetry) Keeps(name string) bool {
-	return t == nil || t.Declares(name) || !t.Declared && name != t.InstallationID
+	if t == nil {
+		return true
+	}
+	if t.Declared {
+		return t.Declares(name)
+	}
+	return name != t.InstallationID
 }
 
 // HasUpdateChecks reports whether a route of the package is one for update checks.
@@ -109,6 +118,7 @@ func (p *Package) checkTelemetry(c *checker, before *Package) {
 	if before != nil && p.Type == Event {
 		p.checkExclusionsKeepVariables(c, before.Telemetry)
 	}
+
 	c.lines("opt_out", t.OptOut, MaxDescriptionBytes)
 	if t.PublicPage && p.Type == Event && !t.Declared {
 		c.fail("public_page", CodeFieldIsMissing, "must be off until variables are declared, because it lists all that is recorded")

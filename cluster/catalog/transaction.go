@@ -3,7 +3,6 @@ package catalog
 import (
 	"iter"
 	"reflect"
-	"strconv"
 	"time"
 )
 
@@ -80,10 +79,23 @@ func newTransaction(before *View, cmd *Command) *transaction {
 	}
 }
 
+// newMeta returns the metadata of an object that the command creates.
+func (tx *transaction) newMeta() Meta {
+	return Meta{CreatedAt: tx.now, UpdatedAt: tx.now, Version: tx.next}
+}
+
+// touch marks an object as changed by the command. It must be a copy, because stored objects are shared.
+func (tx *transaction) touch(o object) {
+	o.meta().UpdatedAt = tx.now
+	o.meta().Version = tx.next
+}
+
 // run applies the operations in order. It continues after an error, to report all errors at
 // once. Later operations can refer to an object with an error as if it existed.
 func (tx *transaction) run(ops []Op) {
-	tx.changes, tx.changed = make([]Change, 0, len(ops)), make(map[Ref]int, len(ops))
+	tx.changes = make([]Change, 0, len(ops))
+	tx.changed = make(map[Ref]int, len(ops))
+
 	for i := range ops {
 		op := &ops[i]
 		obj, ok := op.object()
@@ -96,7 +108,7 @@ func (tx *transaction) run(ops []Op) {
 		case op.Convert != nil:
 			tx.convert(c, op.Convert, op.IfVersion)
 		case op.Used != nil:
-			tx.used(c, op.Used)
+			tx.recordUse(c, op.Used)
 		case op.Approve != nil:
 			tx.approve(c, op.Approve)
 		case op.AptKeys != nil:
@@ -110,17 +122,19 @@ func (tx *transaction) run(ops []Op) {
 // object returns the object that the operation puts, or nil for other operations. ok is false
 // unless exactly one of the pointers is set, not counting IfVersion.
 func (op *Op) object() (obj object, ok bool) {
-	n := 0
+	set := 0
 	fields := reflect.ValueOf(op).Elem()
 	for i := range fields.NumField() {
 		field := fields.Field(i)
-		if field.IsNil() || field.Type() == reflect.TypeFor[*uint64]() {
+		isIfVersion := field.Type() == reflect.TypeFor[*uint64]()
+		if field.IsNil() || isIfVersion {
 			continue
 		}
-		n++
+
+		set++
 		obj, _ = field.Interface().(object)
 	}
-	return obj, n == 1
+	return obj, set == 1
 }
 
 // Target returns the object that the operation puts, deletes or converts, whose version is
@@ -135,61 +149,74 @@ func (op *Op) Target() (ref Ref, owner string) {
 	case op.Approve != nil:
 		return Ref{Kind: KindPackage, ID: op.Approve.PackageID}, ""
 	}
+
 	obj, _ := op.object()
 	if obj == nil {
 		return Ref{}, ""
 	}
+
 	if o, ok := obj.(owned); ok {
 		owner = *o.owner()
 	}
 	return Ref{Kind: obj.kind(), ID: obj.id()}, owner
 }
 
-func (tx *transaction) put(c *checker, put object, ifVersion *uint64) {
-	c.kind, c.object = put.kind(), put.label()
-	before := tx.find(put.kind(), put.id())
+// put checks an object, stores a copy of it, and updates the objects that depend on the one it replaces.
+func (tx *transaction) put(c *checker, given object, ifVersion *uint64) {
+	c.about(given.kind(), given.label())
+	before := tx.find(given.kind(), given.id())
 	c.precondition(before, ifVersion)
 
-	after := clone(put)
-	*after.meta() = Meta{CreatedAt: tx.now, UpdatedAt: tx.now, Version: tx.next}
+	after := clone(given)
+	*after.meta() = tx.newMeta()
 	if before != nil {
 		after.meta().CreatedAt = before.meta().CreatedAt
 	}
+
 	c.id("id", after.id())
 	c.authorize(before, after)
 	after.check(c, before)
 	if after.id() == "" {
 		return // an object without an ID can't be stored
 	}
+
 	tx.set(after)
 	if before != nil {
 		before.cascade(tx, after)
 	}
 }
 
+// delete checks that an object may be deleted, removes it, and updates the objects that depend on it.
 func (tx *transaction) delete(c *checker, ref Ref, ifVersion *uint64) {
-	c.kind, c.object = ref.Kind, ref.ID
 	if kindIndex(ref.Kind) < 0 {
-		c.kind = ""
+		c.about("", ref.ID)
 		c.fail("delete.kind", CodeOperationInvalid, "%s is not an object kind", quoted(string(ref.Kind)))
 		return
 	}
+
 	before := tx.find(ref.Kind, ref.ID)
 	if before == nil {
+		c.about(ref.Kind, ref.ID)
 		c.fail("", CodeNotFound, "does not exist, so it can't be deleted")
 		return
 	}
-	c.object = before.label()
+
+	c.about(ref.Kind, before.label())
 	c.precondition(before, ifVersion)
 	c.authorize(before, nil)
 	before.checkDelete(c)
+
 	tx.remove(before)
 	before.cascade(tx, nil)
 }
 
+// precondition checks [Op.IfVersion] against the stored object, which may be nil.
 func (c *checker) precondition(before object, ifVersion *uint64) {
+	if ifVersion == nil {
+		return
+	}
+
 	switch {
-	case ifVersion == nil:
 	case *ifVersion == 0 && before != nil:
 		c.fail("", CodeVersionMismatch, "already exists, at version %d, but must be new", before.meta().Version)
 	case *ifVersion != 0 && before == nil:
@@ -233,25 +260,29 @@ func (tx *transaction) recordChange(kind Kind, id string, before, after object) 
 			tx.db.use(key, +1)
 		}
 	}
+
 	ref := Ref{Kind: kind, ID: id}
-	i, ok := tx.changed[ref]
-	if !ok {
-		i = len(tx.changes)
-		tx.changed[ref] = i
-		tx.changes = append(tx.changes, Change{Kind: kind, ID: id})
-		if before != nil {
-			tx.changes[i].Before = before
-		}
-	}
-	tx.changes[i].renamed = false
-	tx.changes[i].After = nil // not a nil pointer inside an interface
-	if after != nil {
+	if i, ok := tx.changed[ref]; ok {
 		tx.changes[i].After = after
+		tx.changes[i].renamed = false
+		return
 	}
+
+	tx.changed[ref] = len(tx.changes)
+	tx.changes = append(tx.changes, Change{Kind: kind, ID: id, Before: before, After: after})
 }
 
-// head checks the fields of the command itself.
-func (tx *transaction) head(cmd *Command) bool {
+// changeOf returns what the command has changed in an object so far, or nil. It is valid until the next change.
+func (tx *transaction) changeOf(o object) *Change {
+	i, ok := tx.changed[Ref{Kind: o.kind(), ID: o.id()}]
+	if !ok {
+		return nil
+	}
+	return &tx.changes[i]
+}
+
+// checkCommand checks the fields of the command itself, and reports whether its operations should be checked too.
+func (tx *transaction) checkCommand(cmd *Command) bool {
 	c := &checker{tx: tx, object: cmd.ID}
 	c.required("id", cmd.ID, MaxIDBytes)
 	c.text("actor.kind", cmd.Actor.Kind, MaxNameBytes)
@@ -259,20 +290,24 @@ func (tx *transaction) head(cmd *Command) bool {
 	c.text("actor.name", cmd.Actor.Name, MaxNameBytes)
 	c.text("actor.request_id", cmd.Actor.RequestID, MaxNameBytes)
 	c.text("actor.session_id", cmd.Actor.SessionID, MaxIDBytes)
+
 	if cmd.Time.IsZero() {
 		c.fail("time", CodeTimeInvalid, "must be set by the proposer")
 	} else {
 		c.time("time", cmd.Time)
 	}
-	if why := tx.actorGone(); why != "" {
-		(&checker{tx: tx}).fail("", CodeForbidden, "%s", why)
+
+	if reason := tx.actorRevoked(); reason != "" {
+		c.about("", "") // the error is about the actor, so it doesn't name the command
+		c.fail("", CodeForbidden, "%s", reason)
 		return false
 	}
-	switch n := len(cmd.Ops); {
-	case n == 0:
+
+	if len(cmd.Ops) == 0 {
 		c.fail("ops", CodeCommandInvalid, "a command must have at least one operation")
-	case n > MaxOps:
-		c.fail("ops", CodeCommandTooLarge, "has %s operations, but the limit is %d; split it", strconv.Itoa(n), MaxOps)
+	}
+	if len(cmd.Ops) > MaxOps {
+		c.fail("ops", CodeCommandTooLarge, "has %d operations, but the limit is %d; split it", len(cmd.Ops), MaxOps)
 		return false
 	}
 	return true

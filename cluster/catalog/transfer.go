@@ -21,17 +21,13 @@ import (
 func Transfers(v *View, ops []Op) (out []Op, from []int, errs []*Error) {
 	t := transfers{view: v, ops: ops, first: len(ops), detached: map[int]bool{}, moving: map[claimKey][]int{}}
 	for i := range ops {
-		t.find(i)
-	}
-	if t.first == len(ops) {
-		from = make([]int, len(ops))
-		for i := range from {
-			from[i] = i
+		if after, ok := ops[i].object(); ok && after != nil {
+			t.findNames(i, after)
+			t.findDomains(i, after)
 		}
-		return withExclusions(v, ops, from)
 	}
 
-	out, from, errs = t.complete(slices.Clone(ops))
+	out, from, errs = t.complete()
 	if len(errs) > 0 {
 		return out, from, errs
 	}
@@ -41,66 +37,73 @@ func Transfers(v *View, ops []Op) (out []Op, from []int, errs []*Error) {
 // claimKey identifies an owner's claim on a domain name, and its new owner.
 type claimKey struct{ owner, name, to string }
 
+// transfers finds the operations that must come before those of a change. Operations are identified by their index in ops.
 type transfers struct {
-	view     *View
-	ops      []Op
-	first    int          // the first operation that needs others before it
-	detached map[int]bool // the operations whose objects are detached first
-	order    []claimKey
+	view *View
+	ops  []Op
+
+	first    int                // the first operation that needs others before it, or len(ops)
+	detached map[int]bool       // the operations whose objects are detached first
+	claims   []claimKey         // those to transfer, in the order of the operations
 	moving   map[claimKey][]int // the operations that take the domain along
-	changes  map[Ref]int        // the operation that changes an object; nil until it is needed
+	lastPuts map[Ref]int        // see lastPut; nil until it is needed
 }
 
-// find records the domains that the i-th operation transfers, and the names that it takes from
-// objects which get another one later.
-func (t *transfers) find(i int) {
-	after, ok := t.ops[i].object()
-	if !ok || after == nil {
-		return
-	}
-	from, before := Served(t.view.find(after.kind(), after.id()))
-	to, names := Served(after)
-	t.findNames(i, after)
+// findDomains records the domains that the i-th operation, which puts after, takes to another owner.
+func (t *transfers) findDomains(i int, after object) {
+	from, oldDomains := Served(t.view.find(after.kind(), after.id()))
+	to, newDomains := Served(after)
 	if from == "" || from == to {
 		return
 	}
-	for _, name := range names {
-		if slices.Contains(before, name) {
-			key := claimKey{from, name, to}
-			if t.moving[key] == nil {
-				t.order = append(t.order, key)
-			}
-			t.moving[key] = append(t.moving[key], i)
-			t.detached[i] = true
-			t.first = min(t.first, i)
+
+	for _, name := range newDomains {
+		if !slices.Contains(oldDomains, name) {
+			continue
 		}
+
+		key := claimKey{owner: from, name: name, to: to}
+		if t.moving[key] == nil {
+			t.claims = append(t.claims, key)
+		}
+		t.moving[key] = append(t.moving[key], i)
+		t.detached[i] = true
+		t.first = min(t.first, i)
 	}
 }
 
-// findNames notes the objects whose names the i-th operation takes and that get others later.
+// findNames records the objects whose names the i-th operation takes, if a later operation gives them other names.
 func (t *transfers) findNames(i int, after object) {
 	for _, name := range Names(after) {
 		holder, _ := t.view.db.tables[kindIndex(name.kind)][name.index].Get(name.key)
 		if holder == nil || holder.id() == after.id() {
 			continue
 		}
-		if t.changes == nil {
-			t.changes = make(map[Ref]int, len(t.ops))
-			for j := range t.ops {
-				if o, ok := t.ops[j].object(); ok && o != nil {
-					t.changes[Ref{Kind: o.kind(), ID: o.id()}] = j
-				}
-			}
-		}
-		j := t.changes[Ref{Kind: name.kind, ID: holder.id()}]
+
+		j := t.lastPut(holder)
 		if j <= i {
 			continue
 		}
-		if later, _ := t.ops[j].object(); !slices.Contains(Names(later), name) {
+
+		later, _ := t.ops[j].object()
+		if !slices.Contains(Names(later), name) {
 			t.detached[j] = true
 			t.first = min(t.first, i)
 		}
 	}
+}
+
+// lastPut returns the last operation that puts an object, or 0 if none does.
+func (t *transfers) lastPut(o object) int {
+	if t.lastPuts == nil {
+		t.lastPuts = make(map[Ref]int, len(t.ops))
+		for i := range t.ops {
+			if put, ok := t.ops[i].object(); ok && put != nil {
+				t.lastPuts[Ref{Kind: put.kind(), ID: put.id()}] = i
+			}
+		}
+	}
+	return t.lastPuts[Ref{Kind: o.kind(), ID: o.id()}]
 }
 
 // Name is a name that only one object of a kind can have.
@@ -113,13 +116,16 @@ type Name struct {
 // Names returns the names of a package, a pixel or a collection: its own for its owner, and those
 // under which it is served.
 func Names(o any) (names []Name) {
-	if owner, _ := Served(o); owner == "" {
+	owner, _ := Served(o)
+	if owner == "" {
 		return nil
 	}
-	kind := o.(object).kind()
-	for i, index := range schema[kindIndex(kind)][1:] { // without the id
-		for _, key := range index.keysOf(o.(object), nil) {
-			names = append(names, Name{kind, i + 1, key})
+
+	obj := o.(object)
+	indexes := schema[kindIndex(obj.kind())]
+	for i := 1; i < len(indexes); i++ { // the first is by ID
+		for _, key := range indexes[i].keysOf(obj, nil) {
+			names = append(names, Name{kind: obj.kind(), index: i, key: key})
 		}
 	}
 	return names
@@ -145,100 +151,141 @@ func Served(object any) (owner string, domains []string) {
 	return "", nil
 }
 
-func (t *transfers) complete(out []Op) ([]Op, []int, []*Error) {
-	var errs []*Error
+// complete returns the operations with those that detach objects and transfer claims. The results are as in [Transfers].
+func (t *transfers) complete() (out []Op, from []int, errs []*Error) {
+	from = make([]int, len(t.ops))
+	for i := range from {
+		from[i] = i
+	}
+	if len(t.detached) == 0 {
+		return t.ops, from, nil
+	}
+
+	out = slices.Clone(t.ops)
 	var steps []Op
-	var from []int
-	add := func(i int, op Op) { steps, from = append(steps, op), append(from, i) }
+	var stepsFrom []int
 	for _, i := range slices.Sorted(maps.Keys(t.detached)) {
-		add(i, t.release(&out[i]))
+		steps = append(steps, t.detach(&out[i]))
+		stepsFrom = append(stepsFrom, i)
 	}
-	for _, key := range t.order {
-		i := t.moving[key][0]
-		claim := t.view.Claim(key.owner, key.name)
-		if claim == nil {
-			continue
+
+	for _, key := range t.claims {
+		ops, err := t.moveClaim(key)
+		if err != nil {
+			errs = append(errs, err)
 		}
-		if other := t.remaining(key); other != "" {
-			errs = append(errs, t.refuse(i, key.name, "%s also serves %s, and a domain has one owner; transfer both together, or leave the domain out", key.name, other))
-			continue
+		for _, op := range ops {
+			steps = append(steps, op)
+			stepsFrom = append(stepsFrom, t.moving[key][0])
 		}
-		if own := t.view.Claim(key.to, key.name); own != nil {
-			if t.view.Attachments(key.to, key.name) > 0 {
-				errs = append(errs, t.refuse(i, key.name, "%s has added %s too, and uses it; remove it there, or leave the domain out", key.to, key.name))
-				continue
-			}
-			add(i, Op{Delete: &Ref{Kind: KindDomain, ID: own.ID}, IfVersion: &own.Version})
-		}
-		moved := *claim
-		moved.Owner = key.to
-		if moved.ClaimedAs == "" {
-			moved.ClaimedAs = key.owner // the TXT record that proves the claim stays valid
-		}
-		add(i, Op{Domain: &moved, IfVersion: &claim.Version})
 	}
-	all := make([]int, 0, len(out)+len(steps))
-	for i := range out {
-		if i == t.first {
-			all = append(all, from...)
-		}
-		all = append(all, i)
-	}
-	return slices.Insert(out, t.first, steps...), all, errs
+
+	return slices.Insert(out, t.first, steps...), slices.Insert(from, t.first, stepsFrom...), errs
 }
 
-// release returns an operation that detaches an object from its domains. Dependent data is
+// moveClaim returns the operations that give a claim to its new owner. It replaces a claim of that owner which is unused.
+func (t *transfers) moveClaim(key claimKey) (ops []Op, err *Error) {
+	claim := t.view.Claim(key.owner, key.name)
+	if claim == nil {
+		return nil, nil
+	}
+
+	if other := t.leftBehind(key); other != "" {
+		return nil, t.inUse(key, "%s also serves %s, and a domain has one owner; transfer both together, or leave the domain out", key.name, other)
+	}
+
+	if replaced := t.view.Claim(key.to, key.name); replaced != nil {
+		if t.view.Attachments(key.to, key.name) > 0 {
+			return nil, t.inUse(key, "%s has added %s too, and uses it; remove it there, or leave the domain out", key.to, key.name)
+		}
+		ops = append(ops, Op{Delete: &Ref{Kind: KindDomain, ID: replaced.ID}, IfVersion: &replaced.Version})
+	}
+
+	moved := *claim
+	moved.Owner = key.to
+	if moved.ClaimedAs == "" {
+		moved.ClaimedAs = key.owner // the TXT record that proves the claim stays valid
+	}
+	return append(ops, Op{Domain: &moved, IfVersion: &claim.Version}), nil
+}
+
+// detach returns an operation that detaches an object from its domains. Dependent data is
 // removed too, and the object gets temporary names that can't conflict with others. op restores
-// all of it.
-func (t *transfers) release(op *Op) Op {
-	version := op.IfVersion
-	op.IfVersion = nil // the first operation checks it
+// all of it, and is changed to run after the returned operation.
+func (t *transfers) detach(op *Op) Op {
+	// The first operation on the object checks its version.
+	step := Op{IfVersion: op.IfVersion}
+	op.IfVersion = nil
+
 	temporary := "transfer-" + NewID()
 	switch {
 	case op.Package != nil:
-		was := t.view.Package(op.Package.ID)
-		after := *op.Package
-		after.Routes = slices.Clone(after.Routes)
-		for i := range after.Routes {
-			r := &after.Routes[i]
-			if j := slices.IndexFunc(was.Routes, func(o Route) bool { return o.ID == r.ID }); j >= 0 && r.CreatedAt.IsZero() {
-				r.CreatedAt = was.Routes[j].CreatedAt
-			}
-		}
-		op.Package = &after
-		p := *was
-		p.Name, p.Domains, p.Routes = temporary, nil, nil
-		if p.Image != nil {
-			image := *p.Image
-			image.Name, p.Image = temporary, &image
-		}
-		if p.Index != nil {
-			p.Index = &PythonProject{Project: temporary, RepositoryURL: PyPI, PlainHTTP: p.Index.PlainHTTP}
-		}
-		return Op{Package: &p, IfVersion: version}
+		stored := t.view.Package(op.Package.ID)
+		step.Package = stored.detached(temporary)
+		op.Package = op.Package.withRouteTimesOf(stored)
+
 	case op.Pixel != nil:
-		p := *t.view.Pixel(op.Pixel.ID)
-		p.Name, p.Domains = temporary, nil
-		return Op{Pixel: &p, IfVersion: version}
+		step.Pixel = clone(t.view.Pixel(op.Pixel.ID))
+		step.Pixel.Name = temporary
+		step.Pixel.Domains = nil
+
 	default:
-		c := *t.view.Collection(op.Collection.ID)
-		c.Domain, c.Pattern = "", temporary
-		return Op{Collection: &c, IfVersion: version}
+		step.Collection = clone(t.view.Collection(op.Collection.ID))
+		step.Collection.Pattern = temporary
+		step.Collection.Domain = ""
 	}
+	return step
 }
 
-// remaining returns an object that would still use a domain after its transfer, or "".
-func (t *transfers) remaining(key claimKey) string {
+// detached returns a copy of the package without domains and routes, whose names are all the temporary one.
+func (p *Package) detached(temporary string) *Package {
+	detached := *p
+	detached.Name = temporary
+	detached.Domains = nil
+	detached.Routes = nil
+
+	if p.Image != nil {
+		detached.Image = new(*p.Image)
+		detached.Image.Name = temporary
+	}
+	if p.Index != nil {
+		detached.Index = &PythonProject{Project: temporary, RepositoryURL: PyPI, PlainHTTP: p.Index.PlainHTTP}
+	}
+	return &detached
+}
+
+// withRouteTimesOf returns a copy of the package whose routes have the creation times of the stored ones, unless they
+// have their own. Apply can't find these times after the package was detached.
+func (p *Package) withRouteTimesOf(stored *Package) *Package {
+	with := *p
+	with.Routes = slices.Clone(p.Routes)
+	for i := range with.Routes {
+		r := &with.Routes[i]
+		j := slices.IndexFunc(stored.Routes, func(o Route) bool { return o.ID == r.ID })
+		if j >= 0 && r.CreatedAt.IsZero() {
+			r.CreatedAt = stored.Routes[j].CreatedAt
+		}
+	}
+	return &with
+}
+
+// leftBehind names an object of the old owner that would still use a domain after its transfer, or returns "".
+func (t *transfers) leftBehind(key claimKey) string {
 	if t.view.Attachments(key.owner, key.name) == len(t.moving[key]) {
 		return ""
 	}
-	stays := func(o object) bool {
-		_, names := Served(o)
-		return slices.Contains(names, key.name) && !slices.ContainsFunc(t.moving[key], func(i int) bool {
+
+	moves := func(o object) bool {
+		return slices.ContainsFunc(t.moving[key], func(i int) bool {
 			moving, _ := t.ops[i].object()
 			return moving.kind() == o.kind() && moving.id() == o.id()
 		})
 	}
+	stays := func(o object) bool {
+		_, domains := Served(o)
+		return slices.Contains(domains, key.name) && !moves(o)
+	}
+
 	for p := range t.view.PackagesOf(key.owner) {
 		if stays(p) {
 			return "package " + p.label()
@@ -257,11 +304,14 @@ func (t *transfers) remaining(key claimKey) string {
 	return ""
 }
 
-func (t *transfers) refuse(op int, name, format string, args ...any) *Error {
+// inUse returns the error for a claim that can't be transferred. It belongs to the first operation that needs the claim.
+func (t *transfers) inUse(key claimKey, format string, args ...any) *Error {
+	op := t.moving[key][0]
 	o, _ := t.ops[op].object()
+
 	e := &Error{Code: CodePublicDomainInUse, Op: op, Kind: o.kind(), Object: printable(o.label()), Field: "domain", Message: fmt.Sprintf(format, args...)}
 	if p, ok := o.(*Package); ok {
-		e.Field = at("domains", slices.IndexFunc(p.Domains, func(d PackageDomain) bool { return d.Name == name }), "name")
+		e.Field = at("domains", p.domainIndex(key.name), "name")
 	}
 	return e
 }

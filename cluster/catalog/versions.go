@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // ReleaseLists begins the names of secrets with the releases of projects, which the leader reads from their
@@ -34,8 +35,8 @@ type Withdrawal struct {
 	Version string `json:"version"`
 	Reason  string `json:"reason"`
 
-	// Previous is the version to which "latest" and moving tags go back where no list of releases
-	// says so. It may be empty.
+	// Previous is the version to which "latest" and moving tags go back, unless a list of releases
+	// provides one. It may be empty.
 	Previous string `json:"previous,omitempty"`
 
 	// Digests are those of an image's tags of this version, by tag. They identify the image after its tags were
@@ -95,7 +96,13 @@ type Installer struct {
 
 // BareVersion returns a version without the "v" of tags.
 func BareVersion(version string) string {
-	if len(version) > 1 && (version[0] == 'v' || version[0] == 'V') && '0' <= version[1] && version[1] <= '9' {
+	if len(version) < 2 {
+		return version
+	}
+
+	hasPrefix := version[0] == 'v' || version[0] == 'V'
+	digitFollows := '0' <= version[1] && version[1] <= '9'
+	if hasPrefix && digitFollows {
 		return version[1:]
 	}
 	return version
@@ -112,7 +119,8 @@ func (p *Package) HasWithdrawals() bool {
 // Withdrawal returns the withdrawal that stops a version, or nil.
 func (p *Package) Withdrawal(version string) *Withdrawal {
 	for i := range p.Withdrawn {
-		if w := &p.Withdrawn[i]; w.UndoneAt.IsZero() && SameVersion(w.Version, version) {
+		w := &p.Withdrawn[i]
+		if w.UndoneAt.IsZero() && SameVersion(w.Version, version) {
 			return w
 		}
 	}
@@ -132,10 +140,10 @@ func (p *Package) Withdraw(w Withdrawal) (reason string) {
 }
 
 // Instead returns the version itself if it isn't withdrawn, otherwise the last one before it that isn't, or "".
-// Either both begin with "v" or none.
+// The result begins with "v" if version does.
 func (p *Package) Instead(version string) string {
 	prefix := strings.TrimSuffix(version, BareVersion(version))
-	for range len(p.Withdrawn) + 1 { // people may have entered a circle
+	for range len(p.Withdrawn) + 1 { // the previous versions may form a cycle
 		w := p.Withdrawal(version)
 		if w == nil {
 			return version
@@ -178,6 +186,7 @@ func (p *Package) releaseKeys() (keys []string) {
 		if p.Apt {
 			keys = append(keys, join("apt", p.Owner, domain, p.ID))
 		}
+
 		if p.Installer == nil {
 			continue
 		}
@@ -204,25 +213,27 @@ func (p *Package) checkReleases(c *checker, before *Package) {
 func (c *checker) withdrawals(given []Withdrawal, before *Package) []Withdrawal {
 	merged := &Package{Withdrawn: slices.Clone(before.Withdrawn)}
 	for i, w := range given {
-		if !w.UndoneAt.IsZero() || slices.ContainsFunc(before.Withdrawn, func(o Withdrawal) bool { return reflect.DeepEqual(o, w) }) {
-			continue // a copy of what is stored
+		isCopyOfStored := !w.UndoneAt.IsZero() || slices.ContainsFunc(before.Withdrawn, func(o Withdrawal) bool { return reflect.DeepEqual(o, w) })
+		if isCopyOfStored {
+			continue
 		}
-		c.version(at("withdrawn", i, "version"), w.Version)
-		if w.Previous != "" {
-			c.version(at("withdrawn", i, "previous"), w.Previous)
-		}
-		if c.required(at("withdrawn", i, "reason"), strings.TrimSpace(w.Reason), MaxReasonBytes) && strings.ContainsAny(w.Reason, "\n\r\u2028\u2029") {
-			c.fail(at("withdrawn", i, "reason"), CodeTextInvalid, "must be one line")
-		}
+
+		w.check(c, i)
 		w.Reason = strings.TrimSpace(w.Reason)
+
 		if known := merged.Withdrawal(w.Version); known != nil {
-			known.Reason, known.Previous = w.Reason, cmp.Or(w.Previous, known.Previous)
+			known.Reason = w.Reason
+			known.Previous = cmp.Or(w.Previous, known.Previous)
 			known.Digests = c.digests(at("withdrawn", i, "digests"), w.Digests, known.Digests)
 			continue
 		}
-		if !w.At.IsZero() && slices.ContainsFunc(merged.Withdrawn, func(o Withdrawal) bool { return o.Version == w.Version && o.At.Equal(w.At) }) {
+
+		isOriginal := func(o Withdrawal) bool { return o.Version == w.Version && o.At.Equal(w.At) }
+		if !w.At.IsZero() && slices.ContainsFunc(merged.Withdrawn, isOriginal) {
 			continue // a copy from before it was undone
 		}
+
+		// A new withdrawal replaces an undone one of its version.
 		merged.Withdrawn = slices.DeleteFunc(merged.Withdrawn, func(o Withdrawal) bool { return SameVersion(o.Version, w.Version) })
 		merged.Withdrawn = append(merged.Withdrawn, Withdrawal{
 			Version: w.Version, Reason: w.Reason, Previous: w.Previous, At: c.tx.now, By: c.tx.actor.Name,
@@ -232,9 +243,22 @@ func (c *checker) withdrawals(given []Withdrawal, before *Package) []Withdrawal 
 	return c.limitWithdrawals(merged.Withdrawn, before)
 }
 
+// check checks the versions and the reason of a package's i-th withdrawal.
+func (w *Withdrawal) check(c *checker, i int) {
+	c.version(at("withdrawn", i, "version"), w.Version)
+	if w.Previous != "" {
+		c.version(at("withdrawn", i, "previous"), w.Previous)
+	}
+
+	field := at("withdrawn", i, "reason")
+	if c.required(field, strings.TrimSpace(w.Reason), MaxReasonBytes) && strings.ContainsAny(w.Reason, "\n\r\u2028\u2029") {
+		c.fail(field, CodeTextInvalid, "must be one line")
+	}
+}
+
 // limitWithdrawals checks the number of withdrawals, and returns them without the first undone ones if those are too many.
-// Before [CorrectionsFormat], undone ones count. Only that format lets a package have more, so the logs of
-// older ones have the same results as ever.
+// Before [CorrectionsFormat], undone ones count towards the limit. Only that format lets a package have more, so the
+// results of older logs don't change.
 func (c *checker) limitWithdrawals(list []Withdrawal, before *Package) []Withdrawal {
 	undone := 0
 	if c.tx.format >= CorrectionsFormat || len(before.Withdrawn) > MaxWithdrawals {
@@ -258,13 +282,18 @@ func (c *checker) digests(field string, given, stored map[string]string) map[str
 	if len(given) == 0 {
 		return stored
 	}
+
 	all := maps.Clone(given)
 	maps.Copy(all, stored)
-	if c.count(field, len(all), MaxWithdrawnTags, "tags", "list one for each image") {
-		for _, tag := range slices.Sorted(maps.Keys(given)) {
-			if digest := given[tag]; c.required(field, tag, MaxNameBytes) && c.required(field, digest, MaxNameBytes) && !strings.Contains(digest, ":") {
-				c.fail(field, CodeHashInvalid, "%s is not a digest; use one that begins with sha256:", quoted(digest))
-			}
+	if !c.count(field, len(all), MaxWithdrawnTags, "tags", "list one for each image") {
+		return all
+	}
+
+	for _, tag := range slices.Sorted(maps.Keys(given)) {
+		digest := given[tag]
+		validText := c.required(field, tag, MaxNameBytes) && c.required(field, digest, MaxNameBytes)
+		if validText && !strings.Contains(digest, ":") {
+			c.fail(field, CodeHashInvalid, "%s is not a digest; use one that begins with sha256:", quoted(digest))
 		}
 	}
 	return all
@@ -282,16 +311,24 @@ func (p *Package) checkDelete(c *checker) {
 func (a Actor) isPerson() bool { return a.Kind == "user" || a.Kind == "local" }
 
 func (c *checker) version(field, version string) {
-	if c.required(field, version, MaxNameBytes) && (version == "latest" || !isPlainWord(version, ".-_+~!")) {
+	if !c.required(field, version, MaxNameBytes) {
+		return
+	}
+
+	if version == "latest" || !isPlainWord(version, ".-_+~!") {
 		c.fail(field, CodeTextInvalid, "%s is not a version; use one such as 1.4.2", quoted(version))
 	}
 }
 
-// isPlainWord reports whether a text has an ASCII letter or digit, and then only these and some others.
+// isPlainWord reports whether s starts with an ASCII letter or digit, and has only these and the characters in others.
 func isPlainWord(s, others string) bool {
-	return s != "" && isAlphanumeric(s[0]) && !strings.ContainsFunc(s, func(r rune) bool {
-		return r >= 0x80 || !isAlphanumeric(byte(r)) && !strings.ContainsRune(others, r)
-	})
+	isForbidden := func(r rune) bool {
+		if r > unicode.MaxASCII {
+			return true
+		}
+		return !isAlphanumeric(byte(r)) && !strings.ContainsRune(others, r)
+	}
+	return s != "" && isAlphanumeric(s[0]) && !strings.ContainsFunc(s, isForbidden)
 }
 
 // advisories checks advisories, and returns a copy to store.
@@ -299,6 +336,7 @@ func (c *checker) advisories(given, before []Advisory) []Advisory {
 	if !c.count("advisories", len(given), MaxAdvisories, "advisories", "remove those of versions that nobody uses") {
 		return given
 	}
+
 	list := slices.Clone(given)
 	for i := range list {
 		a := &list[i]
@@ -307,12 +345,15 @@ func (c *checker) advisories(given, before []Advisory) []Advisory {
 		c.text(at("advisories", i, "fixed"), a.Fixed, MaxNameBytes)
 		c.text(at("advisories", i, "summary"), a.Summary, MaxDescriptionBytes)
 		c.text(at("advisories", i, "severity"), a.Severity, MaxNameBytes)
+
 		if a.URL != "" && c.text(at("advisories", i, "url"), a.URL, MaxURLBytes) {
 			if err := checkURL(a.URL, "https", "http"); err != nil {
 				c.fail(at("advisories", i, "url"), CodeFileURLInvalid, "%s", err)
 			}
 		}
-		if j := slices.IndexFunc(before, func(b Advisory) bool { return b.ID == a.ID }); j >= 0 && a.Published.IsZero() {
+
+		j := slices.IndexFunc(before, func(b Advisory) bool { return b.ID == a.ID })
+		if j >= 0 && a.Published.IsZero() {
 			a.Published = before[j].Published
 		}
 		c.time(at("advisories", i, "published"), a.Published)
@@ -323,70 +364,95 @@ func (c *checker) advisories(given, before []Advisory) []Advisory {
 
 // checked checks an installer, and returns a copy to store. before may be nil.
 func (in *Installer) checked(c *checker, p *Package, before *Installer) *Installer {
-	checked := *in
 	if !isPlainWord(p.Name, ".-_") {
 		c.fail("installer", CodeTextInvalid, "needs a package whose name has only letters, digits, \".\", \"-\" and \"_\"; rename the package")
 	}
 	if in.Program != "" && c.text("installer.program", in.Program, MaxNameBytes) && !isPlainWord(in.Program, ".-_+") {
 		c.fail("installer.program", CodeTextInvalid, "%s is not the name of a program; use letters, digits, \".\", \"-\" and \"_\"", quoted(in.Program))
 	}
+
 	if c.count("installer.files", len(in.Files), MaxInstallerFiles, "files", "list only those that were chosen wrongly") {
 		for _, system := range slices.Sorted(maps.Keys(in.Files)) {
-			if !isPlainWord(system, "/") || !strings.Contains(system, "/") || len(system) > MaxNameBytes {
+			isSystem := isPlainWord(system, "/") && strings.Contains(system, "/") && len(system) <= MaxNameBytes
+			if !isSystem {
 				c.fail("installer.files", CodeTextInvalid, "%s is not a system; use one such as linux/amd64/musl or darwin/arm64", quoted(system))
 			}
 			c.required("installer.files", in.Files[system], MaxNameBytes)
 		}
 	}
-	if in.Main == nil && before != nil {
+
+	checked := *in
+	if checked.Main == nil && before != nil {
 		checked.Main = before.Main
 	}
 	if checked.Main == nil {
-		checked.Main = new(!slices.ContainsFunc(p.DomainNames(), func(domain string) bool {
-			for range list[Package](c.tx.View, byServed, installerKey(p.Owner, domain, "")) { // also those with a name
-				return true
-			}
-			return false
-		}))
+		checked.Main = new(!c.tx.hasInstallerOnHostsOf(p))
 	}
+
 	for _, domain := range p.DomainNames() {
-		if o := c.tx.Installer(p.Owner, domain, ""); *checked.Main && o != nil && o.ID != p.ID {
-			c.fail("installer.main", CodePackageIsConflicting, "package %s is behind /install.sh on the same host; set main to false there first, or here", quoted(o.label()))
+		other := c.tx.Installer(p.Owner, domain, "")
+		if *checked.Main && other != nil && other.ID != p.ID {
+			c.fail("installer.main", CodePackageIsConflicting, "package %s is behind /install.sh on the same host; set main to false there first, or here", quoted(other.label()))
 			checked.Main = new(false)
 		}
 	}
 	return &checked
 }
 
+// hasInstallerOnHostsOf reports whether any installer, main or not, is served on a host of the package.
+func (v *View) hasInstallerOnHostsOf(p *Package) bool {
+	return slices.ContainsFunc(p.DomainNames(), func(domain string) bool {
+		return hasAny(list[Package](v, byServed, installerKey(p.Owner, domain, "")))
+	})
+}
+
 // approve applies an [Approval].
 func (tx *transaction) approve(c *checker, a *Approval) {
-	c.kind, c.object = KindPackage, a.PackageID
 	before := tx.Package(a.PackageID)
 	if before == nil {
+		c.about(KindPackage, a.PackageID)
 		c.fail("", CodeNotFound, "does not exist")
 		return
 	}
-	c.object = before.label()
+
+	c.about(KindPackage, before.label())
 	c.authorize(before, before)
 	if !tx.actor.isPerson() {
 		c.fail("", CodeForbidden, "a token can't undo a withdrawal or confirm a file; use the package's page, or the command line on a node")
 	}
-	after := *before
-	after.UpdatedAt, after.Version = tx.now, tx.next
+
 	if a.File == "" {
-		after.Withdrawn = slices.Clone(before.Withdrawn)
-		w := after.Withdrawal(a.Version)
-		if w == nil {
-			c.fail("version", CodeNotFound, "%s is not withdrawn", quoted(a.Version))
-			return
-		}
-		w.UndoneAt, w.UndoneBy = tx.now, tx.actor.Name
+		tx.undoWithdrawal(c, before, a.Version)
 	} else {
-		c.version("version", a.Version)
-		c.text("file", a.File, MaxURLBytes)
-		c.sha256Hex("sha256", a.SHA256)
-		kept := before.Confirmed[max(0, len(before.Confirmed)+1-MaxConfirmedFiles):]
-		after.Confirmed = append(slices.Clone(kept), ConfirmedFile{Version: a.Version, File: a.File, SHA256: a.SHA256, At: tx.now, By: tx.actor.Name})
+		tx.confirmFile(c, before, a)
 	}
+}
+
+func (tx *transaction) undoWithdrawal(c *checker, before *Package, version string) {
+	after := *before
+	after.Withdrawn = slices.Clone(before.Withdrawn)
+	w := after.Withdrawal(version)
+	if w == nil {
+		c.fail("version", CodeNotFound, "%s is not withdrawn", quoted(version))
+		return
+	}
+
+	w.UndoneAt = tx.now
+	w.UndoneBy = tx.actor.Name
+	tx.touch(&after)
+	tx.set(&after)
+}
+
+func (tx *transaction) confirmFile(c *checker, before *Package, a *Approval) {
+	c.version("version", a.Version)
+	c.text("file", a.File, MaxURLBytes)
+	c.sha256Hex("sha256", a.SHA256)
+
+	confirmed := ConfirmedFile{Version: a.Version, File: a.File, SHA256: a.SHA256, At: tx.now, By: tx.actor.Name}
+	forgotten := max(0, len(before.Confirmed)+1-MaxConfirmedFiles)
+
+	after := *before
+	after.Confirmed = append(slices.Clone(before.Confirmed[forgotten:]), confirmed)
+	tx.touch(&after)
 	tx.set(&after)
 }

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"iter"
+	"slices"
 )
 
 // View is the catalog at one version. It is immutable and safe for concurrent use. Lookups return
@@ -280,6 +281,14 @@ func list[T any, P pointer[T]](v *View, by indexName, prefix string) iter.Seq[P]
 	}
 }
 
+// hasAny reports whether a sequence has an element.
+func hasAny[T any](seq iter.Seq[T]) bool {
+	for range seq {
+		return true
+	}
+	return false
+}
+
 // PackagesByName returns an owner's packages ordered by name and then type, starting with a name.
 // The table is ordered by type first, so the packages of all types are merged.
 func (v *View) PackagesByName(owner, from string) iter.Seq[*Package] {
@@ -288,10 +297,12 @@ func (v *View) PackagesByName(owner, from string) iter.Seq[*Package] {
 		for _, t := range PackageTypes() {
 			prefix := join(owner, string(t), "")
 			w := &packageWalk{walk: v.db.walk(KindPackage, byName, prefix, prefix+from)}
-			if w.advance(); w.head != nil {
+			w.advance()
+			if w.head != nil {
 				walks = append(walks, w)
 			}
 		}
+
 		for len(walks) > 0 {
 			first := 0
 			for i, w := range walks {
@@ -299,12 +310,15 @@ func (v *View) PackagesByName(owner, from string) iter.Seq[*Package] {
 					first = i // first type among equal names
 				}
 			}
+
 			w := walks[first]
 			if !yield(w.head) {
 				return
 			}
-			if w.advance(); w.head == nil {
-				walks = append(walks[:first], walks[first+1:]...)
+
+			w.advance()
+			if w.head == nil {
+				walks = slices.Delete(walks, first, first+1)
 			}
 		}
 	}
