@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -13,7 +12,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
@@ -174,54 +172,6 @@ func at(list string, i int, field string) string {
 	return list + "[" + strconv.Itoa(i) + "]." + field
 }
 
-// Limits of commands. Apply uses them, so they must be the same in all versions with the same
-// [Format]. Lengths are in bytes.
-const (
-	// RememberedCommands is the number of applied commands whose IDs are kept, to recognize
-	// repeated ones.
-	RememberedCommands = 4096
-	// MaxOps is the maximum number of operations in one command. A larger import needs several.
-	MaxOps = 10_000
-	// MaxCommandBytes is the maximum size of an encoded command. It limits how long one command can
-	// delay others.
-	MaxCommandBytes = 16 << 20
-
-	MaxIDBytes          = 255
-	MaxNameBytes        = 255
-	MaxOwnerBytes       = 63 // a DNS label, RFC 1035 section 2.3.4
-	MaxDescriptionBytes = 1 << 10
-	MaxLongTextBytes    = 64 << 10
-	MaxURLBytes         = 2 << 10 // also of incoming paths and outgoing templates
-	MaxImageNameBytes   = 255
-	MaxHSTS             = 2 * 366 * 24 * 60 * 60 // seconds
-	MaxDomains          = 100                    // of a package or a pixel
-	MaxUnprovedDomains  = 100                    // of an owner: each is checked repeatedly
-	MaxFormerNames      = 50                     // earlier names kept for a user or organization
-	MaxRoutes           = 2_000
-	MaxFailovers        = 8
-	MaxMirrors          = 16  // of a route, image or project
-	MaxMirrorClients    = 100 // countries and networks of one mirror
-	MaxPythonFiles      = 10_000
-	MaxTokenHashes      = 1_000
-	MaxNotes            = 500 // of a package or an organization
-	MaxPublicCounts     = 50  // of a package
-	MaxOverrides        = 200
-	MaxVariables        = 64 // of one template
-	MaxAuthorities      = 4
-	MaxCertificateBytes = 8 << 10
-	MaxSecretNameBytes  = 512
-	MaxSecretBytes      = 256 << 10
-
-	// MaxSealedPasswordBytes allows passwords of 4 KiB, because some registries use tokens as
-	// passwords, and the overhead of encryption.
-	MaxSealedPasswordBytes = 8 << 10
-
-	// MaxRegexpBytes and MaxRegexpSize limit the regular expression of a route: its length, and its
-	// number of instructions with all repetitions expanded.
-	MaxRegexpBytes = 1 << 10
-	MaxRegexpSize  = 5_000
-)
-
 // website checks the address of a website, whose scheme is optional.
 func (c *checker) website(s string) {
 	if s == "" || !c.text("website", s, MaxURLBytes) {
@@ -278,159 +228,3 @@ func checkHostPort(s string) error {
 	_, err := CanonicalDomain(host)
 	return err
 }
-
-// Errors of Restore and DecodeCommand, in addition to those of their input.
-var (
-	// ErrSnapshotDamaged is returned for a snapshot that is incomplete or has a wrong checksum.
-	ErrSnapshotDamaged = errors.New("catalog snapshot is damaged")
-	// ErrSnapshotFormat is returned for a snapshot of a newer version.
-	ErrSnapshotFormat = errors.New("catalog snapshot was written by a newer version")
-	// ErrCommandDamaged is returned for data that is not a command.
-	ErrCommandDamaged = errors.New("not a catalog command")
-	// ErrCommandFormat is returned for a command of a newer version.
-	ErrCommandFormat = errors.New("catalog command was written by a newer version")
-)
-
-// Refusal is a Go error with all errors of a rejected command.
-type Refusal []*Error
-
-func (r Refusal) Error() string {
-	return slicesx.Join(r, "\n", (*Error).Error)
-}
-
-// Unwrap allows errors.As to find the individual errors.
-func (r Refusal) Unwrap() []error {
-	return slicesx.Map(r, func(e *Error) error { return e })
-}
-
-// Err returns nil if the command was applied, and otherwise a [Refusal].
-func (r Result) Err() error {
-	if len(r.Errors) == 0 {
-		return nil
-	}
-	return Refusal(r.Errors)
-}
-
-func checkFormat(format, inUse int) *Error {
-	if format >= 1 && format <= inUse {
-		return nil
-	}
-	return &Error{
-		Code: CodeCommandFormat,
-		Message: fmt.Sprintf("command has format %d, but some members of the cluster only read formats 1 to %d; upgrade them (`tallygate members` shows their versions)",
-			format, inUse),
-	}
-}
-
-func sizeError(size int) *Error {
-	return &Error{
-		Code: CodeCommandTooLarge,
-		Message: fmt.Sprintf("command is %d bytes long, but the limit is %d; split it",
-			size, MaxCommandBytes),
-	}
-}
-
-// Error codes of the public API (reference/public-api.openapi.json) that the catalog returns. The
-// API has different codes for the same error of different objects, such as "public-domain-…" for
-// packages and "domain-…" for domains.
-const (
-	CodePackageAlreadyExists Code = "package-already-exists"
-	CodePackageIsConflicting Code = "package-is-conflicting"
-	CodePackageNameIsEmpty   Code = "package-name-is-empty"
-	CodeNotAFilePackage      Code = "not-a-file-package"
-
-	CodeIncomingPathIsEmpty          Code = "incoming-path-must-not-be-empty"
-	CodeIncomingPathNotRelative      Code = "incoming-path-must-be-relative"
-	CodeIncomingPathWithoutSlash     Code = "incoming-path-must-start-with-slash"
-	CodeIncomingPathInvalidTemplate  Code = "incoming-path-invalid-url-template"
-	CodeIncomingPathMissingVariables Code = "incoming-path-missing-variables"
-	CodeOutgoingURLIsEmpty           Code = "outgoing-url-must-not-be-empty"
-	CodeOutgoingURLNotAbsolute       Code = "outgoing-url-must-be-absolute"
-	CodeOutgoingURLInvalidTemplate   Code = "outgoing-url-invalid-url-template"
-
-	CodeImageNameTooLong           Code = "docker-image-name-is-longer-than-255-characters"
-	CodeImageNameEmptySegments     Code = "docker-image-name-has-empty-segments"
-	CodeImageNameInvalidCharacters Code = "docker-image-name-has-invalid-characters"
-	CodeRegistryIsEmpty            Code = "backend-registry-is-empty"
-	CodeRegistryInvalidCharacters  Code = "backend-registry-has-invalid-characters"
-
-	CodePublicDomainIsEmpty           Code = "public-domain-is-empty"
-	CodePublicDomainInUse             Code = "public-domain-is-already-in-use"
-	CodePublicDomainInvalidCharacters Code = "public-domain-has-invalid-characters"
-	CodePublicDomainIsReserved        Code = "public-domain-is-invalid-scarf-domain"
-	CodeDomainIsEmpty                 Code = "domain-is-empty"
-	CodeDomainInUse                   Code = "domain-is-already-in-use"
-	CodeDomainInvalidCharacters       Code = "domain-has-invalid-characters"
-	CodeDomainIsReserved              Code = "domain-is-invalid-scarf-domain"
-
-	CodeInvalidPythonProject     Code = "invalid-python-project-name"
-	CodeRepositoryURLInvalid     Code = "repository-url-invalid"
-	CodeRepositoryURLNotHTTPS    Code = "repository-url-not-https"
-	CodeRepositoryURLNoTrailing  Code = "repository-url-missing-trailing-slash"
-	CodeCollectionConflict       Code = "collection-is-conflicting"
-	CodePatternIsEmpty           Code = "pattern-is-empty"
-	CodePatternIsInvalid         Code = "pattern-is-invalid"
-	CodePatternIsDuplicated      Code = "pattern-is-duplicated"
-	CodePatternInvalidCharacters Code = "pattern-has-invalid-characters"
-	CodeNameIsEmpty              Code = "name-is-empty"
-	CodeNameAlreadyExists        Code = "name-already-exists"
-	CodeInvalidPackageOwner      Code = "invalid-package-owner"
-	CodeInvalidOrganizationName  Code = "invalid-organization-name"
-	CodeEntityAlreadyExists      Code = "entity-already-exists"
-	CodeInvalidBillingEmail      Code = "invalid-billing-email"
-	CodeInvalidWebsiteURL        Code = "invalid-website-url"
-	CodeTypeIsInvalid            Code = "type-is-invalid"
-	CodeNotFound                 Code = "not-found"
-	CodeCannotDeleteOwner        Code = "cannot-delete-owner"
-	CodeCannotRevokeOwnership    Code = "cannot-revoke-ownership"
-)
-
-// Codes that the public API doesn't have.
-const (
-	// For the command as a whole.
-	CodeCommandFormat   Code = "command-format-is-not-supported"
-	CodeCommandInvalid  Code = "command-is-invalid"
-	CodeCommandTooLarge Code = "command-is-too-large"
-
-	// For an operation.
-	CodeOperationInvalid Code = "operation-is-invalid"
-	CodeVersionMismatch  Code = "version-mismatch" // IfVersion; HTTP 412
-	CodeOperatorOnly     Code = "operator-only"
-
-	// For any field.
-	CodeFieldIsEmpty      Code = "field-is-empty"
-	CodeFieldTooLong      Code = "field-is-too-long"
-	CodeTextInvalid       Code = "text-has-invalid-characters"
-	CodeTooMany           Code = "too-many-items"
-	CodeDuplicate         Code = "item-is-duplicated"
-	CodeTimeInvalid       Code = "time-is-invalid"
-	CodeHashInvalid       Code = "hash-is-invalid"
-	CodeHashInUse         Code = "hash-is-already-in-use"
-	CodeFieldNotForType   Code = "field-does-not-fit-type"
-	CodeFieldIsMissing    Code = "field-is-missing"
-	CodeOwnerNotFound     Code = "owner-does-not-exist"
-	CodeOwnerInUse        Code = "owner-still-owns-objects"
-	CodeUserNotFound      Code = "user-does-not-exist"
-	CodeInvalidUserName   Code = "invalid-user-name"
-	CodeOverrideInvalid   Code = "variable-override-is-invalid"
-	CodePackageNotFound   Code = "package-does-not-exist"
-	CodeScopeInvalid      Code = "scope-is-invalid"
-	CodeDomainNotClaimed  Code = "domain-is-not-claimed"
-	CodeDomainNotAttached Code = "domain-is-not-attached"
-	CodeDomainStillInUse  Code = "domain-is-still-attached"
-	CodeDomainState       Code = "domain-state-is-invalid"
-	CodeRouteKind         Code = "route-kind-is-invalid"
-	CodeRedirectStatus    Code = "redirect-status-is-invalid"
-	CodeOutgoingAuthority Code = "outgoing-url-host-must-be-literal"
-	CodeOutgoingURLLoop   Code = "outgoing-url-leads-back"
-	CodeRegexpInvalid     Code = "incoming-path-invalid-regular-expression"
-	CodeCatchAllInvalid   Code = "catch-all-is-invalid"
-	CodeFileNameInvalid   Code = "file-name-is-invalid"
-	CodeFileURLInvalid    Code = "file-url-is-invalid"
-	CodeClusterMismatch   Code = "cluster-does-not-match"
-	CodeNodeState         Code = "node-state-is-invalid"
-	CodeNodeIdentity      Code = "node-identity-does-not-match"
-	CodeRoleInvalid       Code = "role-is-invalid"
-	CodeInvitationInvalid Code = "invitation-is-invalid"
-	CodeForbidden         Code = "role-does-not-allow" // the actor's role; HTTP 403
-)
