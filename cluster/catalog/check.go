@@ -115,7 +115,7 @@ func (c *checker) required(field, s string, limit int) bool {
 
 func (c *checker) id(field, s string) bool { return c.required(field, s, MaxIDBytes) }
 
-// count checks the length of a list. elements is their name in the message, and remedy says how to have fewer.
+// count checks the length of a list. The error message calls its items elements, and ends with remedy.
 func (c *checker) count(field string, n, limit int, elements, remedy string) bool {
 	if n > limit {
 		c.fail(field, CodeTooMany, "has %d %s, but the limit is %d; %s", n, elements, limit, remedy)
