@@ -29,122 +29,178 @@ type setupCommand struct {
 // setupPause is the time between two checks.
 const setupPause = 2 * time.Second
 
+var errChecksPending = errors.New("the address is stored, but not all checks pass yet; run `tallygate setup` to check again")
+
 func (c *setupCommand) Run(ctx context.Context, env *environment) error {
-	set := func(in address.Answer) error { return c.ask(ctx, "PUT", "/v1/address", nil, in, nil) }
 	if c.Local {
-		if c.Name != "" {
-			return usage("--local removes the address, so leave out %s", c.Name)
-		}
-		if err := set(address.Answer{Local: true}); err != nil {
-			return err
-		}
-		_, err := fmt.Fprintln(env.stdout, "The gateway has no address. Restart the nodes to close the ports that they opened for it.")
-		return err
-	}
-	var s address.Status
-	check := func() error {
-		s = address.Status{}
-		return c.ask(ctx, "GET", "/v1/address", nil, nil, &s)
-	}
-	if err := check(); err != nil {
-		return err
-	}
-	answers := bufio.NewScanner(env.stdin)
-	question := func(text string) (answer string, ok bool) {
-		fmt.Fprint(env.stderr, text, " ")
-		if ok = answers.Scan(); !ok {
-			fmt.Fprintln(env.stderr)
-		}
-		return strings.TrimSpace(answers.Text()), ok
+		return c.removeAddress(ctx, env.stdout)
 	}
 
-	in := address.Answer{Name: c.Name, IP: c.IP, LetsEncrypt: c.LetsEncrypt}
-	if in.Name == "" && s.Name == "" {
-		if in.Name, _ = question("Where will people reach this gateway? Enter a domain that you own, such as get.example.org:"); in.Name == "" {
-			return usage("missing domain: run `tallygate setup get.example.org` with your own")
-		}
+	status, err := c.addressStatus(ctx)
+	if err != nil {
+		return err
 	}
-	if in.Name != "" {
-		if _, err := address.Parse(in.Name); err != nil {
-			return usage("name: %v", err)
-		}
-		if in.LetsEncrypt == nil && !s.Issues {
-			answer, ok := question("Get HTTPS certificates from Let's Encrypt, and accept its terms (https://letsencrypt.org/repository/)? [Y/n]")
-			if !ok {
-				return usage("missing answer: add --lets-encrypt or --no-lets-encrypt")
-			}
-			in.LetsEncrypt = new(slices.Contains([]string{"", "y", "yes"}, strings.ToLower(answer)))
-		}
+
+	prompt := newPrompter(env)
+	settings, err := c.completeSettings(prompt, status)
+	if err != nil {
+		return err
 	}
-	if in != (address.Answer{}) {
-		in.Name = cmp.Or(in.Name, s.Name)
-		if err := set(in); err != nil {
-			return err
-		}
-		if err := check(); err != nil {
+	if settings != (address.Answer{}) {
+		settings.Name = cmp.Or(settings.Name, status.Name)
+		if status, err = c.setAddress(ctx, settings); err != nil {
 			return err
 		}
 	}
+
 	if c.Output != "table" {
-		return c.encode(env.stdout, s)
+		return c.encode(env.stdout, status)
 	}
-	if len(s.Records) == 0 && s.Checks[0].State != address.Done {
-		ip, _ := question("What is the public IP address of this server? Your hosting provider or router shows it:")
+
+	needsIP := len(status.Records) == 0 && status.Checks[0].State != address.Done
+	if needsIP {
+		ip, _ := prompt.ask("What is the public IP address of this server? Your hosting provider or router shows it:")
 		if ip == "" {
 			return usage("the address is stored, but its DNS record needs the public IP address of this server: run `tallygate setup --ip ADDR`")
 		}
-		if err := set(address.Answer{Name: s.Name, IP: ip}); err != nil {
-			return err
-		}
-		if err := check(); err != nil {
+		if status, err = c.setAddress(ctx, address.Answer{Name: status.Name, IP: ip}); err != nil {
 			return err
 		}
 	}
-	return c.follow(ctx, env.stdout, &s, check)
+
+	if err := printInstructions(env.stdout, status); err != nil {
+		return err
+	}
+	return c.awaitChecks(ctx, env.stdout, status)
 }
 
-// follow prints the records, and each check when it changes, until all pass. check renews s.
-func (c *setupCommand) follow(ctx context.Context, out io.Writer, s *address.Status, check func() error) error {
-	for _, text := range s.Overrides {
-		fmt.Fprintln(out, text)
+// completeSettings returns the settings from the command line, and asks for those that the node doesn't have either.
+// The result is zero if there is nothing to change.
+func (c *setupCommand) completeSettings(prompt prompter, status address.Status) (address.Answer, error) {
+	settings := address.Answer{Name: c.Name, IP: c.IP, LetsEncrypt: c.LetsEncrypt}
+	if settings.Name == "" && status.Name != "" {
+		return settings, nil
 	}
-	if s.LacksRecords() {
-		fmt.Fprintf(out, "\nWhere you manage the domain %s, add:\n\n", s.Zone)
-		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "  TYPE\tNAME\tVALUE")
-		for _, r := range s.Records {
-			fmt.Fprintf(w, "  %s\t%s\t%s\n", r.Type, r.Name, r.Value)
-		}
-		fmt.Fprintln(w)
-		if err := w.Flush(); err != nil {
-			return err
-		}
+
+	if settings.Name == "" {
+		settings.Name, _ = prompt.ask("Where will people reach this gateway? Enter a domain that you own, such as get.example.org:")
 	}
+	if settings.Name == "" {
+		return address.Answer{}, usage("missing domain: run `tallygate setup get.example.org` with your own")
+	}
+	if _, err := address.Parse(settings.Name); err != nil {
+		return address.Answer{}, usage("name: %v", err)
+	}
+
+	if settings.LetsEncrypt == nil && !status.Issues {
+		answer, ok := prompt.ask("Get HTTPS certificates from Let's Encrypt, and accept its terms (https://letsencrypt.org/repository/)? [Y/n]")
+		if !ok {
+			return address.Answer{}, usage("missing answer: add --lets-encrypt or --no-lets-encrypt")
+		}
+		settings.LetsEncrypt = new(slices.Contains([]string{"", "y", "yes"}, strings.ToLower(answer)))
+	}
+	return settings, nil
+}
+
+// addressStatus returns the gateway's address with the results of its checks.
+func (c *setupCommand) addressStatus(ctx context.Context) (status address.Status, err error) {
+	err = c.ask(ctx, "GET", "/v1/address", nil, nil, &status)
+	return status, err
+}
+
+// setAddress stores the settings, and returns the new status.
+func (c *setupCommand) setAddress(ctx context.Context, settings address.Answer) (address.Status, error) {
+	if err := c.ask(ctx, "PUT", "/v1/address", nil, settings, nil); err != nil {
+		return address.Status{}, err
+	}
+	return c.addressStatus(ctx)
+}
+
+func (c *setupCommand) removeAddress(ctx context.Context, out io.Writer) error {
+	if c.Name != "" {
+		return usage("--local removes the address, so leave out %s", c.Name)
+	}
+	if err := c.ask(ctx, "PUT", "/v1/address", nil, address.Answer{Local: true}, nil); err != nil {
+		return err
+	}
+
+	_, err := fmt.Fprintln(out, "The gateway has no address. Restart the nodes to close the ports that they opened for it.")
+	return err
+}
+
+// awaitChecks prints each check when it changes, until all pass or the time is up.
+func (c *setupCommand) awaitChecks(ctx context.Context, out io.Writer, status address.Status) error {
+	deadline := time.Now().Add(c.Wait)
 	shown := map[address.Check]bool{}
-	for end := time.Now().Add(c.Wait); ; {
-		for _, result := range s.Checks {
-			if !shown[result] {
-				shown[result] = true
-				fmt.Fprintf(out, "%-8s %s: %s\n", result.State, result.Title, result.Text)
-				if result.Todo != "" {
-					fmt.Fprintf(out, "%8s %s\n", "", result.Todo)
-				}
+	for {
+		for _, check := range status.Checks {
+			if !shown[check] {
+				shown[check] = true
+				printAddressCheck(out, check)
 			}
 		}
-		switch {
-		case s.Done:
+
+		if status.Done {
 			_, err := fmt.Fprintf(out, "\nPeople reach this gateway at https://%s. The admin pages are at %s.\nTo sign in, run: tallygate user sign-in-link\n"+
-				"To know countries and companies, run on each node that has no network databases: tallygate geo update\n", s.Name, s.AdminURL)
+				"To know countries and companies, run on each node that has no network databases: tallygate geo update\n", status.Name, status.AdminURL)
 			return err
-		case !time.Now().Before(end):
-			return errors.New("the address is stored, but not all checks pass yet; run `tallygate setup` to check again")
 		}
-		if loop.Sleep(ctx, setupPause) != nil {
-			end = time.Time{}
-			continue
+		if !time.Now().Before(deadline) {
+			return errChecksPending
 		}
-		if err := check(); err != nil {
+
+		err := loop.Sleep(ctx, setupPause)
+		if err != nil { // the user has interrupted the command
+			return errChecksPending
+		}
+		if status, err = c.addressStatus(ctx); err != nil {
 			return err
 		}
 	}
+}
+
+// printInstructions prints the flags of the node that override the address, and the DNS records that are missing.
+func printInstructions(out io.Writer, status address.Status) error {
+	for _, text := range status.Overrides {
+		fmt.Fprintln(out, text)
+	}
+	if !status.LacksRecords() {
+		return nil
+	}
+
+	fmt.Fprintf(out, "\nWhere you manage the domain %s, add:\n\n", status.Zone)
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "  TYPE\tNAME\tVALUE")
+	for _, r := range status.Records {
+		fmt.Fprintf(w, "  %s\t%s\t%s\n", r.Type, r.Name, r.Value)
+	}
+	fmt.Fprintln(w)
+	return w.Flush()
+}
+
+func printAddressCheck(out io.Writer, check address.Check) {
+	fmt.Fprintf(out, "%-8s %s: %s\n", check.State, check.Title, check.Text)
+	if check.Todo != "" {
+		fmt.Fprintf(out, "%8s %s\n", "", check.Todo)
+	}
+}
+
+// prompter asks a series of questions. They share one scanner, because it reads ahead if the answers come from a pipe.
+type prompter struct {
+	questions io.Writer
+	answers   *bufio.Scanner
+}
+
+func newPrompter(env *environment) prompter {
+	return prompter{questions: env.stderr, answers: bufio.NewScanner(env.stdin)}
+}
+
+// ask prints a question and returns the answer. ok is false at the end of the input.
+func (p prompter) ask(question string) (answer string, ok bool) {
+	fmt.Fprint(p.questions, question, " ")
+	ok = p.answers.Scan()
+	if !ok {
+		fmt.Fprintln(p.questions)
+	}
+	return strings.TrimSpace(p.answers.Text()), ok
 }
