@@ -6,14 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
-	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/address"
@@ -35,10 +30,12 @@ func (c *userCreateCommand) Run(ctx context.Context, env *environment) error {
 			return err
 		}
 	}
+
 	var made wire.KnownUser
 	if err := c.ask(ctx, "POST", "/v1/users", nil, in, &made); err != nil {
 		return err
 	}
+
 	if c.PasswordStdin {
 		_, err = fmt.Fprintf(env.stdout, "%s\n", made.ID)
 		return err
@@ -46,25 +43,8 @@ func (c *userCreateCommand) Run(ctx context.Context, env *environment) error {
 	return c.createLink(ctx, env, "/v1/sign-in-links", map[string]string{"user": c.Name})
 }
 
-// readPassword reads a password from standard input, because other users of the machine
-// can see arguments.
 func readPassword(in io.Reader) (string, error) {
 	return readSecret(in, "password", "--password-stdin")
-}
-
-func readSecret(in io.Reader, what, flag string) (string, error) {
-	data, err := io.ReadAll(io.LimitReader(in, 64<<10))
-	if err != nil {
-		return "", err
-	}
-	secret := text.Secret(data)
-	if !utf8.ValidString(secret) { // JSON would replace the letters
-		return "", usage("the %s on standard input has letters that aren't UTF-8; save the file as UTF-8", what)
-	}
-	if secret == "" {
-		return "", usage("no %s on standard input; for example: … %s < FILE", what, flag)
-	}
-	return secret, nil
 }
 
 // createLink sends a request that creates a sign-in link, and prints the link.
@@ -73,12 +53,15 @@ func (c *remote) createLink(ctx context.Context, env *environment, path string, 
 	if err := c.ask(ctx, "POST", path, nil, in, &link); err != nil {
 		return err
 	}
+
 	fmt.Fprintf(env.stderr, "single-use sign-in link for %s, valid until %s:\n", link.User, link.ExpiresAt.Local().Format(time.DateTime))
 	_, err := fmt.Fprintln(env.stdout, link.URL)
+
+	onlyWhere := address.ReachIn(link.URL).Only()
 	if link.ListenerURL != "" {
 		fmt.Fprintln(env.stderr, "if that address doesn't work, use the node's own:", link.ListenerURL)
-	} else if only := address.ReachIn(link.URL).Only(); only != "" {
-		fmt.Fprintln(env.stderr, "it works", only, "until you set the gateway's address with `tallygate setup`")
+	} else if onlyWhere != "" {
+		fmt.Fprintln(env.stderr, "it works", onlyWhere, "until you set the gateway's address with `tallygate setup`")
 	}
 	return err
 }
@@ -95,23 +78,29 @@ func (c *userListCommand) Run(ctx context.Context, env *environment) error {
 	if err := c.ask(ctx, "GET", "/v1/users", nil, nil, &answer); err != nil {
 		return err
 	}
+
 	return list(c.output, env.stdout, answer.Users, "NAME,E-MAIL,OPERATOR,SIGN-IN,SESSIONS,STATE", func(u wire.KnownUser) []any {
-		var ways []string
-		if u.Password {
-			ways = append(ways, "password")
-		}
-		if u.Identity != "" {
-			ways = append(ways, u.Identity)
-		}
-		if u.SecondFactor {
-			ways = append(ways, "code")
-		}
 		state := "enabled"
 		if u.Disabled {
 			state = "disabled"
 		}
-		return []any{u.Name, u.Email, text.YesNo(u.Operator), cmp.Or(strings.Join(ways, ", "), "link"), u.Sessions, state}
+		return []any{u.Name, u.Email, text.YesNo(u.Operator), signInMethods(u), u.Sessions, state}
 	})
+}
+
+// signInMethods returns what a user signs in with, such as "password, code".
+func signInMethods(u wire.KnownUser) string {
+	var methods []string
+	if u.Password {
+		methods = append(methods, "password")
+	}
+	if u.Identity != "" {
+		methods = append(methods, u.Identity)
+	}
+	if u.SecondFactor {
+		methods = append(methods, "code")
+	}
+	return cmp.Or(strings.Join(methods, ", "), "link")
 }
 
 type userPasswordCommand struct {
@@ -128,6 +117,7 @@ func (c *userPasswordCommand) Run(ctx context.Context, env *environment) error {
 	if !c.PasswordStdin {
 		return usage("use --password-stdin < FILE to set a password, or --reset to remove it and print a sign-in link")
 	}
+
 	password, err := readPassword(env.stdin)
 	if err != nil {
 		return err
@@ -151,6 +141,7 @@ func (c *userDisableCommand) Run(ctx context.Context, env *environment) error {
 	if err != nil {
 		return err
 	}
+
 	for _, name := range changed.OnlyOwnerOf {
 		fmt.Fprintf(env.stderr, "tallygate: %s has no other owner; appoint one with: tallygate create member %s username=NAME role=owner\n", name, name)
 	}
@@ -186,77 +177,4 @@ type signInLinkCommand struct {
 
 func (c *signInLinkCommand) Run(ctx context.Context, env *environment) error {
 	return c.createLink(ctx, env, "/v1/sign-in-links", map[string]string{"user": c.User})
-}
-
-type tokenListCommand struct {
-	remote
-	output
-}
-
-func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
-	var answer struct {
-		Tokens []wire.KnownToken `json:"tokens"`
-	}
-	if err := c.ask(ctx, "GET", "/v1/tokens", nil, nil, &answer); err != nil {
-		return err
-	}
-	when := func(t time.Time) string {
-		if t.IsZero() {
-			return "never"
-		}
-		return t.Local().Format(time.DateTime)
-	}
-	return list(c.output, env.stdout, answer.Tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES", func(t wire.KnownToken) []any {
-		return []any{t.ID, t.Name, t.User, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt)}
-	})
-}
-
-type tokenDeleteCommand struct {
-	remote
-	ID string `arg:"" help:"ID of the token, as shown by token list."`
-}
-
-func (c *tokenDeleteCommand) Run(ctx context.Context, _ *environment) error {
-	return c.ask(ctx, "DELETE", "/v1/tokens/"+c.ID, nil, nil, nil)
-}
-
-type tokenCreateCommand struct {
-	remote
-	Name    string          `arg:"" help:"Name of the token, such as the program that uses it."`
-	User    string          `env:"-" default:"operator" help:"User whose permissions the token has."`
-	Scopes  []catalog.Scope `env:"-" help:"Scopes of the token: read, write, export, sql, cluster. Commands that change objects need both read and write. Default: all." placeholder:"SCOPE"`
-	Expires string          `env:"-" help:"Time until the token expires, such as 90d or 12h. Default: never." placeholder:"DURATION"`
-}
-
-func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
-	in := wire.Token{Name: c.Name, User: c.User, Scopes: c.Scopes}
-	lifetime, err := parseLifetime(cmp.Or(c.Expires, "0"))
-	if err != nil || lifetime < 0 {
-		return usage("--expires %s: must be the time from now on, such as 90d or 12h", c.Expires)
-	}
-	if lifetime > 0 {
-		in.ExpiresAt = time.Now().Add(lifetime).UTC()
-	}
-
-	var made wire.Token
-	if err := c.ask(ctx, "POST", "/v1/tokens", nil, in, &made); err != nil {
-		return err
-	}
-
-	if slices.Contains(c.Scopes, catalog.ScopeWrite) && !slices.Contains(c.Scopes, catalog.ScopeRead) {
-		fmt.Fprintln(env.stderr, "warning: commands such as update, delete and login also need the scope read; for them, create a token with --scopes read,write")
-	}
-	fmt.Fprintln(env.stderr, "save this token now; it can't be shown again")
-	_, err = fmt.Fprintln(env.stdout, made.Secret)
-	return err
-}
-
-// parseLifetime is like [time.ParseDuration], but also accepts a number of days, such as 90d.
-func parseLifetime(value string) (time.Duration, error) {
-	number, inDays := strings.CutSuffix(value, "d")
-	if !inDays {
-		return time.ParseDuration(value)
-	}
-	days, err := strconv.ParseUint(number, 10, 16) // more could overflow
-	return time.Duration(days) * 24 * time.Hour, err
 }

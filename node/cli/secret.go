@@ -1,0 +1,26 @@
+package cli
+
+import (
+	"io"
+	"unicode/utf8"
+
+	"github.com/tallygate/tallygate/cluster/lib/text"
+)
+
+// readSecret reads a secret from standard input, because other users of the machine can see arguments.
+// what and flag are for error messages.
+func readSecret(in io.Reader, what, flag string) (string, error) {
+	data, err := io.ReadAll(io.LimitReader(in, 64<<10))
+	if err != nil {
+		return "", err
+	}
+
+	secret := text.Secret(data)
+	if !utf8.ValidString(secret) { // JSON would replace the letters
+		return "", usage("the %s on standard input has letters that aren't UTF-8; save the file as UTF-8", what)
+	}
+	if secret == "" {
+		return "", usage("no %s on standard input; for example: … %s < FILE", what, flag)
+	}
+	return secret, nil
+}
