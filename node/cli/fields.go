@@ -18,7 +18,7 @@ import (
 )
 
 // readFields reads fields from the file and from arguments of the form FIELD=VALUE. Values
-// are text as it was typed, such as 1.10, until typed converts them. It returns the other
+// are text as it was typed, such as 1.10, until convertFields converts them. It returns the other
 // arguments in rest.
 func readFields(words []string, file string, stdin io.Reader) (rest []string, fields map[string]any, err error) {
 	fields = map[string]any{}
@@ -145,48 +145,50 @@ func (c *remote) bodyFields(ctx context.Context, method string, t target) (map[s
 
 var parameter = regexp.MustCompile(`\{[^}]+\}`)
 
-// typed converts the text of fields to the types that the API has for them, and rejects fields that it doesn't
-// have, before any request changes something. asEntry is true, and the fields are unchanged, if they have to be
-// sent as keys of the catalog file.
-func (c *remote) typed(ctx context.Context, method string, t target, fields map[string]any) (asEntry bool, err error) {
-	known, err := c.bodyFields(ctx, method, t)
-	if err != nil || len(known) == 0 {
-		return false, err
-	}
-	if t.kind.section != "" && needsEntry(known, fields) {
-		return true, nil
+// convertFields converts the text of fields to the types that the API has for them, and rejects fields that it doesn't
+// have. If no fields are known, it leaves both to the node.
+func convertFields(kind *objectKind, known map[string]schema, fields map[string]any) error {
+	if len(known) == 0 {
+		return nil
 	}
 
 	names := slices.Sorted(maps.Keys(known))
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		field, ok := known[name]
 		if !ok {
-			return false, usage("%s has no field %q%s; valid fields are %s", t.kind.names[0], name, config.Suggest(name, names), strings.Join(names, ", "))
+			return usage("%s has no field %q%s; valid fields are %s", kind.names[0], name, config.Suggest(name, names), strings.Join(names, ", "))
 		}
-		if _, isMapping := fields[name].(map[string]any); isMapping && field.is("string") {
-			return false, usage("%s: expected text, found a mapping; put the value in quotes", name)
+		if _, ok := fields[name].(map[string]any); ok && field.is("string") {
+			return usage("%s: expected text, found a mapping; put the value in quotes", name)
 		}
 
 		text, isText := fields[name].(string)
-		if !isText || !field.is("integer") && !field.is("boolean") {
+		needsParsing := field.is("integer") || field.is("boolean")
+		if !isText || !needsParsing {
 			continue
 		}
 		if name == "asn" {
 			text = strings.TrimPrefix(strings.ToUpper(text), "AS")
 		}
 		var value any
-		if json.Unmarshal([]byte(strings.ToLower(text)), &value) == nil { // otherwise, the node reports what it expects
+		if err := json.Unmarshal([]byte(strings.ToLower(text)), &value); err == nil { // otherwise, the node reports what it expects
 			fields[name] = value
 		}
 	}
-	return false, nil
+	return nil
 }
 
-// needsEntry reports whether a field isn't among the known ones, or is the installer, which the catalog file
-// writes in other ways than the API.
-func needsEntry(known map[string]schema, fields map[string]any) bool {
+// needsEntry reports whether fields have to be sent as keys of the catalog file: one isn't among the known ones, or is
+// the installer, which that file writes in other ways than the API.
+func needsEntry(kind *objectKind, known map[string]schema, fields map[string]any) bool {
+	if kind.section == "" || len(known) == 0 {
+		return false
+	}
+
 	for name, value := range fields {
-		if _, ok := known[name]; !ok || name == "installer" && !isInstallerOfAPI(value) {
+		_, isKnown := known[name]
+		isInstallerOfFile := name == "installer" && !isInstallerOfAPI(value)
+		if !isKnown || isInstallerOfFile {
 			return true
 		}
 	}
