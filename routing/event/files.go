@@ -94,9 +94,11 @@ func FileReason(escaped, client string) string {
 			escaped = plain
 		}
 	}
+
 	dir, name := path.Split(escaped)
 	lower := strings.ToLower(name)
-	isPackage := IsPackage(lower) // which no folder makes something else
+	isPackage := IsPackage(lower) // a package is an artifact in any folder
+
 	switch {
 	case isIndex(dir, name), !isPackage && inIndexFolder(dir, name):
 		return Index
@@ -104,7 +106,9 @@ func FileReason(escaped, client string) string {
 		return Companion
 	case client == "p2" && strings.HasSuffix(dir, "/plugins/"):
 		return Companion // Eclipse installs a feature, which counts, with its plug-ins
-	case !isPackage && (onlyLooksUp(client, dir, lower) || isKey(lower) || isChannelFile(lower)):
+	case isPackage:
+		return ""
+	case onlyLooksUp(client, dir, lower), isKey(lower), isChannelFile(lower):
 		return Index
 	}
 	return ""
@@ -143,32 +147,43 @@ func isChannelFile(name string) bool {
 
 // isIndex reports whether a file has the name of an index.
 func isIndex(dir, name string) bool {
-	has := func(ending string) bool { return strings.HasSuffix(name, ending) }
-	starts := func(beginning string) bool { return strings.HasPrefix(name, beginning) }
+	starts := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	ends := func(suffix string) bool { return strings.HasSuffix(name, suffix) }
+
 	switch {
-	case slices.Contains(indexes, compressedSuffixes.trim(name)), starts("RELEASES-"), has(".appinstaller"):
-	case has(".narinfo"), has(".gemspec.rz"), has("-repodata"), name == "@latest": // Nix, RubyGems, xbps and Go
-	case starts("Packages("), has("()"): // queries of NuGet 2
-	case strings.Contains(name, ".db.tar."), strings.Contains(name, ".files.tar."), (has(".db") || has(".files")) && pacmanArch(dir):
-	case slices.ContainsFunc(aptLists, starts) && strings.Contains(dir, "/dists/"), has("-icons.tar.gz") && strings.HasSuffix(dir, "/repodata/"):
-	default:
-		return false
+	case slices.Contains(indexes, compressedSuffixes.trim(name)), starts("RELEASES-"), ends(".appinstaller"):
+		return true
+	case ends(".narinfo"), ends(".gemspec.rz"), ends("-repodata"), name == "@latest": // Nix, RubyGems, xbps and Go
+		return true
+	case starts("Packages("), ends("()"): // queries of NuGet 2
+		return true
+	case strings.Contains(name, ".db.tar."), strings.Contains(name, ".files.tar."): // pacman
+		return true
+	case ends(".db") && pacmanArch(dir), ends(".files") && pacmanArch(dir):
+		return true
+	case slices.ContainsFunc(aptLists, starts) && strings.Contains(dir, "/dists/"):
+		return true
+	case ends("-icons.tar.gz") && strings.HasSuffix(dir, "/repodata/"):
+		return true
 	}
-	return true
+	return false
 }
 
 // inIndexFolder reports whether a file is where a repository keeps its lists.
 func inIndexFolder(dir, name string) bool {
 	in := func(folder string) bool { return strings.Contains(dir, folder) }
+
 	switch {
 	case in("/by-hash/"), in("/dists/") && strings.HasSuffix(dir, ".diff/"), strings.HasSuffix(dir, "/repodata/"): // apt and dnf
+		return true
 	case in("/p2/") && strings.HasSuffix(name, ".json"), in("/v3") && name == "index.json": // Composer and NuGet
+		return true
 	case strings.HasSuffix(dir, "/@v/"), in("/sumdb/"): // Go
-	case in("/providers/") && (name == "versions" || strings.HasSuffix(path.Dir(dir[:len(dir)-1]), "/download")): // Terraform: download/OS/ARCH
-	default:
-		return false
+		return true
+	case in("/providers/"): // Terraform: versions, and download/OS/ARCH
+		return name == "versions" || strings.HasSuffix(path.Dir(dir[:len(dir)-1]), "/download")
 	}
-	return true
+	return false
 }
 
 // isCompanion reports whether a name, in lower case, is that of a file about other files.
@@ -177,23 +192,24 @@ func isCompanion(name string) bool {
 		return true
 	}
 	if stem, ok := strings.CutSuffix(name, ".jar"); ok {
-		// IDEs fetch rocket-1.2-sources.jar and rocket-1.2-javadoc.jar with the library.
-		i := strings.LastIndexByte(stem, '-')
-		return i > 0 && strings.ContainsAny(stem[:i], "0123456789") && (stem[i:] == "-sources" || strings.HasSuffix(stem, "doc"))
+		return isSourceOrDocJar(stem)
 	}
 	if asset, ok := strings.CutPrefix(name, "microsoft.visualstudio."); ok && !IsPackage(name) {
 		return asset != "services.vsixpackage" // the manifest, icon or signature of an extension
 	}
-	if signed := attached.trim(name); signed != name {
+
+	signed := attached.trim(name)
+	if signed != name {
 		// rocket-1.2.tgz.asc and rocket-linux-amd64.pem are signatures, and acme.asc is a key.
 		return strings.Contains(signed, ".") || strings.HasSuffix(signed, "64") || isCompanion(signed)
 	}
+
 	stem := texts.trim(name)
-	if stem == name { // rocket.sha256, SHA256SUMS-linux
-		first, _, _ := strings.Cut(name, "-")
-		return describesFiles(name[strings.LastIndexAny(name, "._-")+1:]) ||
-			strings.HasSuffix(first, "sums") && describesFiles(first) && !IsPackage(name)
+	if stem == name {
+		lastWord := name[strings.LastIndexAny(name, "._-")+1:] // rocket.sha256
+		return describesFiles(lastWord) || isChecksumList(name)
 	}
+
 	if strings.HasSuffix(name, ".yaml") || strings.HasSuffix(name, ".yml") { // sbom-operator.yaml installs a program
 		stem = stem[strings.LastIndexAny(stem, "_-")+1:]
 	}
@@ -203,6 +219,23 @@ func isCompanion(name string) bool {
 		}
 	}
 	return IsPackage(stem) // rocket.tgz.json
+}
+
+// isSourceOrDocJar reports whether a JAR's name, without the suffix, is like rocket-1.2-sources or rocket-1.2-javadoc.
+// IDEs fetch these with the library.
+func isSourceOrDocJar(stem string) bool {
+	i := strings.LastIndexByte(stem, '-')
+	followsVersion := i > 0 && strings.ContainsAny(stem[:i], "0123456789")
+	if !followsVersion {
+		return false
+	}
+	return stem[i:] == "-sources" || strings.HasSuffix(stem, "doc")
+}
+
+// isChecksumList reports whether a name, in lower case, is like sha256sums-linux.
+func isChecksumList(name string) bool {
+	first, _, _ := strings.Cut(name, "-")
+	return strings.HasSuffix(first, "sums") && describesFiles(first) && !IsPackage(name)
 }
 
 // describesFiles reports whether a word in lower case names a checksum, such as sha256, md5sums or
@@ -226,7 +259,8 @@ func onlyLooksUp(client, dir, name string) bool {
 	case "apt", "dnf", "yum", "zypper", "apk", "opkg", "pkg", "pacman", "Bundler", "RubyGems", "terraform", "opentofu", "p2":
 		return true
 	case "cargo": // addresses of crates may also end in a version or /download
-		return name == "config.json" || name != "download" && !strings.Contains(name, ".")
+		isCrateName := name != "download" && !strings.Contains(name, ".")
+		return name == "config.json" || isCrateName
 	case "winget":
 		return strings.Contains(dir, "/manifests/") || strings.HasSuffix(name, ".mszyml")
 	case "NuGet", "Chocolatey", "Scoop", "Composer", "vagrant", "rustup", "mise", "Sparkle": // their downloads may have any name
