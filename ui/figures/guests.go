@@ -15,10 +15,12 @@ import (
 func (s *handler) sharedWith(user *catalog.User) (shared []*catalog.Package) {
 	cat := s.Catalog()
 	for perm := range cat.PermissionsOfUser(user.ID) {
-		if p := cat.Package(perm.PackageID); p != nil && page.ChosenOwner(cat, user, p.Owner) != p.Owner {
+		p := cat.Package(perm.PackageID)
+		if p != nil && page.ChosenOwner(cat, user, p.Owner) != p.Owner {
 			shared = append(shared, p)
 		}
 	}
+
 	slices.SortFunc(shared, func(a, b *catalog.Package) int { return cmp.Compare(display.PackageName(a), display.PackageName(b)) })
 	return shared
 }
@@ -27,7 +29,8 @@ func (s *handler) sharedWith(user *catalog.User) (shared []*catalog.Package) {
 // so instead of a guest's empty account, they show the first package that is shared with the guest.
 func (s *handler) guestState(ctx context.Context, v url.Values, user *catalog.User) (state, error) {
 	showsOwnAccount := v.Get("in") == "" && page.ChosenOwner(s.Catalog(), user, v.Get("owner")) == user.Name
-	if shared := s.sharedWith(user); showsOwnAccount && len(shared) > 0 && !page.HasPackages(s.Catalog(), user.Name) {
+	shared := s.sharedWith(user)
+	if showsOwnAccount && len(shared) > 0 && !page.HasPackages(s.Catalog(), user.Name) {
 		v.Set("in", shared[0].ID)
 	}
 	return s.panelState(ctx, v, user)
@@ -35,10 +38,13 @@ func (s *handler) guestState(ctx context.Context, v url.Values, user *catalog.Us
 
 // guestToolbar returns the toolbar of those pages, with a menu of the shared packages if it is about the user's account.
 func (s *handler) guestToolbar(st state) toolbar {
-	bar, shared := st.toolbar(s), s.sharedWith(st.user)
+	bar := st.toolbar(s)
+	shared := s.sharedWith(st.user)
+
 	isShown := func(p *catalog.Package) bool { return st.pkg != nil && st.pkg.ID == p.ID }
 	showsOwnAccount := st.pkg == nil && st.owner == st.user.Name
-	if len(shared) == 0 || !showsOwnAccount && !slices.ContainsFunc(shared, isShown) {
+	isAboutUser := showsOwnAccount || slices.ContainsFunc(shared, isShown)
+	if len(shared) == 0 || !isAboutUser {
 		return bar
 	}
 

@@ -45,16 +45,18 @@ func (s *snapshot) view(pkg *catalog.Package, host string) *view {
 			break
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v := s.views[key]
-	if v == nil {
-		if s.views == nil || len(s.views) == maxViews {
-			s.views = map[viewKey]*view{}
-		}
-		v = newView(s.page, pkg.Index, host).withdraw(pkg)
-		s.views[key] = v
+	if v, ok := s.views[key]; ok {
+		return v
 	}
+
+	if s.views == nil || len(s.views) == maxViews {
+		s.views = map[viewKey]*view{}
+	}
+	v := newView(s.page, pkg.Index, host).withdraw(pkg)
+	s.views[key] = v
 	return v
 }
 
@@ -92,6 +94,8 @@ type lazyBody struct {
 func newView(p *page, index *catalog.PythonProject, host string) *view {
 	v := &view{page: *p, byName: make(map[string]*file, len(p.Files)+len(index.Files))}
 	v.page.Name = index.Project
+	v.page.Versions = slices.Clip(p.Versions)
+
 	names := make([]string, 0, len(p.Files)+len(index.Files)) // in the order of the page
 	add := func(f *file) {
 		if v.byName[f.Name] == nil {
@@ -102,25 +106,32 @@ func newView(p *page, index *catalog.PythonProject, host string) *view {
 	for _, f := range p.Files {
 		add(f)
 	}
-	v.page.Versions = slices.Clip(p.Versions)
-	ownHost := map[string]bool{} // files of this host only
+
+	hostSpecific := map[string]bool{} // by name: a file for this host was added, which wins over one for all hosts
 	for i := range index.Files {
 		named := &index.Files[i]
-		if named.Domain != "" && named.Domain != host || named.Domain == "" && ownHost[named.FileName] {
+		forOtherHost := named.Domain != "" && named.Domain != host
+		overridden := named.Domain == "" && hostSpecific[named.FileName]
+		if forOtherHost || overridden {
 			continue
 		}
-		if f, ok := namedFile(named, index.Project); ok {
-			add(f)
-			ownHost[f.Name] = named.Domain != ""
-			if p.Versions != nil && !slices.Contains(v.page.Versions, named.Version) {
-				v.page.Versions = append(v.page.Versions, named.Version)
-			}
+		f, ok := namedFile(named, index.Project)
+		if !ok {
+			continue
+		}
+
+		add(f)
+		hostSpecific[f.Name] = named.Domain != ""
+		if p.Versions != nil && !slices.Contains(v.page.Versions, named.Version) {
+			v.page.Versions = append(v.page.Versions, named.Version)
 		}
 	}
+
 	v.page.Files = make([]*file, len(names))
 	for i, name := range names {
 		v.page.Files[i] = v.byName[name]
 	}
+
 	// From 1.1 on, the versions and every file's size are required (PEP 700), which old origins, HTML
 	// pages and files in the catalog don't provide. Known values are always included, because clients
 	// ignore unexpected keys.
@@ -133,9 +144,14 @@ func newView(p *page, index *catalog.PythonProject, host string) *view {
 // namedFile returns a file in the catalog. Its name doesn't have to be that of a distribution.
 func namedFile(named *catalog.PythonFile, project string) (*file, bool) {
 	u, err := url.Parse(named.URL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	if err != nil {
 		return nil, false
 	}
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	if !isHTTP || u.Host == "" {
+		return nil, false
+	}
+
 	f := &file{
 		Name:           named.FileName,
 		URL:            named.URL,
@@ -173,22 +189,25 @@ type target struct {
 // target returns the target for a name below a project's page: a file, its core metadata (PEP 658)
 // or its signature (PEP 503). It returns nil if there is no such file.
 func (v *view) target(name string) *target {
-	if f := v.byName[name]; f != nil {
-		return &target{f.URL, f, true}
+	if f, ok := v.byName[name]; ok {
+		return &target{url: f.URL, file: f, own: true}
 	}
+
 	if stem, ok := strings.CutSuffix(name, ".metadata"); ok {
-		if f := v.byName[stem]; f != nil && f.Metadata != nil {
+		if f, ok := v.byName[stem]; ok && f.Metadata != nil {
 			return companion(f, ".metadata")
 		}
 	}
 	if stem, ok := strings.CutSuffix(name, ".asc"); ok {
-		// Indexes may omit whether a signature exists (PEP 503).
-		if f := v.byName[stem]; f != nil && (f.GPGSig == nil || *f.GPGSig) {
+		if f, ok := v.byName[stem]; ok && f.mayBeSigned() {
 			return companion(f, ".asc")
 		}
 	}
 	return nil
 }
+
+// mayBeSigned reports whether a file may have a signature. Indexes may omit whether one exists (PEP 503).
+func (f *file) mayBeSigned() bool { return f.GPGSig == nil || *f.GPGSig }
 
 // companion returns the target with a suffix appended to a file's URL. The suffix belongs to the
 // path; a query, for example of a signed URL, follows it.
@@ -198,7 +217,7 @@ func companion(f *file, ending string) *target {
 	if found {
 		path += "?" + query
 	}
-	return &target{path, f, false}
+	return &target{url: path, file: f}
 }
 
 // describe fills an event with the data in a file's name. The platform of a wheel takes
@@ -213,9 +232,12 @@ func (t *target) describe(e *event.Event) {
 		e.Type = event.BinaryDownload
 		e.Digest = strings.Replace(t.file.Hashes.preferred(), "=", ":", 1)
 	}
-	if platform, arch := d.system(); platform != "" {
+
+	platform, arch := d.system()
+	if platform != "" {
 		e.Platform, e.Arch = platform, arch
 	}
+
 	for _, v := range []event.Variable{ // by name, ascending
 		{Name: "abi_tag", Value: d.abi},
 		{Name: "build_tag", Value: d.build},
