@@ -62,6 +62,7 @@ func (p *parser) property(n int) (string, *Fault) {
 	if p.peek() == 'n' {
 		return "", p.literal("null")
 	}
+
 	start := p.pos
 	s, f := p.scalar()
 	if f == nil && len(s) > n {
@@ -80,54 +81,67 @@ func (p *parser) remoteAddress(strict bool) *Fault {
 		p.object.RemoteAddress = netip.Addr{}
 		return f
 	}
-	addr, err := netip.ParseAddr(s)
-	if err != nil {
-		ap, err := netip.ParseAddrPort(s)
-		if err != nil && !strict {
-			return nil
-		}
-		if err != nil {
-			return p.faultAt(start, "$remote_address is not an IP address")
-		}
-		addr = ap.Addr()
+
+	addr, ok := parseAddress(s)
+	switch {
+	case ok:
+		p.object.RemoteAddress = addr.Unmap().WithZone("")
+	case strict:
+		return p.faultAt(start, "$remote_address is not an IP address")
 	}
-	p.object.RemoteAddress = addr.Unmap().WithZone("")
 	return nil
 }
 
-// headers parses an object of header fields, each with a string or an array of strings, or an array
-// of objects with a name and a value, as in the import API.
+// parseAddress parses an IP address with or without a port.
+func parseAddress(s string) (addr netip.Addr, ok bool) {
+	if addr, err := netip.ParseAddr(s); err == nil {
+		return addr, true
+	}
+	withPort, err := netip.ParseAddrPort(s)
+	return withPort.Addr(), err == nil
+}
+
+// headers parses $headers, which is an object or, as in the import API, an array.
 func (p *parser) headers() *Fault {
 	switch p.peek() {
 	case 'n':
 		return p.literal("null")
+	case '{':
+		return p.headerObject()
 	case '[':
 		return p.headerList()
-	case '{':
-	default:
-		return p.fault("$headers must be an object or an array")
 	}
-	h, n := http.Header{}, 0
-	p.object.Headers = h
+	return p.fault("$headers must be an object or an array")
+}
+
+// headerObject parses an object of header fields, each with a string or an array of strings.
+func (p *parser) headerObject() *Fault {
+	p.object.Headers = http.Header{}
+	count := 0
 	_, f := p.list('}', "expected a comma or the end of $headers", func() *Fault {
 		name, start, f := p.name()
 		if f != nil {
 			return f
 		}
-		value := func() *Fault {
-			s, f := p.property(variables.MaxValue)
-			if n++; f == nil && n > p.limits.Headers {
-				f = p.tooLarge(start, "more than %d headers", p.limits.Headers)
+
+		addValue := func() *Fault {
+			value, f := p.property(variables.MaxValue)
+			if f != nil {
+				return f
 			}
-			if f == nil {
-				h.Add(name, s)
+
+			count++
+			if count > p.limits.Headers {
+				return p.tooLarge(start, "more than %d headers", p.limits.Headers)
 			}
-			return f
+			p.object.Headers.Add(name, value)
+			return nil
 		}
+
 		if p.peek() != '[' {
-			return value()
+			return addValue()
 		}
-		_, f = p.list(']', "expected a comma or the end of a header's values", value)
+		_, f = p.list(']', "expected a comma or the end of a header's values", addValue)
 		return f
 	})
 	return f
@@ -135,38 +149,46 @@ func (p *parser) headers() *Fault {
 
 // headerList parses [{"name": …, "value": …}, …].
 func (p *parser) headerList() *Fault {
-	h, n := http.Header{}, 0
-	p.object.Headers = h
+	p.object.Headers = http.Header{}
+	count := 0
 	_, f := p.list(']', "expected a comma or the end of $headers", func() *Fault {
 		if p.peek() != '{' {
 			return p.fault("expected an object with name and value in $headers")
 		}
-		if n++; n > p.limits.Headers {
+
+		count++
+		if count > p.limits.Headers {
 			return p.tooLarge(p.pos, "more than %d headers", p.limits.Headers)
 		}
-		var name, value string
-		_, f := p.list('}', "expected a comma or the end of a header", func() *Fault {
-			key, start, f := p.name()
-			if f != nil {
-				return f
-			}
-			into := &value
-			switch key {
-			case "name":
-				into = &name
-			case "value":
-			default:
-				return p.faultAt(start, "a header can only have the properties name and value")
-			}
-			*into, f = p.property(variables.MaxValue)
-			return f
-		})
+
+		name, value, f := p.headerPair()
 		if f == nil && name != "" {
-			h.Add(name, value)
+			p.object.Headers.Add(name, value)
 		}
 		return f
 	})
 	return f
+}
+
+// headerPair parses {"name": …, "value": …}.
+func (p *parser) headerPair() (name, value string, f *Fault) {
+	_, f = p.list('}', "expected a comma or the end of a header", func() *Fault {
+		key, start, f := p.name()
+		if f != nil {
+			return f
+		}
+
+		switch key {
+		case "name":
+			name, f = p.property(variables.MaxValue)
+		case "value":
+			value, f = p.property(variables.MaxValue)
+		default:
+			f = p.faultAt(start, "a header can only have the properties name and value")
+		}
+		return f
+	})
+	return name, value, f
 }
 
 // time parses $time.
@@ -181,6 +203,7 @@ func (p *parser) time() *Fault {
 		p.object.Time = time.Time{}
 		return nil
 	}
+
 	t, err := p.limits.ParseTime(s, p.now)
 	if err != nil {
 		return p.faultAt(start, "$time "+err.Error())
@@ -197,12 +220,14 @@ func (l Limits) ParseTime(s string, now time.Time) (time.Time, error) {
 	if err != nil {
 		return t, err
 	}
-	switch d := now.Sub(t); {
-	case d > l.Past && t.Year() < now.Year()-100:
+
+	age := now.Sub(t)
+	switch {
+	case age > l.Past && t.Year() < now.Year()-100:
 		return t, fmt.Errorf("is in the year %d; correct it", t.Year())
-	case d > l.Past:
+	case age > l.Past:
 		return t, fmt.Errorf("is more than %s ago; older events can be imported", l.Past)
-	case -d > maxAhead:
+	case -age > maxAhead:
 		return t, fmt.Errorf("is more than %s in the future", maxAhead)
 	}
 	return t, nil
