@@ -3,7 +3,6 @@ package routing_test
 import (
 	"net/http"
 	"net/url"
-	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -32,24 +31,31 @@ func TestLatestRedirectsToNewestVersion(t *testing.T) {
 			catalog.Route{IncomingPath: "/plain/{version}", OutgoingURL: new("https://down.test/{version}/x")},
 			catalog.Route{IncomingPath: "/second/{version}", OutgoingURL: new("https://files.test/{version}"), FailoverOrigins: []string{download + "v{version}/linux.tgz"}},
 		))
-		for _, tt := range []struct{ path, response, version string }{
-			{"/dl/latest/linux.tgz?a=b", "302 " + download + "v1.3.0%2B7/linux.tgz?a=b", "1.3.0+7"},
-			{"/dl/1.2/linux.tgz", "302 " + download + "v1.2/linux.tgz", "1.2"},
-			{"/dl/latest/missing.tgz", "302 " + download + "vlatest/missing.tgz", "latest"},
-			{"/rx/latest/linux.tgz", "302 " + download + "v1.3.0%2B7/linux.tgz", "1.3.0+7"},
-			{"/dl/latest/refused.tgz", "302 " + download + "v1.3.0%2B7/refused.tgz", "1.3.0+7"}, // uses the version found for other files
-			{"/dl/latest/README", "302 https://git.test/readme", ""},
-			{"/by/latest", "302 https://git.test/by/latest", ""},
-			{"/down/latest", "503 The latest version is unknown", ""},
-			{"/plain/latest", "302 https://down.test/latest/x", "latest"},
-			{"/second/latest", "302 https://files.test/1.3.0%2B7", "1.3.0+7"},
+
+		// The order matters: the gateway remembers the version that the first request finds.
+		for _, tt := range []struct{ name, path, location, version string }{
+			{"latest becomes the newest version", "/dl/latest/linux.tgz?a=b", download + "v1.3.0%2B7/linux.tgz?a=b", "1.3.0+7"},
+			{"a version stays", "/dl/1.2/linux.tgz", download + "v1.2/linux.tgz", "1.2"},
+			{"latest stays for a file that the release lacks", "/dl/latest/missing.tgz", download + "vlatest/missing.tgz", "latest"},
+			{"a regular expression may name the version otherwise", "/rx/latest/linux.tgz", download + "v1.3.0%2B7/linux.tgz", "1.3.0+7"},
+			{"the version of other files is used if the host refuses", "/dl/latest/refused.tgz", download + "v1.3.0%2B7/refused.tgz", "1.3.0+7"},
+			{"a route for latest itself wins", "/dl/latest/README", "https://git.test/readme", ""},
+			{"latest stays in a variable that is no version", "/by/latest", "https://git.test/by/latest", ""},
+			{"latest stays if a host that has no releases is down", "/plain/latest", "https://down.test/latest/x", "latest"},
+			{"a failover origin may tell the version", "/second/latest", "https://files.test/1.3.0%2B7", "1.3.0+7"},
 		} {
-			got, events := g.get(t, tt.path), g.recorder.take()
-			redirected := got[0] == '3'
-			recorded := len(events) == 1 && events[0].Version == tt.version
-			if !strings.HasPrefix(got, tt.response) || recorded != redirected {
-				t.Errorf("%s: got %s and events %s, want %s and version %q", tt.path, got, describeAll(events), tt.response, tt.version)
+			got, want := g.get(t, tt.path), "302 "+tt.location
+			if got != want {
+				t.Errorf("%s: GET %s: got %q, want %q", tt.name, tt.path, got, want)
+			}
+
+			events := g.recorder.take()
+			if len(events) != 1 || events[0].Version != tt.version {
+				t.Errorf("%s: got the events %q, want one with the version %q", tt.name, describeAll(events), tt.version)
 			}
 		}
+
+		// While the host is down and no version is known, clients are asked to retry.
+		g.expect(t, []exchange{{target: "/down/latest", want: "503 The latest version is unknown", noEvents: true}})
 	})
 }
