@@ -433,9 +433,6 @@ func (a *Analytics) StoreErr() error {
 // DayTime returns the time by which days are finished, or an error while this machine's clock may be wrong.
 func (a *Analytics) DayTime(now time.Time) (time.Time, error) { return a.clock.Settled(now) }
 
-// ClockDoubt returns why this machine's clock may be wrong, or nil. In that case, no old data is deleted.
-func (a *Analytics) ClockDoubt() error { return a.clock.Doubt() }
-
 // Close saves all recorded events, then closes the store and the spool. Call it after the listeners
 // are drained. The supervisor of [Analytics.Services] may still be running. Events that the store
 // hasn't read by then are read at the next start.

@@ -503,8 +503,12 @@ func TestLastWriteOfTheDatabaseTellsWhetherTheClockIsInDoubt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.DayTime(time.Now()); (err == nil) != c.settled || (a.ClockDoubt() != nil) != c.doubt || (a.Status(t.Context()).Clock != "") != c.doubt {
-			t.Errorf("%+v: %v; doubt: %v", c, err, a.ClockDoubt())
+		if _, err := a.DayTime(time.Now()); (err == nil) != c.settled {
+			t.Errorf("%+v: DayTime returned the error %v", c, err)
+		}
+		doubt := a.Status(t.Context()).Clock
+		if (doubt != "") != c.doubt {
+			t.Errorf("%+v: the status says %q about the clock", c, doubt)
 		}
 		if !a.Unshared() {
 			t.Error("the unused database may be the last copy")

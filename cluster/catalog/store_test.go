@@ -313,7 +313,7 @@ func TestObjectsAreFoundByTheirKeys(t *testing.T) {
 				"all collections":        length(v.Collections()) == 1 && length(v.CollectionsOf("acme")) == 1,
 				"a user's tokens":        length(v.Tokens()) == 1 && length(v.TokensOf("user-robot")) == 1,
 				"a user's sessions":      length(v.Sessions()) == 1 && length(v.SessionsOf("user-robot")) == 1,
-				"a user's sign-in links": length(v.SignInLinks()) == 1 && length(v.SignInLinksOf("user-robot2")) == 1,
+				"a user's sign-in links": length(v.SignInLinksOf("user-robot2")) == 1,
 			} {
 				if !found {
 					t.Errorf("%s was not found", what)

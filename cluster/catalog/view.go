@@ -226,9 +226,6 @@ func (v *View) SignInLink(id string) *SignInLink { return get[SignInLink](v, byI
 // SignInLinkByHash returns the sign-in link with the SHA-256 of its secret, in hex, or nil.
 func (v *View) SignInLinkByHash(hex string) *SignInLink { return get[SignInLink](v, byHash, hex) }
 
-// SignInLinks returns all sign-in links, ordered by user.
-func (v *View) SignInLinks() iter.Seq[*SignInLink] { return list[SignInLink](v, byUser, "") }
-
 // SignInLinksOf returns the sign-in links of a user.
 func (v *View) SignInLinksOf(userID string) iter.Seq[*SignInLink] {
 	return list[SignInLink](v, byUser, join(userID, ""))

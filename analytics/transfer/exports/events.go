@@ -15,11 +15,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// EventHeader is the header of an events export.
-func EventHeader() string {
-	return slicesx.Join(eventColumns, ",", func(c column) string { return c.name })
-}
-
 // sortKey is text whose order is that of time and ID. Events without an ID come last.
 const sortKey = "strftime(time, '%Y%m%d%H%M%S%f') || coalesce(id::VARCHAR, '~')"
 

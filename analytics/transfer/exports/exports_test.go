@@ -74,11 +74,10 @@ func download(at time.Time, owner, pkg string) *event.Event {
 	}
 }
 
-func TestHeaders(t *testing.T) {
-	const want = "id,type,package,pixel,version,time,referer,user_agent,platform,variables,origin_id,origin_latitude,origin_longitude,origin_country,origin_city,origin_postal,origin_connection_type,origin_company,origin_domain,dnt,confidence,endpoint_id,origin_state,mtc_quota_exceeded"
-	if got := EventHeader(); got != want {
-		t.Errorf("got %s", got)
-	}
+// eventHeader is the first line of a CSV export of events.
+const eventHeader = "id,type,package,pixel,version,time,referer,user_agent,platform,variables,origin_id,origin_latitude,origin_longitude,origin_country,origin_city,origin_postal,origin_connection_type,origin_company,origin_domain,dnt,confidence,endpoint_id,origin_state,mtc_quota_exceeded"
+
+func TestCompanyHeader(t *testing.T) {
 	const companies = "company_name,company_domain,funnel_stage,total_events,total_downloads,total_unique_downloads,total_views,total_unique_views,unique_sources,first_seen,last_seen,company_linkedin_url,company_industry,company_size,company_country,company_state,interest_start_date,investigation_start_date,experimentation_start_date,ongoing_usage_start_date,inactive_start_date,scarf_url,package_totals,tracking_pixel_totals"
 	if got := strings.Join(companyColumns, ","); got != companies {
 		t.Errorf("got %s", got)
@@ -98,7 +97,7 @@ func TestEventColumns(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := [][]string{
-		strings.Split(EventHeader(), ","),
+		strings.Split(eventHeader, ","),
 		{
 			event.FormatID(e.ID), "binary-download", "p1", "", "1.0", "2026-11-20 01:30:00.123456", "https://acme.com/?a=1,2", "curl \"8\"\nx", "linux",
 			`{"a":"x\"y","b":""}`, event.FormatID(e.SourceID), "48.1", "11.5", "DE", "München", "", "business", "Widgets", "widgets.com",

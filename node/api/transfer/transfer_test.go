@@ -444,7 +444,7 @@ func TestActiveImportsAreLimited(t *testing.T) {
 // An exported file can be imported. Importing it again changes nothing.
 func TestExportCanBeImported(t *testing.T) {
 	env := newTestEnv(t)
-	head := exports.EventHeader()
+	const head = "id,type,package,pixel,version,time,referer,user_agent,platform,variables,origin_id,origin_latitude,origin_longitude,origin_country,origin_city,origin_postal,origin_connection_type,origin_company,origin_domain,dnt,confidence,endpoint_id,origin_state,mtc_quota_exceeded"
 	const row1 = `6fa459ea-ee8a-4ca4-894e-db77e160355e,binary-download,p-file,,1.0,2026-10-01 08:00:00.5,https://a.example/,curl/8.5,linux,"{""os"":""linux"",""a"":[1]}",2b1f0b3e-8a5b-4f1e-9d35-0d6a1d6b8f00,48.1,11.5,DE,München,80331,business,Widgets,widgets.com,false,0.9,ep-1,BY,false`
 	const row2 = "x-2,pixel-fetch,,docs,,2026-10-01T09:00:00Z,,\"agent\nwith a line break\",,{},,,,,,,,,,false,,,,false"
 	const invalid = `x-3,binary-download,unknown,,,2026-10-01 08:00:00,,,,,,,,,,,,,,,,,,`
@@ -465,6 +465,9 @@ func TestExportCanBeImported(t *testing.T) {
 	rows, err := csv.NewReader(strings.NewReader(out)).ReadAll()
 	if err != nil || len(rows) != 2 {
 		t.Fatalf("got rows %q, %v; want a header and one row", rows, err)
+	}
+	if !strings.HasPrefix(out, head+"\n") {
+		t.Errorf("got the columns %q, want those of the imported file", rows[0])
 	}
 	if rows[1][0] != "6fa459ea-ee8a-4ca4-894e-db77e160355e" || rows[1][9] != `{"a":"[1]","os":"linux"}` || rows[1][20] != "0.9" || rows[1][10] != "2b1f0b3e-8a5b-4f1e-9d35-0d6a1d6b8f00" {
 		t.Errorf("got row %q", rows[1])
