@@ -11,8 +11,9 @@ import (
 )
 
 // A store's position also passes events that it drops or deletes, and that a store with a longer retention would keep. So
-// the position of a store with a shorter retention counts only if no member can do better. This file applies that rule
-// to nodes that leave, and to copies, which take over the positions of their source.
+// the position of a store with a shorter retention doesn't prove that an event is safe. It is accepted only if no member
+// with a longer retention can supply the event. This file applies that rule to nodes that leave, and to copies, which take
+// over the positions of their source.
 
 // Longer returns the IDs of the members that this node knows to have a longer retention than a store.
 func (m *Manager) Longer(store string) []string { return m.opts.Owner.Longer(store) }
@@ -21,7 +22,7 @@ func (m *Manager) Longer(store string) []string { return m.opts.Owner.Longer(sto
 // returns the name of a remaining member with a longer retention. longer is the store's [Coverage.Longer].
 //
 // A keeps a year, B a month, and the spool of C has imported events of last spring. B reads them and drops them. If C
-// left on the strength of B's position, A would never get them.
+// left on the strength of B's position, A would never get them. See TestShorterRetentionIsNoCopyOfASpool in analytics.
 func (m *Manager) Awaited(store string, longer []string, leaving string) string {
 	nodes := m.opts.Peers.Nodes()
 	for _, id := range slices.Concat(longer, m.Longer(store)) {
@@ -56,6 +57,7 @@ func longestFirst(a, b Other) int {
 //
 // We keep a year, and B a month. A copy of B moves our positions past messages whose events B has deleted. From then on
 // our readers skip these messages, although a stream may still have them. So we first get all that we can elsewhere.
+// See TestShorterRetentionIsCopiedLast, and TestCopyOfAShorterRetentionSkipsNoEvents in analytics.
 func (c *CatchUp) checkLastResort(ours Coverage, from Other, nodes []Peer, others []Other, streams []status.Stream) (reading bool, err error) {
 	if !ours.keepsLonger(from.Coverage) {
 		return false, nil

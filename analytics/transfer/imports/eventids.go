@@ -10,10 +10,14 @@ import (
 )
 
 // eventIDs makes the IDs of an access log's events. Of events with the same unique ID, each store keeps the one with the
-// greatest ID, in whatever order they arrive. Here the first import of a line has to win: a later one may lack the lines
-// before it, which decide whether it counts, and would move it to another import.
+// greatest ID, in whatever order they arrive. Here the first import of a line has to win, so these IDs fall with time,
+// unlike all others. An ID is a UUID of version 8 with the time of the import counted backwards, and a counter that falls
+// with each line.
 //
-// So an ID is a UUID of version 8 with the time of the import counted backwards, and a counter that falls with each line.
+// Monday's log has a download, and then a request for a part of the same file, which doesn't count. Tuesday's log begins
+// with that second line, which alone looks like a download. If Tuesday's event won, the download would count twice, and
+// undoing Tuesday's import would remove a line of Monday's. See TestLaterImportsDoNotChangeWhatCounts and
+// TestLinesOfLogsCountOnce in node/api/transfer.
 type eventIDs struct {
 	began   uint64
 	counter uint64
@@ -56,6 +60,7 @@ func (s *eventIDs) next(began uint64) (id [16]byte) {
 
 // markAsCopy gives another version to the ID of a logged line that comes in a table, which may have changed its time.
 // Otherwise, stores would take it for a line straight from a log, and look for its duplicates only on its day.
+// See TestALoggedLineThatATableMovesToAnotherDayCountsOnce in node/api/transfer.
 func markAsCopy(e *event.Event) {
 	const versionByte, ofLogs, ofCopies = 6, 0x80, 0x90
 
