@@ -12,7 +12,11 @@
 // that span's mark. Every other line gets a unique ID that no other line has had. If a body turns out to
 // differ after lines were skipped, it is refused. Access logs need none of this: see [Manager.RunStream].
 //
-// stored.go has the rule for lines that another import has brought, and analytics/DESIGN.md the whole design.
+// # A repeated import
+//
+// keys.go derives an import's ID from the client's key, resume.go finds the earlier import of the same body, and skip.go
+// applies the rule to its lines. stored.go has the rule for lines that another import has brought, and
+// analytics/DESIGN.md the whole design.
 package imports
 
 import (

@@ -7,6 +7,9 @@ import (
 	"slices"
 )
 
+// This file skips the lines that an earlier import has stored. A run follows an import when it reads its own body along
+// that import's spans. That has nothing to do with the flag --follow, for which see [Request.Appends].
+
 // follow consumes the lines of an import's spans. It is the only code that skips lines or uses a series again. It
 // returns [ErrDiverged] if the body has other lines, except at a cut, from where the lines are new.
 func (r *run) follow(i *Match, spans []Span) error {
