@@ -3,7 +3,9 @@
 // the format of the client's protocol. Served requests are passed to a Recorder as events. The
 // client's address is passed to an Enricher, and used nowhere else but to find mirrors.
 //
-// Start with order.go, which lists what a host serves. Each protocol has a file of its name.
+// Start with order.go, which lists what a host serves. Each protocol has a file of its name. record.go makes a
+// request's event, unless [source.OptedOut] finds Do Not Track. response.go writes errors, which are scripts if the
+// request is for a script.
 package routing
 
 import (

@@ -33,6 +33,8 @@ func (rq *request) installerPackage() *catalog.Package {
 //	/install.sh                            the script
 //	/install.sh?system=linux/amd64         its question which file to install
 //	/install.sh?system=...&file=NAME       the download
+//
+// [clientRequest.sendMessage] turns errors into scripts that fail.
 func (g *Gateway) serveInstaller(rq *request) {
 	rq.kind = kindInstaller
 	if !rq.isGetOrHead() {

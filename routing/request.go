@@ -21,7 +21,7 @@ type clientRequest struct {
 	client  source.Client
 	path    string // escaped, as requested
 	query   string // raw, without "?"
-	tracked bool   // false: nothing is recorded
+	tracked bool   // false if the client sent Do Not Track or Sec-GPC: nothing is recorded
 	kind    kind
 	status  int
 

@@ -4,6 +4,9 @@
 // is kept in a single file that only the node's user can read, is only in backups with a
 // passphrase, and is destroyed when the month ends. Pseudonyms of different months can't be
 // compared by anyone.
+//
+// Other identifiers are removed elsewhere: click IDs such as fbclid in routing/event/variables/clickids.go, and the
+// client's address in headers and variables in routing/event/privacy.
 package enrich
 
 import (

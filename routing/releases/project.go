@@ -3,7 +3,7 @@
 //
 // The leader's [Reader] stores a [List] for each project in the catalog, and every node reads them through its
 // [Lists]. What people decide, such as a withdrawal, is part of the package. [Known] has the functions of both,
-// so nodes with the same catalog agree.
+// so nodes with the same catalog agree. [Rank] decides which version is the latest.
 package releases
 
 import (

@@ -4,6 +4,8 @@
 // Values in X-Forwarded-For, Forwarded and X-Forwarded-Host are only used if a trusted proxy
 // added them: hops are read from the right, and the first one that is not a trusted proxy is
 // the client.
+//
+// [OptedOut] reads Do Not Track and Global Privacy Control.
 package source
 
 import (
@@ -135,14 +137,4 @@ func Network(addr netip.Addr) netip.Prefix {
 	}
 	prefix, _ := addr.Prefix(bits) // fails for lengths that don't fit
 	return prefix
-}
-
-// OptedOut reports whether a client asks not to be tracked: DNT: 1 (the W3C's
-// Tracking Preference Expression) or Sec-GPC: 1 (Global Privacy Control).
-func OptedOut(h http.Header) bool {
-	return is1(h["Dnt"]) || is1(h["Sec-Gpc"])
-}
-
-func is1(values []string) bool {
-	return slices.ContainsFunc(values, func(v string) bool { return strings.TrimSpace(v) == "1" })
 }

@@ -1,6 +1,8 @@
 // Package privacy removes what identifies a client from an event. It is the last step of every event, live or imported, and
 // comes after the pseudonyms are made and after it is decided whether the event counts.
 //
+// Click IDs such as fbclid never enter an event: package variables drops them.
+//
 // Erasures also apply to stored rows, so package judge has them. It hides their values with [HideValue].
 package privacy
 

@@ -4,6 +4,9 @@
 // It takes the version from the leader's list of releases. Until there is one, while it isn't up to date, and on
 // other hosts, each node asks the file's host itself, and only for files that clients request. These versions
 // are stored, also across restarts, and are used while the host doesn't respond.
+//
+// [releases.Rank] decides which of the listed versions is the latest, and keeps it from going back when an older series
+// gets a patch release.
 package latest
 
 import (
