@@ -167,7 +167,7 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 		faults.add(problems.ArchiveFails, store.Bucket.Error, "")
 		faults.add(problems.TableFails, store.Bucket.TableError, "")
 		if months := store.Bucket.Unmerged; len(months) > 0 {
-			faults.add(problems.ArchiveUnmerged, "it has files of an earlier database of this node, for "+display.Months(months), "")
+			faults.add(problems.ArchiveUnmerged, "it has files that aren’t in this node’s database, for "+display.Months(months), "")
 		}
 	}
 

@@ -129,6 +129,10 @@ func (c *CatchUp) checkCopy(ours, theirs Coverage) error {
 		return nil
 	}
 
+	if c.opts.Store.HoldsMissingRowsBefore(theirs.DeletesUntil) {
+		return errors.New("it deletes the events of a file that is missing here, and which the archive must keep")
+	}
+
 	if c.beforeDamage == nil {
 		c.beforeDamage = &ours
 	}

@@ -90,5 +90,5 @@ type Archive struct {
 
 	TableError string   `json:"table_error,omitempty"`     // why the table wasn't updated in the last complete round
 	Sealed     []string `json:"sealed_months,omitempty"`   // months such as 2026-03, whose events only the archive has
-	Unmerged   []string `json:"unmerged_months,omitempty"` // months with files of an earlier database, which the table leaves out
+	Unmerged   []string `json:"unmerged_months,omitempty"` // months with files that the database and the table lack
 }

@@ -21,9 +21,9 @@ type Copies struct {
 	// ends there, because it would get later rows a second time. Otherwise, it has all rows of the files.
 	Until []Position
 
-	// Read is called after each file, with whether all its rows were taken, or with the error if it is damaged.
-	// An error of Read ends the work.
-	Read func(path string, whole bool, damage error) error
+	// Read is called after each file, with the last positions of its rows that are after Until, or with the error if it
+	// is damaged. An error of Read ends the work.
+	Read func(path string, leftOut []Position, damage error) error
 }
 
 // Rebuild fills a store from copies of its month files and of its recent days. o.Dir may have the result of
@@ -79,14 +79,14 @@ func (s *Store) rebuildMonth(ctx context.Context, c Copies, files []*copiedFile)
 
 	for _, f := range files {
 		var err error
-		whole := f.taken
+		var leftOut []Position
 		if !f.taken {
-			whole, err = s.insertFile(ctx, f, c.Until != nil)
+			leftOut, err = s.insertFile(ctx, f, c.Until != nil)
 		}
 		if endsWork(err) {
 			return err
 		}
-		if err := c.Read(f.path, whole, err); err != nil {
+		if err := c.Read(f.path, leftOut, err); err != nil {
 			return err
 		}
 	}
@@ -101,19 +101,19 @@ const (
 )
 
 // insertFile adds the rows of a file that the table lacks. With cut, it leaves out those after the store's
-// positions, and reports whether there were none.
-func (s *Store) insertFile(ctx context.Context, f *copiedFile, cut bool) (whole bool, err error) {
+// positions, and returns the last of these in each stream.
+func (s *Store) insertFile(ctx context.Context, f *copiedFile, cut bool) (leftOut []Position, err error) {
 	file := parquetFile(f.name)
 
 	versions, err := s.versionsOf(ctx, []*copiedFile{f})
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 
 	// With a constant period, DuckDB compares the file with a small part of the table.
 	var oldest, newest sql.NullInt64
 	if err := s.writer.QueryRowContext(ctx, "SELECT epoch_us(min(time)), epoch_us(max(time)) FROM "+file).Scan(&oldest, &newest); err != nil {
-		return false, err
+		return nil, err
 	}
 	stored := "SELECT incarnation, sequence, position FROM events_raw WHERE time BETWEEN " + timestamp(oldest.Int64) + " AND " + timestamp(newest.Int64)
 
@@ -121,21 +121,22 @@ func (s *Store) insertFile(ctx context.Context, f *copiedFile, cut bool) (whole 
 	err = run(ctx, s.writer, `CREATE OR REPLACE TEMP TABLE left_out AS SELECT file_row_number AS row FROM `+file+` f SEMI JOIN (`+stored+`) s
 		ON f.incarnation::UUID = s.incarnation AND f.sequence::UBIGINT = s.sequence AND f.position = s.position`)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 
-	var later int64
 	if cut {
-		res, err := s.writer.ExecContext(ctx, `INSERT INTO left_out SELECT file_row_number FROM `+file+` f`+withPositions+` WHERE `+isAfterPositions)
-		if err == nil {
-			later, err = res.RowsAffected()
+		later := ` FROM ` + file + ` f` + withPositions + ` WHERE ` + isAfterPositions
+		if err := run(ctx, s.writer, `INSERT INTO left_out SELECT file_row_number`+later); err != nil {
+			return nil, err
 		}
+
+		leftOut, err = queryPositions(ctx, s.writer, `SELECT f.stream, f.incarnation::UUID::VARCHAR, max(f.sequence)::UBIGINT`+later+` GROUP BY ALL`)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
 	}
 
-	return later == 0, run(ctx, s.writer, `INSERT INTO events_raw BY NAME SELECT `+fromFile(versions[f.name])+` FROM `+file+`
+	return leftOut, run(ctx, s.writer, `INSERT INTO events_raw BY NAME SELECT `+fromFile(versions[f.name])+` FROM `+file+`
 		WHERE file_row_number NOT IN (FROM left_out) AND `+isUnexpired)
 }
 

@@ -65,7 +65,7 @@ type copiesOf struct {
 func newCopies(t *testing.T, s *Store) *copiesOf {
 	c := &copiesOf{t: t, o: Options{Dir: t.TempDir(), Threads: 1, Clock: trusted}}
 	c.IsMonth = func(path string) bool { return !strings.HasPrefix(path, "days/") }
-	c.Read = func(path string, _ bool, damage error) error {
+	c.Read = func(path string, _ []Position, damage error) error {
 		if damage != nil {
 			c.damaged = append(c.damaged, path)
 		}

@@ -22,10 +22,10 @@ import (
 // archive's ID, once that is known.
 const HoldFile = "rows-held-for-archive"
 
-// Hold makes the store in a directory hold its rows for an archive when it is opened, unless it holds them already.
+// Hold makes the store in a directory hold its rows for an archive when it is opened, unless it holds them for a known one.
 func Hold(dir, archive string) error {
 	file := filepath.Join(dir, HoldFile)
-	if _, err := os.Stat(file); err == nil {
+	if known, _ := os.ReadFile(file); len(known) > 0 {
 		return nil
 	}
 	return durable.WriteFile(file, []byte(archive))
@@ -64,6 +64,11 @@ func (s *Store) HoldRows(hold bool) (err error) {
 
 // HoldsRows reports whether [Store.HoldRows] has chosen that.
 func (s *Store) HoldsRows() bool { return s.holding.Load() }
+
+// HoldsMissingRowsBefore reports whether the store holds its rows, and a missing file has some from before a time.
+func (s *Store) HoldsMissingRowsBefore(end time.Time) bool {
+	return s.HoldsRows() && slices.ContainsFunc(s.MonthFiles(), func(f MonthFile) bool { return f.Missing && f.Oldest.Before(end) })
+}
 
 // awaitsArchive reports whether only [Store.ExpireMonth] may delete rows at now. After a start, an archive gets some time to
 // say so, because it may remember a retention that a restored store doesn't know.

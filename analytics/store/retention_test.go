@@ -2,6 +2,8 @@ package store
 
 import (
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -228,5 +230,18 @@ func TestDayTotalsHaveTheCountedEventsOfEachDay(t *testing.T) {
 	}
 	if since, err := s.KeptSince(t.Context(), now.Add(-time.Hour)); !since.Equal(march(3)) || err != nil {
 		t.Errorf("kept since %v, %v, want the day without rollups", since, err)
+	}
+}
+
+func TestARestoreNamesTheArchiveInAnEmptyHoldFile(t *testing.T) {
+	dir := t.TempDir()
+	for _, archive := range []string{"", "first", "second"} {
+		if err := Hold(dir, archive); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if id, err := os.ReadFile(filepath.Join(dir, HoldFile)); string(id) != "first" {
+		t.Errorf("held for %q (%v), want first", id, err)
 	}
 }

@@ -251,8 +251,12 @@ func (s *Store) Positions(ctx context.Context) ([]Position, error) {
 	return positions(ctx, db)
 }
 
-func positions(ctx context.Context, db *sql.DB) (list []Position, err error) {
-	err = each(ctx, db, `SELECT node, incarnation::VARCHAR, sequence FROM offsets`, func(rows *sql.Rows) error {
+func positions(ctx context.Context, db *sql.DB) ([]Position, error) {
+	return queryPositions(ctx, db, `SELECT node, incarnation::VARCHAR, sequence FROM offsets`)
+}
+
+func queryPositions(ctx context.Context, db database, query string) (list []Position, err error) {
+	err = each(ctx, db, query, func(rows *sql.Rows) error {
 		var p Position
 		err := rows.Scan(&p.Node, &p.Incarnation, &p.Sequence)
 		list = append(list, p)

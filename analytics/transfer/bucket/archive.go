@@ -45,6 +45,7 @@ type Store interface {
 	HoldRows(hold bool) error
 	HoldFor(archive string) error
 	HeldFor() (archive string, err error)
+	Expired(day time.Time) bool
 	ExpiredIn(month time.Time) (some, all bool)
 	FinalMonths(ctx context.Context, now time.Time) ([]store.FinalMonth, error)
 	ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) error

@@ -46,6 +46,7 @@ func (m *fakeStore) HoldRows(bool) error                  { return nil }
 func (m *fakeStore) HoldFor(string) error                 { return nil }
 func (m *fakeStore) HeldFor() (string, error)             { return "", nil }
 func (m *fakeStore) ExpiredIn(time.Time) (some, all bool) { return false, false }
+func (m *fakeStore) Expired(time.Time) bool               { return false }
 
 func (m *fakeStore) CurrentNames(context.Context) (map[report.Subject]report.Subject, error) {
 	return nil, nil

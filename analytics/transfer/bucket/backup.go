@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
@@ -42,13 +43,14 @@ type Backup struct {
 	claim    claim
 	list     *fileList
 	fetched  map[string]listedFile
-	taken    map[string]string // SHA-256 of the files whose whole content was restored
+	taken    map[string]string           // see [Succession.Files]
+	leftOut  map[string][]store.Position // see [Succession.LeftOut]
 	catalogs map[string]Object
 }
 
 // OpenBackup reads the list of the archive at an address; see [Open].
 func OpenBackup(ctx context.Context, address, credentialsFile string) (*Backup, error) {
-	b := &Backup{from: directory(address), fetched: map[string]listedFile{}, taken: map[string]string{}}
+	b := &Backup{from: directory(address), fetched: map[string]listedFile{}, taken: map[string]string{}, leftOut: map[string][]store.Position{}}
 	if !filepath.IsAbs(address) {
 		bucket, err := openBucket(address, credentialsFile)
 		if errors.Is(err, ErrURL) {
@@ -189,7 +191,7 @@ func (b *Backup) Salts(ctx context.Context, passphrase string) (map[string][]byt
 
 // Succession returns what the node needs that gets the result of [Backup.Rebuild], except the ID of its database.
 func (b *Backup) Succession() Succession {
-	s := Succession{Files: b.taken}
+	s := Succession{Files: b.taken, LeftOut: b.leftOut}
 	if b.claim.Node != "" {
 		s.Nodes = []string{b.claim.Node}
 	}

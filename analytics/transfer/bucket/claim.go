@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
@@ -42,6 +43,9 @@ type Succession struct {
 	// are deleted when that has written its own.
 	Database string            `json:"database,omitempty"`
 	Files    map[string]string `json:"files,omitempty"`
+
+	// LeftOut has, for some of Files, the positions up to which the database must first read their last rows from the streams.
+	LeftOut map[string][]store.Position `json:"left_out,omitempty"`
 }
 
 const successionFile = "succession.json"

@@ -65,6 +65,9 @@ type fileList struct {
 
 	Files map[string]listedFile `json:"files"`
 
+	// Kept are those of Files with rows of days that have expired in the node's store; see [round.hasRowsThatExpired].
+	Kept []string `json:"kept,omitempty"`
+
 	// Retired are obsolete files that queries of the table may still read.
 	Retired []string `json:"retired,omitempty"`
 	Seals   seals    `json:"seals,omitzero"`

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/text"
@@ -19,12 +20,20 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 	superseded := r.superseded()
 	whole = whole && !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
 
+	r.list.Kept = nil
 	for name, listed := range r.theRest() {
-		remove := !r.current[name] && superseded(name)
-		if whole && !remove && !r.mayHaveDroppedRows(name) {
-			if remove, err = r.wasRestored(ctx, name, listed); err != nil {
-				return nil, err
-			}
+		remove := false
+		switch {
+		case r.current[name]:
+		case r.hasRowsThatExpired(name):
+			r.list.Kept = append(r.list.Kept, name)
+		case superseded(name):
+			remove = true
+		case whole:
+			remove, err = r.wasRestored(ctx, name, listed)
+		}
+		if err != nil {
+			return nil, err
 		}
 		if remove {
 			obsolete = append(obsolete, name)
@@ -38,6 +47,8 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 		}
 	}
 
+	slices.Sort(r.list.Kept)
+
 	for _, s := range r.seals.Months {
 		for _, f := range s.all() {
 			if r.present[f.Name].Size != f.Bytes {
@@ -48,12 +59,21 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 	return obsolete, nil
 }
 
-// mayHaveDroppedRows reports whether a restore may have left out rows of a file, which the archive must keep. Of a day that has
-// expired in the store with greater totals, it takes no rows.
-func (r *round) mayHaveDroppedRows(name string) bool {
-	_, restored := r.succession.Files[name]
+// hasRowsThatExpired reports whether a file may have rows that the archive must keep, of a day that has expired in the store.
+// No file of the store replaces such a file. Days expire without a seal if the store is merged with another one, or
+// if the archive is put back from a copy that is older than the seal.
+func (r *round) hasRowsThatExpired(name string) bool {
+	keepsRows := r.keepsLonger() || r.seals.Retention != nil && r.opts.Retention == 0
+	if !keepsRows || r.hasExpired(monthOf(name)) {
+		return false
+	}
+
+	if dayFile.MatchString(name) {
+		day, err := time.Parse(time.DateOnly, path.Base(name)[:len(time.DateOnly)])
+		return err == nil && r.opts.Store.Expired(day)
+	}
 	some, _ := r.expiredIn(monthOf(name))
-	return restored && r.succession.Database == r.opts.Database && some && r.seals.Retention != nil
+	return some
 }
 
 // retire gives the list the obsolete files that queries of the table may still read, and returns those that can be deleted.
@@ -83,12 +103,16 @@ func (r *round) isRetired(name string) bool {
 	return slices.Contains(r.earlier.Retired, name) && !r.current[name] && !r.seals.has(name)
 }
 
-// unmergedMonths returns the months in which the archive has events of earlier databases, which the table leaves out.
+// unmergedMonths returns the months in which the archive may have events that the store and the table lack.
 func (r *round) unmergedMonths() (months []string) {
 	for name := range r.list.Files {
 		hasEvents := monthFile.MatchString(name) || dayFile.MatchString(name)
-		isOfEarlier := suffixOf(name) != r.suffix && !r.mayHaveDroppedRows(name) // a second restore would add nothing
-		if hasEvents && isOfEarlier && r.seals.Months[monthOf(name)] == nil {
+		mayAdd := suffixOf(name) != r.suffix
+		if slices.Contains(r.list.Kept, name) {
+			mayAdd = !r.wasRead(name) // a second restore would add nothing
+		}
+
+		if hasEvents && mayAdd && r.seals.Months[monthOf(name)] == nil {
 			months = append(months, monthOf(name))
 		}
 	}
@@ -151,16 +175,35 @@ func monthDir(name string) string {
 	return path.Base(path.Dir(month)) + "/" + path.Base(month)
 }
 
-// wasRestored reports whether a restore has read a file, as it is now, into this database.
+// wasRead reports whether the restore that made this database has read a file.
+func (r *round) wasRead(name string) bool {
+	_, ok := r.succession.Files[name]
+	return ok && r.succession.Database == r.opts.Database
+}
+
+// wasRestored reports whether this database has the content of a file, as it is now, from a restore.
 func (r *round) wasRestored(ctx context.Context, name string, listed listedFile) (_ bool, err error) {
-	restored, ok := r.succession.Files[name]
-	if !ok || r.succession.Database != r.opts.Database {
+	if !r.wasRead(name) || !r.hasCaughtUp(r.succession.LeftOut[name]) {
 		return false, nil
 	}
+
 	if listed.SHA256 == "" {
 		listed, err = describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, name, w) })
 	}
-	return err == nil && listed.SHA256 == restored, err
+	return err == nil && listed.SHA256 == r.succession.Files[name], err
+}
+
+// hasCaughtUp reports whether the store has all events up to some positions.
+func (r *round) hasCaughtUp(positions []store.Position) bool {
+	for _, needed := range positions {
+		isPassed := slices.ContainsFunc(r.positions, func(p store.Position) bool {
+			return p.Incarnation == needed.Incarnation && p.Sequence >= needed.Sequence
+		})
+		if !isPassed || r.shortfall.Lacks != "" {
+			return false
+		}
+	}
+	return true
 }
 
 // removeRestoredCatalog deletes the catalog from which this cluster was restored, once the list names another.

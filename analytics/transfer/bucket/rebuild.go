@@ -19,7 +19,7 @@ import (
 // directory of the store.
 func (b *Backup) Rebuild(ctx context.Context, o store.Options) (dir string, err error) {
 	root := o.Dir
-	storeOf := func(name string) string { return filepath.Join(root, "database"+suffixOf(name)) }
+	storeOf := func(name string) string { return filepath.Join(root, b.storeOf(name)) }
 	local := func(name string) string {
 		return filepath.Join(storeOf(name), store.IncomingFolder, filepath.FromSlash(name))
 	}
@@ -63,6 +63,16 @@ func (b *Backup) Rebuild(ctx context.Context, o store.Options) (dir string, err 
 	return largestFirst[0], nil
 }
 
+// storeOf returns the name of the store into which a file is read. A store takes no rows for its expired days, so kept files
+// get one without totals. Merging the two then prefers the rows, unless the totals are greater.
+func (b *Backup) storeOf(name string) string {
+	isSealed := b.list.Seals.Months[monthOf(name)] != nil
+	if slices.Contains(b.list.Kept, name) && !isSealed {
+		return "kept" + suffixOf(name)
+	}
+	return "database" + suffixOf(name)
+}
+
 // placeTotals makes a file of totals the database in a directory, and returns that. An interrupted round may have
 // left a second one, which gets a directory of its own.
 func placeTotals(file, dir string) (string, error) {
@@ -80,13 +90,15 @@ func (b *Backup) rebuildOne(ctx context.Context, o store.Options, names []string
 	slices.SortFunc(names, compareFiles)
 
 	done := 0
-	read := func(name string, whole bool, damage error) error {
+	read := func(name string, leftOut []store.Position, damage error) error {
 		done++
 		b.progress("storing events", done, len(names))
-		if !whole || damage != nil {
-			delete(b.taken, name)
+
+		if len(leftOut) > 0 {
+			b.leftOut[name] = leftOut
 		}
 		if damage != nil {
+			delete(b.taken, name)
 			return b.damaged(fmt.Errorf("%s can't be read: %w", name, damage))
 		}
 		return nil

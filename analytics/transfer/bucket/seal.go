@@ -123,7 +123,7 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 }
 
 var errOtherArchive = errors.New("this isn't the archive for which the node holds its old events; is its disk mounted? " +
-	"To change the archive, stop the node and remove analytics/" + store.HoldFile + " from its data directory")
+	"To change the archive, stop the node, remove analytics/" + store.HoldFile + " from its data directory, and set --archive-retention again")
 
 // refuseEmptyPlace returns an error if the store holds its rows for an archive, and there is none. An empty mount point would be
 // claimed as a new archive, and rows that were sealed there would be lost with it.

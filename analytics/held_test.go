@@ -1,0 +1,34 @@
+package analytics
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestALostFileOfHeldRowsIsNotReplacedByANodeThatDeletedThem(t *testing.T) {
+	c, dir := newCluster(t, "a"), t.TempDir()
+	archiving := func(o *Options) { o.Archive = Archive{URL: dir, Retention: new(time.Duration)} }
+	a, b := c.start("a", true, retention(90), archiving), c.start("b", true, retention(90))
+	old := a.putOld(100)
+	a.putOld(10)
+	c.settled(a, b)
+
+	b.expire(old)
+	for moved := true; moved; {
+		moved, _ = a.store.MoveMonth(t.Context(), time.Now().AddDate(0, 0, 2))
+	}
+
+	a.stop()
+	if err := os.Remove(filepath.Join(a.store.MonthFilesDir(), a.store.MonthFiles()[0].Path)); err != nil {
+		t.Fatal(err)
+	}
+	a = c.restart(a, archiving)
+
+	until(t, "the copy is refused", func() bool { return strings.Contains(a.catchUp.Status().Problem, "the archive must keep") })
+	if a.store.Expired(old) {
+		t.Error("a held day has expired without a seal")
+	}
+}
