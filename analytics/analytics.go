@@ -69,6 +69,7 @@ type Options struct {
 	// Country and ASN are network databases in any format that [geo] supports. Either may have no
 	// file, and both may have the same. Those with a URL are updated automatically.
 	Country, ASN geo.Origin
+	GeoUpdate    bool // see [geo.Updater.Free]
 
 	Logger     *slog.Logger          // nil: discarded
 	Registerer prometheus.Registerer // nil: no metrics
@@ -163,6 +164,7 @@ func Open(o Options) (_ *Analytics, err error) {
 	}
 	a.geo = geo.Open(geo.Options{Country: o.Country.File, ASN: o.ASN.File, Logger: o.Logger, Registerer: o.Registerer})
 	a.updater = geo.NewUpdater(o.Logger, a.geo, o.Country, o.ASN)
+	a.updater.Free = o.GeoUpdate
 	a.services = append(a.services, service{"geo", a.geo.Serve}, service{"geo update", a.updater.Serve})
 	a.enricher = enrich.New(a.salts, a.geo)
 	a.spool, err = spool.Open(spool.Options{

@@ -31,6 +31,7 @@ func (n *storageLayer) openAnalytics(nodeID string) (*analytics.Analytics, error
 
 		Country:    s.Geo.Country,
 		ASN:        s.Geo.ASN,
+		GeoUpdate:  s.GeoUpdate,
 		SpoolSync:  s.SpoolSync,
 		SpoolBytes: s.SpoolMaxBytes,
 

@@ -396,6 +396,8 @@ func (w *world) hiddenWires() []wiring {
 		{first, "analytics-memory", "234Mi", inside(first, "analytics.store.opts.MemoryLimit"), "245366784"},
 		// Events are deleted a day after their totals were computed, at the earliest.
 		{first, "retention", "123d", inside(first, "analytics.store.opts.Retention"), fmt.Sprint(int64(123 * 24 * time.Hour))},
+		// It asks DB-IP. This node doesn't, because both of its databases have a URL.
+		{first, "geo-update", "true", inside(first, "analytics.updater.Free"), "true"},
 		// A mail server on this machine can have any certificate.
 		{first, "smtp-ca", w.privateCA, inside(first, "notify.mailer.CAs"), "&{"},
 		// It is only sent to GitHub.

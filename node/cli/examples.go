@@ -156,7 +156,7 @@ databases of other kinds. Example with cities:
     --geo-country-url 'https://download.db-ip.com/free/dbip-city-lite-{month}.mmdb.gz' \
     --geo-asn-url 'https://download.db-ip.com/free/dbip-asn-lite-{month}.mmdb.gz'
 
-With these two flags, "tallygate run" checks for updates once a day.`
+With these two flags, or with --geo-update, "tallygate run" checks for updates once a day.`
 }
 
 func (geoUnlabelledCommand) Help() string {

@@ -107,6 +107,7 @@ type Config struct {
 	GeoCountry string `name:"geo-country" help:"Country or city database (.mmdb). Reloaded when it changes. Default: geo/country.mmdb in the data directory, if it exists." placeholder:"FILE"`
 	GeoASN     string `name:"geo-asn" help:"Database of networks and the organizations that run them (.mmdb). Can be the same file as --geo-country. Default: geo/asn.mmdb in the data directory, if it exists." placeholder:"FILE"`
 
+	GeoUpdate     bool   `name:"geo-update" help:"Download the free databases of DB-IP if they are missing, and check for newer ones once a day. Databases of other kinds, and those with a URL, aren't replaced by them."`
 	GeoCountryURL string `name:"geo-country-url" help:"URL to download --geo-country from if it is missing, and to check for updates once a day (.mmdb, .gz or .tar.gz). {month} is replaced with the current month, such as 2026-11." placeholder:"URL"`
 	GeoASNURL     string `name:"geo-asn-url" help:"URL to download --geo-asn from, in the same way." placeholder:"URL"`
 
@@ -179,8 +180,9 @@ type Settings struct {
 	PublicCounts  bool
 	GitHubToken   string // empty: none
 
-	DNS DNS
-	Geo Geo
+	DNS       DNS
+	Geo       Geo
+	GeoUpdate bool
 
 	SpoolSync       string // "always", or a duration between syncs
 	SpoolMaxBytes   int64
@@ -314,6 +316,7 @@ func (c *Config) Validate() (*Settings, error) {
 	if host, _, err := net.SplitHostPort(s.AdminListen); err == nil && !c.AdminInsecure && !loopback(host) {
 		v.wrong("admin-listen", c.AdminListen, "is not a loopback address, so passwords and sessions would be sent over the network unencrypted; listen on 127.0.0.1 and use --admin-tls-listen or a TLS proxy, or allow it with --admin-insecure")
 	}
+	s.GeoUpdate = c.GeoUpdate
 	s.Geo = v.geo(c.DataDir, c.GeoCountry, c.GeoCountryURL, c.GeoASN, c.GeoASNURL)
 	s.SpoolSync = v.sync("spool-sync", c.SpoolSync)
 	s.Retention = v.days("retention", c.Retention)

@@ -267,6 +267,9 @@ const (
 
 // Updater keeps the databases that have a URL up to date. It is safe for concurrent use.
 type Updater struct {
+	// Free makes it also keep the files without a URL up to date, as [FreeOrigins] allows. Set it before Serve.
+	Free bool
+
 	origins   [2]Origin // of countries and of networks
 	databases *Databases
 	log       *slog.Logger
@@ -330,37 +333,64 @@ func (u *Updater) Serve(ctx context.Context) error {
 		select {
 		case <-time.After(wait):
 			wait = updateEvery
-			if u.download(ctx, false) != nil {
+			if u.downloadNewer(ctx) != nil {
 				wait = retryAfter
 			}
 		case <-u.asked:
-			_ = u.download(ctx, true) // State returns the error
+			u.downloadMissing(ctx)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// download updates the databases that have a URL or, if missing is set, gets the missing ones.
-func (u *Updater) download(ctx context.Context, missing bool) error {
+// regularOrigins returns the origins that are checked each day.
+func (u *Updater) regularOrigins() (origins []Origin) {
+	var free []Origin
+	if u.Free {
+		free, _ = FreeOrigins(u.origins[0].File, u.origins[1].File) // other databases stay, and are reported once they are old
+	}
+
+	for _, o := range u.origins {
+		i := slices.IndexFunc(free, func(f Origin) bool { return f.File == o.File })
+		switch {
+		case o.URL != "":
+			origins = append(origins, o)
+		case i >= 0:
+			origins = append(origins, free[i])
+		}
+	}
+	return origins
+}
+
+// downloadMissing gets the missing databases, from their URLs or else the free ones.
+func (u *Updater) downloadMissing(ctx context.Context) {
 	var errs []error
 	free := [...]string{freeCountry, freeASN}
 	for i, o := range u.origins {
-		if missing {
-			if !slices.Contains(u.databases.Missing(), o.File) {
-				continue
-			}
-			if other := u.origins[1-i]; o.File == other.File {
-				o.URL = cmp.Or(o.URL, other.URL)
-			}
-			o.URL = cmp.Or(o.URL, free[i])
+		if !slices.Contains(u.databases.Missing(), o.File) {
+			continue
 		}
-		if o.URL != "" {
-			errs = append(errs, u.update(ctx, o))
+
+		other := u.origins[1-i]
+		if o.File == other.File {
+			o.URL = cmp.Or(o.URL, other.URL)
 		}
+		o.URL = cmp.Or(o.URL, free[i])
+		errs = append(errs, u.update(ctx, o))
 	}
+	u.set(Download{Err: errors.Join(errs...)})
+}
+
+// downloadNewer updates the databases of the regular origins.
+func (u *Updater) downloadNewer(ctx context.Context) error {
+	var errs []error
+	for _, o := range u.regularOrigins() {
+		errs = append(errs, u.update(ctx, o))
+	}
+
 	err := errors.Join(errs...)
-	if missing || len(errs) > 0 {
+	if len(errs) > 0 {
 		u.set(Download{Err: err})
 	}
 	return err

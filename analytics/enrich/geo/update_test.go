@@ -230,6 +230,28 @@ func TestFreeDatabasesAreOnlyFetchedOnRequest(t *testing.T) {
 	})
 }
 
+func TestFreeDatabasesAreKeptFreshButReplaceNoOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const country = "/free/dbip-country-lite-2000-01.mmdb.gz"
+		web := serve(t, map[string][]byte{country: build(t, "DBIP-Country-Lite", time.Now(), dutch)}, time.Now())
+		from := [2]Origin{{File: filepath.Join(t.TempDir(), "country.mmdb")}, {File: filepath.Join(t.TempDir(), "asn.mmdb")}}
+		write(t, from[1].File, build(t, "GeoIP2-ISP", time.Now(), object{"asn": text("64500")}))
+
+		d := Open(Options{Country: from[0].File, ASN: from[1].File})
+		u := NewUpdater(nil, d, from[0], from[1])
+		u.Free = true
+		go u.Serve(t.Context())
+		web.expect(t, 0, "GET "+country)
+
+		web.expect(t, time.Hour)
+		web.publish(country, build(t, "DBIP-Country-Lite", time.Now(), object{"country_code": text("DE")}))
+		web.expect(t, 23*time.Hour, "HEAD "+country, "GET "+country)
+		if got, want := d.Lookup(inside), (Result{Country: "DE", ASN: 64500}); got != want {
+			t.Errorf("after a day: got %+v, want %+v", got, want)
+		}
+	})
+}
+
 func TestProgressOfDownloads(t *testing.T) {
 	data := build(t, "x", time.Now(), dutch)
 	var got []int64
