@@ -4,6 +4,7 @@
 //
 //   - ```sh runs after the page's earlier blocks, in the same directory;
 //   - ```sh later NAME runs where a comment has the command NAME;
+//   - ```sh last runs at the end of the page;
 //   - ```sh skip: REASON doesn't run;
 //   - ```console has commands after "$ ", each followed by lines of its output;
 //   - <!-- sh: COMMAND --> runs, but readers don't see it.
@@ -248,6 +249,7 @@ func extractCommands(t *testing.T, page string) string {
 	t.Helper()
 	var out strings.Builder
 	block, end := "", "" // language of the current block, and the replacement for its last line
+	last := ""
 	for i, line := range strings.Split(page, "\n") {
 		info, fence := strings.CutPrefix(line, "```")
 		switch {
@@ -257,6 +259,10 @@ func extractCommands(t *testing.T, page string) string {
 			line, block = "", cmp.Or(info, "text")
 			if name, later := strings.CutPrefix(info, "sh later "); later {
 				line, block, end = name+"() {", "sh", "}"
+			}
+			if info == "sh last" {
+				line, block, end = "last_block() {", "sh", "}"
+				last = "last_block\n"
 			}
 		case block == "sh":
 		case block == "console" && strings.HasPrefix(line, "$ "):
@@ -273,7 +279,7 @@ func extractCommands(t *testing.T, page string) string {
 		}
 		out.WriteString(line + "\n")
 	}
-	return out.String()
+	return out.String() + last
 }
 
 func write(t *testing.T, file, text string) {

@@ -75,7 +75,7 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 		line = strings.TrimSpace(line)
 		begun, said := time.Now(), ""
 		switch {
-		case strings.HasSuffix(line, " run"):
+		case strings.HasPrefix(line, "bin/tallygate run"):
 			node = server.Start(t, line, nil, shell(line)...)
 			output(node, "Tallygate is running")
 		case strings.Contains(line, " setup "):
