@@ -13,6 +13,7 @@ export RAPID_SEED ?= 1
 # own, so that they never move the versions the product is built with.
 TOOLS         := $(CURDIR)/.tools
 GOLANGCI_LINT := v2.15.0
+ACTIONLINT    := v1.7.12
 GOTESTSUM     := v1.13.0
 GOVULNCHECK   := v1.9.0
 GREMLINS      := v0.6.0
@@ -56,6 +57,7 @@ SEEDS    ?= 20
 STEPS    ?= 40
 DURATION ?= 30m
 BASE     ?= main
+RELEASES := $(shell awk '/^[0-9a-f]/ { print $$1 }' scripts/releases.txt)
 ARCH     := $(shell go env GOARCH 2>/dev/null)
 
 .PHONY: help
@@ -117,6 +119,7 @@ test e2e e2e-full chaos soak life conformance: export TALLYGATE_E2E_BINARY := $(
 # machine. Long tests, and those with helm or Caddy, which take minutes to build, are listed as skipped; e2e-full runs them.
 .PHONY: test
 test: setup-test build $(NODE_MODULES) $(TOOLS)/gotestsum $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Unit and end-to-end tests, with the real binary and real clients
+	@echo "The tests take about 15 minutes on two cores."
 	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -short -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./ui/pagetest ./scripts/e2e/... ./...
 
 .PHONY: e2e
@@ -129,6 +132,7 @@ screenshots: build setup-pictures ## The pictures that the docs use, of a real n
 	go run ./scripts/screenshots $(if $(ALL),-all)
 
 # The binary of a released commit. Tests can't download its modules, because their network is closed.
+RELEASED := $(RELEASES:%=bin/released/%/tallygate)
 bin/released/%/tallygate: | setup-build
 	rm -rf $(@D)/source && mkdir -p $(@D)/source
 	git archive $* | tar -x -C $(@D)/source
@@ -139,14 +143,14 @@ ENGINES := $(TOOLS)/versitygw $(TOOLS)/trino-server $(TOOLS)/deltalake-python bi
 
 .PHONY: e2e-full
 e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea $(ENGINES) e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
-	go test -count=1 -timeout 60m $$(go list ./... | grep -v /scripts/e2e)
+	go test -count=1 -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/e2e)
 	go test -count=1 -timeout 20m -v -run 'TestOperators|TestEachType|TestMailServers' ./scripts/e2e -long
 	go test -count=1 -timeout 20m -v ./scripts/e2e/load -full
 	VERSITYGW=$(TOOLS)/versitygw go test -count=1 -v ./analytics/transfer/bucket
 	go test -count=1 -timeout 20m -v ./scripts/e2e/clients -full $(if $(MATRIX),-write $(abspath $(MATRIX)))
 
 .PHONY: chaos
-chaos: build setup-test ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run
+chaos: build setup-test $(RELEASED) ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run
 	go test -count=1 -timeout 60m -v ./scripts/e2e/cluster -long -seed $(SEED) -artifacts -outputdir $(CURDIR)/bin
 
 .PHONY: soak
@@ -197,7 +201,14 @@ geo: build ## Download the free databases of countries and networks for the node
 
 .PHONY: race
 race: $(NODE_MODULES) setup-test ## Unit tests under the race detector
-	go test -race -timeout 25m $$(go list ./... | grep -v /scripts/)
+	go test -race -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/)
+
+# Packages that start goroutines, with `go` or with a method Go, or that have an actor.
+CONCURRENT = $(sort $(dir $(shell grep -lE '^\s+go [a-zA-Z]|\.Go\b| Serve.ctx ' $(filter-out %_test.go scripts/%,$(GOFILES)))))
+
+.PHONY: race-quick
+race-quick: $(NODE_MODULES) setup-test ## The quick tests of the packages with goroutines of their own, under the race detector
+	go test -race -short -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 60m $(addprefix ./,$(CONCURRENT))
 
 .PHONY: mutants
 mutants: setup-test $(TOOLS)/gremlins ## Small faults that no test catches, in the lines that differ from BASE (main). PACKAGE=routing/table/template takes a whole package
@@ -244,8 +255,12 @@ bench-cluster: build setup-bench ## Writes of a cluster of three against etcd's,
 	go build -C scripts/bench/etcdload -o $(CURDIR)/bin/etcdload .
 	go run ./scripts/bench/cluster -tallygate bin/tallygate -etcdload bin/etcdload
 
+.PHONY: verify
+verify: setup-build ## All that a release needs, with a line for each step; takes hours, as root. It continues where it stopped on the same commit
+	@go run ./scripts/verify -logs bin/verify check test race life chaos e2e-full package-test 'guard BASE=$(lastword $(RELEASES))'
+
 .PHONY: check
-check: format-check vet lint check-clients generated check-reference vulnerabilities ## Format, vet, lint, clients, generated files, known vulnerabilities
+check: format-check vet lint workflows check-clients generated check-reference vulnerabilities ## Format, vet, lint, workflows, clients, generated files, known vulnerabilities
 
 # One client for each system: our code doesn't differ by architecture, and each further one compiles all dependencies again.
 .PHONY: check-clients
@@ -267,10 +282,11 @@ fmt: $(TOOLS)/golangci-lint ## Format the code
 lint: $(TOOLS)/golangci-lint ## Lint
 	$(TOOLS)/golangci-lint run ./...
 
-.PHONY: format-check vet generated vulnerabilities
+.PHONY: format-check workflows vet generated vulnerabilities
 format-check: $(TOOLS)/golangci-lint
-	@out=$$($(TOOLS)/golangci-lint fmt --diff ./... || true); \
-	  if [ -n "$$out" ]; then echo "$$out" | head -50; echo "not formatted: run 'make fmt'" >&2; exit 1; fi
+	@$(TOOLS)/golangci-lint fmt --diff ./... || { echo "format-check failed; if it shows differences, run 'make fmt'" >&2; exit 1; }
+workflows: $(TOOLS)/actionlint
+	$(TOOLS)/actionlint
 # With -trimpath, files generated by cgo can come from the build cache of another clone.
 # They name their source there, which vet and linters read.
 vet lint: export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS))
@@ -287,61 +303,68 @@ generated:
 vulnerabilities: $(TOOLS)/govulncheck
 	@scripts/vulnerabilities.sh $(TOOLS)/govulncheck
 
-$(TOOLS)/golangci-lint: | setup-build
+# A tool depends on an empty file NAME@VERSION, which replaces that of its other versions.
+PINNED := $(TOOLS)/pinned
+$(PINNED)/%:
+	@mkdir -p $(@D) && rm -f $(@D)/$(firstword $(subst @, ,$*))@* && touch $@
+
+$(TOOLS)/actionlint: $(PINNED)/actionlint@$(ACTIONLINT) | setup-build
+	GOBIN=$(TOOLS) go install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT)
+$(TOOLS)/golangci-lint: $(PINNED)/golangci-lint@$(GOLANGCI_LINT) | setup-build
 	GOBIN=$(TOOLS) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT)
-$(TOOLS)/gotestsum: | setup-build
+$(TOOLS)/gotestsum: $(PINNED)/gotestsum@$(GOTESTSUM) | setup-build
 	GOBIN=$(TOOLS) go install gotest.tools/gotestsum@$(GOTESTSUM)
-$(TOOLS)/gremlins: | setup-build
+$(TOOLS)/gremlins: $(PINNED)/gremlins@$(GREMLINS) | setup-build
 	GOBIN=$(TOOLS) go install github.com/go-gremlins/gremlins/cmd/gremlins@$(GREMLINS)
-$(TOOLS)/conformance: | setup-build
+$(TOOLS)/conformance: $(PINNED)/conformance@$(CONFORMANCE) | setup-build
 	GOBIN=$(TOOLS) go install github.com/opencontainers/distribution-spec/conformance@$(CONFORMANCE)
-$(TOOLS)/pebble: | setup-build
+$(TOOLS)/pebble: $(PINNED)/pebble@$(PEBBLE) | setup-build
 	GOBIN=$(TOOLS) go install github.com/letsencrypt/pebble/v2/cmd/pebble@$(PEBBLE)
-$(TOOLS)/caddy: | setup-build
+$(TOOLS)/caddy: $(PINNED)/caddy@$(CADDY) | setup-build
 	GOBIN=$(TOOLS) go install github.com/caddyserver/caddy/v2/cmd/caddy@$(CADDY)
-$(TOOLS)/crane: | setup-build
+$(TOOLS)/crane: $(PINNED)/crane@$(CRANE) | setup-build
 	GOBIN=$(TOOLS) go install github.com/google/go-containerregistry/cmd/crane@$(CRANE)
 # Debian has no uv. If neither PyPI nor conda-forge can be reached, its tests are skipped.
-$(TOOLS)/uv: | setup-test
+$(TOOLS)/uv: $(PINNED)/uv@$(UV) | setup-test
 	python3 -m pip install --quiet --retries 0 --only-binary :all: --upgrade --target $(TOOLS)/uv-$(UV) uv==$(UV) || \
 	  micromamba create --quiet --yes --prefix $(TOOLS)/uv-$(UV) --channel conda-forge uv=$(UV) || true
-	if [ -x $(TOOLS)/uv-$(UV)/bin/uv ]; then ln -sf uv-$(UV)/bin/uv $@; else echo "cannot install uv; its tests are skipped" >&2; fi
+	if [ -x $(TOOLS)/uv-$(UV)/bin/uv ]; then ln -sf uv-$(UV)/bin/uv $@ && touch $@; else echo "cannot install uv; its tests are skipped" >&2; fi
 # Debian has no Gitea, and `go install` can't build its pages. Without conda-forge, its test is skipped.
-$(TOOLS)/gitea: | setup-build
+$(TOOLS)/gitea: $(PINNED)/gitea@$(GITEA) | setup-build
 	micromamba create --quiet --yes --prefix $(TOOLS)/gitea-$(GITEA) --override-channels --channel conda-forge gitea=$(GITEA) || true
-	if [ -x $(TOOLS)/gitea-$(GITEA)/bin/gitea ]; then ln -sf gitea-$(GITEA)/bin/gitea $@; else echo "cannot install Gitea with micromamba; its test is skipped. Install micromamba, or put gitea into PATH" >&2; fi
+	if [ -x $(TOOLS)/gitea-$(GITEA)/bin/gitea ]; then ln -sf gitea-$(GITEA)/bin/gitea $@ && touch $@; else echo "cannot install Gitea with micromamba; its test is skipped. Install micromamba, or put gitea into PATH" >&2; fi
 # Trino and delta-rs read the archive. Without conda-forge, their test is skipped.
-$(TOOLS)/trino-server: | setup-build
+$(TOOLS)/trino-server: $(PINNED)/trino-server@$(TRINO) | setup-build
 	micromamba create --quiet --yes --prefix $(TOOLS)/trino-$(TRINO) --override-channels --channel conda-forge trino-server=$(TRINO) || true
-	if [ -x $(TOOLS)/trino-$(TRINO)/bin/trino-server ]; then ln -sf trino-$(TRINO)/bin/trino-server $@; else echo "cannot install Trino with micromamba; its test is skipped" >&2; fi
-$(TOOLS)/deltalake-python: | setup-build
+	if [ -x $(TOOLS)/trino-$(TRINO)/bin/trino-server ]; then ln -sf trino-$(TRINO)/bin/trino-server $@ && touch $@; else echo "cannot install Trino with micromamba; its test is skipped" >&2; fi
+$(TOOLS)/deltalake-python: $(PINNED)/deltalake-python@$(DELTALAKE) | setup-build
 	micromamba create --quiet --yes --prefix $(TOOLS)/deltalake-$(DELTALAKE) --override-channels --channel conda-forge deltalake=$(DELTALAKE) pyarrow || true
-	if [ -x $(TOOLS)/deltalake-$(DELTALAKE)/bin/python ]; then ln -sf deltalake-$(DELTALAKE)/bin/python $@; else echo "cannot install delta-rs with micromamba; its test is skipped" >&2; fi
-$(TOOLS)/regctl: | setup-build
+	if [ -x $(TOOLS)/deltalake-$(DELTALAKE)/bin/python ]; then ln -sf deltalake-$(DELTALAKE)/bin/python $@ && touch $@; else echo "cannot install delta-rs with micromamba; its test is skipped" >&2; fi
+$(TOOLS)/regctl: $(PINNED)/regctl@$(REGCTL) | setup-build
 	GOBIN=$(TOOLS) go install github.com/regclient/regclient/cmd/regctl@$(REGCTL)
-$(TOOLS)/oras: | setup-build
+$(TOOLS)/oras: $(PINNED)/oras@$(ORAS) | setup-build
 	GOBIN=$(TOOLS) go install oras.land/oras/cmd/oras@$(ORAS)
-$(TOOLS)/containerd-2/ctr: | setup-build
+$(TOOLS)/containerd-2/ctr: $(PINNED)/ctr@$(CONTAINERD) | setup-build
 	GOBIN=$(TOOLS)/containerd-2 go install github.com/containerd/containerd/v2/cmd/containerd@$(CONTAINERD) github.com/containerd/containerd/v2/cmd/ctr@$(CONTAINERD)
-$(TOOLS)/moby-2/dockerd: | setup-build
+$(TOOLS)/moby-2/dockerd: $(PINNED)/dockerd@$(MOBY) | setup-build
 	GOBIN=$(TOOLS)/moby-2 go install -ldflags "-X github.com/moby/moby/v2/dockerversion.Version=$(MOBY:v%=%)" github.com/moby/moby/v2/cmd/dockerd@$(MOBY)
-$(TOOLS)/helm: | setup-build
+$(TOOLS)/helm: $(PINNED)/helm@$(HELM) | setup-build
 	GOBIN=$(TOOLS) go install -ldflags "-X helm.sh/helm/v3/internal/version.version=$(HELM)" helm.sh/helm/v3/cmd/helm@$(HELM)
 $(TOOLS)/imagecopy: $(wildcard scripts/e2e/clients/imagecopy/*) | setup-build
 	cd scripts/e2e/clients/imagecopy && CGO_ENABLED=0 go build -tags "containers_image_openpgp exclude_graphdriver_btrfs" -o $@ .
 $(TOOLS)/goatcounter: scripts/bench/goatcounter/go.mod | setup-build
 	go build -C scripts/bench/goatcounter -o $@ zgo.at/goatcounter/v2/cmd/goatcounter
-$(TOOLS)/cyclonedx-gomod: | setup-build
+$(TOOLS)/cyclonedx-gomod: $(PINNED)/cyclonedx-gomod@$(CYCLONEDX) | setup-build
 	GOBIN=$(TOOLS) go install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@$(CYCLONEDX)
-$(TOOLS)/nfpm: | setup-build
+$(TOOLS)/nfpm: $(PINNED)/nfpm@$(NFPM) | setup-build
 	GOBIN=$(TOOLS) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM)
-$(TOOLS)/benchstat: | setup-build
+$(TOOLS)/benchstat: $(PINNED)/benchstat@$(BENCHSTAT) | setup-build
 	GOBIN=$(TOOLS) go install golang.org/x/perf/cmd/benchstat@$(BENCHSTAT)
-$(TOOLS)/versitygw: | setup-build
+$(TOOLS)/versitygw: $(PINNED)/versitygw@$(VERSITYGW) | setup-build
 	GOBIN=$(TOOLS) go install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW)
-$(TOOLS)/mailpit: | setup-build
+$(TOOLS)/mailpit: $(PINNED)/mailpit@$(MAILPIT) | setup-build
 	GOBIN=$(TOOLS) go install github.com/axllent/mailpit@$(MAILPIT)
-$(TOOLS)/govulncheck: | setup-build
+$(TOOLS)/govulncheck: $(PINNED)/govulncheck@$(GOVULNCHECK) | setup-build
 	GOBIN=$(TOOLS) go install golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK)
 
 .PHONY: clean

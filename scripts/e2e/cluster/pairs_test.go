@@ -161,6 +161,8 @@ func startChaos(t *testing.T, seed uint64) *chaos {
 	t.Helper()
 	specs := []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}, {"eu2", "eu"}, {"us2", "us"}}[:3+seed%3]
 	c := &chaos{testCluster: newCluster(t, specs), logs: t.ArtifactDir(), events: map[string]string{}}
+
+	released := harness.Releases(t)
 	c.lastRelease = harness.Released(t, released[len(released)-1])
 	binary := ""
 	if n := seed / 3 % uint64(len(released)+1); n > 0 {

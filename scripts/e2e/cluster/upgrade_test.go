@@ -102,9 +102,6 @@ func buildNextFormat(t *testing.T) (binary, format string) {
 	return binary, format
 }
 
-// released are the commits of the released versions, the oldest first.
-var released = []string{"bc6605d", "3cc15e95", "2710faf9", "be5570c5", "f9e569ee", "e35abb70", "9c62e965"}
-
 // TestRollingUpgradeToANewCatalogFormat upgrades a cluster node by node to a build with one more
 // operation.
 func TestRollingUpgradeToANewCatalogFormat(t *testing.T) {

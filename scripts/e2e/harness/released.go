@@ -3,8 +3,26 @@ package harness
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
+
+// Releases returns the released commits, the oldest first.
+func Releases(t *testing.T) (commits []string) {
+	t.Helper()
+	list, err := os.ReadFile(filepath.Join(Root(), "scripts", "releases.txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for line := range strings.Lines(string(list)) {
+		fields := strings.Fields(line)
+		if len(fields) > 0 && fields[0] != "#" {
+			commits = append(commits, fields[0])
+		}
+	}
+	return commits
+}
 
 // Released returns the path of the binary of a released commit, which it builds once. In a sandbox, that works only if Go has
 // the commit's modules already, so the Makefile builds those binaries first.

@@ -1,0 +1,36 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  verify:
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    # As in ci.yml.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    env:
+      REQUIRE_VULNERABILITY_DATABASE: 1
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - run: apt-get update -qq && apt-get install -y -qq bzip2
+      - uses: mamba-org/setup-micromamba@v2 # for Trino, delta-rs and Gitea
+        with:
+          init-shell: none
+      - run: make verify
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs
+          path: bin/verify

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// makefile notes each target that runs. The second one fails until the file bin/mended exists.
+const makefile = `
+first third:
+	@echo $@ $(BASE) >>bin/ran
+second:
+	@echo $@ >>bin/ran
+	@test -e bin/mended
+untidy:
+	@touch left-over
+`
+
+// enterRepository makes a repository with the Makefile the working directory.
+func enterRepository(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("MAKEFLAGS", "")
+	write(t, "Makefile", makefile)
+	write(t, ".gitignore", "bin\n")
+
+	runGit(t, "init", "--quiet")
+	runGit(t, "add", ".")
+	commit(t)
+}
+
+func commit(t *testing.T) {
+	runGit(t, "-c", "user.name=Test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false", "commit", "--quiet", "--allow-empty", "-m", "test")
+}
+
+func runGit(t *testing.T, args ...string) {
+	t.Helper()
+	if _, err := git(t.Context(), args...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func write(t *testing.T, file, text string) {
+	t.Helper()
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// verifyAll returns the targets that ran, and the output.
+func verifyAll(t *testing.T) (ran, output string, err error) {
+	var out strings.Builder
+	err = verify(t.Context(), &out, "bin/verify", []string{"first", "second", "third BASE=old"})
+
+	noted, _ := os.ReadFile("bin/ran")
+	_ = os.Remove("bin/ran")
+	return strings.Join(strings.Fields(string(noted)), " "), out.String(), err
+}
+
+func TestVerifyContinuesOnlyOnTheSameCommit(t *testing.T) {
+	enterRepository(t)
+
+	ran, output, err := verifyAll(t)
+	if err == nil || ran != "first second third old" || !strings.Contains(output, "FAILED  second") {
+		t.Errorf("at first: ran %q, got %v and:\n%s", ran, err, output)
+	}
+
+	write(t, "bin/mended", "")
+	ran, output, err = verifyAll(t)
+	if err != nil || ran != "second" || strings.Count(output, "\nok ") != 3 || !strings.Contains(output, "failed before") {
+		t.Errorf("on the same commit: ran %q, got %v and:\n%s", ran, err, output)
+	}
+
+	commit(t)
+	ran, output, err = verifyAll(t)
+	if err != nil || ran != "first second third old" || strings.Contains(output, "failed before") {
+		t.Errorf("on the next commit: ran %q, got %v and:\n%s", ran, err, output)
+	}
+}
+
+func TestVerifyRefusesChangesToTheTree(t *testing.T) {
+	enterRepository(t)
+
+	for _, when := range []string{"during a step", "before the first step"} {
+		err := verify(t.Context(), t.Output(), "bin/verify", []string{"untidy", "first"})
+		if err == nil || !strings.Contains(err.Error(), "left-over") {
+			t.Errorf("%s: got %v, want an error that names the file", when, err)
+		}
+	}
+}
+
+func TestSkippedAreTheTestsThatNoStepRan(t *testing.T) {
+	got := skipped([]string{
+		"govulncheck skipped: can't reach the vulnerability database\n",
+		"=== SKIP: scripts/e2e TestLong (0.00s)\n=== SKIP: scripts/e2e TestHelm (0.00s)\n",
+		"--- PASS: TestLong (9.10s)\n--- PASS: TestClients (2.00s)\n    --- SKIP: TestClients/uv (0.00s)\n",
+		"--- SKIP: TestLong (0.00s)\n",
+	})
+
+	want := []string{"govulncheck skipped: can't reach the vulnerability database", "TestClients/uv", "TestHelm"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
