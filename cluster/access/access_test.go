@@ -180,6 +180,25 @@ func TestNoSignInLinkForDisabledUser(t *testing.T) {
 	}
 }
 
+func TestDisablingAUserWithoutAPasswordEndsItsLinks(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	if _, err := c.CreateUser(t.Context(), nodeActor, NewUser{Name: "kim"}); err != nil {
+		t.Fatal(err)
+	}
+	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err := errors.Join(tc.disable(c, "kim", true), tc.disable(c, "kim", false)); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := c.Redeem(t.Context(), link, ""); !errors.Is(err, ErrUnknownSecret) {
+		t.Errorf("after enabling the user again: got %v, want %v", err, ErrUnknownSecret)
+	}
+}
+
 func TestTokenUseIsRecordedRarely(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := catalog.NewStore()

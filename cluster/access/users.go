@@ -102,7 +102,7 @@ func (c *Control) ChangeLogin(ctx context.Context, actor catalog.Actor, name str
 		return &FieldError{"disabled", "can't be set for the last operator who can sign in; first run `tallygate user create NAME --operator`, and let that user sign in and set a password"}
 	}
 	return c.changeAndEnd(ctx, actor, func(view *catalog.View) (ops []catalog.Op) {
-		if in.Password != nil {
+		if in.Password != nil || login.Disabled { // the catalog ends them too, but only if the user had a login
 			ops = endSessions(view, login.ID, "")
 		}
 		if login.Disabled {
