@@ -2,6 +2,7 @@ package table
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -12,9 +13,10 @@ import (
 type change struct {
 	t *Table
 
-	owner     string            // owner of overrides; packages are sorted by owner
-	overrides map[string]string // of owner
-	known     bool
+	// The last result of [change.overridesOf]. One is enough, because packages are sorted by owner.
+	cached    bool
+	owner     string
+	overrides map[string]string
 
 	stale map[string]bool // owners whose overrides changed
 }
@@ -38,37 +40,36 @@ func (c *change) apply(ch *catalog.Change) {
 	case catalog.KindPixel:
 		replace(ch, c.putPixel)
 	case catalog.KindOrganization:
-		before, after := object[catalog.Organization](ch.Before), object[catalog.Organization](ch.After)
-		var was, is map[string]string
-		if before != nil {
-			was = before.VariableOverrides
-		}
-		if after != nil {
-			is = after.VariableOverrides
-		}
-		renamed := before != nil && after != nil && before.Name != after.Name
-		if maps.Equal(was, is) && !renamed {
-			return
-		}
-		if c.stale == nil {
-			c.stale = make(map[string]bool)
-		}
-		for _, o := range []*catalog.Organization{before, after} {
-			if o != nil {
-				c.stale[o.Name] = true
-			}
-		}
-		c.known = false
+		c.markStale(object[catalog.Organization](ch.Before), object[catalog.Organization](ch.After))
 	}
+}
+
+// markStale marks an organization for [change.refreshOwners] if its name or its overrides have changed. Both versions may be nil.
+func (c *change) markStale(before, after *catalog.Organization) {
+	renamed := before != nil && after != nil && before.Name != after.Name
+	if !renamed && maps.Equal(variableOverrides(before), variableOverrides(after)) {
+		return
+	}
+
+	if c.stale == nil {
+		c.stale = make(map[string]bool)
+	}
+	for _, o := range []*catalog.Organization{before, after} {
+		if o != nil {
+			c.stale[o.Name] = true
+		}
+	}
+	c.cached = false
 }
 
 // replace removes the object from before a change, and adds the one after it.
 func replace[T any](ch *catalog.Change, put func(o *T, in bool)) {
-	if o := object[T](ch.Before); o != nil {
-		put(o, false)
+	before, after := object[T](ch.Before), object[T](ch.After)
+	if before != nil {
+		put(before, false)
 	}
-	if o := object[T](ch.After); o != nil {
-		put(o, true)
+	if after != nil {
+		put(after, true)
 	}
 }
 
@@ -94,23 +95,30 @@ func (c *change) refreshOwners() {
 
 // overridesOf returns an owner's variable overrides. All its rules share the map.
 func (c *change) overridesOf(owner string) map[string]string {
-	if !c.known || c.owner != owner {
-		c.owner, c.overrides, c.known = owner, nil, true
-		if o := c.t.src.Organization(owner); o != nil && len(o.VariableOverrides) > 0 {
-			c.overrides = o.VariableOverrides
-		}
+	if c.cached && c.owner == owner {
+		return c.overrides
+	}
+
+	c.cached = true
+	c.owner = owner
+	c.overrides = c.t.Overrides(owner)
+	if len(c.overrides) == 0 {
+		c.overrides = nil
 	}
 	return c.overrides
 }
 
-// ownHosts creates the hosts that exist without rules.
-func (c *change) ownHosts() {
-	if base := c.t.base; base != "" {
-		if !c.t.IsAddress(base) { // or it would hide the owner who is served there
-			c.edit(base, "", func(*Host) {})
-		}
-		c.edit("static."+base, "", func(*Host) {})
+// addOwnHosts creates the hosts that exist without rules.
+func (c *change) addOwnHosts() {
+	base := c.t.base
+	if base == "" {
+		return
 	}
+
+	if !c.t.IsAddress(base) { // or it would hide the owner who is served there
+		c.edit(base, "", func(*Host) {})
+	}
+	c.edit("static."+base, "", func(*Host) {})
 }
 
 // edit lets f modify an owner's host. The host is created if necessary, and deleted if it is
@@ -130,11 +138,12 @@ func (c *change) edit(name, owner string, f func(*Host)) {
 func (c *change) editList(old *Host, name, owner string, f func(*Host)) (head *Host) {
 	link := &head
 	h := old
-	for ; h != nil && (h.name < name || h.name == name && h.owner < owner); h = h.other {
+	for ; h != nil && h.sortsBefore(name, owner); h = h.other {
 		n := h.edit(c.t.step)
 		*link = n
 		link = &n.other
 	}
+
 	var next *Host
 	if h != nil && h.name == name && h.owner == owner {
 		next = h.other
@@ -143,6 +152,7 @@ func (c *change) editList(old *Host, name, owner string, f func(*Host)) (head *H
 		next = h
 		h = c.newHost(name, owner)
 	}
+
 	f(h)
 	if h.empty() {
 		*link = next
@@ -153,6 +163,13 @@ func (c *change) editList(old *Host, name, owner string, f func(*Host)) (head *H
 	return head
 }
 
+func (h *Host) sortsBefore(name, owner string) bool {
+	if h.name != name {
+		return h.name < name
+	}
+	return h.owner < owner
+}
+
 // newHost returns a host without rules. The cluster's own names don't have to be verified.
 func (c *change) newHost(name, owner string) *Host {
 	h := &Host{step: c.t.step, name: name, owner: owner}
@@ -160,15 +177,18 @@ func (c *change) newHost(name, owner string) *Host {
 		h.length = uint8(copy(h.short[:], name))
 	}
 	if o, kind, ok := c.t.ownHost(name); ok && o == owner {
-		h.kind, h.serves = kind, true
+		h.kind = kind
+		h.serves = true
 	}
 	return h
 }
 
+// edit returns a host that a step may modify: h if the step has created it, or else a copy.
 func (h *Host) edit(step uint64) *Host {
 	if h.step == step {
 		return h
 	}
+
 	n := *h
 	n.step = step
 	if n.more != nil {
@@ -188,8 +208,11 @@ func (c *change) putDomain(d *catalog.Domain, in bool) {
 		}
 		serves = in && d.State == catalog.Asserted
 	}
+
 	c.edit(d.Name, d.Owner, func(h *Host) {
-		h.serves, h.ready, h.hsts = serves, serves && d.State == catalog.Ready, 0
+		h.serves = serves
+		h.pointsAway = serves && d.State == catalog.Ready
+		h.hsts = 0
 		if serves {
 			h.hsts = d.HSTS
 		}
@@ -219,6 +242,7 @@ func (c *change) hostsOf(p *catalog.Package, f func(name string)) {
 		}
 		return
 	}
+
 	base := c.t.base
 	if base == "" {
 		return
@@ -233,10 +257,12 @@ func (c *change) hostsOf(p *catalog.Package, f func(name string)) {
 // putPackage adds or removes the rules of a package at each of its hosts.
 func (c *change) putPackage(p *catalog.Package, in bool) {
 	c.putNPM(p, in)
+
 	rules := compilePackage(p, c.overridesOf(p.Owner))
 	if len(rules) == 0 {
 		return
 	}
+
 	c.hostsOf(p, func(name string) {
 		c.edit(name, p.Owner, func(h *Host) {
 			for _, r := range rules {
@@ -255,7 +281,8 @@ func (r *Rule) at(name string) bool {
 		return r.Route.Domain == "" || r.Route.Domain == name
 	case r.Kind == PythonRule && r.Package.Index.RepositoryURL == "":
 		for i := range r.Package.Index.Files {
-			if d := r.Package.Index.Files[i].Domain; d == "" || d == name {
+			domain := r.Package.Index.Files[i].Domain
+			if domain == "" || domain == name {
 				return true
 			}
 		}
@@ -269,6 +296,7 @@ func (c *change) putCollection(col *catalog.Collection, in bool) {
 	if err != nil {
 		return // refused by [CheckPattern]
 	}
+
 	name := col.Domain
 	if name == "" {
 		if c.t.base == "" {
@@ -276,6 +304,7 @@ func (c *change) putCollection(col *catalog.Collection, in bool) {
 		}
 		name = col.Owner + ".docker." + c.t.base
 	}
+
 	r := &Rule{
 		Kind: CollectionRule, Collection: col, Overrides: c.overridesOf(col.Owner),
 		rank: pattern.specificity(), rest: &restRule{key: pattern.prefix, image: pattern},
@@ -293,11 +322,13 @@ func (h *Host) put(step uint64, r *Rule, in bool) {
 		}
 		return
 	}
+
 	if h.more == nil {
 		h.more = new(hostMore)
 	}
 	m := h.more
 	m.countPrivate(r, in)
+
 	m.named.update(step, hashOfKey(r.Kind, r.key()), func(old []*Rule) ([]*Rule, bool) {
 		rules := slices.DeleteFunc(slices.Clone(old), r.same)
 		if in {
@@ -314,20 +345,26 @@ func (h *Host) put(step uint64, r *Rule, in bool) {
 func compilePackage(p *catalog.Package, overrides map[string]string) []*Rule {
 	rules := make([]*Rule, 0, len(p.Routes)+1)
 	for i := range p.Routes {
-		if r, errs := compileRoute(p.Type, &p.Routes[i]); errs == nil {
-			r.ord = uint16(min(i, 1<<16-1))
-			if p.FirstMatch {
-				r.ordered, r.more().earlier = true, slices.Clip(rules)
-			}
-			rules = append(rules, r)
+		r, errs := compileRoute(p.Type, &p.Routes[i])
+		if errs != nil {
+			continue
 		}
+
+		r.ord = uint16(min(i, math.MaxUint16))
+		if p.FirstMatch {
+			r.ordered = true
+			r.more().earlier = slices.Clip(rules)
+		}
+		rules = append(rules, r)
 	}
+
 	if p.Image != nil {
 		rules = append(rules, &Rule{Kind: ImageRule, rest: &restRule{key: p.Image.PublicName()}})
 	}
 	if p.Index != nil {
 		rules = append(rules, &Rule{Kind: PythonRule, rest: &restRule{key: p.Index.Project}})
 	}
+
 	for _, r := range rules {
 		r.Package, r.Overrides = p, overrides
 		if r.HasPlatformURLs() {

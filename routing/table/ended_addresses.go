@@ -67,14 +67,15 @@ func packageAddresses(host string, p *catalog.Package) (addresses []address) {
 		addresses = append(addresses, pythonAddress(host, p))
 	}
 	for i := range p.Routes {
-		if r := &p.Routes[i]; r.Domain == "" || r.Domain == host {
+		r := &p.Routes[i]
+		if r.Domain == "" || r.Domain == host {
 			addresses = append(addresses, routeAddress(host, p, r))
 		}
 	}
 
 	if p.Installer != nil {
 		addresses = append(addresses, installerAddress(host, "/install/"+p.Name+".sh", "keep the installer and the name "+p.Name, p))
-		if main := p.Installer.Main; main != nil && *main {
+		if p.Installer.Main != nil && *p.Installer.Main {
 			addresses = append(addresses, installerAddress(host, "/install.sh", "keep the installer, with main: true", p))
 		}
 	}
@@ -86,7 +87,11 @@ func packageAddresses(host string, p *catalog.Package) (addresses []address) {
 
 // servedFor returns a host if it is served with the rules of an owner, or nil.
 func (t *Table) servedFor(name, owner string) *Host {
-	if h := t.Host(name); h != nil && (h.owner == owner || h.kind == StaticHost) {
+	h := t.Host(name)
+	if h == nil {
+		return nil
+	}
+	if h.owner == owner || h.kind == StaticHost {
 		return h
 	}
 	return nil

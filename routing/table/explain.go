@@ -85,7 +85,8 @@ var urlParts = regexp.MustCompile(`(?s)^([a-zA-Z]+://)?([^:/?#]*)(.*)$`)
 
 // fail sets the summary of a request whose response is an error.
 func (e *explainer) fail(summary string) {
-	e.out.Summary, e.out.Failure, e.out.Fails = summary, summary, true
+	e.out.Summary, e.out.Failure = summary, summary
+	e.out.Fails = true
 }
 
 func (e *explainer) explain(t *Table) {
@@ -98,20 +99,23 @@ func (e *explainer) explain(t *Table) {
 		e.fail("This is not a URL. Use a host and a path, such as https://dl.example.com/app/1.0.")
 		return
 	}
-	e.path, e.query = u.EscapedPath(), u.RawQuery
-	e.path = cmp.Or(e.path, "/")
+
+	e.path = cmp.Or(u.EscapedPath(), "/")
+	e.query = u.RawQuery
 	e.out.Host = strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
 	if t.Reserves(e.out.Host, e.path) {
 		e.out.Summary = "At its address, the gateway uses this path itself. Routes don't apply to it."
 		return
 	}
+
 	e.host = t.Host(e.out.Host)
 	if e.host == nil {
 		e.fail(t.unservedReason(e.out.Host))
 		return
 	}
 	e.out.Owner = e.host.owner
-	if e.installs() {
+
+	if e.isNPMInstall() {
 		e.out.Summary = "This is an npm install event, which is handled before any route."
 		return
 	}
@@ -121,17 +125,28 @@ func (e *explainer) explain(t *Table) {
 	case StaticHost:
 		e.out.Summary = "This host only serves tracking pixels, at /a.png?x-pxid=ID."
 	case DockerHost:
-		e.images(true)
+		e.images()
 	default:
 		e.findFolder()
 		e.ownHost()
 		e.releases(t)
 	}
-	if e.path == "/" && e.out.Owner != "" && !slices.ContainsFunc(e.out.Candidates, func(c Candidate) bool { return c.Wins }) {
-		if o := t.src.Organization(e.out.Owner); o == nil || !o.HideFrontPage {
-			e.out.Summary, e.out.Fails = "No route matches, so the response is the front page of "+e.out.Host+".", false
-		}
+
+	if e.showsFrontPage(t) {
+		e.out.Summary = "No route matches, so the response is the front page of " + e.out.Host + "."
+		e.out.Fails = false
 	}
+}
+
+// showsFrontPage reports whether the request is for the root of an owner's host, and no rule serves it.
+func (e *explainer) showsFrontPage(t *Table) bool {
+	isServed := slices.ContainsFunc(e.out.Candidates, func(c Candidate) bool { return c.Wins })
+	if isServed || e.path != "/" || e.out.Owner == "" {
+		return false
+	}
+
+	o := t.src.Organization(e.out.Owner)
+	return o == nil || !o.HideFrontPage
 }
 
 // findFolder changes the path's last slash if the gateway does: see [Host.OtherSlash].
@@ -147,34 +162,53 @@ func (e *explainer) findFolder() {
 func (e *explainer) releases(t *Table) {
 	m := new(Match)
 	e.host.Match(e.path, e.query, m)
-	if p := t.Installer(e.host, e.path, m.Rule); p != nil || t.Apt(e.host, e.path, m.Rule) != nil {
-		if e.out.Summary = "This path belongs to the apt repository."; p != nil {
-			e.out.Summary = "This is the install script of " + p.Name + "."
-		}
-		e.out.Package, e.out.Fails, e.out.Location = p, false, ""
-		for i := range e.out.Candidates {
-			e.out.Candidates[i].Wins = false
-		}
+
+	installed := t.Installer(e.host, e.path, m.Rule)
+	if installed != nil {
+		e.servedWithoutRule(installed, "This is the install script of "+installed.Name+".")
+		return
+	}
+	if t.Apt(e.host, e.path, m.Rule) != nil {
+		e.servedWithoutRule(nil, "This path belongs to the apt repository.")
+		return
+	}
+
+	isDownload := m.Rule != nil && m.Origins() > 0 && m.Rule.Route.Kind != catalog.CheckRoute
+	if !isDownload {
 		return
 	}
 	for _, v := range m.Vars {
-		if w := m.Rule.Package.Withdrawal(v.Value); w != nil && m.Origins() > 0 && m.Rule.Route.Kind != catalog.CheckRoute &&
-			(v.Name == variables.Version || m.Rule.Overrides[v.Name] == variables.Version) {
+		isVersion := v.Name == variables.Version || m.Rule.Overrides[v.Name] == variables.Version
+		w := m.Rule.Package.Withdrawal(v.Value)
+		if isVersion && w != nil {
 			e.fail(fmt.Sprintf("The response is 410 Gone, because %s %s was withdrawn: %s", m.Rule.Package.Name, w.Version, w.Reason))
 		}
 	}
 }
 
-// installs reports whether the request is an npm install event.
-func (e *explainer) installs() bool {
+// servedWithoutRule replaces the result of the rules: the gateway serves the request itself. p may be nil.
+func (e *explainer) servedWithoutRule(p *catalog.Package, summary string) {
+	e.out.Summary = summary
+	e.out.Package = p
+	e.out.Fails = false
+	e.out.Location = ""
+	for i := range e.out.Candidates {
+		e.out.Candidates[i].Wins = false
+	}
+}
+
+// isNPMInstall reports whether the request is an npm install event.
+func (e *explainer) isNPMInstall() bool {
 	const path = "/package-event/install"
-	return e.out.Method == http.MethodPost && (e.path == path || strings.HasPrefix(e.path, path+"/")) &&
-		e.host.kind != DockerHost && e.host.kind != StaticHost
+	pathFits := e.path == path || strings.HasPrefix(e.path, path+"/")
+	hostFits := e.host.kind != DockerHost && e.host.kind != StaticHost
+	return e.out.Method == http.MethodPost && pathFits && hostFits
 }
 
 // unservedReason returns the reason why a host is not served.
 func (t *Table) unservedReason(name string) string {
-	if owners := slicesx.Map(t.Claims(name), (*Host).Owner); len(owners) > 0 {
+	owners := slicesx.Map(t.Claims(name), (*Host).Owner)
+	if len(owners) > 0 {
 		return fmt.Sprintf("%s is not served: %s has packages there, but the domain is neither verified nor added by an operator.", name, strings.Join(owners, " and "))
 	}
 	if owner, kind, ok := t.ownHost(name); ok && owner != "" {
@@ -203,18 +237,20 @@ func (t *Table) Claims(name string) []*Host {
 func (e *explainer) ownHost() {
 	m := new(Match)
 	if e.host.ServesImages(e.path, e.query, m) {
-		e.images(false)
+		e.images()
 		return
 	}
 	if e.path == "/a.png" && e.host.HasPixels() && hasParam(e.query, "x-pxid") {
 		e.out.Summary = "This is a tracking pixel, which is served before any route."
 		return
 	}
+
 	e.host.Match(e.path, e.query, m)
 	wins := m.Rule
 	if e.host.ServesIndex(e.path, wins) {
 		wins = e.python()
 	}
+
 	e.host.rules(func(r *Rule) bool {
 		e.consider(r, m)
 		return true
@@ -230,6 +266,7 @@ func (e *explainer) python() *Rule {
 		e.out.Summary = "The package index returns its list of projects."
 		return nil
 	}
+
 	project := e.host.Python(name)
 	if project == nil {
 		e.fail("The package index has no project with this name, so the response is 404.")
@@ -240,16 +277,17 @@ func (e *explainer) python() *Rule {
 }
 
 // images explains a host's registry.
-func (e *explainer) images(only bool) {
+func (e *explainer) images() {
 	name, ok := repository(e.path)
 	switch {
-	case !ok && only:
+	case !ok && e.host.kind == DockerHost:
 		e.fail("This host only serves the registry, under /v2/.")
 		return
 	case !ok:
 		e.out.Summary = "This is a registry request without a repository, which the gateway answers itself."
 		return
 	}
+
 	wins := e.host.Image(name)
 	e.host.allNamed(ImageRule, func(r *Rule) bool {
 		if r.key() == name {
@@ -263,6 +301,7 @@ func (e *explainer) images(only bool) {
 		}
 		return true
 	})
+
 	e.finish(wins, nil)
 	if wins == nil {
 		e.fail(fmt.Sprintf("No image or collection on %s matches %s, so the response is NAME_UNKNOWN.", e.out.Host, name))
@@ -294,6 +333,7 @@ func (e *explainer) consider(r *Rule, m *Match) {
 			e.add(r, true, nil)
 		}
 	case !strings.HasPrefix(path, p.beginning()):
+		return
 	case p.match(&m.subject, &c):
 		e.add(r, true, p.appendVars(nil, &c))
 	case r.Kind != RegexpRule && p.incoming.MatchPath(&m.subject, &c):
@@ -316,156 +356,55 @@ func (e *explainer) finish(wins *Rule, m *Match) {
 		if c.Matches {
 			matching++
 		}
-		switch c.Wins = c.rule == wins; {
-		case c.Wins && wins.Kind == EventRule && m.Origins() == 0:
-			c.Why = "Selected. It accepts events by POST."
-		case c.Wins && wins.Route != nil && wins.Route.Kind == catalog.CheckRoute && m.Origins() == 0:
-			c.Why = "Selected. The response is the newest version."
-		case c.Wins && m != nil && wins.Kind != PythonRule && m.Origins() == 0:
-			c.Why = "Selected. It has no outgoing URL, so the response is 200."
-		case c.Wins:
-			c.Why = "Selected."
-		case c.Matches && wins != nil:
-			c.Why = "It also matches, but " + wins.beats(c.rule) + "."
-		case c.Matches:
-			c.Why = "It also matches, but the package index is tried first."
-		case c.Why == "":
-			c.Why = "It does not match."
-		}
+		c.Wins = c.rule == wins
+		c.Why = c.verdict(wins, m)
 	}
 	e.out.Candidates = e.out.Candidates[:min(len(e.out.Candidates), maxCandidates)]
+
 	if wins == nil {
 		if e.out.Summary == "" {
 			e.fail(fmt.Sprintf("No route of %s matches, so the response is 404.", e.out.Host))
 		}
 		return
 	}
-	e.out.Summary, e.out.Package, e.out.Collection = e.selectedSummary(wins, matching), wins.Package, wins.Collection
-	if m != nil && wins == m.Rule && m.Origins() > 0 {
-		e.resolve(m)
-		e.out.Summary += deliveryOf(wins.Route)
-	} else {
-		m = nil
-	}
-	e.choose(wins, m)
-}
 
-// deliveryOf returns sentences about a route that doesn't redirect all clients to one file, each after a space.
-func deliveryOf(r *catalog.Route) (text string) {
-	if r.AlwaysProxy {
-		text += " The gateway sends the file itself, unless it is too large."
-	}
-	for _, platform := range r.Platforms() {
-		text += " Clients on " + platform + " get " + r.PlatformURLs[platform] + " instead."
-	}
-	return text
-}
+	e.out.Summary = e.selectedSummary(wins, matching)
+	e.out.Package, e.out.Collection = wins.Package, wins.Collection
 
-// choose explains which origin the client gets. m is nil if the gateway doesn't redirect by a route.
-func (e *explainer) choose(r *Rule, m *Match) {
-	mirrors, origins := r.mirrorList(), r.origins()
-	general := len(origins) - len(mirrors)
-	if general <= 0 {
+	redirectsByRoute := m != nil && wins == m.Rule && m.Origins() > 0
+	if !redirectsByRoute {
+		e.chooseOrigin(wins, nil)
 		return
 	}
-	var order []int
-	if e.client != nil {
-		for _, i := range catalog.MirrorsFor(nil, mirrors, *e.client) {
-			order = append(order, general+int(i))
-		}
-	}
-	own := len(order)
-	for i := range general {
-		order = append(order, i)
-	}
-	chosen := order[0]
-	for n, i := range order {
-		location := origins[i]
-		if m != nil {
-			var err error
-			if location, _, err = m.Expand(i); err != nil {
-				reason := "request can't be redirected (" + err.Error() + "), so the response is 404."
-				e.out.Summary, e.out.Failure, e.out.Fails = e.out.Summary+" But the "+reason, "The "+reason, true
-				return
-			}
-			if n == 0 {
-				e.out.Location = location
-			}
-		}
-		host, problem := e.problem(r, location)
-		if problem == "" {
-			chosen = i
-			if m != nil {
-				e.out.Location = location
-			}
-			break
-		}
-		e.out.Summary += " " + host + " " + problem + "."
-	}
-	at := "."
-	if m == nil { // there is no location
-		at = ": " + origins[chosen] + "."
-	}
+	e.resolveLatest(m)
+	e.out.Summary += deliveryOf(wins.Route)
+	e.chooseOrigin(wins, m)
+}
+
+// verdict returns why a candidate is selected or not. wins may be nil, and m is nil for images.
+func (c *Candidate) verdict(wins *Rule, m *Match) string {
 	switch {
-	case len(mirrors) == 0:
-	case e.client == nil:
-		var all []string
-		for _, m := range mirrors {
-			all = append(all, m.For...)
-		}
-		e.out.Summary += " Clients from " + strings.Join(all, ", ") + " get a mirror."
-	case chosen >= general:
-		e.out.Summary += " This client gets the mirror for " + strings.Join(mirrors[chosen-general].For, ", ") + at
-	case own > 0:
-		e.out.Summary += " So this client gets the general origin" + at
-	case e.client.Addr.IsValid() && e.client.Country == "":
-		e.out.Summary += " No mirror is for this client, whose country is unknown."
-	default:
-		e.out.Summary += " No mirror is for this client."
+	case c.Wins:
+		return selectedVerdict(wins, m)
+	case c.Matches && wins != nil:
+		return "It also matches, but " + wins.beats(c.rule) + "."
+	case c.Matches:
+		return "It also matches, but the package index is tried first."
 	}
-	if len(mirrors) > 0 && e.client != nil && !e.client.Addr.IsValid() && e.opts.Located != nil && !e.opts.Located() {
-		e.out.Summary += " But this node has no network database, so it doesn't know which clients are there."
-	}
+	return cmp.Or(c.Why, "It does not match.")
 }
 
-// problem returns why clients aren't sent to an origin, if so, and its host.
-func (e *explainer) problem(r *Rule, location string) (host, problem string) {
-	scheme, rest, ok := strings.Cut(location, "://")
-	if !ok { // a registry
-		scheme, rest = "https", location
-		if r.Package != nil && r.Package.Image.PlainHTTP || r.Collection != nil && r.Collection.PlainHTTP {
-			scheme = "http"
-		}
+func selectedVerdict(r *Rule, m *Match) string {
+	gatewayAnswers := r.Route != nil && m.Origins() == 0
+	switch {
+	case !gatewayAnswers:
+		return "Selected."
+	case r.Kind == EventRule:
+		return "Selected. It accepts events by POST."
+	case r.Route.Kind == catalog.CheckRoute:
+		return "Selected. The response is the newest version."
 	}
-	host = rest[:strings.IndexAny(rest+"/", "/?#")]
-	if e.opts.Problem == nil {
-		return host, ""
-	}
-	id := ""
-	if r.Package != nil {
-		id = r.Package.ID
-	}
-	return host, e.opts.Problem(id, scheme, host)
-}
-
-// resolve finds the version that "latest" stands for.
-func (e *explainer) resolve(m *Match) {
-	if e.opts.Latest == nil {
-		return
-	}
-	switch version, err := e.opts.Latest(m); {
-	case version == "latest":
-		e.out.Summary += " The origin has a file at “latest”, so this isn't replaced by a version."
-	case version != "" && m.Rule.shortLink:
-		e.out.Summary += " The route fills in the version " + version + "."
-	case version != "":
-		e.out.Summary += " The latest version is " + version + "."
-	case err != nil && m.Rule.shortLink:
-		e.fail(e.out.Summary + " But the response is an error, because the version is unknown (" + err.Error() + ").")
-		e.out.Failure = "The version is unknown (" + err.Error() + ")."
-	case err != nil:
-		e.out.Summary += " The latest version is unknown (" + err.Error() + ")."
-	}
+	return "Selected. It has no outgoing URL, so the response is 200."
 }
 
 // selectedSummary returns the summary for the selected rule. matching is the number of rules that
@@ -475,6 +414,7 @@ func (e *explainer) selectedSummary(r *Rule, matching int) string {
 	if matching <= 1 {
 		return what + " serves it. No other route matches."
 	}
+
 	for _, c := range e.out.Candidates {
 		if c.Matches && !c.Wins {
 			_, why, _ := strings.Cut(c.Why, "but ")

@@ -19,7 +19,8 @@ func (h *Host) OtherSlash(escapedPath, rawQuery string, m *Match) string {
 	}
 
 	// A route may call a folder rocket.js, but /{name}/ isn't meant for /favicon.ico.
-	isFile := (hadSlash || m.hasPathVariables()) && variables.HasExtension(folder)
+	routeNamesFolder := !hadSlash && !m.hasPathVariables()
+	isFile := !routeNamesFolder && variables.HasExtension(folder)
 	if isFile || m.leadsTo(h.name) {
 		return ""
 	}

@@ -15,7 +15,7 @@ import (
 // both in one value. All bits of the hashes must be random, as in those of hash/maphash, and
 // can't be chosen by clients.
 type pages[V any] struct {
-	step uint64 // made few or dir
+	step uint64 // that created few or dir
 	n    int
 	few  []slot[V] // all of them, while there are few; a power of two long
 	bits uint8
@@ -53,7 +53,9 @@ func (t *pages[V]) get(hash uint64) (val V) {
 	if t.dir != nil {
 		slots = t.dir[hash>>(64-t.bits)].slots[:]
 	}
-	if i := find(slots, hash); i >= 0 && slots[i].hash == hash {
+
+	i := find(slots, hash)
+	if i >= 0 && slots[i].hash == hash {
 		return slots[i].val
 	}
 	return val
@@ -90,23 +92,27 @@ func (t *pages[V]) update(step, hash uint64, f func(V) (V, bool)) {
 		t.updateFew(step, hash, f)
 		return
 	}
+
 	p := t.own(step, hash)
 	i := find(p.slots[:], hash)
 	had := p.slots[i].hash == hash
 	val, keep := f(p.slots[i].val)
+
 	switch {
 	case keep:
 		p.slots[i] = slot[V]{hash, val}
 		if !had {
 			t.n++
-			if p.n++; p.n > pageFull {
+			p.n++
+			if p.n > pageFull {
 				t.split(step, hash)
 			}
 		}
 	case had:
 		shift(p.slots[:], i)
 		p.n--
-		if t.n--; t.n <= pageFull/2 {
+		t.n--
+		if t.n <= pageFull/2 {
 			t.gather(step)
 		}
 	}
@@ -114,8 +120,10 @@ func (t *pages[V]) update(step, hash uint64, f func(V) (V, bool)) {
 
 func (t *pages[V]) updateFew(step, hash uint64, f func(V) (V, bool)) {
 	if t.step != step {
-		t.few, t.step = append(make([]slot[V], 0, len(t.few)), t.few...), step
+		t.few = append(make([]slot[V], 0, len(t.few)), t.few...)
+		t.step = step
 	}
+
 	i := find(t.few, hash)
 	had := i >= 0 && t.few[i].hash == hash
 	var old V
@@ -123,28 +131,36 @@ func (t *pages[V]) updateFew(step, hash uint64, f func(V) (V, bool)) {
 		old = t.few[i].val
 	}
 	val, keep := f(old)
+
 	switch {
 	case keep && had:
 		t.few[i].val = val
 	case keep:
-		if t.n++; t.n > pageFull {
+		t.n++
+		if t.n > pageFull {
 			t.spread(step, slot[V]{hash, val})
 			return
 		}
 		if t.n*4 > len(t.few)*3 {
-			old := t.few
-			t.few = make([]slot[V], max(2, 2*len(old)))
-			for _, s := range old {
-				if s.hash != 0 {
-					t.few[find(t.few, s.hash)] = s
-				}
-			}
+			t.growFew()
 		}
 		t.few[find(t.few, hash)] = slot[V]{hash, val}
 	case had:
 		shift(t.few, i)
-		if t.n--; t.n == 0 {
+		t.n--
+		if t.n == 0 {
 			t.few = nil
+		}
+	}
+}
+
+// growFew doubles the small table.
+func (t *pages[V]) growFew() {
+	old := t.few
+	t.few = make([]slot[V], max(2, 2*len(old)))
+	for _, s := range old {
+		if s.hash != 0 {
+			t.few[find(t.few, s.hash)] = s
 		}
 	}
 }
@@ -158,7 +174,9 @@ func (t *pages[V]) spread(step uint64, more slot[V]) {
 			p.n++
 		}
 	}
-	t.few, t.bits, t.dir = nil, 0, []*page[V]{p}
+
+	t.few = nil
+	t.dir, t.bits = []*page[V]{p}, 0
 	t.split(step, more.hash)
 }
 
@@ -169,14 +187,19 @@ func (t *pages[V]) gather(step uint64) {
 		few[find(few, hash)] = slot[V]{hash, val}
 		return true
 	})
-	t.step, t.few, t.dir, t.bits = step, few, nil, 0
+
+	t.step = step
+	t.few = few
+	t.dir, t.bits = nil, 0
 }
 
 // own returns the page of a hash after copying it and the directory, unless this step created them.
 func (t *pages[V]) own(step, hash uint64) *page[V] {
 	if t.step != step {
-		t.dir, t.step = append(make([]*page[V], 0, len(t.dir)), t.dir...), step
+		t.dir = append(make([]*page[V], 0, len(t.dir)), t.dir...)
+		t.step = step
 	}
+
 	p := t.dir[t.index(hash)]
 	if p.step != step {
 		c := *p
@@ -205,6 +228,7 @@ func (t *pages[V]) split(step, hash uint64) {
 		if p.n <= pageFull {
 			return
 		}
+
 		if p.bits == t.bits {
 			dir := make([]*page[V], 2*len(t.dir))
 			for i, q := range t.dir {
@@ -212,6 +236,7 @@ func (t *pages[V]) split(step, hash uint64) {
 			}
 			t.dir, t.bits = dir, t.bits+1
 		}
+
 		halves := [2]*page[V]{{step: step, bits: p.bits + 1}, {step: step, bits: p.bits + 1}}
 		for _, s := range p.slots {
 			if s.hash != 0 {
@@ -220,6 +245,7 @@ func (t *pages[V]) split(step, hash uint64) {
 				q.n++
 			}
 		}
+
 		top := hash >> (63 - p.bits) &^ 1
 		t.link(top<<(63-p.bits), halves[0])
 		t.link((top|1)<<(63-p.bits), halves[1])
@@ -246,6 +272,7 @@ func (t *pages[V]) all(f func(hash uint64, val V) bool) bool {
 			return false
 		}
 	}
+
 	var last *page[V]
 	for _, p := range t.dir {
 		if p == last {
@@ -253,7 +280,8 @@ func (t *pages[V]) all(f func(hash uint64, val V) bool) bool {
 		}
 		last = p
 		for i := range p.slots {
-			if s := &p.slots[i]; s.hash != 0 && !f(s.hash, s.val) {
+			s := &p.slots[i]
+			if s.hash != 0 && !f(s.hash, s.val) {
 				return false
 			}
 		}

@@ -7,23 +7,26 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
 // Host returns a host by its normalized name (lower case, no port, no trailing dot), or nil if
 // it isn't served. The hosts of an owner's former name are those of the present one.
 func (t *Table) Host(name string) *Host {
-	if h := t.served(name); h != nil {
+	h := t.served(name)
+	if h != nil {
 		return h
 	}
+
 	owner, _, ok := t.ownHost(name)
 	if !ok || owner == "" {
 		return nil
 	}
-	if owner = t.src.CurrentName(owner); owner == "" {
+	owner = t.src.CurrentName(owner)
+	if owner == "" {
 		return nil
 	}
+
 	_, rest, _ := strings.Cut(name, ".")
 	return t.served(owner + "." + rest)
 }
@@ -54,10 +57,11 @@ func (t *Table) HSTS(name string) int64 {
 	if t == nil {
 		return 0
 	}
-	if h := t.served(name); h != nil {
-		return h.hsts
+	h := t.served(name)
+	if h == nil {
+		return 0
 	}
-	return 0
+	return h.hsts
 }
 
 // HasAddress reports whether the gateway has an address. t may be nil.
@@ -114,13 +118,13 @@ func (k HostKind) String() string {
 // Host is one owner's rules at one host name. It is immutable and safe for
 // concurrent use.
 type Host struct {
-	step   uint64
-	serves bool // the owner may serve this name
-	ready  bool // it is served, but its name still points to another server
-	kind   HostKind
-	length uint8    // of the name, if it fits into short
-	pixels int32    // that name the host as their domain
-	short  [40]byte // a copy of the name, which avoids a cache miss
+	step       uint64
+	serves     bool // the owner may serve this name
+	pointsAway bool // it is served, but its name still points to another server
+	kind       HostKind
+	length     uint8    // of the name, if it fits into short
+	pixels     int32    // that name the host as their domain
+	short      [40]byte // a copy of the name, which avoids a cache miss
 
 	patterns finder // templates, regular expressions and event rules
 	more     *hostMore
@@ -191,13 +195,15 @@ func (h *Host) catchAll(path string) *Rule {
 	if !h.has(CatchAllRule) {
 		return nil
 	}
+
 	path = path[:min(len(path), template.MaxLength)] // no prefix is longer
 	for {
 		slash := strings.LastIndexByte(path, '/')
 		if slash < 0 {
 			return nil
 		}
-		if r := h.first(CatchAllRule, path[:slash+1]); r != nil {
+		r := h.first(CatchAllRule, path[:slash+1])
+		if r != nil {
 			return r
 		}
 		path = path[:slash]
@@ -207,12 +213,14 @@ func (h *Host) catchAll(path string) *Rule {
 // Image returns the rule for a repository by its public name: the image with that name, or else
 // the most specific collection, or nil.
 func (h *Host) Image(publicName string) *Rule {
-	if r := h.first(ImageRule, publicName); r != nil {
-		return r
+	image := h.first(ImageRule, publicName)
+	if image != nil {
+		return image
 	}
 	if !h.has(CollectionRule) {
 		return nil
 	}
+
 	for end := min(len(publicName), maxImageName); end >= 0; end-- {
 		for _, r := range h.withKey(CollectionRule, publicName[:end]) {
 			if r.Kind == CollectionRule && r.rest.image.match(publicName) {
@@ -236,9 +244,11 @@ func (h *Host) HasImages() bool { return h.has(ImageRule) || h.has(CollectionRul
 // don't have the form of the OCI distribution API, such as /v2/rocket.tgz. It overwrites m.
 func (h *Host) ServesImages(escapedPath, query string, m *Match) bool {
 	rest, ok := strings.CutPrefix(escapedPath, "/v2/")
-	if !ok && escapedPath != "/v2" || !h.HasImages() {
+	inAPI := ok || escapedPath == "/v2"
+	if !inAPI || !h.HasImages() {
 		return false
 	}
+
 	if !ok || rest == "" || rest[0] == '_' {
 		return true
 	}
@@ -265,7 +275,7 @@ func (h *Host) Domain() string {
 }
 
 // PointsHere reports whether clients that look up the host's name reach the gateway, as far as it knows.
-func (h *Host) PointsHere() bool { return !h.ready }
+func (h *Host) PointsHere() bool { return !h.pointsAway }
 
 // Kind returns the kind of the host's name.
 func (h *Host) Kind() HostKind { return h.kind }
@@ -294,13 +304,20 @@ func (h *Host) ServesIndex(escapedPath string, matched *Rule) bool {
 	if matched.Kind != CatchAllRule {
 		return false
 	}
+
 	project := projectIn(escapedPath)
 	return project == "" || h.Python(project) != nil
 }
 
 // BelowSimple reports whether all paths of a route belong to a Python package index.
 func (r *Rule) BelowSimple() bool {
-	return r.Route != nil && (belowSimple(r.Route.IncomingPath) || r.Kind == RegexpRule && belowSimple(r.pattern.beginning()))
+	if r.Route == nil {
+		return false
+	}
+	if belowSimple(r.Route.IncomingPath) {
+		return true
+	}
+	return r.Kind == RegexpRule && belowSimple(r.pattern.beginning())
 }
 
 // belowSimple reports whether a path belongs to a Python package index (PEP 503).
@@ -345,66 +362,9 @@ func (h *Host) rules(yield func(*Rule) bool) bool {
 
 // empty reports whether the host has no content left.
 func (h *Host) empty() bool {
-	return h.patterns == (finder{}) && (h.more == nil || h.more.named.n == 0) && h.pixels == 0 &&
-		(h.kind != CustomHost || !h.serves) && h.kind != StaticHost && h.kind != BaseHost
-}
-
-// PrivateRegistry is a registry from which images of a host are pulled with the clients' own
-// credentials.
-type PrivateRegistry struct {
-	Registry  string // host[:port], as named in the catalog
-	TokenHost string // of the token server; if empty, the one known for the registry
-	PlainHTTP bool
-}
-
-// privateRegistry counts the rules of a host that use a registry.
-type privateRegistry struct {
-	PrivateRegistry
-	rules int
-}
-
-// PrivateRegistries returns the registries of the host's images that allow private pulls, without
-// duplicates. It only allocates if there are any.
-func (h *Host) PrivateRegistries() []PrivateRegistry {
-	if h.more == nil || len(h.more.private) == 0 {
-		return nil
-	}
-	return slicesx.Map(h.more.private, func(r privateRegistry) PrivateRegistry { return r.PrivateRegistry })
-}
-
-// HasPrivateImages reports whether the host has images that may require credentials: those that
-// allow private pulls or are served with stored credentials.
-func (h *Host) HasPrivateImages() bool {
-	return h.more != nil && (len(h.more.private) > 0 || h.more.stored > 0)
-}
-
-// countPrivate adds or removes a rule of a private image. It doesn't change the list of earlier
-// hosts.
-func (m *hostMore) countPrivate(r *Rule, in bool) {
-	by := int(delta(in))
-	if r.Kind == ImageRule && r.Package.Image.ServeStored || r.Kind == CollectionRule && r.Collection.ServeStored {
-		m.stored += by
-	}
-	var of PrivateRegistry
-	switch {
-	case r.Kind == ImageRule && r.Package.Image.AllowPrivatePulls:
-		of = privateOf(r.Package.Image.Registry, r.Package.Image.PlainHTTP, r.Package.Image.PrivatePulls)
-	case r.Kind == CollectionRule && r.Collection.AllowPrivatePulls:
-		of = privateOf(r.Collection.Registry, r.Collection.PlainHTTP, r.Collection.PrivatePulls)
-	default:
-		return
-	}
-	m.private = slices.Clone(m.private)
-	i := slices.IndexFunc(m.private, func(p privateRegistry) bool { return p.PrivateRegistry == of })
-	if i < 0 {
-		i = len(m.private)
-		m.private = append(m.private, privateRegistry{PrivateRegistry: of})
-	}
-	if m.private[i].rules += by; m.private[i].rules <= 0 {
-		m.private = slices.Delete(m.private, i, i+1)
-	}
-}
-
-func privateOf(registry string, plainHTTP bool, p catalog.PrivatePulls) PrivateRegistry {
-	return PrivateRegistry{Registry: registry, TokenHost: p.TokenHost, PlainHTTP: plainHTTP}
+	hasNamed := h.more != nil && h.more.named.n > 0
+	hasRules := hasNamed || h.patterns != (finder{})
+	isServedDomain := h.kind == CustomHost && h.serves
+	alwaysExists := h.kind == StaticHost || h.kind == BaseHost
+	return !hasRules && h.pixels == 0 && !isServedDomain && !alwaysExists
 }

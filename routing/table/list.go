@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -9,16 +10,24 @@ import (
 
 // Hosts returns all hosts that are served, by name.
 func (t *Table) Hosts() []*Host {
+	return t.hostsWhere(func(h *Host) bool { return h.serves })
+}
+
+// hostsWhere returns the hosts for which keep returns true, whether they are served or not, by name and owner.
+func (t *Table) hostsWhere(keep func(*Host) bool) []*Host {
 	var hosts []*Host
 	t.hosts.all(func(_ uint64, slot hostSlot) bool {
 		for h := slot.host; h != nil; h = h.other {
-			if h.serves {
+			if keep(h) {
 				hosts = append(hosts, h)
 			}
 		}
 		return true
 	})
-	slices.SortFunc(hosts, func(a, b *Host) int { return strings.Compare(a.name, b.name) })
+
+	slices.SortFunc(hosts, func(a, b *Host) int {
+		return cmp.Or(strings.Compare(a.name, b.name), strings.Compare(a.owner, b.owner))
+	})
 	return hosts
 }
 
@@ -33,6 +42,7 @@ func (h *Host) Rules() []*Rule {
 	for _, k := range []RuleKind{ImageRule, CollectionRule, PythonRule} {
 		h.allNamed(k, add)
 	}
+
 	sortAsTried(rules, func(r *Rule) *Rule { return r })
 	return rules
 }

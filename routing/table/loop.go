@@ -27,36 +27,45 @@ func (t *Table) Loop(p *catalog.Package, route *catalog.Route, origin int, here 
 	}
 
 	w := walker{t: t, p: p, route: route, origin: origin, here: here, exits: maxExits}
-	if n := origin - len(route.Origins()); n >= 0 {
-		w.origin, w.platform = 0, route.Platforms()[n]
+	platform := origin - len(route.Origins()) // the URLs for platforms come last
+	if platform >= 0 {
+		w.origin = 0
+		w.platform = route.Platforms()[platform]
 	}
 
 	var loop []hop
 	newChange(t).hostsOf(p, func(name string) {
 		host := t.hostFor(name, p.Owner)
-		if loop != nil || host == nil || route.Domain != "" && route.Domain != name {
-			return
-		}
-		var found []hop
-		for _, target := range rule.requests(sampleValues) {
-			hops, ends := w.follow(host, target)
-			if ends {
-				return
-			}
-			if found == nil {
-				found = hops
-			}
-		}
-		if found != nil && !w.canExit(found) {
-			loop = found
+		if loop == nil && host != nil && rule.at(name) {
+			loop = w.loopFrom(host, rule)
 		}
 	})
 	return urls(loop)
 }
 
+// loopFrom returns the redirects of a request for the route's rule on a host, or nil if some request gets to an end.
+func (w *walker) loopFrom(host *Host, rule *Rule) []hop {
+	var loop []hop
+	for _, target := range rule.requests(sampleValues) {
+		hops, ends := w.follow(host, target)
+		if ends {
+			return nil
+		}
+		if loop == nil {
+			loop = hops
+		}
+	}
+
+	if loop == nil || w.canExit(loop) {
+		return nil
+	}
+	return loop
+}
+
 // hostFor returns a host like [Table.Host], or the owner's host if the name isn't served.
 func (t *Table) hostFor(name, owner string) *Host {
-	if h := t.Host(name); h != nil {
+	h := t.Host(name)
+	if h != nil {
 		return h
 	}
 	return t.claimed(name, owner)
@@ -67,13 +76,16 @@ func (t *Table) hostFor(name, owner string) *Host {
 func (r *Rule) requests(fillers []string) (targets []string) {
 	if r.Kind == RegexpRule {
 		for _, path := range r.rest.re.samples(fillers) {
-			if target := template.EscapePath(path); r.pattern.matches(target) {
+			target := template.EscapePath(path)
+			if r.pattern.matches(target) {
 				targets = append(targets, target)
 			}
 		}
 		return targets
 	}
-	if in := r.asTemplate(); in != nil {
+
+	in := r.asTemplate()
+	if in != nil {
 		targets = in.Samples(fillers)
 	}
 	return slices.Compact(targets)
@@ -88,6 +100,7 @@ func (r *Rule) asTemplate() *template.Incoming {
 	case RegexpRule:
 		return nil
 	}
+
 	in, err := template.ParseIncoming(strings.TrimSuffix(r.Route.IncomingPath, "*") + "{+rest}")
 	if err != nil {
 		return nil
@@ -107,10 +120,12 @@ func (r *Rule) leadsTo(origin int) *template.Incoming {
 	if url == "" || url[0] == '?' {
 		url = "/" + url
 	}
+
 	if r.Kind == CatchAllRule {
 		url, _, _ = strings.Cut(url, "?")
 		url = strings.TrimSuffix(strings.TrimSuffix(url, "*"), "/") + "/{+rest}"
 	}
+
 	in, err := template.ParseIncoming(url)
 	if err != nil {
 		return nil
@@ -163,6 +178,7 @@ func (w *walker) follow(host *Host, target string) (hops []hop, ends bool) {
 		if !host.Match(path, query, &w.m) || host.answersBefore(path, query, w.m.Rule) {
 			return hops, hops != nil
 		}
+
 		w.m.ChoosePlatform(w.platform)
 		r := w.m.Rule
 		origin := 0
@@ -171,6 +187,7 @@ func (w *walker) follow(host *Host, target string) (hops []hop, ends bool) {
 		} else if hops == nil {
 			return nil, false
 		}
+
 		if w.m.Origins() == 0 { // the gateway answers itself
 			return hops, true
 		}
@@ -179,16 +196,24 @@ func (w *walker) follow(host *Host, target string) (hops []hop, ends bool) {
 			return hops, true
 		}
 		hops = append(hops, hop{host: host, target: target, rule: r, origin: origin})
-		if host = w.hostOf(at); host == nil {
+
+		host = w.hostOf(at)
+		if host == nil {
 			return hops, true
 		}
-		_, location, _ = strings.Cut(location, "://")
-		location, _, _ = strings.Cut(location[len(at):], "#")
-		if target = location; !strings.HasPrefix(target, "/") {
-			target = "/" + target
-		}
+		target = requestTarget(location, at)
 	}
 	return hops, false
+}
+
+// requestTarget returns the path and query that a client sends for a URL with a host[:port].
+func requestTarget(location, host string) string {
+	_, rest, _ := strings.Cut(location, "://")
+	target, _, _ := strings.Cut(rest[len(host):], "#")
+	if !strings.HasPrefix(target, "/") {
+		return "/" + target
+	}
+	return target
 }
 
 // hostOf returns the gateway's host for the host[:port] of a URL, or nil.
@@ -203,8 +228,11 @@ func (w *walker) hostOf(at string) *Host {
 // answersBefore reports whether the path is served by images, pixels or a package index, which take
 // precedence over the rule.
 func (h *Host) answersBefore(path, query string, r *Rule) bool {
-	return h.ServesImages(path, query, new(Match)) || path == "/a.png" && h.HasPixels() ||
-		strings.HasPrefix(path, "/simple/") && h.HasPython() && (r.Kind == CatchAllRule || !r.BelowSimple())
+	isPixel := path == "/a.png" && h.HasPixels()
+	inIndex := strings.HasPrefix(path, "/simple/") && h.HasPython()
+	ruleYieldsToIndex := r.Kind == CatchAllRule || !r.BelowSimple()
+	isProject := inIndex && ruleYieldsToIndex
+	return isPixel || isProject || h.ServesImages(path, query, new(Match))
 }
 
 // canExit reports whether some requests may leave the loop, because another rule serves a part of
@@ -213,21 +241,33 @@ func (w *walker) canExit(loop []hop) bool {
 	for i, h := range loop {
 		loop[i].in, loop[i].out = h.rule.asTemplate(), h.rule.leadsTo(h.origin)
 	}
+
 	for i := range loop[:len(loop)-1] {
 		if slices.ContainsFunc(loop[:i], func(h hop) bool { return h.rule == loop[i].rule }) {
 			return false // the loop is complete
 		}
-		if !loop[i+1].host.rules(func(exit *Rule) bool {
+
+		allStay := loop[i+1].host.rules(func(exit *Rule) bool {
 			w.exits--
-			for _, target := range exit.requests(sampleValues) {
-				if target, ok := requestTo(loop[:i+1], target); ok {
-					if _, ends := w.follow(loop[0].host, target); ends {
-						return false
-					}
-				}
-			}
-			return w.exits > 0
-		}) {
+			return !w.exitsThrough(loop[:i+1], exit) && w.exits > 0 // at the limit, assume that there is an exit
+		})
+		if !allStay {
+			return true
+		}
+	}
+	return false
+}
+
+// exitsThrough reports whether the hops redirect some request to a rule, and its redirects then end.
+func (w *walker) exitsThrough(hops []hop, exit *Rule) bool {
+	for _, target := range exit.requests(sampleValues) {
+		first, ok := requestTo(hops, target)
+		if !ok {
+			continue
+		}
+
+		_, ends := w.follow(hops[0].host, first)
+		if ends {
 			return true
 		}
 	}
@@ -243,12 +283,14 @@ func requestTo(hops []hop, target string) (string, bool) {
 		if h.in == nil || h.out == nil || !s.Reset(path, query) || !h.out.Match(&s, &c) {
 			return "", false
 		}
+
 		values := make(map[string]string, c.Len())
 		for i, n := range h.out.Names() {
 			values[n] = c.Value(i)
 		}
 		var ok bool
-		if target, ok = expandWith(h.in, values, sampleValues[0]); !ok {
+		target, ok = expandWith(h.in, values, sampleValues[0])
+		if !ok {
 			return "", false
 		}
 	}

@@ -19,7 +19,8 @@ type loss struct {
 }
 
 func (l loss) describe() string {
-	winner, isLater := l.winner.Route.IncomingPath, l.winner.ord > l.loser.ord
+	winner := l.winner.Route.IncomingPath
+	isLater := l.winner.ord > l.loser.ord
 	reason := strings.Replace(l.winner.beats(l.loser), "the selected one", "that route", 1)
 
 	const inOrder = "to try the routes in their order, set first_match: true"
@@ -116,7 +117,8 @@ func (s *lossSearch) isLate() bool { return time.Now().After(s.until) }
 // try sends requests for a route, until it is known to get some.
 func (s *lossSearch) try(r *Rule) {
 	var first loss
-	serves, tried := false, 0
+	serves := false
+	tried := 0
 
 	for target := range r.samples(variedSamples, s.words) {
 		for _, h := range s.hosts {

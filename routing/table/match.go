@@ -47,19 +47,18 @@ func (h *Host) Match(escapedPath, rawQuery string, m *Match) bool {
 	m.Rule, m.Vars, m.Extra, m.mirrors = nil, m.Vars[:0], m.Extra[:0], m.mirrors[:0]
 	m.rawPath = cmp.Or(escapedPath, "/")
 	m.VariesByPlatform = false
+
 	valid := m.subject.Reset(escapedPath, rawQuery)
 	if valid {
 		m.search.reset(&m.subject)
-		if r := m.search.find(h.patterns); r != nil {
+		r := m.search.find(h.patterns)
+		if r != nil {
 			m.Rule = &r.Rule
 			m.Vars = r.appendVars(m.Vars, m.bound())
 		}
 	}
 	if h.has(CatchAllRule) {
-		if r := h.catchAll(m.subject.Path()); r != nil && (m.Rule == nil || r.prefix() > m.Rule.prefix()) {
-			m.Rule, m.Vars = r, m.Vars[:0]
-			m.bound().Reset(0)
-		}
+		m.preferCatchAll(h.catchAll(m.subject.Path()))
 	}
 	if m.Rule == nil {
 		return false
@@ -79,6 +78,22 @@ func (h *Host) Match(escapedPath, rawQuery string, m *Match) bool {
 	return true
 }
 
+// preferCatchAll selects a matching catch-all, unless it is nil, or the selected rule's literal prefix is at least as long.
+func (m *Match) preferCatchAll(r *Rule) {
+	if r == nil {
+		return
+	}
+	if m.Rule == nil || r.prefix() > m.Rule.prefix() {
+		m.selectCatchAll(r)
+	}
+}
+
+func (m *Match) selectCatchAll(r *Rule) {
+	m.Rule = r
+	m.Vars = m.Vars[:0]
+	m.bound().Reset(0)
+}
+
 // addVersion adds the variable of a short link, after those of its path.
 func (m *Match) addVersion() {
 	m.bound().Add(catalog.LatestVersion)
@@ -88,19 +103,23 @@ func (m *Match) addVersion() {
 // preferEarlier selects the first rule of the package that matches on a host. No pattern matches an invalid path.
 func (m *Match) preferEarlier(host string, validPath bool) {
 	for _, r := range m.Rule.rest.earlier {
-		switch {
-		case !r.at(host):
+		if !r.at(host) {
+			continue
+		}
 
-		case r.Kind == CatchAllRule:
+		if r.Kind == CatchAllRule {
 			if strings.HasPrefix(m.subject.Path(), r.key()) {
-				m.Rule, m.Vars = r, m.Vars[:0]
-				m.bound().Reset(0)
+				m.selectCatchAll(r)
 				return
 			}
+			continue
+		}
 
-		case validPath && r.pattern.match(&m.subject, &m.search.captures[1-m.search.current]):
-			m.search.current = 1 - m.search.current
-			m.Rule, m.Vars = r, r.pattern.appendVars(m.Vars[:0], m.bound())
+		matches := validPath && r.pattern.match(&m.subject, m.search.trial())
+		if matches {
+			m.search.keepTrial()
+			m.Rule = r
+			m.Vars = r.pattern.appendVars(m.Vars[:0], m.bound())
 			return
 		}
 	}
@@ -116,7 +135,8 @@ func (m *Match) ChoosePlatform(platform string) {
 	}
 
 	general := m.Rule
-	m.Rule, m.VariesByPlatform = cmp.Or(general.rest.byPlatform[platform], general), true
+	m.Rule = cmp.Or(general.rest.byPlatform[platform], general)
+	m.VariesByPlatform = true
 
 	switch {
 	case m.Rule.shortLink && !general.shortLink:
@@ -137,6 +157,7 @@ func (m *Match) SetVariable(name, value string) {
 			m.Vars[i].Value = value
 		}
 	}
+
 	if m.Rule.shortLink && name == variables.Version {
 		m.bound().Replace(m.bound().Len()-1, value)
 	}
@@ -152,7 +173,8 @@ func (m *Match) HasClientValues() bool { return m.Rule.Kind == CatchAllRule || m
 
 // hasPathVariables reports whether the match has variables besides the version of a short link.
 func (m *Match) hasPathVariables() bool {
-	return len(m.Vars) > 1 || len(m.Vars) == 1 && !m.Rule.shortLink
+	onlyVersion := len(m.Vars) == 1 && m.Rule.shortLink
+	return len(m.Vars) > 0 && !onlyVersion
 }
 
 // HasMirrors reports whether the rule has outgoing URLs for certain clients.
@@ -211,8 +233,10 @@ func (m *Match) Expand(i int) (location, host string, err error) {
 		}
 		return string(m.buf), out.host, nil
 	}
+
 	out := &m.Rule.pattern.outs()[i]
-	if m.buf, err = out.Append(m.buf[:0], query, m.bound()); err != nil {
+	m.buf, err = out.Append(m.buf[:0], query, m.bound())
+	if err != nil {
 		return "", out.Host(), fmt.Errorf("expand %q: %w", out, err)
 	}
 	return string(m.buf), out.Host(), nil
@@ -238,7 +262,8 @@ func (m *Match) File(escapedPath, location string) File {
 	location, _, _ = strings.Cut(location, "?")
 	location, _, _ = strings.Cut(location, "#")
 	path := "/"
-	if rest := afterSlashes(location, 3); rest != "" {
+	rest := afterSlashes(location, 3) // after https://HOST/
+	if rest != "" {
 		path = location[len(location)-len(rest)-1:]
 	}
 	if !m.Rule.byQuery {
@@ -262,7 +287,12 @@ func (m *Match) File(escapedPath, location string) File {
 // segment or parameter, as in {name}.tgz.
 func wholeLastVariable(url string) string {
 	end := strings.LastIndexByte(url, '}')
-	if end < 0 || end+1 < len(url) && !strings.Contains("/?&", url[end+1:end+2]) {
+	if end < 0 {
+		return ""
+	}
+
+	literalFollows := end+1 < len(url) && !strings.Contains("/?&", url[end+1:end+2])
+	if literalFollows {
 		return ""
 	}
 	return url[strings.LastIndexAny(url[:end], "{+/?&,")+1 : end]
@@ -270,11 +300,13 @@ func wholeLastVariable(url string) string {
 
 // PathOf returns the path by which this catch-all redirects to a URL, or the URL if it doesn't.
 func (m *Match) PathOf(location string) string {
-	if m.Rule.Kind == CatchAllRule {
-		for _, out := range m.Rule.rest.catchAll.outs {
-			if rest, ok := strings.CutPrefix(location, out.base); ok && out.query == "" {
-				return strings.TrimSuffix(m.Rule.Route.IncomingPath, "*") + rest
-			}
+	if m.Rule.Kind != CatchAllRule {
+		return location
+	}
+
+	for _, out := range m.Rule.rest.catchAll.outs {
+		if rest, ok := strings.CutPrefix(location, out.base); ok && out.query == "" {
+			return strings.TrimSuffix(m.Rule.Route.IncomingPath, "*") + rest
 		}
 	}
 	return location
@@ -290,208 +322,4 @@ func afterSlashes(path string, n int) string {
 		path = path[i+1:]
 	}
 	return path
-}
-
-// search looks for the first rule of a finder, in the order of [Rule.compare], that matches. It
-// is part of a Match, so that it needs no allocation.
-type search struct {
-	path     string
-	segments int                    // how many there are
-	ends     [maxSegment + 1]uint32 // ends[i] is the end of segment i-1; segment i starts one byte later
-	hashes   [maxSegment]uint64     // of segments
-	hashed   uint64                 // which of hashes are known
-
-	subject  *template.Subject
-	captures [2]template.Captures // those of the best rule so far, and those being tried
-	current  uint8                // which of them are the best rule's
-	best     *patternRule
-
-	// each, if not nil, gets all rules that match instead, in no order, until it returns true. Some are
-	// repeated.
-	each   func(*patternRule) (enough bool)
-	except *patternRule // isn't tried
-
-	tried int // number of rules matched with a path, in all searches
-}
-
-// reset prepares a search for another path.
-func (q *search) reset(s *template.Subject) {
-	q.subject, q.path, q.hashed = s, s.Path(), 0
-	q.segments = 0
-	for at := 0; ; {
-		q.segments++
-		i := strings.IndexByte(q.path[at+1:], '/')
-		end := at + 1 + i
-		if i < 0 {
-			end = len(q.path)
-		}
-		if q.segments <= maxSegment {
-			q.ends[q.segments] = uint32(end)
-		}
-		if i < 0 {
-			return
-		}
-		at = end
-	}
-}
-
-// segment returns the i-th segment. i must be less than maxSegment and segments.
-func (q *search) segment(i int) string { return q.path[q.ends[i]+1 : q.ends[i+1]] }
-
-func (q *search) hash(i int) uint64 {
-	if q.hashed&(1<<i) == 0 {
-		q.hashes[i] = hashOf(q.segment(i))
-		q.hashed |= 1 << i
-	}
-	return q.hashes[i]
-}
-
-// find returns the best rule in f that matches.
-func (q *search) find(f finder) *patternRule {
-	q.best = nil
-	q.visit(f)
-	return q.best
-}
-
-func (q *search) visit(f finder) {
-	if f.rule != nil {
-		q.try(f.rule)
-		return
-	}
-	b := f.bucket
-	if b == nil {
-		return
-	}
-	for _, r := range b.rules {
-		if q.try(r) {
-			return // the following ones are less specific
-		}
-	}
-	// Compute all keys first, so that their slots are fetched from memory at the same time.
-	var keys [16]uint64
-	for from := 0; from < len(b.tuples); from += len(keys) {
-		tuples := b.tuples[from:min(from+len(keys), len(b.tuples))]
-		for i := range tuples {
-			keys[i] = q.key(&tuples[i])
-			if keys[i] != 0 && b.slots.vacant(keys[i]) {
-				keys[i] = 0
-			}
-		}
-		for i := range tuples {
-			t := &tuples[i]
-			switch {
-			case b.level == 0 && q.beaten(t):
-			case keys[i] == 0:
-				q.many(b, t)
-			default:
-				if f := b.slots.get(keys[i]); f.ready() {
-					q.visit(f)
-				}
-			}
-		}
-	}
-}
-
-// many visits the rules of a tuple for which a request can have several keys.
-func (q *search) many(b *bucket, t *tuple) {
-	switch t.kind {
-	case inner:
-		n := int(t.n)
-		for at := 0; at+n <= len(q.path); at++ {
-			q.visit(b.slots.get(nonZero(mix(t.initialHash(), hashOf(q.path[at:at+n])))))
-		}
-	case param:
-		q.subject.Params(func(name, value string) {
-			q.visit(b.slots.get(nonZero(mix(t.initialHash(), mix(hashOf(name), hashOf(value))))))
-		})
-	}
-}
-
-// key returns the path's key in a tuple, or 0 if it has none or can have several.
-func (q *search) key(t *tuple) uint64 {
-	switch t.kind {
-	case shape, tailShape:
-		return q.shape(t)
-	case prefix, suffix, tailPrefix, tailSuffix:
-		if text, ok := q.end(t); ok {
-			return nonZero(mix(t.initialHash(), hashOf(text)))
-		}
-	case start:
-		if len(q.path) >= int(t.n) {
-			return nonZero(mix(t.initialHash(), hashOf(q.path[:t.n])))
-		}
-	case rest:
-		return nonZero(t.initialHash())
-	}
-	return 0
-}
-
-// beaten reports whether the best rule so far takes precedence over all rules of a tuple of the first
-// level, because their literal prefix is shorter. That of a template ends within the first segment
-// that has a variable.
-func (q *search) beaten(t *tuple) bool {
-	switch {
-	case q.best == nil || q.best.Kind == RegexpRule:
-		return false
-	case t.kind > tailShape: // regular expressions
-		return q.best.prefix() >= int(t.segment)
-	}
-	return int(t.lead) < min(q.segments, maxSegment) && q.best.prefix() >= int(q.ends[t.lead+1])
-}
-
-// shape returns the path's key in a tuple of the first level, or 0 if no template of the tuple can
-// match.
-func (q *search) shape(t *tuple) uint64 {
-	n := int(t.segment)
-	if t.kind == shape && q.segments != n || t.kind == tailShape && q.segments <= n {
-		return 0
-	}
-	h := t.initialHash()
-	for i, left := 0, t.literal; left != 0; i, left = i+1, left>>1 {
-		if left&1 != 0 {
-			h = mix(h, q.hash(i))
-		}
-	}
-	return nonZero(h)
-}
-
-// end returns the path's text at a tuple of the lower levels, or false if the path is too
-// short.
-func (q *search) end(t *tuple) (text string, ok bool) {
-	n := int(t.n)
-	switch t.kind {
-	case prefix, suffix:
-		text = q.segment(int(t.segment))
-	case tailPrefix:
-		if int(t.segment) >= maxSegment {
-			return "", false
-		}
-		text = q.path[q.ends[t.segment]+1:]
-	default:
-		text = q.path
-	}
-	if len(text) <= n {
-		return "", false
-	}
-	if t.kind == suffix || t.kind == tailSuffix {
-		return text[len(text)-n:], true
-	}
-	return text[:n], true
-}
-
-// try matches a rule if it would be better than the best so far.
-func (q *search) try(r *patternRule) bool {
-	if r == q.except || q.best != nil && r.compare(&q.best.Rule) >= 0 {
-		return false
-	}
-	q.tried++
-	if !r.match(q.subject, &q.captures[1-q.current]) {
-		return false
-	}
-	if q.each != nil {
-		return q.each(r)
-	}
-	q.current = 1 - q.current
-	q.best = r
-	return true
 }

@@ -84,23 +84,18 @@ func (t *Table) MovedRoutes() []string {
 
 // conflictTexts describes the overlaps on all hosts for which include returns true, with a remark.
 func (t *Table) conflictTexts(owners []string, include func(a, b *Rule) bool, remark string) (texts []string) {
+	hosts := t.hostsWhere(func(h *Host) bool {
+		isAsked := owners == nil || slices.Contains(owners, h.owner)
+		mayHaveTwoRules := h.more != nil || h.patterns.count() > 1
+		return isAsked && mayHaveTwoRules
+	})
+
 	s := newOverlapSearch(maxTies)
 	s.include = include
-	var hosts []*Host
-	t.hosts.all(func(_ uint64, slot hostSlot) bool {
-		for h := slot.host; h != nil; h = h.other {
-			if (owners == nil || slices.Contains(owners, h.owner)) && (h.more != nil || h.patterns.count() > 1) {
-				hosts = append(hosts, h)
-			}
-		}
-		return true
-	})
-	slices.SortFunc(hosts, func(a, b *Host) int {
-		return cmp.Or(strings.Compare(a.name, b.name), strings.Compare(a.owner, b.owner))
-	})
 	for _, h := range hosts {
 		s.within(h, h.Rules())
 	}
+
 	found, complete := s.conflicts()
 	for _, c := range found {
 		texts = append(texts, c.String()+remark)
@@ -170,6 +165,7 @@ func (s *overlapSearch) packages(t *Table, pkgs []*catalog.Package) {
 			}
 		})
 	}
+
 	for _, at := range claims {
 		h := &Host{name: at.name}
 		for _, r := range rules[at] {
@@ -178,7 +174,9 @@ func (s *overlapSearch) packages(t *Table, pkgs []*catalog.Package) {
 		if len(pkgs) > 1 {
 			s.within(h, rules[at])
 		}
-		if stored := t.claimed(at.name, at.owner); stored != nil {
+
+		stored := t.claimed(at.name, at.owner)
+		if stored != nil {
 			s.between(h, rules[at], stored, func(r *Rule) bool { return r.Package != nil && !given[r.Package.ID] })
 		}
 	}
@@ -193,7 +191,7 @@ func (s *overlapSearch) within(h *Host, rules []*Rule) {
 		}
 		s.matching(r, sampleValues, h, func(o *Rule, sample string) (enough bool) {
 			switch {
-			case o == r:
+			case o == r: // no overlap
 			case cmp.Or(strings.Compare(r.id(), o.id()), cmp.Compare(r.ord, o.ord)) < 0:
 				s.add(overlap{h.name, r, o, sample})
 			default:
@@ -206,9 +204,12 @@ func (s *overlapSearch) within(h *Host, rules []*Rule) {
 
 // between finds the overlaps between rules, which are those of h, and others of a stored host.
 func (s *overlapSearch) between(h *Host, rules []*Rule, stored *Host, others func(*Rule) bool) {
-	if given := func(r *Rule) bool { return !others(r) }; stored.rules(given) && stored.allNamed(ImageRule, given) && stored.allNamed(PythonRule, given) {
+	isGiven := func(r *Rule) bool { return !others(r) }
+	allAreGiven := stored.rules(isGiven) && stored.allNamed(ImageRule, isGiven) && stored.allNamed(PythonRule, isGiven)
+	if allAreGiven {
 		return // as after a file with all packages of the host
 	}
+
 	s.partners = make(map[*Rule][]*Rule)
 	for _, r := range rules {
 		if s.stop() {
@@ -221,11 +222,15 @@ func (s *overlapSearch) between(h *Host, rules []*Rule, stored *Host, others fun
 			return len(s.partners[r]) >= maxOverlaps
 		})
 	}
+
 	common := h.commonBeginning()
 	stored.rules(func(o *Rule) bool {
-		if begins := o.beginning(); !others(o) || !strings.HasPrefix(begins, common) && !strings.HasPrefix(common, begins) {
+		begins := o.beginning()
+		mayOverlap := strings.HasPrefix(begins, common) || strings.HasPrefix(common, begins)
+		if !mayOverlap || !others(o) {
 			return true
 		}
+
 		s.matching(o, sampleValues[:1], h, func(r *Rule, sample string) (enough bool) {
 			s.add(overlap{h.name, r, o, sample})
 			return len(s.partners[o]) >= maxOverlaps
@@ -237,13 +242,19 @@ func (s *overlapSearch) between(h *Host, rules []*Rule, stored *Host, others fun
 // add adds an overlap, unless it is known or a rule has too many.
 func (s *overlapSearch) add(o overlap) {
 	known := s.partners[o.rule]
-	if s.ended || len(known) >= maxOverlaps || len(s.partners[o.other]) >= maxOverlaps || slices.Contains(known, o.other) || s.include != nil && !s.include(o.rule, o.other) {
+	hasTooMany := len(known) >= maxOverlaps || len(s.partners[o.other]) >= maxOverlaps
+	if s.ended || hasTooMany || slices.Contains(known, o.other) {
 		return
 	}
+	if s.include != nil && !s.include(o.rule, o.other) {
+		return
+	}
+
 	if len(s.found) == s.most {
 		s.ended = true
 		return
 	}
+
 	s.partners[o.rule] = append(known, o.other)
 	s.partners[o.other] = append(s.partners[o.other], o.rule)
 	s.found = append(s.found, o)
@@ -262,6 +273,7 @@ func (s *overlapSearch) matching(r *Rule, values []string, h *Host, yield func(o
 	if r.Route == nil {
 		return
 	}
+
 	s.request.search.except = r.pattern
 	for _, target := range r.requests(values) {
 		s.samples++

@@ -80,11 +80,17 @@ func (t *tuple) same(o *tuple) bool {
 // before reports whether rules of t are tried before those of o. Regular expressions are the
 // slowest, and templates take precedence over them.
 func (t *tuple) before(o *tuple) bool {
-	if shapes := t.kind <= tailShape; shapes != (o.kind <= tailShape) {
-		return shapes
+	if t.isShape() != o.isShape() {
+		return t.isShape()
 	}
-	return t.lead > o.lead || t.lead == o.lead && t.n >= o.n
+	if t.lead != o.lead {
+		return t.lead > o.lead
+	}
+	return t.n >= o.n
 }
+
+// isShape reports whether a tuple is one of templates on the first level.
+func (t *tuple) isShape() bool { return t.kind <= tailShape }
 
 // initialHash returns the initial value for the hash of a tuple's key.
 func (t *tuple) initialHash() uint64 {
@@ -96,6 +102,7 @@ func tupleOf(r *patternRule, level uint8) (tuple, uint64) {
 	if r.Kind == RegexpRule {
 		return r.rest.re.tuple(int(level))
 	}
+
 	var buf [16]template.Segment
 	segments := r.incoming.AppendSegments(buf[:0])
 	if level == 0 {
@@ -110,6 +117,7 @@ func shapeOf(segments []template.Segment) (tuple, uint64) {
 		t.kind = tailShape
 		t.segment--
 	}
+
 	segments = segments[:min(len(segments), maxSegment)]
 	for i, s := range segments {
 		if s.Literal {
@@ -117,6 +125,7 @@ func shapeOf(segments []template.Segment) (tuple, uint64) {
 		}
 	}
 	t.lead = uint8(bits.TrailingZeros64(^t.literal))
+
 	h := t.initialHash()
 	for _, s := range segments {
 		if s.Literal {
@@ -131,15 +140,16 @@ func literalOf(r *patternRule, segments []template.Segment, skip int) (tuple, ui
 	type choice struct {
 		tuple
 		key   uint64
-		value int
+		score int // about the length of the literal
 	}
 	var buf [8]choice
 	choices := buf[:0]
-	add := func(kind tupleKind, segment int, text string, value int) {
+	add := func(kind tupleKind, segment int, text string, score int) {
 		if text != "" {
-			choices = append(choices, choice{tuple{kind: kind, segment: uint16(segment), n: uint16(len(text))}, hashOf(text), value})
+			choices = append(choices, choice{tuple{kind: kind, segment: uint16(segment), n: uint16(len(text))}, hashOf(text), score})
 		}
 	}
+
 	for i, s := range segments {
 		switch {
 		case s.Tail:
@@ -158,7 +168,8 @@ func literalOf(r *patternRule, segments []template.Segment, skip int) (tuple, ui
 		choices = append(choices, choice{tuple{kind: param}, mix(hashOf(name), hashOf(value)), len(name) + len(value)})
 		return true
 	})
-	slices.SortStableFunc(choices, func(a, b choice) int { return b.value - a.value })
+
+	slices.SortStableFunc(choices, func(a, b choice) int { return b.score - a.score })
 	if skip >= len(choices) {
 		t := tuple{kind: rest}
 		return t, nonZero(t.initialHash())
@@ -218,6 +229,7 @@ func (f finder) all(yield func(*patternRule) bool) bool {
 	if f.bucket == nil {
 		return true
 	}
+
 	for _, r := range f.bucket.rules {
 		if !yield(r) {
 			return false
@@ -226,10 +238,12 @@ func (f finder) all(yield func(*patternRule) bool) bool {
 	return f.bucket.slots.all(func(_ uint64, f finder) bool { return f.all(yield) })
 }
 
+// edit returns a bucket that a step may modify: b if the step has created it, or else a copy.
 func (b *bucket) edit(step uint64) *bucket {
 	if b.step == step {
 		return b
 	}
+
 	c := *b
 	c.step = step
 	if b.rules != nil {
@@ -245,6 +259,7 @@ func (b *bucket) insert(step uint64, r *patternRule) {
 		b.addToTuple(step, r)
 		return
 	}
+
 	i, _ := slices.BinarySearchFunc(b.rules, r, func(a, b *patternRule) int { return a.compare(&b.Rule) })
 	b.rules = putIn(b.rules, i, r)
 	if len(b.rules) > burst && b.level <= maxLevel {
@@ -268,6 +283,7 @@ func (b *bucket) addToTuple(step uint64, r *patternRule) {
 		b.tuples = putIn(b.tuples, i, t)
 	}
 	b.tuples[i].count++
+
 	level := b.level + 1
 	if t.kind == rest {
 		level = maxLevel + 1
@@ -288,13 +304,14 @@ func (b *bucket) remove(step uint64, r *patternRule) {
 		}
 		return
 	}
+
 	t, key := tupleOf(r, b.level)
 	i := slices.IndexFunc(b.tuples, func(o tuple) bool { return o.same(&t) })
 	if i < 0 {
 		return
 	}
-	before := 0
-	after := 0
+
+	var before, after int
 	b.slots.update(step, key, func(f finder) (finder, bool) {
 		before = f.count()
 		f = f.remove(step, r)
@@ -304,19 +321,28 @@ func (b *bucket) remove(step uint64, r *patternRule) {
 	if before == after {
 		return
 	}
+
 	b.count--
-	if b.tuples[i].count--; b.tuples[i].count == 0 {
+	b.tuples[i].count--
+	if b.tuples[i].count == 0 {
 		b.tuples = slices.Delete(b.tuples, i, i+1)
 	}
 	if b.count <= burst/2 {
-		rules := make([]*patternRule, 0, b.count)
-		finder{bucket: b}.all(func(r *patternRule) bool {
-			rules = append(rules, r)
-			return true
-		})
-		slices.SortFunc(rules, func(a, b *patternRule) int { return a.compare(&b.Rule) })
-		b.rules, b.tuples, b.slots = rules, nil, pages[finder]{}
+		b.flatten()
 	}
+}
+
+// flatten turns a bucket with tuples into a plain list.
+func (b *bucket) flatten() {
+	rules := make([]*patternRule, 0, b.count)
+	finder{bucket: b}.all(func(r *patternRule) bool {
+		rules = append(rules, r)
+		return true
+	})
+	slices.SortFunc(rules, func(a, b *patternRule) int { return a.compare(&b.Rule) })
+
+	b.rules = rules
+	b.tuples, b.slots = nil, pages[finder]{}
 }
 
 // putIn inserts an element into a slice that the caller owns.

@@ -47,7 +47,8 @@ func sortAsTried[T any](items []T, ruleOf func(T) *Rule) {
 
 	places := map[*catalog.Package][]int{}
 	for i, item := range items {
-		if r := ruleOf(item); r.ordered {
+		r := ruleOf(item)
+		if r.ordered {
 			places[r.Package] = append(places[r.Package], i)
 		}
 	}
@@ -96,11 +97,11 @@ func (r *Rule) beats(o *Rule) string {
 	case r.class() != o.class():
 		return fmt.Sprintf("%s routes are tried before %s routes", r.Kind, o.Kind)
 	case r.rank>>16 != o.rank>>16:
-		return fmt.Sprintf("the selected one has more literal characters (%d instead of %d)", r.rank>>16&0xffff, o.rank>>16&0xffff)
+		return fmt.Sprintf("the selected one has more literal characters (%d instead of %d)", r.literalBytes(), o.literalBytes())
 	case r.rank != o.rank:
-		return fmt.Sprintf("the selected one has fewer variables (%d instead of %d)", 0xffff-r.rank&0xffff, 0xffff-o.rank&0xffff)
+		return fmt.Sprintf("the selected one has fewer variables (%d instead of %d)", r.variableCount(), o.variableCount())
 	case !r.created().Equal(o.created()):
-		return fmt.Sprintf("the selected one is older (%s instead of %s)", r.created().UTC().Format("2006-01-02 15:04:05"), o.created().UTC().Format("2006-01-02 15:04:05"))
+		return fmt.Sprintf("the selected one is older (%s instead of %s)", r.created().UTC().Format(time.DateTime), o.created().UTC().Format(time.DateTime))
 	}
 	return "both are equally specific and equally old, so the smaller ID is selected"
 }
@@ -108,11 +109,24 @@ func (r *Rule) beats(o *Rule) string {
 // specificity returns a number by which templates are sorted: by the longest literal prefix, then
 // the most literal characters, then the fewest variables.
 func specificity(t *template.Incoming) uint64 {
-	return uint64(t.Prefix())<<32 | uint64(t.Literals())<<16 | uint64(0xffff-t.Variables())
+	return rankOf(t.Prefix(), t.Literals(), t.Variables())
 }
+
+// rankOf packs the length of a rule's literal prefix, its literal bytes and its variables into one number, which is greater
+// for more specific rules.
+func rankOf(prefix, literals, variables int) uint64 {
+	return prefixRank(prefix) | uint64(literals)<<16 | uint64(0xffff-variables)
+}
+
+// prefixRank returns the rank of a rule for which only the literal prefix counts.
+func prefixRank(prefix int) uint64 { return uint64(prefix) << 32 }
 
 // prefix returns the number of literal bytes with which a route's path begins.
 func (r *Rule) prefix() int { return int(r.rank >> 32) }
+
+func (r *Rule) literalBytes() int { return int(r.rank >> 16 & 0xffff) }
+
+func (r *Rule) variableCount() int { return 0xffff - int(r.rank&0xffff) }
 
 func (r *Rule) created() time.Time {
 	switch {

@@ -44,27 +44,40 @@ func parseRegexp(src string) (*regexpRule, error) {
 	if len(src) > catalog.MaxRegexpBytes {
 		return nil, fmt.Errorf("the expression is too long; the limit is %d bytes", catalog.MaxRegexpBytes)
 	}
+
 	tree, err := syntax.Parse(src, syntax.Perl)
 	if err != nil {
-		if e, ok := errors.AsType[*syntax.Error](err); ok && (e.Code == syntax.ErrInvalidPerlOp || e.Code == syntax.ErrInvalidEscape) {
+		if mayNeedPCRE(err) {
 			return nil, fmt.Errorf("%w (RE2 has no lookaround or backreferences)", err)
 		}
 		return nil, err
 	}
+
 	re := &regexpRule{src: src}
 	for _, name := range tree.CapNames() {
 		if name != "" {
 			re.names = append(re.names, name)
 		}
 	}
+
 	// Check this before simplifying, which expands repetitions.
 	if programSize(tree) > maxRegexpSize {
 		return nil, fmt.Errorf("the expression is too complex (more than %d instructions); use fewer or smaller repetitions", maxRegexpSize)
 	}
+
 	tree = tree.Simplify()
 	re.prefix, re.lead, re.must = literals(tree)
 	re.last = lastGroup(tree)
 	return re, nil
+}
+
+// mayNeedPCRE reports whether an error is one that lookaround and backreferences cause.
+func mayNeedPCRE(err error) bool {
+	e, ok := errors.AsType[*syntax.Error](err)
+	if !ok {
+		return false
+	}
+	return e.Code == syntax.ErrInvalidPerlOp || e.Code == syntax.ErrInvalidEscape
 }
 
 // programSize returns the approximate number of instructions of an expression without compiling it.
@@ -72,7 +85,8 @@ func parseRegexp(src string) (*regexpRule, error) {
 func programSize(re *syntax.Regexp) int {
 	n := 1 + len(re.Rune)
 	for _, sub := range re.Sub {
-		if n += programSize(sub); n > maxRegexpSize {
+		n += programSize(sub)
+		if n > maxRegexpSize {
 			return maxRegexpSize + 1
 		}
 	}
@@ -90,6 +104,7 @@ func literals(tree *syntax.Regexp) (prefix string, lead int, must []string) {
 	for len(steps) > 0 && (steps[0].Op == syntax.OpConcat || steps[0].Op == syntax.OpCapture) {
 		steps = append(append([]*syntax.Regexp{}, steps[0].Sub...), steps[1:]...)
 	}
+
 	anchored := false
 	lead = len("/")
 	for i, s := range steps {
@@ -100,16 +115,20 @@ func literals(tree *syntax.Regexp) (prefix string, lead int, must []string) {
 			if s.Flags&syntax.FoldCase != 0 {
 				continue
 			}
+
 			lit := string(s.Rune)
-			if anchored && i == 1 {
+			followsAnchor := anchored && i == 1
+			if followsAnchor {
 				prefix = lit
 			}
-			if (anchored && i == 1 || i == 0) && lit[0] == '/' {
+			comesFirst := followsAnchor || i == 0
+			if comesFirst && lit[0] == '/' {
 				lead = len(lit)
 			}
 			must = append(must, lit)
 		}
 	}
+
 	slices.SortStableFunc(must, func(a, b string) int { return len(b) - len(a) })
 	return prefix, lead, must
 }
@@ -137,7 +156,8 @@ func lastGroup(re *syntax.Regexp) string {
 		return ""
 	case syntax.OpAlternate:
 		for _, sub := range re.Sub {
-			if last := lastGroup(sub); last != "" {
+			last := lastGroup(sub)
+			if last != "" {
 				return last
 			}
 		}
@@ -166,6 +186,7 @@ func (re *regexpRule) match(s *template.Subject, c *template.Captures) bool {
 			return false
 		}
 	}
+
 	compiled := re.compiled.Load()
 	if compiled == nil {
 		var err error
@@ -174,10 +195,12 @@ func (re *regexpRule) match(s *template.Subject, c *template.Captures) bool {
 		}
 		re.compiled.Store(compiled)
 	}
+
 	at := compiled.FindStringSubmatchIndex(path)
 	if at == nil || at[0] == at[1] {
 		return false
 	}
+
 	c.Reset(len(re.names))
 	k := 0
 	for i, name := range compiled.SubexpNames() {
@@ -196,18 +219,25 @@ func (re *regexpRule) match(s *template.Subject, c *template.Captures) bool {
 // levels below the first bytes of its literals. These can be anywhere in a path, which is searched once
 // for each length, so only the lengths 4, 8 and 16 are used.
 func (re *regexpRule) tuple(level int) (tuple, uint64) {
-	t, literal := tuple{kind: rest}, ""
 	if re.prefix == "" {
 		level++
 	}
+
+	t := tuple{kind: rest}
+	literal := ""
 	switch {
 	case level == 0:
-		t.kind, literal = start, re.prefix
+		t.kind = start
+		literal = re.prefix
 	case level <= len(re.must) && len(re.must[level-1]) >= 4:
+		t.kind = inner
 		literal = re.must[level-1]
-		t.kind, literal = inner, literal[:1<<min(bits.Len(uint(len(literal)))-1, 4)]
+		powerOfTwo := 1 << (bits.Len(uint(len(literal))) - 1)
+		literal = literal[:min(powerOfTwo, 16)]
 	}
-	t.n, t.segment = uint16(len(literal)), uint16(re.lead)
+
+	t.n = uint16(len(literal))
+	t.segment = uint16(re.lead)
 	if t.kind == rest {
 		return t, nonZero(t.initialHash())
 	}
@@ -221,6 +251,7 @@ func (re *regexpRule) samples(fillers []string) (paths []string) {
 		return nil
 	}
 	tree = tree.Simplify()
+
 	for _, f := range fillers {
 		var b strings.Builder
 		writeSample(&b, tree, f)
@@ -272,18 +303,13 @@ func writeSample(b *strings.Builder, re *syntax.Regexp, filler string) {
 
 // fits reports whether a single-character expression matches each character of text.
 func fits(re *syntax.Regexp, text string) bool {
-	for _, r := range text {
-		switch re.Op {
-		case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
-		case syntax.OpCharClass:
-			if !inClass(re.Rune, r) {
-				return false
-			}
-		default:
-			return false
-		}
+	switch re.Op {
+	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		return true
+	case syntax.OpCharClass:
+		return !strings.ContainsFunc(text, func(r rune) bool { return !inClass(re.Rune, r) })
 	}
-	return true
+	return text == ""
 }
 
 func inClass(ranges []rune, r rune) bool {

@@ -205,9 +205,10 @@ type RuleRef struct {
 // ref returns the description of a rule.
 func (r *Rule) ref() RuleRef {
 	ref := RuleRef{Kind: r.Kind.String(), Owner: r.Owner()}
-	if p := r.Package; p != nil {
-		ref.PackageID, ref.Package = p.ID, p.Name
+	if r.Package != nil {
+		ref.PackageID, ref.Package = r.Package.ID, r.Package.Name
 	}
+
 	switch {
 	case r.Route != nil:
 		ref.RouteID, ref.Pattern = r.Route.ID, r.Route.IncomingPath

@@ -27,7 +27,8 @@ func (r *Rule) samples(n int, words []string) iter.Seq[string] {
 		s := sampler{dice: rand.New(rand.NewPCG(1, 2)), words: words}
 		next := s.of(r)
 		for s.round = 0; next != nil && s.round < n; s.round++ {
-			if target := next(); r.matches(target) && !yield(target) {
+			target := next()
+			if r.matches(target) && !yield(target) {
 				return
 			}
 		}
@@ -66,12 +67,14 @@ func (r *Rule) commonSamples(o *Rule) iter.Seq[string] {
 		for n := 0; n < variedSamples && len(own) > 0 && len(others) > 0; n++ {
 			segments, more := strings.Split(own[dice.IntN(len(own))], "/"), strings.Split(others[dice.IntN(len(others))], "/")
 			for i := range min(len(segments), len(more)) {
-				if a, b := segments[i], more[i]; a != b {
+				a, b := segments[i], more[i]
+				if a != b {
 					segments[i] = []string{a, b, a + b, b + a}[dice.IntN(4)]
 				}
 			}
 
-			if target := strings.Join(segments, "/"); r.matches(target) && o.matches(target) && !yield(target) {
+			target := strings.Join(segments, "/")
+			if r.matches(target) && o.matches(target) && !yield(target) {
 				return
 			}
 		}
@@ -174,6 +177,7 @@ func (s *sampler) writeRepeated(b *strings.Builder, re *syntax.Regexp) {
 
 	switch {
 	case re.Op != syntax.OpPlus && s.dice.IntN(3) == 0:
+		return // no repetition
 	case re.Op == syntax.OpQuest:
 		s.write(b, re.Sub[0])
 	case fits(re.Sub[0], value):

@@ -137,7 +137,8 @@ func takesSlashes(r *catalog.Route, name string) bool {
 
 	var inGroup func(*syntax.Regexp) bool
 	inGroup = func(re *syntax.Regexp) bool {
-		return re.Op == syntax.OpCapture && re.Name == name && HasSlash(re) || slices.ContainsFunc(re.Sub, inGroup)
+		isGroupWithSlash := re.Op == syntax.OpCapture && re.Name == name && HasSlash(re)
+		return isGroupWithSlash || slices.ContainsFunc(re.Sub, inGroup)
 	}
 	return inGroup(tree)
 }

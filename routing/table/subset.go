@@ -3,7 +3,6 @@ package table
 import (
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -15,18 +14,7 @@ func BuildSubset(src View, opts Options, owner string, only *catalog.Package) (*
 	if err != nil {
 		return nil, nil, err
 	}
-
-	var hosts []*Host
-	t.hosts.all(func(_ uint64, slot hostSlot) bool {
-		for h := slot.host; h != nil; h = h.other {
-			if h.owner == owner {
-				hosts = append(hosts, h)
-			}
-		}
-		return true
-	})
-	slices.SortFunc(hosts, func(a, b *Host) int { return strings.Compare(a.name, b.name) })
-	return t, hosts, nil
+	return t, t.hostsWhere(func(h *Host) bool { return h.owner == owner }), nil
 }
 
 // subset is a view with the objects of one owner, or of one package.
@@ -54,14 +42,16 @@ func (s subset) Domains() iter.Seq[*catalog.Domain] {
 func (s subset) Pixels() iter.Seq[*catalog.Pixel] { return where(s.View.Pixels(), s.hasPixel) }
 
 func (s subset) Pixel(id string) *catalog.Pixel {
-	if px := s.View.Pixel(id); px != nil && s.hasPixel(px) {
+	px := s.View.Pixel(id)
+	if px != nil && s.hasPixel(px) {
 		return px
 	}
 	return nil
 }
 
 func (s subset) hasPixel(px *catalog.Pixel) bool {
-	return px.Owner == s.owner && (s.only == nil || px.PackageID == s.only.ID)
+	packageFits := s.only == nil || px.PackageID == s.only.ID
+	return px.Owner == s.owner && packageFits
 }
 
 func where[T any](all iter.Seq[T], keep func(T) bool) iter.Seq[T] {

@@ -90,12 +90,14 @@ type View interface {
 // Build compiles a table from scratch. It only returns an error if the base domain is not a
 // normalized name. It omits rules that can't be compiled; see [CheckRoute].
 func Build(src View, opts Options) (*Table, error) {
-	if b := opts.BaseDomain; b != strings.ToLower(b) || strings.Trim(b, ".") != b || strings.ContainsAny(b, ":/ ") {
-		return nil, fmt.Errorf("base domain %q: want a lower-case name without port and trailing dot", b)
+	if !isNormalizedName(opts.BaseDomain) {
+		return nil, fmt.Errorf("base domain %q: want a lower-case name without port and trailing dot", opts.BaseDomain)
 	}
+
 	a := src.Address()
 	c := newChange(&Table{opts: opts, src: src, address: a, base: a.Base(opts.BaseDomain), former: a.FormerBases(opts.BaseDomain)})
-	c.ownHosts()
+	c.addOwnHosts()
+
 	for d := range src.Domains() {
 		c.putDomain(d, true)
 	}
@@ -111,6 +113,10 @@ func Build(src View, opts Options) (*Table, error) {
 	return c.t, nil
 }
 
+func isNormalizedName(name string) bool {
+	return name == strings.ToLower(name) && name == strings.Trim(name, ".") && !strings.ContainsAny(name, ":/ ")
+}
+
 // Update returns the table after some changes. src is the catalog after them, and the
 // receiver, which isn't modified, the previous table. The cost is proportional to the changes,
 // independent of the catalog's size, except that a change of an owner's variable overrides
@@ -124,6 +130,7 @@ func (t *Table) Update(src View, changes []catalog.Change) *Table {
 		}
 		return n
 	}
+
 	c := newChange(t)
 	c.t.src = src
 	for i := range changes {
@@ -136,10 +143,12 @@ func (t *Table) Update(src View, changes []catalog.Change) *Table {
 // claimed returns an owner's host, whether it is served or not, or nil.
 func (t *Table) claimed(name, owner string) *Host {
 	h := t.hosts.get(nonZero(hashOf(name))).host
-	for h != nil && (h.name != name || h.owner != owner) {
-		h = h.other
+	for ; h != nil; h = h.other {
+		if h.name == name && h.owner == owner {
+			return h
+		}
 	}
-	return h
+	return nil
 }
 
 // Pixel returns a pixel by ID, or nil.
@@ -153,11 +162,19 @@ func (t *Table) Installer(h *Host, escapedPath string, matched *Rule) *catalog.P
 	if !ok {
 		return nil
 	}
-	if rest, ok = strings.CutSuffix(rest, ".sh"); !ok {
+
+	rest, ok = strings.CutSuffix(rest, ".sh")
+	if !ok {
 		rest, ok = strings.CutSuffix(rest, ".ps1")
 	}
-	name, named := strings.CutPrefix(rest, "/")
-	if !ok || named == (name == "") || matched != nil && (!named || matched.Kind == CatchAllRule || matched.prefix() > 1) {
+	if !ok {
+		return nil
+	}
+
+	name, hasSlash := strings.CutPrefix(rest, "/")
+	isMain := rest == "" && matched == nil                            // /install.sh
+	isNamed := hasSlash && name != "" && !hidesBuiltInFolder(matched) // /install/NAME.sh
+	if !isMain && !isNamed {
 		return nil
 	}
 	return t.src.Installer(h.owner, h.Domain(), name)
@@ -166,10 +183,19 @@ func (t *Table) Installer(h *Host, escapedPath string, matched *Rule) *catalog.P
 // Apt returns the packages of the apt repository to which a path of a host belongs, or nil. matched takes precedence
 // as for an installer.
 func (t *Table) Apt(h *Host, escapedPath string, matched *Rule) []*catalog.Package {
-	if !strings.HasPrefix(escapedPath, "/apt/") || matched != nil && (matched.Kind == CatchAllRule || matched.prefix() > 1) {
+	if !strings.HasPrefix(escapedPath, "/apt/") || hidesBuiltInFolder(matched) {
 		return nil
 	}
 	return t.src.AptPackages(h.owner, h.Domain())
+}
+
+// hidesBuiltInFolder reports whether a rule that matches a path below /install/ or /apt/ serves it instead of the gateway.
+// One that begins with a variable, such as /{version}/{file}, doesn't. matched may be nil.
+func hidesBuiltInFolder(matched *Rule) bool {
+	if matched == nil {
+		return false
+	}
+	return matched.Kind == CatchAllRule || matched.prefix() > len("/")
 }
 
 // RouteHidesInstaller reports whether a route answers at the path of an install script or in an apt repository. t may
@@ -178,8 +204,13 @@ func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
 	if t == nil {
 		return false
 	}
-	h, m := t.Host(host), new(Match)
-	return h != nil && h.Match(escapedPath, "", m) && t.Installer(h, escapedPath, m.Rule) == nil && t.Apt(h, escapedPath, m.Rule) == nil
+
+	h := t.Host(host)
+	m := new(Match)
+	if h == nil || !h.Match(escapedPath, "", m) {
+		return false
+	}
+	return t.Installer(h, escapedPath, m.Rule) == nil && t.Apt(h, escapedPath, m.Rule) == nil
 }
 
 // PackageByID returns a package by ID, or nil.
@@ -199,6 +230,7 @@ func (t *Table) ownHost(name string) (owner string, kind HostKind, ok bool) {
 	if name == base {
 		return "", BaseHost, true
 	}
+
 	rest, ok := strings.CutSuffix(name, base)
 	if !ok || !strings.HasSuffix(rest, ".") {
 		return "", 0, false
@@ -207,6 +239,7 @@ func (t *Table) ownHost(name string) (owner string, kind HostKind, ok bool) {
 	if rest == "static" {
 		return "", StaticHost, true
 	}
+
 	owner, label, ok := strings.Cut(rest, ".")
 	switch {
 	case !ok || owner == "":
@@ -223,16 +256,24 @@ func (t *Table) ownHost(name string) (owner string, kind HostKind, ok bool) {
 // owner, it searches all packages: among several with that name, it returns the oldest, then
 // the one with the smallest ID.
 func (t *Table) NPM(owner, name string) *catalog.Package {
-	return slicesx.Find(t.npm.get(nonZero(hashOf(name))), func(p *catalog.Package) bool { return p.Name == name && (owner == "" || p.Owner == owner) })
+	return slicesx.Find(t.npm.get(nonZero(hashOf(name))), func(p *catalog.Package) bool {
+		ownerFits := owner == "" || p.Owner == owner
+		return ownerFits && p.Name == name
+	})
 }
 
 // Overrides returns an owner's variable overrides, for events without a rule (pixels), or nil. They
 // are shared and must not be modified.
 func (t *Table) Overrides(owner string) map[string]string {
-	if o := t.src.Organization(owner); o != nil {
-		return o.VariableOverrides
+	return variableOverrides(t.src.Organization(owner))
+}
+
+// variableOverrides returns the overrides of an organization, which may be nil.
+func variableOverrides(o *catalog.Organization) map[string]string {
+	if o == nil {
+		return nil
 	}
-	return nil
+	return o.VariableOverrides
 }
 
 // putNPM adds or removes a package of type npm by its name. The lists are short, because names are
@@ -241,6 +282,7 @@ func (c *change) putNPM(p *catalog.Package, in bool) {
 	if p.Type != catalog.NPM {
 		return
 	}
+
 	c.t.npm.update(c.t.step, nonZero(hashOf(p.Name)), func(old []*catalog.Package) ([]*catalog.Package, bool) {
 		list := slices.DeleteFunc(slices.Clone(old), func(o *catalog.Package) bool { return o.ID == p.ID })
 		if in {

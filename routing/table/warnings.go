@@ -14,7 +14,8 @@ const maxRouteWarnings = 20
 // RouteWarnings describes the routes of packages that don't do what they seem to say: those in another server's spelling,
 // those that get no request, and those that lose requests to a later one of their package.
 func RouteWarnings(pkgs ...*catalog.Package) (texts []string) {
-	until, complete := time.Now().Add(maxOverlapTime), true
+	until := time.Now().Add(maxOverlapTime)
+	complete := true
 	for _, p := range pkgs {
 		var losses []loss
 		if complete {
@@ -43,7 +44,8 @@ func warningsOf(p *catalog.Package, losses []loss) (texts []string) {
 		warn(l.loser.Route, l.describe())
 	}
 
-	if more := len(texts) - maxRouteWarnings; more > 0 {
+	more := len(texts) - maxRouteWarnings
+	if more > 0 {
 		texts = append(texts[:maxRouteWarnings], fmt.Sprintf("%s/%s has %d more warnings about its routes", p.Owner, p.Name, more))
 	}
 	return texts

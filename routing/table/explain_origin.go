@@ -1,0 +1,150 @@
+package table
+
+import (
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// deliveryOf returns sentences about a route that doesn't redirect all clients to one file, each after a space.
+func deliveryOf(r *catalog.Route) (text string) {
+	if r.AlwaysProxy {
+		text += " The gateway sends the file itself, unless it is too large."
+	}
+	for _, platform := range r.Platforms() {
+		text += " Clients on " + platform + " get " + r.PlatformURLs[platform] + " instead."
+	}
+	return text
+}
+
+// chooseOrigin explains which origin the client gets. m is nil if the gateway doesn't redirect by a route.
+func (e *explainer) chooseOrigin(r *Rule, m *Match) {
+	mirrors, origins := r.mirrorList(), r.origins()
+	general := len(origins) - len(mirrors)
+	if general <= 0 {
+		return
+	}
+
+	var order []int // of indexes in origins: the client's mirrors, then the general ones
+	if e.client != nil {
+		for _, i := range catalog.MirrorsFor(nil, mirrors, *e.client) {
+			order = append(order, general+int(i))
+		}
+	}
+	hasMirror := len(order) > 0
+	for i := range general {
+		order = append(order, i)
+	}
+
+	chosen, ok := e.tryOrigins(r, m, order)
+	if !ok || len(mirrors) == 0 {
+		return
+	}
+
+	ending := "."
+	if m == nil { // there is no location
+		ending = ": " + origins[chosen] + "."
+	}
+	switch {
+	case e.client == nil:
+		var places []string
+		for _, mirror := range mirrors {
+			places = append(places, mirror.For...)
+		}
+		e.out.Summary += " Clients from " + strings.Join(places, ", ") + " get a mirror."
+	case chosen >= general:
+		e.out.Summary += " This client gets the mirror for " + strings.Join(mirrors[chosen-general].For, ", ") + ending
+	case hasMirror:
+		e.out.Summary += " So this client gets the general origin" + ending
+	case e.client.Addr.IsValid() && e.client.Country == "":
+		e.out.Summary += " No mirror is for this client, whose country is unknown."
+	default:
+		e.out.Summary += " No mirror is for this client."
+	}
+
+	askedByPlace := e.client != nil && !e.client.Addr.IsValid()
+	if askedByPlace && e.opts.Located != nil && !e.opts.Located() {
+		e.out.Summary += " But this node has no network database, so it doesn't know which clients are there."
+	}
+}
+
+// tryOrigins returns the index of the first origin in an order that has no problem, or else of the first one. It sets the
+// location, and explains the problems. ok is false if the request can't be redirected.
+func (e *explainer) tryOrigins(r *Rule, m *Match, order []int) (chosen int, ok bool) {
+	origins := r.origins()
+	for n, i := range order {
+		location := origins[i]
+		if m != nil {
+			var err error
+			if location, _, err = m.Expand(i); err != nil {
+				reason := "request can't be redirected (" + err.Error() + "), so the response is 404."
+				e.fail(e.out.Summary + " But the " + reason)
+				e.out.Failure = "The " + reason
+				return 0, false
+			}
+		}
+
+		host, problem := e.problem(r, location)
+		isBestSoFar := n == 0 || problem == ""
+		if m != nil && isBestSoFar {
+			e.out.Location = location
+		}
+		if problem == "" {
+			return i, true
+		}
+		e.out.Summary += " " + host + " " + problem + "."
+	}
+	return order[0], true
+}
+
+// problem returns why clients aren't sent to an origin, if so, and its host.
+func (e *explainer) problem(r *Rule, location string) (host, problem string) {
+	scheme, rest, ok := strings.Cut(location, "://")
+	if !ok { // a registry
+		scheme, rest = "https", location
+		if r.usesPlainHTTP() {
+			scheme = "http"
+		}
+	}
+
+	host = rest[:strings.IndexAny(rest+"/", "/?#")]
+	if e.opts.Problem == nil {
+		return host, ""
+	}
+
+	id := ""
+	if r.Package != nil {
+		id = r.Package.ID
+	}
+	return host, e.opts.Problem(id, scheme, host)
+}
+
+// usesPlainHTTP reports whether the registry of an image or collection is reached without TLS.
+func (r *Rule) usesPlainHTTP() bool {
+	if r.Package != nil {
+		return r.Package.Image.PlainHTTP
+	}
+	return r.Collection.PlainHTTP
+}
+
+// resolveLatest finds the version that "latest" stands for.
+func (e *explainer) resolveLatest(m *Match) {
+	if e.opts.Latest == nil {
+		return
+	}
+
+	version, err := e.opts.Latest(m)
+	switch {
+	case version == "latest":
+		e.out.Summary += " The origin has a file at “latest”, so this isn't replaced by a version."
+	case version != "" && m.Rule.shortLink:
+		e.out.Summary += " The route fills in the version " + version + "."
+	case version != "":
+		e.out.Summary += " The latest version is " + version + "."
+	case err != nil && m.Rule.shortLink:
+		e.fail(e.out.Summary + " But the response is an error, because the version is unknown (" + err.Error() + ").")
+		e.out.Failure = "The version is unknown (" + err.Error() + ")."
+	case err != nil:
+		e.out.Summary += " The latest version is unknown (" + err.Error() + ")."
+	}
+}
