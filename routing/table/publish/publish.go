@@ -177,7 +177,7 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer) *metrics {
 	set := metric.NewSet("routing_table")
 	m := &metrics{
-		builds:  set.CounterVec("builds_total", "Routing tables published, by kind of build: full or incremental.", "kind"),
+		builds:  set.CounterVec("builds_total", "Routing tables published, by kind of build: scratch (all rules) or step (only the changes).", "kind"),
 		seconds: set.HistogramVec("build_seconds", "Time to build a routing table.", 0.00002, 4, 10, "kind"),
 	}
 	set.MustRegister(reg)
