@@ -28,7 +28,10 @@ type Checker struct {
 // isGatewayPort reports whether a URL with this port, or none (""), may lead to the gateway. The
 // default ports may, because of a proxy or port forwarding in front of it.
 func (r Checker) isGatewayPort(port string) bool {
-	return port == "" || port == "80" || port == "443" || r.Port != nil && r.Port(port)
+	if port == "" || port == "80" || port == "443" {
+		return true
+	}
+	return r.Port != nil && r.Port(port)
 }
 
 // Check returns errors for the routes of a command. view is the catalog before it.
@@ -53,6 +56,7 @@ func storedRoutes(view *catalog.View, p *catalog.Package) func(*catalog.Route) b
 	if was == nil || was.Type != p.Type {
 		return func(*catalog.Route) bool { return false }
 	}
+
 	stored := make(map[routeKey][]*catalog.Route, len(was.Routes))
 	for i := range was.Routes {
 		at := keyOf(&was.Routes[i])
@@ -76,6 +80,7 @@ func Unroutable(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error
 		if p == nil {
 			continue
 		}
+
 		stored := storedRoutes(view, p)
 		for i := range p.Routes {
 			if stored(&p.Routes[i]) {
@@ -101,6 +106,7 @@ func repeated(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) 
 		if p == nil {
 			continue
 		}
+
 		stored := storedRoutes(view, p)
 		first := make(map[routeKey]*catalog.Route, len(p.Routes))
 		for i := range p.Routes {
@@ -111,9 +117,11 @@ func repeated(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) 
 				first[at] = r
 				continue
 			}
-			if r.IncomingPath == "" || stored(r) && stored(other) {
+			bothAreStored := stored(r) && stored(other)
+			if r.IncomingPath == "" || bothAreStored {
 				continue
 			}
+
 			does := "only counts requests"
 			if other.OutgoingURL != nil {
 				does = "redirects to " + *other.OutgoingURL
@@ -130,20 +138,29 @@ func (r Checker) reserved(view *catalog.View, cmd *catalog.Command) (errs []*cat
 	if r.Table == nil || !r.Table().HasAddress() {
 		return nil
 	}
+
 	routed := r.Table()
 	for op := range cmd.Ops {
 		p := cmd.Ops[op].Package
 		if p == nil {
 			continue
 		}
-		stored, moved := storedRoutes(view, p), changesHost(view.Package(p.ID), p)
+
+		stored := storedRoutes(view, p)
+		moved := changesHost(view.Package(p.ID), p)
 		for i := range p.Routes {
 			route := &p.Routes[i]
 			path, _, _ := strings.Cut(route.IncomingPath, "?")
 			hides := func(d catalog.PackageDomain) bool {
-				return (route.Domain == "" || route.Domain == d.Name) && routed.Reserves(d.Name, path)
+				applies := route.Domain == "" || route.Domain == d.Name
+				return applies && routed.Reserves(d.Name, path)
 			}
-			if at := slices.IndexFunc(p.Domains, hides); at >= 0 && (moved || !stored(route)) {
+			at := slices.IndexFunc(p.Domains, hides)
+			if at < 0 {
+				continue
+			}
+
+			if moved || !stored(route) {
 				errs = append(errs, routeError(catalog.CodeTextInvalid, op, p, fmt.Sprintf("routes[%d].incoming_path", i),
 					"the gateway uses %s at its address, %s; choose another path or domain", path, p.Domains[at].Name))
 			}
@@ -168,6 +185,7 @@ func (r Checker) loops(view *catalog.View, cmd *catalog.Command) (errs []*catalo
 	if routed == nil || len(found) == 0 {
 		return nil
 	}
+
 	next, changes := view.Preview(cmd.Actor, cmd.Time, cmd.Ops)
 	routed = routed.Update(next, changes)
 	for _, c := range found {
@@ -179,6 +197,7 @@ func (r Checker) loops(view *catalog.View, cmd *catalog.Command) (errs []*catalo
 		if urls == nil {
 			continue
 		}
+
 		field := fmt.Sprintf("routes[%d].%s", c.route, fieldOfTarget(&p.Routes[c.route], c.origin))
 		errs = append(errs, routeError(catalog.CodeOutgoingURLLoop, c.op, p, field,
 			"redirects back to this route: %s; enter the URL of the server that hosts the files", strings.Join(urls, " → ")))
@@ -206,26 +225,33 @@ func (r Checker) candidates(view *catalog.View, cmd *catalog.Command) (found []c
 	base := r.Table().BaseDomain()
 	named := map[string]bool{} // hosts that the command assigns to packages
 	for i := range cmd.Ops {
-		if p := cmd.Ops[i].Package; p != nil {
+		p := cmd.Ops[i].Package
+		if p != nil {
 			for _, d := range p.Domains {
 				named[d.Name] = true
 			}
 		}
 	}
+	isOurHost := func(name, owner string) bool {
+		inBase := name == base || strings.HasSuffix(name, "."+base)
+		return inBase || named[name] || view.ServingDomain(name) != nil || view.Claim(owner, name) != nil
+	}
+
 	for op := range cmd.Ops {
 		p := cmd.Ops[op].Package
 		if p == nil {
 			continue
 		}
-		stored, moved := storedRoutes(view, p), changesHost(view.Package(p.ID), p)
+
+		stored := storedRoutes(view, p)
+		moved := changesHost(view.Package(p.ID), p)
 		for i := range p.Routes {
 			if !moved && stored(&p.Routes[i]) {
 				continue
 			}
 			for origin, to := range p.Routes[i].Targets() {
 				name, port := hostOf(to)
-				if r.isGatewayPort(port) && (named[name] || name == base || strings.HasSuffix(name, "."+base) ||
-					view.ServingDomain(name) != nil || view.Claim(p.Owner, name) != nil) {
+				if r.isGatewayPort(port) && isOurHost(name, p.Owner) {
 					found = append(found, candidate{op, i, origin})
 				}
 			}
@@ -240,6 +266,7 @@ func (r Checker) Overlaps(view *catalog.View, p *catalog.Package) []table.Confli
 	if r.Table == nil || r.Table() == nil {
 		return nil
 	}
+
 	changed := *p
 	if !changesHost(view.Package(p.ID), p) {
 		stored := storedRoutes(view, p)
@@ -248,7 +275,7 @@ func (r Checker) Overlaps(view *catalog.View, p *catalog.Package) []table.Confli
 	return r.Table().ConflictsWithOthers(&changed)
 }
 
-// WarnOfLoops returns warnings about routes that redirect back to themselves. Check rejects new ones, but deleting
+// WarnOfLoops writes warnings about routes that redirect back to themselves. Check rejects new ones, but deleting
 // another package or changing the base domain can also cause a loop.
 func (r Checker) WarnOfLoops(w io.Writer, view *catalog.View, owns func(owner string) bool, until time.Time) {
 	routed := r.Table()
@@ -265,7 +292,9 @@ func (r Checker) WarnOfLoops(w io.Writer, view *catalog.View, owns func(owner st
 				if time.Now().After(until) {
 					return
 				}
-				if urls := routed.Loop(p, &p.Routes[i], origin, r.isGatewayPort); urls != nil {
+
+				urls := routed.Loop(p, &p.Routes[i], origin, r.isGatewayPort)
+				if urls != nil {
 					fmt.Fprintf(w, "warning: %s of %s/%s redirects back to itself: %s; change its outgoing_url to the server that hosts the files\n",
 						p.Routes[i].IncomingPath, p.Owner, p.Name, strings.Join(urls, " → "))
 				}
@@ -276,8 +305,11 @@ func (r Checker) WarnOfLoops(w io.Writer, view *catalog.View, owns func(owner st
 
 // changesHost reports whether a package gets a new host.
 func changesHost(was, p *catalog.Package) bool {
-	if was == nil || was.Owner != p.Owner || len(p.Domains) == 0 && len(was.Domains) > 0 {
+	if was == nil || was.Owner != p.Owner {
 		return true
+	}
+	if len(p.Domains) == 0 { // it has the default host
+		return len(was.Domains) > 0
 	}
 	return slices.ContainsFunc(p.Domains, func(d catalog.PackageDomain) bool {
 		return !slices.ContainsFunc(was.Domains, func(o catalog.PackageDomain) bool { return o.Name == d.Name })
@@ -287,8 +319,9 @@ func changesHost(was, p *catalog.Package) bool {
 // hostOf returns the canonical host of an outgoing URL. It can't contain variables.
 func hostOf(template string) (name, port string) {
 	_, rest, _ := strings.Cut(template, "://")
-	if i := strings.IndexAny(rest, "/?#{"); i >= 0 {
-		rest = rest[:i]
+	end := strings.IndexAny(rest, "/?#{")
+	if end >= 0 {
+		rest = rest[:end]
 	}
 	u := url.URL{Host: strings.ToLower(rest)}
 	return strings.TrimSuffix(u.Hostname(), "."), u.Port()

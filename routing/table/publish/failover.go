@@ -29,6 +29,7 @@ func NewFailover(watch func([]string)) *Failover {
 func (f *Failover) Commit(view *catalog.View, changes []catalog.Change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	changed := false
 	if changes == nil {
 		clear(f.users)
@@ -45,6 +46,7 @@ func (f *Failover) Commit(view *catalog.View, changes []catalog.Change) {
 			changed = f.count(after, 1) || changed
 		}
 	}
+
 	if !changed {
 		return
 	}
@@ -56,9 +58,11 @@ func (f *Failover) count(p *catalog.Package, by int) bool {
 	if p == nil {
 		return false
 	}
+
 	hosts := originsOf(p)
 	for _, host := range hosts {
-		if f.users[host] += by; f.users[host] <= 0 {
+		f.users[host] += by
+		if f.users[host] <= 0 {
 			delete(f.users, host)
 		}
 	}
@@ -72,23 +76,28 @@ const registryAPI = "/v2/"
 func originsOf(p *catalog.Package) []string {
 	var hosts []string
 	for i := range p.Routes {
-		if urls := p.Routes[i].Origins(); len(urls) > 1 {
+		urls := p.Routes[i].Origins()
+		if len(urls) > 1 {
 			hosts = appendURLHosts(hosts, urls)
 		}
 	}
+
 	if p.Image != nil {
 		scheme := "https://"
 		if p.Image.PlainHTTP {
 			scheme = "http://"
 		}
-		if registries := p.Image.Registries(); len(registries) > 1 {
+		registries := p.Image.Registries()
+		if len(registries) > 1 {
 			for _, registry := range registries {
 				hosts = append(hosts, scheme+container.RegistryHost(registry)+registryAPI)
 			}
 		}
 	}
+
 	if p.Index != nil {
-		if urls := p.Index.Indexes(); len(urls) > 1 {
+		urls := p.Index.Indexes()
+		if len(urls) > 1 {
 			hosts = appendURLHosts(hosts, urls)
 		}
 	}

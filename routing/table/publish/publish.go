@@ -73,6 +73,7 @@ func (p *Publisher) Offer(view *catalog.View, changes []catalog.Change) {
 		p.pending = append(p.pending, offer{view, changes})
 	}
 	p.mu.Unlock()
+
 	loop.Wake(p.wake)
 }
 
@@ -81,11 +82,13 @@ func (p *Publisher) Offer(view *catalog.View, changes []catalog.Change) {
 func (p *Publisher) Wait(ctx context.Context, version uint64) error {
 	for {
 		p.mu.Lock()
-		done, advanced := p.current.Load() != nil && p.published >= version, p.advanced
+		done := p.current.Load() != nil && p.published >= version
+		advanced := p.advanced
 		p.mu.Unlock()
 		if done {
 			return nil
 		}
+
 		select {
 		case <-advanced:
 		case <-ctx.Done():
@@ -101,27 +104,27 @@ func (p *Publisher) String() string { return "publisher" }
 func (p *Publisher) Serve(ctx context.Context) error {
 	p.mu.Lock()
 	if p.building {
-		p.rebuild, p.pending, p.building = true, nil, false
+		p.rebuild, p.pending = true, nil
+		p.building = false
 	}
 	p.mu.Unlock()
+
 	var background sync.WaitGroup
 	defer background.Wait()
 	for {
 		p.hook("publish")
 		first := p.current.Load() == nil
-		switch built, err := p.step(); {
-		case err != nil:
+		built, err := p.step()
+		if err != nil {
 			return err
-		case built && first:
-			background.Go(func() {
-				for _, route := range p.current.Load().MovedRoutes() {
-					p.logger.Info("another route serves this URL than in older releases", "routes", route)
-				}
-			})
-			continue
-		case built:
+		}
+		if built && first {
+			background.Go(p.logMovedRoutes)
+		}
+		if built {
 			continue
 		}
+
 		select {
 		case <-p.wake:
 		case <-ctx.Done():
@@ -130,15 +133,23 @@ func (p *Publisher) Serve(ctx context.Context) error {
 	}
 }
 
+func (p *Publisher) logMovedRoutes() {
+	for _, route := range p.current.Load().MovedRoutes() {
+		p.logger.Info("another route serves this URL than in older releases", "routes", route)
+	}
+}
+
 // step publishes one table. It returns false if there is nothing to do.
 func (p *Publisher) step() (built bool, err error) {
 	p.mu.Lock()
 	view, steps, rebuild := p.latest, p.pending, p.rebuild
-	if view == nil || (!rebuild && len(steps) == 0) {
+	isUpToDate := !rebuild && len(steps) == 0
+	if view == nil || isUpToDate {
 		p.mu.Unlock()
 		return false, nil
 	}
-	p.rebuild, p.pending, p.building = false, nil, true
+	p.rebuild, p.pending = false, nil
+	p.building = true
 	p.mu.Unlock()
 
 	begun := time.Now()
@@ -163,7 +174,8 @@ func (p *Publisher) step() (built bool, err error) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.published, p.building = view.Version(), false
+	p.published = view.Version()
+	p.building = false
 	close(p.advanced)
 	p.advanced = make(chan struct{})
 	return true, nil

@@ -14,14 +14,14 @@ import (
 // accepts these, because it must give the same result for the commands of earlier releases.
 func mistyped(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) {
 	for op := range cmd.Ops {
-		if o := cmd.Ops[op].Organization; o != nil && o.BillingEmail != "" && !text.IsAddress(o.BillingEmail) {
-			if was, _ := view.Object(catalog.KindOrganization, o.ID).(*catalog.Organization); was == nil || was.BillingEmail != o.BillingEmail {
-				errs = append(errs, &catalog.Error{
-					Code: catalog.CodeInvalidBillingEmail, Op: op, Kind: catalog.KindOrganization, Object: o.Name, Field: "billing_email",
-					Message: "must be an e-mail address without quotes and spaces, such as billing@example.com",
-				})
-			}
+		o := cmd.Ops[op].Organization
+		if o != nil && hasNewInvalidEmail(view, o) {
+			errs = append(errs, &catalog.Error{
+				Code: catalog.CodeInvalidBillingEmail, Op: op, Kind: catalog.KindOrganization, Object: o.Name, Field: "billing_email",
+				Message: "must be an e-mail address without quotes and spaces, such as billing@example.com",
+			})
 		}
+
 		p := cmd.Ops[op].Package
 		if p == nil {
 			continue
@@ -37,6 +37,15 @@ func mistyped(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) 
 		}
 	}
 	return errs
+}
+
+func hasNewInvalidEmail(view *catalog.View, o *catalog.Organization) bool {
+	if o.BillingEmail == "" || text.IsAddress(o.BillingEmail) {
+		return false
+	}
+
+	was, _ := view.Object(catalog.KindOrganization, o.ID).(*catalog.Organization)
+	return was == nil || was.BillingEmail != o.BillingEmail
 }
 
 func notInVersion(r rune) bool {

@@ -26,11 +26,14 @@ func flatten(dst []piece, s string, tokens []token) ([]piece, error) {
 	fail := func(pos int, format string, args ...any) ([]piece, error) {
 		return nil, &Error{Template: s, Pos: pos, Msg: fmt.Sprintf(format, args...)}
 	}
+
 	for _, tok := range tokens {
 		if tok.lit != "" {
-			if i := strings.IndexByte(tok.lit, '#'); i >= 0 {
+			i := strings.IndexByte(tok.lit, '#')
+			if i >= 0 {
 				return fail(tok.pos+i, `remove the fragment ("#…"), because clients don't send it`)
 			}
+
 			before, after, found := strings.Cut(tok.lit, "?")
 			if query || !found {
 				dst = append(dst, piece{pos: tok.pos, lit: tok.lit})
@@ -43,12 +46,14 @@ func flatten(dst []piece, s string, tokens []token) ([]piece, error) {
 			dst = append(dst, piece{pos: tok.pos + len(before) + 1, lit: after, query: true})
 			continue
 		}
+
 		if tok.explode {
 			return fail(tok.pos, "{%s*}: \"*\" is not supported in an incoming path; use one variable for each value", tok.name)
 		}
 		if tok.prefix > 0 {
 			return fail(tok.pos, "{%s:%d}: a length limit is not supported in an incoming path; remove it", tok.name, tok.prefix)
 		}
+
 		p := piece{pos: tok.pos, name: tok.name, kind: single}
 		sep := piece{pos: tok.pos}
 		switch tok.op {
@@ -71,7 +76,9 @@ func flatten(dst []piece, s string, tokens []token) ([]piece, error) {
 				if query {
 					return fail(tok.pos, "{?%s}: the query has already started; use {&%s}", tok.name, tok.name)
 				}
-				query, sep.query, sep.lit = true, true, tok.name+"="
+				query = true
+				sep.query = true
+				sep.lit = tok.name + "="
 			}
 		case '&':
 			if !query {
@@ -79,7 +86,9 @@ func flatten(dst []piece, s string, tokens []token) ([]piece, error) {
 			}
 			sep.lit = "&" + tok.name + "="
 		}
-		if query && (tok.op == '/' || tok.op == ';') {
+
+		isPathOperator := tok.op == '/' || tok.op == ';'
+		if query && isPathOperator {
 			return fail(tok.pos, "{%c%s}: path operators can't be used in the query", tok.op, tok.name)
 		}
 		if sep.lit != "" {
@@ -112,14 +121,18 @@ var compilers = sync.Pool{New: func() any { return new(compiler) }}
 // isPlain reports whether a template is a path whose literals are already canonical.
 func isPlain(tokens []token) bool {
 	return !slices.ContainsFunc(tokens, func(t token) bool {
-		return strings.ContainsAny(t.lit, "%?") || t.op != 0 && t.op != '+' || t.lit == "" && !t.first
+		hasSeparator := t.op != 0 && t.op != '+'
+		followsComma := t.lit == "" && !t.first
+		return hasSeparator || followsComma || strings.ContainsAny(t.lit, "%?")
 	})
 }
 
 func (c *compiler) compile(pieces []piece) error {
-	if c.plain = isPlain(c.tokens); c.plain {
+	c.plain = isPlain(c.tokens)
+	if c.plain {
 		c.text = append(c.text, c.src...)
 	}
+
 	path, query := pieces, []piece(nil)
 	for i, p := range pieces {
 		if p.query {
@@ -127,6 +140,7 @@ func (c *compiler) compile(pieces []piece) error {
 			break
 		}
 	}
+
 	t := c.t
 	parts, err := c.parts(c.path[:0], path, false)
 	if err != nil {
@@ -136,7 +150,9 @@ func (c *compiler) compile(pieces []piece) error {
 	if err := c.dotSegments(parts); err != nil {
 		return err
 	}
-	t.ambig, t.frozen = c.ambiguity(parts, 0, false), frozen(parts, 0)
+
+	t.ambig = c.ambiguity(parts, 0, false)
+	t.frozen = frozen(parts, 0)
 	t.prefix = parts[0].span.n
 	seen := c.count(parts, 0)
 	if query != nil {
@@ -144,23 +160,32 @@ func (c *compiler) compile(pieces []piece) error {
 			return err
 		}
 	}
-	t.count, t.names = uint8(len(parts)), uint8(len(c.vars))
-	var more moreIncoming
+
+	c.store()
+	return nil
+}
+
+// store copies the result from the compiler's slices into the template.
+func (c *compiler) store() {
+	t := c.t
+	t.count = uint8(len(c.path))
+	t.names = uint8(len(c.vars))
+	copy(t.parts[:], c.path)
+	copy(t.vars[:], c.vars)
+
+	more := moreIncoming{query: c.query, enc: string(anySet(c.enc))}
 	if !c.plain {
 		more.text = string(c.text)
 	}
-	if copy(t.parts[:], parts) < len(parts) {
-		more.parts = slices.Clone(parts)
+	if len(c.path) > len(t.parts) {
+		more.parts = slices.Clone(c.path)
 	}
-	if copy(t.vars[:], c.vars) < len(c.vars) {
+	if len(c.vars) > len(t.vars) {
 		more.vars = slices.Clone(c.vars)
 	}
-	more.query = c.query
-	more.enc = string(anySet(c.enc))
 	if more.parts != nil || more.vars != nil || more.text != "" {
 		t.more = new(more)
 	}
-	return nil
 }
 
 // count adds the literals of parts to the template's number of literal bytes. It returns seen with
@@ -190,13 +215,16 @@ func (c *compiler) parts(parts []part, pieces []piece, query bool) ([]part, erro
 			if n == 0 {
 				continue
 			}
-			if last := len(parts) - 1; last >= 0 && parts[last].kind == literal {
+
+			last := len(parts) - 1
+			if last >= 0 && parts[last].kind == literal {
 				parts[last].span.n += uint16(n)
 				continue
 			}
 			parts = append(parts, part{kind: literal, span: span{uint16(off), uint16(n)}})
 			continue
 		}
+
 		v := c.variable(p)
 		if c.kinds[v] != p.kind {
 			return nil, &Error{Template: c.src, Pos: p.pos, Msg: fmt.Sprintf("{%s} and {+%s} are encoded differently; use the same form everywhere", p.name, p.name)}
@@ -213,6 +241,7 @@ func (c *compiler) variable(p piece) uint8 {
 			return uint8(i)
 		}
 	}
+
 	off := p.pos + strings.Index(c.src[p.pos:], p.name)
 	c.vars = append(c.vars, span{uint16(off), uint16(len(p.name))})
 	c.kinds = append(c.kinds, p.kind)
@@ -233,10 +262,12 @@ func (c *compiler) params(pieces []piece, seen uint64) error {
 		if name == "" {
 			return &Error{Template: c.src, Pos: pos, Msg: "a query parameter has no name"}
 		}
+
 		off := len(c.text)
 		c.text, c.enc, _ = canonical(c.text, c.enc, name, true)
 		q := param{name: span{uint16(off), uint16(len(c.text) - off)}}
 		t.literals += q.name.n
+
 		var err error
 		if q.parts, err = c.parts(nil, value, true); err != nil {
 			return err
@@ -245,10 +276,12 @@ func (c *compiler) params(pieces []piece, seen uint64) error {
 		q.frozen = frozen(q.parts, seen)
 		t.ambig = max(t.ambig, c.ambiguity(q.parts, seen, true))
 		seen = c.count(q.parts, seen)
+
 		c.query = append(c.query, q)
 		name, value, open = "", nil, false
 		return nil
 	}
+
 	for _, p := range pieces {
 		if p.name != "" {
 			if !open {
@@ -257,6 +290,7 @@ func (c *compiler) params(pieces []piece, seen uint64) error {
 			value = append(value, p)
 			continue
 		}
+
 		for i, field := range strings.Split(p.lit, "&") {
 			if i > 0 {
 				if err := finish(); err != nil {
@@ -267,9 +301,10 @@ func (c *compiler) params(pieces []piece, seen uint64) error {
 				pos = p.pos
 				before, after, found := strings.Cut(field, "=")
 				name += before
-				if open = found; !found {
+				if !found {
 					continue
 				}
+				open = true
 				field = after
 			}
 			if field != "" {
@@ -277,6 +312,7 @@ func (c *compiler) params(pieces []piece, seen uint64) error {
 			}
 		}
 	}
+
 	if err := finish(); err != nil {
 		return err
 	}
@@ -290,6 +326,7 @@ func (c *compiler) ambiguity(parts []part, seen uint64, query bool) ambiguity {
 	if !c.ambiguous(parts, query) {
 		return unambiguous
 	}
+
 	open := make([]part, 0, len(parts)) // without the variables that already have a value
 	shaped := false
 	for _, p := range parts {
@@ -302,6 +339,7 @@ func (c *compiler) ambiguity(parts []part, seen uint64, query bool) ambiguity {
 		}
 		open = append(open, p)
 	}
+
 	if shaped && c.ambiguous(open, query) {
 		return byShape
 	}
@@ -311,7 +349,8 @@ func (c *compiler) ambiguity(parts []part, seen uint64, query bool) ambiguity {
 // ambiguous reports whether a text can be matched in several ways, because two variables share
 // a segment, or one next to another variable matches several segments.
 func (c *compiler) ambiguous(parts []part, query bool) bool {
-	vars, inSegment, crossing := 0, 0, false
+	vars, inSegment := 0, 0
+	crossing := false
 	for _, p := range parts {
 		switch p.kind {
 		case literal:
@@ -322,8 +361,10 @@ func (c *compiler) ambiguous(parts []part, query bool) bool {
 		case multi:
 			crossing = true
 		}
+
 		vars++
-		if inSegment++; inSegment > 1 {
+		inSegment++
+		if inSegment > 1 {
 			return true
 		}
 	}
@@ -355,14 +396,16 @@ func (c *compiler) dotSegments(parts []part) error {
 		if p.kind != literal {
 			continue
 		}
+
 		_, rest, more := bytes.Cut(c.text[p.span.off:p.span.off+p.span.n], slash) // the first segment may belong to a variable
 		for more {
 			var segment []byte
-			if segment, rest, more = bytes.Cut(rest, slash); !more && i < len(parts)-1 {
+			segment, rest, more = bytes.Cut(rest, slash)
+			if !more && i < len(parts)-1 {
 				break // a variable follows in the last segment
 			}
-			if onlyDots := string(segment); onlyDots == "." || onlyDots == ".." {
-				return &Error{Template: c.src, Msg: fmt.Sprintf("no request can match, because clients resolve %q before they send it", "/"+onlyDots)}
+			if string(segment) == "." || string(segment) == ".." {
+				return &Error{Template: c.src, Msg: fmt.Sprintf("no request can match, because clients resolve %q before they send it", "/"+string(segment))}
 			}
 		}
 	}

@@ -100,6 +100,7 @@ func (t *Incoming) Parse(s string) error {
 	c := compilers.Get().(*compiler)
 	defer compilers.Put(c)
 	*c = compiler{t: t, src: s, tokens: c.tokens[:0], pieces: c.pieces[:0], text: c.text[:0], enc: c.enc[:0], vars: c.vars[:0], kinds: c.kinds[:0], path: c.path}
+
 	var err error
 	if c.tokens, err = tokenize(c.tokens, s); err != nil {
 		return err
@@ -107,9 +108,10 @@ func (t *Incoming) Parse(s string) error {
 	if c.pieces, err = flatten(c.pieces, s, c.tokens); err != nil {
 		return err
 	}
-	if len(c.pieces) == 0 || c.pieces[0].query || c.pieces[0].lit == "" || c.pieces[0].lit[0] != '/' {
+	if len(c.pieces) == 0 || c.pieces[0].query || !strings.HasPrefix(c.pieces[0].lit, "/") {
 		return &Error{Template: s, Msg: `the incoming path must start with "/"`}
 	}
+
 	t.src = s
 	return c.compile(c.pieces)
 }
@@ -139,7 +141,8 @@ func (t *Incoming) Name(i int) string {
 // LastVariable returns the name of the variable at the end of the path, or "" if it ends in a literal.
 func (t *Incoming) LastVariable() string {
 	parts := t.path()
-	if last := parts[len(parts)-1]; last.kind != literal {
+	last := parts[len(parts)-1]
+	if last.kind != literal {
 		return t.Name(int(last.v))
 	}
 	return ""
@@ -172,6 +175,7 @@ func Expand(s string, values map[string]string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	vars := make([]capture, len(names))
 	for i, name := range names {
 		text, set := values[name]
@@ -186,7 +190,10 @@ func (t *Incoming) Samples(values []string) []string {
 	if err != nil {
 		return nil
 	}
-	samples, vars, room := make([]string, len(values)), make([]capture, t.names), make([]byte, 0, 128)
+
+	samples := make([]string, len(values))
+	vars := make([]capture, t.names)
+	room := make([]byte, 0, 128)
 	for i, text := range values {
 		for j := range vars {
 			vars[j] = capture{text: text, from: fromQuery, set: true}
@@ -219,9 +226,11 @@ func segments(parts []part, text string, dst []Segment) []Segment {
 			if len(cur.Suffix) > len(cur.Inner) {
 				cur.Inner = cur.Suffix
 			}
-			cur.Literal, cur.Suffix, cur.Text = false, "", ""
+			cur.Literal = false
+			cur.Suffix, cur.Text = "", ""
 			continue
 		}
+
 		lit := cut(text, p.span)
 		if cur.Tail {
 			cur.Suffix = lit
@@ -230,6 +239,7 @@ func segments(parts []part, text string, dst []Segment) []Segment {
 		if i == 0 {
 			lit = lit[1:] // the slash at the start of every path
 		}
+
 		for {
 			head, rest, slash := strings.Cut(lit, "/")
 			if cur.Literal {
@@ -241,7 +251,8 @@ func segments(parts []part, text string, dst []Segment) []Segment {
 				break
 			}
 			dst = append(dst, cur.finish())
-			cur, lit = Segment{Literal: true}, rest
+			cur = Segment{Literal: true}
+			lit = rest
 		}
 	}
 	return append(dst, cur.finish())
@@ -273,7 +284,8 @@ func (t *Incoming) Params(yield func(name, value string) bool) {
 
 // fixed reports whether a parameter has a literal value.
 func (p *param) fixed() bool {
-	return len(p.parts) == 0 || len(p.parts) == 1 && p.parts[0].kind == literal
+	isOneLiteral := len(p.parts) == 1 && p.parts[0].kind == literal
+	return isOneLiteral || len(p.parts) == 0
 }
 
 func (p *param) value(t *Incoming) string {

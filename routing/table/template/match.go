@@ -16,6 +16,7 @@ func (t *Incoming) Match(s *Subject, c *Captures) bool {
 	if t.exact(s, c) {
 		return true
 	}
+
 	// Another match may expand to exactly the same characters.
 	return t.match(s, c, true) || t.match(s, c, false)
 }
@@ -28,9 +29,14 @@ func (t *Incoming) exact(s *Subject, c *Captures) bool {
 	if s.enc != nil || t.enc() != "" {
 		return false
 	}
+
 	for i := range c.vars {
 		v := &c.vars[i]
-		if v.enc != nil || (v.from == fromPath || v.from == fromQuery) && hasReserved(v.text) {
+		if v.enc != nil {
+			return false
+		}
+		isSimple := v.from == fromPath || v.from == fromQuery // {v} encodes reserved characters
+		if isSimple && hasReserved(v.text) {
 			return false
 		}
 	}
@@ -56,6 +62,7 @@ func (t *Incoming) match(s *Subject, c *Captures, strict bool) bool {
 	if t.more == nil || t.more.query == nil || t.matchQuery(s, c, strict) {
 		return true
 	}
+
 	// The query may repeat a variable of the path with the value of the longest match.
 	return t.ambig == byShape && t.matchPath(s, c, strict, false) && t.matchQuery(s, c, strict)
 }
@@ -77,6 +84,7 @@ func (t *Incoming) matchQuery(s *Subject, c *Captures, strict bool) bool {
 	for len(c.used) < len(pairs) {
 		c.used = append(c.used, false)
 	}
+
 	query := t.more.query
 next:
 	for i := range query {
@@ -87,6 +95,7 @@ next:
 			if c.used[j] || p.name != name {
 				continue
 			}
+
 			m := matcher{
 				t: t, c: c, parts: q.parts, text: p.value, enc: p.enc,
 				strict: strict, shape: t.ambig == byShape, frozen: int(q.frozen), budget: maxSteps,
@@ -143,10 +152,12 @@ func (m *matcher) run() bool {
 	if m.shape {
 		m.c.keepGiven(m.path)
 	}
+
 	failed := m.c.failed[:len(m.parts)]
 	for i := range failed {
 		failed[i] = failure{end: -1}
 	}
+
 	if !m.rest(0, 0) {
 		return false
 	}
@@ -180,8 +191,11 @@ func (m *matcher) rest(i, pos int) bool {
 			return m.variable(i, pos)
 		}
 	}
-	return pos == len(m.text) && (!m.choosing || m.compare())
+	return pos == len(m.text) && m.accept()
 }
+
+// accept reports whether the search ends at a complete match. While it is choosing, it compares the match and goes on.
+func (m *matcher) accept() bool { return !m.choosing || m.compare() }
 
 // literal matches a literal part at pos.
 func (m *matcher) literal(p *part, pos int) bool {
@@ -192,6 +206,7 @@ func (m *matcher) literal(p *part, pos int) bool {
 	if !m.strict {
 		return true
 	}
+
 	enc := m.t.enc()
 	for k := range len(lit) {
 		if classes[lit[k]] != reserved {
@@ -210,7 +225,8 @@ func (m *matcher) literal(p *part, pos int) bool {
 func (m *matcher) repeated(p *part, pos int) (n int, ok bool) {
 	v := &m.c.vars[p.v]
 	text := v.text
-	if path := v.from == fromPath || v.from == fromTail; path != m.path && v.enc != nil {
+	wasInPath := v.from == fromPath || v.from == fromTail
+	if wasInPath != m.path && v.enc != nil {
 		// Paths contain "%2F" and "%25", which are decoded in queries.
 		return m.repeatedAcross(v, pos)
 	}
@@ -245,31 +261,36 @@ func (m *matcher) variable(i, pos int) bool {
 	if end <= pos {
 		return false
 	}
+
 	if i+1 == len(m.parts) {
 		if end != len(m.text) {
 			return false
 		}
 		m.bind(p, pos, end)
-		if !m.choosing || m.compare() {
+		if m.accept() {
 			return true
 		}
 		m.c.vars[p.v].set = false
 		return false
 	}
+
 	low := pos // try ends in (low, high]
 	high := end
 	remember := i+1 >= m.frozen && !m.choosing
-	if f := &m.c.failed[i]; remember && f.end == end {
+	f := &m.c.failed[i]
+	if remember && f.end == end {
 		if f.low <= low {
 			return false
 		}
 		high = f.low
 	}
+
 	next := &m.parts[i+1]
 	lit := ""
 	if next.kind == literal {
 		lit = cut(m.t.text(), next.span)
 	}
+
 	for at := high; at > low; at-- {
 		if lit != "" {
 			at = m.before(lit, p.kind, low+1, at, end)
@@ -282,7 +303,9 @@ func (m *matcher) variable(i, pos int) bool {
 		if m.enc != nil && !m.boundary(at) {
 			continue
 		}
-		if m.budget--; m.budget < 0 && !remember {
+
+		m.budget--
+		if m.budget < 0 && !remember {
 			return false
 		}
 		m.bind(p, pos, at)
@@ -291,6 +314,7 @@ func (m *matcher) variable(i, pos int) bool {
 		}
 		m.c.vars[p.v].set = false
 	}
+
 	if remember {
 		m.c.failed[i] = failure{low: low, end: end}
 	}
@@ -307,11 +331,13 @@ func (m *matcher) before(lit string, kind partKind, from, to, end int) int {
 		}
 		return -1
 	}
+
 	stop := min(to+len(lit), len(m.text))
 	if from > stop {
 		return -1
 	}
-	if at := strings.LastIndex(m.text[from:stop], lit); at >= 0 {
+	at := strings.LastIndex(m.text[from:stop], lit)
+	if at >= 0 {
 		return from + at
 	}
 	return -1
@@ -324,13 +350,15 @@ func (m *matcher) limit(p *part, pos int) int {
 		return end
 	}
 	if m.path {
-		if slash := strings.IndexByte(m.text[pos:], '/'); slash >= 0 {
+		slash := strings.IndexByte(m.text[pos:], '/')
+		if slash >= 0 {
 			end = pos + slash
 		}
 	}
 	if m.strict {
 		for k := pos; k < end; k++ {
-			if classes[m.text[k]] == reserved && (m.enc == nil || m.enc[k] == 0) {
+			encoded := m.enc != nil && m.enc[k] != 0
+			if classes[m.text[k]] == reserved && !encoded {
 				return k
 			}
 		}
@@ -343,15 +371,21 @@ func (m *matcher) boundary(pos int) bool {
 	if !m.path || m.enc == nil {
 		return true
 	}
-	return !(pos >= 1 && m.text[pos-1] == '%' || pos >= 2 && m.text[pos-2] == '%')
+	atFirstDigit := pos >= 1 && m.text[pos-1] == '%'
+	atSecondDigit := pos >= 2 && m.text[pos-2] == '%'
+	return !atFirstDigit && !atSecondDigit
 }
 
 func (m *matcher) bind(p *part, from, to int) {
 	v := &m.c.vars[p.v]
-	v.text, v.at, v.set, v.enc = m.text[from:to], int32(from), true, nil
+	v.text = m.text[from:to]
+	v.at = int32(from)
+	v.set = true
+	v.enc = nil
 	if m.enc != nil {
 		v.enc = anySet(m.enc[from:to])
 	}
+
 	switch {
 	case m.path && p.kind == multi:
 		v.from = fromTail
@@ -362,138 +396,4 @@ func (m *matcher) bind(p *part, from, to int) {
 	default:
 		v.from = fromQuery
 	}
-}
-
-// Captures are the values of a match, by the index of the variable in [Incoming.Names]. The zero
-// value is ready to use. They are reusable and not safe for concurrent use. The values may be kept.
-type Captures struct {
-	vars []capture
-	used []bool // pairs of the subject's query that the template matched
-
-	failed [MaxVariables*2 + 2]failure // see matcher
-	choice chooser
-}
-
-// capture is one value, which is a part of a subject.
-type capture struct {
-	text string // canonical
-	enc  []byte // like Subject.enc, for text; nil if nothing is set
-	at   int32  // start of text in the matched path or parameter; 0 if it wasn't set by a template
-	from encoding
-	set  bool
-}
-
-// encoding is the original encoding of a capture's text.
-type encoding uint8
-
-const (
-	fromPath  encoding = iota // by {v}
-	fromQuery                 // by {v}, or by {+v} if multi is set
-	fromTail                  // by {+v} in the path
-	fromQueryTail
-)
-
-// Reset removes all values and makes room for n variables.
-func (c *Captures) Reset(n int) {
-	if cap(c.vars) < n {
-		c.vars = make([]capture, n, max(n, 8))
-	}
-	c.vars = c.vars[:n]
-	clear(c.vars)
-	c.used = c.used[:0]
-}
-
-// Len returns the number of variables.
-func (c *Captures) Len() int { return len(c.vars) }
-
-// Set sets variable i to the text at [from, to) of the subject's path, for regular expressions.
-// Call Reset before.
-func (c *Captures) Set(s *Subject, i, from, to int) {
-	v := capture{text: s.path[from:to], from: fromTail, set: true}
-	if s.enc != nil {
-		v.enc = anySet(s.enc[from:to])
-	}
-	c.vars[i] = v
-}
-
-// Replace sets variable i to a text that is not encoded, instead of what the subject has.
-func (c *Captures) Replace(i int, text string) {
-	c.vars[i] = capture{text: text, from: fromQuery, set: true}
-}
-
-// Add adds a variable after those of a match, with a text that is not encoded.
-func (c *Captures) Add(text string) {
-	c.vars = append(c.vars, capture{text: text, from: fromQuery, set: true})
-}
-
-// IsSet reports whether variable i has a value. After the match of a template, all have one.
-func (c *Captures) IsSet(i int) bool { return c.vars[i].set }
-
-// Value returns the value of variable i in the sense of RFC 6570. It is percent-decoded, but in
-// values of {+v}, reserved characters stay encoded.
-func (c *Captures) Value(i int) string { return c.vars[i].value() }
-
-// Decoded returns the value of variable i, completely percent-decoded.
-func (c *Captures) Decoded(i int) string { return c.vars[i].plain() }
-
-func (v *capture) value() string {
-	switch v.from {
-	case fromTail, fromQueryTail:
-		return v.kept()
-	}
-	return v.plain()
-}
-
-// plain returns the completely decoded text.
-func (v *capture) plain() string {
-	if v.from == fromQuery || v.from == fromQueryTail || v.enc == nil {
-		return v.text
-	}
-	if strings.IndexByte(v.text, '%') < 0 {
-		return v.text
-	}
-	dst := make([]byte, 0, len(v.text))
-	for i := 0; i < len(v.text); i++ {
-		if b, ok := triplet(v.text, i); ok {
-			dst = append(dst, b)
-			i += 2
-			continue
-		}
-		dst = append(dst, v.text[i])
-	}
-	return string(dst)
-}
-
-// kept returns the decoded text, except for encoded reserved characters, and for a "%" that
-// would start a triplet after decoding.
-func (v *capture) kept() string {
-	if v.enc == nil && strings.IndexByte(v.text, '%') < 0 {
-		return v.text
-	}
-	dst := make([]byte, 0, len(v.text)+8)
-	path := v.from == fromTail || v.from == fromPath
-	for i := 0; i < len(v.text); i++ {
-		c := v.text[i]
-		encoded := v.enc != nil && v.enc[i] != 0
-		if c == '%' && path {
-			// In canonical paths, only "%2F" and "%25" are encoded.
-			c, _ = triplet(v.text, i)
-			i += 2
-			encoded = true
-		}
-		switch {
-		case c == '%' && v.hexAfter(i+1):
-			dst = append(dst, "%25"...)
-		case encoded && c != '%':
-			dst = appendTriplet(dst, c)
-		default:
-			dst = append(dst, c)
-		}
-	}
-	return string(dst)
-}
-
-// hexAfter reports whether two unencoded hex digits are at i.
-func (v *capture) hexAfter(i int) bool {
-	return i+1 < len(v.text) && unhex(v.text[i]) < 16 && unhex(v.text[i+1]) < 16
 }

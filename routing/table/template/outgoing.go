@@ -4,13 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"net/url"
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
 // ErrDotSegment is returned by [Outgoing.Append] if a variable would add a segment "." or "..",
@@ -115,14 +112,17 @@ func (o *Outgoing) authority(tokens []token) error {
 	fail := func(pos int, format string, args ...any) error {
 		return &Error{Template: o.src, Pos: pos, Msg: fmt.Sprintf(format, args...)}
 	}
+
 	if len(tokens) == 0 || tokens[0].lit == "" {
 		return fail(0, "the outgoing URL must start with http:// or https://, not with a variable")
 	}
 	lit := tokens[0].lit
 	scheme, rest, ok := strings.Cut(lit, "://")
-	if !ok || !strings.EqualFold(scheme, "http") && !strings.EqualFold(scheme, "https") {
+	isHTTP := strings.EqualFold(scheme, "http") || strings.EqualFold(scheme, "https")
+	if !ok || !isHTTP {
 		return fail(0, "the outgoing URL must start with http:// or https://")
 	}
+
 	start := len(scheme) + 3
 	end := strings.IndexAny(rest, "/?#")
 	if end < 0 {
@@ -131,14 +131,17 @@ func (o *Outgoing) authority(tokens []token) error {
 			return fail(tokens[1].pos, "a variable can't be part of the host; put a \"/\" before it")
 		}
 	}
+
 	authority := rest[:end]
 	if plainHost(authority) {
 		o.host = span{uint16(start), uint16(end)}
 		return nil
 	}
+
 	u, err := url.Parse("http://" + authority)
+	hasOtherHost := err == nil && u.User == nil && u.Host != authority
 	switch {
-	case err != nil || u.Host != authority && u.User == nil || strings.ContainsFunc(authority, notInHost):
+	case err != nil || hasOtherHost || strings.ContainsFunc(authority, notInHost):
 		return fail(start, "%q is not a host name; write names with non-ASCII letters in their xn-- form", authority)
 	case u.User != nil:
 		return fail(start, "remove the username and password, because every client would see them")
@@ -153,7 +156,10 @@ func (o *Outgoing) authority(tokens []token) error {
 // checks.
 func plainHost(s string) bool {
 	for i := range len(s) {
-		if c := s[i]; c != '.' && c != '-' && (c < '0' || c > '9') && (c < 'a' || c > 'z') {
+		c := s[i]
+		isDigit := '0' <= c && c <= '9'
+		isLower := 'a' <= c && c <= 'z'
+		if !isDigit && !isLower && c != '.' && c != '-' {
 			return false
 		}
 	}
@@ -161,7 +167,10 @@ func plainHost(s string) bool {
 }
 
 func notInHost(r rune) bool {
-	return r >= utf8.RuneSelf || classes[byte(r)] == other && r != '%'
+	if r >= utf8.RuneSelf {
+		return true
+	}
+	return classes[byte(r)] == other && r != '%'
 }
 
 func (o *Outgoing) compile(tokens []token, names []string) error {
@@ -171,11 +180,13 @@ func (o *Outgoing) compile(tokens []token, names []string) error {
 	}
 	text, parts := room.text[:0], room.parts[:0]
 	encoded := !slices.ContainsFunc(tokens, func(t token) bool { return mustEncode(t.lit) })
+
 	var unknown []string
 	query, fragment := false, false
-	at := func() {
+	startFragment := func() {
 		if !fragment {
-			fragment, o.fragment = true, uint8(len(parts))
+			fragment = true
+			o.fragment = uint8(len(parts))
 		}
 	}
 	literal := func(pos int, s string) {
@@ -189,25 +200,30 @@ func (o *Outgoing) compile(tokens []token, names []string) error {
 			parts = append(parts, outPart{op: opLiteral, span: span{uint16(off), uint16(n)}})
 		}
 	}
+
 	for _, tok := range tokens {
 		if tok.lit != "" {
-			if i := strings.IndexByte(tok.lit, '#'); i >= 0 && !fragment {
-				query = query || strings.Contains(tok.lit[:i], "?")
-				literal(tok.pos, tok.lit[:i])
-				at()
-				literal(tok.pos+i, tok.lit[i:])
+			beforeHash, _, hasHash := strings.Cut(tok.lit, "#")
+			if !fragment && strings.Contains(beforeHash, "?") {
+				query = true
+			}
+			if !fragment && hasHash {
+				literal(tok.pos, beforeHash)
+				startFragment()
+				literal(tok.pos+len(beforeHash), tok.lit[len(beforeHash):])
 				continue
 			}
-			query = query || !fragment && strings.Contains(tok.lit, "?")
 			literal(tok.pos, tok.lit)
 			continue
 		}
+
 		switch tok.op {
 		case '#':
-			at()
+			startFragment()
 		case '?':
 			query = query || !fragment
 		}
+
 		k := slices.Index(names, tok.name)
 		if k < 0 {
 			if !slices.Contains(unknown, tok.name) {
@@ -220,20 +236,28 @@ func (o *Outgoing) compile(tokens []token, names []string) error {
 			op: tok.op, v: uint8(k), first: tok.first, prefix: uint16(tok.prefix),
 			span: span{uint16(off), uint16(len(tok.name))},
 		})
-		o.varPath = o.varPath || !query && !fragment
+		if !query && !fragment {
+			o.varPath = true
+		}
 	}
+
 	if unknown != nil {
 		return &Error{Template: o.src, Msg: unknownMessage(unknown, names)}
 	}
-	at()
-	o.ownQuery, o.count = query, uint8(len(parts))
+
+	startFragment() // if there is none, it is empty
+	o.ownQuery = query
+	o.count = uint8(len(parts))
+	copy(o.parts[:], parts)
+
 	more := moreOutgoing{text: string(text)}
-	if copy(o.parts[:], parts) < len(parts) {
+	if len(parts) > len(o.parts) {
 		more.parts = slices.Clone(parts)
 	}
 	if more.text != "" || more.parts != nil {
 		o.more = new(more)
 	}
+
 	if o.literalDots() {
 		return &Error{Template: o.src, Msg: `the path must not contain "." or ".." as a segment; write the resolved path`}
 	}
@@ -278,18 +302,23 @@ func (o *Outgoing) Append(dst []byte, s *Subject, c *Captures) ([]byte, error) {
 	start := len(dst)
 	parts := o.all()
 	dst = o.append(dst, parts[:o.fragment], c.vars, s.query)
+
 	path := start + int(o.host.off) + int(o.host.n)
 	if o.varPath && hasDotSegment(dst[path:]) {
 		// apt requests /./Packages, which means the same without the dot.
-		if dst = bytes.ReplaceAll(dst, []byte("/./"), []byte("/")); hasDotSegment(dst[path:]) {
+		dst = bytes.ReplaceAll(dst, []byte("/./"), []byte("/"))
+		if hasDotSegment(dst[path:]) {
 			return dst[:start], ErrDotSegment
 		}
 	}
+
 	if s.query != "" {
 		dst = s.AppendExtra(dst, path, o.ownQuery, c)
 	}
 	dst = o.append(dst, parts[o.fragment:], c.vars, s.query)
-	if len(dst) > path && dst[path] != '/' && dst[path] != '?' && dst[path] != '#' {
+
+	extendsHost := len(dst) > path && dst[path] != '/' && dst[path] != '?' && dst[path] != '#'
+	if extendsHost {
 		return dst[:start], ErrAuthority
 	}
 	return dst, nil
@@ -306,6 +335,7 @@ func (o *Outgoing) append(dst []byte, parts []outPart, vars []capture, query str
 			dst = append(dst, cut(o.text(), p.span)...)
 			continue
 		}
+
 		if p.first {
 			some = false
 		}
@@ -315,6 +345,7 @@ func (o *Outgoing) append(dst []byte, parts []outPart, vars []capture, query str
 		}
 		dst = appendSeparator(dst, p.op, some)
 		some = true
+
 		value := ""
 		keep := p.op == '+' || p.op == '#'
 		if keep {
@@ -325,6 +356,7 @@ func (o *Outgoing) append(dst []byte, parts []outPart, vars []capture, query str
 		if p.prefix > 0 {
 			value = firstChars(value, int(p.prefix))
 		}
+
 		if p.op == ';' || p.op == '?' || p.op == '&' {
 			dst = append(dst, cut(o.src, p.span)...)
 			if value == "" && p.op == ';' {
@@ -332,6 +364,7 @@ func (o *Outgoing) append(dst []byte, parts []outPart, vars []capture, query str
 			}
 			dst = append(dst, '=')
 		}
+
 		if p.op == '+' {
 			value = EncodePlus(value, query)
 		}
@@ -391,17 +424,25 @@ func LeavesFolder(url []byte) bool {
 // hasDotSegment reports whether a segment of a URL's path is "." or "..", including all encodings
 // that clients resolve (WHATWG URL, "single-dot URL path segment").
 func hasDotSegment(b []byte) bool {
-	if i := bytes.IndexByte(b, '?'); i >= 0 {
-		b = b[:i]
+	query := bytes.IndexByte(b, '?')
+	if query >= 0 {
+		b = b[:query]
 	}
+
 	for len(b) > 0 {
 		segment := b
-		if i := bytes.IndexByte(b, '/'); i >= 0 {
+		i := bytes.IndexByte(b, '/')
+		if i >= 0 {
 			segment, b = b[:i], b[i+1:]
 		} else {
 			b = nil
 		}
-		if len(segment) > 0 && (segment[0] == '.' || segment[0] == '%') && onlyDots(segment) {
+		if len(segment) == 0 {
+			continue
+		}
+
+		mayBeDot := segment[0] == '.' || segment[0] == '%'
+		if mayBeDot && onlyDots(segment) {
 			return true
 		}
 	}
@@ -419,94 +460,4 @@ func onlyDots(b []byte) bool {
 		dots++
 	}
 	return dots == 1 || dots == 2
-}
-
-// Limits of the search for the match with the best shapes. File names are much shorter. For a
-// longer text, the longest match is used.
-const (
-	maxShapedBytes = 512
-	maxShapedSteps = 500 // ends of variables that are tried
-)
-
-// chooser contains the data to compare several ways to match a text.
-type chooser struct {
-	given uint64    // variables that had a value before this text was read, as bits
-	lower string    // the text in lower case
-	score int       // of the best reading so far
-	best  []capture // its values
-}
-
-// keepGiven records which variables have a value; before a path is matched, none has.
-func (c *Captures) keepGiven(path bool) {
-	c.choice.given = 0
-	if path {
-		return
-	}
-	for i := range c.vars {
-		if c.vars[i].set {
-			c.choice.given |= 1 << i
-		}
-	}
-}
-
-// choose replaces the match by the one whose versions, platforms and architectures fit their names
-// best. Among equal ones, the first is used.
-func (m *matcher) choose() {
-	if len(m.text) > maxShapedBytes || m.isUnique() {
-		return
-	}
-	c := m.c
-	if c.choice.lower = strings.ToLower(m.text); len(c.choice.lower) != len(m.text) {
-		c.choice.lower = m.text
-	}
-	c.choice.score = math.MinInt
-	m.compare()
-	for i := range c.vars {
-		if c.choice.given&(1<<i) == 0 {
-			c.vars[i].set = false
-		}
-	}
-	m.choosing, m.budget = true, maxShapedSteps
-	m.rest(0, 0)
-	m.choosing = false
-	copy(c.vars, c.choice.best)
-}
-
-// isUnique reports whether the longest match is also the shortest one, so that there is no other. It
-// is called for each match.
-func (m *matcher) isUnique() bool {
-	for i := range m.parts {
-		p := &m.parts[i]
-		if p.kind == literal || m.c.choice.given&(1<<p.v) != 0 || i+1 == len(m.parts) {
-			continue
-		}
-		v, next := &m.c.vars[p.v], &m.parts[i+1]
-		if next.kind != literal {
-			return false
-		}
-		lit := cut(m.t.text(), next.span)
-		if strings.IndexByte(v.text[1:], lit[0]) >= 0 && strings.Index(m.text[v.at+1:], lit) != len(v.text)-1 {
-			return false
-		}
-	}
-	return true
-}
-
-// compare keeps the current reading if it is better than earlier ones. It returns false to
-// continue the search.
-func (m *matcher) compare() bool {
-	c, score := m.c, 0
-	for i := range m.parts {
-		p := &m.parts[i]
-		if p.kind == literal || c.choice.given&(1<<p.v) != 0 {
-			continue
-		}
-		v := &c.vars[p.v]
-		score += variables.Shape(m.t.Name(int(p.v)), c.choice.lower[v.at:int(v.at)+len(v.text)])
-	}
-	if score > c.choice.score {
-		c.choice.score = score
-		c.choice.best = append(c.choice.best[:0], c.vars...)
-	}
-	return false
 }

@@ -80,36 +80,42 @@ func tokenize(dst []token, s string) ([]token, error) {
 	fail := func(pos int, format string, args ...any) ([]token, error) {
 		return nil, &Error{Template: s, Pos: pos, Msg: fmt.Sprintf(format, args...)}
 	}
+
 	if len(s) > MaxLength {
 		return fail(MaxLength, "too long; the limit is %d bytes", MaxLength)
 	}
 	if !utf8.ValidString(s) {
 		return fail(0, "not valid UTF-8")
 	}
+
 	variables := 0
 	for i := 0; i < len(s); {
 		if s[i] != '{' {
-			end := i + len(s[i:])
-			if j := strings.IndexByte(s[i:], '{'); j >= 0 {
-				end = i + j
-			}
-			if pos, msg := badLiteral(s, i, end); msg != "" {
+			lit, _, _ := strings.Cut(s[i:], "{")
+			end := i + len(lit)
+			pos, msg := badLiteral(s, i, end)
+			if msg != "" {
 				return fail(pos, "%s", msg)
 			}
-			dst = append(dst, token{pos: i, lit: s[i:end]})
+			dst = append(dst, token{pos: i, lit: lit})
 			i = end
 			continue
 		}
+
 		end := strings.IndexByte(s[i:], '}')
 		if end < 0 {
 			return fail(i, "\"{\" without a \"}\"")
 		}
+
 		before := len(dst)
 		var msg string
-		if dst, msg = parseExpression(dst, i, s[i+1:i+end]); msg != "" {
+		dst, msg = parseExpression(dst, i, s[i+1:i+end])
+		if msg != "" {
 			return fail(i, "%s", msg)
 		}
-		if variables += len(dst) - before; variables > MaxVariables {
+
+		variables += len(dst) - before
+		if variables > MaxVariables {
 			return fail(i, "too many variables; the limit is %d", MaxVariables)
 		}
 		i += end + 1
@@ -119,7 +125,8 @@ func tokenize(dst []token, s string) ([]token, error) {
 
 func badLiteral(s string, from, to int) (pos int, msg string) {
 	for i := from; i < to; i++ {
-		switch c := s[i]; {
+		c := s[i]
+		switch {
 		case c == '}':
 			return i, "\"}\" without a \"{\" before it"
 		case c == '%':
@@ -139,6 +146,7 @@ func parseExpression(dst []token, pos int, s string) (_ []token, msg string) {
 	if s == "" {
 		return dst, "{} contains no variable name"
 	}
+
 	op := byte(0)
 	switch s[0] {
 	case '+', '#', '.', '/', ';', '?', '&':
@@ -146,6 +154,7 @@ func parseExpression(dst []token, pos int, s string) (_ []token, msg string) {
 	case '=', ',', '!', '@', '|', '$':
 		return dst, fmt.Sprintf("the operator %q is reserved (RFC 6570, section 2.2)", s[0])
 	}
+
 	first := true
 	for spec := range strings.SplitSeq(s, ",") {
 		v := token{pos: pos, name: spec, op: op, first: first}
@@ -153,7 +162,8 @@ func parseExpression(dst []token, pos int, s string) (_ []token, msg string) {
 			v.name, v.explode = rest, true
 		} else if name, digits, ok := strings.Cut(spec, ":"); ok {
 			v.name = name
-			if v.prefix = maxLength(digits); v.prefix == 0 {
+			v.prefix = maxLength(digits)
+			if v.prefix == 0 {
 				return dst, fmt.Sprintf("the length limit %q is not a number from 1 to 9999", digits)
 			}
 		}
@@ -171,6 +181,7 @@ func maxLength(digits string) int {
 	if digits == "" || len(digits) > 4 || digits[0] == '0' {
 		return 0
 	}
+
 	n := 0
 	for _, c := range []byte(digits) {
 		if c < '0' || c > '9' {
@@ -186,7 +197,8 @@ func maxLength(digits string) int {
 func validName(s string) bool {
 	dot := true // so that a leading dot is refused
 	for i := 0; i < len(s); i++ {
-		switch c := s[i]; {
+		c := s[i]
+		switch {
 		case c == '.':
 			if dot {
 				return false
@@ -198,13 +210,19 @@ func validName(s string) bool {
 				return false
 			}
 			i += 2
-		case c == '_', '0' <= c && c <= '9', 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z':
-		default:
+		case c != '_' && !isAlphanumeric(c):
 			return false
 		}
 		dot = false
 	}
 	return !dot
+}
+
+func isAlphanumeric(c byte) bool {
+	isDigit := '0' <= c && c <= '9'
+	isLower := 'a' <= c && c <= 'z'
+	isUpper := 'A' <= c && c <= 'Z'
+	return isDigit || isLower || isUpper
 }
 
 // Variables returns the names of a template's variables in the order of their first appearance, or
@@ -214,6 +232,7 @@ func Variables(s string) []string {
 	if err != nil {
 		return nil
 	}
+
 	var names []string
 	for _, t := range tokens {
 		if t.name != "" && !slices.Contains(names, t.name) {

@@ -42,10 +42,10 @@ func (t *Incoming) Regexps(repeat bool) (list []Regexp, exact bool, err error) {
 }
 
 func (t *Incoming) regexps(repeat, shaped bool) ([]Regexp, error) {
-	var path writer
-	path.t, path.repeat, path.shaped = t, repeat, shaped
+	path := writer{t: t, repeat: repeat, shaped: shaped}
 	path.b.WriteByte('^')
 	path.parts(t.path(), false)
+
 	query := t.query()
 	if len(query) == 0 {
 		return []Regexp{path.done()}, nil
@@ -53,6 +53,7 @@ func (t *Incoming) regexps(repeat, shaped bool) ([]Regexp, error) {
 	if len(query) > 3 {
 		return nil, fmt.Errorf("%w: more than three query parameters", ErrNoRegexp)
 	}
+
 	// Parameters match in any order.
 	var list []Regexp
 	permute(len(query), nil, func(order []int) {
@@ -110,28 +111,31 @@ func (w *writer) parts(parts []part, query bool) {
 			w.text(cut(w.t.text(), p.span), query)
 			continue
 		}
-		if first := slices.Index(w.groups, int(p.v)); first >= 0 && w.repeat {
+		first := slices.Index(w.groups, int(p.v))
+		if first >= 0 && w.repeat {
 			fmt.Fprintf(&w.b, `\%d`, first+1)
 			continue
 		}
+
 		w.groups = append(w.groups, int(p.v))
-		any := "[^/?]"
+		char := "[^/?]"
 		switch {
 		case query:
-			any = "[^&]"
+			char = "[^&]"
 		case p.kind == multi:
-			any = "[^?]"
+			char = "[^?]"
 		}
+
 		name := w.t.Name(int(p.v))
 		switch {
 		case w.shaped && name == "version":
-			w.b.WriteString("([vV]?[0-9]" + any + "*?)")
+			w.b.WriteString("([vV]?[0-9]" + char + "*?)")
 		case w.shaped && (name == "platform" || name == "os"):
-			w.b.WriteString("(" + systemShape + any + "*?)")
+			w.b.WriteString("(" + systemShape + char + "*?)")
 		case w.shaped && name == "arch":
-			w.b.WriteString("(" + archShape + any + "*)")
+			w.b.WriteString("(" + archShape + char + "*)")
 		default:
-			w.b.WriteString("(" + any + "+)")
+			w.b.WriteString("(" + char + "+)")
 		}
 	}
 }
@@ -146,19 +150,29 @@ func (w *writer) text(s string, query bool) {
 			w.b.WriteString(encodedByte(c))
 			continue
 		}
+
 		switch {
-		case c == '/' && !query, c == '-', c == '_', c == '~', c >= '0' && c <= '9', c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z':
+		case c == '/' && !query, c == '-', c == '_', c == '~', isAlphanumeric(c):
 			w.b.WriteByte(c)
 		case c == '.':
 			w.b.WriteString("[.]")
 		case c == ' ' && query:
 			w.b.WriteString("(?:[+]|%20)")
-		case c > ' ' && c < 0x7f && !strings.ContainsRune("\"<>\\^`{|}%?#&", rune(c)) && (c != '+' || !query):
+		case mayBeUnencoded(c, query):
 			fmt.Fprintf(&w.b, "(?:[%c]|%s)", c, encodedByte(c))
 		default:
 			w.b.WriteString(encodedByte(c))
 		}
 	}
+}
+
+// mayBeUnencoded reports whether clients may send a character of a literal as it is.
+func mayBeUnencoded(c byte, query bool) bool {
+	if query && c == '+' { // it would be a space
+		return false
+	}
+	isPrintable := c > ' ' && c < 0x7f
+	return isPrintable && !strings.ContainsRune("\"<>\\^`{|}%?#&", rune(c))
 }
 
 // encodedByte matches a percent-encoded byte in upper and lower case.

@@ -2,7 +2,6 @@ package template
 
 import (
 	"bytes"
-	"regexp"
 	"strings"
 )
 
@@ -38,17 +37,20 @@ type pair struct {
 // The path is percent-decoded, except for "%2F" and "%25", so that an encoded slash is not a
 // separator. Only paths with "%" are copied.
 func (s *Subject) Reset(escapedPath, rawQuery string) bool {
-	s.query, s.split, s.pairs = rawQuery, false, s.pairs[:0]
+	s.query = rawQuery
+	s.pairs, s.split = s.pairs[:0], false
 	s.path, s.enc = escapedPath, nil
 	if escapedPath == "" {
 		s.path = "/"
 	}
+
 	if len(escapedPath) > MaxPath {
 		return false
 	}
 	if strings.IndexByte(s.path, '%') < 0 && strings.IndexByte(s.path, '#') < 0 && strings.IndexByte(s.path, '?') < 0 {
 		return true
 	}
+
 	var ok bool
 	s.buf, s.encBuf, ok = canonical(s.buf[:0], s.encBuf[:0], escapedPath, false)
 	s.path = string(s.buf)
@@ -80,7 +82,8 @@ func canonical(dst, enc []byte, s string, query bool) (outDst, outEnc []byte, ok
 				break
 			}
 			i += 2
-			if !query && (b == '/' || b == '%') {
+			staysInPaths := b == '/' || b == '%'
+			if !query && staysInPaths {
 				dst = appendTriplet(dst, b)
 				enc = append(enc, 1, 1, 1)
 				continue
@@ -114,6 +117,7 @@ func (s *Subject) splitQuery() []pair {
 	if s.split {
 		return s.pairs
 	}
+
 	s.split = true
 	for rest := s.query; rest != ""; {
 		var raw string
@@ -121,6 +125,7 @@ func (s *Subject) splitQuery() []pair {
 		if raw == "" {
 			continue
 		}
+
 		p := pair{raw: raw}
 		p.name, p.value, _ = strings.Cut(raw, "=")
 		if strings.IndexByte(raw, '%') >= 0 || strings.IndexByte(raw, '+') >= 0 {
@@ -162,25 +167,28 @@ func (s *Subject) Params(f func(name, value string)) {
 // unchanged. The URL's path starts before dst[path]. If ownQuery is true, the URL may already
 // have a query, whose parameters take precedence.
 func (s *Subject) AppendExtra(dst []byte, path int, ownQuery bool, c *Captures) []byte {
-	own := []byte(nil)
 	ownFrom, ownTo := 0, 0
-	mark := byte('?')
+	mark := byte('?') // goes before the next parameter; 0: nothing
 	if ownQuery {
-		if i := bytes.IndexByte(dst[path:], '?'); i >= 0 {
-			ownFrom, ownTo, mark = path+i+1, len(dst), '&'
+		i := bytes.IndexByte(dst[path:], '?')
+		if i >= 0 {
+			ownFrom, ownTo = path+i+1, len(dst)
+			mark = '&'
 			if ownFrom == ownTo || dst[ownTo-1] == '&' {
 				mark = 0
 			}
 		}
 	}
+
 	for i, p := range s.splitQuery() {
 		if i < len(c.used) && c.used[i] {
 			continue
 		}
 		// dst may have moved while it grew, so read the URL's own query again.
-		if own = dst[ownFrom:ownTo]; hasParameter(own, p.name) {
+		if hasParameter(dst[ownFrom:ownTo], p.name) {
 			continue
 		}
+
 		if mark != 0 {
 			dst = append(dst, mark)
 		}
@@ -193,16 +201,10 @@ func (s *Subject) AppendExtra(dst []byte, path int, ownQuery bool, c *Captures) 
 // hasParameter reports whether a query has a parameter with this name.
 func hasParameter(query []byte, name string) bool {
 	for len(query) > 0 {
-		field := query
-		if i := bytes.IndexByte(query, '&'); i >= 0 {
-			field, query = query[:i], query[i+1:]
-		} else {
-			query = nil
-		}
-		if i := bytes.IndexByte(field, '='); i >= 0 {
-			field = field[:i]
-		}
-		if len(field) > 0 && decodesTo(field, name) {
+		var field []byte
+		field, query, _ = bytes.Cut(query, []byte("&"))
+		key, _, _ := bytes.Cut(field, []byte("="))
+		if len(key) > 0 && decodesTo(key, name) {
 			return true
 		}
 	}
@@ -226,140 +228,4 @@ func decodesTo(b []byte, text string) bool {
 		n++
 	}
 	return n == len(text)
-}
-
-// AppendRaw appends a part of a request's URL unchanged, except that "#" and bytes that are invalid
-// in a URL are percent-encoded, so that the result is valid in a Location header.
-func AppendRaw(dst []byte, s string) []byte {
-	for i := range len(s) {
-		if c := s[i]; c != '#' && (classes[c] != other || c == '%') {
-			dst = append(dst, c)
-		} else {
-			dst = appendTriplet(dst, c)
-		}
-	}
-	return dst
-}
-
-// signature finds a signature in a query.
-var signature = regexp.MustCompile(`(?i)(?:signature|sig|hmac|token)=`)
-
-// EncodePlus writes each "+" in a path as "%2B", because Amazon S3 and similar stores read a "+" there as a
-// space. With a signature in the query, the path stays as it is, because the signature may cover its bytes.
-func EncodePlus(path, query string) string {
-	if strings.IndexByte(path, '+') < 0 || signature.MatchString(query) {
-		return path
-	}
-	return strings.ReplaceAll(path, "+", "%2B")
-}
-
-// class is the class of a byte in a URI (RFC 3986 section 2).
-type class uint8
-
-const (
-	other      class = iota // never as itself in a URI: space, quotes, controls, non-ASCII
-	unreserved              // section 2.3
-	reserved                // section 2.2: gen-delims and sub-delims
-)
-
-var classes = func() (t [256]class) {
-	for _, c := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~") {
-		t[c] = unreserved
-	}
-	for _, c := range []byte(":/?#[]@!$&'()*+,;=") {
-		t[c] = reserved
-	}
-	return t
-}()
-
-const upperHex = "0123456789ABCDEF"
-
-// unhex returns the value of a hex digit, or a number above 15.
-func unhex(c byte) byte {
-	switch {
-	case '0' <= c && c <= '9':
-		return c - '0'
-	case 'a' <= c && c <= 'f':
-		return c - 'a' + 10
-	case 'A' <= c && c <= 'F':
-		return c - 'A' + 10
-	}
-	return 255
-}
-
-// triplet decodes the percent-encoded byte at s[i:].
-func triplet[S string | []byte](s S, i int) (b byte, ok bool) {
-	if i+2 >= len(s) || s[i] != '%' {
-		return 0, false
-	}
-	hi, lo := unhex(s[i+1]), unhex(s[i+2])
-	return hi<<4 | lo, hi < 16 && lo < 16
-}
-
-func appendTriplet(dst []byte, b byte) []byte {
-	return append(dst, '%', upperHex[b>>4], upperHex[b&15])
-}
-
-// appendEncoded appends s like an expansion of {v}: all except unreserved characters are
-// percent-encoded (RFC 6570 section 3.2.1, "U").
-func appendEncoded(dst []byte, s string) []byte {
-	for i := range len(s) {
-		if classes[s[i]] == unreserved {
-			dst = append(dst, s[i])
-		} else {
-			dst = appendTriplet(dst, s[i])
-		}
-	}
-	return dst
-}
-
-// appendReserved appends s like an expansion of {+v} or a literal: all except unreserved
-// characters, reserved characters and triplets are percent-encoded (RFC 6570 section 3.2.1, "U+R").
-func appendReserved(dst []byte, s string) []byte {
-	for i := 0; i < len(s); i++ {
-		switch {
-		case classes[s[i]] != other:
-			dst = append(dst, s[i])
-		case s[i] == '%':
-			if _, ok := triplet(s, i); ok {
-				dst = append(dst, s[i:i+3]...)
-				i += 2
-				continue
-			}
-			dst = appendTriplet(dst, '%')
-		default:
-			dst = appendTriplet(dst, s[i])
-		}
-	}
-	return dst
-}
-
-// mustEncode reports whether appendReserved changes a literal of a template.
-func mustEncode(s string) bool {
-	for i := range len(s) {
-		if classes[s[i]] == other && s[i] != '%' {
-			return true
-		}
-	}
-	return false
-}
-
-// EscapePath encodes a path in the form of [Subject.Path] as clients do.
-func EscapePath(path string) string {
-	const plain = "/:@!$&'()*+,;="
-	dst := make([]byte, 0, len(path))
-	for i := 0; i < len(path); i++ {
-		c := path[i]
-		if _, ok := triplet(path, i); ok {
-			dst = append(dst, path[i:i+3]...)
-			i += 2
-			continue
-		}
-		if classes[c] == unreserved || strings.IndexByte(plain, c) >= 0 {
-			dst = append(dst, c)
-		} else {
-			dst = appendTriplet(dst, c)
-		}
-	}
-	return string(dst)
 }
