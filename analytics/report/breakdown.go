@@ -36,6 +36,7 @@ func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int
 	if err != nil {
 		return nil, err
 	}
+
 	list := []Part{}
 	err = r.planned(ctx, q, q.rolledBy(by), func(p *plan) error {
 		var s Statement
@@ -44,7 +45,7 @@ func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int
 		p.parts(&s,
 			func() {
 				s.Add("SELECT key, label, labelled, package_id, downloads, views, events, day AS first, day AS last")
-				p.rolledRows(&s, rollupTable(by)) // an owner's don't know the packages
+				p.rolledRows(&s, rollupTable(by)) // the totals by owner have no packages
 			},
 			func(q Query) {
 				s.Add("SELECT ")
@@ -53,32 +54,44 @@ func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int
 				s.from(p, q)
 				s.Add(" AND counted GROUP BY key, package_id")
 			})
-		s.Add(") GROUP BY k ORDER BY "+measure.rolled+" DESC, k LIMIT ?", min(max(limit, 0), maxRows))
-		all := int64(0)
+		s.Add(") GROUP BY k ORDER BY "+measure.column+" DESC, k LIMIT ?", rowLimit(limit))
+
+		var counted int64
 		err := p.each(ctx, &s, func(rows *sql.Rows) error {
-			part := Part{Unique: -1}
+			part := Part{Unique: Unknown}
 			err := rows.Scan(&part.Key, &part.Label, &part.Downloads, &part.Views, &part.Events, &part.Packages, &part.First, &part.Last)
-			switch by {
-			case ByCompany:
-				part.Domain, part.Label = cmp.Or(company.Domain(part.Key), part.Label), ""
-			case ByPackage:
-				part.Label = q.names.Package(part.Key, part.Label)
-			}
-			part.Label = cmp.Or(part.Label, part.Key)
-			all += part.Downloads + part.Views + part.Events
-			list = append(list, part)
+			counted += part.Downloads + part.Views + part.Events
+			list = append(list, part.named(by, q.names))
 			return err
 		})
-		if err != nil || q.From.IsZero() { // such a query is about the first and last days
+		if err != nil {
 			return err
 		}
+		if q.From.IsZero() {
+			return nil // such a query is about the first and last days, and needs no sources
+		}
+
 		uniques := make(map[string]*int64, len(list))
 		for i := range list {
 			uniques[list[i].Key] = &list[i].Unique
 		}
-		return p.countUniques(ctx, map[Dimension]map[string]*int64{by: uniques}, all, "counted")
+		return p.countUniques(ctx, map[Dimension]map[string]*int64{by: uniques}, counted, "counted")
 	})
 	return list, err
+}
+
+// named replaces the recorded label of a part, which for a company is its domain, by what reports show.
+func (part Part) named(by Dimension, names *Names) Part {
+	switch by {
+	case ByCompany:
+		part.Domain = cmp.Or(company.Domain(part.Key), part.Label)
+		part.Label = ""
+	case ByPackage:
+		part.Label = names.Package(part.Key, part.Label)
+	}
+
+	part.Label = cmp.Or(part.Label, part.Key)
+	return part
 }
 
 // Coverage counts the part of the query's measure that has a company, and the rest by the
@@ -96,27 +109,30 @@ func (r *Reader) Coverage(ctx context.Context, q Query) (c Coverage, err error) 
 	if _, err := q.additive(); err != nil {
 		return c, err
 	}
-	by := min(q.rolledBy(ByNetworkType), q.rolledBy(ByCompany))
-	err = r.planned(ctx, q, by, func(p *plan) error {
+
+	kind := min(q.rolledBy(ByNetworkType), q.rolledBy(ByCompany))
+	err = r.planned(ctx, q, kind, func(p *plan) error {
 		var s Statement
-		figure := func(condition string, args ...any) {
+		addSum := func(condition string, args ...any) {
 			s.Add("coalesce(sum(n) FILTER ("+condition+"), 0)::BIGINT", args...)
 		}
+
 		s.Add("SELECT ")
-		figure("dimension = 'company' AND key <> ''")
+		addSum("dimension = 'company' AND key <> ''")
 		for _, t := range []catalog.NetworkType{catalog.Hosting, catalog.ISP} { // neither has a company
 			s.Add(", ")
-			figure("dimension = 'network_type' AND key = ?", string(t))
+			addSum("dimension = 'network_type' AND key = ?", string(t))
 		}
 		s.Add(", ")
-		figure("dimension = 'company'")
+		addSum("dimension = 'company'")
 		s.Add(" FROM (")
 		p.lists(&s, []Dimension{ByNetworkType, ByCompany}, false)
 		s.Add(")")
+
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
-			var all int64
-			err := rows.Scan(&c.Company, &c.Hosting, &c.ISP, &all)
-			c.Unknown = all - c.Company - c.Hosting - c.ISP
+			var total int64
+			err := rows.Scan(&c.Company, &c.Hosting, &c.ISP, &total)
+			c.Unknown = total - c.Company - c.Hosting - c.ISP
 			return err
 		})
 	})
@@ -141,55 +157,58 @@ func (r *Reader) Stack(ctx context.Context, q Query, step Bucket, by Dimension, 
 	if q.From.IsZero() || q.To.IsZero() {
 		return nil, fmt.Errorf("%w: a period without an end", ErrQuery)
 	}
+
 	b, err := newBuckets(q, step)
 	if err != nil {
 		return nil, err
 	}
-	at := map[time.Time]int{}
-	for i, p := range b.fill(nil) {
-		at[p.Time.UTC()] = i
+	indexes := indexesByTime(b.fill(nil))
+
+	kind := q.rolledBy(by)
+	if !b.areUTCDays() {
+		kind = noSummaries
 	}
-	strands := []ValueSeries{}
-	rolled := q.rolledBy(by)
-	if step == Hour || !b.utc() {
-		rolled = noSummaries
-	}
-	err = r.planned(ctx, q, rolled, func(p *plan) error {
+
+	list := []ValueSeries{}
+	err = r.planned(ctx, q, kind, func(p *plan) error {
 		var s Statement
 		s.Add("WITH cells AS (SELECT coalesce(key, '') AS k, bucket, sum(n) AS n FROM (")
 		p.parts(&s,
 			func() {
 				s.Add("SELECT key, ")
 				b.expression(&s, "day::TIMESTAMP")
-				s.Add(" AS bucket, " + measure.rolled + " AS n")
+				s.Add(" AS bucket, " + measure.column + " AS n")
 				p.rolledRows(&s, q.rollup(by))
-				s.Add(" AND " + measure.rolled + " > 0")
+				s.Add(" AND " + measure.column + " > 0")
 			},
 			func(q Query) {
 				s.Add("SELECT ")
 				s.dimension(by)
 				s.Add(" AS key, ")
 				b.expression(&s, "time")
-				s.Add(" AS bucket, " + measure.figure + " AS n")
+				s.Add(" AS bucket, " + measure.aggregate + " AS n")
 				s.from(p, q)
-				s.Add(" AND " + measure.rows + " GROUP BY key, bucket")
+				s.Add(" AND " + measure.condition + " GROUP BY key, bucket")
 			})
 		s.Add(") GROUP BY k, bucket), most AS (SELECT k, sum(n) AS total FROM cells GROUP BY k ORDER BY total DESC, k LIMIT ?)"+
-			" SELECT k, bucket, n::BIGINT FROM cells JOIN most USING (k) ORDER BY total DESC, k", min(max(limit, 0), maxRows))
+			" SELECT k, bucket, n::BIGINT FROM cells JOIN most USING (k) ORDER BY total DESC, k", rowLimit(limit))
+
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var key string
 			var bucket, n int64
 			if err := rows.Scan(&key, &bucket, &n); err != nil {
 				return err
 			}
-			if last := len(strands) - 1; last < 0 || strands[last].Key != key {
-				strands = append(strands, ValueSeries{Key: key, Counts: make([]int64, len(at))})
+
+			isNextValue := len(list) == 0 || list[len(list)-1].Key != key
+			if isNextValue {
+				list = append(list, ValueSeries{Key: key, Counts: make([]int64, len(indexes))})
 			}
-			if i, ok := at[b.start(bucket).UTC()]; ok {
-				strands[len(strands)-1].Counts[i] += n
+			if i, ok := indexes[b.start(bucket).UTC()]; ok {
+				list[len(list)-1].Counts[i] += n
 			}
 			return nil
 		})
 	})
-	return strands, err
+	return list, err
 }

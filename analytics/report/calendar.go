@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/timex"
@@ -29,11 +30,11 @@ type buckets struct {
 	zone    *time.Location
 	from    time.Time // start of the first bucket
 	to      time.Time
-	changes []change
+	offsets []zoneOffset // oldest first; the last one has no end
 }
 
-// change is an offset from UTC and the time when it ends.
-type change struct{ until, offset int64 } // microseconds
+// zoneOffset is an offset from UTC and the time when it ends, both in microseconds.
+type zoneOffset struct{ until, offset int64 }
 
 const (
 	microHour = int64(time.Hour / time.Microsecond)
@@ -41,66 +42,94 @@ const (
 )
 
 func newBuckets(q Query, step Bucket) (*buckets, error) {
-	b := &buckets{step: step, zone: q.Zone, to: q.To}
-	b.zone = cmp.Or(b.zone, time.UTC)
-	switch step {
-	case Hour, Day, Week, Month:
-	default:
+	if !slices.Contains([]Bucket{Hour, Day, Week, Month}, step) {
 		return nil, fmt.Errorf("%w: bucket %q", ErrQuery, step)
 	}
-	b.from = step.Start(q.From.In(b.zone))
-	n := 0
+
+	zone := cmp.Or(q.Zone, time.UTC)
+	b := &buckets{step: step, zone: zone, from: step.Start(q.From.In(zone)), to: q.To}
+
+	points := 0
 	for t := b.from; t.Before(b.to); t = b.step.Next(t) {
-		if n++; n > maxPoints {
+		points++
+		if points > maxPoints {
 			return nil, ErrPoints
 		}
 	}
-	for t := q.From.In(b.zone); ; {
-		_, offset := t.Zone()
+
+	b.offsets = zoneOffsets(q.From.In(zone), q.To)
+	return b, nil
+}
+
+// zoneOffsets returns the offsets that the zone of from has in [from, to). There is at least one.
+func zoneOffsets(from, to time.Time) []zoneOffset {
+	var list []zoneOffset
+	for t := from; ; {
+		_, seconds := t.Zone()
+		offset := int64(seconds) * 1e6
+
 		_, end := t.ZoneBounds()
-		if end.IsZero() || !end.Before(b.to) {
-			b.changes = append(b.changes, change{0, int64(offset) * 1e6})
-			return b, nil
+		if end.IsZero() || !end.Before(to) {
+			return append(list, zoneOffset{offset: offset})
 		}
-		b.changes = append(b.changes, change{end.UnixMicro(), int64(offset) * 1e6})
+
+		list = append(list, zoneOffset{until: end.UnixMicro(), offset: offset})
 		t = end
 	}
 }
 
+// isUTC reports whether the zone has the same time as UTC in all buckets.
+func (b *buckets) isUTC() bool {
+	return len(b.offsets) == 1 && b.offsets[0].offset == 0
+}
+
+// areUTCDays reports whether each bucket consists of whole days of UTC, as daily rollups do.
+func (b *buckets) areUTCDays() bool { return b.step != Hour && b.isUTC() }
+
+// areUTCHours reports whether hours in the zone begin at the same time as in UTC, in all buckets.
+func (b *buckets) areUTCHours() bool {
+	return !slices.ContainsFunc(b.offsets, func(o zoneOffset) bool { return o.offset%microHour != 0 })
+}
+
 // expression adds an expression for the number of the bucket that contains the time in a column.
 func (b *buckets) expression(s *Statement, column string) {
-	us := "epoch_us(" + column + ")"
-	local := func() {
-		s.Add("(" + us)
-		if len(b.changes) == 1 {
-			s.Add(" + ?::BIGINT)", b.changes[0].offset)
-			return
-		}
-		s.Add(" + CASE")
-		for _, c := range b.changes[:len(b.changes)-1] {
-			s.Add(" WHEN "+us+" < ?::BIGINT THEN ?::BIGINT", c.until, c.offset)
-		}
-		s.Add(" ELSE ?::BIGINT END)", b.changes[len(b.changes)-1].offset)
-	}
+	utc := "epoch_us(" + column + ")"
+
 	// The operator // rounds towards minus infinity, which only matters before 1970.
 	switch b.step {
 	case Hour:
 		// Use the start of the hour in UTC, because an hour occurs twice when clocks are set back.
-		s.Add(us + " - ")
-		local()
+		s.Add(utc + " - ")
+		b.localTime(s, utc)
 		s.Add(" % ?::BIGINT", microHour)
 	case Day:
-		local()
+		b.localTime(s, utc)
 		s.Add(" // ?::BIGINT", microDay)
 	case Week:
 		s.Add("(")
-		local()
+		b.localTime(s, utc)
 		s.Add(" // ?::BIGINT + 3) // 7", microDay) // 1970-01-01 was a Thursday
 	case Month:
 		s.Add("datediff('month', TIMESTAMP '1970-01-01', make_timestamp(")
-		local()
+		b.localTime(s, utc)
 		s.Add("))")
 	}
+}
+
+// localTime adds an expression for a time plus the zone's offset. utc is an expression for microseconds since 1970.
+func (b *buckets) localTime(s *Statement, utc string) {
+	s.Add("(" + utc)
+	if len(b.offsets) == 1 {
+		s.Add(" + ?::BIGINT)", b.offsets[0].offset)
+		return
+	}
+
+	last := len(b.offsets) - 1
+	s.Add(" + CASE")
+	for _, o := range b.offsets[:last] {
+		s.Add(" WHEN "+utc+" < ?::BIGINT THEN ?::BIGINT", o.until, o.offset)
+	}
+	s.Add(" ELSE ?::BIGINT END)", b.offsets[last].offset)
 }
 
 // start returns the start of the bucket with a number.
@@ -132,6 +161,15 @@ func (b *buckets) fill(counts map[time.Time]int64) []Point {
 	return points
 }
 
+// indexesByTime returns the index of each point by its time in UTC.
+func indexesByTime(points []Point) map[time.Time]int {
+	indexes := make(map[time.Time]int, len(points))
+	for i, p := range points {
+		indexes[p.Time.UTC()] = i
+	}
+	return indexes
+}
+
 // Span is the period [From, To).
 type Span struct {
 	From time.Time `json:"from"`
@@ -150,18 +188,25 @@ func UTCDays(s Span, now time.Time) Span {
 	sameDate := func(t time.Time) time.Time { return StartOfDay(t.Year(), t.Month(), t.Day(), time.UTC) }
 	days := Span{From: sameDate(s.From), To: DaysAfter(sameDate(s.To.Add(-1)), 1)}
 
-	if today := Day.Start(now.UTC()); s.Contains(now) {
-		days.From, days.To = timex.Earliest(days.From, today), timex.Latest(days.To, DaysAfter(today, 1))
+	if s.Contains(now) {
+		today := Day.Start(now.UTC())
+		days.From = timex.Earliest(days.From, today)
+		days.To = timex.Latest(days.To, DaysAfter(today, 1))
 	}
 	return days
 }
 
 // inUTCDays returns the query with [UTCDays] of its period, if that consists of whole days in its zone.
 func (q Query) inUTCDays(now time.Time) Query {
-	if p := q.Period(); !q.From.IsZero() && !q.To.IsZero() && p.Days() > 0 {
-		return q.During(UTCDays(p, now))
+	if q.From.IsZero() || q.To.IsZero() {
+		return q
 	}
-	return q
+
+	period := q.Period()
+	if period.Days() <= 0 {
+		return q
+	}
+	return q.During(UTCDays(period, now))
 }
 
 // MaxPeriod is the longest period that users can ask for: ten years.
@@ -170,7 +215,7 @@ const MaxPeriod = 10 * 366 * 24 * time.Hour
 // ParseZone returns the time zone with a name, or UTC for "". For an unknown name it returns UTC and false.
 func ParseZone(name string) (zone *time.Location, ok bool) {
 	zone, err := time.LoadLocation(name)
-	if err != nil || name == "Local" { // that of this machine
+	if err != nil || name == "Local" { // Local would be the zone of this machine
 		return time.UTC, false
 	}
 	return zone, true
@@ -184,6 +229,7 @@ func ParseTime(s, layout string, zone *time.Location, end bool) (time.Time, erro
 		t, err = time.ParseInLocation(layout, s, zone)
 		return t.In(zone), err
 	}
+
 	if end {
 		t = t.AddDate(0, 0, 1)
 	}
@@ -195,8 +241,10 @@ func ParseTime(s, layout string, zone *time.Location, end bool) (time.Time, erro
 // for which time.Date would return 23:00 of the previous day.
 func StartOfDay(year int, month time.Month, day int, zone *time.Location) time.Time {
 	t := time.Date(year, month, day, 0, 0, 0, 0, zone)
+
 	y, m, d := t.Date()
-	if time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Before(time.Date(year, month, day, 0, 0, 0, 0, time.UTC)) {
+	isPreviousDay := time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Before(time.Date(year, month, day, 0, 0, 0, 0, time.UTC))
+	if isPreviousDay {
 		_, t = t.ZoneBounds()
 	}
 	return t
@@ -215,6 +263,7 @@ func WholeDays(from, to time.Time) int {
 	if !from.Equal(DaysAfter(from, 0)) || !to.Equal(DaysAfter(to, 0)) {
 		return 0
 	}
+
 	// Count from noon to noon, because days can have 23 or 25 hours.
 	return int((to.Sub(from) + 12*time.Hour).Hours() / 24)
 }
@@ -226,7 +275,9 @@ func WholeDays(from, to time.Time) int {
 // them takes longer than everything else.
 func SoFar(before, from, now time.Time) time.Time {
 	end := before.Add(now.Sub(from))
-	switch days := now.Sub(from).Hours() / 24; {
+	days := now.Sub(from).Hours() / 24
+
+	switch {
 	case days > 60:
 		return DaysAfter(end.Add(12*time.Hour), 0)
 	case days > 7:
@@ -235,7 +286,7 @@ func SoFar(before, from, now time.Time) time.Time {
 	return end
 }
 
-// Start is the start of the bucket that t is in, in its zone. Weeks begin on Monday
+// Start returns the start of the bucket that t is in, in its zone. Weeks begin on Monday
 // (ISO 8601).
 func (b Bucket) Start(t time.Time) time.Time {
 	switch b {
@@ -243,7 +294,8 @@ func (b Bucket) Start(t time.Time) time.Time {
 		// Not Truncate: some zones are off by half an hour.
 		return t.Add(-time.Duration(t.Minute())*time.Minute - time.Duration(t.Second())*time.Second - time.Duration(t.Nanosecond()))
 	case Week:
-		return DaysAfter(t, -(int(t.Weekday())+6)%7)
+		daysSinceMonday := (int(t.Weekday()) + 6) % 7
+		return DaysAfter(t, -daysSinceMonday)
 	case Month:
 		return StartOfDay(t.Year(), t.Month(), 1, t.Location())
 	default:
@@ -251,7 +303,7 @@ func (b Bucket) Start(t time.Time) time.Time {
 	}
 }
 
-// Next is the start of the bucket behind the one that begins at t.
+// Next returns the start of the bucket after the one that begins at t.
 func (b Bucket) Next(t time.Time) time.Time {
 	switch b {
 	case Hour:

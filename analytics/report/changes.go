@@ -36,20 +36,24 @@ func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []
 	if _, err := q.additive(by...); err != nil {
 		return nil, err
 	}
-	out := make(map[Dimension]Changes, len(by))
-	kinds := map[summaries][]Dimension{} // filters may leave only some dimensions with rollups
+
+	// With filters, rollups may answer for only some of the dimensions.
+	byKind := map[summaries][]Dimension{}
 	for _, d := range by {
-		if kind := q.rolledBy(d); !slices.Contains(kinds[kind], d) {
-			kinds[kind] = append(kinds[kind], d)
+		kind := q.rolledBy(d)
+		if !slices.Contains(byKind[kind], d) {
+			byKind[kind] = append(byKind[kind], d)
 		}
 	}
-	for kind, by := range kinds {
+
+	out := make(map[Dimension]Changes, len(by))
+	for kind, dimensions := range byKind {
 		err := r.planned(ctx, q, kind, func(p *plan) error {
 			before, err := p.earlier(ctx, from, to, kind)
 			if err != nil {
 				return err
 			}
-			return p.changes(ctx, before, by, limit, false, out)
+			return p.changes(ctx, before, dimensions, limit, false, out)
 		})
 		if err != nil {
 			return nil, err
@@ -60,36 +64,45 @@ func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []
 
 // earlier returns the plan for another period of the same query in the same transaction, or nil if
 // it can't be counted.
-func (p *plan) earlier(ctx context.Context, from, to time.Time, by summaries) (*plan, error) {
-	if many, err := p.tooManyRows(ctx, from, to, by); err != nil || many {
+func (p *plan) earlier(ctx context.Context, from, to time.Time, kind summaries) (*plan, error) {
+	tooMany, err := p.tooManyRows(ctx, from, to, kind)
+	if err != nil || tooMany {
 		return nil, err
 	}
 
-	before, err := p.sibling(ctx, p.filter.During(Span{From: from, To: to}), by)
+	before, err := p.sibling(ctx, p.query.During(Span{From: from, To: to}), kind)
 	if errors.Is(err, ErrExpired) {
 		return nil, nil
 	}
 	return before, err
 }
 
-// tooManyRows reports whether a report that a page can do without would have to read too many rows of a period.
-func (p *plan) tooManyRows(ctx context.Context, from, to time.Time, by summaries) (bool, error) {
-	if _, ok := p.db.(*sql.Conn); !ok || by != noSummaries {
+// tooManyRows reports whether an optional figure would have to read too many rows of a period.
+func (p *plan) tooManyRows(ctx context.Context, from, to time.Time, kind summaries) (bool, error) {
+	if !p.inTransaction() || kind != noSummaries {
 		return false, nil
 	}
-	s := Statement{Text: "SELECT coalesce(sum(downloads + views + events), 0)::BIGINT FROM rollup_type WHERE day >= ?::DATE AND day < ?::DATE", Args: []any{from.UTC(), to.UTC()}}
-	var passed int64
-	err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&passed) })
-	return passed > maxPassedRows, err
+
+	var s Statement
+	s.Add("SELECT coalesce(sum(downloads + views + events), 0)::BIGINT FROM rollup_type WHERE day >= ?::DATE AND day < ?::DATE", from.UTC(), to.UTC())
+
+	var scanned int64
+	err := p.scanRow(ctx, &s, &scanned)
+	return scanned > maxScannedRows, err
 }
 
-// changes adds the lists of some dimensions to out. before may be nil. sources adds the unique sources of each row.
-func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit int, sources bool, out map[Dimension]Changes) error {
-	limit = min(max(limit, 0), maxRows)
+// changes adds the lists of some dimensions to out. before may be nil. withSources adds the unique sources of each row.
+func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit int, withSources bool, out map[Dimension]Changes) error {
+	limit = rowLimit(limit)
+
+	// The lists of rollups have no sources, so these need a second statement.
+	sourcesInLists := withSources && !p.rolled()
+	sourcesAfterwards := withSources && p.rolled()
+
 	var s Statement
 	s.Add("SELECT *, (sum(n) OVER (PARTITION BY dimension))::BIGINT FROM (SELECT dimension, coalesce(key, '') AS k, coalesce(arg_max(label, labelled), ''),"+
 		" sum(n)::BIGINT AS n, sum(was)::BIGINT AS was, coalesce(sum(origins), ?)::BIGINT FROM (SELECT *, 0 AS was FROM (", Unknown)
-	p.lists(&s, by, sources && !p.rolled())
+	p.lists(&s, by, sourcesInLists)
 	s.Add(")")
 	if before != nil {
 		s.Add(" UNION ALL SELECT * REPLACE (0 AS n), n AS was FROM (")
@@ -98,15 +111,18 @@ func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit 
 	}
 	s.Add(") GROUP BY dimension, k) QUALIFY row_number() OVER (PARTITION BY dimension ORDER BY n DESC, k) <= ?"+
 		" OR row_number() OVER (PARTITION BY dimension ORDER BY abs(n - was) DESC, k) <= ? ORDER BY n DESC, k", limit, maxMoved)
+
 	for _, d := range by {
 		out[d] = Changes{Rows: []Change{}, Moved: []Change{}, Compared: before != nil}
 	}
-	var all int64
+
+	var counted int64
 	err := p.each(ctx, &s, func(rows *sql.Rows) error {
 		var d Dimension
 		var c Change
-		err := rows.Scan(&d, &c.Key, &c.Label, &c.Count, &c.Before, &c.Unique, &all)
-		c.Row = c.named(d, p.filter.names)
+		err := rows.Scan(&d, &c.Key, &c.Label, &c.Count, &c.Before, &c.Unique, &counted)
+		c.Row = c.named(d, p.query.names)
+
 		list := out[d]
 		if before == nil {
 			c.Before = Unknown
@@ -122,21 +138,27 @@ func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit 
 	if err != nil {
 		return err
 	}
-	uniques := map[Dimension]map[string]*int64{}
+
 	for _, d := range by {
 		list := out[d]
 		slices.SortStableFunc(list.Moved, func(a, b Change) int { return cmp.Compare(b.difference(), a.difference()) })
 		list.Moved = list.Moved[:min(len(list.Moved), maxMoved)]
 		out[d] = list
-		uniques[d] = make(map[string]*int64, len(list.Rows))
-		for i := range list.Rows {
-			uniques[d][list.Rows[i].Key] = &list.Rows[i].Unique
+	}
+	if !sourcesAfterwards {
+		return nil
+	}
+
+	uniques := map[Dimension]map[string]*int64{}
+	for _, d := range by {
+		rows := out[d].Rows
+		uniques[d] = make(map[string]*int64, len(rows))
+		for i := range rows {
+			uniques[d][rows[i].Key] = &rows[i].Unique
 		}
 	}
-	if !sources || !p.rolled() {
-		return nil // rows have been counted
-	}
-	return p.countUniques(ctx, uniques, all, measures[p.filter.Measure].rows)
+	return p.countUniques(ctx, uniques, counted, measures[p.query.Measure].condition)
 }
 
+// difference returns by how much the count has risen or fallen. It is never negative.
 func (c Change) difference() int64 { return max(c.Count-c.Before, c.Before-c.Count) }

@@ -27,15 +27,16 @@ func withCompanyNames(table string) string {
 
 // companyFilter adds a filter whose values are any spellings of companies. column adds the name that reports show.
 func (s *Statement) companyFilter(f Filter, column func()) {
-	list := strings.Repeat(", ?", len(f.Values))[len(", "):]
 	s.Add(" AND coalesce(")
 	column()
 	s.Add(", '')")
 	if f.Exclude {
 		s.Add(" NOT")
 	}
-	s.Add(" IN (SELECT shown_name FROM company_names WHERE name_key IN ("+list+")", toAny(slicesx.Map(f.Values, company.Key))...)
-	s.Add(" UNION ALL SELECT unnest(["+list+"]::VARCHAR[]))", toAny(f.Values)...)
+
+	placeholders := strings.Repeat(", ?", len(f.Values))[len(", "):]
+	s.Add(" IN (SELECT shown_name FROM company_names WHERE name_key IN ("+placeholders+")", toAny(slicesx.Map(f.Values, company.Key))...)
+	s.Add(" UNION ALL SELECT unnest(["+placeholders+"]::VARCHAR[]))", toAny(f.Values)...)
 }
 
 // isAnyCompany is [Statement.companyFilter] for one recorded name.
@@ -43,6 +44,7 @@ func isAnyCompany(recorded string, names []string) bool {
 	if recorded == "" {
 		return slices.Contains(names, "")
 	}
+
 	key := company.Key(recorded)
 	return slices.ContainsFunc(names, func(name string) bool { return company.Key(name) == key })
 }
@@ -63,6 +65,7 @@ type Network struct {
 // Networks returns at most limit networks of the query's events, those with the most requests first. It leaves out expired days.
 func (r *Reader) Networks(ctx context.Context, q Query, limit int) (list []Network, err error) {
 	q.names = r.names(ctx)
+
 	list = []Network{}
 	err = r.planned(ctx, q, singleEvents, func(p *plan) error {
 		var s Statement
@@ -72,7 +75,7 @@ func (r *Reader) Networks(ctx context.Context, q Query, limit int) (list []Netwo
 		}
 		s.Add(", count(*) AS n, count(*) FILTER (network_source NOT IN ('list', 'catalog'))")
 		s.from(p, q)
-		s.Add(" AND asn IS NOT NULL GROUP BY asn ORDER BY n DESC, asn LIMIT ?", min(max(limit, 0), maxRows))
+		s.Add(" AND asn IS NOT NULL GROUP BY asn ORDER BY n DESC, asn LIMIT ?", rowLimit(limit))
 
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var n Network

@@ -43,7 +43,7 @@ func (s Stage) Label() string {
 }
 
 // Definition returns the sentence that defines a stage for a query. earlier names the period to compare with, such as "the previous 28 days".
-// perDay tells that it has another length.
+// perDay is true if that period has another length.
 func (s Stage) Definition(q Query, earlier string, perDay bool) string {
 	switch s {
 	case NewStage:
@@ -63,8 +63,8 @@ func (s Stage) Definition(q Query, earlier string, perDay bool) string {
 	}
 }
 
-// knowsReturns reports whether the day on which a company was last seen tells that it has come back. Only filters on packages
-// apply to that day.
+// knowsReturns reports whether the query can tell that a company came back after the period. That follows from the day on
+// which it was last seen, to which only filters on packages apply.
 func (q Query) knowsReturns() bool {
 	_, others := q.splitFilters()
 	return len(others) == 0
@@ -179,11 +179,12 @@ func (r *Reader) Companies(ctx context.Context, q Query, list CompanyList) (foun
 		return found, fmt.Errorf("%w: the search isn't UTF-8", ErrQuery)
 	}
 
-	by := q.rolledBy(ByCompany)
-	err = r.planned(ctx, q, by, func(p *plan) (err error) {
+	kind := q.rolledBy(ByCompany)
+	err = r.planned(ctx, q, kind, func(p *plan) (err error) {
 		var earlier *plan
 		if !list.Earlier.To.IsZero() {
-			if earlier, err = p.earlier(ctx, list.Earlier.From, list.Earlier.To, by); err != nil {
+			earlier, err = p.earlier(ctx, list.Earlier.From, list.Earlier.To, kind)
+			if err != nil {
 				return err
 			}
 		}
@@ -195,7 +196,7 @@ func (r *Reader) Companies(ctx context.Context, q Query, list CompanyList) (foun
 		selectCompanies(&s, list)
 
 		var text []byte
-		if err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&text) }); err != nil {
+		if err := p.scanRow(ctx, &s, &text); err != nil {
 			return err
 		}
 		if err := json.Unmarshal(text, &found); err != nil {
@@ -211,7 +212,7 @@ func (r *Reader) Companies(ctx context.Context, q Query, list CompanyList) (foun
 // companyTable begins a statement with the tables companies, which has those that match the search, and history.
 // earlier may be nil.
 func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, list CompanyList) error {
-	measure := measures[p.filter.Measure].rolled
+	measure := measures[p.query.Measure].column
 
 	s.Add("WITH activity AS (SELECT *, true AS current FROM (")
 	p.companyActivity(s)
@@ -238,9 +239,10 @@ func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, li
 				WHEN ? AND gain >= ? AND 100 * gain >= ? * (count - gain) THEN '`+string(Growing)+`'
 				ELSE '' END AS stage
 			FROM sums JOIN history USING (name) LEFT JOIN group_domains USING (name)`,
-		cmp.Or(list.Scale, 1), p.filter.knowsReturns(), list.Earlier.To.Add(-time.Microsecond).UTC(), earlier != nil, minGrowth, minGrowthPercent)
+		cmp.Or(list.Scale, 1), p.query.knowsReturns(), list.Earlier.To.Add(-time.Microsecond).UTC(), earlier != nil, minGrowth, minGrowthPercent)
 
-	if search := strings.TrimSpace(list.Search); search != "" {
+	search := strings.TrimSpace(list.Search)
+	if search != "" {
 		s.Add(" WHERE contains(lower(strip_accents(name)), lower(strip_accents(?))) OR contains(lower(domain), lower(?)) OR name = ?", search, search, company.Name(search))
 	}
 	s.Add("), comparison AS (SELECT ?::BOOLEAN AS compared)", earlier != nil)
@@ -252,7 +254,7 @@ func (p *plan) companyActivity(s *Statement) {
 	p.parts(s,
 		func() {
 			s.Add("SELECT key, label, labelled, package_id, downloads, views, events")
-			p.rolledRows(s, rollupTable(ByCompany)) // an owner's don't know the packages
+			p.rolledRows(s, rollupTable(ByCompany)) // the totals by owner have no packages
 		},
 		func(q Query) {
 			s.Add("SELECT ")
@@ -266,15 +268,15 @@ func (p *plan) companyActivity(s *Statement) {
 // companyHistory adds a table with the first and the last day of each company, and whether it is known from before the period.
 // It has a row for the requests without a company, too. Only filters on packages apply: others would need the rows of all time.
 func (p *plan) companyHistory(ctx context.Context, s *Statement) error {
-	scope, _ := p.filter.splitFilters()
+	scope, _ := p.query.splitFilters()
 	packages := scope.Filters
 	scope.Filters = nil
 
 	table := storedRollup(ByCompany)
-	if scope.whole() && len(packages) == 0 {
+	if scope.usesOwnerTotals() && len(packages) == 0 {
 		table = "(FROM rollup_owners WHERE dimension = 'company')"
 	}
-	ofPackages := func() {
+	filterAndGroup := func() {
 		for _, f := range packages {
 			s.filter(f)
 		}
@@ -295,18 +297,19 @@ func (p *plan) companyHistory(ctx context.Context, s *Statement) error {
 		if i > 0 {
 			s.Add(" UNION ALL ")
 		}
-		known := ", " + strconv.FormatBool(i == 0) + " AS known"
+		isPast := i == 0
+		known := ", " + strconv.FormatBool(isPast) + " AS known"
 		part.parts(s,
 			func() {
 				s.Add("SELECT key, min(day) AS first, max(day) AS last" + known)
 				part.rolledRows(s, table)
-				ofPackages()
+				filterAndGroup()
 			},
 			func(q Query) {
 				s.Add("SELECT company AS key, min(time)::DATE AS first, max(time)::DATE AS last" + known)
 				s.from(part, q)
 				s.Add(" AND counted")
-				ofPackages()
+				filterAndGroup()
 			})
 	}
 	s.Add(") GROUP BY name")
@@ -325,7 +328,7 @@ func selectCompanies(s *Statement, list CompanyList) {
 	day := func(column string) string { return "strftime(" + column + ", '%Y-%m-%dT00:00:00Z')" }
 
 	s.Add(`, part AS (FROM companies WHERE ? IN (stage, '`+string(AnyStage)+`') ORDER BY `+order+` LIMIT ? OFFSET ?)`,
-		string(list.Stage), min(max(list.Limit, 0), maxRows), max(list.Offset, 0))
+		string(list.Stage), rowLimit(list.Limit), max(list.Offset, 0))
 	s.Add(` SELECT to_json({
 		counts: {"all": count(*), "new": ` + inStage(NewStage) + `, growing: ` + inStage(Growing) + `, quiet: ` + inStage(Quiet) + `},
 		has_past: (SELECT coalesce(bool_or(known), false) FROM history),
@@ -343,15 +346,19 @@ const maxNamedCompanies = 500
 // addCompanySources counts the sources of some companies, unless that needs too many rows or expired ones.
 func (p *plan) addCompanySources(ctx context.Context, list []Company, days Span) error {
 	length := WholeDays(days.From, days.To)
-	if len(list) == 0 || days.To.IsZero() || length == 0 || p.expired {
+	hasDays := !days.To.IsZero() && length != 0
+	if len(list) == 0 || !hasDays || p.expired {
 		return nil
 	}
-	if many, err := p.tooManyRows(ctx, p.filter.From, p.filter.To, noSummaries); err != nil || many {
+
+	tooMany, err := p.tooManyRows(ctx, p.query.From, p.query.To, noSummaries)
+	if err != nil || tooMany {
 		return err
 	}
 
-	q := p.filter
-	q.From, q.To = timex.Earliest(q.From, days.From), timex.Latest(q.To, days.To)
+	q := p.query
+	q.From = timex.Earliest(q.From, days.From)
+	q.To = timex.Latest(q.To, days.To)
 	if len(list) <= maxNamedCompanies {
 		q = q.Where(Filter{Dimension: ByCompany, Values: slicesx.Map(list, func(c Company) string { return c.Name })})
 	}
@@ -360,7 +367,7 @@ func (p *plan) addCompanySources(ctx context.Context, list []Company, days Span)
 	s.Add("SELECT ")
 	s.dimension(ByCompany)
 	s.Add(" AS name, " + uniqueSources + " FILTER (true")
-	s.Between(p.filter.From, p.filter.To)
+	s.Between(p.query.From, p.query.To)
 	s.Add("), " + sourceDays + " FILTER (true")
 	s.Between(days.From, days.To)
 	s.Add(")")
@@ -372,12 +379,14 @@ func (p *plan) addCompanySources(ctx context.Context, list []Company, days Span)
 		list[i].Unique, list[i].SourcesPerDay = 0, 0
 		byName[list[i].Name] = &list[i]
 	}
+
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var name string
 		var unique, daily int64
 		err := rows.Scan(&name, &unique, &daily)
-		if c := byName[name]; c != nil {
-			c.Unique, c.SourcesPerDay = unique, float64(daily)/float64(length)
+		if c, ok := byName[name]; ok {
+			c.Unique = unique
+			c.SourcesPerDay = float64(daily) / float64(length)
 		}
 		return err
 	})

@@ -32,51 +32,53 @@ func (r *Reader) Days(ctx context.Context, q Query, before, period Span, by []Di
 	if q.From.IsZero() || q.To.IsZero() || len(by) == 0 {
 		return nil, fmt.Errorf("%w: a period without an end, or no dimension", ErrQuery)
 	}
+
 	b, err := newBuckets(q, Day)
 	if err != nil {
 		return nil, err
 	}
-	number := func(t time.Time) int64 { // of a bucket
-		y, m, d := t.In(b.zone).Date()
-		return time.Date(y, m, d, 0, 0, 0, 0, time.UTC).UnixMicro() / microDay
-	}
-	first, length := number(q.From), len(b.fill(nil))
+	firstDay := b.dayNumber(q.From)
+	length := len(b.fill(nil))
+
 	kind := daySummaries
 	for _, d := range by {
-		if kind = min(kind, q.rolledBy(d)); !b.utc() {
-			kind = noSummaries
-		}
+		kind = min(kind, q.rolledBy(d))
 	}
+	if !b.areUTCDays() {
+		kind = noSummaries
+	}
+
 	err = r.planned(ctx, q, kind, func(p *plan) error {
-		if many, err := p.tooManyRows(ctx, q.From, q.To, kind); err != nil || many {
+		tooMany, err := p.tooManyRows(ctx, q.From, q.To, kind)
+		if err != nil || tooMany {
 			return err
 		}
+
 		var s Statement
 		s.Add("WITH cells AS NOT MATERIALIZED (")
 		p.dailyCells(&s, b, by, measure)
+
 		s.Add("), sums AS (SELECT dimension, key, sender")
 		for _, sp := range []Span{before, period} {
-			s.Add(", sum(if(bucket >= ?::BIGINT AND bucket < ?::BIGINT, n, 0))", number(sp.From), number(sp.To))
+			s.Add(", sum(if(bucket >= ?::BIGINT AND bucket < ?::BIGINT, n, 0))", b.dayNumber(sp.From), b.dayNumber(sp.To))
 		}
-		s.Add(" FROM cells WHERE bucket >= ?::BIGINT", number(before.From))
+		s.Add(" FROM cells WHERE bucket >= ?::BIGINT", b.dayNumber(before.From))
 		s.Add(" GROUP BY dimension, key, sender), chosen AS (SELECT dimension AS d, key AS k FROM sums AS _(dimension, key, sender, was, n)"+
 			" QUALIFY row_number() OVER (PARTITION BY dimension, sender ORDER BY abs(n - was) DESC, key) <= ?"+
 			" OR row_number() OVER (PARTITION BY dimension, sender ORDER BY was DESC, key) <= ?)", maxDaily, maxDaily)
-		// Reading a row for each day would take longer than the query.
+
+		// The days are joined to one text, because reading a row for each would take longer than the query.
 		s.Add(" SELECT dimension, coalesce(key, ''), coalesce(sender, ''), string_agg(bucket || ':' || n, ' ') FROM (SELECT dimension, key, sender, bucket, sum(n) AS n" +
 			" FROM cells SEMI JOIN chosen ON dimension = d AND key IS NOT DISTINCT FROM k GROUP BY ALL) GROUP BY ALL ORDER BY 1, 2, 3")
+
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
-			d, cells := Daily{Counts: make([]int64, length)}, ""
+			var d Daily
+			var cells string
 			if err := rows.Scan(&d.Dimension, &d.Key, &d.Sender, &cells); err != nil {
 				return err
 			}
-			for cell := range strings.FieldsSeq(cells) {
-				bucket, count, _ := strings.Cut(cell, ":")
-				day, _ := strconv.ParseInt(bucket, 10, 64) // both are integers of the statement
-				if i := int(day - first); i >= 0 && i < length {
-					d.Counts[i], _ = strconv.ParseInt(count, 10, 64)
-				}
-			}
+
+			d.Counts = parseDailyCounts(cells, firstDay, length)
 			list = append(list, d)
 			return nil
 		})
@@ -84,13 +86,34 @@ func (r *Reader) Days(ctx context.Context, q Query, before, period Span, by []Di
 	return list, err
 }
 
+// dayNumber returns the number of the daily bucket that contains t.
+func (b *buckets) dayNumber(t time.Time) int64 {
+	y, m, d := t.In(b.zone).Date()
+	return time.Date(y, m, d, 0, 0, 0, 0, time.UTC).UnixMicro() / microDay
+}
+
+// parseDailyCounts returns the counts of length days from firstDay on. cells is "DAY:COUNT DAY:COUNT …".
+func parseDailyCounts(cells string, firstDay int64, length int) []int64 {
+	counts := make([]int64, length)
+	for cell := range strings.FieldsSeq(cells) {
+		bucket, count, _ := strings.Cut(cell, ":")
+		day, _ := strconv.ParseInt(bucket, 10, 64) // the statement formats both from integers
+
+		i := int(day - firstDay)
+		if i >= 0 && i < length {
+			counts[i], _ = strconv.ParseInt(count, 10, 64)
+		}
+	}
+	return counts
+}
+
 // dailyCells adds a table with the columns dimension, key, sender, bucket and n.
 func (p *plan) dailyCells(s *Statement, b *buckets, by []Dimension, m measure) {
 	p.parts(s,
-		func() { p.rolledLists(s, by, "sender, (day - DATE '1970-01-01')::BIGINT AS bucket, "+m.rolled+" AS n") },
+		func() { p.rolledLists(s, by, "sender, (day - DATE '1970-01-01')::BIGINT AS bucket, "+m.column+" AS n") },
 		func(q Query) {
 			names, keys, sets := groupings(by)
-			s.Add("SELECT " + names + " AS dimension, coalesce(" + strings.Join(keys, ", ") + ") AS key, sender, bucket, " + m.figure + " AS n FROM (SELECT ")
+			s.Add("SELECT " + names + " AS dimension, coalesce(" + strings.Join(keys, ", ") + ") AS key, sender, bucket, " + m.aggregate + " AS n FROM (SELECT ")
 			for i, d := range by {
 				s.dimension(d)
 				s.Add(" AS " + keys[i] + ", ")
@@ -98,6 +121,6 @@ func (p *plan) dailyCells(s *Statement, b *buckets, by []Dimension, m measure) {
 			b.expression(s, "time")
 			s.Add(" AS bucket, sender")
 			s.from(p, q)
-			s.Add(" AND " + m.rows + ") GROUP BY sender, bucket, " + sets)
+			s.Add(" AND " + m.condition + ") GROUP BY sender, bucket, " + sets)
 		})
 }

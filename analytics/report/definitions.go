@@ -46,9 +46,15 @@ const (
 	sourceDays = `count(DISTINCT if(origin_id IS NULL, NULL, hash(origin_id, time::DATE)))`
 )
 
-// measure has the condition for the rows of a [Measure], the expression to count them, and the
-// column in rollups, which is empty if counts can't be added up.
-type measure struct{ rows, figure, rolled string }
+// measure is a [Measure] in SQL.
+type measure struct {
+	condition string // selects its rows
+	aggregate string // counts them
+	column    string // has the count in rollups; empty if counts can't be added up
+}
+
+// addsUp reports whether the counts of parts add up to that of the whole. Those of sources don't.
+func (m measure) addsUp() bool { return m.column != "" }
 
 var measures = map[Measure]measure{
 	"":            {isDownload, "count(*)", "downloads"},
@@ -67,10 +73,11 @@ var ErrQuery = errors.New("query not understood")
 // are built only after this check.
 func check(filters []Filter, by ...Dimension) error {
 	for _, f := range filters {
-		if len(f.Values) > 0 || f.Contains != "" {
+		if !f.isEmpty() {
 			by = append(slices.Clip(by), f.Dimension)
 		}
 	}
+
 	for _, d := range by {
 		if !d.Known() {
 			return fmt.Errorf("%w: dimension %q", ErrQuery, d)
@@ -83,7 +90,7 @@ func check(filters []Filter, by ...Dimension) error {
 // of them is unknown, or if counts of the measure can't be added up.
 func (q *Query) additive(by ...Dimension) (measure, error) {
 	m := measures[q.Measure]
-	if m.rolled == "" {
+	if !m.addsUp() {
 		return m, fmt.Errorf("%w: measure %q", ErrQuery, q.Measure)
 	}
 	return m, check(nil, by...)
@@ -132,7 +139,8 @@ func (s *Statement) where(q Query) {
 	s.equal("package_id", q.PackageID)
 	s.equal("pixel_id", q.PixelID)
 	s.Between(q.From, q.To)
-	if !q.excluded {
+
+	if !q.withExcluded {
 		s.Add(" AND " + included)
 	}
 	if !q.Bots {
@@ -160,28 +168,28 @@ func (s *Statement) filterOn(f Filter, column func()) {
 		s.companyFilter(f, column)
 		return
 	}
-	s.Add(" AND ")
-	// A bare column lets DuckDB skip parts of the table.
-	bare := !f.Exclude && !slices.Contains(f.Values, "")
-	value := "?"
-	if !bare {
-		s.Add("coalesce(")
-	}
+
+	// prefix and suffix wrap the column.
+	var prefix, suffix string
+	placeholder := "?"
 	if f.Dimension.IgnoresCase() {
-		s.Add("lower(")
-		value = "lower(?)"
+		prefix, suffix = "lower(", ")"
+		placeholder = "lower(?)"
 	}
+
+	// NULL is replaced only where it matters, because a bare column lets DuckDB skip parts of the table.
+	unknownMatters := f.Exclude || slices.Contains(f.Values, "")
+	if unknownMatters {
+		prefix, suffix = "coalesce("+prefix, suffix+", '')"
+	}
+
+	s.Add(" AND " + prefix)
 	column()
-	if f.Dimension.IgnoresCase() {
-		s.Add(")")
-	}
-	if !bare {
-		s.Add(", '')")
-	}
+	s.Add(suffix)
 	if f.Exclude {
 		s.Add(" NOT")
 	}
-	s.Add(" IN ("+value+strings.Repeat(", "+value, len(f.Values)-1)+")", toAny(f.Values)...)
+	s.Add(" IN ("+placeholder+strings.Repeat(", "+placeholder, len(f.Values)-1)+")", toAny(f.Values)...)
 }
 
 func toAny(values []string) []any {

@@ -104,8 +104,10 @@ func (d Dimension) combinesVersions() bool { return d == ByMajorVersion || d == 
 
 // Known reports whether reports can group and filter by a dimension.
 func (d Dimension) Known() bool {
-	name, ok := strings.CutPrefix(string(d), variablePrefix)
-	return columns[d] != "" || ok && name != ""
+	if name, ok := strings.CutPrefix(string(d), variablePrefix); ok {
+		return name != ""
+	}
+	return columns[d] != ""
 }
 
 // IgnoresCase reports whether filters by a dimension ignore upper and lower case. In versions (which

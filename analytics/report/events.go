@@ -29,6 +29,7 @@ var eventColumns = func() []string {
 			names = append(names, c.Name)
 		}
 	}
+
 	return slices.DeleteFunc(names, func(name string) bool { return event.ColumnNamed(name).Visibility != event.Everywhere })
 }()
 
@@ -69,20 +70,26 @@ type Cursor struct {
 // Events returns at most limit events before a cursor, newest first. It includes events that don't
 // count.
 func (r *Reader) Events(ctx context.Context, q Query, columns []string, before Cursor, limit int) (list []Event, err error) {
-	q.names, q.excluded = r.names(ctx), true
-	limit = min(max(limit, 0), maxRows)
+	q.names = r.names(ctx)
+	q.withExcluded = true
+	limit = rowLimit(limit)
+
 	expressions := make([]string, len(columns))
 	for i, c := range columns {
-		if expressions[i], err = EventText(c); err != nil {
+		expressions[i], err = EventText(c)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	if !before.Time.IsZero() {
 		// Include the microsecond of the event, which others may share.
-		if after := before.Time.Add(time.Microsecond); q.To.IsZero() || after.Before(q.To) {
-			q.To = after
+		end := before.Time.Add(time.Microsecond)
+		if q.To.IsZero() || end.Before(q.To) {
+			q.To = end
 		}
 	}
+
 	err = r.newest(ctx, q, limit, func(p *plan, q Query) (int, error) {
 		list, err = p.events(ctx, q, expressions, before, limit)
 		return len(list), err
@@ -95,6 +102,7 @@ func (r *Reader) Events(ctx context.Context, q Query, columns []string, before C
 
 func (p *plan) events(ctx context.Context, q Query, expressions []string, before Cursor, limit int) ([]Event, error) {
 	const order = " ORDER BY time DESC, coalesce(id::VARCHAR, '') DESC"
+
 	var found Statement
 	found.Add("(SELECT *")
 	found.from(p, q)
@@ -102,9 +110,11 @@ func (p *plan) events(ctx context.Context, q Query, expressions []string, before
 		found.Add(" AND (time < make_timestamp(?::BIGINT) OR coalesce(id::VARCHAR, '') < ?)", before.Time.UnixMicro(), before.ID)
 	}
 	found.Add(order+" LIMIT ?)", limit)
+
 	var s Statement
 	s.Add("SELECT coalesce(id::VARCHAR, ''), epoch_us(time), "+Counted+", ["+strings.Join(expressions, ", ")+"]::VARCHAR[] FROM "+
 		q.names.Today(found.Text, "package", "pixel")+order, found.Args...)
+
 	list := []Event{}
 	err := p.each(ctx, &s, func(rows *sql.Rows) error {
 		var e Event
@@ -113,6 +123,7 @@ func (p *plan) events(ctx context.Context, q Query, expressions []string, before
 		if err := rows.Scan(&e.ID, &us, &e.Counted, &values); err != nil {
 			return err
 		}
+
 		e.Time = time.UnixMicro(us).UTC()
 		e.Values = make([]string, len(values))
 		for i, v := range values {
@@ -140,6 +151,7 @@ func Cell(s string) string {
 	if s == "" {
 		return s
 	}
+
 	switch s[0] {
 	case '=', '+', '-', '@', '\t', '\r':
 		if _, err := strconv.ParseFloat(s, 64); err != nil {
@@ -153,7 +165,8 @@ func Cell(s string) string {
 // a date. They would show version 1.10 as 1.1, and 1-2 as a day in January. Imports remove what
 // both functions add.
 func SheetText(s string) string {
-	if (likeNumber.MatchString(s) && !integer.MatchString(s)) || likeDate.MatchString(s) {
+	changesAsNumber := likeNumber.MatchString(s) && !integer.MatchString(s)
+	if changesAsNumber || likeDate.MatchString(s) {
 		return `="` + s + `"`
 	}
 	return Cell(s)
@@ -161,9 +174,11 @@ func SheetText(s string) string {
 
 // FromSheet returns the text that [SheetText] or [Cell] was given.
 func FromSheet(s string) string {
-	if len(s) > 2 && strings.HasPrefix(s, `="`) && strings.HasSuffix(s, `"`) {
+	isTextFormula := len(s) > 2 && strings.HasPrefix(s, `="`) && strings.HasSuffix(s, `"`)
+	if isTextFormula {
 		return s[2 : len(s)-1]
 	}
+
 	if text, ok := strings.CutPrefix(s, "'"); ok && Cell(text) == s {
 		return text
 	}

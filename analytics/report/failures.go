@@ -38,25 +38,28 @@ const failureWindow = 10 * time.Minute
 // most downloads first.
 func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, error) {
 	q.names = r.names(ctx)
-	limit = min(max(limit, 0), maxRows)
+
 	list := []Failure{}
+	scan := func(rows *sql.Rows) error {
+		var f Failure
+		var since, last int64
+		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last)
+		f.Since, f.Last = time.UnixMicro(since).UTC(), time.UnixMicro(last).UTC()
+		list = append(list, f)
+		return err
+	}
+
 	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
-		if found, err := anyFailure(ctx, p, q); err != nil || !found {
+		found, err := anyFailure(ctx, p, q)
+		if err != nil || !found {
 			return err
 		}
-		for _, find := range []func(*Statement, *plan, Query){failedPackages, missingFiles} {
+
+		for _, addQuery := range []func(*Statement, *plan, Query){failedPackages, missingFiles} {
 			var s Statement
-			find(&s, p, q)
-			s.Add(" LIMIT ?", limit)
-			err := p.each(ctx, &s, func(rows *sql.Rows) error {
-				var f Failure
-				var since, last int64
-				err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last)
-				f.Since, f.Last = time.UnixMicro(since).UTC(), time.UnixMicro(last).UTC()
-				list = append(list, f)
-				return err
-			})
-			if err != nil {
+			addQuery(&s, p, q)
+			s.Add(" LIMIT ?", rowLimit(limit))
+			if err := p.each(ctx, &s, scan); err != nil {
 				return err
 			}
 		}
@@ -72,6 +75,7 @@ func anyFailure(ctx context.Context, p *plan, q Query) (found bool, err error) {
 	s.Add("SELECT 1")
 	s.from(p, q)
 	s.Add(" AND (uncounted = '" + event.Failed + "' OR type = '" + event.FileCheck + "' AND status >= 400) LIMIT 1")
+
 	err = p.each(ctx, &s, func(*sql.Rows) error {
 		found = true
 		return nil
@@ -85,6 +89,7 @@ func failedPackages(s *Statement, p *plan, q Query) {
 		download = " AND package_id IS NOT NULL AND type IN ('" + event.ManifestFetch + "', '" + event.IndexFetch + "')"
 		failed   = " AND uncounted = '" + event.Failed + "'"
 	)
+
 	// Few downloads fail, so reading the failures first is fast.
 	s.Add("WITH failures AS MATERIALIZED (SELECT package_id, reference, time, origin_host, status")
 	s.from(p, q)
@@ -143,7 +148,8 @@ func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redi
 				arg_min({'domain': domain, 'names': map_keys(variables), 'agent': user_agent}, coalesce(cardinality(variables), 0)) AS example`)
 		s.from(p, q)
 		s.Add(redirected+` AND path IS NOT NULL GROUP BY package_id, path HAVING min(origin_id) <> max(origin_id))
-			ORDER BY downloads DESC, package_id, path LIMIT ?`, min(max(limit, 0), maxRows))
+			ORDER BY downloads DESC, package_id, path LIMIT ?`, rowLimit(limit))
+
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var f Redirect
 			var names []any

@@ -81,7 +81,8 @@ func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found
 
 	var b *buckets
 	if step != "" {
-		if b, err = newBuckets(q, step); err != nil {
+		b, err = newBuckets(q, step)
+		if err != nil {
 			return found, err
 		}
 		found.Points = b.fill(nil)
@@ -89,10 +90,12 @@ func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found
 
 	err = r.planned(ctx, q, noSummaries, func(p *plan) (err error) {
 		days := q.inUTCDays(time.Now())
-		if found.Began, err = p.installationsBegan(ctx, days); err != nil {
+		found.Began, err = p.installationsBegan(ctx, days)
+		if err != nil {
 			return err
 		}
-		if found.End, err = p.periodEnd(ctx, days); err != nil {
+		found.End, err = p.periodEnd(ctx, days)
+		if err != nil {
 			return err
 		}
 
@@ -102,13 +105,17 @@ func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found
 		}
 		found.Count = whole[0].largest().passing()
 
+		// The versions at the end are those of days in UTC.
 		if !days.From.Equal(q.From) || !days.To.Equal(q.To) {
-			if whole, err = p.installed(ctx, days, nil); err != nil {
+			whole, err = p.installed(ctx, days, nil)
+			if err != nil {
 				return err
 			}
 		}
+
+		lastMonth := whole[0][Month.Start(found.End.From)]
 		versions := map[string]*InstalledVersion{}
-		for name, n := range whole[0][Month.Start(found.End.From)].versions {
+		for name, n := range lastMonth.versions {
 			versions[name] = &InstalledVersion{Version: name, Count: n, Counts: make([]int64, len(found.Points))}
 		}
 
@@ -123,14 +130,11 @@ func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found
 
 // addBuckets sets the counts of the points and of each version in them. It adds the versions that only earlier buckets have.
 func (p *plan) addBuckets(ctx context.Context, b *buckets, points []Point, versions map[string]*InstalledVersion) error {
-	at := map[time.Time]int{}
-	for i, point := range points {
-		at[point.Time.UTC()] = i
-	}
+	indexes := indexesByTime(points)
 
-	counts, err := p.installed(ctx, p.filter, b)
+	counts, err := p.installed(ctx, p.query, b)
 	for _, bucket := range slices.Sorted(maps.Keys(counts)) {
-		i, ok := at[b.start(bucket).UTC()]
+		i, ok := indexes[b.start(bucket).UTC()]
 		if !ok {
 			continue
 		}
@@ -148,7 +152,8 @@ func (p *plan) addBuckets(ctx context.Context, b *buckets, points []Point, versi
 
 // sortVersions returns the versions with the most installations at the end, and then those that once had the most.
 func sortVersions(versions map[string]*InstalledVersion) []InstalledVersion {
-	list, peaks := []InstalledVersion{}, map[string]int64{}
+	list := []InstalledVersion{}
+	peaks := map[string]int64{}
 	for name, v := range versions {
 		list = append(list, *v)
 		for _, n := range v.Counts {
@@ -162,24 +167,25 @@ func sortVersions(versions map[string]*InstalledVersion) []InstalledVersion {
 	return list[:min(len(list), maxVersions)]
 }
 
-// fleet has the installations of one month.
-type fleet struct {
+// installedInMonth has the installations of one month.
+type installedInMonth struct {
 	all      int64            // regardless of filters
 	versions map[string]int64 // of those that pass the filters
 }
 
-func (f fleet) passing() (total int64) {
-	for _, n := range f.versions {
+// passing returns the number of installations that pass the filters.
+func (m installedInMonth) passing() (total int64) {
+	for _, n := range m.versions {
 		total += n
 	}
 	return total
 }
 
-// fleets has the installations of a bucket by the start of each of its months.
-type fleets map[time.Time]fleet
+// installedByMonth has the installations of a bucket by the start of each of its months.
+type installedByMonth map[time.Time]installedInMonth
 
 // largest returns the month with the most installations, and of equal ones the latest.
-func (months fleets) largest() (most fleet) {
+func (months installedByMonth) largest() (most installedInMonth) {
 	for _, month := range slices.SortedFunc(maps.Keys(months), time.Time.Compare) {
 		if months[month].all >= most.all {
 			most = months[month]
@@ -189,13 +195,13 @@ func (months fleets) largest() (most fleet) {
 }
 
 // installed counts installations by bucket and by their last version in it. If b is nil, all are in the bucket 0.
-func (p *plan) installed(ctx context.Context, q Query, b *buckets) (map[int64]fleets, error) {
+func (p *plan) installed(ctx context.Context, q Query, b *buckets) (map[int64]installedByMonth, error) {
 	var s Statement
 	s.Add("SELECT bucket, month, coalesce(key0, '') AS version, count(*), count(*) FILTER (passes) FROM (")
 	p.lastValues(&s, q, []Dimension{ByVersion}, b)
 	s.Add(") GROUP BY bucket, month, version")
 
-	counts := map[int64]fleets{}
+	counts := map[int64]installedByMonth{}
 	err := p.each(ctx, &s, func(rows *sql.Rows) error {
 		var bucket, all, passing int64
 		var month time.Time
@@ -205,16 +211,18 @@ func (p *plan) installed(ctx context.Context, q Query, b *buckets) (map[int64]fl
 		}
 
 		if counts[bucket] == nil {
-			counts[bucket] = fleets{}
+			counts[bucket] = installedByMonth{}
 		}
-		f := counts[bucket][month.UTC()]
-		if f.versions == nil {
-			f.versions = map[string]int64{}
+		installed := counts[bucket][month.UTC()]
+		if installed.versions == nil {
+			installed.versions = map[string]int64{}
 		}
-		if f.all += all; passing > 0 {
-			f.versions[version] = passing
+
+		installed.all += all
+		if passing > 0 {
+			installed.versions[version] = passing
 		}
-		counts[bucket][month.UTC()] = f
+		counts[bucket][month.UTC()] = installed
 		return nil
 	})
 	return counts, err
@@ -250,7 +258,8 @@ func (q Query) splitFilters() (scope Query, others []Filter) {
 	scope.Filters = nil
 	for _, f := range q.Filters {
 		switch {
-		case len(f.Values) == 0 && f.Contains == "":
+		case f.isEmpty():
+			continue
 		case f.Dimension == ByPackage:
 			scope.Filters = append(scope.Filters, f)
 		default:
@@ -269,7 +278,8 @@ func (p *plan) seen(ctx context.Context, q Query) (first, last time.Time, err er
 	s.Add("SELECT min(time), max(time)")
 	s.from(p, scope)
 	s.Add(" AND " + isInstallation + " HAVING count(*) > 0")
-	err = p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&first, &last) })
+
+	err = p.scanRow(ctx, &s, &first, &last)
 	return first.UTC(), last.UTC(), err
 }
 
@@ -294,17 +304,20 @@ func (p *plan) periodEnd(ctx context.Context, q Query) (PeriodEnd, error) {
 	}
 
 	now := timex.Latest(time.Now().UTC(), last) // a client's clock may be ahead
-	known := now
+	knownUntil := now
 	if !q.To.IsZero() {
-		known = timex.Earliest(q.To, now)
+		knownUntil = timex.Earliest(q.To, now)
 	}
 
 	// The first hours of a month would show a part of the installations as if it were all.
 	month := Month.Start(last)
-	if hours := known.Sub(month); hours < 24*time.Hour && hours < month.Sub(q.From) {
+	inMonth := knownUntil.Sub(month)
+	beforeMonth := month.Sub(q.From)
+	if inMonth < 24*time.Hour && inMonth < beforeMonth {
 		earlier := q
 		earlier.To = month
-		if end, err := p.periodEnd(ctx, earlier); err != nil || end.Days > 0 {
+		end, err := p.periodEnd(ctx, earlier)
+		if err != nil || end.Days > 0 {
 			return end, err
 		}
 	}

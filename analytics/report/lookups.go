@@ -29,6 +29,7 @@ func (r *Reader) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
 	if !ok {
 		return nil, ErrDisabled
 	}
+
 	orphans, err := store.Orphans(ctx)
 	if err != nil || len(orphans) == 0 {
 		return nil, err
@@ -37,6 +38,7 @@ func (r *Reader) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
 	var s Statement
 	s.Add("SELECT package_id, arg_max(package_type, time) FROM events_all WHERE package_type IS NOT NULL")
 	s.Add(" AND package_id IN (SELECT unnest(?::VARCHAR[])) GROUP BY package_id", slicesx.Map(orphans, func(o catalog.Orphan) string { return o.ID }))
+
 	types := map[string]catalog.PackageType{}
 	err = r.lookUp(ctx, &s, func(rows *sql.Rows) error {
 		var id, packageType string

@@ -22,13 +22,18 @@ func (s *Subject) id() string { return cmp.Or(s.PackageID, s.PixelID) }
 // Names are the owners and names in stored rows that have changed since. It is immutable.
 // Nil means that nothing has changed.
 type Names struct {
-	owners   map[string]string   // today's name of an owner, by a former one
-	former   map[string][]string // the reverse
-	given    map[string]string   // today's owner, by the id of what was counted for another one
-	gained   map[string][]string // such ids, by today's owner
-	lost     map[string][]string // such ids, by the owner that they were counted for
-	viewed   map[string]bool     // owners that gave away or got pixels
-	packages map[string]string   // today's name, by id
+	// Renamed owners.
+	owners map[string]string   // today's name, by a former one
+	former map[string][]string // the reverse
+
+	// Transferred packages and pixels.
+	transferred    map[string]string   // today's owner, by ID
+	gained         map[string][]string // their IDs, by today's owner
+	lost           map[string][]string // their IDs, by the owner that they were counted for
+	pixelTransfers map[string]bool     // owners that gave away or got pixels
+
+	// Renamed packages and pixels: today's name, by ID.
+	packages map[string]string
 	pixels   map[string]string
 }
 
@@ -36,23 +41,27 @@ type Names struct {
 // names of the owners in rows.
 func NewNames(today map[Subject]Subject, owners map[string]string) *Names {
 	n := &Names{
-		owners: map[string]string{}, former: map[string][]string{}, given: map[string]string{},
-		gained: map[string][]string{}, lost: map[string][]string{}, packages: map[string]string{}, pixels: map[string]string{}, viewed: map[string]bool{},
+		owners:         map[string]string{},
+		former:         map[string][]string{},
+		transferred:    map[string]string{},
+		gained:         map[string][]string{},
+		lost:           map[string][]string{},
+		pixelTransfers: map[string]bool{},
+		packages:       map[string]string{},
+		pixels:         map[string]string{},
 	}
+
 	for was, is := range owners {
 		if was != is {
 			n.owners[was] = is
 			n.former[is] = append(n.former[is], was)
 		}
 	}
+
 	for was, is := range today {
-		if owner := n.owner(was.Owner); owner != is.Owner && was.id() != "" {
-			n.given[was.id()] = is.Owner
-			n.gained[is.Owner] = append(n.gained[is.Owner], was.id())
-			n.lost[owner] = append(n.lost[owner], was.id())
-			if was.PackageID == "" {
-				n.viewed[owner], n.viewed[is.Owner] = true, true
-			}
+		countedFor := n.owner(was.Owner)
+		if countedFor != is.Owner && was.id() != "" {
+			n.addTransfer(was, countedFor, is.Owner)
 		}
 		if was.Package != is.Package && was.Package != "" {
 			n.packages[was.PackageID] = is.Package
@@ -61,6 +70,7 @@ func NewNames(today map[Subject]Subject, owners map[string]string) *Names {
 			n.pixels[was.PixelID] = is.Pixel
 		}
 	}
+
 	for _, lists := range []map[string][]string{n.former, n.gained, n.lost} {
 		for owner, list := range lists {
 			slices.Sort(list)
@@ -70,6 +80,19 @@ func NewNames(today map[Subject]Subject, owners map[string]string) *Names {
 	return n
 }
 
+// addTransfer notes that a package or pixel has another owner. from and to are today's names of both.
+func (n *Names) addTransfer(s Subject, from, to string) {
+	n.transferred[s.id()] = to
+	n.gained[to] = append(n.gained[to], s.id())
+	n.lost[from] = append(n.lost[from], s.id())
+
+	if s.PackageID == "" {
+		n.pixelTransfers[from] = true
+		n.pixelTransfers[to] = true
+	}
+}
+
+// owner returns today's name of an owner that rows call recorded.
 func (n *Names) owner(recorded string) string {
 	if n == nil {
 		return recorded
@@ -82,7 +105,7 @@ func (n *Names) Owner(recorded Subject) string {
 	if n == nil {
 		return recorded.Owner
 	}
-	return cmp.Or(n.given[recorded.id()], n.owner(recorded.Owner))
+	return cmp.Or(n.transferred[recorded.id()], n.owner(recorded.Owner))
 }
 
 // Package returns today's name of a package that rows call recorded.
@@ -104,15 +127,21 @@ func (n *Names) Pixel(id, recorded string) string {
 // hasTransfers reports whether an owner gave away or got packages or pixels that have events. Totals
 // by recorded owner are wrong for it.
 func (n *Names) hasTransfers(owner string) bool {
-	return n != nil && (len(n.gained[owner]) > 0 || len(n.lost[owner]) > 0)
+	if n == nil {
+		return false
+	}
+	return len(n.gained[owner]) > 0 || len(n.lost[owner]) > 0
 }
 
 // hasPixelTransfers reports whether an owner gave away or got pixels that have events.
-func (n *Names) hasPixelTransfers(owner string) bool { return n != nil && n.viewed[owner] }
+func (n *Names) hasPixelTransfers(owner string) bool { return n != nil && n.pixelTransfers[owner] }
 
 // hasSeveralOwners reports whether the rows of a query may have several owners on one day.
 func (n *Names) hasSeveralOwners(q *Query) bool {
-	return n != nil && (n.given[q.PackageID] != "" || n.hasTransfers(q.Owner) || len(n.former[q.Owner]) > 0)
+	if n == nil {
+		return false
+	}
+	return n.transferred[q.PackageID] != "" || n.hasTransfers(q.Owner) || len(n.former[q.Owner]) > 0
 }
 
 // Owned returns a condition for the recorded columns of rows that belong to an owner today,
@@ -122,28 +151,35 @@ func (n *Names) Owned(owner, subject string) (condition string, args []any) {
 	if n == nil {
 		n = new(Names)
 	}
+
+	// in adds the values to args, so its results must be used in the order of the calls.
 	in := func(values []string) string {
 		args = append(args, toAny(values)...)
 		return " IN (?" + strings.Repeat(", ?", len(values)-1) + ")"
 	}
+
 	names := n.former[owner]
-	if n.owners[owner] == "" { // otherwise, no current owner has this name
+	isFormerName := n.owners[owner] != "" // rows with this name belong to the renamed owner
+	if !isFormerName {
 		names = append([]string{owner}, names...)
 	}
+
 	switch len(names) {
 	case 0:
 		condition = "false"
 	case 1:
 		// Equality lets DuckDB skip parts of the table, and whole files.
-		condition, args = "owner = ?", []any{names[0]}
+		condition = "owner = ?"
+		args = []any{names[0]}
 	default:
 		condition = "owner" + in(names)
 	}
-	if lost := n.lost[owner]; len(lost) > 0 {
-		condition += " AND coalesce(" + subject + ", '') NOT" + in(lost)
+
+	if len(n.lost[owner]) > 0 {
+		condition += " AND coalesce(" + subject + ", '') NOT" + in(n.lost[owner])
 	}
-	if gained := n.gained[owner]; len(gained) > 0 {
-		condition = "(" + condition + " OR coalesce(" + subject + ", '')" + in(gained) + ")"
+	if len(n.gained[owner]) > 0 {
+		condition = "(" + condition + " OR coalesce(" + subject + ", '')" + in(n.gained[owner]) + ")"
 	}
 	return " AND " + condition, args
 }
@@ -155,9 +191,10 @@ const RowSubject = "package_id, pixel_id"
 // names of packages and pixels in the given columns. An empty column name means that there is
 // none.
 func (n *Names) Today(table, packageColumn, pixelColumn string) string {
-	if n == nil || len(n.owners)+len(n.given)+len(n.packages)+len(n.pixels) == 0 {
+	if n == nil || len(n.owners)+len(n.transferred)+len(n.packages)+len(n.pixels) == 0 {
 		return table
 	}
+
 	owner := "r.owner"
 	if len(n.owners) > 0 {
 		owner = "CASE r.owner"
@@ -166,30 +203,31 @@ func (n *Names) Today(table, packageColumn, pixelColumn string) string {
 		}
 		owner += " ELSE r.owner END"
 	}
-	joins := ""
-	// join adds a table of what has changed, by id.
-	join := func(name, key string, changed map[string]string) bool {
-		if len(changed) == 0 {
-			return false
-		}
-		rows := make([]string, 0, len(changed))
-		for _, id := range slices.Sorted(maps.Keys(changed)) {
-			rows = append(rows, "("+literal(id)+", "+literal(changed[id])+")")
-		}
-		joins += " LEFT JOIN (VALUES " + strings.Join(rows, ", ") + ") " + name + "(id, today) ON " + name + ".id = " + key
-		return true
-	}
-	replaced := ""
-	if join("given", "coalesce(r.package_id, r.pixel_id)", n.given) {
+
+	var joins, replaced string
+	if len(n.transferred) > 0 {
+		joins += joinChanged("given", "coalesce(r.package_id, r.pixel_id)", n.transferred)
 		owner = "coalesce(given.today, " + owner + ")"
 	}
-	if packageColumn != "" && join("packages", "r.package_id", n.packages) {
+	if packageColumn != "" && len(n.packages) > 0 {
+		joins += joinChanged("packages", "r.package_id", n.packages)
 		replaced += ", coalesce(packages.today, r." + packageColumn + ") AS " + packageColumn
 	}
-	if pixelColumn != "" && join("pixels", "r.pixel_id", n.pixels) {
+	if pixelColumn != "" && len(n.pixels) > 0 {
+		joins += joinChanged("pixels", "r.pixel_id", n.pixels)
 		replaced += ", coalesce(pixels.today, r." + pixelColumn + ") AS " + pixelColumn
 	}
+
 	return "(SELECT r.* REPLACE (" + owner + " AS owner" + replaced + ") FROM " + table + " r" + joins + ")"
+}
+
+// joinChanged returns a join with the table name (id, today), on the expression key. changed has its rows, at least one.
+func joinChanged(name, key string, changed map[string]string) string {
+	rows := make([]string, 0, len(changed))
+	for _, id := range slices.Sorted(maps.Keys(changed)) {
+		rows = append(rows, "("+literal(id)+", "+literal(changed[id])+")")
+	}
+	return " LEFT JOIN (VALUES " + strings.Join(rows, ", ") + ") " + name + "(id, today) ON " + name + ".id = " + key
 }
 
 func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

@@ -25,8 +25,10 @@ func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int)
 	if err != nil {
 		return nil, err
 	}
+
 	// Every rollup has the package, so filters on it don't need another one.
-	others, packages := q, []Filter(nil)
+	var packages []Filter
+	others := q
 	others.Filters = nil
 	for _, f := range q.Filters {
 		if f.Dimension == ByPackage && by[0] == ByPackage {
@@ -35,33 +37,36 @@ func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int)
 			others.Filters = append(others.Filters, f)
 		}
 	}
-	rolled := noSummaries
+
+	kind := noSummaries
 	if by[0] == ByPackage {
-		rolled = others.rolledBy(by[1])
+		kind = others.rolledBy(by[1])
 	}
-	err = r.planned(ctx, others, rolled, func(p *plan) error {
+
+	err = r.planned(ctx, others, kind, func(p *plan) error {
 		var s Statement
 		s.Add("SELECT a, b, sum(n)::BIGINT AS n, min(day), max(day) FROM (")
 		p.parts(&s,
 			func() {
-				s.Add("SELECT package_id AS a, key AS b, day, " + measure.rolled + " AS n")
+				s.Add("SELECT package_id AS a, key AS b, day, " + measure.column + " AS n")
 				p.rolledRows(&s, rollupTable(by[1]))
-				s.Add(" AND " + measure.rolled + " > 0")
+				s.Add(" AND " + measure.column + " > 0")
 			},
 			func(q Query) {
 				s.Add("SELECT ")
 				s.dimension(by[0])
 				s.Add(" AS a, ")
 				s.dimension(by[1])
-				s.Add(" AS b, time::DATE AS day, " + measure.figure + " AS n")
+				s.Add(" AS b, time::DATE AS day, " + measure.aggregate + " AS n")
 				s.from(p, q)
-				s.Add(" AND " + measure.rows + " GROUP BY ALL")
+				s.Add(" AND " + measure.condition + " GROUP BY ALL")
 			})
 		s.Add(") WHERE a <> '' AND b <> ''")
 		for _, f := range packages {
 			s.filterOn(f, func() { s.Add("a") })
 		}
-		s.Add(" GROUP BY a, b ORDER BY n DESC, a, b LIMIT ?", min(max(limit, 0), maxRows))
+		s.Add(" GROUP BY a, b ORDER BY n DESC, a, b LIMIT ?", rowLimit(limit))
+
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var pair Pair
 			err := rows.Scan(&pair.Keys[0], &pair.Keys[1], &pair.Count, &pair.First, &pair.Last)

@@ -11,15 +11,16 @@ import (
 )
 
 // plan divides the period of a query into days that have rollups and the rest. It
-// holds within one read transaction.
+// is valid within one read transaction.
 type plan struct {
-	db      Querier // the transaction, or the reader's db without rollups
-	days    []dayRange
+	db    Querier // the transaction, or the reader's db without rollups
+	query Query
+
+	days    []dayRange // read from daily rollups
 	months  []dayRange // the days that belong to whole months with merged uniques
-	hours   []span     // whole hours in the period of partly included expired days
+	hours   []span     // read from hourly rollups: the parts of expired days that are in the period
+	rest    []span     // read from rows
 	expired bool       // some of the requested rows have expired
-	rest    []span
-	filter  Query // the query it is for
 
 	inFiles span // of the oldest to the newest row in files
 }
@@ -27,8 +28,20 @@ type plan struct {
 // dayRange is days since 1970, [first, end).
 type dayRange struct{ first, end int64 }
 
+// span returns the time that the days cover.
+func (d dayRange) span() span { return span{d.first * microDay, d.end * microDay} }
+
+// oneDay returns the range with only that day.
+func oneDay(day int64) dayRange { return dayRange{day, day + 1} }
+
 // span is microseconds since 1970, [from, to).
 type span struct{ from, to int64 }
+
+// covers reports whether all of other is within s.
+func (s span) covers(other span) bool { return s.from <= other.from && other.to <= s.to }
+
+// overlaps reports whether each of the spans begins before the other ends.
+func (s span) overlaps(other span) bool { return s.from < other.to && other.from < s.to }
 
 const (
 	beginning = math.MinInt64
@@ -37,26 +50,31 @@ const (
 
 // planned runs f with a plan for the query's period, in one read transaction. If the database
 // has no transactions, or the query needs rows, the plan has no rollups.
-func (r *Reader) planned(ctx context.Context, q Query, by summaries, f func(*plan) error) error {
+func (r *Reader) planned(ctx context.Context, q Query, kind summaries, f func(*plan) error) error {
 	if r.db == nil {
 		return ErrDisabled
 	}
 	if err := check(q.Filters); err != nil {
 		return err
 	}
-	p := &plan{db: r.db, filter: q, rest: []span{q.span()}, inFiles: span{beginning, forever}}
+
+	p := &plan{db: r.db, query: q, rest: []span{q.span()}, inFiles: span{beginning, forever}}
 	db, ok := r.db.(Connector)
 	if !ok {
 		return r.memoryError(f(p))
 	}
+
 	return r.memoryError(ReadOnly(ctx, db, func(conn *sql.Conn) error {
 		p.db = conn
-		if err := conn.QueryRowContext(ctx, "SELECT coalesce(epoch_us(min(oldest)), ?::BIGINT), coalesce(epoch_us(max(newest)), ?::BIGINT) FROM archive_files",
-			int64(forever), int64(beginning)).Scan(&p.inFiles.from, &p.inFiles.to); err != nil {
+
+		row := conn.QueryRowContext(ctx, "SELECT coalesce(epoch_us(min(oldest)), ?::BIGINT), coalesce(epoch_us(max(newest)), ?::BIGINT) FROM archive_files",
+			int64(forever), int64(beginning))
+		if err := row.Scan(&p.inFiles.from, &p.inFiles.to); err != nil {
 			return fmt.Errorf("report: %w", err)
 		}
-		if by != singleEvents {
-			if err := p.split(ctx, by); err != nil {
+
+		if kind != singleEvents {
+			if err := p.split(ctx, kind); err != nil {
 				return err
 			}
 		}
@@ -65,19 +83,32 @@ func (r *Reader) planned(ctx context.Context, q Query, by summaries, f func(*pla
 }
 
 // sibling returns the plan for another query in the same transaction.
-func (p *plan) sibling(ctx context.Context, q Query, by summaries) (*plan, error) {
-	other := &plan{db: p.db, filter: q, rest: []span{q.span()}, inFiles: p.inFiles}
-	if _, ok := p.db.(*sql.Conn); !ok {
-		return other, nil // no rollups
+func (p *plan) sibling(ctx context.Context, q Query, kind summaries) (*plan, error) {
+	other := p.withoutRollups(q)
+	if !p.inTransaction() {
+		return other, nil
 	}
-	return other, other.split(ctx, by)
+	return other, other.split(ctx, kind)
+}
+
+// withoutRollups returns a plan in the same transaction that reads only rows.
+func (p *plan) withoutRollups(q Query) *plan {
+	return &plan{db: p.db, query: q, rest: []span{q.span()}, inFiles: p.inFiles}
+}
+
+// inTransaction reports whether the plan has a transaction, without which it can't use rollups.
+func (p *plan) inTransaction() bool {
+	_, ok := p.db.(*sql.Conn)
+	return ok
 }
 
 // from adds "FROM events_all WHERE …" with the query's conditions. For a period after all
 // month files, it uses the view without files, because planning a statement over years of
 // files takes longer than running it.
 func (s *Statement) from(p *plan, q Query) {
-	if !q.From.IsZero() && CeilMicro(q.From) > p.inFiles.to || !q.To.IsZero() && CeilMicro(q.To) <= p.inFiles.from {
+	afterFiles := !q.From.IsZero() && CeilMicro(q.From) > p.inFiles.to
+	beforeFiles := !q.To.IsZero() && CeilMicro(q.To) <= p.inFiles.from
+	if afterFiles || beforeFiles {
 		s.Add(" FROM events_recent")
 	} else {
 		s.Add(" FROM events_all")
@@ -85,7 +116,7 @@ func (s *Statement) from(p *plan, q Query) {
 	s.where(q)
 }
 
-// span is the query's period; without an end on one side, all time on that side.
+// span returns the query's period. An end that isn't set becomes beginning or forever.
 func (q Query) span() span {
 	s := span{beginning, forever}
 	if !q.From.IsZero() {
@@ -97,82 +128,112 @@ func (q Query) span() span {
 	return s
 }
 
-// split finds the whole days of the period that have rollups. Days without rows need none: each gap would
-// add a part to the query.
-func (p *plan) split(ctx context.Context, by summaries) error {
-	whole := p.filter.span()
-	var expired []int64
-	follows := false // only days without rows are between this day and the last one in p.days
-	needed := expiredError{}
-	err := p.each(ctx, &Statement{Text: `SELECT (day - DATE '1970-01-01')::BIGINT AS n, expired, true FROM rolled_days
-		UNION ALL SELECT (day - DATE '1970-01-01')::BIGINT, false, false FROM unrolled_days ORDER BY n`}, func(rows *sql.Rows) error {
-		var day int64
-		var gone, rolled bool
-		if err := rows.Scan(&day, &gone, &rolled); err != nil {
-			return err
-		}
-		if !rolled {
-			follows = false
-			return nil
-		}
-		if gone {
-			needed.kept = day + 1
-		}
-		if gone && (day+1)*microDay > whole.from && day*microDay < whole.to {
-			expired = append(expired, day)
-		}
-		if by != noSummaries && day*microDay >= whole.from && (day+1)*microDay <= whole.to {
-			if !follows {
-				p.days = append(p.days, dayRange{day, day})
-			}
-			p.days[len(p.days)-1].end = day + 1
-			follows = true
-		}
-		return nil
-	})
+// split divides the period into what is read from rollups and the rest. It returns [ErrExpired] if the query needs
+// rows that have expired.
+func (p *plan) split(ctx context.Context, kind summaries) error {
+	expired, keptFrom, err := p.findRolledDays(ctx, kind)
 	if err != nil {
 		return err
 	}
+
 	if len(expired) > 0 {
-		if enough, err := p.coverExpired(ctx, expired, by); err != nil {
+		covered, err := p.coverExpired(ctx, expired, kind)
+		if err != nil {
 			return err
-		} else if !enough {
-			return needed
+		}
+		if !covered {
+			return expiredError{kept: keptFrom}
 		}
 	}
-	if hidden, err := p.hidesValues(ctx); err != nil {
+
+	needsRows, err := p.hidesValues(ctx)
+	if err != nil {
 		return err
-	} else if hidden && p.expired {
-		return needed
-	} else if hidden {
+	}
+	if needsRows {
+		if p.expired {
+			return expiredError{kept: keptFrom}
+		}
 		p.days = nil
 	}
-	if err := p.wholeMonths(ctx, whole); err != nil {
+
+	if err := p.findWholeMonths(ctx); err != nil {
 		return err
 	}
-	p.rest = nil
-	from := whole.from
-	for _, d := range p.days {
-		if from < d.first*microDay {
-			p.rest = append(p.rest, span{from, d.first * microDay})
-		}
-		from = d.end * microDay
-	}
-	if from < whole.to {
-		p.rest = append(p.rest, span{from, whole.to})
-	}
+
+	p.rest = gaps(p.query.span(), p.days)
 	return nil
 }
 
-// wholeMonths finds the full months in the period whose uniques are merged.
-func (p *plan) wholeMonths(ctx context.Context, whole span) error {
+// findRolledDays sets p.days to the whole days of the period that have rollups. Its ranges include days without rows,
+// because each gap would add a part to the statement.
+//
+// It returns the expired days that overlap the period, and the day after the last of all expired ones.
+func (p *plan) findRolledDays(ctx context.Context, kind summaries) (expired []int64, keptFrom int64, err error) {
+	s := Statement{Text: `SELECT (day - DATE '1970-01-01')::BIGINT AS n, expired, true FROM rolled_days
+		UNION ALL SELECT (day - DATE '1970-01-01')::BIGINT, false, false FROM unrolled_days ORDER BY n`}
+
+	period := p.query.span()
+	extendsRange := false // only days without rows are between this day and the last one in p.days
+	err = p.each(ctx, &s, func(rows *sql.Rows) error {
+		var day int64
+		var isExpired, isRolled bool
+		if err := rows.Scan(&day, &isExpired, &isRolled); err != nil {
+			return err
+		}
+		if !isRolled {
+			extendsRange = false
+			return nil
+		}
+
+		wholeDay := oneDay(day).span()
+		if isExpired {
+			keptFrom = day + 1
+			if period.overlaps(wholeDay) {
+				expired = append(expired, day)
+			}
+		}
+
+		if kind != noSummaries && period.covers(wholeDay) {
+			if !extendsRange {
+				p.days = append(p.days, dayRange{first: day})
+			}
+			p.days[len(p.days)-1].end = day + 1
+			extendsRange = true
+		}
+		return nil
+	})
+	return expired, keptFrom, err
+}
+
+// gaps returns the parts of a period outside of the days, which must be ascending.
+func gaps(period span, days []dayRange) (list []span) {
+	from := period.from
+	for _, d := range days {
+		rolled := d.span()
+		if from < rolled.from {
+			list = append(list, span{from, rolled.from})
+		}
+		from = rolled.to
+	}
+
+	if from < period.to {
+		list = append(list, span{from, period.to})
+	}
+	return list
+}
+
+// findWholeMonths sets p.months to the full months in the period whose uniques are merged.
+func (p *plan) findWholeMonths(ctx context.Context) error {
 	s := Statement{Text: `SELECT (month - DATE '1970-01-01')::BIGINT AS n, ((month + INTERVAL 1 MONTH)::DATE - DATE '1970-01-01')::BIGINT
 		FROM rolled_months ORDER BY n`}
+
+	period := p.query.span()
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
-		var m dayRange
-		err := rows.Scan(&m.first, &m.end)
-		if m.first*microDay >= whole.from && m.end*microDay <= whole.to {
-			p.months = append(p.months, m)
+		var month dayRange
+		err := rows.Scan(&month.first, &month.end)
+		if period.covers(month.span()) {
+			p.months = append(p.months, month)
 		}
 		return err
 	})
@@ -190,6 +251,7 @@ func (p *plan) remainingDays() (list []dayRange) {
 			}
 			d.first = m.end
 		}
+
 		if d.first < d.end {
 			list = append(list, d)
 		}
@@ -197,7 +259,7 @@ func (p *plan) remainingDays() (list []dayRange) {
 	return list
 }
 
-// within adds the condition that a date is in one of the ranges; of none, no date is. For
+// within adds the condition that a date is in one of the ranges. Without ranges, it is false. For
 // "date IN (…)", DuckDB would read the other columns of all dates.
 func (s *Statement) within(date string, days []dayRange) {
 	s.Add("(false")
@@ -217,19 +279,21 @@ func (p *plan) rolledRows(s *Statement, table string) {
 		s.Add(" OR hour >= make_timestamp(?::BIGINT) AND hour < make_timestamp(?::BIGINT)", h.from, h.to)
 	}
 	s.Add(")")
+
 	p.addFilters(s, "key")
 }
 
 // addFilters adds the conditions of the query for a rollup, except for the days. Filters apply to the
 // column key, or are omitted if key is empty, and to the sender, which every rollup contains.
 func (p *plan) addFilters(s *Statement, key string) {
-	p.filter.owned(s, RowSubject)
-	s.equal("package_id", p.filter.PackageID)
-	s.equal("pixel_id", p.filter.PixelID)
-	if !p.filter.Bots {
+	p.query.owned(s, RowSubject)
+	s.equal("package_id", p.query.PackageID)
+	s.equal("pixel_id", p.query.PixelID)
+	if !p.query.Bots {
 		s.Add(" AND NOT bot")
 	}
-	for _, f := range p.filter.Filters {
+
+	for _, f := range p.query.Filters {
 		column := key
 		if f.Dimension == BySender {
 			column = "sender"
@@ -243,7 +307,7 @@ func (p *plan) addFilters(s *Statement, key string) {
 
 // spanQuery returns the query for one of the spans without rollups.
 func (p *plan) spanQuery(sp span) Query {
-	q := p.filter
+	q := p.query
 	q.From, q.To = time.Time{}, time.Time{}
 	if sp.from != beginning {
 		q.From = time.UnixMicro(sp.from)
@@ -266,6 +330,7 @@ func (p *plan) parts(s *Statement, rolled func(), rest func(Query)) {
 	} else if len(spans) == 0 {
 		spans = []span{{0, 0}} // the period is empty and selects no rows
 	}
+
 	for i, sp := range spans {
 		if i > 0 || p.rolled() {
 			s.Add(" UNION ALL ")
@@ -286,6 +351,11 @@ func (p *plan) each(ctx context.Context, s *Statement, f func(*sql.Rows) error) 
 	return nil
 }
 
+// scanRow runs a statement that selects at most one row. Without a row, dest stays as it is.
+func (p *plan) scanRow(ctx context.Context, s *Statement, dest ...any) error {
+	return p.each(ctx, s, func(rows *sql.Rows) error { return rows.Scan(dest...) })
+}
+
 // Each calls f for each of the rows until it fails, and closes them.
 func Each(rows *sql.Rows, f func(*sql.Rows) error) error {
 	defer rows.Close()
@@ -301,7 +371,8 @@ func Each(rows *sql.Rows, f func(*sql.Rows) error) error {
 // the values of one dimension.
 func (q Query) rolledBy(d Dimension) summaries {
 	filtered, single := q.filteredBy()
-	if rollupTable(d) != "" && single && (filtered == "" || filtered == d) {
+	filtersByOther := !single || (filtered != "" && filtered != d)
+	if rollupTable(d) != "" && !filtersByOther {
 		return daySummaries
 	}
 	return noSummaries
@@ -309,12 +380,15 @@ func (q Query) rolledBy(d Dimension) summaries {
 
 // summed returns the kind of rollups that can answer the query as a single total.
 func (q Query) summed() summaries {
-	if by, single := q.filteredBy(); by != "" {
-		return q.rolledBy(by)
-	} else if !single {
+	by, single := q.filteredBy()
+	switch {
+	case !single:
 		return noSummaries
+	case by != "":
+		return q.rolledBy(by)
+	default:
+		return hourSummaries
 	}
-	return hourSummaries
 }
 
 // filteredBy returns the dimension of all filters, ignoring the sender. ok is false if there are
@@ -332,12 +406,8 @@ func (q Query) filteredBy() (d Dimension, ok bool) {
 	return d, true
 }
 
-// wholeHours reports whether hours in the zone begin at the same time as in UTC, in all buckets.
-func (b *buckets) wholeHours() bool {
-	return !slices.ContainsFunc(b.changes, func(c change) bool { return c.offset%microHour != 0 })
-}
-
-// summaries are the kinds of rollups that can replace the expired rows of a query.
+// summaries are the kinds of rollups that can replace the expired rows of a query. Their order matters: for a
+// report by several dimensions, the lowest of their kinds applies.
 type summaries int
 
 const (
@@ -371,55 +441,63 @@ func (e expiredError) Error() string {
 func (expiredError) Is(target error) bool { return target == ErrExpired }
 
 // coverExpired uses rollups for expired days. Days that are completely within the period are
-// already in p.days, if by allows that. For the others it checks the hours: a day is sufficient
+// already in p.days, if kind allows that. For the others it checks the hours: a day is sufficient
 // if all of its events are within the period, and irrelevant if none are. It reports whether
 // the rollups are sufficient.
-func (p *plan) coverExpired(ctx context.Context, expired []int64, by summaries) (enough bool, err error) {
-	period := p.filter.span()
+func (p *plan) coverExpired(ctx context.Context, expired []int64, kind summaries) (covered bool, err error) {
+	period := p.query.span()
+
+	// For each day, count the events of the hours inside the period, of those outside, and of all.
 	var s Statement
 	s.Add("SELECT (day - DATE '1970-01-01')::BIGINT AS n, coalesce(sum(figure) FILTER (start >= ?::BIGINT AND start + ?::BIGINT <= ?::BIGINT), 0)::BIGINT"+
 		", coalesce(sum(figure) FILTER (start + ?::BIGINT <= ?::BIGINT OR start >= ?::BIGINT), 0)::BIGINT, sum(figure)::BIGINT",
 		period.from, microHour, period.to, microHour, period.from, period.to)
-	s.Add(" FROM (SELECT day, epoch_us(hour) AS start, downloads + views + events AS figure FROM " + p.filter.hours() + " WHERE ")
+	s.Add(" FROM (SELECT day, epoch_us(hour) AS start, downloads + views + events AS figure FROM " + p.query.hourRollup() + " WHERE ")
 	s.within("day", dayRanges(expired))
 	p.addFilters(&s, "")
 	s.Add(") GROUP BY day")
-	days := p.days
-	enough = true
+
+	covered = true
 	err = p.each(ctx, &s, func(rows *sql.Rows) error {
 		var day, inside, outside, all int64
 		if err := rows.Scan(&day, &inside, &outside, &all); err != nil {
 			return err
 		}
-		whole := span{day * microDay, (day + 1) * microDay}
-		switch {
-		case outside == all: // no part of it was requested
-			return nil
-		case by == noSummaries:
-			enough = false
-		case period.from <= whole.from && whole.to <= period.to: // it is in p.days
-		case inside == all:
-			days = append(days, dayRange{day, day + 1})
-		case by == hourSummaries && inside+outside == all:
-			p.hours = append(p.hours, span{max(period.from, whole.from), min(period.to, whole.to)})
-		default:
-			enough = false
+		if outside == all {
+			return nil // none of its events was requested
 		}
+
 		p.expired = true
+		wholeDay := oneDay(day).span()
+		noHourIsCut := inside+outside == all
+
+		switch {
+		case kind == noSummaries:
+			covered = false
+		case period.covers(wholeDay):
+			// It is already in p.days.
+		case inside == all:
+			p.days = append(p.days, oneDay(day))
+		case kind == hourSummaries && noHourIsCut:
+			p.hours = append(p.hours, span{max(period.from, wholeDay.from), min(period.to, wholeDay.to)})
+		default:
+			covered = false
+		}
 		return nil
 	})
-	slices.SortFunc(days, func(a, b dayRange) int { return int(a.first - b.first) })
-	p.days = days
-	return enough, err
+
+	slices.SortFunc(p.days, func(a, b dayRange) int { return int(a.first - b.first) })
+	return covered, err
 }
 
 // dayRanges joins ascending days.
 func dayRanges(days []int64) (list []dayRange) {
 	for _, day := range days {
-		if n := len(list); n > 0 && list[n-1].end == day {
-			list[n-1].end++
+		last := len(list) - 1
+		if last >= 0 && list[last].end == day {
+			list[last].end++
 		} else {
-			list = append(list, dayRange{day, day + 1})
+			list = append(list, oneDay(day))
 		}
 	}
 	return list
@@ -427,16 +505,19 @@ func dayRanges(days []int64) (list []dayRange) {
 
 // hidesValues reports whether a filter may be on values that rollups have under [Others].
 func (p *plan) hidesValues(ctx context.Context) (hidden bool, err error) {
-	by, _ := p.filter.filteredBy()
-	if !slices.Contains(chosenDimensions, by) && !by.combinesVersions() || len(p.days) == 0 ||
-		slices.ContainsFunc(p.filter.Filters, func(f Filter) bool { return slices.Contains(f.Values, Others) }) {
+	by, _ := p.query.filteredBy()
+	mayHaveOthers := slices.Contains(clientDimensions, by) || by.combinesVersions()
+	asksForOthers := slices.ContainsFunc(p.query.Filters, func(f Filter) bool { return slices.Contains(f.Values, Others) })
+	if !mayHaveOthers || asksForOthers || len(p.days) == 0 {
 		return false, nil
 	}
+
 	var s Statement
-	s.Add("SELECT EXISTS (SELECT 1 FROM " + p.filter.rollup(by) + " WHERE ")
+	s.Add("SELECT EXISTS (SELECT 1 FROM " + p.query.rollup(by) + " WHERE ")
 	s.within("day", p.days)
 	p.addFilters(&s, "")
 	s.Add(" AND key = ?)", Others)
-	err = p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&hidden) })
+
+	err = p.scanRow(ctx, &s, &hidden)
 	return hidden, err
 }

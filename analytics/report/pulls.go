@@ -20,16 +20,19 @@ type Pulled struct {
 // most pulls first. Tags whose events have all expired are taken from the daily totals.
 func (r *Reader) Pulled(ctx context.Context, q Query, limit int) (map[string][]Pulled, error) {
 	q.names = r.names(ctx)
-	limit = min(max(limit, 0), maxRows)
+	limit = rowLimit(limit)
+
 	out := map[string][]Pulled{}
 	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
 		const failed = "uncounted = '" + event.Failed + "'"
+
 		var s Statement
 		s.Add("SELECT package_id, coalesce(nullif(version, ''), reference, '') AS asked, count(*) FILTER (" + isDownload + ") AS pulls, count(*) FILTER (" + failed + ")")
 		s.from(p, q)
 		// Requests by digest that don't count are later steps of a pull.
 		s.Add(" AND package_id IS NOT NULL AND (" + isDownload + " OR type = '" + event.ManifestFetch + "' AND (" + failed + " OR NOT contains(reference, ':')))")
 		s.Add(" GROUP BY package_id, asked QUALIFY row_number() OVER (PARTITION BY package_id ORDER BY pulls DESC, asked) <= ? ORDER BY pulls DESC, asked", limit)
+
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var id string
 			var row Pulled
@@ -38,19 +41,25 @@ func (r *Reader) Pulled(ctx context.Context, q Query, limit int) (map[string][]P
 			return err
 		})
 	})
-	if err == nil {
-		if err = r.noneExpired(ctx, q); errors.Is(err, ErrExpired) {
-			err = r.addExpiredTags(ctx, q, limit, out)
-		}
+	if err != nil {
+		return out, err
+	}
+
+	err = r.noneExpired(ctx, q)
+	if errors.Is(err, ErrExpired) {
+		err = r.addExpiredTags(ctx, q, limit, out)
 	}
 	return out, err
 }
+
+// addExpiredTags adds the versions in the daily totals that out lacks, up to limit for each package.
 
 func (r *Reader) addExpiredTags(ctx context.Context, q Query, limit int, out map[string][]Pulled) error {
 	packages, err := r.Top(ctx, q, ByPackage, maxRows)
 	if err != nil {
 		return err
 	}
+
 	// Daily totals have the versions of one package, but not of a list.
 	q.Filters = slices.DeleteFunc(slices.Clone(q.Filters), func(f Filter) bool { return f.Dimension == ByPackage })
 	for _, p := range packages {
@@ -59,12 +68,15 @@ func (r *Reader) addExpiredTags(ctx context.Context, q Query, limit int, out map
 		if err != nil {
 			return err
 		}
-		known := map[string]bool{}
+
+		listed := map[string]bool{}
 		for _, row := range out[p.Key] {
-			known[row.Reference] = true
+			listed[row.Reference] = true
 		}
+
 		for _, v := range versions {
-			if v.Key != "" && !known[v.Key] && len(out[p.Key]) < limit {
+			isMissing := v.Key != "" && !listed[v.Key]
+			if isMissing && len(out[p.Key]) < limit {
 				out[p.Key] = append(out[p.Key], Pulled{Reference: v.Key, Pulls: v.Count})
 			}
 		}

@@ -34,33 +34,42 @@ func New(db Querier) *Reader { return &Reader{db: db} }
 
 // names returns the names of the store's rows that have changed.
 func (r *Reader) names(ctx context.Context) *Names {
-	if db, ok := r.db.(interface {
-		Names(ctx context.Context) *Names
-	}); ok {
-		return db.Names(ctx)
+	db, ok := r.db.(interface{ Names(context.Context) *Names })
+	if !ok {
+		return nil
 	}
-	return nil
+	return db.Names(ctx)
 }
 
 // maxRows is the maximum length of a list.
 const maxRows = 10_000
 
+// rowLimit returns a requested length of a list, brought into the range from 0 to maxRows.
+func rowLimit(limit int) int { return min(max(limit, 0), maxRows) }
+
 // latestWindows are the periods in which Latest searches, one after the other, until it has enough
-// events. So it only sorts the whole table if there are very few.
+// events. So it only sorts the whole table if there are very few. Zero is the whole period of the query.
 var latestWindows = []time.Duration{time.Hour, 24 * time.Hour, 30 * 24 * time.Hour, 0}
 
 // Latest returns at most limit recent events, newest first. It includes events that don't count.
 func (r *Reader) Latest(ctx context.Context, q Query, limit int) (list []Latest, err error) {
-	q.names, q.excluded = r.names(ctx), true
-	limit = min(max(limit, 0), maxRows)
+	q.names = r.names(ctx)
+	q.withExcluded = true
+	limit = rowLimit(limit)
+
 	err = r.newest(ctx, q, limit, func(p *plan, q Query) (int, error) {
 		list, err = p.latest(ctx, q, limit)
 		return len(list), err
 	})
-	if err == nil && len(list) == 0 && !q.To.IsZero() && q.To.Before(time.Now()) { // otherwise there may be new ones
-		err = r.noneExpired(ctx, q)
+	if err != nil || len(list) > 0 {
+		return list, err
 	}
-	return list, err
+
+	periodIsOver := !q.To.IsZero() && q.To.Before(time.Now())
+	if !periodIsOver {
+		return list, nil // new events may still come
+	}
+	return list, r.noneExpired(ctx, q)
 }
 
 // noneExpired returns [ErrExpired] if the query would have listed events that have expired.
@@ -74,18 +83,20 @@ func (r *Reader) newest(ctx context.Context, q Query, limit int, read func(p *pl
 	if to.IsZero() {
 		to = time.Now()
 	}
+
 	for _, window := range latestWindows {
-		q.From = from
-		last := window == 0 || !to.Add(-window).After(from)
-		if !last {
-			q.From = to.Add(-window)
+		q.From = to.Add(-window)
+		isWholePeriod := window == 0 || !q.From.After(from)
+		if isWholePeriod {
+			q.From = from
 		}
+
 		found := 0
 		err := r.planned(ctx, q, singleEvents, func(p *plan) (err error) {
 			found, err = read(p, q)
 			return err
 		})
-		if err != nil || last || found >= limit {
+		if err != nil || isWholePeriod || found >= limit {
 			return err
 		}
 	}
@@ -97,11 +108,13 @@ func (p *plan) latest(ctx context.Context, q Query, limit int) ([]Latest, error)
 	found.Add("(SELECT *")
 	found.from(p, q)
 	found.Add(" ORDER BY time DESC, id DESC LIMIT ?)", limit)
+
 	var s Statement
 	s.Add(`SELECT coalesce(id::VARCHAR, ''), epoch_us(time), coalesce(type, ''), coalesce(owner, ''), coalesce(package_id, ''),
 		coalesce(package, ''), coalesce(pixel, ''), coalesce(version, ''), coalesce(platform, ''), coalesce(client, ''), coalesce(country, ''),
 		coalesce(domain, ''), coalesce(path, ''), coalesce(status, 0), `+Counted+`, coalesce(bot, false)
 		FROM `+q.names.Today(found.Text, "package", "pixel")+" ORDER BY time DESC, id DESC", found.Args...)
+
 	list := []Latest{}
 	err := p.each(ctx, &s, func(rows *sql.Rows) error {
 		var l Latest
@@ -141,6 +154,7 @@ func ReadOnly(ctx context.Context, db Connector, f func(*sql.Conn) error) error 
 		return err
 	}
 	defer conn.Close()
+
 	defer func() {
 		// ctx may have ended. A connection that can't end its transaction is closed.
 		if _, err := conn.ExecContext(context.WithoutCancel(ctx), "ROLLBACK"); err != nil {

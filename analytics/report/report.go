@@ -41,8 +41,8 @@ type Query struct {
 	// ignore it.
 	Measure Measure
 
-	names    *Names // of the store that is queried
-	excluded bool   // also select the rows that exclusions cover
+	names        *Names // of the store that is queried
+	withExcluded bool   // also select the rows that exclusions cover
 }
 
 // Measure is one of the counts in [Totals], for series and lists.
@@ -72,6 +72,9 @@ type Filter struct {
 	Contains string
 }
 
+// isEmpty reports whether the filter has no condition, and so lets all rows pass.
+func (f Filter) isEmpty() bool { return len(f.Values) == 0 && f.Contains == "" }
+
 // AddFilter returns the filters with another value for a dimension to include or exclude. Values of one
 // dimension are alternatives. The given filters stay as they are.
 func AddFilter(filters []Filter, d Dimension, value string, exclude bool) []Filter {
@@ -80,6 +83,7 @@ func AddFilter(filters []Filter, d Dimension, value string, exclude bool) []Filt
 	if i < 0 {
 		return append(out, Filter{Dimension: d, Values: []string{value}, Exclude: exclude})
 	}
+
 	if !slices.Contains(out[i].Values, value) {
 		out[i].Values = append(slices.Clip(out[i].Values), value)
 	}

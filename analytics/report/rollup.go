@@ -2,7 +2,6 @@ package report
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"slices"
 	"strconv"
@@ -28,12 +27,12 @@ var rolledDimensions = []Dimension{
 // Clients choose the values of these dimensions, and rollups are kept forever. So for each package
 // or pixel, a day keeps only the most frequent values, and combines the rest under the key
 // [Others].
-var chosenDimensions = []Dimension{ByVersion, ByPlatform, ByArch, ByClient, ByDomain, ByPage, ByType}
+var clientDimensions = []Dimension{ByVersion, ByPlatform, ByArch, ByClient, ByDomain, ByPage, ByType}
 
 const (
 	maxKeys = 2000
 
-	// Others is the key of a day's rare values. See chosenDimensions.
+	// Others is the key of a day's rare values. See clientDimensions.
 	Others = "All others"
 )
 
@@ -42,46 +41,46 @@ func storedRollup(d Dimension) string { return "rollup_" + string(d) }
 
 // rollupTable returns the table from which reports read a dimension's rollup, or "" if there is none.
 func rollupTable(d Dimension) string {
-	if d == BySender { // every table contains it
+	switch {
+	case d == BySender: // every table contains it
 		return "(SELECT * REPLACE (sender AS key) FROM rollup_type)"
-	}
-	if d.combinesVersions() {
+	case d.combinesVersions():
 		return "(SELECT * REPLACE (" + shortVersion(d, "key") + " AS key) FROM rollup_version)"
-	}
-	if !slices.Contains(rolledDimensions, d) {
+	case d == ByCompany:
+		return withCompanyNames(storedRollup(d))
+	case slices.Contains(rolledDimensions, d):
+		return storedRollup(d)
+	default:
 		return ""
 	}
-	if d == ByCompany {
-		return withCompanyNames(storedRollup(d))
-	}
-	return storedRollup(d)
 }
 
 // An owner's totals over all packages and pixels are stored as well, for all dimensions in one
 // table. Otherwise a page about an organization over a year would read each day of each
 // package. The dimension package is left out, because these totals combine packages.
 
-// whole reports whether the totals by owner answer the query. They don't if packages were
+// usesOwnerTotals reports whether the totals by owner answer the query. They don't if packages were
 // transferred from or to the owner.
-func (q *Query) whole() bool {
+func (q *Query) usesOwnerTotals() bool {
 	return q.PackageID == "" && q.PixelID == "" && !q.names.hasTransfers(q.Owner)
 }
 
 // rollup returns the table that answers the query by a dimension.
 func (q *Query) rollup(d Dimension) string {
-	if q.whole() && d == BySender {
+	if !q.usesOwnerTotals() || d == ByPackage {
+		return rollupTable(d)
+	}
+
+	switch {
+	case d == BySender:
 		return "(SELECT * REPLACE (sender AS key) FROM rollup_owners WHERE dimension = 'type')"
-	}
-	if q.whole() && d.combinesVersions() {
+	case d.combinesVersions():
 		return "(SELECT * REPLACE (" + shortVersion(d, "key") + " AS key) FROM rollup_owners WHERE dimension = 'version')"
-	}
-	if q.whole() && d == ByCompany {
+	case d == ByCompany:
 		return withCompanyNames("(FROM rollup_owners WHERE dimension = 'company')")
-	}
-	if q.whole() && d != ByPackage {
+	default:
 		return "(FROM rollup_owners WHERE dimension = '" + string(d) + "')"
 	}
-	return rollupTable(d)
 }
 
 // rollup is a table with the rollups of a dimension, or of several: dimension is an expression.
@@ -89,32 +88,35 @@ type rollup struct{ dimension, table string }
 
 // rollups returns the tables that answer the query by some dimensions.
 func (q *Query) rollups(by []Dimension) (list []rollup) {
-	var together []string
+	var together []string // the dimensions that one pass over rollup_owners reads
 	for _, d := range by {
-		if q.whole() && d != ByPackage && d != ByCompany && slices.Contains(rolledDimensions, d) {
+		inOwnerTotals := d != ByPackage && slices.Contains(rolledDimensions, d)
+		keysAreRenamed := d == ByCompany
+		if q.usesOwnerTotals() && inOwnerTotals && !keysAreRenamed {
 			together = append(together, literal(string(d)))
 		} else {
 			list = append(list, rollup{literal(string(d)), q.rollup(d)})
 		}
 	}
+
 	if len(together) > 0 {
 		list = append(list, rollup{"dimension", "(FROM rollup_owners WHERE dimension IN (" + strings.Join(together, ", ") + "))"})
 	}
 	return list
 }
 
-// hours returns the table that answers the query by hour.
-func (q *Query) hours() string {
-	if q.whole() {
+// hourRollup returns the table that answers the query by hour.
+func (q *Query) hourRollup() string {
+	if q.usesOwnerTotals() {
 		return "rollup_owner_hours"
 	}
 	return "rollup_hours"
 }
 
-// rollupWho and rollupFigures are the columns of every rollup: the owner, package and pixel, and
+// rollupGroup and rollupFigures are the columns of every rollup: the owner, package and pixel, and
 // the counts.
 const (
-	rollupWho = "owner, package_id, pixel_id, bot, sender"
+	rollupGroup = "owner, package_id, pixel_id, bot, sender"
 	// With FILTER instead of if, DuckDB would filter the rows again for each grouping set.
 	rollupFigures = "count(if(" + isDownload + ", 1, NULL)) AS downloads, count(if(" + isView + ", 1, NULL)) AS views, count(if(" + isCollected + ", 1, NULL)) AS events"
 )
@@ -127,21 +129,26 @@ func RollupTables() string {
 		figures = ", downloads BIGINT NOT NULL, views BIGINT NOT NULL, events BIGINT NOT NULL, sender VARCHAR);\n"
 		key     = ", key VARCHAR, label VARCHAR, labelled TIMESTAMP"
 		hour    = " (day DATE NOT NULL, hour TIMESTAMP NOT NULL"
-		// Unique sources and endpoints, their number and themselves (see Uniques): of
-		// everything, of an owner, of a package. Bots are left out.
+
+		// The numbers and the IDs (see Uniques) of unique sources and endpoints, without bots. The scope
+		// is everything, an owner or a package.
 		uniques = "scope VARCHAR NOT NULL, owner VARCHAR, package_id VARCHAR, " +
 			"origins BIGINT NOT NULL, endpoints BIGINT NOT NULL, origin_ids BLOB NOT NULL, endpoint_ids BLOB NOT NULL);\n"
 	)
+
 	var b strings.Builder
+
 	// excluded is the number of rows that would count without exclusions, if there are any. judged is the version of
 	// the catalog by which the rows of an expired day were judged last.
 	b.WriteString("CREATE TABLE IF NOT EXISTS rolled_days (day DATE NOT NULL, built TIMESTAMP NOT NULL, expired BOOLEAN NOT NULL, excluded BIGINT, judged UBIGINT);\n")
+
 	b.WriteString("CREATE TABLE IF NOT EXISTS rollup_hours" + hour + who + figures + "CREATE TABLE IF NOT EXISTS rollup_owner_hours" + hour + ofOwner + figures)
 	b.WriteString("CREATE TABLE IF NOT EXISTS rollup_owners (day DATE NOT NULL, dimension VARCHAR NOT NULL" + key + ofOwner + figures)
 	for _, d := range rolledDimensions {
 		b.WriteString("CREATE TABLE IF NOT EXISTS " + storedRollup(d) + " (day DATE NOT NULL" + key + who + figures)
 	}
 	b.WriteString("CREATE TABLE IF NOT EXISTS rollup_uniques (day DATE NOT NULL, " + uniques)
+
 	// A month in rolled_months has the uniques of its days merged, and no rows outside of
 	// days that have rollups.
 	b.WriteString("CREATE TABLE IF NOT EXISTS rolled_months (month DATE NOT NULL);\nCREATE TABLE IF NOT EXISTS rollup_month_uniques (month DATE NOT NULL, " + uniques)
@@ -153,8 +160,8 @@ func rollupTables() []string {
 	return append([]string{"rollup_hours", "rollup_owner_hours", "rollup_owners"}, slicesx.Map(rolledDimensions, storedRollup)...)
 }
 
-// AddSender upgrades the tables of version 7 of the schema. Who made the requests of
-// days that are rolled up stays unknown.
+// AddSender upgrades the tables of version 7 of the schema. The sender stays unknown in days that
+// are already rolled up.
 func AddSender() string {
 	return slicesx.Join(rollupTables(), "", func(table string) string { return "ALTER TABLE " + table + " ADD COLUMN sender VARCHAR;\n" })
 }
@@ -183,57 +190,80 @@ func UnrollStatements(first, end int64) (list []Statement) {
 }
 
 // RollupStatements make the rollups of the days [first, end), given as days since 1970, that have none.
-// They read the rows once, into a table of their own with those of all dimensions.
+// They read the rows once, into the temporary table rolling, which has the rollups of all dimensions.
 func RollupStatements(first, end int64) []Statement {
-	const group = "day, " + rollupWho
-	// In each set one dimension is grouped by, and the others are NULL; by package is the
-	// set without any, since the package is in rollupWho.
+	list := []Statement{createRolling(first, end)}
+	for _, text := range slices.Concat(combineRareValues(), insertRollups()) {
+		list = append(list, Statement{Text: text})
+	}
+	return append(list, Statement{Text: "DROP TABLE rolling"})
+}
+
+// rollingGroup has the columns by which all rows of the table rolling are grouped.
+const rollingGroup = "day, " + rollupGroup
+
+// createRolling returns the statement that counts the rows of the days [first, end) into the table rolling.
+func createRolling(first, end int64) Statement {
+	// Each set groups by one dimension, and the others are NULL. The set for packages has none,
+	// because the package is in rollupGroup.
 	var names, keys []string
-	sets := []string{"(" + group + ")", "(" + group + ", hour)"}
+	sets := []string{"(" + rollingGroup + ")", "(" + rollingGroup + ", hour)"}
 	for _, d := range rolledDimensions {
 		if d != ByPackage {
 			names = append(names, fmt.Sprintf("WHEN GROUPING(%s) = 0 THEN '%s'", columns[d], d))
 			keys = append(keys, columns[d])
-			sets = append(sets, "("+group+", "+columns[d]+")")
+			sets = append(sets, "("+rollingGroup+", "+columns[d]+")")
 		}
 	}
-	list := []Statement{{
-		"CREATE TEMP TABLE rolling AS SELECT dimension, hour, if(dimension = 'package', package_id, key) AS key" +
+
+	return Statement{
+		Text: "CREATE TEMP TABLE rolling AS SELECT dimension, hour, if(dimension = 'package', package_id, key) AS key" +
 			", CASE dimension WHEN 'package' THEN package WHEN 'company' THEN domain END AS label" +
-			", CASE dimension WHEN 'package' THEN packaged WHEN 'company' THEN domained END AS labelled, " + group + ", downloads, views, events" +
+			", CASE dimension WHEN 'package' THEN packaged WHEN 'company' THEN domained END AS labelled, " + rollingGroup + ", downloads, views, events" +
 			" FROM (SELECT CASE WHEN GROUPING(hour) = 0 THEN 'hour' " + strings.Join(names, " ") + " ELSE 'package' END AS dimension" +
-			", time::DATE AS day, date_trunc('hour', time) AS hour, coalesce(" + strings.Join(keys, ", ") + ") AS key, " + rollupWho + ", " + rollupFigures +
+			", time::DATE AS day, date_trunc('hour', time) AS hour, coalesce(" + strings.Join(keys, ", ") + ") AS key, " + rollupGroup + ", " + rollupFigures +
 			", arg_max(package, time) AS package, max(if(package IS NULL, NULL, time)) AS packaged" +
 			", arg_max(company_domain, time) AS domain, max(if(company_domain IS NULL, NULL, time)) AS domained" +
 			" FROM events_all WHERE counted AND " + included + " AND time >= make_timestamp(?::BIGINT) AND time < make_timestamp(?::BIGINT)" +
 			" GROUP BY GROUPING SETS (" + strings.Join(sets, ", ") + ")) ORDER BY day, owner, package_id, key",
-		[]any{first * microDay, end * microDay},
-	}}
-	chosen := slicesx.Map(chosenDimensions, func(d Dimension) string { return "'" + string(d) + "'" })
-	for _, text := range []string{
-		"CREATE TEMP TABLE rare AS SELECT rowid AS rare_row FROM rolling WHERE key IS NOT NULL AND dimension IN (" + strings.Join(chosen, ", ") + ")" +
-			" QUALIFY row_number() OVER (PARTITION BY dimension, " + group + " ORDER BY downloads + views + events DESC, key) > " + strconv.Itoa(maxKeys),
-		"INSERT INTO rolling SELECT dimension, NULL, '" + Others + "', NULL, NULL, " + group + ", sum(downloads), sum(views), sum(events)" +
-			" FROM rolling JOIN rare ON rolling.rowid = rare_row GROUP BY dimension, " + group,
+		Args: []any{first * microDay, end * microDay},
+	}
+}
+
+// combineRareValues returns the statements that replace the rare values of clientDimensions in the table rolling by [Others].
+func combineRareValues() []string {
+	dimensions := slicesx.Map(clientDimensions, func(d Dimension) string { return "'" + string(d) + "'" })
+	return []string{
+		"CREATE TEMP TABLE rare AS SELECT rowid AS rare_row FROM rolling WHERE key IS NOT NULL AND dimension IN (" + strings.Join(dimensions, ", ") + ")" +
+			" QUALIFY row_number() OVER (PARTITION BY dimension, " + rollingGroup + " ORDER BY downloads + views + events DESC, key) > " + strconv.Itoa(maxKeys),
+		"INSERT INTO rolling SELECT dimension, NULL, '" + Others + "', NULL, NULL, " + rollingGroup + ", sum(downloads), sum(views), sum(events)" +
+			" FROM rolling JOIN rare ON rolling.rowid = rare_row GROUP BY dimension, " + rollingGroup,
 		"DELETE FROM rolling WHERE rowid IN (SELECT rare_row FROM rare)",
 		"DROP TABLE rare",
-	} {
-		list = append(list, Statement{text, nil})
 	}
+}
+
+// insertRollups returns the statements that copy the table rolling into the tables of rollups.
+func insertRollups() (list []string) {
+	const (
+		figures = ", downloads, views, events"
+		sums    = ", sum(downloads) AS downloads, sum(views) AS views, sum(events) AS events"
+	)
 	insert := func(table, columns, which string) {
-		list = append(list, Statement{"INSERT INTO " + table + " BY NAME SELECT day, " + columns + " FROM rolling WHERE dimension " + which, nil})
+		list = append(list, "INSERT INTO "+table+" BY NAME SELECT day, "+columns+" FROM rolling WHERE dimension "+which)
 	}
-	const figures, sums = ", downloads, views, events", ", sum(downloads) AS downloads, sum(views) AS views, sum(events) AS events"
-	insert("rollup_hours", "hour, "+rollupWho+figures, "= 'hour'")
+
+	insert("rollup_hours", "hour, "+rollupGroup+figures, "= 'hour'")
 	insert("rollup_owner_hours", "hour, owner, bot, sender"+sums, "= 'hour' GROUP BY day, hour, owner, bot, sender ORDER BY day, owner, hour")
 	insert("rollup_owners", "dimension, key, arg_max(label, labelled) AS label, max(labelled) AS labelled, owner, bot, sender"+sums,
 		"NOT IN ('hour', 'package') GROUP BY day, dimension, key, owner, bot, sender ORDER BY day, owner, dimension, key")
 	for _, d := range rolledDimensions {
-		insert(storedRollup(d), "key, label, labelled, "+rollupWho+figures, "= '"+string(d)+"'")
+		insert(storedRollup(d), "key, label, labelled, "+rollupGroup+figures, "= '"+string(d)+"'")
 	}
-	return append(list, Statement{"DROP TABLE rolling", nil})
+	return list
 }
 
+// dayOf is the expression for a date. Its parameter is the number of days since 1970.
 const dayOf = "(DATE '1970-01-01' + ?::INTEGER)"
 
 // UniquesStatement selects (day since 1970, owner, package_id, origin_id, endpoint_id) of the rows
@@ -274,13 +304,13 @@ const dayOverlaps = "epoch_us(day + 1) > ?::BIGINT AND epoch_us(day) < ?::BIGINT
 // Backlog returns the days without rollups that overlap the query's period, whatever their owners, and the owner's
 // days that are being corrected.
 func (r *Reader) Backlog(ctx context.Context, q Query) (b Backlog, err error) {
-	period := q.span()
-	s := Statement{
-		"SELECT count(*), min(day), max(day) FROM unrolled_days WHERE " + dayOverlaps +
-			" AND epoch_us(day + 1) <= ?::BIGINT HAVING count(*) > 0",
-		[]any{period.from, period.to, time.Now().Add(-RollAfter).UnixMicro()},
-	}
 	q.names = r.names(ctx)
+	period := q.span()
+
+	var unrolled Statement
+	unrolled.Add("SELECT count(*), min(day), max(day) FROM unrolled_days WHERE "+dayOverlaps, period.from, period.to)
+	unrolled.Add(" AND epoch_us(day + 1) <= ?::BIGINT HAVING count(*) > 0", time.Now().Add(-RollAfter).UnixMicro())
+
 	var corrected Statement
 	corrected.Add("SELECT count(DISTINCT day), min(day), max(day) FROM unjudged_days WHERE "+dayOverlaps, period.from, period.to)
 	q.owned(&corrected, RowSubject)
@@ -288,12 +318,10 @@ func (r *Reader) Backlog(ctx context.Context, q Query) (b Backlog, err error) {
 	corrected.Add(" HAVING count(*) > 0")
 
 	err = r.planned(ctx, q, singleEvents, func(p *plan) error {
-		err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&b.Days, &b.First, &b.Last) })
-		if err != nil {
+		if err := p.scanRow(ctx, &unrolled, &b.Days, &b.First, &b.Last); err != nil {
 			return err
 		}
-		c := &b.Corrected
-		return p.each(ctx, &corrected, func(rows *sql.Rows) error { return rows.Scan(&c.Days, &c.First, &c.Last) })
+		return p.scanRow(ctx, &corrected, &b.Corrected.Days, &b.Corrected.First, &b.Corrected.Last)
 	})
 	return b, err
 }

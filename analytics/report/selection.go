@@ -38,7 +38,7 @@ func (s Selection) Rows(names *Names) Statement {
 // unfiltered returns the condition without the filters. owned is empty, or the result of [Names.Owned].
 func (s Selection) unfiltered(owned string, args []any) Statement {
 	var rows Statement
-	rows.Add("type IS DISTINCT FROM '" + event.FileCheck + "'") // these are no requests
+	rows.Add("type IS DISTINCT FROM '" + event.FileCheck + "'") // checks of files aren't requests
 	rows.Add(owned, args...)
 	rows.equal("package_id", s.PackageID)
 	if s.ImportID != "" {
@@ -67,8 +67,10 @@ func (s Selection) Matches(spellings Spellings) Statement {
 
 // hasAnyValue adds the condition that a row has one of a filter's values.
 func (s *Statement) hasAnyValue(f Filter, spellings Spellings) {
+	values := slices.DeleteFunc(slices.Clone(f.Values), isNeverStored)
+
 	var column Statement
-	values, fold := slices.DeleteFunc(slices.Clone(f.Values), isNeverStored), ""
+	var fold string // the function that is applied to both sides, if any
 	switch {
 	case isNeverStored(string(f.Dimension)):
 		column.Add("NULL")
@@ -105,15 +107,19 @@ func (s *Selection) Has(e *event.Event) bool {
 		!s.To.IsZero() && at >= CeilMicro(s.To):
 		return false
 	}
+
 	return !slices.ContainsFunc(s.Filters, func(f Filter) bool { return !f.passes(e) })
 }
 
 // RestoreFiltered gives an event the values that it had before, where a filter would otherwise treat it differently.
 func (s *Selection) RestoreFiltered(e, before *event.Event) {
 	for _, f := range s.Filters {
+		if f.passes(e) == f.passes(before) {
+			continue
+		}
+
 		name, isVariable := strings.CutPrefix(string(f.Dimension), variablePrefix)
 		switch {
-		case f.passes(e) == f.passes(before):
 		case isVariable:
 			others := slices.DeleteFunc(slices.Clone(e.Variables), func(v event.Variable) bool { return v.Name == name })
 			at, _ := slices.BinarySearchFunc(others, name, func(v event.Variable, name string) int { return strings.Compare(v.Name, name) })
@@ -149,10 +155,12 @@ func (d Dimension) Of(e *event.Event) string {
 	if !d.combinesVersions() {
 		return *event.ColumnNamed(columns[d]).Text(e)
 	}
-	if groups := versionPatterns[d].FindStringSubmatch(e.Version); groups != nil {
-		return groups[1]
+
+	groups := versionPatterns[d].FindStringSubmatch(e.Version)
+	if groups == nil {
+		return e.Version
 	}
-	return e.Version
+	return groups[1]
 }
 
 // Preview is what an exclusion would take out of the reports.
@@ -193,6 +201,7 @@ func (p Preview) Total() (sum PreviewDay) {
 func (r *Reader) Preview(ctx context.Context, s Selection) (preview Preview, err error) {
 	counting := func(condition string) string { return "count(if(" + condition + " AND NOT bot, 1, NULL)), " }
 	rows := s.Rows(r.names(ctx))
+
 	var days Statement
 	days.Add("SELECT time::DATE AS day, " + counting(isDownload) + counting(isView) + counting(isCollected) + counting(isCheck))
 	days.Add("count(*), min(time), max(time) FROM events_all WHERE "+included+" AND "+rows.Text+" GROUP BY day ORDER BY day", rows.Args...)
@@ -204,10 +213,10 @@ func (r *Reader) Preview(ctx context.Context, s Selection) (preview Preview, err
 
 	preview.Days = []PreviewDay{}
 	err = r.planned(ctx, q, singleEvents, func(p *plan) error {
-		err := p.each(ctx, &expired, func(rows *sql.Rows) error { return rows.Scan(&preview.KeptFrom) })
-		if err != nil {
+		if err := p.scanRow(ctx, &expired, &preview.KeptFrom); err != nil {
 			return err
 		}
+
 		return p.each(ctx, &days, func(rows *sql.Rows) error {
 			var d PreviewDay
 			var first, last time.Time

@@ -95,7 +95,8 @@ func ValuesOfEachWithShares(ctx context.Context, r EachValueReader, q Query, by 
 	}
 
 	for _, d := range withShares {
-		values, list := found[d], valueLister(ctx, r, d, per)
+		values := found[d]
+		list := valueLister(ctx, r, d, per)
 
 		var totals []Row
 		if whole, ok := wholes[d]; ok {
@@ -125,12 +126,13 @@ func valueLister(ctx context.Context, r ValueReader, by Dimension, per Unit) lis
 
 // addShares completes rows with the counts of their values without the filter.
 func addShares(rows, totals []Row, limit int) []Row {
-	at := make(map[string]int, len(rows))
+	indexes := make(map[string]int, len(rows))
 	for i, row := range rows {
-		at[row.Key] = i
+		indexes[row.Key] = i
 	}
+
 	for _, total := range totals {
-		if i, passes := at[total.Key]; passes {
+		if i, ok := indexes[total.Key]; ok {
 			rows[i].Total = total.Count
 		} else if len(rows) < limit {
 			rows = append(rows, Row{Key: total.Key, Label: total.Label, Total: total.Count})
@@ -142,13 +144,14 @@ func addShares(rows, totals []Row, limit int) []Row {
 		row.Total = max(row.Total, row.Count, 1) // events may have changed between the two lists
 		row.Share = new(float64(row.Count) / float64(row.Total))
 	}
+
 	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(*b.Share, *a.Share) })
 	return rows
 }
 
-// totalsOf returns the counts of the values in rows. With others, it returns those of all values, if they fit into a list.
-func totalsOf(list lister, whole Query, by Dimension, rows []Row, others bool) ([]Row, error) {
-	if !others {
+// totalsOf returns the counts of the values in rows. If withOthers is true, it returns those of all values, if they fit into a list.
+func totalsOf(list lister, whole Query, by Dimension, rows []Row, withOthers bool) ([]Row, error) {
+	if !withOthers {
 		keys := slicesx.Map(rows, func(row Row) string { return row.Key })
 		return list(whole.Where(Filter{Dimension: by, Values: keys}))
 	}
@@ -176,7 +179,8 @@ func (q Query) HasShare(by, of Dimension) bool {
 // withoutShare returns the query without the filters on of. Those on the list's own dimension select its rows, and stay.
 func (q Query) withoutShare(by, of Dimension) Query {
 	q.Filters = slices.DeleteFunc(slices.Clone(q.Filters), func(f Filter) bool {
-		return f.Dimension != by && (f.Dimension == of || of == AllFilters)
+		definesShare := f.Dimension == of || of == AllFilters
+		return definesShare && f.Dimension != by
 	})
 	return q
 }

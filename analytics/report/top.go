@@ -13,8 +13,8 @@ import (
 // Lists count unique sources only within these limits, because that needs single events and can
 // slow down a page.
 const (
-	maxUniqueRows = 250_000   // counted rows of the query's period
-	maxPassedRows = 2_000_000 // rows of all owners to search
+	maxUniqueRows  = 250_000   // counted rows of the query's period
+	maxScannedRows = 2_000_000 // rows of all owners to search
 )
 
 // Top returns at most limit values of a dimension with the highest counts, highest first. The value
@@ -28,19 +28,22 @@ func (r *Reader) Top(ctx context.Context, q Query, by Dimension, limit int) ([]R
 	if err := check(nil, by); err != nil && by != ByVariable {
 		return nil, err
 	}
-	limit = min(max(limit, 0), maxRows)
-	list := []Row{}
-	rolled := q.rolledBy(by)
-	if measure.rolled == "" {
-		rolled = noSummaries
+	limit = rowLimit(limit)
+
+	kind := q.rolledBy(by)
+	if !measure.addsUp() {
+		kind = noSummaries
 	}
-	err := r.planned(ctx, q, rolled, func(p *plan) error {
+
+	list := []Row{}
+	err := r.planned(ctx, q, kind, func(p *plan) error {
 		if by == ByVariable {
 			return p.variables(ctx, limit, &list)
 		}
-		if measure.rolled == "" {
+		if !measure.addsUp() {
 			return p.topSources(ctx, by, limit, &list)
 		}
+
 		lists := map[Dimension]Changes{}
 		err := p.changes(ctx, nil, []Dimension{by}, limit, true, lists)
 		for _, c := range lists[by].Rows {
@@ -52,21 +55,22 @@ func (r *Reader) Top(ctx context.Context, q Query, by Dimension, limit int) ([]R
 }
 
 // lists adds a table of the query's measure by several dimensions. Its columns are dimension,
-// key, label, labelled, n and sources, which rollups don't have.
-func (p *plan) lists(s *Statement, by []Dimension, sources bool) {
-	measure := measures[p.filter.Measure]
-	figures := measure.figure + " AS n, NULL::BIGINT AS origins"
-	if sources {
-		figures = measure.figure + " AS n, " + uniqueSources + " AS origins"
+// key, label, labelled, n and origins. The last has the unique sources of rows if withSources is true, and is otherwise NULL.
+func (p *plan) lists(s *Statement, by []Dimension, withSources bool) {
+	measure := measures[p.query.Measure]
+	figures := measure.aggregate + " AS n, NULL::BIGINT AS origins"
+	if withSources {
+		figures = measure.aggregate + " AS n, " + uniqueSources + " AS origins"
 	}
+
 	p.parts(s,
-		func() { p.rolledLists(s, by, "label, labelled, "+measure.rolled+" AS n, NULL::BIGINT AS origins") },
+		func() { p.rolledLists(s, by, "label, labelled, "+measure.column+" AS n, NULL::BIGINT AS origins") },
 		func(q Query) {
 			labels := "NULL AS label, NULL::TIMESTAMP AS labelled"
 			if slices.Contains(by, ByPackage) {
 				labels = label(ByPackage) // in the rows of other dimensions, it has no meaning
 			}
-			p.groupingSets(s, q, by, labels+", "+figures, measure.rows)
+			p.groupingSets(s, q, by, labels+", "+figures, measure.condition)
 		})
 }
 
@@ -100,7 +104,9 @@ func (row Row) named(by Dimension, names *Names) Row {
 	if by == ByPackage {
 		row.Label = names.Package(row.Key, row.Label)
 	}
-	if row.Label == "" || row.Key == "" || by != ByPackage {
+
+	hasPackageName := by == ByPackage && row.Key != "" && row.Label != ""
+	if !hasPackageName {
 		row.Label = row.Key
 	}
 	return row
@@ -120,60 +126,78 @@ func label(by Dimension) string {
 func (p *plan) topSources(ctx context.Context, by Dimension, limit int, list *[]Row) error {
 	var s Statement
 	s.Add("SELECT coalesce(key, '') AS k, label, origins FROM (")
-	p.groupingSets(&s, p.filter, []Dimension{by}, label(by)+", "+measures[p.filter.Measure].figure+" AS origins", "counted")
+	p.groupingSets(&s, p.query, []Dimension{by}, label(by)+", "+measures[p.query.Measure].aggregate+" AS origins", "counted")
 	s.Add(") ORDER BY origins DESC, k LIMIT ?", limit)
+
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var row Row
 		var name sql.NullString
 		err := rows.Scan(&row.Key, &name, &row.Count)
-		row.Label, row.Unique = name.String, row.Count
-		*list = append(*list, row.named(by, p.filter.names))
+		row.Label = name.String
+		row.Unique = row.Count
+		*list = append(*list, row.named(by, p.query.names))
 		return err
 	})
 }
 
-// countUniques counts the unique sources of some values of dimensions, if there are few enough
-// rows to read them again. all is the number of rows that count.
-func (p *plan) countUniques(ctx context.Context, uniques map[Dimension]map[string]*int64, all int64, measured string) error {
+// countUniques counts the unique sources of some values of dimensions, if there are few enough rows to read them
+// again. uniques has the place for each result. counted is the number of rows that count, and condition selects them.
+func (p *plan) countUniques(ctx context.Context, uniques map[Dimension]map[string]*int64, counted int64, condition string) error {
 	var by []Dimension
 	for d, values := range uniques {
 		if len(values) > 0 {
 			by = append(by, d)
 		}
 	}
-	if all > maxUniqueRows || p.expired || len(by) == 0 || slices.ContainsFunc(p.filter.Filters, func(f Filter) bool { return f.Contains != "" }) {
+
+	isSearch := slices.ContainsFunc(p.query.Filters, func(f Filter) bool { return f.Contains != "" })
+	if len(by) == 0 || isSearch || p.expired || counted > maxUniqueRows {
 		return nil
 	}
-	var s Statement
-	s.Add("SELECT coalesce(sum(downloads + views + events), 0)::BIGINT FROM " + new(Query).rollup(ByType) + " WHERE ")
-	s.within("day", p.days)
-	var passed int64
-	if err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&passed) }); err != nil || passed > maxPassedRows {
+
+	scanned, err := p.rowsOfAllOwners(ctx)
+	if err != nil || scanned > maxScannedRows {
 		return err
 	}
-	q := p.filter
+
+	// Others stays unknown: a rollup doesn't say which rows it stands for.
 	for _, d := range by {
-		if len(by) == 1 { // read only the rows of these values
-			q = q.Where(Filter{Dimension: d, Values: slices.Collect(maps.Keys(uniques[d]))})
-		}
 		for key, n := range uniques[d] {
-			if key != Others { // it is not known which rows these are
+			if key != Others {
 				*n = 0
 			}
 		}
 	}
-	s = Statement{}
-	p.groupingSets(&s, q, by, uniqueSources, measured)
+
+	q := p.query
+	if len(by) == 1 { // read only the rows of these values
+		q = q.Where(Filter{Dimension: by[0], Values: slices.Collect(maps.Keys(uniques[by[0]]))})
+	}
+
+	var s Statement
+	p.groupingSets(&s, q, by, uniqueSources, condition)
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var d Dimension
 		var key sql.NullString
 		var n int64
 		err := rows.Scan(&d, &key, &n)
-		if unique := uniques[d][key.String]; unique != nil && key.String != Others {
+
+		unique := uniques[d][key.String]
+		if unique != nil && key.String != Others {
 			*unique = n
 		}
 		return err
 	})
+}
+
+// rowsOfAllOwners returns the number of counted rows that all owners have in p.days.
+func (p *plan) rowsOfAllOwners(ctx context.Context) (n int64, err error) {
+	var s Statement
+	s.Add("SELECT coalesce(sum(downloads + views + events), 0)::BIGINT FROM " + new(Query).rollup(ByType) + " WHERE ")
+	s.within("day", p.days)
+
+	err = p.scanRow(ctx, &s, &n)
+	return n, err
 }
 
 // ByVariable lists the names of variables with the number of rows that have them. It can't be used
@@ -182,11 +206,13 @@ const ByVariable Dimension = "variable"
 
 // variables is [Reader.Top] by [ByVariable].
 func (p *plan) variables(ctx context.Context, limit int, list *[]Row) error {
-	measure := measures[p.filter.Measure]
+	measure := measures[p.query.Measure]
+
 	var s Statement
-	s.Add("SELECT key, " + measure.figure + " AS figure, " + uniqueSources + " FROM (SELECT unnest(map_keys(variables)) AS key, origin_id, time")
-	s.from(p, p.filter)
-	s.Add(" AND "+measure.rows+" AND cardinality(variables) > 0) GROUP BY key ORDER BY figure DESC, key LIMIT ?", limit)
+	s.Add("SELECT key, " + measure.aggregate + " AS figure, " + uniqueSources + " FROM (SELECT unnest(map_keys(variables)) AS key, origin_id, time")
+	s.from(p, p.query)
+	s.Add(" AND "+measure.condition+" AND cardinality(variables) > 0) GROUP BY key ORDER BY figure DESC, key LIMIT ?", limit)
+
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var row Row
 		err := rows.Scan(&row.Key, &row.Count, &row.Unique)
@@ -198,12 +224,12 @@ func (p *plan) variables(ctx context.Context, limit int, list *[]Row) error {
 
 // rolledLists adds the rollups of several dimensions that have counts, with dimension, key and further columns.
 func (p *plan) rolledLists(s *Statement, by []Dimension, columns string) {
-	for i, from := range p.filter.rollups(by) {
+	for i, from := range p.query.rollups(by) {
 		if i > 0 {
 			s.Add(" UNION ALL ")
 		}
 		s.Add("SELECT " + from.dimension + " AS dimension, key, " + columns)
 		p.rolledRows(s, from.table)
-		s.Add(" AND " + measures[p.filter.Measure].rolled + " > 0")
+		s.Add(" AND " + measures[p.query.Measure].column + " > 0")
 	}
 }

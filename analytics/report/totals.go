@@ -11,40 +11,54 @@ import (
 // Totals returns the counts of a query.
 func (r *Reader) Totals(ctx context.Context, q Query) (Totals, error) {
 	q.names = r.names(ctx)
+
 	var t Totals
-	by, _ := q.filteredBy()
 	err := r.planned(ctx, q, q.summed(), func(p *plan) error {
-		if !p.rolled() {
+		switch {
+		case !p.rolled():
 			return p.exactTotals(ctx, &t)
-		}
-		if q.storedUniques() && len(p.hours) == 0 {
+		case q.hasStoredUniques() && len(p.hours) == 0:
 			return p.mergedTotals(ctx, &t)
+		default:
+			return p.summedTotals(ctx, &t)
 		}
-		table := q.rollup(cmp.Or(by, ByType)) // of all types, the smallest table
-		if len(p.hours) > 0 {
-			table = q.hours()
-		}
-		var s Statement
-		s.Add("SELECT coalesce(sum(downloads), 0)::BIGINT, coalesce(sum(views), 0)::BIGINT, coalesce(sum(events), 0)::BIGINT FROM (")
-		p.figures(&s, table, "downloads, views, events")
-		s.Add(")")
-		err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&t.Downloads, &t.Views, &t.Events) })
+	})
+	return t, err
+}
+
+// summedTotals adds up rollups and rows for a query that stored uniques can't answer. It counts unique sources and
+// endpoints from rows. What needs expired rows is [Unknown].
+func (p *plan) summedTotals(ctx context.Context, t *Totals) (err error) {
+	by, _ := p.query.filteredBy()
+	table := p.query.rollup(cmp.Or(by, ByType)) // without a filter any table will do, and that of types is the smallest
+	if len(p.hours) > 0 {
+		table = p.query.hourRollup()
+	}
+
+	var s Statement
+	s.Add("SELECT coalesce(sum(downloads), 0)::BIGINT, coalesce(sum(views), 0)::BIGINT, coalesce(sum(events), 0)::BIGINT FROM (")
+	p.figures(&s, table, "downloads, views, events")
+	s.Add(")")
+	if err := p.scanRow(ctx, &s, &t.Downloads, &t.Views, &t.Events); err != nil {
+		return err
+	}
+
+	// Rollups don't contain companies by hour or by another dimension.
+	needsExpiredRows := p.expired && by != "" && by != ByCompany
+	if len(p.hours) > 0 || needsExpiredRows {
+		t.Companies = Unknown
+	} else {
+		t.Companies, err = p.companies(ctx)
 		if err != nil {
 			return err
 		}
-		// Rollups don't contain companies by hour or by another dimension.
-		if t.Companies = Unknown; len(p.hours) == 0 && (!p.expired || by == "" || by == ByCompany) {
-			if t.Companies, err = p.companies(ctx); err != nil {
-				return err
-			}
-		}
-		if p.expired {
-			t.UniqueSources, t.UniqueEndpoints = Unknown, Unknown
-			return nil
-		}
-		return p.exactUniques(ctx, &t)
-	})
-	return t, err
+	}
+
+	if p.expired {
+		t.UniqueSources, t.UniqueEndpoints = Unknown, Unknown
+		return nil
+	}
+	return p.uniquesByRows(ctx, t)
 }
 
 // exactTotals reads everything from the rows.
@@ -52,11 +66,10 @@ func (p *plan) exactTotals(ctx context.Context, t *Totals) error {
 	var s Statement
 	s.Add("SELECT count(*) FILTER (" + isDownload + "), count(*) FILTER (" + isView + "), count(*) FILTER (" + isCollected + "), " +
 		uniqueSources + ", " + uniqueEndpoints + ", count(DISTINCT " + CompanyName("company") + ")")
-	s.from(p, p.filter)
+	s.from(p, p.query)
 	s.Add(" AND counted")
-	return p.each(ctx, &s, func(rows *sql.Rows) error {
-		return rows.Scan(&t.Downloads, &t.Views, &t.Events, &t.UniqueSources, &t.UniqueEndpoints, &t.Companies)
-	})
+
+	return p.scanRow(ctx, &s, &t.Downloads, &t.Views, &t.Events, &t.UniqueSources, &t.UniqueEndpoints, &t.Companies)
 }
 
 // figures adds a table of counts from rollups and rows. Its columns are some of downloads, views
@@ -76,16 +89,18 @@ func (p *plan) figures(s *Statement, table, columns string) {
 
 // companies returns the number of different companies.
 func (p *plan) companies(ctx context.Context) (n int64, err error) {
-	if by, _ := p.filter.filteredBy(); by != "" && by != ByCompany {
+	by, _ := p.query.filteredBy()
+	if by != "" && by != ByCompany {
 		// A rollup has either the companies or the filter's dimension.
-		p = &plan{db: p.db, filter: p.filter, rest: []span{p.filter.span()}, inFiles: p.inFiles}
+		p = p.withoutRollups(p.query)
 	}
+
 	var s Statement
 	s.Add("SELECT count(DISTINCT key) FROM (")
 	p.parts(&s,
 		func() {
 			s.Add("SELECT key")
-			p.rolledRows(&s, p.filter.rollup(ByCompany))
+			p.rolledRows(&s, p.query.rollup(ByCompany))
 		},
 		func(q Query) {
 			s.Add("SELECT " + CompanyName("company") + " AS key")
@@ -93,7 +108,8 @@ func (p *plan) companies(ctx context.Context) (n int64, err error) {
 			s.Add(" AND counted")
 		})
 	s.Add(")")
-	err = p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&n) })
+
+	err = p.scanRow(ctx, &s, &n)
 	return n, err
 }
 
@@ -105,7 +121,7 @@ func (p *plan) mergedTotals(ctx context.Context, t *Totals) error {
 	p.parts(&s,
 		func() {
 			s.Add("SELECT key, downloads, views, events")
-			p.rolledRows(&s, p.filter.rollup(ByCompany))
+			p.rolledRows(&s, p.query.rollup(ByCompany))
 		},
 		func(q Query) {
 			s.Add("SELECT * REPLACE (" + CompanyName("key") + " AS key) FROM (SELECT company AS key, " + rollupFigures)
@@ -113,55 +129,68 @@ func (p *plan) mergedTotals(ctx context.Context, t *Totals) error {
 			s.Add(" AND counted GROUP BY company)")
 		})
 	s.Add(")")
-	if err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&t.Downloads, &t.Views, &t.Events, &t.Companies) }); err != nil {
+	if err := p.scanRow(ctx, &s, &t.Downloads, &t.Views, &t.Events, &t.Companies); err != nil {
 		return err
 	}
 
 	sources, endpoints := NewMerged(), NewMerged()
-	s = Statement{}
-	p.stored(&s, func(string) { s.Add("SELECT origin_ids, endpoint_ids") })
-	err := p.each(ctx, &s, func(rows *sql.Rows) error {
-		var o, e []byte
-		if err := rows.Scan(&o, &e); err != nil {
-			return err
-		}
-		if err := sources.Merge(o); err != nil {
-			return err
-		}
-		return endpoints.Merge(e)
-	})
-	if err != nil {
+	if err := p.addStoredIDs(ctx, sources, endpoints); err != nil {
 		return err
 	}
 	for _, sp := range p.rest {
-		if err := p.collect(ctx, sp, sources, endpoints); err != nil {
+		if err := p.addIDsOfRows(ctx, sp, sources, endpoints); err != nil {
 			return err
 		}
 	}
 
-	var sharp, sharpToo bool
-	t.UniqueSources, sharp = sources.Count()
-	t.UniqueEndpoints, sharpToo = endpoints.Count()
-	if !p.expired && (!sharp && t.UniqueSources < maxUncertain || !sharpToo && t.UniqueEndpoints < maxUncertain) {
-		return p.exactUniques(ctx, t)
+	var sourcesExact, endpointsExact bool
+	t.UniqueSources, sourcesExact = sources.Count()
+	t.UniqueEndpoints, endpointsExact = endpoints.Count()
+
+	needsRecount := isNearExactLimit(t.UniqueSources, sourcesExact) || isNearExactLimit(t.UniqueEndpoints, endpointsExact)
+	if needsRecount && !p.expired {
+		return p.uniquesByRows(ctx, t)
 	}
-	t.Approximate = !sharp || !sharpToo
+
+	t.Approximate = !sourcesExact || !endpointsExact
 	return nil
 }
 
-// collect adds the ids of rows. It reads them as text, many at once, which takes half the time of
+// addStoredIDs adds the IDs of the days that have rollups.
+func (p *plan) addStoredIDs(ctx context.Context, sources, endpoints *Uniques) error {
+	var s Statement
+	p.storedUniques(&s, func(string) { s.Add("SELECT origin_ids, endpoint_ids") })
+
+	return p.each(ctx, &s, func(rows *sql.Rows) error {
+		var sourceIDs, endpointIDs []byte
+		if err := rows.Scan(&sourceIDs, &endpointIDs); err != nil {
+			return err
+		}
+
+		if err := sources.Merge(sourceIDs); err != nil {
+			return err
+		}
+		return endpoints.Merge(endpointIDs)
+	})
+}
+
+// addIDsOfRows adds the IDs of the rows in a span. It reads them as text, many at once, which takes half the time of
 // a row for each.
-func (p *plan) collect(ctx context.Context, sp span, sources, endpoints *Uniques) error {
-	const length = 36 // of an id as text
+func (p *plan) addIDsOfRows(ctx context.Context, sp span, sources, endpoints *Uniques) error {
+	const length = 36 // of an ID as text
+
 	var s Statement
 	s.Add("SELECT string_agg(concat(coalesce(o, uuid '" + uuid.Nil.String() + "'), coalesce(e, uuid '" + uuid.Nil.String() + "')), '') FROM (SELECT DISTINCT origin_id AS o, endpoint_id AS e")
 	s.from(p, p.spanQuery(sp))
 	s.Add(" AND counted) GROUP BY hash(o) % 100")
+
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var ids sql.RawBytes
 		if err := rows.Scan(&ids); err != nil {
 			return err
 		}
+
+		// The text has pairs of a source and an endpoint.
 		for ; len(ids) > 0; ids = ids[2*length:] {
 			for i, uniques := range []*Uniques{sources, endpoints} {
 				id, err := uuid.ParseBytes(ids[i*length : (i+1)*length])

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -60,6 +59,7 @@ func (d *DayUniques) Encode() ([]byte, error) {
 	if len(d.sorted()) <= listedIDs {
 		return encodeIDs(d.ids), nil
 	}
+
 	sketch := hyperloglog.New16() // smaller while few registers are used
 	for _, id := range d.ids {
 		sketch.InsertHash(id)
@@ -69,7 +69,10 @@ func (d *DayUniques) Encode() ([]byte, error) {
 
 // shortID returns the bits of an ID that are kept. Short pseudonyms use only one half of it.
 func shortID(id [16]byte) uint64 {
-	return cmp.Or(binary.BigEndian.Uint64(id[:8]), binary.BigEndian.Uint64(id[8:])) &^ (1<<(64-8*idBytes) - 1)
+	const droppedBits = 1<<(64-8*idBytes) - 1
+
+	half := cmp.Or(binary.BigEndian.Uint64(id[:8]), binary.BigEndian.Uint64(id[8:]))
+	return half &^ droppedBits
 }
 
 func encodeIDs(sorted []uint64) []byte {
@@ -77,7 +80,7 @@ func encodeIDs(sorted []uint64) []byte {
 	b[0] = formIDs
 	for _, id := range sorted {
 		b = binary.BigEndian.AppendUint64(b, id)
-		b = b[:len(b)-8+idBytes]
+		b = b[:len(b)-8+idBytes] // keep its first bytes
 	}
 	return b
 }
@@ -107,6 +110,7 @@ func (u *Uniques) add(id uint64) {
 		u.sketch.InsertHash(id)
 		return
 	}
+
 	u.ids[id] = struct{}{}
 	if len(u.ids) > exactUniques {
 		u.toSketch()
@@ -144,83 +148,107 @@ func (u *Uniques) Merge(stored []byte) error {
 	if len(stored) == 0 {
 		return errUniques
 	}
-	form, stored := stored[0], stored[1:]
-	size := idBytes
-	if form == formLongIDs {
-		size = 8
+
+	form, data := stored[0], stored[1:]
+	switch form {
+	case formIDs:
+		return u.mergeList(data, idBytes)
+	case formLongIDs:
+		return u.mergeList(data, 8)
+	case formSketch:
+		return u.mergeSketch(data)
+	default:
+		return errUniques
 	}
-	switch {
-	case form != formSketch && form <= formIDs && len(stored)%size == 0:
-		for ; len(stored) > 0; stored = stored[size:] {
-			var id [8]byte
-			copy(id[:], stored[:idBytes])
-			u.add(binary.BigEndian.Uint64(id[:]))
-		}
-		return nil
-	case form == formSketch:
-		other := new(hyperloglog.Sketch)
-		if err := other.UnmarshalBinary(stored); err != nil {
-			return fmt.Errorf("%w: %w", errUniques, err)
-		}
-		if u.ids != nil {
-			u.toSketch()
-		}
-		if err := u.sketch.Merge(other); err != nil {
-			return fmt.Errorf("%w: %w", errUniques, err)
-		}
-		return nil
+}
+
+// mergeList adds a list of IDs that have size bytes each.
+func (u *Uniques) mergeList(data []byte, size int) error {
+	if len(data)%size != 0 {
+		return errUniques
 	}
-	return errUniques
+
+	for ; len(data) > 0; data = data[size:] {
+		var id [8]byte
+		copy(id[:], data[:idBytes])
+		u.add(binary.BigEndian.Uint64(id[:]))
+	}
+	return nil
+}
+
+// mergeSketch adds an encoded sketch. From then on, the count is an estimate.
+func (u *Uniques) mergeSketch(data []byte) error {
+	other := new(hyperloglog.Sketch)
+	if err := other.UnmarshalBinary(data); err != nil {
+		return fmt.Errorf("%w: %w", errUniques, err)
+	}
+
+	if u.ids != nil {
+		u.toSketch()
+	}
+	if err := u.sketch.Merge(other); err != nil {
+		return fmt.Errorf("%w: %w", errUniques, err)
+	}
+	return nil
 }
 
 // maxUncertain is the count up to which a sketch may represent fewer than [exactUniques], because
 // of its error of some percent. The rows are counted in that case.
 const maxUncertain = exactUniques * 21 / 20
 
-func (p *plan) exactUniques(ctx context.Context, t *Totals) error {
+// isNearExactLimit reports whether a result of [Uniques.Count] is an estimate whose true number may be
+// at most [exactUniques].
+func isNearExactLimit(count int64, exact bool) bool { return !exact && count < maxUncertain }
+
+// uniquesByRows counts the unique sources and endpoints of the whole period from its rows.
+func (p *plan) uniquesByRows(ctx context.Context, t *Totals) error {
 	var s Statement
 	s.Add("SELECT " + uniqueSources + ", " + uniqueEndpoints)
-	s.from(p, p.filter)
+	s.from(p, p.query)
 	s.Add(" AND counted")
-	return p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&t.UniqueSources, &t.UniqueEndpoints) })
+	return p.scanRow(ctx, &s, &t.UniqueSources, &t.UniqueEndpoints)
 }
 
-// storedUniques reports whether stored uniques can answer the query. They are those of an owner or
+// hasStoredUniques reports whether stored uniques can answer the query. They are those of an owner or
 // a package; all pixels of an owner have them together.
-func (q *Query) storedUniques() bool {
-	return len(q.Filters) == 0 && !q.Bots && q.PixelID == "" && (q.PackageID != "" || !q.names.hasPixelTransfers(q.Owner))
+func (q *Query) hasStoredUniques() bool {
+	if len(q.Filters) > 0 || q.Bots || q.PixelID != "" {
+		return false
+	}
+	return q.PackageID != "" || !q.names.hasPixelTransfers(q.Owner)
 }
 
-// scope adds the condition that selects the sketches of an owner or package.
-func (p *plan) scope(s *Statement) {
+// uniquesScope adds the condition that selects the stored uniques of an owner or package.
+func (p *plan) uniquesScope(s *Statement) {
 	switch {
-	case p.filter.PackageID != "":
-		s.Add(" AND scope = 'package' AND package_id = ?", p.filter.PackageID)
-		p.filter.owned(s, "package_id")
-	case p.filter.names.hasTransfers(p.filter.Owner):
+	case p.query.PackageID != "":
+		s.Add(" AND scope = 'package' AND package_id = ?", p.query.PackageID)
+		p.query.owned(s, "package_id")
+	case p.query.names.hasTransfers(p.query.Owner):
 		s.Add(" AND scope = 'package'")
-		p.filter.owned(s, "package_id")
-	case p.filter.Owner != "":
+		p.query.owned(s, "package_id")
+	case p.query.Owner != "":
 		s.Add(" AND scope = 'owner'")
-		p.filter.owned(s, RowSubject) // of which it needs neither
+		p.query.owned(s, RowSubject) // without transfers, the condition uses neither column
 	default:
 		s.Add(" AND scope = 'all'")
 	}
 }
 
-// stored adds a selection of stored unique counts by day, and by month for full months. columns
+// storedUniques adds a selection of stored unique counts by day, and by month for full months. columns
 // writes the start of both parts, and receives the name of the date column.
-func (p *plan) stored(s *Statement, columns func(date string)) {
+func (p *plan) storedUniques(s *Statement, columns func(date string)) {
 	columns("day")
 	s.Add(" FROM rollup_uniques WHERE ")
 	s.within("day", p.remainingDays())
-	p.scope(s)
+	p.uniquesScope(s)
 	if len(p.months) == 0 {
 		return
 	}
+
 	s.Add(" UNION ALL ")
 	columns("month")
 	s.Add(" FROM rollup_month_uniques WHERE ")
 	s.within("month", p.months)
-	p.scope(s)
+	p.uniquesScope(s)
 }

@@ -63,7 +63,7 @@ func (r *Reader) Values(ctx context.Context, q Query, by Dimension, per Unit, li
 
 // describe derives the figures of a dimension from the counts of its values. s is from [plan.countValues].
 func (p *plan) describe(ctx context.Context, s Statement, by Dimension, limit int) (Values, error) {
-	s.Add(", "+describeValues, mayBeQuantity(by), min(max(limit, 0), maxRows))
+	s.Add(", "+describeValues, mayBeQuantity(by), rowLimit(limit))
 
 	var result valuesResult
 	err := p.each(ctx, &s, func(rows *sql.Rows) error {
@@ -73,7 +73,7 @@ func (p *plan) describe(ctx context.Context, s Statement, by Dimension, limit in
 		}
 		return json.Unmarshal(text, &result)
 	})
-	return result.values(by, p.filter.names), err
+	return result.values(by, p.query.names), err
 }
 
 // describeValues ends a statement with the table counts (key, n), and selects a [valuesResult] as JSON. Its parameters are whether
@@ -127,12 +127,17 @@ func (r *valuesResult) values(by Dimension, names *Names) Values {
 		row.Unique = Unknown
 		found.Results[i] = row.named(by, names)
 	}
-	if r.Scale == nil || 2*r.Scale.Count <= r.Count {
+
+	mostAreNumbers := r.Scale != nil && 2*r.Scale.Count > r.Count
+	if !mostAreNumbers {
 		return found
 	}
 
 	n := r.Scale.Numbers
-	n.Sum, n.Mean, n.Median, n.P95 = rounded(n.Sum), rounded(n.Sum/float64(n.Count)), rounded(n.Median), rounded(n.P95)
+	n.Mean = rounded(n.Sum / float64(n.Count))
+	n.Sum = rounded(n.Sum)
+	n.Median = rounded(n.Median)
+	n.P95 = rounded(n.P95)
 
 	bound := func(i int) float64 { return rounded(r.Scale.Start + float64(i)*r.Scale.Width) }
 	n.Distribution = make([]Range, r.Ranges[len(r.Ranges)-1].Index+1)

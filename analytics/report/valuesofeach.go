@@ -28,10 +28,11 @@ func (r *Reader) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per 
 	err := r.planned(ctx, q, noSummaries, func(p *plan) (err error) {
 		var end PeriodEnd
 		if per == PerInstallation {
-			if end, err = p.periodEnd(ctx, q); err != nil {
+			end, err = p.periodEnd(ctx, q)
+			if err != nil {
 				return err
 			}
-			p.filter.From, p.filter.To = cmp.Or(end.From, q.From), cmp.Or(end.To, q.To)
+			p.query.From, p.query.To = cmp.Or(end.From, q.From), cmp.Or(end.To, q.To)
 		}
 
 		counts, err := p.countValues(ctx, by, per)
@@ -87,12 +88,12 @@ func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit) ([]Sta
 // dimensions.
 func (p *plan) units(s *Statement, by []Dimension, per Unit) {
 	if per != PerInstallation {
-		p.keyedEvents(s, p.filter, by, isTelemetry)
+		p.keyedEvents(s, p.query, by, isTelemetry)
 		return
 	}
 
 	s.Add("FROM (")
-	p.lastValues(s, p.filter, by, nil)
+	p.lastValues(s, p.query, by, nil)
 	s.Add(") WHERE passes")
 }
 

@@ -43,13 +43,16 @@ func (r *Reader) Variables(ctx context.Context, q Query) (Variables, error) {
 		s.Add("SELECT count(*), min(time) FROM (SELECT time")
 		s.from(p, q)
 		s.Add(" AND "+isTelemetry+" ORDER BY time DESC LIMIT ?)", maxExamined+1)
-		err := p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&count, &oldest) })
+
+		err := p.scanRow(ctx, &s, &count, &oldest)
 		return count, err
 	})
 	if err != nil || count == 0 {
 		return found, err
 	}
-	found.Examined, found.Partial = int64(min(count, maxExamined)), count > maxExamined
+
+	found.Examined = int64(min(count, maxExamined))
+	found.Partial = count > maxExamined
 
 	q.From = oldest.Time
 	err = r.planned(ctx, q, singleEvents, func(p *plan) error { return p.examineVariables(ctx, &found) })
@@ -59,7 +62,7 @@ func (r *Reader) Variables(ctx context.Context, q Query) (Variables, error) {
 func (p *plan) examineVariables(ctx context.Context, found *Variables) error {
 	var s Statement
 	s.Add("WITH examined AS (SELECT variables")
-	s.from(p, p.filter)
+	s.from(p, p.query)
 	s.Add(" AND "+isTelemetry+" ORDER BY time DESC LIMIT ?),", maxExamined)
 
 	// One e-mail address is enough for a warning, so these come first. The others are a random choice.
@@ -69,16 +72,16 @@ func (p *plan) examineVariables(ctx context.Context, found *Variables) error {
 		FROM counts GROUP BY name ORDER BY events DESC, name LIMIT ?`, maxExaminedValues, maxVariables)
 
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
-		var use SentVariable
+		var variable SentVariable
 		var list []byte
-		if err := rows.Scan(&use.Name, &use.Events, &list); err != nil {
+		if err := rows.Scan(&variable.Name, &variable.Events, &list); err != nil {
 			return err
 		}
 
 		var values []string
 		err := json.Unmarshal(list, &values)
-		use.LooksLike = personal.KindOf(use.Name, values)
-		found.Results = append(found.Results, use)
+		variable.LooksLike = personal.KindOf(variable.Name, values)
+		found.Results = append(found.Results, variable)
 		return err
 	})
 }

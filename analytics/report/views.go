@@ -23,8 +23,8 @@ const InDownloads = isDownload + " AND NOT bot"
 // NotInDownloads returns the columns of events that the view downloads lacks, because they would be the same in all rows.
 func NotInDownloads() []string { return []string{"bot", "counted", "uncounted"} }
 
-// ofRow has the expressions for the counts of one row, 1 or 0.
-const ofRow = isDownload + "::INTEGER AS downloads, " + isView + "::INTEGER AS views, " + isCollected + "::INTEGER AS events"
+// countsOfRow has the expressions for the counts of one row, 1 or 0.
+const countsOfRow = isDownload + "::INTEGER AS downloads, " + isView + "::INTEGER AS views, " + isCollected + "::INTEGER AS events"
 
 // viewInput selects the data for the views: the view events, and rows of the rollup tables.
 type viewInput struct {
@@ -42,7 +42,7 @@ func (s viewInput) unrolled() string {
 // arguments have further columns for each.
 func (s viewInput) perDay(table, ofTable, ofRows string) string {
 	return "SELECT day, owner, package_id, pixel_id" + ofTable + ", downloads, views, events FROM " + s.names.Today(s.rows(table), "", "") + " SEMI JOIN rolled_days USING (day) WHERE NOT bot" +
-		" UNION ALL SELECT time::DATE, owner, package_id, pixel_id" + ofRows + ", " + ofRow + s.unrolled()
+		" UNION ALL SELECT time::DATE, owner, package_id, pixel_id" + ofRows + ", " + countsOfRow + s.unrolled()
 }
 
 // SQLViews returns the views in addition to events, with current names.
@@ -63,16 +63,10 @@ func (n *Names) OwnedViews(owner string, packages []string) []SQLView {
 		condition += " AND package_id IN (NULL" + strings.Repeat(", ?", len(packages)) + ")"
 		args = append(args, toAny(packages)...)
 	}
-	// A view can't have parameters.
-	var where strings.Builder
-	where.WriteString(" WHERE true")
-	for i, part := range strings.Split(condition, "?") {
-		if i > 0 {
-			where.WriteString(literal(args[i-1].(string)))
-		}
-		where.WriteString(part)
-	}
-	only := func(table string) string { return "(SELECT * FROM " + table + where.String() + ")" }
+
+	where := " WHERE true" + withLiterals(condition, args) // a view can't have parameters
+	only := func(table string) string { return "(SELECT * FROM " + table + where + ")" }
+
 	views := slices.Concat(
 		[]SQLView{{Name: "events", SQL: "SELECT * FROM " + n.Today(only("events_recorded"), "package", "pixel")}},
 		viewInput{n, "temp.events", only}.views(),
@@ -83,8 +77,21 @@ func (n *Names) OwnedViews(owner string, packages []string) []SQLView {
 	return views
 }
 
+// withLiterals replaces the parameters of a condition by their values, which must be strings.
+func withLiterals(condition string, args []any) string {
+	var b strings.Builder
+	for i, part := range strings.Split(condition, "?") {
+		if i > 0 {
+			b.WriteString(literal(args[i-1].(string)))
+		}
+		b.WriteString(part)
+	}
+	return b.String()
+}
+
 func (s viewInput) views() []SQLView {
 	const figures = "sum(downloads)::BIGINT AS downloads, sum(views)::BIGINT AS views, sum(events)::BIGINT AS events"
+
 	day := SQLColumn{"day", "DATE", "day, UTC"}
 	owner := SQLColumn{"owner", "VARCHAR", "organization"}
 	pkg := SQLColumn{"package_id", "VARCHAR", "ID of the package; NULL for pixels"}
@@ -94,6 +101,7 @@ func (s viewInput) views() []SQLView {
 		{"views", "BIGINT", "tracking pixel views"},
 		{"events", "BIGINT", "collected events"},
 	}
+
 	return []SQLView{
 		{
 			Name:    "downloads",
@@ -122,7 +130,7 @@ func (s viewInput) views() []SQLView {
 			Example: "SELECT package, downloads, last_day FROM packages ORDER BY downloads DESC LIMIT 20",
 			SQL: "SELECT owner, package_id, arg_max(package, labelled) AS package, min(day) AS first_day, max(day) AS last_day, " + figures + " FROM (" +
 				"SELECT day, owner, package_id, label AS package, labelled, downloads, views, events FROM " + s.names.Today(s.rows("rollup_package"), "label", "") + " SEMI JOIN rolled_days USING (day) WHERE NOT bot" +
-				" UNION ALL SELECT time::DATE, owner, package_id, package, time, " + ofRow + s.unrolled() +
+				" UNION ALL SELECT time::DATE, owner, package_id, package, time, " + countsOfRow + s.unrolled() +
 				") WHERE package_id IS NOT NULL GROUP BY owner, package_id",
 			Columns: append([]SQLColumn{
 				owner,
