@@ -22,116 +22,168 @@ type Reports interface {
 }
 
 const (
-	year, week  = 364, 7 // in days
-	maxVersions = 500
-	fewest      = 20   // downloads in a week, for a share that means something
-	similar     = 0.05 // difference between shares that count as equal
-	oldAfter    = 90   // days since a version was replaced
+	week = 7 // days
+	year = 52 * week
+
+	maxVersions  = 500
+	minDownloads = 20   // in a week, for a share that means something
+	minLead      = 0.05 // shares with a smaller difference count as equal
+	oldAfter     = 90   // days since a version was replaced
 )
 
 var numbered = regexp.MustCompile(`^[vV]?(([0-9]+)(?:\.[0-9]+)?)(?:[.+-]|$)`)
 
 // Minor returns the first two numbers of a version, and Major the first. Both are empty for tags such as latest.
-func Minor(version string) string { return part(version, 1) }
+func Minor(version string) string { return submatch(version, 1) }
 
 // Major returns the first number of a version. See [Minor].
-func Major(version string) string { return part(version, 2) }
+func Major(version string) string { return submatch(version, 2) }
 
-func part(version string, i int) string {
-	if m := numbered.FindStringSubmatch(version); m != nil {
-		return m[i]
+func submatch(version string, i int) string {
+	groups := numbered.FindStringSubmatch(version)
+	if groups == nil {
+		return ""
 	}
-	return ""
+	return groups[i]
 }
 
 func isStable(r withdraw.Release) bool {
-	return Minor(r.Version) != Major(r.Version) && !r.Pre && !releases.IsPreRelease(r.Version)
+	hasMinor := Minor(r.Version) != Major(r.Version)
+	return hasMinor && !r.Pre && !releases.IsPreRelease(r.Version)
 }
 
 // Spread returns a sentence about the share of the newest minor version in the downloads of a query, and one that compares
 // the last seven whole days of its period with the version before at the same age. Either may be empty. downloads are the
 // query's by version, and listed are the releases, highest first.
 func Spread(ctx context.Context, reports Reports, q report.Query, downloads []report.Row, listed []withdraw.Release, now time.Time) (headline, detail string, err error) {
-	q.To, q.Zone = timex.Earliest(report.UTCDays(q.Period(), now).To, report.DaysAfter(now.UTC(), 0)), time.UTC
+	q.To = timex.Earliest(report.UTCDays(q.Period(), now).To, report.DaysAfter(now.UTC(), 0))
 	q.From = report.DaysAfter(q.To, -year)
+	q.Zone = time.UTC
+
 	series, err := reports.Stack(ctx, q, report.Day, report.ByMinorVersion, maxVersions)
 	if err != nil {
 		return "", "", err
 	}
-	all, of := make([]int64, year), map[string][]int64{}
-	for _, v := range series {
-		of[v.Key] = make([]int64, year)
-		for day, n := range v.Counts[:min(len(v.Counts), year)] {
-			of[v.Key][day], all[day] = n, all[day]+n
-		}
-	}
-	var minors []string
-	came := map[string]int{} // the day of the first release, if known; it may be before the year
-	for _, r := range listed {
-		if minor := Minor(r.Version); isStable(r) && of[minor] != nil {
-			if !slices.Contains(minors, minor) {
-				minors = append(minors, minor)
-			}
-			if first := firstDay(of[minor]); !r.Published.IsZero() {
-				came[minor] = int(report.DaysAfter(r.Published.UTC(), 0).Sub(q.From).Hours() / 24)
-			} else if first >= firstDay(all)+week {
-				came[minor] = first
-			}
-		}
-	}
-	// share returns the counts of a version and of all in the week before a day, as far as the version existed.
-	share := func(minor string, end int) (part, whole int64) {
-		for day := max(end-week, came[minor], 0); day < end; day++ {
-			part, whole = part+of[minor][day], whole+all[day]
-		}
-		return part, whole
-	}
-	if len(minors) == 0 {
+
+	h := newHistory(series)
+	h.addReleases(listed, q.From)
+	if len(h.minors) == 0 {
 		return "", "", nil
 	}
 
-	var newest, total int64
+	newest := h.minors[0]
+	var ofNewest, total int64
 	for _, d := range downloads {
-		if total += d.Count; Minor(d.Key) == minors[0] {
-			newest += d.Count
+		total += d.Count
+		if Minor(d.Key) == newest {
+			ofNewest += d.Count
 		}
 	}
-	if total < fewest {
+	if total < minDownloads {
 		return "", "", nil
 	}
-	headline = minors[0] + " has " + display.Percent(newest, total) + " of the downloads in this period."
 
-	released, dated := came[minors[0]]
-	if !dated || len(minors) < 2 {
-		return headline, "", nil
-	}
-	before, dated := came[minors[1]]
-	sameAge := before + year - released
-	if !dated || sameAge > released { // later, it had a successor
-		return headline, "", nil
-	}
-
-	part, whole := share(minors[0], year)
-	was, wasOf := share(minors[1], sameAge)
-	if min(whole, wasOf) < fewest {
-		return headline, "", nil
-	}
-
-	pace := "as fast as"
-	switch lead := float64(part)/float64(whole) - float64(was)/float64(wasOf); {
-	case lead >= similar:
-		pace = "faster than"
-	case lead <= -similar:
-		pace = "more slowly than"
-	}
-	return headline, "In its first " + age(year-released) + ", it has spread " + pace + " " + minors[1] + " did.", nil
+	headline = newest + " has " + display.Percent(ofNewest, total) + " of the downloads in this period."
+	return headline, h.comparePace(), nil
 }
 
+// history has the downloads of a year. Days are counted from its start.
+type history struct {
+	all     []int64            // by day
+	byMinor map[string][]int64 // by minor version and day
+
+	minors     []string       // the stable ones with downloads, highest first
+	releasedOn map[string]int // the day of a minor version's first release, if known; it may be before the year
+}
+
+func newHistory(series []report.ValueSeries) *history {
+	h := &history{all: make([]int64, year), byMinor: map[string][]int64{}, releasedOn: map[string]int{}}
+	for _, v := range series {
+		counts := make([]int64, year)
+		copy(counts, v.Counts)
+
+		h.byMinor[v.Key] = counts
+		for day, n := range counts {
+			h.all[day] += n
+		}
+	}
+	return h
+}
+
+// addReleases sets minors and releasedOn. listed is sorted highest first, so the first release of a minor version
+// overwrites the day of its later ones. start is that of the year.
+func (h *history) addReleases(listed []withdraw.Release, start time.Time) {
+	for _, r := range listed {
+		minor := Minor(r.Version)
+		if !isStable(r) || h.byMinor[minor] == nil {
+			continue
+		}
+
+		if !slices.Contains(h.minors, minor) {
+			h.minors = append(h.minors, minor)
+		}
+
+		// Without a date, the first download stands for the release, unless counting had only just begun.
+		firstDownload := firstDay(h.byMinor[minor])
+		if !r.Published.IsZero() {
+			h.releasedOn[minor] = int(report.DaysAfter(r.Published.UTC(), 0).Sub(start).Hours() / 24)
+		} else if firstDownload >= firstDay(h.all)+week {
+			h.releasedOn[minor] = firstDownload
+		}
+	}
+}
+
+// weekBefore returns the downloads of a minor version and of all in the week before a day, as far as the version existed.
+func (h *history) weekBefore(minor string, end int) (part, whole int64) {
+	for day := max(end-week, h.releasedOn[minor], 0); day < end; day++ {
+		part += h.byMinor[minor][day]
+		whole += h.all[day]
+	}
+	return part, whole
+}
+
+// comparePace returns the sentence that compares the newest minor version with the previous one at the same age, or "".
+func (h *history) comparePace() string {
+	if len(h.minors) < 2 {
+		return ""
+	}
+
+	newest, previous := h.minors[0], h.minors[1]
+	newestDay, newestIsDated := h.releasedOn[newest]
+	previousDay, previousIsDated := h.releasedOn[previous]
+	if !newestIsDated || !previousIsDated {
+		return ""
+	}
+
+	age := year - newestDay
+	sameAgeDay := previousDay + age
+	if sameAgeDay > newestDay {
+		return "" // at that age, the previous version already had a successor
+	}
+
+	part, whole := h.weekBefore(newest, year)
+	previousPart, previousWhole := h.weekBefore(previous, sameAgeDay)
+	if min(whole, previousWhole) < minDownloads {
+		return ""
+	}
+
+	lead := float64(part)/float64(whole) - float64(previousPart)/float64(previousWhole)
+	pace := "as fast as"
+	switch {
+	case lead >= minLead:
+		pace = "faster than"
+	case lead <= -minLead:
+		pace = "more slowly than"
+	}
+	return "In its first " + formatAge(age) + ", it has spread " + pace + " " + previous + " did."
+}
+
+// firstDay returns the index of the first count above zero, or -1.
 func firstDay(counts []int64) int {
 	return slices.IndexFunc(counts, func(n int64) bool { return n > 0 })
 }
 
-func age(days int) string {
+func formatAge(days int) string {
 	switch {
 	case days < 2*week:
 		return display.Plural(int64(days), "day", "days")
@@ -148,44 +200,63 @@ const EstablishedWeeks = 13
 // without a date count if they were downloaded in the first of the weeks, which are the last ones by version.
 func Established(listed []withdraw.Release, weeks []report.ValueSeries, now time.Time) string {
 	for _, r := range listed {
-		downloaded := func(v report.ValueSeries) bool {
-			return slices.Contains(append(slices.Clip(r.Tags), r.Version), v.Key) && firstDay(v.Counts) == 0
-		}
-		if isStable(r) && (r.Published.IsZero() && slices.ContainsFunc(weeks, downloaded) || !r.Published.IsZero() && r.Published.Before(now.AddDate(0, 0, -oldAfter))) {
+		if isStable(r) && isOutLongEnough(r, weeks, now) {
 			return r.Version
 		}
 	}
 	return ""
 }
 
+// isOutLongEnough reports whether a release is older than oldAfter. weeks is as for [Established].
+func isOutLongEnough(r withdraw.Release, weeks []report.ValueSeries, now time.Time) bool {
+	if !r.Published.IsZero() {
+		return r.Published.Before(now.AddDate(0, 0, -oldAfter))
+	}
+
+	return slices.ContainsFunc(weeks, func(v report.ValueSeries) bool {
+		isOfRelease := v.Key == r.Version || slices.Contains(r.Tags, v.Key)
+		return isOfRelease && firstDay(v.Counts) == 0
+	})
+}
+
 // Lines returns the lines of the downloaded versions, the highest first, and the function that names a version's line.
 // They are major versions, or minor ones if there is only one of those.
 func Lines(downloads []report.Row) (lines []string, of func(version string) string) {
-	for _, of = range []func(string) string{Major, Minor} {
-		lines = nil
-		for _, d := range downloads {
-			if line := of(d.Key); line != "" && d.Count > 0 && !slices.Contains(lines, line) {
-				lines = append(lines, line)
-			}
-		}
-		if len(lines) > 1 {
-			break
+	majors := downloadedLines(downloads, Major)
+	if len(majors) > 1 {
+		return majors, Major
+	}
+	return downloadedLines(downloads, Minor), Minor
+}
+
+// downloadedLines returns the lines that have downloads, the highest first.
+func downloadedLines(downloads []report.Row, lineOf func(version string) string) (lines []string) {
+	for _, d := range downloads {
+		line := lineOf(d.Key)
+		if line != "" && d.Count > 0 && !slices.Contains(lines, line) {
+			lines = append(lines, line)
 		}
 	}
-	slices.SortFunc(lines, func(a, b string) int { return releases.Compare(b, a) })
-	return lines, of
+
+	slices.SortFunc(lines, highestFirst)
+	return lines
 }
+
+func highestFirst(a, b string) int { return releases.Compare(b, a) }
 
 // Notable returns downloaded versions in the order in which a chart should show them: the n highest, and then the
 // others as given. Very rare ones may be typing errors, so they don't count as the highest.
 func Notable(downloads []report.Row, n int) (list []string) {
 	for _, d := range downloads {
-		if Major(d.Key) != "" && d.Count*200 >= downloads[0].Count {
+		isRare := d.Count*200 < downloads[0].Count
+		if Major(d.Key) != "" && !isRare {
 			list = append(list, d.Key)
 		}
 	}
-	slices.SortFunc(list, func(a, b string) int { return releases.Compare(b, a) })
+
+	slices.SortFunc(list, highestFirst)
 	list = list[:min(len(list), n)]
+
 	for _, d := range downloads {
 		if !slices.Contains(list, d.Key) {
 			list = append(list, d.Key)
@@ -218,20 +289,29 @@ type User struct {
 // Users combines pairs of company and version, which are sorted by count, and returns the companies with the
 // most downloads first.
 func Users(pairs []report.Pair, concern func(version string) Concern) (list []User) {
-	at := map[string]int{}
+	indexes := map[string]int{}
 	for _, p := range pairs {
-		i, seen := at[p.Keys[0]]
-		if !seen {
-			i, at[p.Keys[0]], list = len(list), len(list), append(list, User{Company: p.Keys[0], Others: -1})
+		company, version := p.Keys[0], p.Keys[1]
+		c := concern(version)
+
+		i, ok := indexes[company]
+		if !ok {
+			indexes[company] = len(list)
+			list = append(list, User{Company: company, Version: version, Concern: c, Downloads: p.Count, Last: p.Last})
+			continue
 		}
+
 		u := &list[i]
-		if c := concern(p.Keys[1]); !seen || c > u.Concern {
-			u.Version, u.Concern = p.Keys[1], c
+		u.Others++
+		u.Downloads += p.Count
+		if c > u.Concern {
+			u.Version, u.Concern = version, c
 		}
-		if u.Others, u.Downloads = u.Others+1, u.Downloads+p.Count; p.Last.After(u.Last) {
+		if p.Last.After(u.Last) {
 			u.Last = p.Last
 		}
 	}
+
 	slices.SortStableFunc(list, func(a, b User) int { return cmp.Compare(b.Downloads, a.Downloads) })
 	return list
 }

@@ -59,9 +59,11 @@ var (
 func withoutHandle(name string) string {
 	if left, right, ok := strings.Cut(name, " - "); ok {
 		isWord := !strings.Contains(left, " ")
-		repeats := fold(left) == fold(right) || isWord && len(left) > 3 && strings.HasPrefix(fold(right), fold(left))
+		beginsRight := isWord && len(left) > 3 && strings.HasPrefix(fold(right), fold(left))
 		isHandle := isWord && (sureHandle.MatchString(left) || likelyHandle.MatchString(left))
-		if (repeats || isHandle) && !legalForms[fold(right)] {
+		addsNothing := fold(left) == fold(right) || beginsRight || isHandle
+
+		if addsNothing && !legalForms[fold(right)] {
 			return right
 		}
 		return name
@@ -93,13 +95,17 @@ func tradeName(name string) string {
 
 const quotes = `"«»“”„`
 
+func beginsWithQuote(s string) bool { return strings.IndexAny(s, quotes) == 0 }
+
 // withoutQuotes removes the quotes from a name that begins with one, or lacks the closing one.
 func withoutQuotes(name string) string {
 	name = strings.ReplaceAll(name, "''", `"`)
 	if strings.HasPrefix(name, "'") && strings.HasSuffix(name, "'") {
 		return strings.Trim(name, "'")
 	}
-	if strings.IndexAny(name, quotes) != 0 && strings.Count(name, `"`)%2 == 0 {
+
+	isBalanced := strings.Count(name, `"`)%2 == 0
+	if isBalanced && !beginsWithQuote(name) {
 		return name
 	}
 

@@ -17,10 +17,11 @@ import (
 // Name returns the name to show: that of the company's group, or the recorded one without handle and legal form.
 func Name(recorded string) string {
 	name := clean(recorded)
-	if g := groupOf(name); g != nil {
-		return g.name
+	g := groupOf(name)
+	if g == nil {
+		return name
 	}
-	return name
+	return g.name
 }
 
 // Key returns a text that is the same for all spellings of one company, and for the name that is shown.
@@ -44,10 +45,11 @@ var companyWords = setOf("company co corporation corp")
 
 // Domain returns the domain of a large group, or "".
 func Domain(name string) string {
-	if g := groupOf(clean(name)); g != nil {
-		return g.domain
+	g := groupOf(clean(name))
+	if g == nil {
+		return ""
 	}
-	return ""
+	return g.domain
 }
 
 // Better reports whether a is a better name to show than b, which has the same key. Registries often have names in
@@ -80,6 +82,7 @@ func words(name string) []string {
 		case isAlphanumeric(r):
 			b.WriteRune(unicode.ToLower(r))
 		case unicode.Is(unicode.Mn, r), r == '.', r == '\'', r == '’':
+			// Accents, dots and apostrophes don't end a word.
 		default:
 			b.WriteByte(' ')
 		}

@@ -84,14 +84,14 @@ func withoutFirstForm(name string) string {
 		}
 
 		rest := strings.TrimLeft(name[i:], " .,")
-		isForm := firstForms[string(form)] || strings.IndexAny(rest, quotes) == 0 && legalForms[string(form)]
-		if !isForm {
+		isFormBeforeQuote := beginsWithQuote(rest) && legalForms[string(form)]
+		if !firstForms[string(form)] && !isFormBeforeQuote {
 			continue
 		}
 
 		next, _, _ := strings.Cut(strings.ToLower(rest), " ")
-		isStump := connectives[next] && next != "the" || legalForms[fold(rest)]
-		if !isStump {
+		continuesName := connectives[next] && next != "the"
+		if !continuesName && !legalForms[fold(rest)] {
 			shortest = rest
 		}
 	}
@@ -124,7 +124,8 @@ func withoutLastForm(name string) string {
 		}
 
 		rest := strings.TrimRight(name[:i], " ,(-")
-		if name[i-1] == '.' && !followsDot(rest, string(form)) || isPartOfName(rest, string(form)) {
+		endsDottedWord := name[i-1] == '.' && !followsDot(rest, string(form))
+		if endsDottedWord || isPartOfName(rest, string(form)) {
 			continue
 		}
 		return withoutRomanianPrefix(rest, string(form))
@@ -152,7 +153,8 @@ func isPartOfName(rest, form string) bool {
 	case form == "corporation", form == "corp":
 		return first == "the" || institutions[last]
 	case first == "the":
-		return form == "co" || form == "coltd" && len(all) == 2 || strings.HasPrefix(form, "company")
+		isShortCoLtd := form == "coltd" && len(all) == 2
+		return form == "co" || isShortCoLtd || strings.HasPrefix(form, "company")
 	case form == "sa" && last == "u":
 		return true
 	case form == "spa":
@@ -164,7 +166,8 @@ func isPartOfName(rest, form string) bool {
 // withoutRomanianPrefix removes the first half of "S.C. Example S.R.L.". Without the second, SC can be a name.
 func withoutRomanianPrefix(name, form string) string {
 	first, rest, _ := strings.Cut(name, " ")
-	if (form == "srl" || form == "sa") && rest != "" && fold(first) == "sc" {
+	isRomanianForm := form == "srl" || form == "sa"
+	if isRomanianForm && rest != "" && fold(first) == "sc" {
 		return rest
 	}
 	return name

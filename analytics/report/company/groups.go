@@ -46,7 +46,7 @@ const longestBeginning = 5
 // groupOf returns the group of a cleaned name, or nil. The whole name decides, or else its longest beginning.
 func groupOf(name string) *group {
 	all := words(name)
-	if g := groups()[keyOf(all)]; g != nil {
+	if g, ok := groups()[keyOf(all)]; ok {
 		return g
 	}
 
@@ -54,7 +54,8 @@ func groupOf(name string) *group {
 		all = all[1:]
 	}
 	for n := min(len(all), longestBeginning); n > 0; n-- {
-		if g := groups()[strings.Join(all[:n], " ")+" *"]; g != nil {
+		pattern := strings.Join(all[:n], " ") + " *"
+		if g, ok := groups()[pattern]; ok {
 			return g
 		}
 	}

@@ -43,7 +43,9 @@ func ExclusionNotes(x *catalog.Exclusion, preview report.Preview) (notes []strin
 func SealedNotes(sealed []string, from, to time.Time) []string {
 	missed := slices.DeleteFunc(slices.Clone(sealed), func(month string) bool {
 		start, _ := time.Parse(monthLayout, month) // invalid: long ago
-		return !start.AddDate(0, 1, 0).After(from) || !to.IsZero() && !start.Before(to)
+		beforePeriod := !start.AddDate(0, 1, 0).After(from)
+		afterPeriod := !to.IsZero() && !start.Before(to)
+		return beforePeriod || afterPeriod
 	})
 	if len(missed) == 0 {
 		return nil
@@ -95,11 +97,15 @@ func RangeNotes(cidr string) []string {
 
 	addr := prefix.Addr()
 	isLocal := addr.IsPrivate() || addr.IsLoopback() || addr.IsLinkLocalUnicast()
-	isWide := addr.Is4() && prefix.Bits() < wideIPv4 || addr.Is6() && prefix.Bits() < wideIPv6
+	wideBelow := wideIPv6
+	if addr.Is4() {
+		wideBelow = wideIPv4
+	}
+
 	switch {
 	case isLocal:
 		notes = append(notes, "This is not a public address. If it belongs to a proxy in front of the gateway that isn't in --trusted-proxies, all downloads are excluded.")
-	case isWide:
+	case prefix.Bits() < wideBelow:
 		notes = append(notes, "This range is very wide, and probably includes other people's machines.")
 	}
 

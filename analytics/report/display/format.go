@@ -11,15 +11,19 @@ import (
 
 // Number formats an integer with commas.
 func Number(n int64) string {
-	s := strconv.FormatInt(n, 10)
-	sign := ""
-	if n < 0 {
-		sign, s = "−", s[1:]
+	digits, isNegative := strings.CutPrefix(strconv.FormatInt(n, 10), "-")
+	if isNegative {
+		return "−" + withCommas(digits)
 	}
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
+	return withCommas(digits)
+}
+
+// withCommas separates the thousands in the digits of a whole number.
+func withCommas(digits string) string {
+	for i := len(digits) - 3; i > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
 	}
-	return sign + s
+	return digits
 }
 
 // Compact formats a number in at most five characters: 9,999, 12.3k, 2.21M. It rounds to the nearest, and halves up.
@@ -28,11 +32,16 @@ func Compact(n int64) string {
 		return Number(n)
 	}
 
-	// Rounding comes first, because it can lead to the next unit.
-	step := math.Pow10(len(strconv.FormatFloat(math.Abs(float64(n)), 'f', 0, 64)) - 3)
-	v, units := math.Round(float64(n)/step)*step/1000, "kMBTPE"
+	// Rounding to three digits comes first, because it can lead to the next unit.
+	digits := len(strconv.FormatFloat(math.Abs(float64(n)), 'f', 0, 64))
+	step := math.Pow10(digits - 3)
+	rounded := math.Round(float64(n)/step) * step
+
+	v := rounded / 1000
+	units := "kMBTPE"
 	for math.Abs(v) >= 1000 {
-		v, units = v/1000, units[1:]
+		v /= 1000
+		units = units[1:]
 	}
 	return strconv.FormatFloat(v, 'g', 3, 64) + units[:1]
 }
@@ -62,7 +71,8 @@ func Enumerate(words []string, last string) string {
 	return strings.Join(words[:end], ", ") + " " + last + " " + words[end]
 }
 
-// Plural returns a count with its noun: "1 package", "2,000 packages".
+// Plural returns a count with its noun: "1 package", "2,000 packages". Errors, logs and the output of commands
+// use text.Count, whose numbers have no commas.
 func Plural(n int64, one, many string) string {
 	if n == 1 {
 		return "1 " + one
@@ -80,7 +90,8 @@ func Capital(s string) string {
 
 // Percent formats a share. Only none is 0%, and only all is 100%.
 func Percent(part, whole int64) string {
-	switch p := 100 * float64(part) / float64(max(whole, 1)); {
+	p := 100 * float64(part) / float64(max(whole, 1))
+	switch {
 	case part == 0:
 		return "0%"
 	case p < 1:
@@ -109,6 +120,7 @@ func Bytes(n uint64) string {
 		}
 		v, unit = v/1000, u
 	}
+
 	digits := 0
 	if v < 10 && unit != "B" {
 		digits = 1
@@ -124,9 +136,7 @@ func Decimal(x float64) string {
 	}
 
 	whole, fraction, _ := strings.Cut(strconv.FormatFloat(math.Abs(x), 'f', 3, 64), ".")
-	for i := len(whole) - 3; i > 0; i -= 3 {
-		whole = whole[:i] + "," + whole[i:]
-	}
+	whole = withCommas(whole)
 	if x < 0 {
 		whole = "−" + whole
 	}
@@ -148,9 +158,10 @@ func Mean(x float64) string {
 func Dates(from, to time.Time) string {
 	first, last := from.UTC(), to.UTC().Add(-1)
 	inOneMonth := first.Year() == last.Year() && first.Month() == last.Month()
+	isWholeMonth := inOneMonth && first.Day() == 1 && last.AddDate(0, 0, 1).Day() == 1
 
 	switch {
-	case inOneMonth && first.Day() == 1 && last.AddDate(0, 0, 1).Day() == 1:
+	case isWholeMonth:
 		return first.Format("January 2006")
 	case inOneMonth && first.Day() == last.Day():
 		return first.Format("2 Jan")

@@ -82,11 +82,13 @@ func Name(column, code string) string {
 // code itself. Other texts are returned unchanged.
 func CodeOf(column, text string) string {
 	if column == "country" {
-		if code := strings.ToUpper(text); catalog.CountryNames()[code] != "" {
+		code := strings.ToUpper(text)
+		if catalog.CountryNames()[code] != "" {
 			return code
 		}
 		return cmp.Or(catalog.CountryCode(text), text)
 	}
+
 	for code, name := range vocabulary[column] {
 		if strings.EqualFold(name, text) {
 			return code
@@ -95,11 +97,13 @@ func CodeOf(column, text string) string {
 	return text
 }
 
-// CodeColumns returns which of the columns hold codes with names.
+// CodeColumns returns the indexes of the columns that hold codes with names. Booleans aren't codes.
 func CodeColumns(columns []string) []int {
 	var codes []int
 	for i, column := range columns {
-		if column == "country" || vocabulary[column] != nil && vocabulary[column]["true"] == "" {
+		hasNames := column == "country" || vocabulary[column] != nil
+		isBoolean := vocabulary[column]["true"] != ""
+		if hasNames && !isBoolean {
 			codes = append(codes, i)
 		}
 	}
@@ -140,15 +144,17 @@ var PackageTypes = []catalog.PackageType{
 
 // PackagePath returns the path of a package's page. Names may contain slashes.
 func PackagePath(p *catalog.Package) string {
+	prefix := "/packages/" + url.PathEscape(p.Owner) + "/" + url.PathEscape(string(p.Type)) + "/"
+
 	parts := strings.Split(p.Name, "/")
 	for i, part := range parts {
-		parts[i] = url.PathEscape(part)
 		if part == "." || part == ".." || part == "" {
-			// Servers remove such segments from paths.
-			return "/packages/" + url.PathEscape(p.Owner) + "/" + url.PathEscape(string(p.Type)) + "/" + url.PathEscape(p.Name)
+			// Servers remove such segments from paths, so the slashes are escaped too.
+			return prefix + url.PathEscape(p.Name)
 		}
+		parts[i] = url.PathEscape(part)
 	}
-	return "/packages/" + url.PathEscape(p.Owner) + "/" + url.PathEscape(string(p.Type)) + "/" + strings.Join(parts, "/")
+	return prefix + strings.Join(parts, "/")
 }
 
 // EncodeQuery returns parameters as a query string. It keeps "!", which is allowed there (RFC 3986,

@@ -87,67 +87,122 @@ func (r Result) String() string {
 
 // Limits of the rules in the package comment.
 const (
-	major    = 0.5     // of the change
-	faster   = 3       // times the rate of the other values
-	certain  = 4       // standard deviations
-	replaced = 2.0 / 3 // of a value's change, in the other direction
-	clearly  = 0.2     // of the change, between two causes
-	narrower = 1.5     // times the downloads, between two causes
+	minShare       = 0.5     // of the change
+	minRateFactor  = 3       // times the rate of the other values
+	minDeviations  = 4       // standard deviations
+	minMovedShare  = 2.0 / 3 // of a value's change, in the other direction
+	clearLead      = 0.2     // of the change, between two causes
+	narrowerFactor = 1.5     // times the downloads, between two causes
 )
 
 // Explain returns the change from in.Before to in.Period, with its cause if there is a single one.
 func Explain(in Input) Result {
 	d := newData(in)
-	in = d.Input
+	in = d.Input // with its defaults
+
 	total := d.total(anySender)
 	if total.before == 0 || total.now == 0 {
 		return Total(in.Noun, int64(total.now), int64(math.Round(total.before/d.Scale)), d.Scale)
 	}
+
 	f := finding{total: total, subject: total, people: d.total(People)}
-	if f.Steady = total.steady(); f.Steady {
+	f.Steady = total.steady()
+	if f.Steady {
 		return f.worded(in)
 	}
 
-	sender := anySender
-	v, found := cause(d.values(Sender, anySender), total, total.change())
-	if f.tooFew = found == isTooSmall; found == isCause {
-		sender, f.Sender, f.subject, f.share = v.key, v.key, v, v.change()/total.change()
-	}
-	within := f.subject
+	sender := f.findSender(d)
+	within := f.subject // the downloads of that sender, or all
+	best := f.findValue(d, sender, within)
+
 	onePackage := len(d.values(Package, anySender)) <= 1
-	var best *value
-	change := math.Copysign(max(math.Abs(total.change()), math.Abs(within.change())), total.change())
+	releases := in.Releases
+	if !onePackage {
+		releases = releasesOfPackage(in.Releases, f.releasesOf)
+	}
+
+	f.step, f.stepped = d.stepAt(within, releases)
+	if best == nil {
+		return f.worded(in)
+	}
+
+	releaseChangedOthers := f.step != nil && onePackage && best.change()/within.change() < 1-clearLead
+	if releaseChangedOthers {
+		return f.worded(in)
+	}
+
+	f.setCause(d, sender, *best)
+
+	step, stepped := d.stepAt(f.subject, releases)
+	f.step = step
+	f.stepped = f.stepped || stepped
+	return f.worded(in)
+}
+
+// findSender makes a sender the subject if it is a cause. It returns its key, or anySender.
+func (f *finding) findSender(d *data) string {
+	v, found := cause(d.values(Sender, anySender), f.total, f.total.change())
+	f.tooFew = found == isTooSmall
+	if found != isCause {
+		return anySender
+	}
+
+	f.Sender = v.key
+	f.subject = v
+	f.share = v.change() / f.total.change()
+	return v.key
+}
+
+// findValue returns the value of [Dimensions] that is the best cause among the downloads of a sender, or nil. within is
+// the sum of these downloads. It sets f.tooFew and f.releasesOf.
+func (f *finding) findValue(d *data, sender string, within value) (best *value) {
+	// A cause must explain the change of the total as well as that of the sender.
+	change := math.Copysign(max(math.Abs(f.total.change()), math.Abs(within.change())), f.total.change())
+
 	for _, dimension := range Dimensions() {
 		v, found := cause(d.values(dimension, sender), within, change)
 		if found == isMove && dimension == Network {
 			break // its country and client would only be what is left of the move
 		}
-		f.tooFew = f.tooFew || found == isTooSmall
-		ok := found == isCause
-		if ok && dimension == Package {
+		if found == isTooSmall {
+			f.tooFew = true
+		}
+		if found != isCause {
+			continue
+		}
+
+		if dimension == Package {
 			f.releasesOf = v.key
 		}
-		if ok && (best == nil || v.explainsBetter(*best, within.change())) {
+		if best == nil || v.explainsBetter(*best, within.change()) {
 			best = &v
 		}
 	}
-	releases := slices.DeleteFunc(slices.Clone(in.Releases), func(r Release) bool {
-		return !onePackage && (f.releasesOf == "" || r.Package != f.releasesOf)
-	})
-	f.step, f.stepped = d.stepAt(within, releases)
-	if best == nil || f.step != nil && onePackage && best.change()/within.change() < 1-clearly {
-		return f.worded(in) // the release also changed the other values
-	}
+	return best
+}
 
-	f.Dimension, f.Key, f.subject = best.dimension, best.key, *best
-	all := d.values(best.dimension, anySender)
-	whole := all[slices.IndexFunc(all, func(v value) bool { return v.key == best.key })]
-	if sender == anySender || whole.change()/best.change() > 1+clearly && whole.rate()/best.rate() > major {
-		f.Sender, f.subject, f.share = "", whole, whole.change()/total.change()
+// setCause makes a value of a sender the subject. If its other senders changed too, the subject is the value without a sender.
+func (f *finding) setCause(d *data, sender string, v value) {
+	f.Dimension, f.Key = v.dimension, v.key
+	f.subject = v
+
+	all := d.values(v.dimension, anySender)
+	ofAllSenders := all[slices.IndexFunc(all, func(other value) bool { return other.key == v.key })]
+
+	othersChangedToo := ofAllSenders.change()/v.change() > 1+clearLead && ofAllSenders.rate()/v.rate() > minShare
+	if sender == anySender || othersChangedToo {
+		f.Sender = ""
+		f.subject = ofAllSenders
+		f.share = ofAllSenders.change() / f.total.change()
 	}
-	step, stepped := d.stepAt(f.subject, releases)
-	f.step, f.stepped = step, f.stepped || stepped
-	return f.worded(in)
+}
+
+// releasesOfPackage returns the releases of the package with a key. For an empty key, there are none.
+func releasesOfPackage(releases []Release, key string) []Release {
+	if key == "" {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(releases), func(r Release) bool { return r.Package != key })
 }
 
 // verdict is what a value has to do with a change.
@@ -165,52 +220,71 @@ func cause(values []value, whole value, change float64) (value, verdict) {
 	if len(values) == 0 {
 		return value{}, isNoCause
 	}
+
 	v := values[0]
 	for _, other := range values {
 		if other.change()/change > v.change()/change {
 			v = other
 		}
 	}
+
 	rest := whole.without(v)
-	if v.key == "" || v.key == report.Others || v.change()/change < major || rest.before <= 0 {
+	hasName := v.key != "" && v.key != report.Others
+	if !hasName || v.change()/change < minShare || rest.before <= 0 {
 		return v, isNoCause
 	}
-	others, unlisted := []value{}, rest
+
+	var others []value
+	unlisted := rest
 	for _, other := range values {
 		if other.key == v.key {
 			continue
 		}
-		if -other.change()/v.change() >= replaced && (v.dimension != Sender || other.key == "") {
+		if other.replaces(v) {
 			return v, isMove
 		}
-		others, unlisted = append(others, other), unlisted.without(other)
+		others = append(others, other)
+		unlisted = unlisted.without(other)
 	}
+
 	// One value that grows, such as a new mirror, can hide in the sum that all others fell.
 	sign := math.Copysign(1, change)
-	usual := max(sign*rest.rate(), sign*medianRate(append(others, unlisted)))
-	beyond := sign*v.change() - usual*v.before
+	usualRate := max(sign*rest.rate(), sign*medianRate(append(others, unlisted)))
+
+	beyondUsual := sign*v.change() - usualRate*v.before
 	noise := math.Hypot(v.noise(), rest.noise()*v.before/rest.before)
+
 	switch {
-	case sign*v.rate() < faster*usual:
+	case sign*v.rate() < minRateFactor*usualRate:
 		return v, isNoCause
-	case beyond > certain*noise:
+	case beyondUsual > minDeviations*noise:
 		return v, isCause
-	case whole.before+whole.now <= few*float64(whole.length):
+	case whole.before+whole.now <= fewPerDay*float64(whole.length):
 		return v, isTooSmall
 	}
 	return v, isNoCause
+}
+
+// replaces reports whether v gained most of what other lost, or the other way around. People and automation don't
+// replace each other, but unknown senders can replace both.
+func (v value) replaces(other value) bool {
+	canReplace := other.dimension != Sender || v.key == ""
+	return canReplace && -v.change()/other.change() >= minMovedShare
 }
 
 // medianRate returns the rate of change of the typical download of the earlier period.
 func medianRate(values []value) float64 {
 	values = slices.DeleteFunc(values, func(v value) bool { return v.before <= 0 })
 	slices.SortFunc(values, func(a, b value) int { return cmp.Compare(a.rate(), b.rate()) })
-	half := 0.0
+
+	untilMedian := 0.0
 	for _, v := range values {
-		half += v.before / 2
+		untilMedian += v.before / 2
 	}
+
 	for _, v := range values {
-		if half -= v.before; half <= 0 {
+		untilMedian -= v.before
+		if untilMedian <= 0 {
 			return v.rate()
 		}
 	}
@@ -220,6 +294,12 @@ func medianRate(values []value) float64 {
 // explainsBetter reports whether v is a clearly better cause of a change than other.
 func (v value) explainsBetter(other value, change float64) bool {
 	// Each value also has its part of the general trend, so more than all of the change isn't better.
-	more := min(v.change()/change, 1) - min(other.change()/change, 1)
-	return more >= clearly || more > -clearly && narrower*max(v.before, v.now) <= max(other.before, other.now)
+	lead := min(v.change()/change, 1) - min(other.change()/change, 1)
+	if lead >= clearLead {
+		return true
+	}
+
+	explainsAsMuch := lead > -clearLead
+	isNarrower := narrowerFactor*max(v.before, v.now) <= max(other.before, other.now)
+	return explainsAsMuch && isNarrower
 }

@@ -46,7 +46,8 @@ func (r Reader) Explain(ctx context.Context, q report.Query, c trend.Comparison,
 		return Result{}, nil
 	}
 
-	if c.OK() && !c.Running && q.Period().Days() > 0 {
+	comparesWholeDays := c.OK() && !c.Running && q.Period().Days() > 0
+	if comparesWholeDays {
 		result, err := r.byDays(ctx, q, c, than)
 		if len(result.Headline) > 0 || report.UnlessExpired(err) != nil {
 			return result, err
@@ -76,17 +77,22 @@ func (r Reader) byDays(ctx context.Context, q report.Query, c trend.Comparison, 
 		First: report.DaysAfter(before.From, -Lead), Before: before, Period: q.Period(), Scale: c.Scale,
 		Noun: string(q.Measure), Than: than, Step: r.Step,
 	}
+
 	q.From = in.First
 	by := slices.DeleteFunc(slices.Clone(r.By), func(d report.Dimension) bool { return d == Package && q.PackageID != "" })
 	list, err := r.Reports.Days(ctx, q, before, in.Period, append(by, Sender))
 	if err != nil {
 		return Result{}, err
 	}
+
 	for _, s := range list {
 		in.Series = append(in.Series, Series{s.Dimension, s.Key, r.Name(s.Dimension, s.Key), s.Sender, s.Counts})
 	}
 	result := Explain(in)
-	if packages := newData(in).values(Package, anySender); len(packages) == 1 {
+
+	// Releases are read only if one of them could be named.
+	packages := newData(in).values(Package, anySender)
+	if len(packages) == 1 {
 		q.PackageID = packages[0].key
 	} else if result.releasesOf != "" {
 		q.PackageID = result.releasesOf
@@ -94,7 +100,9 @@ func (r Reader) byDays(ctx context.Context, q report.Query, c trend.Comparison, 
 	if q.PackageID == "" || !result.stepped {
 		return result, nil
 	}
-	if in.Releases, err = r.Releases(ctx, q); err != nil {
+
+	in.Releases, err = r.Releases(ctx, q)
+	if err != nil {
 		return Result{}, err
 	}
 	return Explain(in), nil
@@ -104,26 +112,42 @@ func (r Reader) byDays(ctx context.Context, q report.Query, c trend.Comparison, 
 // has no dates, as for images, they are the versions that were first downloaded in the query's period after its
 // first week, and are higher than all before them.
 func (r Reader) Releases(ctx context.Context, q report.Query) ([]Release, error) {
-	if listed := r.Listed(ctx, q.PackageID); len(listed) > 0 {
+	listed := r.Listed(ctx, q.PackageID)
+	if len(listed) > 0 {
 		return listed, nil
 	}
-	q.Filters = nil // a version comes out for everyone
+
+	// Read days of UTC, as daily totals have them, and without filters: a version comes out for everyone.
 	zone := q.From.Location()
-	q.From, q.To, q.Zone = utcDay(q.From), utcDay(q.To.Add(-1)).AddDate(0, 0, 1), time.UTC // as in daily totals
+	q.From = utcDay(q.From)
+	q.To = utcDay(q.To.Add(-1)).AddDate(0, 0, 1)
+	q.Zone = time.UTC
+	q.Filters = nil
 	versions, err := r.Reports.Stack(ctx, q, report.Day, report.ByVersion, maxVersions)
-	firsts, began := make([]int, len(versions)), math.MaxInt
+
+	firstDays := make([]int, len(versions))
+	began := math.MaxInt
 	for i, v := range versions {
-		firsts[i] = slices.IndexFunc(v.Counts, func(n int64) bool { return n > 0 })
-		began = min(began, firsts[i])
+		firstDays[i] = slices.IndexFunc(v.Counts, func(n int64) bool { return n > 0 })
+		began = min(began, firstDays[i])
 	}
+
+	isHighestSoFar := func(i int) bool {
+		for j, other := range versions {
+			cameEarlier := firstDays[j] < firstDays[i] && numbered.MatchString(other.Key)
+			if cameEarlier && releases.Compare(other.Key, versions[i].Key) >= 0 {
+				return false
+			}
+		}
+		return true
+	}
+
 	var found []Release
 	for i, v := range versions {
-		isNew := numbered.MatchString(v.Key) && firsts[i]-began >= week
-		for j, other := range versions {
-			isNew = isNew && (firsts[j] >= firsts[i] || !numbered.MatchString(other.Key) || releases.Compare(other.Key, v.Key) < 0)
-		}
-		if isNew {
-			found = append(found, Release{q.PackageID, v.Key, report.StartOfDay(q.From.Year(), q.From.Month(), q.From.Day()+firsts[i], zone)})
+		afterFirstWeek := firstDays[i]-began >= week
+		if numbered.MatchString(v.Key) && afterFirstWeek && isHighestSoFar(i) {
+			day := report.StartOfDay(q.From.Year(), q.From.Month(), q.From.Day()+firstDays[i], zone)
+			found = append(found, Release{Package: q.PackageID, Version: v.Key, Time: day})
 		}
 	}
 	return found, err

@@ -17,19 +17,28 @@ const WeeksFrom = 60
 // Days are those of the zone of known.
 func Around(release time.Time, known report.Span, inWeeks bool) (before, after report.Span, ok bool) {
 	release = release.In(known.From.Location())
-	sides := func(gap report.Bucket, length int) bool {
-		start := gap.Start(release)
-		before = report.Span{From: report.DaysAfter(start, -length), To: start}
-		after = report.Span{From: gap.Next(start), To: report.DaysAfter(gap.Next(start), length)}
+	areKnown := func(before, after report.Span) bool {
 		return !before.From.Before(known.From) && !after.To.After(known.To)
 	}
-	for weeks := 3; inWeeks && weeks > 0; weeks-- {
-		if sides(report.Week, weeks*week) {
-			return before, after, true
+
+	if inWeeks {
+		for weeks := 3; weeks > 0; weeks-- {
+			before, after = sides(release, report.Week, weeks*week)
+			if areKnown(before, after) {
+				return before, after, true
+			}
 		}
 	}
-	ok = sides(report.Day, week)
-	return before, after, ok
+
+	before, after = sides(release, report.Day, week)
+	return before, after, areKnown(before, after)
+}
+
+// sides returns length days on each side of the day or week that contains t.
+func sides(t time.Time, gap report.Bucket, length int) (before, after report.Span) {
+	start := gap.Start(t)
+	end := gap.Next(start)
+	return report.Span{From: report.DaysAfter(start, -length), To: start}, report.Span{From: end, To: report.DaysAfter(end, length)}
 }
 
 // step is a lasting change at a release.
@@ -44,30 +53,44 @@ func (d *data) stepAt(v value, releases []Release) (found *step, stepped bool) {
 	if !ok {
 		return nil, false
 	}
+
 	began := slices.IndexFunc(d.total(anySender).counts, func(n float64) bool { return n > 0 })
 	known := report.Span{From: report.DaysAfter(d.First, began), To: d.Period.To}
-	inWeeks := d.Step != report.Day && (d.Step != "" || d.period.since(0) >= WeeksFrom)
+
 	nearest := math.MaxInt
 	for _, r := range releases {
-		late := day - d.index(r.Time)
-		if late < -1 || late > 2 {
+		delay := day - d.index(r.Time) // days from the release to the step
+		if delay < -1 || delay > 2 {
 			continue
 		}
-		if late < 0 {
-			late = 3 // a release before the step is the likelier one
+		if delay < 0 {
+			delay = 3 // a release before the step is the likelier one
 		}
-		before, after, ok := Around(r.Time, known, inWeeks)
-		s := step{r, v.sum(d.indexes(before)), v.sum(d.indexes(after))}
-		if ok && late < nearest && (s.after-s.before)*v.change() > 0 {
-			found, nearest = &s, late
+
+		before, after, ok := Around(r.Time, known, d.inWeeks())
+		s := step{release: r, before: v.sum(d.indexes(before)), after: v.sum(d.indexes(after))}
+		sameDirection := (s.after-s.before)*v.change() > 0
+		if ok && sameDirection && delay < nearest {
+			found = &s
+			nearest = delay
 		}
 	}
 	return found, true
 }
 
+// inWeeks reports whether weeks are compared around a release. See [Input.Step].
+func (d *data) inWeeks() bool {
+	if d.Step == "" {
+		return d.period.length() >= WeeksFrom
+	}
+	return d.Step != report.Day
+}
+
 // stepOf returns the first day of a value's new level, if a sudden and lasting step makes up most of its change.
 func (d *data) stepOf(v value) (day int, ok bool) {
-	sign, end := math.Copysign(1, v.change()), len(v.counts)
+	// With the sign, a change in the direction of the value's is positive.
+	sign := math.Copysign(1, v.change())
+	end := len(v.counts)
 	weekFrom := func(day int) float64 { return sign * v.sum(days{day, day + week}) }
 	jump := func(day int) float64 {
 		if day < week || day+week > end {
@@ -75,26 +98,39 @@ func (d *data) stepOf(v value) (day int, ok bool) {
 		}
 		return weekFrom(day) - weekFrom(day-week)
 	}
+
+	// The candidate is the day with the largest jump from one week to the next.
 	for i := max(d.before.from, 0); i < end; i++ {
 		if jump(i) > jump(day) {
 			day = i
 		}
 	}
 	height := jump(day)
+
 	noise := v.noiseOf(2*week, v.sum(days{day - week, day + week}))
 	explained := height / week * (float64(d.period.since(day)) - d.Scale*float64(d.before.since(day)))
-	if height <= certain*noise || explained < major*sign*v.change() || max(jump(day-week), jump(day+week)) > height/2 {
+
+	isNoise := height <= minDeviations*noise
+	isMinor := explained < minShare*sign*v.change()
+	isGradual := max(jump(day-week), jump(day+week)) > height/2
+	if isNoise || isMinor || isGradual {
 		return 0, false
 	}
+
+	// The return from a holiday or a peak follows a jump in the other direction.
 	for i := day - 3*week; i < day; i++ {
 		if jump(i) < -height/2 {
-			return 0, false // the return from a holiday or a peak
+			return 0, false
 		}
 	}
+
 	// A peak of a few days is over before the first week is.
-	if sign*(v.sum(days{day + 4, day + week})-v.sum(days{day + 4 - week, day})) < height/week {
+	gainAtEndOfWeek := sign * (v.sum(days{day + 4, day + week}) - v.sum(days{day + 4 - week, day}))
+	if gainAtEndOfWeek < height/week {
 		return 0, false
 	}
+
+	// The new level must last until the end of the period.
 	for i := day; i+week <= end; i++ {
 		if weekFrom(i)-weekFrom(day-week) < height/2 {
 			return 0, false

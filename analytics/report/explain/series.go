@@ -18,6 +18,9 @@ type days struct{ from, to int }
 // since returns the number of days of the range from a day on.
 func (r days) since(day int) int { return max(r.to-max(r.from, day), 0) }
 
+// length returns the number of days of the range that the series have.
+func (r days) length() int { return r.since(0) }
+
 // data is an input with its periods as indexes.
 type data struct {
 	Input
@@ -52,30 +55,36 @@ const anySender = "*"
 
 // values returns the values of a dimension among the downloads of a sender.
 func (d *data) values(dimension report.Dimension, sender string) (list []value) {
-	at := map[string]int{}
+	indexes := map[string]int{}
 	for _, s := range d.Series {
 		if s.Dimension == Sender {
 			s.Sender = s.Key
 		}
-		if s.Dimension != dimension || sender != anySender && s.Sender != sender {
+
+		isOfSender := sender == anySender || s.Sender == sender
+		if s.Dimension != dimension || !isOfSender {
 			continue
 		}
-		if _, ok := at[s.Key]; !ok {
-			at[s.Key] = len(list)
+
+		if _, ok := indexes[s.Key]; !ok {
+			indexes[s.Key] = len(list)
 			list = append(list, d.zero())
 		}
-		v := &list[at[s.Key]]
-		v.dimension, v.key, v.name = dimension, s.Key, cmp.Or(s.Name, s.Key)
+
+		v := &list[indexes[s.Key]]
+		v.dimension, v.key = dimension, s.Key
+		v.name = cmp.Or(s.Name, s.Key)
 		for i, n := range s.Counts[:min(len(s.Counts), len(v.counts))] {
 			v.counts[i] += float64(n)
 		}
-		v.before, v.now = d.Scale*v.sum(d.before), v.sum(d.period)
+		v.before = d.Scale * v.sum(d.before)
+		v.now = v.sum(d.period)
 	}
 	return list
 }
 
 func (d *data) zero() value {
-	return value{counts: make([]float64, max(d.period.to, 0)), length: d.before.since(0) + d.period.since(0)}
+	return value{counts: make([]float64, max(d.period.to, 0)), length: d.before.length() + d.period.length()}
 }
 
 // total returns all downloads of a sender.
@@ -92,7 +101,9 @@ func (v value) plus(other value, factor float64) value {
 	for i, n := range other.counts {
 		v.counts[i] += factor * n
 	}
-	v.before, v.now = v.before+factor*other.before, v.now+factor*other.now
+
+	v.before += factor * other.before
+	v.now += factor * other.now
 	return v
 }
 
@@ -114,25 +125,29 @@ func (v value) rate() float64 { return v.change() / max(v.before, 1) }
 // noise returns the standard deviation of the change by chance.
 func (v value) noise() float64 { return v.noiseOf(v.length, v.before+v.now) }
 
-// few is the number of downloads a day below which most days are equal, so that they don't show the noise.
-const few = 5
+// fewPerDay is the number of downloads a day below which most days are equal, so that they don't show the noise.
+const fewPerDay = 5
 
 // noiseOf returns the standard deviation of a sum of some days. For few downloads, it is that of independent ones.
 func (v value) noiseOf(length int, sum float64) float64 {
-	return max(v.dailyNoise()*math.Sqrt(float64(length)), math.Sqrt(max(min(sum, few*float64(length)), 1)))
+	observed := v.dailyNoise() * math.Sqrt(float64(length))
+	ifIndependent := math.Sqrt(max(min(sum, fewPerDay*float64(length)), 1))
+	return max(observed, ifIndependent)
 }
 
 // dailyNoise estimates the standard deviation of a day. Differences to the week before remove weekends,
 // their differences from day to day remove trends, and the median ignores steps and single peaks.
 func (v value) dailyNoise() float64 {
 	var jumps []float64
-	for i, c := week+1, v.counts; i < len(c); i++ {
+	c := v.counts
+	for i := week + 1; i < len(c); i++ {
 		jumps = append(jumps, math.Abs(c[i]-c[i-week]-c[i-1]+c[i-1-week]))
 	}
 	if len(jumps) == 0 {
 		return 0
 	}
-	slices.Sort(jumps)
+
 	// The median of a normal distribution's absolute values is 0.6745 deviations, and four days double the deviation.
+	slices.Sort(jumps)
 	return jumps[len(jumps)/2] / 0.6745 / 2
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
@@ -73,7 +74,8 @@ func Incomplete(than string, before int64) Result {
 
 // moved returns the predicate for a change: " fell by 7%".
 func moved(now, before float64) string {
-	switch change := trend.Between(now, before); change.Kind {
+	change := trend.Between(now, before)
+	switch change.Kind {
 	case trend.Stopped:
 		return " stopped"
 	case trend.Started:
@@ -102,36 +104,35 @@ type finding struct {
 	tooFew        bool    // with more downloads, there might be a cause
 }
 
-// peopleDid reports whether the downloads by people changed in the direction of the total (1), or against it (-1).
-func (f finding) peopleDid(direction float64) bool {
+// The directions of [finding.peopleMoved].
+const (
+	withTotal    = 1
+	againstTotal = -1
+)
+
+// peopleMoved reports whether the downloads by people changed in a direction.
+func (f finding) peopleMoved(direction float64) bool {
 	return !f.people.steady() && direction*f.people.change()*f.total.change() > 0
 }
 
 var prepositions = map[report.Dimension]string{Package: " of ", Network: " from ", Country: " in ", Client: " with "}
 
+// worded returns the result with its text. The package comment has an example of each sentence.
 func (f finding) worded(in Input) Result {
-	r, noun := f.Result, cmp.Or(in.Noun, "downloads")
+	noun := cmp.Or(in.Noun, "downloads")
 	all := display.Capital(noun)
-	who := map[string]string{"": all, People: all + " by people", Automation: "Automated " + noun}[f.Sender]
-	name := Text{{Words: prepositions[f.Dimension]}, {f.subject.name, f.Dimension}}
-	total, share := subject(all, in.Scale)+moved(f.total.now, f.total.before), ", most of it"
-	switch {
-	case f.Sender == Automation && f.peopleDid(-1):
-		share = " because of" // "all of it" would deny that people changed
-	case f.share >= 0.95 && (f.Sender != Automation || !f.peopleDid(1)):
-		share = ", all of it"
-	}
-	did := plain(moved(f.subject.now, f.subject.before) + ".")
-	if s := f.step; s != nil {
-		r.Release = &s.release
-		did = Text{
-			{Words: moved(s.after, s.before) + " when "},
-			{s.release.Version, report.ByVersion},
-			{Words: " came out on " + s.release.Time.In(in.First.Location()).Format("2 Jan") + "."},
-		}
-	}
+	total := subject(all, in.Scale) + moved(f.total.now, f.total.before)
 
+	// The parts of a sentence about the cause: "Automated downloads", " from Acme", " fell by 72%."
+	who := map[string]string{"": all, People: all + " by people", Automation: "Automated " + noun}[f.Sender]
+	name := Text{{Words: prepositions[f.Dimension]}, {Words: f.subject.name, Dimension: f.Dimension}}
+	did := f.predicate(in.First.Location())
+
+	r := f.Result
 	r.Overall = plain(total + ".")
+	if f.step != nil {
+		r.Release = &f.step.release
+	}
 
 	than := ""
 	switch {
@@ -141,33 +142,73 @@ func (f finding) worded(in Input) Result {
 		if f.Sender == Automation {
 			who = "Automation"
 		}
-		if r.Headline = slices.Concat(plain(who), did); in.Than != "" {
+		r.Headline = slices.Concat(plain(who), did)
+
+		// This headline compares the days around the release, so the sentence about people must say what it compares.
+		if in.Than != "" {
 			than = " compared with " + in.Than
 		}
 	case f.Sender != "":
-		r.Headline = plain(total + share + map[string]string{People: " by people.", Automation: " automation."}[f.Sender])
+		r.Headline = plain(total + f.shareWords() + map[string]string{People: " by people.", Automation: " automation."}[f.Sender])
 	case f.Dimension == Package:
-		r.Headline = plain(total + share + " " + f.subject.name + ".")
+		r.Headline = plain(total + f.shareWords() + " " + f.subject.name + ".")
 	case f.Dimension != "":
-		r.Headline = plain(total + share + name.String() + ".")
+		r.Headline = plain(total + f.shareWords() + name.String() + ".")
 	case f.tooFew:
-		r.Headline, r.Details = plain(total+"."), plain("There are too few "+noun+" to say why.")
+		r.Headline = plain(total + ".")
+		r.Details = plain("There are too few " + noun + " to say why.")
 	default:
-		r.Headline, r.Details = plain(total+"."), plain("No single cause.")
+		r.Headline = plain(total + ".")
+		r.Details = plain("No single cause.")
 	}
+
 	if f.Dimension == Package && f.Sender == People {
 		r.Details = slices.Concat(plain(all), name, plain(" by people"), did)
 	} else if f.Dimension != "" {
 		r.Details = slices.Concat(plain(who), name, did)
 	}
 
-	p := f.people
-	if f.Sender == People || p.before+p.now == 0 || p.before+p.now == f.total.before+f.total.now || f.Steady && p.steady() {
-		return r
+	if f.mentionsPeople() {
+		if len(r.Details) > 0 {
+			r.Details = append(r.Details, Part{Words: " "})
+		}
+		r.Details = append(r.Details, Part{Words: all + " by people" + moved(f.people.now, f.people.before) + than + "."})
 	}
-	if len(r.Details) > 0 {
-		r.Details = append(r.Details, Part{Words: " "})
-	}
-	r.Details = append(r.Details, Part{Words: all + " by people" + moved(p.now, p.before) + than + "."})
 	return r
+}
+
+// shareWords returns the words between the change of the total and its cause.
+func (f finding) shareWords() string {
+	// If people changed too, "all of it automation" would deny that.
+	switch {
+	case f.Sender == Automation && f.peopleMoved(againstTotal):
+		return " because of"
+	case f.Sender == Automation && f.peopleMoved(withTotal):
+		return ", most of it"
+	case f.share >= 0.95:
+		return ", all of it"
+	default:
+		return ", most of it"
+	}
+}
+
+// predicate returns the end of a sentence about the subject: how it changed, and at which release if there is one.
+func (f finding) predicate(zone *time.Location) Text {
+	if f.step == nil {
+		return plain(moved(f.subject.now, f.subject.before) + ".")
+	}
+
+	return Text{
+		{Words: moved(f.step.after, f.step.before) + " when "},
+		{Words: f.step.release.Version, Dimension: report.ByVersion},
+		{Words: " came out on " + f.step.release.Time.In(zone).Format("2 Jan") + "."},
+	}
+}
+
+// mentionsPeople reports whether a sentence about people adds something to the text.
+func (f finding) mentionsPeople() bool {
+	byPeople := f.people.before + f.people.now
+	sentNoneOrAll := byPeople == 0 || byPeople == f.total.before+f.total.now
+	areAsSteady := f.Steady && f.people.steady()
+	return f.Sender != People && !sentNoneOrAll && !areAsSteady
 }

@@ -139,6 +139,7 @@ func forPages(filters []report.Filter) []report.Filter {
 	slices.SortStableFunc(filters, func(a, b report.Filter) int {
 		return cmp.Or(position(a.Dimension)-position(b.Dimension), cmp.Compare(a.Dimension, b.Dimension))
 	})
+
 	for i, f := range filters {
 		filters[i].Values = f.Values[:min(len(f.Values), MaxValues)]
 	}

@@ -48,6 +48,7 @@ func (r Reader) Segment(query string, strict bool) (stored string, ignored []str
 		if d.Known() {
 			continue
 		}
+
 		isMistake := strict || syntax.Nearest(string(d), dimensionNames()) != ""
 		if isMistake && d != "compare" { // a parameter of pages, which resembles "company"
 			return "", nil, notAFilter(d)
@@ -84,6 +85,7 @@ func (r Reader) rewrite(query string) (string, error) {
 		rawKey, rawText, _ := strings.Cut(part, "=")
 		key, _ := url.QueryUnescape(rawKey) // ParseQuery has checked both
 		text, _ := url.QueryUnescape(rawText)
+
 		d, _ := parseKey(key)
 		if !d.Known() {
 			parts = append(parts, part)

@@ -27,7 +27,8 @@ func (ps *Packages) ID(text string) (string, error) {
 	}
 
 	found := ps.named(text, catalog.PackageTypes()...)
-	if kind, name, ok := strings.Cut(text, "/"); ok && len(found) == 0 {
+	kind, name, hasType := strings.Cut(text, "/")
+	if hasType && len(found) == 0 {
 		found = ps.named(name, catalog.PackageType(kind))
 	}
 
@@ -57,12 +58,19 @@ func (ps *Packages) wasDeleted(id string) bool {
 	if ps.ids == nil {
 		ps.ids = ps.View.IDs()
 	}
+
 	owner, _ := ps.ids.Deleted(id)
 	return owner != "" && ps.has(&catalog.Package{ID: id, Owner: owner})
 }
 
+// has reports whether a package may be named. p may be nil.
 func (ps *Packages) has(p *catalog.Package) bool {
-	return p != nil && cmp.Or(ps.Owner, p.Owner) == p.Owner && ps.Visible(p)
+	if p == nil {
+		return false
+	}
+
+	isOfOwner := ps.Owner == "" || ps.Owner == p.Owner
+	return isOfOwner && ps.Visible(p)
 }
 
 // named returns the visible packages with a name and one of the types.
@@ -77,7 +85,8 @@ func (ps *Packages) named(name string, types ...catalog.PackageType) (found []*c
 	}
 
 	for _, t := range types {
-		if p := ps.View.PackageByName(ps.Owner, t, name); ps.has(p) {
+		p := ps.View.PackageByName(ps.Owner, t, name)
+		if ps.has(p) {
 			found = append(found, p)
 		}
 	}

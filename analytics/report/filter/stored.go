@@ -31,7 +31,8 @@ func OfSegment(query string) []report.Filter {
 func readStored(parameters url.Values) []report.Filter {
 	return collect(parameters, func(key, text string) []string {
 		d, _ := parseKey(key)
-		if code := synonym(d, text); code != "" && slices.Contains(parameters[key], code) {
+		code := synonym(d, text)
+		if code != "" && slices.Contains(parameters[key], code) {
 			return []string{text}
 		}
 		return []string{display.CodeOf(string(d), text)}

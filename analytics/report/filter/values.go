@@ -30,7 +30,8 @@ func (r Reader) Values(d report.Dimension, text string) ([]string, error) {
 	}
 
 	own := strings.ToLower(text)
-	if other := synonym(d, own); other != "" {
+	other := synonym(d, own)
+	if other != "" {
 		return []string{own, other}, nil
 	}
 
@@ -76,10 +77,11 @@ func (r Reader) translate(d report.Dimension, text string) (string, error) {
 // synonym returns the translation of a value that events can also have untranslated, or else "". A program may send the
 // type "install", which is also the name of package-install. Clients report solaris, but a file for it counts as sunos.
 func synonym(d report.Dimension, value string) string {
+	isSunOS := value == "solaris" || value == "illumos"
 	switch {
 	case d == report.ByType:
 		return event.TypeNames[value]
-	case d == report.ByPlatform && (value == "solaris" || value == "illumos"):
+	case d == report.ByPlatform && isSunOS:
 		return "sunos"
 	}
 	return ""

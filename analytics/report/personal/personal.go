@@ -54,7 +54,7 @@ var notCountries = []string{"cs", "db", "go", "gz", "js", "md", "ok", "py", "rb"
 const fewestIDs = 20
 
 // KindOf returns what some different values of a variable look like. One e-mail address is enough. Host names and IDs
-// must be the most, because other values have their form by chance.
+// must be the majority, because other values have their form by chance.
 func KindOf(name string, values []string) Kind {
 	most := func(matches func(string) bool) bool {
 		others := slices.DeleteFunc(slices.Clone(values), matches)

@@ -77,12 +77,15 @@ type group struct {
 func (r Reader) groups(packages iter.Seq[*catalog.Package]) (list []group) {
 	for p := range packages {
 		q := r.Query
-		if q.Measure = r.Measure(p); q.Owner != "" {
+		q.Measure = r.Measure(p)
+		if q.Owner != "" {
 			q.Owner = p.Owner
 		}
+
 		i := slices.IndexFunc(list, func(g group) bool { return g.Owner == q.Owner && g.Measure == q.Measure })
 		if i < 0 {
-			i, list = len(list), append(list, group{Query: q})
+			i = len(list)
+			list = append(list, group{Query: q})
 		}
 		list[i].packages = append(list[i].packages, p)
 	}
@@ -108,10 +111,12 @@ func (r Reader) Count(ctx context.Context, packages iter.Seq[*catalog.Package]) 
 		})
 		if c.OK() {
 			all.Go(func() (err error) {
-				if before, err = trend.ByPackage(ctx, r.Reports, c.Before(g.Query)); err != nil {
+				before, err = trend.ByPackage(ctx, r.Reports, c.Before(g.Query))
+				if err != nil {
 					before = nil
 					return report.UnlessExpired(err)
 				}
+
 				changes, err = c.Packages(ctx, r.Reports, g.Query)
 				return err
 			})
@@ -128,7 +133,8 @@ func (r Reader) Count(ctx context.Context, packages iter.Seq[*catalog.Package]) 
 			}
 			rows[p.ID] = row
 
-			if row.Change = changes.Change(p.ID, row.Count, row.Before); row.Change.Kind != trend.None {
+			row.Change = changes.Change(p.ID, row.Count, row.Before)
+			if row.Change.Kind != trend.None {
 				row.Gain = row.Count - int64(math.Round(float64(row.Before)*c.Scale))
 			}
 		}
@@ -138,56 +144,75 @@ func (r Reader) Count(ctx context.Context, packages iter.Seq[*catalog.Package]) 
 
 // Describe completes the rows of one page.
 func (r Reader) Describe(ctx context.Context, page []*Row) error {
-	rows, packages := map[string]*Row{}, []*catalog.Package{}
+	rows := map[string]*Row{}
+	var packages []*catalog.Package
 	for _, row := range page {
-		rows[row.Package.ID], packages = row, append(packages, row.Package)
+		rows[row.Package.ID] = row
+		packages = append(packages, row.Package)
 	}
-	whole := r.wholeBuckets()
+
 	for _, g := range r.groups(slices.Values(packages)) {
-		only := report.Filter{Dimension: report.ByPackage}
-		for _, p := range g.packages {
-			only.Values = append(only.Values, p.ID)
-		}
-		var people, automation map[string]int64
-		var series []report.ValueSeries
-		var versions []report.Pair
-		all, ctx := errgroup.WithContext(ctx)
-		all.Go(func() (err error) {
-			people, err = trend.ByPackage(ctx, r.Reports, g.Where(only).Where(report.Filter{Dimension: report.BySender, Values: []string{report.Person}}))
-			return err
-		})
-		all.Go(func() (err error) {
-			automation, err = trend.ByPackage(ctx, r.Reports, g.Where(only).Where(report.Filter{Dimension: report.BySender, Values: []string{report.Automation}}))
-			return err
-		})
-		all.Go(func() (err error) {
-			if r.Step == report.Hour || !whole.From.Before(whole.To) {
-				return nil
-			}
-			q := g.Where(only).During(whole)
-			q.Zone = time.UTC
-			series, err = r.Reports.Stack(ctx, q, r.Step, report.ByPackage, len(only.Values))
-			return report.UnlessExpired(err)
-		})
-		all.Go(func() error {
-			q := report.Query{Owner: g.Owner, From: report.DaysAfter(r.Now.UTC(), -recentDays), To: r.Now, Measure: g.Measure}
-			versions, _ = r.Reports.Pairs(ctx, q.Where(only), [2]report.Dimension{report.ByPackage, report.ByVersion}, trend.MaxPackages) // older nodes can't answer it
-			return ctx.Err()
-		})
-		if err := all.Wait(); err != nil {
+		if err := r.describeGroup(ctx, g, rows); err != nil {
 			return err
 		}
-		for _, v := range series {
-			if slices.Contains(only.Values, v.Key) {
-				rows[v.Key].Counts = v.Counts
-			}
+	}
+	return nil
+}
+
+// describeGroup completes the rows of a group's packages. rows has them by ID.
+func (r Reader) describeGroup(ctx context.Context, g group, rows map[string]*Row) error {
+	only := report.Filter{Dimension: report.ByPackage}
+	for _, p := range g.packages {
+		only.Values = append(only.Values, p.ID)
+	}
+	sentBy := func(sender string) report.Query {
+		return g.Where(only).Where(report.Filter{Dimension: report.BySender, Values: []string{sender}})
+	}
+
+	var people, automation map[string]int64
+	var series []report.ValueSeries
+	var versions []report.Pair
+
+	all, ctx := errgroup.WithContext(ctx)
+	all.Go(func() (err error) {
+		people, err = trend.ByPackage(ctx, r.Reports, sentBy(report.Person))
+		return err
+	})
+	all.Go(func() (err error) {
+		automation, err = trend.ByPackage(ctx, r.Reports, sentBy(report.Automation))
+		return err
+	})
+	all.Go(func() (err error) {
+		whole := r.wholeBuckets()
+		if r.Step == report.Hour || !whole.From.Before(whole.To) {
+			return nil
 		}
-		for _, p := range g.packages {
-			row := rows[p.ID]
-			row.People = min(people[p.ID], row.Count)
-			row.Unknown = max(row.Count-row.People-automation[p.ID], 0)
-			row.Version, row.Released = r.latest(p, versions)
+
+		q := g.Where(only).During(whole)
+		q.Zone = time.UTC
+		series, err = r.Reports.Stack(ctx, q, r.Step, report.ByPackage, len(only.Values))
+		return report.UnlessExpired(err)
+	})
+	all.Go(func() error {
+		q := report.Query{Owner: g.Owner, From: report.DaysAfter(r.Now.UTC(), -recentDays), To: r.Now, Measure: g.Measure}
+		versions, _ = r.Reports.Pairs(ctx, q.Where(only), [2]report.Dimension{report.ByPackage, report.ByVersion}, trend.MaxPackages) // older nodes can't answer it
+		return ctx.Err()
+	})
+	if err := all.Wait(); err != nil {
+		return err
+	}
+
+	for _, v := range series {
+		if slices.Contains(only.Values, v.Key) {
+			rows[v.Key].Counts = v.Counts
 		}
+	}
+
+	for _, p := range g.packages {
+		row := rows[p.ID]
+		row.People = min(people[p.ID], row.Count)
+		row.Unknown = max(row.Count-row.People-automation[p.ID], 0)
+		row.Version, row.Released = r.latest(p, versions)
 	}
 	return nil
 }
@@ -196,7 +221,10 @@ func (r Reader) Describe(ctx context.Context, page []*Row) error {
 // of UTC, like daily totals.
 func (r Reader) wholeBuckets() report.Span {
 	days := report.UTCDays(r.Query.Period(), r.Now)
-	return report.Span{From: r.Step.Next(r.Step.Start(days.From.Add(-1))), To: r.Step.Start(timex.Earliest(days.To, r.Now.UTC()))}
+	return report.Span{
+		From: r.Step.Next(r.Step.Start(days.From.Add(-1))), // rounds up
+		To:   r.Step.Start(timex.Earliest(days.To, r.Now.UTC())),
+	}
 }
 
 // numbered matches versions, but not tags such as latest, 1.2-alpine or a commit.
@@ -205,20 +233,29 @@ var numbered = regexp.MustCompile(`^v?\d+(\.\d+)+$`)
 // latest returns the latest release of a package, and its day if that is known. Without a stored list of releases,
 // it is the highest version that was downloaded, because a page can't ask the origins of fifty packages.
 func (r Reader) latest(p *catalog.Package, downloads []report.Pair) (version string, day time.Time) {
-	if release := r.Lists.Of(p)[0].Latest(nil); release != nil {
+	release := r.Lists.Of(p)[0].Latest(nil)
+	if release != nil {
 		return release.Version(), release.Published
 	}
+
 	began := r.Now
 	for _, d := range downloads {
-		if d.Keys[0] != p.ID {
+		packageID, candidate := d.Keys[0], d.Keys[1]
+		if packageID != p.ID {
 			continue
 		}
 		began = timex.Earliest(began, d.First)
+
 		// A single download may be a typing error.
-		if v := d.Keys[1]; d.Count > 1 && numbered.MatchString(v) && p.Withdrawal(v) == nil && (version == "" || releases.Compare(v, version) > 0) {
-			version, day = v, d.First
+		isRelease := d.Count > 1 && numbered.MatchString(candidate) && p.Withdrawal(candidate) == nil
+		if !isRelease {
+			continue
+		}
+		if version == "" || releases.Compare(candidate, version) > 0 {
+			version, day = candidate, d.First
 		}
 	}
+
 	if day.Sub(began) < 7*24*time.Hour { // it may be older than the downloads that were read
 		day = time.Time{}
 	}
@@ -238,6 +275,7 @@ func Sort(rows []*Row, by string) {
 		}
 		return cmp.Compare(b.Count, a.Count)
 	})
+
 	if reversed {
 		slices.Reverse(rows)
 	}
@@ -247,31 +285,53 @@ func Sort(rows []*Row, by string) {
 func Matcher(search string) func(*catalog.Package) bool {
 	words := strings.Fields(strings.ToLower(search))
 	return func(p *catalog.Package) bool {
-		return !slices.ContainsFunc(words, func(word string) bool {
-			return !strings.Contains(strings.ToLower(p.Name), word) && !strings.Contains(p.Owner, word) &&
-				word != string(p.Type) && !strings.EqualFold(word, display.TypeName(p.Type)) &&
-				(!strings.Contains(word, "/") || !strings.Contains(strings.ToLower(display.PackageName(p)), word))
-		})
+		for _, word := range words {
+			if !matchesWord(p, word) {
+				return false
+			}
+		}
+		return true
 	}
+}
+
+// matchesWord is [Matcher] for one word in lower case.
+func matchesWord(p *catalog.Package, word string) bool {
+	switch {
+	case strings.Contains(strings.ToLower(p.Name), word), strings.Contains(p.Owner, word):
+		return true
+	case word == string(p.Type), strings.EqualFold(word, display.TypeName(p.Type)):
+		return true
+	}
+	return strings.Contains(word, "/") && strings.Contains(strings.ToLower(display.PackageName(p)), word)
 }
 
 // Busiest returns the owner with the most downloads in the last four weeks. Without any, or without
 // statistics, it is the first one with packages, or else the first.
 func Busiest(ctx context.Context, reports Reports, cat *catalog.View, owners []string, now time.Time) string {
-	best, most := owners[0], int64(-1)
+	best := owners[0]
+	most := int64(-1)
 	for _, owner := range owners {
-		for range cat.PackagesOf(owner) {
-			q := report.Query{Owner: owner, From: report.DaysAfter(now.UTC(), -28), To: now, Zone: time.UTC, Measure: report.Downloads}
-			points, _ := reports.Series(ctx, q, report.Month) // the overview shows errors
-			var n int64
-			for _, p := range points {
-				n += p.Count
-			}
-			if n > most {
-				best, most = owner, n
-			}
-			break
+		if !hasPackages(cat, owner) {
+			continue
+		}
+
+		q := report.Query{Owner: owner, From: report.DaysAfter(now.UTC(), -28), To: now, Zone: time.UTC, Measure: report.Downloads}
+		points, _ := reports.Series(ctx, q, report.Month) // the overview shows errors
+
+		var downloads int64
+		for _, p := range points {
+			downloads += p.Count
+		}
+		if downloads > most {
+			best, most = owner, downloads
 		}
 	}
 	return best
+}
+
+func hasPackages(cat *catalog.View, owner string) bool {
+	for range cat.PackagesOf(owner) {
+		return true
+	}
+	return false
 }

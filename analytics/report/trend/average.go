@@ -43,8 +43,8 @@ func (r Reader) InUTC(q report.Query) report.Query {
 	return q
 }
 
-// whole returns the days from began on that are over, or else today. began may be zero.
-func (r Reader) whole(days report.Span, began time.Time) report.Span {
+// finishedDays returns the days from began on that are over, or else today. began may be zero.
+func (r Reader) finishedDays(days report.Span, began time.Time) report.Span {
 	today := report.Day.Start(r.Now.UTC())
 
 	days.From = timex.Latest(days.From, began)
@@ -63,7 +63,8 @@ func (r Reader) earlierDays(q report.Query, c Comparison, days report.Span) (ear
 	}
 
 	earlier = report.UTCDays(c.Earlier, r.Now)
-	if all := r.InUTC(q); days.To.Before(all.To) { // so that both have the same weekdays
+	all := r.InUTC(q)
+	if days.To.Before(all.To) { // so that both have the same weekdays
 		earlier.To = timex.Earliest(earlier.To, report.DaysAfter(earlier.From, report.WholeDays(all.From, days.To)))
 	}
 	return earlier, true
@@ -76,20 +77,23 @@ func (r Reader) SourceDays(ctx context.Context, q report.Query) (report.Span, er
 
 	counted, err := r.countedBefore(ctx, q)
 	if err != nil || counted {
-		return r.whole(q.Period(), time.Time{}), err
+		return r.finishedDays(q.Period(), time.Time{}), err
 	}
 
-	var began time.Time
 	points, err := r.Reports.Series(ctx, q, report.Day)
-	if i := slices.IndexFunc(points, func(p report.Point) bool { return p.Count > 0 }); i >= 0 {
-		began = points[i].Time.UTC()
+
+	var began time.Time
+	first := slices.IndexFunc(points, func(p report.Point) bool { return p.Count > 0 })
+	if first >= 0 {
+		began = points[first].Time.UTC()
 	}
-	return r.whole(q.Period(), began), report.UnlessExpired(err)
+	return r.finishedDays(q.Period(), began), report.UnlessExpired(err)
 }
 
 // Sources returns the sources of a query on an average day.
 func (r Reader) Sources(ctx context.Context, q report.Query, c Comparison) (a Average, err error) {
-	if a.Days, err = r.SourceDays(ctx, q); err != nil {
+	a.Days, err = r.SourceDays(ctx, q)
+	if err != nil {
 		return a, err
 	}
 
@@ -105,10 +109,13 @@ func (r Reader) Sources(ctx context.Context, q report.Query, c Comparison) (a Av
 	if !ok || !c.OK() {
 		return a, nil
 	}
-	if points, err = r.Reports.Series(ctx, daily.During(earlier), report.Day); err == nil {
-		a.Previous = new(Mean(points, earlier))
+
+	points, err = r.Reports.Series(ctx, daily.During(earlier), report.Day)
+	if err != nil {
+		return a, report.UnlessExpired(err)
 	}
-	return a, report.UnlessExpired(err)
+	a.Previous = new(Mean(points, earlier))
+	return a, nil
 }
 
 // MonthlySources is the number of different sources in a calendar month (UTC).
@@ -122,16 +129,20 @@ type MonthlySources struct {
 // last one ends with the period.
 func (r Reader) SourcesByMonth(ctx context.Context, q report.Query) (months []MonthlySources, err error) {
 	q = r.InUTC(q)
-	q.From, q.To = report.Month.Start(q.From), timex.Earliest(q.To, report.DaysAfter(r.Now.UTC(), 1))
+	q.From = report.Month.Start(q.From)
+	q.To = timex.Earliest(q.To, report.DaysAfter(r.Now.UTC(), 1))
 	q.Measure = report.UniqueSources
 
 	points, err := r.Reports.Series(ctx, q, report.Month)
 	for _, p := range points {
-		start := p.Time.UTC()
-		if p.Count > 0 || len(months) > 0 {
-			month := report.Span{From: start, To: timex.Earliest(report.Month.Next(start), q.To)}
-			months = append(months, MonthlySources{Span: month, Count: p.Count, Approximate: p.Approximate})
+		hasBegun := p.Count > 0 || len(months) > 0
+		if !hasBegun {
+			continue
 		}
+
+		start := p.Time.UTC()
+		month := report.Span{From: start, To: timex.Earliest(report.Month.Next(start), q.To)}
+		months = append(months, MonthlySources{Span: month, Count: p.Count, Approximate: p.Approximate})
 	}
 	return months, report.UnlessExpired(err)
 }
@@ -139,10 +150,11 @@ func (r Reader) SourcesByMonth(ctx context.Context, q report.Query) (months []Mo
 // Installations returns the installations of a query on an average day, and those of each day (UTC).
 func (r Reader) Installations(ctx context.Context, q report.Query, c Comparison) (a Average, daily report.Installations, err error) {
 	inUTC := r.InUTC(q)
-	if daily, err = r.Reports.Installations(ctx, inUTC, report.Day); err != nil {
+	daily, err = r.Reports.Installations(ctx, inUTC, report.Day)
+	if err != nil {
 		return a, daily, err
 	}
-	a.Days = r.whole(inUTC.Period(), daily.Began.UTC())
+	a.Days = r.finishedDays(inUTC.Period(), daily.Began.UTC())
 	a.PerDay = Mean(daily.Points, a.Days)
 
 	// The comparison's verdict is about downloads and events. Installations may have been counted for longer, or not as long.
@@ -150,16 +162,23 @@ func (r Reader) Installations(ctx context.Context, q report.Query, c Comparison)
 	if !ok || !daily.Began.IsZero() {
 		return a, daily, nil
 	}
+
 	before, err := r.Reports.Installations(ctx, inUTC.During(earlier), report.Day)
-	if isComplete := before.Began.IsZero() && before.End.Days > 0; err == nil && isComplete {
+	if err != nil {
+		return a, daily, report.UnlessExpired(err)
+	}
+
+	isComplete := before.Began.IsZero() && before.End.Days > 0
+	if isComplete {
 		a.Previous = new(Mean(before.Points, earlier))
 	}
-	return a, daily, report.UnlessExpired(err)
+	return a, daily, nil
 }
 
 // Companies returns a part of the list of companies, compared as c says and with their sources.
 func (r Reader) Companies(ctx context.Context, q report.Query, c Comparison, list report.CompanyList) (found report.Companies, err error) {
-	if list.Days, err = r.SourceDays(ctx, q); err != nil {
+	list.Days, err = r.SourceDays(ctx, q)
+	if err != nil {
 		return found, err
 	}
 	return r.Reports.Companies(ctx, q, c.Companies(list))

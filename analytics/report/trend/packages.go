@@ -44,15 +44,19 @@ func (c Comparison) Packages(ctx context.Context, reports StackReader, q report.
 
 	q = q.During(report.Span{From: c.Earlier.From.Add(-report.MaxPeriod), To: c.Earlier.From})
 	q.Filters = nil
-	if p.past, err = ByPackage(ctx, reports, q); err == nil {
-		p.comparison = c
+	p.past, err = ByPackage(ctx, reports, q)
+	if err != nil {
+		return p, report.UnlessExpired(err)
 	}
-	return p, report.UnlessExpired(err)
+
+	p.comparison = c
+	return p, nil
 }
 
 // Change is [Comparison.Change] for one package.
 func (p Packages) Change(id string, now, before int64) Change {
-	if beganThen := p.past[id] == 0 && before > 0; beganThen {
+	beganInEarlierPeriod := p.past[id] == 0 && before > 0
+	if beganInEarlierPeriod {
 		return Change{}
 	}
 	return p.comparison.Change(now, before)

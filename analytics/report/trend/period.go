@@ -41,7 +41,7 @@ func (r Rule) Earlier(p report.Span, now time.Time) report.Span {
 	case r.With == YearBefore:
 		return WeeksBefore(p, 52)
 	case r.Months > 0:
-		return WeeksBefore(p, max(r.Months*52/12, (daysPassed(p, now)+week-1)/week))
+		return WeeksBefore(p, max(r.Months*52/12, weeksFor(daysPassed(p, now))))
 	case r.Weeks > 0:
 		return WeeksBefore(p, r.Weeks)
 	}
@@ -53,9 +53,16 @@ func (r Rule) Earlier(p report.Span, now time.Time) report.Span {
 func (r Rule) ByMonths(p report.Span, now time.Time) bool {
 	const quarter = 92 // days, after which weekdays hardly matter
 
+	if r.Months <= 0 {
+		return false
+	}
+
 	isWhole := WholeMonths(p) == r.Months && !p.To.After(now)
-	return r.Months > 0 && (isWhole || daysPassed(p, now) > quarter)
+	return isWhole || daysPassed(p, now) > quarter
 }
+
+// weeksFor returns a number of days in weeks, rounded up.
+func weeksFor(days int) int { return (days + week - 1) / week }
 
 // daysPassed returns the number of days of a period that have begun.
 func daysPassed(p report.Span, now time.Time) int {
@@ -82,7 +89,7 @@ func Previous(p report.Span) report.Span {
 	if days == 0 {
 		days = int(p.To.Sub(p.From).Hours() / 24)
 	}
-	return WeeksBefore(p, max((days+week-1)/week, 1))
+	return WeeksBefore(p, max(weeksFor(days), 1))
 }
 
 // WeeksBefore returns the same weekdays and times of day, n weeks earlier.
@@ -117,10 +124,15 @@ type SeriesReader interface {
 func CountedBefore(ctx context.Context, reports SeriesReader, q report.Query) (bool, error) {
 	q = q.OfPackages().During(report.Span{To: q.From})
 	q.Zone = time.UTC // lets reports use daily totals
-	for _, q.Measure = range []report.Measure{report.Downloads, report.Views, report.Events} {
+
+	for _, measure := range []report.Measure{report.Downloads, report.Views, report.Events} {
+		q.Measure = measure
 		points, err := reports.Series(ctx, q, report.Month)
-		if err != nil || len(points) > 0 {
-			return err == nil, err
+		if err != nil {
+			return false, err
+		}
+		if len(points) > 0 {
+			return true, nil
 		}
 	}
 	return false, nil

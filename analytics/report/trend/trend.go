@@ -77,23 +77,26 @@ func (r Reader) Compare(ctx context.Context, q report.Query, rule Rule) (Compari
 	}
 
 	// Clock changes and the rounding of SoFar make less of a difference.
-	if earlier := c.Earlier.To.Sub(c.Earlier.From); (length - earlier).Abs() > 14*time.Hour {
-		c.Scale = float64(length) / float64(earlier)
+	earlierLength := c.Earlier.To.Sub(c.Earlier.From)
+	differsByDays := (length - earlierLength).Abs() > 14*time.Hour
+	if differsByDays {
+		c.Scale = float64(length) / float64(earlierLength)
 		if !c.Running {
-			c.Scale = math.Round(length.Hours()/24) / math.Round(earlier.Hours()/24)
+			c.Scale = math.Round(length.Hours()/24) / math.Round(earlierLength.Hours()/24)
 		}
 	}
 
 	counted, err := r.countedBefore(ctx, c.Before(q))
 	switch {
-	case errors.Is(err, report.ErrExpired): // so there was something
+	case errors.Is(err, report.ErrExpired):
+		c.Verdict = Comparable // what has expired was counted
 	case err != nil:
 		return Comparison{}, err
-	case !counted:
+	case counted:
+		c.Verdict = Comparable
+	default:
 		c.Verdict = Incomplete
-		return c, nil
 	}
-	c.Verdict = Comparable
 	return c, nil
 }
 
@@ -128,14 +131,14 @@ const (
 	Stopped                // to zero
 )
 
-// Change is the difference between two figures, as people are told.
+// Change is the difference between two figures, as pages and messages state it.
 type Change struct {
 	Kind           Kind
 	Percent, Times int64
 }
 
-// steady is the change below which a figure is called steady.
-const steady = 0.02
+// steadyBelow is the relative change below which a figure is called steady.
+const steadyBelow = 0.02
 
 // Between returns the change between two figures that need no scale: means, or counts of equally long periods.
 func Between(now, before float64) Change {
@@ -146,7 +149,7 @@ func Between(now, before float64) Change {
 		return Change{Kind: Started}
 	case now == 0:
 		return Change{Kind: Stopped, Percent: 100}
-	case math.Abs(now-before) < steady*before:
+	case math.Abs(now-before) < steadyBelow*before:
 		return Change{Kind: Steady}
 	}
 
