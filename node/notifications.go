@@ -96,7 +96,7 @@ func (f failures) ofCluster(ctx context.Context) (all []notify.Failure, err erro
 
 	list, err := found.List(ctx, problems.Scope{Cluster: true, NoOwners: true})
 	for _, p := range list {
-		all = append(all, notify.Failure{Origin: p.Key(), Since: p.Since, Title: p.Title + ".", Detail: p.Detail()})
+		all = append(all, notify.Failure{Key: p.Key(), Since: p.Since, Title: p.Title + ".", Detail: p.Detail()})
 	}
 	return all, err
 }
@@ -111,7 +111,7 @@ func failuresIn(ctx context.Context, found *problems.Findings, owner, packageID 
 
 func failureOf(p problems.Problem) notify.Failure {
 	return notify.Failure{
-		Origin: p.Host,
+		Key:    p.Host,
 		Since:  p.Since,
 		Title:  p.Title + ".",
 		Detail: p.Detail(),

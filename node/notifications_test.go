@@ -21,7 +21,7 @@ func TestFailingDomains(t *testing.T) {
 		catalog.Op{Domain: &catalog.Domain{ID: "gone", Owner: "acme", Name: "get.acme.test", State: catalog.Failing}},
 		catalog.Op{Domain: &catalog.Domain{ID: "fine", Owner: "acme", Name: "dl.acme.test", State: catalog.Verified}},
 		catalog.Op{Package: &catalog.Package{ID: "rocket", Owner: "acme", Name: "rocket", Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d", Name: "dl.acme.test"}}}})
-	if list := (failures{n.problems}).ofDomains("acme", ""); len(list) != 1 || list[0].Origin != "get.acme.test" || !strings.Contains(list[0].Detail, "Fix the records") {
+	if list := (failures{n.problems}).ofDomains("acme", ""); len(list) != 1 || list[0].Key != "get.acme.test" || !strings.Contains(list[0].Detail, "Fix the records") {
 		t.Errorf("got %+v, want get.acme.test", list)
 	}
 	if list := (failures{n.problems}).ofDomains("acme", "rocket"); len(list) != 0 {
@@ -54,7 +54,7 @@ func TestFailuresAreThoseOfTheSubject(t *testing.T) {
 		list, err := of(subject[0], subject[1])
 		var got []string
 		for _, f := range list {
-			got = append(got, f.Origin)
+			got = append(got, f.Key)
 		}
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%v: got %v, %v, want %s", subject, got, err, want)

@@ -26,6 +26,17 @@ var summaryMail = template.Must(template.New("").Parse(`<!doctype html>
 </body></html>
 `))
 
+// summaryData is what summaryMail shows.
+type summaryData struct {
+	Title, Text, Measure string
+	Tables               [][]string // the further paragraphs, by line
+	Details, Unsubscribe string     // URLs
+
+	Bars       []bar
+	Width, Gap int    // of a bar, in pixels
+	Highest    string // the highest day of a month, whose bars have no labels
+}
+
 type bar struct {
 	Label  string // count
 	Day    string
@@ -37,44 +48,52 @@ const barHeight = 120 // of the highest bar, in pixels
 // summaryHTML returns the HTML part of an e-mail with a summary.
 func summaryHTML(m Message, details, unsubscribe string) (string, error) {
 	paragraphs := strings.Split(m.Text, "\n\n")
-	data := struct {
-		Title, Text, Measure string
-		Highest              string // day of a month
-		Bars                 []bar
-		Width, Gap           int
-		Tables               [][]string
-		Details, Unsubscribe string
-	}{Title: m.Title, Text: paragraphs[0], Measure: m.Summary.Measure, Width: 40, Gap: 4, Details: details, Unsubscribe: unsubscribe}
+	data := summaryData{Title: m.Title, Text: paragraphs[0], Measure: m.Summary.Measure, Details: details, Unsubscribe: unsubscribe}
 	for _, p := range paragraphs[1:] {
 		data.Tables = append(data.Tables, strings.Split(p, "\n"))
 	}
-	week := len(m.Summary.Days) <= 7
-	if !week {
-		data.Width, data.Gap = 14, 1
+
+	if err := data.addChart(m.Summary.Days); err != nil {
+		return "", err
 	}
+
+	var html strings.Builder
+	err := summaryMail.Execute(&html, data)
+	return html.String(), err
+}
+
+// addChart adds a bar for each day, unless all counts are zero.
+func (data *summaryData) addChart(days []Count) error {
 	var highest Count
-	for _, d := range m.Summary.Days {
+	for _, d := range days {
 		if d.Count > highest.Count {
 			highest = d
 		}
 	}
-	for _, d := range m.Summary.Days {
-		if highest.Count == 0 {
-			break
-		}
+	if highest.Count == 0 {
+		return nil
+	}
+
+	isWeek := len(days) <= 7
+	data.Width, data.Gap = 14, 1
+	if isWeek {
+		data.Width, data.Gap = 40, 4
+	}
+
+	for _, d := range days {
 		at, err := time.Parse(time.DateOnly, d.Name)
 		if err != nil {
-			return "", err
+			return err
 		}
+
 		b := bar{Day: at.Format("2"), Height: max(1, int(barHeight*d.Count/highest.Count))}
-		if week {
-			b.Label, b.Day = display.Compact(d.Count), at.Format("Mon 2")
+		if isWeek {
+			b.Label = display.Compact(d.Count)
+			b.Day = at.Format("Mon 2")
 		} else if d == highest {
 			data.Highest = display.Number(d.Count) + " on " + at.Format("2 January")
 		}
 		data.Bars = append(data.Bars, b)
 	}
-	var html strings.Builder
-	err := summaryMail.Execute(&html, data)
-	return html.String(), err
+	return nil
 }

@@ -28,11 +28,16 @@ func spans(text string) iter.Seq2[string, bool] {
 	return func(yield func(string, bool) bool) {
 		done := 0
 		for _, at := range webAddress.FindAllStringIndex(text, -1) {
-			if at[0] > done && !yield(text[done:at[0]], false) || !yield(text[at[0]:at[1]], true) {
+			start, end := at[0], at[1]
+			if start > done && !yield(text[done:start], false) {
 				return
 			}
-			done = at[1]
+			if !yield(text[start:end], true) {
+				return
+			}
+			done = end
 		}
+
 		if done < len(text) {
 			yield(text[done:], false)
 		}
@@ -161,9 +166,11 @@ func shorten(text string, limit int) string {
 	if characters(text) <= limit {
 		return text
 	}
+
 	length := 1 // of the ellipsis
 	for i, r := range text {
-		if length += utf16.RuneLen(r); length > limit {
+		length += utf16.RuneLen(r)
+		if length > limit {
 			return text[:i] + "…"
 		}
 	}

@@ -49,20 +49,32 @@ const (
 
 // progress is what the leader remembers of a subscription.
 type progress struct {
-	after time.Time // next attempt, if the recipient didn't accept a message
-	pause time.Duration
-	works map[string]time.Time // since when origins and domains have worked, by their key in Subscription.Failing
-	fails map[string]time.Time // when problems of the cluster were first seen
+	nextAttempt time.Time // if the recipient didn't accept a message
+	pause       time.Duration
+
+	workingSince map[string]time.Time // of what had failed, by its key in Subscription.Failing
+	firstSeen    map[string]time.Time // of the problems of the cluster, by Failure.Key
 }
 
-// date sets the beginning of problems that have none to when they were first seen, so that brief ones get no message.
-func (p *progress) date(list []Failure, now time.Time) {
-	fails := make(map[string]time.Time, len(list))
+// fillSince sets the beginning of problems that have none to when they were first seen, so that brief ones get no message.
+func (p *progress) fillSince(list []Failure, now time.Time) {
+	firstSeen := make(map[string]time.Time, len(list))
 	for i, f := range list {
-		list[i].Since = cmp.Or(f.Since, p.fails[f.Origin], now)
-		fails[f.Origin] = list[i].Since
+		list[i].Since = cmp.Or(f.Since, p.firstSeen[f.Key], now)
+		firstSeen[f.Key] = list[i].Since
 	}
-	p.fails = fails
+	p.firstSeen = firstSeen
+}
+
+// backOff doubles the pause after a failed delivery, and sets the next attempt. A webhook may ask for a later one.
+func (p *progress) backOff(err error, now time.Time) {
+	p.pause = min(max(2*p.pause, minPause), maxPause)
+
+	wait := p.pause
+	if rejected, ok := errors.AsType[*statusError](err); ok {
+		wait = min(max(p.pause, rejected.wait), maxAge)
+	}
+	p.nextAttempt = now.Add(wait)
 }
 
 // Run is the leader's duty. It sends all messages that are due until ctx ends.
@@ -72,7 +84,8 @@ func (s *Service) Run(ctx context.Context, term uint64) error {
 	for {
 		announced = s.announce(ctx, term, announced)
 		s.round(ctx, term, seen)
-		if loop.Sleep(ctx, interval) != nil {
+
+		if err := loop.Sleep(ctx, interval); err != nil {
 			return ctx.Err()
 		}
 	}
@@ -83,55 +96,81 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 	subscriptions := s.list("")
 	known := make(map[string]bool, len(subscriptions))
 	origins := sync.OnceValues(func() (FailuresOf, error) { return s.opts.Failures(ctx) })
+
 	var sending sync.WaitGroup
-	free := make(chan struct{}, senders)
+	slots := make(chan struct{}, senders)
+
 	for _, sub := range subscriptions {
 		if ctx.Err() != nil {
 			break
 		}
 		known[sub.ID] = true
-		view := s.opts.View()
-		about, ok := sub.subject(view)
-		if !ok || sub.Automatic && len(sub.Pending) == 0 {
-			s.change(ctx, term, sub, s.command(deletion(sub.ID)))
+
+		about, isActive := s.followCatalog(ctx, term, sub)
+		if !isActive {
 			continue
 		}
-		if owner := sub.ownerNow(view); owner != sub.OwnerID {
-			if sub.OwnerID = owner; !s.store(ctx, term, sub) {
-				continue
-			}
-		}
-		if view.IsDisabled(sub.UserID) {
-			// The subscription stays for when the user is enabled again. Messages from before are
-			// outdated then.
-			if len(sub.Pending) > 0 {
-				sub.Pending = nil
-				s.store(ctx, term, sub)
-			}
-			continue
-		}
-		if !sub.Confirmed {
-			continue
-		}
+
 		p := seen[sub.ID]
 		if p == nil {
-			p = &progress{works: make(map[string]time.Time)}
+			p = &progress{workingSince: make(map[string]time.Time)}
 			seen[sub.ID] = p
 		}
-		if s.collect(ctx, sub, about, origins, p) && !s.store(ctx, term, sub) {
-			continue // sent only once it is stored
+
+		changed := s.collect(ctx, sub, about, origins, p)
+		if changed {
+			stored := s.store(ctx, term, sub)
+			if !stored {
+				continue // a message is sent only once it is stored
+			}
 		}
-		if len(sub.Pending) == 0 || s.opts.Now().Before(p.after) {
+		if len(sub.Pending) == 0 || s.opts.Now().Before(p.nextAttempt) {
 			continue
 		}
-		free <- struct{}{}
+
+		slots <- struct{}{}
 		sending.Go(func() {
-			defer func() { <-free }()
+			defer func() { <-slots }()
 			s.deliver(ctx, term, sub, p)
 		})
 	}
+
 	sending.Wait()
 	maps.DeleteFunc(seen, func(id string, _ *progress) bool { return !known[id] })
+}
+
+// followCatalog deletes or updates a subscription whose user or subject has changed. It returns the subject, and
+// whether the subscription gets messages in this round.
+func (s *Service) followCatalog(ctx context.Context, term uint64, sub *Subscription) (about subject, isActive bool) {
+	view := s.opts.View()
+
+	about, isVisible := sub.subject(view)
+	isUsedUp := sub.Automatic && len(sub.Pending) == 0
+	if !isVisible || isUsedUp {
+		s.proposeAsLeader(ctx, term, sub, s.command(deletion(sub.ID)))
+		return about, false
+	}
+
+	owner := sub.ownerNow(view)
+	if owner != sub.OwnerID {
+		sub.OwnerID = owner
+		stored := s.store(ctx, term, sub)
+		if !stored {
+			return about, false
+		}
+	}
+
+	if view.IsDisabled(sub.UserID) {
+		// The subscription stays for when the user is enabled again. Messages from before are
+		// outdated then.
+		if len(sub.Pending) > 0 {
+			sub.Pending = nil
+			s.store(ctx, term, sub)
+		}
+		return about, false
+	}
+
+	return about, sub.Confirmed
 }
 
 // store saves a subscription. It returns false if that failed, or the user changed it.
@@ -141,32 +180,35 @@ func (s *Service) store(ctx context.Context, term uint64, sub *Subscription) boo
 		s.logger.Warn("cannot store a notification", "subscription", sub.ID, "err", err)
 		return false
 	}
-	return s.change(ctx, term, sub, cmd)
+	return s.proposeAsLeader(ctx, term, sub, cmd)
 }
 
-func (s *Service) change(ctx context.Context, term uint64, sub *Subscription, cmd *catalog.Command) bool {
+// proposeAsLeader applies a command that changes a subscription, and reports whether that succeeded.
+func (s *Service) proposeAsLeader(ctx context.Context, term uint64, sub *Subscription, cmd *catalog.Command) bool {
 	result, err := s.opts.ProposeAs(ctx, term, cmd)
-	if err = errors.Join(err, result.Err()); err != nil {
+	if err := errors.Join(err, result.Err()); err != nil {
 		s.logger.Debug("subscription not changed; trying again", "subscription", sub.ID, "err", err)
 		return false
 	}
+
 	sub.version = result.Version
 	return true
 }
 
-// find returns what fails now. Origins reads the failures of all packages once in a round.
-func (s *Service) find(ctx context.Context, kind Kind, about subject, origins func() (FailuresOf, error)) ([]Failure, error) {
+// currentFailures returns what fails now. origins reads the failures of all packages once in a round.
+func (s *Service) currentFailures(ctx context.Context, kind Kind, about subject, origins func() (FailuresOf, error)) ([]Failure, error) {
 	switch kind {
 	case DomainFailure:
 		return s.opts.Domains(about.owner, about.packageID), nil
 	case ClusterProblem:
 		return s.opts.Cluster(ctx)
 	}
-	of, err := origins()
+
+	failuresOf, err := origins()
 	if err != nil {
 		return nil, err
 	}
-	return of(about.owner, about.packageID)
+	return failuresOf(about.owner, about.packageID)
 }
 
 // collect adds the messages that are due, and reports whether the subscription has changed.
@@ -175,43 +217,64 @@ func (s *Service) collect(ctx context.Context, sub *Subscription, about subject,
 		if !slices.Contains(sub.Kinds, kind) || !sub.allows(s.opts.View(), kind) {
 			continue
 		}
-		list, err := s.find(ctx, kind, about, origins)
+
+		list, err := s.currentFailures(ctx, kind, about, origins)
 		if err != nil {
 			s.logger.Debug("cannot read failed downloads", "about", about.name, "err", err)
 			continue
 		}
 		if kind == ClusterProblem {
-			p.date(list, s.opts.Now())
+			p.fillSince(list, s.opts.Now())
 		}
-		changed = s.collectFailures(sub, kind, about, list, p.works) || changed
+
+		failed := s.collectFailures(sub, kind, about, list)
+		recovered := s.collectRecoveries(sub, kind, about, list, p.workingSince)
+		changed = changed || failed || recovered
 	}
+
+	periodEnded := s.collectPeriodic(ctx, sub, about)
+
+	if len(sub.Pending) > maxPending {
+		sub.Pending = sub.Pending[len(sub.Pending)-maxPending:]
+	}
+	return changed || periodEnded
+}
+
+// collectPeriodic adds the messages about days, weeks and months that have ended, and reports whether the subscription has changed.
+func (s *Service) collectPeriodic(ctx context.Context, sub *Subscription, about subject) (changed bool) {
 	now := s.opts.Now().UTC()
-	for _, due := range []struct {
-		kind   Kind
-		last   *time.Time
-		now    time.Time // start of the current period
-		create func(last time.Time) ([]Message, error)
+	schedules := []struct {
+		kind    Kind
+		last    *time.Time // start of the period in which the last message was due
+		current time.Time  // start of the current period
+		create  func() ([]Message, error)
 	}{
-		{UnusualDownloads, &sub.DownloadsDay, now.Truncate(day), func(time.Time) ([]Message, error) { return s.checkDownloads(ctx, sub, about) }},
-		{NewCompany, &sub.CompaniesDay, now.Truncate(day), func(last time.Time) ([]Message, error) { return s.checkCompanies(ctx, about, last) }},
-		{WeeklySummary, &sub.Week, weekOf(now), func(time.Time) ([]Message, error) { return one(s.summary(ctx, about, lastWeek(now))) }},
-		{MonthlySummary, &sub.Month, monthOf(now), func(time.Time) ([]Message, error) { return one(s.summary(ctx, about, lastMonth(now))) }},
-	} {
-		if !slices.Contains(sub.Kinds, due.kind) || !due.now.After(*due.last) {
+		{UnusualDownloads, &sub.DownloadsDay, now.Truncate(day), func() ([]Message, error) { return s.checkDownloads(ctx, sub, about) }},
+		{NewCompany, &sub.CompaniesDay, now.Truncate(day), func() ([]Message, error) { return s.checkCompanies(ctx, about, sub.CompaniesDay) }},
+		{WeeklySummary, &sub.Week, weekOf(now), func() ([]Message, error) { return one(s.summary(ctx, about, lastWeek(now))) }},
+		{MonthlySummary, &sub.Month, monthOf(now), func() ([]Message, error) { return one(s.summary(ctx, about, lastMonth(now))) }},
+	}
+
+	for _, schedule := range schedules {
+		isDue := slices.Contains(sub.Kinds, schedule.kind) && schedule.current.After(*schedule.last)
+		if !isDue {
 			continue
 		}
-		if err := s.opts.Complete(ctx); err != nil && now.Sub(due.now) < lateEvents {
+
+		mayWait := now.Sub(schedule.current) < lateEvents
+		if err := s.opts.Complete(ctx); err != nil && mayWait {
 			break
 		}
-		messages, err := due.create(*due.last)
+
+		messages, err := schedule.create()
 		if err != nil {
-			s.logger.Warn("cannot create a notification; trying again", "kind", due.kind, "about", about.name, "err", err)
+			s.logger.Warn("cannot create a notification; trying again", "kind", schedule.kind, "about", about.name, "err", err)
 			continue
 		}
-		*due.last, sub.Pending, changed = due.now, append(sub.Pending, messages...), true
-	}
-	if extra := len(sub.Pending) - maxPending; extra > 0 {
-		sub.Pending = sub.Pending[extra:]
+
+		*schedule.last = schedule.current
+		sub.Pending = append(sub.Pending, messages...)
+		changed = true
 	}
 	return changed
 }
@@ -221,42 +284,69 @@ func one(m Message, err error) ([]Message, error) { return []Message{m}, err }
 // keyPrefixes begin the keys in Subscription.Failing, because an origin may have the name of a domain.
 var keyPrefixes = map[Kind]string{OriginFailure: "", DomainFailure: "domain ", ClusterProblem: "cluster "}
 
-func (s *Service) collectFailures(sub *Subscription, kind Kind, about subject, list []Failure, works map[string]time.Time) (changed bool) {
+// prefixOf returns the one of keyPrefixes that a key begins with. The host of an origin has no space.
+func prefixOf(key string) string { return key[:strings.Index(key, " ")+1] }
+
+// collectFailures adds a message for each failure of a kind that the subscriber doesn't know yet, and reports whether
+// there was one.
+func (s *Service) collectFailures(sub *Subscription, kind Kind, about subject, list []Failure) (changed bool) {
 	now := s.opts.Now().UTC()
-	prefix := keyPrefixes[kind]
-	failing := make(map[string]bool, len(list))
 	for _, f := range list {
-		key := prefix + f.Origin
-		failing[key] = true
-		sent, known := sub.Failing[key]
-		if f.Silent || now.Sub(f.Since) < failingFor || known && (!sub.Recovered[key] || now.Sub(sent) < failureQuiet) {
+		isBrief := now.Sub(f.Since) < failingFor
+		if f.Silent || isBrief {
 			continue
 		}
+
+		key := keyPrefixes[kind] + f.Key
+		sent, wasSent := sub.Failing[key]
+		mayRepeat := sub.Recovered[key] && now.Sub(sent) >= failureQuiet
+		if wasSent && !mayRepeat {
+			continue
+		}
+
 		if sub.Failing == nil {
 			sub.Failing = make(map[string]time.Time)
 		}
-		sub.Failing[key], changed = now, true
+		sub.Failing[key] = now
 		delete(sub.Recovered, key)
 		sub.Pending = append(sub.Pending, s.failure(kind, about, f))
+		changed = true
 	}
+	return changed
+}
+
+// collectRecoveries adds a message for each reported failure of a kind that hasn't been in list for workingFor. It forgets
+// the failure when failureQuiet is over, too. It reports whether the subscription has changed.
+func (s *Service) collectRecoveries(sub *Subscription, kind Kind, about subject, list []Failure, workingSince map[string]time.Time) (changed bool) {
+	now := s.opts.Now().UTC()
+	prefix := keyPrefixes[kind]
+
+	failing := make(map[string]bool, len(list))
+	for _, f := range list {
+		failing[prefix+f.Key] = true
+	}
+
 	for key, sent := range sub.Failing {
-		host := strings.TrimPrefix(key, prefix)
+		if prefixOf(key) != prefix {
+			continue
+		}
+
 		switch {
-		case key[:strings.Index(key, " ")+1] != prefix: // of another kind
 		case failing[key]:
-			delete(works, key)
-		case works[key].IsZero():
-			works[key] = now
-		case !sub.Recovered[key] && now.Sub(works[key]) >= workingFor:
+			delete(workingSince, key)
+		case workingSince[key].IsZero():
+			workingSince[key] = now
+		case !sub.Recovered[key] && now.Sub(workingSince[key]) >= workingFor:
 			if sub.Recovered == nil {
 				sub.Recovered = make(map[string]bool)
 			}
-			sub.Recovered[key], changed = true, true
-			sub.Pending = append(sub.Pending, s.recovery(kind, about, host))
+			sub.Recovered[key] = true
+			sub.Pending = append(sub.Pending, s.recovery(kind, about, strings.TrimPrefix(key, prefix)))
+			changed = true
 		case sub.Recovered[key] && now.Sub(sent) >= failureQuiet:
 			delete(sub.Failing, key)
 			delete(sub.Recovered, key)
-			delete(works, key)
+			delete(workingSince, key)
 			changed = true
 		}
 	}
@@ -267,39 +357,60 @@ func (s *Service) collectFailures(sub *Subscription, kind Kind, about subject, l
 func (s *Service) deliver(ctx context.Context, term uint64, sub *Subscription, p *progress) {
 	for len(sub.Pending) > 0 && ctx.Err() == nil {
 		// Earlier messages may have taken minutes.
-		if view := s.opts.View(); view.IsDisabled(sub.UserID) || s.About(sub) == "" {
+		if s.opts.View().IsDisabled(sub.UserID) || s.About(sub) == "" {
 			return // the next round removes them
 		}
+
 		m := sub.Pending[0]
 		err := s.send(ctx, sub, m)
 		if ctx.Err() != nil {
 			return // the next leader repeats the message
 		}
-		now := s.opts.Now()
-		problem, gone := "", false
 		if err != nil {
-			problem = err.Error()
-			p.pause = min(max(2*p.pause, minPause), maxPause)
-			p.after = now.Add(p.pause)
-			if rejected, ok := errors.AsType[*statusError](err); ok {
-				p.after = now.Add(min(max(p.pause, rejected.wait), maxAge))
-				gone = rejected.code == http.StatusGone || rejected.code == http.StatusNotFound && sub.Channel == Discord
-			}
-			s.logger.Warn("notification not delivered", "subscription", sub.ID, "message", m.ID, "pause", p.pause, "err", err)
-		}
-		switch {
-		case gone: // Standard Webhooks and Discord ask the sender to stop
-			sub.Confirmed, sub.Pending = false, nil
-			problem += "; no more messages are sent until a test message arrives"
-		case err == nil || now.Sub(m.CreatedAt) > maxAge:
-			sub.Pending = sub.Pending[1:]
-		case sub.Problem == problem:
+			s.recordUndelivered(ctx, term, sub, p, err)
 			return
 		}
-		sub.Problem = problem
-		if !s.store(ctx, term, sub) || err != nil {
+
+		sub.Pending = sub.Pending[1:]
+		sub.Problem = ""
+		stored := s.store(ctx, term, sub)
+		if !stored {
 			return
 		}
-		p.after, p.pause = time.Time{}, 0
+		p.nextAttempt, p.pause = time.Time{}, 0
 	}
+}
+
+// recordUndelivered delays the next attempt, and stores why the first pending message wasn't delivered.
+func (s *Service) recordUndelivered(ctx context.Context, term uint64, sub *Subscription, p *progress, err error) {
+	m := sub.Pending[0]
+	now := s.opts.Now()
+	p.backOff(err, now)
+	s.logger.Warn("notification not delivered", "subscription", sub.ID, "message", m.ID, "pause", p.pause, "err", err)
+
+	problem := err.Error()
+	switch {
+	case asksToStop(err, sub.Channel):
+		sub.Confirmed = false
+		sub.Pending = nil
+		problem += "; no more messages are sent until a test message arrives"
+	case now.Sub(m.CreatedAt) > maxAge:
+		sub.Pending = sub.Pending[1:]
+	case sub.Problem == problem:
+		return // it is already stored
+	}
+
+	sub.Problem = problem
+	s.store(ctx, term, sub)
+}
+
+// asksToStop reports whether a webhook wants no more messages. Standard Webhooks say so with 410, and Discord also with 404.
+func asksToStop(err error, channel Channel) bool {
+	rejected, ok := errors.AsType[*statusError](err)
+	if !ok {
+		return false
+	}
+
+	deletedAtDiscord := channel == Discord && rejected.code == http.StatusNotFound
+	return rejected.code == http.StatusGone || deletedAtDiscord
 }

@@ -31,7 +31,7 @@ func TestPausesGrowWhileAWebhookFails(t *testing.T) {
 		}
 	}
 	hook.status = http.StatusFound // redirects aren't followed
-	w.failures = []Failure{{Origin: "ghcr.io", Since: w.now}}
+	w.failures = []Failure{{Key: "ghcr.io", Since: w.now}}
 	next(time.Minute) // brief failures get no message
 	version := w.store.View().Version()
 	for pause := 15 * time.Second; pause < 3*time.Hour; pause *= 2 {
@@ -47,7 +47,7 @@ func TestPausesGrowWhileAWebhookFails(t *testing.T) {
 
 	// After a success, pauses are short again.
 	hook.status = http.StatusBadGateway
-	w.failures = append(w.failures, Failure{Origin: "quay.io", Since: w.now})
+	w.failures = append(w.failures, Failure{Key: "quay.io", Since: w.now})
 	next(time.Minute)
 	next(15 * time.Second)
 }
@@ -56,7 +56,7 @@ func TestOnlyTheNewestMessagesWait(t *testing.T) {
 	w, s, hook, _ := setup(t, Webhook, OriginFailure)
 	var want []string
 	for i := range 25 {
-		w.failures = append(w.failures, Failure{Origin: fmt.Sprint("host", i)})
+		w.failures = append(w.failures, Failure{Key: fmt.Sprint("host", i)})
 		want = append(want, fmt.Sprint("host", i))
 	}
 	if w.round(s); !slices.Equal(hook.values("origin"), want[5:]) {
@@ -68,12 +68,12 @@ func TestFailuresAreThoseOfTheSubjectAndKinds(t *testing.T) {
 	w, hook := newWorld(t).withSubjects(), newWebhook(t)
 	s, reads := w.node(), 0
 	s.opts.Domains = func(owner, id string) []Failure {
-		return []Failure{{Origin: "d", Title: "domain of " + owner + " " + id}}
+		return []Failure{{Key: "d", Title: "domain of " + owner + " " + id}}
 	}
 	s.opts.Failures = func(context.Context) (FailuresOf, error) {
 		reads++
 		return func(owner, id string) ([]Failure, error) {
-			return []Failure{{Origin: "o", Title: "origin of " + owner + " " + id, Detail: "Wait."}}, nil
+			return []Failure{{Key: "o", Title: "origin of " + owner + " " + id, Detail: "Wait."}}, nil
 		}, nil
 	}
 	w.subscribeTo(s, hook, OriginFailure)

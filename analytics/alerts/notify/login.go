@@ -27,9 +27,9 @@ type login struct {
 	// first one. Many servers lock out clients after a few refused attempts.
 	method string
 
-	tried []string
-	left  bool  // the server offers methods that weren't tried
-	err   error // of the first method
+	tried      []string
+	hasUntried bool  // the server offers methods that weren't tried
+	err        error // of the first method
 	smtp.Auth
 }
 
@@ -50,8 +50,10 @@ func (l *login) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	if l.token != "" {
 		known = []string{"XOAUTH2"}
 	}
+
 	offered := slices.DeleteFunc(slices.Clone(known), func(m string) bool {
-		return slices.Contains(l.tried, m) || !slices.ContainsFunc(server.Auth, func(o string) bool { return strings.EqualFold(o, m) })
+		isOffered := slices.ContainsFunc(server.Auth, func(o string) bool { return strings.EqualFold(o, m) })
+		return !isOffered || slices.Contains(l.tried, m)
 	})
 	if len(offered) == 0 {
 		return "", nil, fmt.Errorf("%w (it offers: %s)", errNoLogin, cmp.Or(strings.Join(server.Auth, " "), "none"))
@@ -59,9 +61,12 @@ func (l *login) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	if slices.Contains(offered, l.method) {
 		offered = []string{l.method}
 	}
-	l.left = len(offered) > 1
-	l.tried = append(l.tried, offered[0])
-	switch offered[0] {
+
+	method := offered[0]
+	l.tried = append(l.tried, method)
+	l.hasUntried = len(offered) > 1
+
+	switch method {
 	case "XOAUTH2":
 		l.Auth = smtp.XOAuth2Auth(l.user, l.token)
 	case "PLAIN": // the connection is encrypted or on this machine
@@ -80,32 +85,34 @@ func (l *login) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	return l.Auth.Start(server)
 }
 
-// result takes the result of an attempt, and returns the error of the first one: it is the least likely to be
+// record takes the result of an attempt, and returns the error of the first one: it is the least likely to be
 // about the method.
-func (l *login) result(err error) error {
+func (l *login) record(err error) error {
 	var answer *textproto.Error
 	switch {
 	case err == nil:
-		l.method, l.left = l.tried[len(l.tried)-1], false
+		l.method = l.tried[len(l.tried)-1]
+		l.hasUntried = false
 		return nil
 	case errors.Is(err, errNoLogin):
 		return err
 	case errors.As(err, &answer) && isTemporary(answer):
-		l.left = false
-	case !l.left:
+		l.hasUntried = false
+	case !l.hasUntried:
 		l.method = l.tried[0]
 	}
+
 	if l.err == nil {
 		l.err = fmt.Errorf("%w: %w", errLogin, err)
 	}
 	return l.err
 }
 
-// again reports whether the last attempt was refused and another method is left.
-func (l *login) again() bool {
-	left := l.left
-	l.left = false // set by the next attempt, if it gets so far
-	return left
+// takeRetry reports whether the last attempt was refused and another method is left. It does so once for each attempt.
+func (l *login) takeRetry() bool {
+	retry := l.hasUntried
+	l.hasUntried = false // set by the next attempt, if it gets so far
+	return retry
 }
 
 func isTemporary(answer *textproto.Error) bool { return answer.Code/100 == 4 }
@@ -143,6 +150,7 @@ func (c *mailer) explain(err error) error {
 		lookup      *net.DNSError
 	)
 	port := portText(c.Port)
+
 	remedy := ""
 	switch {
 	case err == nil:
@@ -174,10 +182,12 @@ func (c *mailer) explain(err error) error {
 	case errors.As(err, &network):
 		remedy = "check host and port in --smtp-url, and whether a firewall blocks the port; many networks block port 25, but not 587"
 	case errors.As(err, &answer):
-		text := fmt.Sprintf("%d %s", answer.Code, strings.Join(strings.FieldsFunc(answer.Msg, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " "))
+		words := strings.FieldsFunc(answer.Msg, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
+		text := fmt.Sprintf("%d %s", answer.Code, strings.Join(words, " "))
 		remedy = c.remedy(quoted.ReplaceAllString(text, ""), isTemporary(answer), errors.Is(err, errLogin))
 		err = errors.New("the mail server answered: " + text)
 	}
+
 	if remedy == "" {
 		return err
 	}
@@ -185,20 +195,22 @@ func (c *mailer) explain(err error) error {
 }
 
 // remedy returns what to do about a response of the mail server, or "".
-func (c *mailer) remedy(response string, temporary, login bool) string {
+func (c *mailer) remedy(response string, temporary, atLogin bool) string {
 	for _, r := range remedies {
 		// Servers refuse tokens with the same words as passwords.
-		if r.response.MatchString(response) && (c.tokens == nil || !strings.Contains(r.remedy, "--smtp-oauth-token-url")) {
+		isAlreadyDone := c.tokens != nil && strings.Contains(r.remedy, "--smtp-oauth-token-url")
+		if r.response.MatchString(response) && !isAlreadyDone {
 			return r.remedy
 		}
 	}
+
 	switch {
 	case temporary:
 		return "it may accept the message in a few minutes"
-	case login && c.tokens != nil:
+	case atLogin && c.tokens != nil:
 		return "check that the user in --smtp-url is the mailbox, and that the application may send mail for it: " +
 			"in Microsoft 365 with the permission SMTP.SendAsApp and access to the mailbox, at Gmail with the scope https://mail.google.com/"
-	case login:
+	case atLogin:
 		return "check the user in --smtp-url and --smtp-password-file"
 	}
 	return ""
@@ -210,17 +222,18 @@ func tokenError(err error) error {
 	if !errors.As(err, &refused) {
 		return fmt.Errorf("cannot get an access token; check --smtp-oauth-token-url: %w", err)
 	}
-	said := strings.TrimSuffix(refused.ErrorCode+": "+strings.Join(strings.Fields(refused.ErrorDescription), " "), ": ")
+
+	reason := strings.TrimSuffix(refused.ErrorCode+": "+strings.Join(strings.Fields(refused.ErrorDescription), " "), ": ")
 	remedy := "check --smtp-oauth-token-url"
 	switch refused.ErrorCode {
 	case "":
-		said = "status " + refused.Response.Status
+		reason = "status " + refused.Response.Status
 	case "invalid_grant":
 		remedy = "the refresh token has expired or was revoked: write a new one to --smtp-oauth-refresh-token-file, and restart the nodes"
 	case "invalid_client", "unauthorized_client":
 		remedy = "the client secret may have expired: write a new one to --smtp-oauth-client-secret-file, and restart the nodes"
 	}
-	return fmt.Errorf("the provider refused to issue an access token: %s; %s", said, remedy)
+	return fmt.Errorf("the provider refused to issue an access token: %s; %s", reason, remedy)
 }
 
 func portText(port int) string { return strconv.Itoa(port) }

@@ -52,23 +52,29 @@ type mailer struct {
 func newMailer(m *Mail, baseURL func() string) *mailer {
 	server := *m
 	server.From = &mail.Address{Name: m.From.Name, Address: asciiDomain(m.From.Address)}
-	c := &mailer{Mail: &server, baseURL: baseURL}
+	return &mailer{Mail: &server, baseURL: baseURL, tokens: m.tokenSource()}
+}
+
+// tokenSource returns the source of access tokens, or nil if the user has a password.
+func (m *Mail) tokenSource() oauth2.TokenSource {
 	if m.TokenURL == "" {
-		return c
+		return nil
 	}
+
 	ctx := context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: sendTimeout / 2})
 	if m.RefreshToken != "" {
 		config := &oauth2.Config{ClientID: m.ClientID, ClientSecret: m.ClientSecret, Endpoint: oauth2.Endpoint{TokenURL: m.TokenURL}}
-		c.tokens = config.TokenSource(ctx, &oauth2.Token{RefreshToken: m.RefreshToken})
-		return c
+		return config.TokenSource(ctx, &oauth2.Token{RefreshToken: m.RefreshToken})
 	}
-	config := &clientcredentials.Config{ClientID: m.ClientID, ClientSecret: m.ClientSecret, TokenURL: m.TokenURL}
+
 	// Only Microsoft lets applications send mail in this way, and it needs the scope. Others can have theirs in the URL.
-	if u, err := url.Parse(m.TokenURL); err != nil || !u.Query().Has("scope") {
+	config := &clientcredentials.Config{ClientID: m.ClientID, ClientSecret: m.ClientSecret, TokenURL: m.TokenURL}
+	u, err := url.Parse(m.TokenURL)
+	hasScope := err == nil && u.Query().Has("scope")
+	if !hasScope {
 		config.Scopes = []string{"https://outlook.office365.com/.default"}
 	}
-	c.tokens = config.TokenSource(ctx)
-	return c
+	return config.TokenSource(ctx)
 }
 
 // send delivers a message to the mail server. With a password, the connection must be encrypted, except
@@ -79,6 +85,7 @@ func (c *mailer) send(ctx context.Context, sub *Subscription, m Message, details
 	if err != nil {
 		return err
 	}
+
 	login := &login{user: c.Username, password: c.Password}
 	login.method, _ = c.method.Load().(string)
 	if c.tokens != nil {
@@ -88,10 +95,12 @@ func (c *mailer) send(ctx context.Context, sub *Subscription, m Message, details
 		}
 		login.token = token.AccessToken
 	}
+
 	// Servers offer methods that don't work for each password, so the next one is tried.
 	for {
 		err := c.deliver(ctx, msg, to, login)
-		if !login.again() || ctx.Err() != nil {
+		retry := login.takeRetry()
+		if !retry || ctx.Err() != nil {
 			c.method.Store(login.method)
 			return c.explain(err)
 		}
@@ -101,11 +110,14 @@ func (c *mailer) send(ctx context.Context, sub *Subscription, m Message, details
 // asciiDomain returns an address as servers without SMTPUTF8 accept it, unless the name before the @ isn't ASCII either.
 func asciiDomain(address string) string {
 	name, domain, _ := strings.Cut(address, "@")
-	if ascii, err := idna.Lookup.ToASCII(domain); err == nil {
-		return name + "@" + ascii
+	ascii, err := idna.Lookup.ToASCII(domain)
+	if err != nil {
+		return address
 	}
-	return address
+	return name + "@" + ascii
 }
+
+// message returns the e-mail for a message. unsubscribe is empty if the recipient has no subscription.
 
 func (c *mailer) message(to string, m Message, details, unsubscribe string) (*gomail.Msg, error) {
 	msg := gomail.NewMsg()
@@ -113,12 +125,14 @@ func (c *mailer) message(to string, m Message, details, unsubscribe string) (*go
 	if err := msg.To(to); err != nil {
 		return nil, err
 	}
+
 	_, domain, _ := strings.Cut(c.From.Address, "@")
 	msg.SetMessageIDWithValue(m.ID + "@" + domain)
 	msg.SetDateWithValue(m.CreatedAt)
 	msg.SetUserAgent("Tallygate")
 	msg.Subject(m.Title)
 	msg.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: no automatic replies
+
 	text := m.Text
 	if unsubscribe == "" {
 		text += "\n\n" + details + "\n\n-- \nYou are receiving this message because you are an owner of " + m.About + "."
@@ -129,6 +143,7 @@ func (c *mailer) message(to string, m Message, details, unsubscribe string) (*go
 		}
 	}
 	msg.SetBodyString(gomail.TypeTextPlain, text+"\n")
+
 	if m.Summary != nil {
 		html, err := summaryHTML(m, details, unsubscribe)
 		if err != nil {
@@ -146,57 +161,107 @@ func (c *mailer) deliver(ctx context.Context, msg *gomail.Msg, to string, login 
 		return err
 	}
 	defer conn.Close() //nolint:errcheck // the server has already confirmed the message
-	deadline := time.Now().Add(mailTimeout)
-	if err := conn.SetDeadline(deadline); err != nil {
-		return err
-	}
-	local := isLoopback(conn.RemoteAddr())
-	hello := c.helloName(conn.LocalAddr())
-	config := &tls.Config{ServerName: c.Host, InsecureSkipVerify: true, MinVersion: tls.VersionTLS12} //nolint:gosec // see below
-	// On this machine, nobody can be in between, and the certificate is usually self-signed.
-	if !local {
-		config.VerifyConnection = c.verify
-	}
-	if c.TLS {
-		secure := tls.Client(conn, config)
-		if err := secure.HandshakeContext(ctx); err != nil {
-			return err
-		}
-		conn = secure
-	} else if conn, err = c.awaitGreeting(ctx, conn, deadline); err != nil {
-		return err
-	}
-	client, err := smtp.NewClient(conn, c.Host)
+
+	client, err := c.startSession(ctx, conn)
 	if err != nil {
 		return err
 	}
-	if err := client.Hello(hello); err != nil {
+
+	if c.Username != "" {
+		if err := login.record(client.Auth(login)); err != nil {
+			return err
+		}
+	}
+
+	if err := c.transmit(client, msg, to); err != nil {
 		return err
 	}
-	if offered, _ := client.Extension("STARTTLS"); offered && !c.TLS {
-		// Relays with a broken certificate offer STARTTLS and refuse it. That is the same as not offering it.
-		err := client.StartTLS(config)
-		if _, refused := errors.AsType[*textproto.Error](err); refused && c.Username != "" {
-			return fmt.Errorf("%w: %w", errRefusesTLS, err)
-		} else if err != nil && !refused {
-			return err
-		}
-	} else if !c.TLS && !local && c.Username != "" {
-		return errNoTLS
+
+	_ = client.Quit() // the server has accepted the message, so an error must not repeat it
+	return nil
+}
+
+// startSession greets the server on a new connection, and encrypts that if it can.
+func (c *mailer) startSession(ctx context.Context, conn net.Conn) (*smtp.Client, error) {
+	deadline := time.Now().Add(mailTimeout)
+	if err := conn.SetDeadline(deadline); err != nil {
+		return nil, err
 	}
-	if c.Username != "" {
-		if err := login.result(client.Auth(login)); err != nil {
-			return err
+
+	hello := c.helloName(conn.LocalAddr())
+	isLocal := isLoopback(conn.RemoteAddr())
+
+	// On this machine, nobody can be in between, and the certificate is usually self-signed.
+	config := &tls.Config{ServerName: c.Host, InsecureSkipVerify: true, MinVersion: tls.VersionTLS12} //nolint:gosec // see below
+	if !isLocal {
+		config.VerifyConnection = c.verify
+	}
+
+	var err error
+	if c.TLS {
+		secure := tls.Client(conn, config)
+		err = secure.HandshakeContext(ctx)
+		conn = secure
+	} else {
+		conn, err = c.awaitGreeting(ctx, conn, deadline)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	client, err := smtp.NewClient(conn, c.Host)
+	if err != nil {
+		return nil, err
+	}
+	if err := client.Hello(hello); err != nil {
+		return nil, err
+	}
+
+	if !c.TLS {
+		if err := c.startTLS(client, config, isLocal); err != nil {
+			return nil, err
 		}
 	}
+	return client, nil
+}
+
+// startTLS uses STARTTLS if the server offers it. Without it, a user can sign in only on this machine.
+func (c *mailer) startTLS(client *smtp.Client, config *tls.Config, isLocal bool) error {
+	signsIn := c.Username != ""
+
+	offered, _ := client.Extension("STARTTLS")
+	if !offered {
+		if signsIn && !isLocal {
+			return errNoTLS
+		}
+		return nil
+	}
+
+	err := client.StartTLS(config)
+	_, refused := errors.AsType[*textproto.Error](err)
+	switch {
+	case !refused:
+		return err
+	case signsIn:
+		return fmt.Errorf("%w: %w", errRefusesTLS, err)
+	default:
+		return nil // relays with a broken certificate offer STARTTLS and refuse it, which is the same as not offering it
+	}
+}
+
+// transmit sends the envelope and the message.
+func (c *mailer) transmit(client *smtp.Client, msg *gomail.Msg, to string) error {
 	// Some servers can't pass on messages that are marked with SMTPUTF8.
-	client.SkipSMTPUTF8(!strings.ContainsFunc(c.From.Address+to, func(r rune) bool { return r >= utf8.RuneSelf }))
+	needsUTF8 := strings.ContainsFunc(c.From.Address+to, func(r rune) bool { return r >= utf8.RuneSelf })
+	client.SkipSMTPUTF8(!needsUTF8)
+
 	if err := client.Mail("<" + c.From.Address + ">"); err != nil {
 		return err
 	}
 	if err := client.Rcpt("<" + to + ">"); err != nil {
 		return err
 	}
+
 	data, err := client.Data()
 	if err != nil {
 		return err
@@ -204,11 +269,7 @@ func (c *mailer) deliver(ctx context.Context, msg *gomail.Msg, to string, login 
 	if _, err := msg.WriteTo(data); err != nil {
 		return err
 	}
-	if err := data.Close(); err != nil {
-		return err
-	}
-	_ = client.Quit() // the server has accepted the message, so an error must not repeat it
-	return nil
+	return data.Close()
 }
 
 // verify checks the server's certificate as crypto/tls does, except that one which is itself in CAs can have any name.
@@ -219,9 +280,11 @@ func (c *mailer) verify(state tls.ConnectionState) error {
 	for _, certificate := range state.PeerCertificates[1:] {
 		opts.Intermediates.AddCert(certificate)
 	}
+
 	chains, err := leaf.Verify(opts)
 	if err == nil {
-		if itself := c.CAs != nil && len(chains[0]) == 1; !itself {
+		isTrustedItself := c.CAs != nil && len(chains[0]) == 1
+		if !isTrustedItself {
 			err = leaf.VerifyHostname(c.Host)
 		}
 	}
@@ -241,14 +304,17 @@ func isLoopback(a net.Addr) bool {
 // helloName returns the name of this node for the mail server. Many servers refuse one without a dot, but
 // accept an address (RFC 5321, section 4.1.4).
 func (c *mailer) helloName(local net.Addr) string {
-	if name, err := os.Hostname(); err == nil && strings.Contains(strings.Trim(name, "."), ".") && !strings.HasSuffix(name, ".localdomain") {
+	name, err := os.Hostname()
+	isFullName := err == nil && strings.Contains(strings.Trim(name, "."), ".") && !strings.HasSuffix(name, ".localdomain")
+	if isFullName {
 		return name
 	}
-	if u, err := url.Parse(c.baseURL()); err == nil && strings.Contains(u.Hostname(), ".") {
-		if _, err := netip.ParseAddr(u.Hostname()); err != nil {
-			return u.Hostname()
-		}
+
+	base, err := url.Parse(c.baseURL())
+	if err == nil && isDomainName(base.Hostname()) {
+		return base.Hostname()
 	}
+
 	address, err := netip.ParseAddrPort(local.String())
 	switch {
 	case err != nil:
@@ -257,6 +323,12 @@ func (c *mailer) helloName(local net.Addr) string {
 		return "[" + address.Addr().Unmap().String() + "]"
 	}
 	return "[IPv6:" + address.Addr().WithZone("").String() + "]"
+}
+
+// isDomainName reports whether a host has a dot and isn't an IP address.
+func isDomainName(host string) bool {
+	_, err := netip.ParseAddr(host)
+	return err != nil && strings.Contains(host, ".")
 }
 
 // greetingWait is how long a server may be silent before it is checked whether it expects TLS.
@@ -271,6 +343,7 @@ func (c *mailer) awaitGreeting(ctx context.Context, conn net.Conn, deadline time
 	if err := conn.SetReadDeadline(time.Now().Add(greetingWait)); err != nil {
 		return nil, err
 	}
+
 	_, err := greeted.reader.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // nothing is sent

@@ -30,6 +30,9 @@ const (
 	clusterRecovery Kind = "cluster-recovery"
 )
 
+// recoveryKinds has the kind of message that ends each kind of failure.
+var recoveryKinds = map[Kind]Kind{OriginFailure: originRecovery, DomainFailure: domainRecovery, ClusterProblem: clusterRecovery}
+
 // Kinds of messages about releases. Every subscription to a package or its owner gets them.
 const (
 	kindWithdrawal       Kind = "withdrawal"
@@ -82,32 +85,35 @@ func newMessage(kind Kind, about subject, now time.Time) Message {
 	return Message{ID: catalog.NewID(), Kind: kind, About: about.name, Path: about.path, CreatedAt: now.UTC()}
 }
 
-// failure returns the message about an origin or domain.
+// failure returns the message about an origin, a domain or a problem of the cluster.
 func (s *Service) failure(kind Kind, about subject, f Failure) Message {
 	m := newMessage(kind, about, s.opts.Now())
-	m.Title, m.Text = about.name+": "+f.Title, f.Detail
+	m.Title = about.name + ": " + f.Title
+	m.Text = f.Detail
+
 	switch kind {
 	case DomainFailure:
-		m.Domain, m.Path = f.Origin, display.URL("/domains", [][2]string{{"owner", about.owner}})
+		m.Domain = f.Key
+		m.Path = display.URL("/domains", [][2]string{{"owner", about.owner}})
 	case ClusterProblem:
-		m.Title, m.Problem, m.Path = "Cluster: "+f.Title, f.Origin, "/cluster"
+		m.Title = "Cluster: " + f.Title
+		m.Problem = f.Key
+		m.Path = "/cluster"
 	default:
-		m.Origin = f.Origin
+		m.Origin = f.Key
 	}
 	return m
 }
 
-// recovery returns the message that the problem with an origin or domain is over.
-func (s *Service) recovery(kind Kind, about subject, host string) Message {
-	what, recovered := "with "+host, originRecovery
-	switch kind {
-	case DomainFailure:
-		recovered = domainRecovery
-	case ClusterProblem:
-		what, recovered = "“"+host+"”", clusterRecovery
+// recovery returns the message that a failure is over. kind and key are those of the failure.
+func (s *Service) recovery(kind Kind, about subject, key string) Message {
+	what := "with " + key
+	if kind == ClusterProblem {
+		what = "“" + key + "”"
 	}
-	m := s.failure(kind, about, Failure{Origin: host, Title: "the problem " + what + " is resolved.", Detail: "It hasn’t occurred for 10 minutes."})
-	m.Kind = recovered
+
+	m := s.failure(kind, about, Failure{Key: key, Title: "the problem " + what + " is resolved.", Detail: "It hasn’t occurred for 10 minutes."})
+	m.Kind = recoveryKinds[kind]
 	return m
 }
 
@@ -119,22 +125,26 @@ func (s *Service) Preview(ctx context.Context, sub *Subscription) ([]Message, er
 		return nil, ErrNotFound
 	}
 	now := s.opts.Now()
+
 	var list []Message
 	if sub.SegmentID == "" {
 		list = []Message{
 			s.failure(OriginFailure, about, s.opts.Example(about.owner, about.packageID)),
 			s.failure(DomainFailure, about, Failure{
-				Origin: "get.example.org", Title: "get.example.org is about to stop working.",
-				Detail: "Served until " + now.Add(2*day).UTC().Format("2 January 2006, 15:04 MST") + ", but its CNAME record is missing. Fix the records before then. They are checked again automatically.",
+				Key: "get.example.org", Title: "get.example.org is about to stop working.",
+				Detail: "Served until " + formatTime(now.Add(2*day)) + ", but its CNAME record is missing. Fix the records before then. They are checked again automatically.",
 			}),
 		}
 	}
 	if sub.allows(s.opts.View(), ClusterProblem) {
 		list = append(list, s.failure(ClusterProblem, about, Failure{Title: "eu2 doesn’t respond.", Detail: "eu1 answers its downloads. Start it again, or remove it."}))
 	}
+
+	yesterday := now.UTC().Truncate(day).Add(-day)
 	list = append(list,
-		s.unusual(about, now.UTC().Truncate(day).Add(-day), &Unusual{Count: 4512, Usual: 1130, Moved: []Moved{{"version 2.1", 3204, 12}}}),
+		s.unusual(about, yesterday, &Unusual{Count: 4512, Usual: 1130, Moved: []Moved{{"version 2.1", 3204, 12}}}),
 		s.newCompanies(about, []Count{{Name: "Example Corp", Count: 42, Domain: "example.com"}}))
+
 	for _, p := range []period{lastWeek(now), lastMonth(now)} {
 		m, err := s.summary(ctx, about, p)
 		if err != nil {
@@ -145,16 +155,20 @@ func (s *Service) Preview(ctx context.Context, sub *Subscription) ([]Message, er
 	return list, nil
 }
 
-// byHand returns the message that a user sends from the admin pages: a test or, for a new e-mail
-// address, the request to confirm it.
-func (s *Service) byHand(sub *Subscription, about subject) Message {
+// testMessage returns the message with which users try a subscription.
+func (s *Service) testMessage(about subject) Message {
 	m := newMessage(kindTest, about, s.opts.Now())
-	m.Title, m.Text = about.name+": test message", "Notifications about "+about.name+" will arrive here."
-	if sub.Channel == Email && !sub.Confirmed {
-		m.Kind, m.Title = kindConfirmation, "Confirm notifications about "+about.name
-		m.Text = s.opts.View().User(sub.UserID).Name + " wants to send notifications about " + about.name +
-			" to this address. To receive them, open this link:\n\n" + s.link("confirm", sub) +
-			"\n\nIf you don’t want them, ignore this message."
-	}
+	m.Title = about.name + ": test message"
+	m.Text = "Notifications about " + about.name + " will arrive here."
+	return m
+}
+
+// confirmationRequest returns the message that asks to confirm a new e-mail address.
+func (s *Service) confirmationRequest(sub *Subscription, about subject) Message {
+	m := newMessage(kindConfirmation, about, s.opts.Now())
+	m.Title = "Confirm notifications about " + about.name
+	m.Text = s.opts.View().User(sub.UserID).Name + " wants to send notifications about " + about.name +
+		" to this address. To receive them, open this link:\n\n" + s.link("confirm", sub) +
+		"\n\nIf you don’t want them, ignore this message."
 	return m
 }

@@ -171,7 +171,7 @@ func (w *world) subscribeTo(s *Service, hook *webhook, kinds ...Kind) {
 
 // fail lets an origin fail for some minutes.
 func (w *world) fail(host string) {
-	w.failures = []Failure{{Origin: host, Since: w.now.Add(-5 * time.Minute), Title: host + " has been unavailable.", Detail: "8 requests failed."}}
+	w.failures = []Failure{{Key: host, Since: w.now.Add(-5 * time.Minute), Title: host + " has been unavailable.", Detail: "8 requests failed."}}
 }
 
 // webhook records the requests to it.
@@ -307,8 +307,8 @@ func TestFailuresAndRecoveriesOfOriginsAreReportedOnce(t *testing.T) {
 			t.Fatalf("got %q after %v of %q, want %q", got, step.after, step.fails, step.want)
 		}
 	}
-	if sub := s.Of("u-kim")[0]; len(sub.Failing) != 1 || len(sub.Recovered)+len(seen[sub.ID].works) > 0 {
-		t.Errorf("quay.io isn't forgotten: failing %v, recovered %v, works %v", sub.Failing, sub.Recovered, seen[sub.ID].works)
+	if sub := s.Of("u-kim")[0]; len(sub.Failing) != 1 || len(sub.Recovered)+len(seen[sub.ID].workingSince) > 0 {
+		t.Errorf("quay.io isn't forgotten: failing %v, recovered %v, works %v", sub.Failing, sub.Recovered, seen[sub.ID].workingSince)
 	}
 }
 
@@ -516,7 +516,7 @@ func TestNewCompanies(t *testing.T) {
 
 func TestFailuresAndRecoveriesOfDomainsAreReportedOnce(t *testing.T) {
 	w, s, hook, _ := setup(t, Webhook, OriginFailure, DomainFailure)
-	w.domains = []Failure{{Origin: "get.acme.org", Since: w.now.Add(-time.Hour), Title: "get.acme.org is about to stop working.", Detail: "Fix the records."}}
+	w.domains = []Failure{{Key: "get.acme.org", Since: w.now.Add(-time.Hour), Title: "get.acme.org is about to stop working.", Detail: "Fix the records."}}
 	w.fail("get.acme.org") // also an origin
 	seen := make(map[string]*progress)
 	s.round(t.Context(), 1, seen)
@@ -525,7 +525,7 @@ func TestFailuresAndRecoveriesOfDomainsAreReportedOnce(t *testing.T) {
 	if len(list) != 2 || list[1]["domain"] != "get.acme.org" || list[1]["url"] != "https://gate.example.org/domains?owner=acme" {
 		t.Errorf("got %v", list)
 	}
-	w.domains = []Failure{{Origin: "get.acme.org", Silent: true}, {Origin: "new.acme.org", Silent: true}} // the first is no longer served
+	w.domains = []Failure{{Key: "get.acme.org", Silent: true}, {Key: "new.acme.org", Silent: true}} // the first is no longer served
 	s.round(t.Context(), 1, seen)
 	w.now = w.now.Add(workingFor)
 	if s.round(t.Context(), 1, seen); len(hook.received()) != 2 {
@@ -543,7 +543,7 @@ func TestFailuresAndRecoveriesOfDomainsAreReportedOnce(t *testing.T) {
 
 func TestOperatorsGetEachProblemOfTheClusterOnce(t *testing.T) {
 	w, hook := newWorld(t), newWebhook(t)
-	s, found := w.node(), []Failure{{Origin: "disk-low on eu2", Title: "The disk of eu2 is almost full."}}
+	s, found := w.node(), []Failure{{Key: "disk-low on eu2", Title: "The disk of eu2 is almost full."}}
 	s.opts.Cluster = func(context.Context) ([]Failure, error) { return slices.Clone(found), nil }
 	if err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Webhook, Address: hook.URL, Kinds: Kinds()}); err == nil {
 		t.Error("a user who is no operator has subscribed")
@@ -573,7 +573,7 @@ func TestOperatorsGetEachProblemOfTheClusterOnce(t *testing.T) {
 	after(0, problem)
 	after(workingFor, problem, over)
 	w.must(catalog.Op{User: &catalog.User{ID: "u-kim", Name: "kim"}})
-	found = []Failure{{Origin: "no-leader", Since: w.now}}
+	found = []Failure{{Key: "no-leader", Since: w.now}}
 	after(time.Hour, problem, over)
 }
 
@@ -681,7 +681,7 @@ func TestGoneWebhookIsTurnedOffUntilATestMessageArrives(t *testing.T) {
 
 func TestTestMessagesAreLimited(t *testing.T) {
 	w, s, _, sub := setup(t, Discord, usualKinds...)
-	for range maxByHand {
+	for range maxTestsPerHour {
 		if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil {
 			t.Fatal(err)
 		}
@@ -689,7 +689,7 @@ func TestTestMessagesAreLimited(t *testing.T) {
 	if err := s.Test(t.Context(), "u-kim", sub.ID); !errors.Is(err, ErrTooMany) {
 		t.Errorf("%v", err)
 	}
-	if err := s.sendByHand(t.Context(), &Subscription{UserID: "u-eve", OwnerID: "u-eve", Channel: Discord, Address: sub.Address}); err != nil {
+	if err := s.sendTestOrConfirmation(t.Context(), &Subscription{UserID: "u-eve", OwnerID: "u-eve", Channel: Discord, Address: sub.Address}); err != nil {
 		t.Errorf("another user: %v", err)
 	}
 	for _, want := range []error{ErrTooMany, nil} {
@@ -871,7 +871,7 @@ func TestDeliveryStopsWhenTheUserIsDisabled(t *testing.T) {
 		}))
 		t.Cleanup(hook.Close)
 		w.subscribe(s, Webhook, hook.URL)
-		w.failures = []Failure{{Origin: "quay.io", Since: w.now.Add(-time.Hour)}, {Origin: "ghcr.io", Since: w.now.Add(-time.Hour)}}
+		w.failures = []Failure{{Key: "quay.io", Since: w.now.Add(-time.Hour)}, {Key: "ghcr.io", Since: w.now.Add(-time.Hour)}}
 		w.round(s)
 		w.round(s)
 		if n := requests.Load(); n != 1 {

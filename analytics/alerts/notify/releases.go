@@ -34,53 +34,80 @@ type news struct {
 
 // newsOf returns what happened to the releases of a package since a time, the decisions of people first.
 func (s *Service) newsOf(p *catalog.Package, since time.Time) (list []news) {
-	add := func(n news) {
+	all := decisionNews(p)
+	for _, known := range s.opts.Releases.Of(p) {
+		for _, r := range known.Unconfirmed() {
+			key := fmt.Sprint(r.Release.Tag, " ", r.File.Name, " ", r.File.SHA256, " ", r.File.Replaced.Unix())
+			all = append(all, news{key: key, at: r.File.Replaced, kind: kindFileReplaced, replaced: &r})
+		}
+
+		advisories, _ := known.Advisories()
+		all = append(all, advisoryNews(p, advisories)...)
+	}
+
+	for _, n := range all {
 		n.key = string(n.kind) + " " + n.key
-		if n.at.After(since) && !slices.ContainsFunc(list, func(o news) bool { return o.key == n.key }) {
+		if !n.at.After(since) {
+			continue
+		}
+
+		isListed := slices.ContainsFunc(list, func(other news) bool { return other.key == n.key })
+		if !isListed {
 			list = append(list, n)
-		}
-	}
-	decided := func(kind Kind, at time.Time, by, what, done, text string) {
-		add(news{
-			key: fmt.Sprint(what, " ", at.UnixNano()), at: at, kind: kind, title: what + " " + done + ".",
-			text: "By " + cmp.Or(by, "an operator") + " on " + moment(at) + ". " + text,
-		})
-	}
-	for _, w := range p.Withdrawn {
-		decided(kindWithdrawal, w.At, w.By, w.Version, "was withdrawn", "Its downloads are refused. Reason: "+w.Reason)
-		decided(kindWithdrawalUndone, w.UndoneAt, w.UndoneBy, w.Version, "is no longer withdrawn", "It can be downloaded again. It was withdrawn for this reason: "+w.Reason)
-	}
-	for _, f := range p.Confirmed {
-		decided(kindFileConfirmed, f.At, f.By, f.File+" of "+f.Version, "was confirmed", "Install scripts accept its new content, with the SHA-256 "+f.SHA256+".")
-	}
-	for _, k := range s.opts.Releases.Of(p) {
-		for _, r := range k.Unconfirmed() {
-			add(news{key: fmt.Sprint(r.Release.Tag, " ", r.File.Name, " ", r.File.SHA256, " ", r.File.Replaced.Unix()), at: r.File.Replaced, kind: kindFileReplaced, replaced: &r})
-		}
-		advisories, _ := k.Advisories()
-		for _, a := range advisories {
-			if !a.Published.After(p.CreatedAt) || strings.EqualFold(a.Affected, "none") {
-				continue
-			}
-			text := a.Summary + "\n"
-			for _, entry := range advisories {
-				if entry.ID == a.ID {
-					text += "\nAffected: " + cmp.Or(entry.Affected, "unknown") + ". Fixed in: " + cmp.Or(entry.Fixed, "not specified") + "."
-				}
-			}
-			add(news{key: a.ID, at: a.Published, kind: kindAdvisory, title: "new security advisory " + a.ID + ".", text: strings.TrimSpace(text + "\n" + a.URL)})
 		}
 	}
 	return list
 }
 
-func moment(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04 MST") }
+// decisionNews returns the withdrawals and confirmations of a package. What hasn't happened has a zero time.
+func decisionNews(p *catalog.Package) (list []news) {
+	add := func(kind Kind, at time.Time, by, what, done, text string) {
+		list = append(list, news{
+			key: fmt.Sprint(what, " ", at.UnixNano()), at: at, kind: kind, title: what + " " + done + ".",
+			text: "By " + cmp.Or(by, "an operator") + " on " + formatTime(at) + ". " + text,
+		})
+	}
+
+	for _, w := range p.Withdrawn {
+		add(kindWithdrawal, w.At, w.By, w.Version, "was withdrawn", "Its downloads are refused. Reason: "+w.Reason)
+		add(kindWithdrawalUndone, w.UndoneAt, w.UndoneBy, w.Version, "is no longer withdrawn", "It can be downloaded again. It was withdrawn for this reason: "+w.Reason)
+	}
+	for _, f := range p.Confirmed {
+		add(kindFileConfirmed, f.At, f.By, f.File+" of "+f.Version, "was confirmed", "Install scripts accept its new content, with the SHA-256 "+f.SHA256+".")
+	}
+	return list
+}
+
+// advisoryNews returns the advisories that were published after a package was created. One with several entries is
+// repeated, each time with the versions of all.
+func advisoryNews(p *catalog.Package, advisories []catalog.Advisory) (list []news) {
+	for _, a := range advisories {
+		if !a.Published.After(p.CreatedAt) || strings.EqualFold(a.Affected, "none") {
+			continue
+		}
+
+		text := a.Summary + "\n"
+		for _, entry := range advisories {
+			if entry.ID == a.ID {
+				text += "\nAffected: " + cmp.Or(entry.Affected, "unknown") + ". Fixed in: " + cmp.Or(entry.Fixed, "not specified") + "."
+			}
+		}
+		text = strings.TrimSpace(text + "\n" + a.URL)
+
+		list = append(list, news{key: a.ID, at: a.Published, kind: kindAdvisory, title: "new security advisory " + a.ID + ".", text: text})
+	}
+	return list
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04 MST") }
 
 // DescribeReplaced returns two texts about a replaced file: what happened, and when and with what effect.
 // Events name a version but no file, so it counts the downloads of the version, if it can.
 func (s *Service) DescribeReplaced(ctx context.Context, p *catalog.Package, r releases.Replacement) (title, detail string) {
 	version := r.Release.Version()
-	detail = "It changed on " + moment(r.File.Replaced) + ". "
+	title = r.File.Name + " of " + version + " was replaced after its release."
+	detail = "It changed on " + formatTime(r.File.Replaced) + ". "
+
 	totals, err := s.opts.Reports.Totals(ctx, report.Query{
 		Owner: p.Owner, PackageID: p.ID, From: r.File.Replaced, To: s.opts.Now(),
 		Filters: []report.Filter{{Dimension: report.ByVersion, Values: []string{version, "v" + version, r.Release.Tag}}},
@@ -88,7 +115,8 @@ func (s *Service) DescribeReplaced(ctx context.Context, p *catalog.Package, r re
 	if err == nil {
 		detail += "This version has had " + display.Plural(totals.Downloads, "download", "downloads") + " since. "
 	}
-	return r.File.Name + " of " + version + " was replaced after its release.", detail + "Install scripts refuse the file until an admin confirms it."
+
+	return title, detail + "Install scripts refuse the file until an admin confirms it."
 }
 
 // announce stores the messages about packages and lists of releases that changed after a version of the catalog.
@@ -99,14 +127,19 @@ func (s *Service) announce(ctx context.Context, term, done uint64) uint64 {
 	if next == done {
 		return done
 	}
+
 	changed := map[releases.Project]bool{}
 	for secret := range view.Secrets(catalog.ReleaseLists) {
 		if secret.Version > done {
 			changed[releases.Project(strings.TrimPrefix(secret.Name, catalog.ReleaseLists))] = true
 		}
 	}
+	hasChangedList := func(p *catalog.Package) bool {
+		return len(changed) > 0 && slices.ContainsFunc(releases.Products(p), func(o releases.Product) bool { return changed[o.Project] })
+	}
+
 	for p := range view.Packages() {
-		if p.Version <= done && (len(changed) == 0 || !slices.ContainsFunc(releases.Products(p), func(o releases.Product) bool { return changed[o.Project] })) {
+		if p.Version <= done && !hasChangedList(p) {
 			continue
 		}
 		if err := s.announceNews(ctx, term, p); err != nil {
@@ -114,6 +147,8 @@ func (s *Service) announce(ctx context.Context, term, done uint64) uint64 {
 			next = done
 		}
 	}
+
+	// Forget what was announced about deleted packages.
 	for secret := range view.Secrets(announcedPrefix) {
 		if view.Package(strings.TrimPrefix(secret.Name, announcedPrefix)) == nil {
 			_, _ = s.opts.ProposeAs(ctx, term, s.command(deletion(secret.ID))) // repeated after the next change
@@ -127,42 +162,42 @@ var errMoreNews = errors.New("more messages than a subscription can keep")
 // announceNews adds the news of a package to the pending messages of its recipients. The same command records
 // that, so no leader does it again.
 func (s *Service) announceNews(ctx context.Context, term uint64, p *catalog.Package) error {
-	view, since := s.opts.View(), s.opts.Now().Add(-newsAge)
+	view := s.opts.View()
+	since := s.opts.Now().Add(-newsAge)
 	list := s.newsOf(p, since)
 	if len(list) == 0 {
 		return nil
 	}
-	announced, record := map[string]time.Time{}, &catalog.Secret{ID: catalog.NewID(), Name: announcedPrefix + p.ID}
-	if stored := view.SecretByName(record.Name); stored != nil {
-		if err := s.open(view, stored, &announced); err != nil {
-			return err
-		}
-		record = stored
+
+	record, announced, err := s.readAnnounced(view, p)
+	if err != nil {
+		return err
 	}
-	if list = slices.DeleteFunc(list, func(n news) bool { return !announced[n.key].IsZero() }); len(list) == 0 {
+	list = slices.DeleteFunc(list, func(n news) bool { return !announced[n.key].IsZero() })
+	if len(list) == 0 {
 		return nil
 	}
+
+	// News wait until all recipients have room for them. A recipient that fails delays no others.
 	recipients, _ := s.recipients(view, p, s.list(""))
 	var more error
 	for _, sub := range recipients {
-		if room := max(0, maxPending-len(sub.Pending)); sub.Problem == "" && len(list) > room { // one that fails delays no others
-			list, more = list[:room], errMoreNews
+		room := max(0, maxPending-len(sub.Pending))
+		if sub.Problem == "" && len(list) > room {
+			list = list[:room]
+			more = errMoreNews
 		}
 	}
 	if len(list) == 0 {
 		return more
 	}
+
 	maps.DeleteFunc(announced, func(_ string, at time.Time) bool { return at.Before(since) })
 	for _, n := range list {
-		if announced[n.key] = n.at; n.replaced != nil {
-			n.title, n.text = s.DescribeReplaced(ctx, p, *n.replaced)
-		}
-		for _, sub := range recipients {
-			m := newMessage(n.kind, subject{name: display.PackageName(p), path: display.ReleasesPath(p)}, s.opts.Now())
-			m.Title, m.Text = m.About+": "+n.title, n.text
-			sub.Pending = append(sub.Pending, m)
-		}
+		announced[n.key] = n.at
+		s.addPendingNews(ctx, p, n, recipients)
 	}
+
 	cmd, err := s.seal(record.ID, record.Name, record.Version, announced)
 	if err != nil {
 		return err
@@ -174,8 +209,39 @@ func (s *Service) announceNews(ctx context.Context, term uint64, p *catalog.Pack
 		}
 		cmd.Ops = append(cmd.Ops, saved.Ops...)
 	}
+
 	result, err := s.opts.ProposeAs(ctx, term, cmd)
 	return errors.Join(err, result.Err(), more)
+}
+
+// readAnnounced returns the secret with a package's announced news, and their times by key. If none is stored, it
+// returns a new one.
+func (s *Service) readAnnounced(view *catalog.View, p *catalog.Package) (record *catalog.Secret, announced map[string]time.Time, err error) {
+	name := announcedPrefix + p.ID
+	announced = map[string]time.Time{}
+
+	record = view.SecretByName(name)
+	if record == nil {
+		return &catalog.Secret{ID: catalog.NewID(), Name: name}, announced, nil
+	}
+
+	err = s.open(view, record, &announced)
+	return record, announced, err
+}
+
+// addPendingNews gives each recipient a message about the news, with an ID of its own.
+func (s *Service) addPendingNews(ctx context.Context, p *catalog.Package, n news, recipients []*Subscription) {
+	if n.replaced != nil {
+		n.title, n.text = s.DescribeReplaced(ctx, p, *n.replaced)
+	}
+
+	about := subject{name: display.PackageName(p), path: display.ReleasesPath(p)}
+	for _, sub := range recipients {
+		m := newMessage(n.kind, about, s.opts.Now())
+		m.Title = about.name + ": " + n.title
+		m.Text = n.text
+		sub.Pending = append(sub.Pending, m)
+	}
 }
 
 // recipients returns those of some subscriptions that cover a package, and a new one for each other owner
@@ -183,17 +249,26 @@ func (s *Service) announceNews(ctx context.Context, term uint64, p *catalog.Pack
 func (s *Service) recipients(view *catalog.View, p *catalog.Package, among []*Subscription) (list []*Subscription, unreached []string) {
 	for _, sub := range among {
 		about, ok := sub.subject(view)
-		covers := about.packageID == p.ID || about.packageID == "" && sub.SegmentID == "" && about.owner == p.Owner
-		if ok && covers && sub.Confirmed && !view.IsDisabled(sub.UserID) {
+		if !ok || !sub.Confirmed || view.IsDisabled(sub.UserID) {
+			continue
+		}
+
+		coversOwner := about.packageID == "" && sub.SegmentID == "" && about.owner == p.Owner
+		if about.packageID == p.ID || coversOwner {
 			list = append(list, sub)
 		}
 	}
+
 	for _, user := range ownersOf(view, p) {
-		switch login := view.Login(user.ID); {
-		case slices.ContainsFunc(list, func(sub *Subscription) bool { return sub.UserID == user.ID }):
-		case s.SendsMail() && login != nil && login.Email != "":
+		isSubscribed := slices.ContainsFunc(list, func(sub *Subscription) bool { return sub.UserID == user.ID })
+		if isSubscribed {
+			continue
+		}
+
+		login := view.Login(user.ID)
+		if s.SendsMail() && login != nil && login.Email != "" {
 			list = append(list, &Subscription{ID: catalog.NewID(), UserID: user.ID, PackageID: p.ID, Channel: Email, Address: login.Email, Confirmed: true, Automatic: true})
-		default:
+		} else {
 			unreached = append(unreached, user.Name)
 		}
 	}
@@ -203,16 +278,21 @@ func (s *Service) recipients(view *catalog.View, p *catalog.Package, among []*Su
 // ownersOf returns the users who own a package and aren't disabled.
 func ownersOf(view *catalog.View, p *catalog.Package) []*catalog.User {
 	users := []*catalog.User{view.UserByName(p.Owner)}
-	if org := view.Organization(p.Owner); org != nil {
+
+	org := view.Organization(p.Owner)
+	if org != nil {
 		for m := range view.MembershipsOf(org.ID) {
 			users = append(users, view.User(m.UserID))
 		}
 	}
+
 	for permission := range view.PermissionsOf(p.ID) {
-		if user := view.User(permission.UserID); !slices.Contains(users, user) {
+		user := view.User(permission.UserID)
+		if !slices.Contains(users, user) {
 			users = append(users, user)
 		}
 	}
+
 	return slices.DeleteFunc(users, func(u *catalog.User) bool {
 		return u == nil || view.IsDisabled(u.ID) || view.PackageRole(u.ID, p) != catalog.RoleOwner
 	})
@@ -225,6 +305,7 @@ func (s *Service) Unreached(p *catalog.Package) []string {
 	for _, user := range ownersOf(view, p) {
 		own = append(own, s.Of(user.ID)...)
 	}
+
 	_, names := s.recipients(view, p, own)
 	return names
 }

@@ -133,7 +133,7 @@ func TestFailingSubscriberDelaysNoNews(t *testing.T) {
 	w.subscribeTo(s, broken, OriginFailure)
 	w.subscribeTo(s, hook, WeeklySummary)
 	for i := range maxPending {
-		w.failures = append(w.failures, Failure{Origin: fmt.Sprint("host", i)})
+		w.failures = append(w.failures, Failure{Key: fmt.Sprint("host", i)})
 	}
 	round()
 	w.rocket(withdrawing("1.1"))

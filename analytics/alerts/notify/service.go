@@ -44,7 +44,7 @@ type Options struct {
 	// Domains returns an owner's domains that are about to fail, or only those of one package.
 	Domains func(owner, packageID string) []Failure
 
-	// Cluster returns the problems of the nodes. Origin is a key that stays the same, and Since may be zero.
+	// Cluster returns the problems of the nodes. Their Since may be zero.
 	Cluster func(ctx context.Context) ([]Failure, error)
 
 	// Complete returns an error while events are missing from reports.
@@ -72,9 +72,11 @@ type Reports interface {
 // FailuresOf returns the origins that fail for an owner's packages, or only for one of them.
 type FailuresOf func(owner, packageID string) ([]Failure, error)
 
-// Failure is an origin from which downloads fail, or a domain that is about to fail.
+// Failure is an origin from which downloads fail, a domain that is about to fail, or a problem of the cluster.
 type Failure struct {
-	Origin string // host
+	// Key stays the same while the failure lasts: the origin's host, the domain, or a problem such as "node-down on eu2".
+	Key string
+
 	Since  time.Time
 	Title  string // "ghcr.io has been unavailable since 22:30 UTC."
 	Detail string // effects and remedy
@@ -88,8 +90,8 @@ type Service struct {
 	client *http.Client
 	mailer *mailer // nil: no e-mail
 
-	mu     sync.Mutex             // guards manual
-	manual map[string][]time.Time // when users sent messages by hand in the last hour
+	mu          sync.Mutex             // guards recentTests
+	recentTests map[string][]time.Time // the times of the last hour's tests and requests for confirmation, by user ID
 }
 
 // New returns a service.
@@ -97,8 +99,9 @@ func New(opts Options) *Service {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
+
 	s := &Service{
-		opts: opts, logger: opts.Logger, manual: make(map[string][]time.Time),
+		opts: opts, logger: opts.Logger, recentTests: make(map[string][]time.Time),
 		client: &http.Client{
 			Transport:     opts.Transport,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -146,9 +149,12 @@ func (s *Service) send(ctx context.Context, sub *Subscription, m Message) error 
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if notice := s.LinkProblem(); notice != "" && sub.Channel != Webhook {
+
+	notice := s.LinkProblem()
+	if notice != "" && sub.Channel != Webhook {
 		m.Text += "\n\n" + notice
 	}
+
 	var err error
 	switch {
 	case sub.Channel != Email:
@@ -166,12 +172,12 @@ func (s *Service) send(ctx context.Context, sub *Subscription, m Message) error 
 	return nil
 }
 
-// ErrTooMany is returned to users who sent too many messages by hand.
+// ErrTooMany is returned to users who sent too many test messages and requests for confirmation.
 var ErrTooMany = errors.New("too many messages; try again in an hour")
 
-// maxByHand is how many messages a user can send by hand in an hour, on each node. They may go to
+// maxTestsPerHour limits a user's test messages and requests for confirmation, on each node. They may go to
 // addresses that were not confirmed.
-const maxByHand = 10
+const maxTestsPerHour = 10
 
 // Test sends a test message, or another request to confirm the address. If the message arrives at a
 // webhook that was turned off, it is turned on again. Errors: [*DeliveryError],
@@ -181,13 +187,18 @@ func (s *Service) Test(ctx context.Context, userID, id string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.sendByHand(ctx, sub); err != nil || sub.Channel == Email {
+
+	if err := s.sendTestOrConfirmation(ctx, sub); err != nil {
 		return err
+	}
+	if sub.Channel == Email {
+		return nil // only the recipient can confirm an address
 	}
 	return s.Confirm(ctx, sub)
 }
 
-func (s *Service) sendByHand(ctx context.Context, sub *Subscription) error {
+// sendTestOrConfirmation sends a test message or, to an unconfirmed e-mail address, the request to confirm it.
+func (s *Service) sendTestOrConfirmation(ctx context.Context, sub *Subscription) error {
 	view := s.opts.View()
 	if view.IsDisabled(sub.UserID) {
 		return errDisabled
@@ -196,21 +207,34 @@ func (s *Service) sendByHand(ctx context.Context, sub *Subscription) error {
 	if !ok {
 		return ErrNotFound
 	}
+
+	if err := s.countTest(sub.UserID); err != nil {
+		return err
+	}
+
+	if sub.Channel == Email && !sub.Confirmed {
+		return s.send(ctx, sub, s.confirmationRequest(sub, about))
+	}
+	return s.send(ctx, sub, s.testMessage(about))
+}
+
+// countTest counts a message against a user's maxTestsPerHour, or returns [ErrTooMany].
+func (s *Service) countTest(userID string) error {
 	now := s.opts.Now()
+
 	s.mu.Lock()
-	for user, times := range s.manual {
-		times = slices.DeleteFunc(times, func(t time.Time) bool { return now.Sub(t) > time.Hour })
-		if s.manual[user] = times; len(times) == 0 {
-			delete(s.manual, user)
+	defer s.mu.Unlock()
+
+	for user, times := range s.recentTests {
+		s.recentTests[user] = slices.DeleteFunc(times, func(t time.Time) bool { return now.Sub(t) > time.Hour })
+		if len(s.recentTests[user]) == 0 {
+			delete(s.recentTests, user)
 		}
 	}
-	allowed := len(s.manual[sub.UserID]) < maxByHand
-	if allowed {
-		s.manual[sub.UserID] = append(s.manual[sub.UserID], now)
-	}
-	s.mu.Unlock()
-	if !allowed {
+
+	if len(s.recentTests[userID]) >= maxTestsPerHour {
 		return ErrTooMany
 	}
-	return s.send(ctx, sub, s.byHand(sub, about))
+	s.recentTests[userID] = append(s.recentTests[userID], now)
+	return nil
 }

@@ -66,7 +66,7 @@ type Subscription struct {
 	DownloadsDay time.Time `json:"downloads_day,omitzero"`
 	CompaniesDay time.Time `json:"companies_day,omitzero"`
 
-	// Failing has the origins and domains that a message was sent about, and when.
+	// Failing has the failures that a message was sent about, and when. A key is one of keyPrefixes and a [Failure.Key].
 	Failing map[string]time.Time `json:"failing,omitempty"`
 
 	// Recovered has those of them that a message was sent about because they work again.
@@ -94,18 +94,19 @@ var secretPrefixes = []string{"notifications/", "notifications-2/", "notificatio
 
 // secretName returns the name of the subscription's secret. It never changes.
 func (sub *Subscription) secretName() string {
+	hasLaterKind := slices.ContainsFunc(sub.Kinds, func(k Kind) bool { return k != OriginFailure && k != WeeklySummary })
+
+	// The newest feature that the subscription uses decides.
 	prefix := secretPrefixes[0]
-	if sub.SegmentID != "" || slices.ContainsFunc(sub.Kinds, func(k Kind) bool { return k != OriginFailure && k != WeeklySummary }) {
-		prefix = secretPrefixes[1]
-	}
-	if sub.SigningKey != "" {
-		prefix = secretPrefixes[2]
-	}
-	if sub.Automatic {
-		prefix = secretPrefixes[3]
-	}
-	if slices.Contains(sub.Kinds, ClusterProblem) {
+	switch {
+	case slices.Contains(sub.Kinds, ClusterProblem):
 		prefix = secretPrefixes[4]
+	case sub.Automatic:
+		prefix = secretPrefixes[3]
+	case sub.SigningKey != "":
+		prefix = secretPrefixes[2]
+	case sub.SegmentID != "" || hasLaterKind:
+		prefix = secretPrefixes[1]
 	}
 	return prefix + sub.UserID + "/" + sub.ID
 }
@@ -113,7 +114,8 @@ func (sub *Subscription) secretName() string {
 // secret returns the secret of a user's subscription, or nil.
 func secret(view *catalog.View, userID, id string) *catalog.Secret {
 	for _, prefix := range secretPrefixes {
-		if s := view.SecretByName(prefix + userID + "/" + id); s != nil {
+		s := view.SecretByName(prefix + userID + "/" + id)
+		if s != nil {
 			return s
 		}
 	}
@@ -146,6 +148,14 @@ type subject struct {
 	events    bool   // it has events instead of downloads
 }
 
+// measure returns what is counted for the subject.
+func (about subject) measure() report.Measure {
+	if about.events {
+		return report.Events
+	}
+	return report.Downloads
+}
+
 // subject returns what the subscription is about, or false if it doesn't exist or the user may no
 // longer see it.
 func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
@@ -153,6 +163,8 @@ func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
 	if user == nil {
 		return subject{}, false
 	}
+	maySeeOwner := func(owner string) bool { return user.Operator || view.Role(user.ID, owner) != "" }
+
 	if sub.PackageID != "" {
 		p := view.Package(sub.PackageID)
 		if p == nil || !view.MaySee(user, p) {
@@ -160,44 +172,54 @@ func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
 		}
 		return subject{name: display.PackageName(p), owner: p.Owner, packageID: p.ID, path: display.PackagePath(p), events: p.Type == catalog.Event}, true
 	}
+
 	if sub.SegmentID != "" {
 		segment := view.Segment(sub.SegmentID)
-		if segment == nil || !user.Operator && view.Role(user.ID, segment.Owner) == "" {
+		if segment == nil || !maySeeOwner(segment.Owner) {
 			return subject{}, false
 		}
 		path := "/?owner=" + url.QueryEscape(segment.Owner) + "&" + segment.Query
 		return subject{name: segment.Name + " (" + segment.Owner + ")", owner: segment.Owner, path: path, filters: segment.Query}, true
 	}
-	owner, ownerID := "", sub.ownerNow(view)
-	if org := view.OrganizationByID(ownerID); org != nil {
-		owner = org.Name
-	} else if u := view.User(ownerID); u != nil {
-		owner = u.Name
-	}
-	if owner == "" || !user.Operator && view.Role(user.ID, owner) == "" {
+
+	owner := ownerName(view, sub.ownerNow(view))
+	if owner == "" || !maySeeOwner(owner) {
 		return subject{}, false
 	}
 	return subject{name: owner, owner: owner, path: "/?owner=" + url.QueryEscape(owner)}, true
 }
 
+// ownerName returns the name of the organization or user with an ID, or "".
+func ownerName(view *catalog.View, id string) string {
+	org := view.OrganizationByID(id)
+	if org != nil {
+		return org.Name
+	}
+
+	user := view.User(id)
+	if user != nil {
+		return user.Name
+	}
+	return ""
+}
+
 // ownerNow returns the ID of the owner of the packages that the subscription is for. If its user was
 // converted to an organization, that has them.
 func (sub *Subscription) ownerNow(view *catalog.View) string {
-	if view.User(sub.OwnerID) != nil {
-		if org := view.ConvertedTo(sub.OwnerID, sub.CreatedAt); org != nil {
-			return org.ID
-		}
+	if view.User(sub.OwnerID) == nil {
+		return sub.OwnerID
 	}
-	return sub.OwnerID
+
+	org := view.ConvertedTo(sub.OwnerID, sub.CreatedAt)
+	if org == nil {
+		return sub.OwnerID
+	}
+	return org.ID
 }
 
-// query returns the query for the downloads or events in a time.
+// query returns the query for the downloads or events in a period.
 func (s *Service) query(about subject, from, to time.Time) report.Query {
-	q := report.Query{Owner: about.owner, PackageID: about.packageID, From: from, To: to, Filters: filter.OfSegment(about.filters), Measure: report.Downloads}
-	if about.events {
-		q.Measure = report.Events
-	}
-	return q
+	return report.Query{Owner: about.owner, PackageID: about.packageID, From: from, To: to, Filters: filter.OfSegment(about.filters), Measure: about.measure()}
 }
 
 // About returns the name of the package or owner, or "" if the user may no longer see it.
@@ -225,10 +247,12 @@ func (sub *Subscription) Recipient() string {
 	if sub.Channel == Email {
 		return sub.Address
 	}
-	if u, err := url.Parse(sub.Address); err == nil {
-		return u.Host
+
+	u, err := url.Parse(sub.Address)
+	if err != nil {
+		return ""
 	}
-	return ""
+	return u.Host
 }
 
 // read decrypts a subscription.
@@ -249,12 +273,12 @@ func (s *Service) open(view *catalog.View, secret *catalog.Secret, into any) err
 	return json.Unmarshal(plain, into)
 }
 
-// list returns the subscriptions of a user, or of all users if owner is "". It skips those that this
+// list returns the subscriptions in a folder: a user's ID and a slash, or "" for all users. It skips those that this
 // node can't decrypt.
-func (s *Service) list(owner string) (list []*Subscription) {
+func (s *Service) list(folder string) (list []*Subscription) {
 	view := s.opts.View()
 	for _, prefix := range secretPrefixes {
-		for secret := range view.Secrets(prefix + owner) {
+		for secret := range view.Secrets(prefix + folder) {
 			sub, err := s.read(view, secret)
 			if err != nil {
 				s.logger.Warn("cannot read a subscription", "subscription", secret.ID, "err", err)
@@ -290,6 +314,7 @@ func (s *Service) seal(id, name string, version uint64, value any) (*catalog.Com
 	if err != nil {
 		return nil, err
 	}
+
 	sealed, err := s.opts.Sealer.Seal(s.opts.View(), name, plain)
 	if err != nil {
 		return nil, err
@@ -313,19 +338,29 @@ func (s *Service) Subscribe(ctx context.Context, sub *Subscription) error {
 	if err := s.check(sub); err != nil {
 		return err
 	}
+
 	now := s.opts.Now().UTC()
-	sub.ID, sub.Key, sub.CreatedAt, sub.version = catalog.NewID(), rand.Text(), now, 0
-	sub.Week = weekOf(now)
-	sub.Month, sub.DownloadsDay, sub.CompaniesDay = monthOf(now), now.Truncate(day), now.Truncate(day)
-	sub.Confirmed = sub.Channel != Email
+	sub.ID = catalog.NewID()
+	sub.Key = rand.Text()
+	sub.CreatedAt = now
+	sub.version = 0
 	if sub.Channel == Webhook {
 		sub.SigningKey = newSigningKey()
 	}
+
+	// The first messages are due when the current periods end.
+	sub.Week = weekOf(now)
+	sub.Month = monthOf(now)
+	sub.DownloadsDay = now.Truncate(day)
+	sub.CompaniesDay = now.Truncate(day)
+
+	sub.Confirmed = sub.Channel != Email
 	if !sub.Confirmed {
-		if err := s.sendByHand(ctx, sub); err != nil {
+		if err := s.sendTestOrConfirmation(ctx, sub); err != nil {
 			return err
 		}
 	}
+
 	cmd, err := s.save(sub)
 	if err != nil {
 		return err
@@ -333,6 +368,7 @@ func (s *Service) Subscribe(ctx context.Context, sub *Subscription) error {
 	return s.propose(ctx, cmd)
 }
 
+// check returns a [*Mistake] if a new subscription is invalid. It trims the address.
 func (s *Service) check(sub *Subscription) error {
 	view := s.opts.View()
 	if view.IsDisabled(sub.UserID) {
@@ -341,6 +377,22 @@ func (s *Service) check(sub *Subscription) error {
 	if _, ok := sub.subject(view); !ok {
 		return &Mistake{"about", "Choose a package, segment or organization that you can see."}
 	}
+	if err := sub.checkKinds(view); err != nil {
+		return err
+	}
+
+	sub.Address = strings.TrimSpace(sub.Address)
+	if err := s.checkRecipient(sub.Channel, sub.Address); err != nil {
+		return err
+	}
+
+	if len(s.Of(sub.UserID)) >= maxPerUser {
+		return &Mistake{"", "You have reached the maximum number of notifications. Remove one first."}
+	}
+	return nil
+}
+
+func (sub *Subscription) checkKinds(view *catalog.View) error {
 	if sub.SegmentID != "" && slices.ContainsFunc(sub.Kinds, func(k Kind) bool { return !k.ofSegments() }) {
 		return &Mistake{"kind", "Messages about failures are not available for a segment. Subscribe to a package or an organization."}
 	}
@@ -350,31 +402,39 @@ func (s *Service) check(sub *Subscription) error {
 	if len(sub.Kinds) == 0 {
 		return &Mistake{"kind", "Select at least one kind of message."}
 	}
+
 	for _, k := range sub.Kinds {
 		if !slices.Contains(Kinds(), k) {
 			return &Mistake{"kind", fmt.Sprintf("%q is not a kind of message. Use one or more of %v.", k, Kinds())}
 		}
 	}
-	sub.Address = strings.TrimSpace(sub.Address)
+	return nil
+}
+
+func (s *Service) checkRecipient(channel Channel, address string) error {
 	switch {
-	case !slices.Contains(Channels(), sub.Channel):
+	case !slices.Contains(Channels(), channel):
 		return &Mistake{"channel", "Choose where to send the messages."}
-	case sub.Channel == Email && s.opts.Mail == nil:
+	case channel == Email && !s.SendsMail():
 		return &Mistake{"channel", "This gateway can’t send e-mail yet. An operator can set --smtp-url, or you can use a webhook."}
-	case sub.Channel == Email:
-		if !text.IsAddress(sub.Address) || len(sub.Address) > catalog.MaxNameBytes {
-			return &Mistake{"address", "Enter an e-mail address, such as kim@example.org."}
-		}
-	default:
-		u, err := url.Parse(sub.Address)
-		if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || len(sub.Address) > catalog.MaxLongTextBytes {
-			return &Mistake{"address", "Enter the URL of the webhook. It starts with https://."}
-		}
-	}
-	if len(s.Of(sub.UserID)) >= maxPerUser {
-		return &Mistake{"", "You have reached the maximum number of notifications. Remove one first."}
+	case channel == Email && !isMailAddress(address):
+		return &Mistake{"address", "Enter an e-mail address, such as kim@example.org."}
+	case channel != Email && !isWebhookURL(address):
+		return &Mistake{"address", "Enter the URL of the webhook. It starts with https://."}
 	}
 	return nil
+}
+
+func isMailAddress(address string) bool {
+	return text.IsAddress(address) && len(address) <= catalog.MaxNameBytes
+}
+
+func isWebhookURL(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" || len(address) > catalog.MaxLongTextBytes {
+		return false
+	}
+	return u.Scheme == "https" || u.Scheme == "http"
 }
 
 // Unsubscribe deletes a subscription. It succeeds if none exists.
@@ -401,11 +461,13 @@ func (s *Service) BySecret(secret string) (*Subscription, error) {
 	if len(parts) != 3 {
 		return nil, ErrNotFound
 	}
-	sub, err := s.Get(parts[0], parts[1])
+	userID, id, key := parts[0], parts[1], parts[2]
+
+	sub, err := s.Get(userID, id)
 	if err != nil {
 		return nil, err
 	}
-	if sub.Automatic || subtle.ConstantTimeCompare([]byte(sub.Key), []byte(parts[2])) != 1 {
+	if sub.Automatic || subtle.ConstantTimeCompare([]byte(sub.Key), []byte(key)) != 1 {
 		return nil, ErrNotFound
 	}
 	return sub, nil
@@ -416,7 +478,10 @@ func (s *Service) Confirm(ctx context.Context, sub *Subscription) error {
 	if sub.Confirmed {
 		return nil
 	}
-	sub.Confirmed, sub.Problem = true, ""
+
+	sub.Confirmed = true
+	sub.Problem = ""
+
 	cmd, err := s.save(sub)
 	if err != nil {
 		return err

@@ -48,8 +48,7 @@ const day = 24 * time.Hour
 
 // weekOf returns the Monday of a time's week, in UTC.
 func weekOf(t time.Time) time.Time {
-	t = t.UTC().Truncate(day)
-	return t.AddDate(0, 0, -(int(t.Weekday())+6)%7)
+	return report.Week.Start(t.UTC())
 }
 
 // monthOf returns the first day of a time's month, in UTC.
@@ -68,13 +67,13 @@ type period struct {
 
 func lastWeek(now time.Time) period {
 	to := weekOf(now)
-	return period{WeeklySummary, "last week", "the week before", trend.Rule{}, to.AddDate(0, 0, -7), to}
+	return period{kind: WeeklySummary, when: "last week", before: "the week before", from: to.AddDate(0, 0, -7), to: to}
 }
 
 func lastMonth(now time.Time) period {
 	to := monthOf(now)
 	from := to.AddDate(0, -1, 0)
-	return period{MonthlySummary, "in " + from.Format("January"), "the month before", trend.Rule{Months: 1}, from, to}
+	return period{kind: MonthlySummary, when: "in " + from.Format("January"), before: "the month before", rule: trend.Rule{Months: 1}, from: from, to: to}
 }
 
 // Lengths of the lists in a summary.
@@ -85,10 +84,11 @@ const (
 
 // summary returns the message about a period.
 func (s *Service) summary(ctx context.Context, about subject, p period) (Message, error) {
-	m := newMessage(p.kind, about, s.opts.Now())
 	q := s.query(about, p.from, p.to)
 	last := p.to.AddDate(0, 0, -1)
 	sum := &Summary{From: p.from.Format(time.DateOnly), To: last.Format(time.DateOnly), Measure: string(q.Measure)}
+
+	m := newMessage(p.kind, about, s.opts.Now())
 	m.Summary = sum
 	failed := func(err error) (Message, error) { return m, fmt.Errorf("%s of %s: %w", p.kind, about.name, err) }
 
@@ -127,10 +127,12 @@ func (s *Service) trends() trend.Reader {
 
 // addCounts adds the totals of both periods, and the count of each day.
 func (s *Service) addCounts(ctx context.Context, sum *Summary, q report.Query, c trend.Comparison) (err error) {
-	if sum.Count, err = s.count(ctx, q); err != nil {
+	sum.Count, err = s.count(ctx, q)
+	if err != nil {
 		return err
 	}
-	if sum.Previous, err = s.count(ctx, c.Before(q)); err != nil {
+	sum.Previous, err = s.count(ctx, c.Before(q))
+	if err != nil {
 		return err
 	}
 	sum.Change = c.Change(sum.Count, sum.Previous).String()
@@ -151,7 +153,8 @@ func (s *Service) addAverages(ctx context.Context, sum *Summary, q report.Query,
 
 	var installations trend.Average
 	if len(s.opts.View().WithInstallations(q.Owner, q.PackageID)) > 0 {
-		if installations, _, err = s.trends().Installations(ctx, q, c); report.UnlessExpired(err) != nil {
+		installations, _, err = s.trends().Installations(ctx, q, c)
+		if report.UnlessExpired(err) != nil {
 			return "", err
 		}
 	}
@@ -170,7 +173,9 @@ func (s *Service) addAverages(ctx context.Context, sum *Summary, q report.Query,
 		if display.Mean(figure.PerDay) != "1" {
 			text += "s"
 		}
-		if change := figure.Change().String(); change != "" {
+
+		change := figure.Change().String()
+		if change != "" {
 			text += " (" + change + ")"
 		}
 		parts = append(parts, text)
@@ -217,9 +222,12 @@ func (s *Service) addCompanies(ctx context.Context, sum *Summary, q report.Query
 			if stage == report.Quiet {
 				row.Count = company.Previous
 			}
-			listed.First, names = append(listed.First, row), append(names, company.Name)
+			listed.First = append(listed.First, row)
+			names = append(names, company.Name)
 		}
-		if more := listed.Count - int64(len(names)); more > 0 {
+
+		more := listed.Count - int64(len(names))
+		if more > 0 {
 			names = append(names, display.Number(more)+" more")
 		}
 
@@ -238,9 +246,11 @@ func (s *Service) count(ctx context.Context, q report.Query) (int64, error) {
 // days returns the counts of each day of a query.
 func (s *Service) days(ctx context.Context, q report.Query) ([]int64, error) {
 	points, err := s.opts.Reports.Series(ctx, q, report.Day)
+
 	days := make([]int64, int(q.To.Sub(q.From)/day))
 	for _, p := range points {
-		if i := int(p.Time.Sub(q.From) / day); i >= 0 && i < len(days) {
+		i := int(p.Time.Sub(q.From) / day)
+		if i >= 0 && i < len(days) {
 			days[i] += p.Count
 		}
 	}
@@ -260,6 +270,7 @@ func table(heading string, rows []Count) string {
 	if len(rows) == 0 {
 		return ""
 	}
+
 	text := "\n\n" + heading + ":"
 	for _, row := range rows {
 		text += "\n" + row.Name + ": " + display.Number(row.Count)
@@ -269,12 +280,14 @@ func table(heading string, rows []Count) string {
 
 // change compares a count with that of an earlier period, such as "the week before". It returns "" if they aren't compared.
 func change(c trend.Comparison, now, before int64, than string) string {
-	perDay, earlier := "", than+" ("+display.Number(before)+")"
+	earlier := than + " (" + display.Number(before) + ")"
+	perDay := ""
 	if c.PerDay() {
 		perDay = " per day"
 	}
 
-	switch change := c.Change(now, before); change.Kind {
+	change := c.Change(now, before)
+	switch change.Kind {
 	case trend.None:
 		return ""
 	case trend.Started:

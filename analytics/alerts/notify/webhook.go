@@ -66,6 +66,7 @@ func reason(status int, body []byte) string {
 	if status/100 != 4 {
 		return ""
 	}
+
 	var refusal struct {
 		Message string
 		Error   struct{ Code string }
@@ -89,6 +90,7 @@ func sign(key, id, sent string, body []byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the signing key: %w", err)
 	}
+
 	mac := hmac.New(sha256.New, secret)
 	mac.Write([]byte(id + "." + sent + "."))
 	mac.Write(body)
@@ -97,46 +99,65 @@ func sign(key, id, sent string, body []byte) (string, error) {
 
 // post sends a message to a webhook. Its errors don't contain the URL, which is a secret.
 func (s *Service) post(ctx context.Context, sub *Subscription, m Message) error {
-	data, err := json.Marshal(body(sub.Channel, m, s.opts.BaseURL()+m.Path, s.link("unsubscribe", sub)))
+	req, err := s.newRequest(ctx, sub, m)
 	if err != nil {
 		return err
 	}
+
+	resp, err := s.client.Do(req)
+	if err != nil {
+		return withoutURL(err)
+	}
+	defer resp.Body.Close() //nolint:errcheck // nothing depends on it
+
+	answer, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // also keeps the connection for the next message
+	if resp.StatusCode < 200 || resp.StatusCode > 299 {
+		return &statusError{code: resp.StatusCode, reason: reason(resp.StatusCode, answer), wait: origin.RetryAfter(resp)}
+	}
+
+	isChat := sub.Channel != Webhook
+	if isChat && undelivered.Match(answer) {
+		return errors.New("the chat's response says that the message wasn't delivered, or is a web page; check the webhook's URL")
+	}
+	return nil
+}
+
+// newRequest returns the request that carries a message to a webhook. It is signed if the subscription has a key.
+func (s *Service) newRequest(ctx context.Context, sub *Subscription, m Message) (*http.Request, error) {
+	data, err := json.Marshal(body(sub.Channel, m, s.opts.BaseURL()+m.Path, s.link("unsubscribe", sub)))
+	if err != nil {
+		return nil, err
+	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, sub.Address, bytes.NewReader(data))
 	if err != nil {
-		return errors.New("the URL is invalid")
+		return nil, errors.New("the URL is invalid")
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "tallygate")
 	req.Header.Set("Webhook-Id", m.ID)
+
 	if sub.SigningKey != "" {
 		sent := strconv.FormatInt(s.opts.Now().Unix(), 10)
 		signature, err := sign(sub.SigningKey, m.ID, sent, data)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		req.Header.Set("Webhook-Timestamp", sent)
 		req.Header.Set("Webhook-Signature", signature)
 	}
-	resp, err := s.client.Do(req)
-	if err != nil {
-		var sent *url.Error
-		switch {
-		case errors.Is(err, origin.ErrPrivateAddress), errors.Is(err, origin.ErrUnresolved):
-			return errors.New("the webhook has a private address; an operator can allow it with --allow-private-origins")
-		case errors.As(err, &sent):
-			return sent.Err
-		}
-		return err
+	return req, nil
+}
+
+// withoutURL returns the error of a request without the webhook's URL.
+func withoutURL(err error) error {
+	if errors.Is(err, origin.ErrPrivateAddress) || errors.Is(err, origin.ErrUnresolved) {
+		return errors.New("the webhook has a private address; an operator can allow it with --allow-private-origins")
 	}
-	defer resp.Body.Close()                                    //nolint:errcheck // nothing depends on it
-	answer, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // also keeps the connection for the next message
-	if resp.StatusCode < 200 || resp.StatusCode > 299 {
-		return &statusError{resp.StatusCode, reason(resp.StatusCode, answer), origin.RetryAfter(resp)}
+	if withURL, ok := errors.AsType[*url.Error](err); ok {
+		return withURL.Err
 	}
-	if sub.Channel != Webhook && undelivered.Match(answer) {
-		return errors.New("the chat's response says that the message wasn't delivered, or is a web page; check the webhook's URL")
-	}
-	return nil
+	return err
 }
 
 // undelivered matches failures with status 200: those of Teams' connectors and Slack's API, and pages.
