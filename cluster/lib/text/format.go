@@ -7,7 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// Count returns a number with its noun, for messages: "1 event", "2000 events".
+// Count returns a number with its noun, for errors, logs and commands: "1 event", "2000 events". Pages and notifications
+// use display.Plural, which separates thousands.
 func Count[N int | int64 | uint64](n N, one, many string) string {
 	if n == 1 {
 		return "1 " + one
