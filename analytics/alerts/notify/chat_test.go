@@ -1,8 +1,7 @@
 package notify
 
 import (
-	"fmt"
-	"strings"
+	"encoding/json"
 	"testing"
 )
 
@@ -22,14 +21,62 @@ func TestDiscordShowsTextAsItIs(t *testing.T) {
 	}
 }
 
-func TestSlackAndTeamsGetTextWithoutMarkup(t *testing.T) {
-	m := Message{Title: "a_b_c", Text: "__proto__ [here](https://a.test/x)"}
-	for channel, want := range map[Channel]string{
-		Slack: "map[text:__proto__ [here]( type:text] map[type:link url:https://a.test/x] map[text:) type:text]",
-		Teams: "map[text:__proto__ [here]( type:TextRun] map[selectAction:map[title:https://a.test/x type:Action.OpenUrl url:https://a.test/x] text:https://a.test/x",
-	} {
-		if got := fmt.Sprint(body(channel, m, "DETAILS", "STOP")); !strings.Contains(got, want) || strings.Contains(got, "type:TextBlock") {
-			t.Errorf("%s: got %s", channel, got)
-		}
+// withMarkup is a message whose title and text would be markup in all chats.
+var withMarkup = Message{Title: "<!channel> & @everyone", Text: "__proto__ <c>\n[here](https://a.test/x)", Path: "/path"}
+
+// chatBody returns the decoded JSON that a chat gets for a message.
+func chatBody(t *testing.T, channel Channel, m Message) (decoded any) {
+	t.Helper()
+	data, err := json.Marshal(body(channel, m, "DETAILS", "STOP"))
+	if err != nil {
+		t.Fatal(err)
 	}
+	if err := json.Unmarshal(data, &decoded); err != nil {
+		t.Fatal(err)
+	}
+	return decoded
+}
+
+func TestSlackGetsTextWithoutMarkup(t *testing.T) {
+	wantJSON(t, chatBody(t, Slack, withMarkup), `{
+		"text": "*&lt;!channel&gt; &amp; @everyone*\n__proto__ &lt;c&gt;\n[here](https://a.test/x)\n<DETAILS|Details> · <STOP|Unsubscribe>",
+		"blocks": [
+			{"type": "rich_text", "elements": [{"type": "rich_text_section", "elements": [
+				{"type": "text", "text": "<!channel> & @everyone\n", "style": {"bold": true}},
+				{"type": "text", "text": "__proto__ <c>\n[here]("},
+				{"type": "link", "url": "https://a.test/x"},
+				{"type": "text", "text": ")"}
+			]}]},
+			{"type": "section", "text": {"type": "mrkdwn", "text": "<DETAILS|Details> · <STOP|Unsubscribe>"}}
+		]
+	}`)
+}
+
+func TestTeamsGetsTextWithoutMarkup(t *testing.T) {
+	wantJSON(t, chatBody(t, Teams, withMarkup), `{"type": "message", "attachments": [{
+		"contentType": "application/vnd.microsoft.card.adaptive",
+		"content": {
+			"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.4",
+			"body": [
+				{"type": "RichTextBlock", "inlines": [{"type": "TextRun", "text": "<!channel> & @everyone", "weight": "Bolder", "size": "Medium"}]},
+				{"type": "RichTextBlock", "inlines": [{"type": "TextRun", "text": "__proto__ <c>"}]},
+				{"type": "RichTextBlock", "inlines": [
+					{"type": "TextRun", "text": "[here]("},
+					{"type": "TextRun", "text": "https://a.test/x", "selectAction": {"type": "Action.OpenUrl", "title": "https://a.test/x", "url": "https://a.test/x"}},
+					{"type": "TextRun", "text": ")"}
+				]}
+			],
+			"actions": [
+				{"type": "Action.OpenUrl", "title": "Details", "url": "DETAILS"},
+				{"type": "Action.OpenUrl", "title": "Unsubscribe", "url": "STOP"}
+			]
+		}
+	}]}`)
+}
+
+func TestDiscordGetsEscapedTextAndMentionsNobody(t *testing.T) {
+	wantJSON(t, chatBody(t, Discord, withMarkup), `{
+		"content": "**\\<!channel> & @everyone**\n\\_\\_proto\\_\\_ \\<c>\n\\[here\\](<https://a.test/x>)\n[Details](<DETAILS>) · [Unsubscribe](<STOP>)",
+		"allowed_mentions": {"parse": []}
+	}`)
 }

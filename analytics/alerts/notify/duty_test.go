@@ -96,7 +96,7 @@ func TestUnreadableFailuresAreNoRecovery(t *testing.T) {
 		w.now, w.failures, w.broken = w.now.Add(time.Hour), nil, errors.New("no analytics node")
 	}
 	if got := hook.values("kind"); !slices.Equal(got, []string{"origin-failure"}) {
-		t.Errorf("got %q", got)
+		t.Errorf("got %q, want only origin-failure", got)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestSummariesWaitForCompleteReports(t *testing.T) {
 	}{{12*time.Hour - time.Second, nil, 0}, {12 * time.Hour, errors.New("no memory"), 0}, {12 * time.Hour, nil, 1}} {
 		w.now, w.broken = monday.Add(step.after), step.broken
 		if w.round(s); len(hook.received()) != step.want {
-			t.Errorf("%+v: %d messages", step, len(hook.received()))
+			t.Errorf("after %v, with the error %v: got %d messages, want %d", step.after, step.broken, len(hook.received()), step.want)
 		}
 	}
 }

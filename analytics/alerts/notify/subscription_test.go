@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -131,5 +132,135 @@ func TestARemovedSubscriptionIsNotStoredAgain(t *testing.T) {
 	read, err := s.Get("u-kim", sub.ID)
 	if err = errors.Join(err, s.Unsubscribe(t.Context(), "u-kim", sub.ID)); err != nil || s.store(t.Context(), 1, read) || len(s.Of("u-kim")) > 0 {
 		t.Errorf("subscriptions: %v, %v", s.Of("u-kim"), err)
+	}
+}
+
+func TestWhoLosesAccessGetsNoMoreMessages(t *testing.T) {
+	w, s, hook, sub := setup(t, Webhook, usualKinds...)
+	w.must(catalog.Op{Membership: &catalog.Membership{ID: "m-eve", OrganizationID: "o-acme", UserID: "u-eve", Role: catalog.RoleOwner}})
+	w.must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindMembership, ID: "m-kim"}})
+
+	w.fail("ghcr.io")
+	w.round(s)
+	hook.wantRequests(t, 0)
+	if _, err := s.Get("u-kim", sub.ID); !errors.Is(err, ErrNotFound) {
+		t.Errorf("the old subscription: got %v, want %v", err, ErrNotFound)
+	}
+
+	err := s.Subscribe(t.Context(), kimsSubscription(Webhook, hook.URL, usualKinds...))
+	if mistake, ok := errors.AsType[*Mistake](err); !ok || mistake.Field != "about" {
+		t.Errorf("a new subscription: got %v, want a mistake in the field about", err)
+	}
+}
+
+func TestUnsubscribingByTheLinkOfAMessage(t *testing.T) {
+	_, s, hook, sub := setup(t, Webhook, usualKinds...)
+	if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil {
+		t.Fatal(err)
+	}
+	_, secret, _ := strings.Cut(hook.wantRequests(t, 1)[0]["unsubscribe_url"].(string), "?secret=")
+
+	for _, wrong := range []string{"", secret + "x", strings.ToLower(secret), "u-kim." + sub.ID + "."} {
+		if _, err := s.BySecret(wrong); !errors.Is(err, ErrNotFound) {
+			t.Errorf("the secret %q: got %v, want %v", wrong, err, ErrNotFound)
+		}
+	}
+
+	got, err := s.BySecret(secret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Unsubscribe(t.Context(), got.UserID, got.ID); err != nil {
+		t.Fatal(err)
+	}
+	if len(s.Of("u-kim")) != 0 {
+		t.Errorf("got %d subscriptions, want none", len(s.Of("u-kim")))
+	}
+}
+
+func TestOtherUsersCannotUseASubscription(t *testing.T) {
+	_, s, _, sub := setup(t, Webhook, usualKinds...)
+
+	if err := s.Unsubscribe(t.Context(), "u-eve", sub.ID); err != nil {
+		t.Fatal(err)
+	}
+	if len(s.Of("u-kim")) != 1 {
+		t.Errorf("after eve has unsubscribed, kim has %d subscriptions, want 1", len(s.Of("u-kim")))
+	}
+
+	if err := s.Test(t.Context(), "u-eve", sub.ID); !errors.Is(err, ErrNotFound) {
+		t.Errorf("eve's test message: got %v, want %v", err, ErrNotFound)
+	}
+}
+
+// Each release reads the prefixes that it knows, and drops unknown fields.
+func TestAnOlderLeaderFindsNoSubscriptionThatItWouldDamage(t *testing.T) {
+	for sub, want := range map[*Subscription]string{
+		{Kinds: []Kind{OriginFailure, WeeklySummary}}:       "notifications/",
+		{Kinds: []Kind{WeeklySummary, NewCompany}}:          "notifications-2/",
+		{Kinds: []Kind{WeeklySummary}, SegmentID: "s"}:      "notifications-2/",
+		{Kinds: []Kind{WeeklySummary}, SigningKey: "whsec"}: "notifications-3/",
+		{Automatic: true}: "notifications-4/",
+		{Kinds: []Kind{ClusterProblem}, SigningKey: "whsec"}: "notifications-5/",
+	} {
+		sub.UserID, sub.ID = "user", "id"
+		if sub.secretName() != want+"user/id" {
+			t.Errorf("%+v is stored as %s, want %s", sub, sub.secretName(), want)
+		}
+	}
+}
+
+func TestSubscriptionFollowsPackagesToTheOrganization(t *testing.T) {
+	w, hook := newWorld(t), newWebhook(t)
+	s := w.node()
+	subscribe := func() *Subscription {
+		t.Helper()
+		return w.mustSubscribe(s, &Subscription{UserID: "u-eve", OwnerID: "u-eve", Channel: Webhook, Address: hook.URL, Kinds: []Kind{OriginFailure}})
+	}
+	wantAbout := func(sub *Subscription, want string) {
+		t.Helper()
+		got := s.About(w.stored(s, sub))
+		if got != want {
+			t.Errorf("the subscription is about %q, want %q", got, want)
+		}
+	}
+	convert := func(name, organization string) {
+		t.Helper()
+		w.must(catalog.Op{Convert: &catalog.Conversion{UserID: "u-eve", NewName: name, OrganizationID: organization, MembershipID: organization}})
+		w.now = w.now.Add(time.Minute)
+	}
+
+	first := subscribe()
+	w.must( // an organization that eve creates is no conversion
+		catalog.Op{Organization: &catalog.Organization{ID: "o-club", Name: "club"}},
+		catalog.Op{Membership: &catalog.Membership{ID: "m-club", OrganizationID: "o-club", UserID: "u-eve", Role: catalog.RoleOwner}},
+	)
+	wantAbout(first, "eve")
+
+	convert("eve-b", "o-eve")
+	second := subscribe()
+	convert("eve-c", "o-eve-b")
+	third := subscribe()
+
+	for range 2 { // before and after the leader has stored the new owners
+		wantAbout(first, "eve")
+		wantAbout(second, "eve-b")
+		wantAbout(third, "eve-c")
+		w.round(s)
+	}
+	owner := w.stored(s, first).OwnerID
+	if owner != "o-eve" {
+		t.Errorf("the stored owner is %q, want o-eve", owner)
+	}
+
+	w.must(catalog.Op{Membership: &catalog.Membership{ID: "m-kim-eve", OrganizationID: "o-eve", UserID: "u-kim", Role: catalog.RoleOwner}})
+	if len(s.Of("u-kim")) != 0 {
+		t.Errorf("another owner has %d subscriptions, want none", len(s.Of("u-kim")))
+	}
+
+	w.must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindMembership, ID: "o-eve"}})
+	w.round(s)
+	if _, err := s.Get("u-eve", first.ID); !errors.Is(err, ErrNotFound) {
+		t.Errorf("after eve left the organization: got %v, want %v", err, ErrNotFound)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/tallygate/tallygate/routing/origin"
 )
 
 // The key, message and signature are the example of the Standard Webhooks libraries.
@@ -85,21 +87,6 @@ func TestOnlyShortReasonsOfWebhooksAreShown(t *testing.T) {
 	}
 }
 
-func TestBodiesOfChats(t *testing.T) {
-	m := Message{Title: "<!channel> & @everyone", Text: "a\nb<c>", Path: "/path"}
-	for channel, parts := range map[Channel][]string{
-		Slack:   {"*&lt;!channel&gt; &amp; @everyone*\na\nb&lt;c&gt;\n<DETAILS|Details> · <STOP|Unsubscribe>"},
-		Discord: {"allowed_mentions:map[parse:[]]", "**\\<!channel> & @everyone**\na\nb\\<c>\n"},
-		Teams:   {"text:a type:TextRun", "text:b<c> type:TextRun", "title:Details type:Action.OpenUrl url:DETAILS", "title:Unsubscribe type:Action.OpenUrl url:STOP", "text:" + m.Title},
-	} {
-		for _, want := range parts {
-			if got := fmt.Sprint(body(channel, m, "DETAILS", "STOP")); !strings.Contains(got, want) {
-				t.Errorf("%s: %q is missing in %q", channel, want, got)
-			}
-		}
-	}
-}
-
 func TestErrorsOfWebhooksHideTheirURL(t *testing.T) {
 	w, hook := newWorld(t), newWebhook(t)
 	s := w.node()
@@ -126,4 +113,17 @@ func TestProgramsMayAnswerAnythingAndGetNoNotice(t *testing.T) {
 			t.Errorf("%s: sent %s, %v; signing key %q", channel, body, err, sub.SigningKey)
 		}
 	}
+}
+
+func TestWebhooksOnPrivateAddressesAreRefused(t *testing.T) {
+	w, hook := newWorld(t), newWebhook(t)
+	s := w.node()
+	sub := w.subscribe(s, Slack, hook.URL+"/s3cret")
+	s.client.Transport = origin.New(origin.Options{}).Transport()
+
+	err := s.Test(t.Context(), "u-kim", sub.ID)
+	if err == nil || !strings.Contains(err.Error(), "--allow-private-origins") || strings.Contains(err.Error(), "s3cret") {
+		t.Errorf("got %v, want an error that names --allow-private-origins, but not the URL", err)
+	}
+	hook.wantRequests(t, 0)
 }
