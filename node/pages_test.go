@@ -2,7 +2,7 @@ package node
 
 import (
 	"crypto/hmac"
-	"crypto/sha1" //nolint:gosec // what authenticator apps speak
+	"crypto/sha1" // authenticator apps require it
 	"encoding/base32"
 	"encoding/binary"
 	"encoding/json"

@@ -78,7 +78,7 @@ func (w *world) day(days int) time.Time { return w.began.Truncate(24*time.Hour).
 // file returns the path of a new file, which can be a program.
 func (w *world) file(text string) string {
 	path := filepath.Join(w.t.TempDir(), "file")
-	noError(w.t, os.WriteFile(path, []byte(text), 0o700)) //nolint:gosec // it may have to run
+	noError(w.t, os.WriteFile(path, []byte(text), 0o700))
 	return path
 }
 

@@ -57,7 +57,7 @@ func (s *Spool) trim(ctx context.Context, run *session) error {
 	}
 	now, err := s.opts.Clock(time.Now())
 	if err != nil {
-		return nil //nolint:nilerr // Options.Clock reports it
+		return nil // Options.Clock reports it
 	}
 	s.trimChecked = time.Now()
 

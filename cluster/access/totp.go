@@ -2,7 +2,7 @@ package access
 
 import (
 	"crypto/hmac"
-	"crypto/sha1" //nolint:gosec // authenticator apps require it, and HMAC doesn't need collision resistance
+	"crypto/sha1" // authenticator apps require it, and HMAC doesn't need collision resistance
 	"crypto/subtle"
 	"encoding/base32"
 	"encoding/binary"

@@ -109,7 +109,7 @@ func (r *Keyring) baseTLS() *tls.Config {
 		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return r.ownCertificate() },
 		// The library's check would use the authorities of the time when the configuration was
 		// created. VerifyConnection, which all our configurations set, replaces it.
-		InsecureSkipVerify: true, //nolint:gosec // see above
+		InsecureSkipVerify: true,
 	}
 }
 

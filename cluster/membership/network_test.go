@@ -102,7 +102,7 @@ func TestTLSConnectionsArePassedToOnStream(t *testing.T) {
 	go func() {
 		c, err := net.Dial("tcp", a.Address().String())
 		if err == nil {
-			tls.Client(c, &tls.Config{InsecureSkipVerify: true}).Handshake() //nolint:gosec // no data is sent
+			tls.Client(c, &tls.Config{InsecureSkipVerify: true}).Handshake() // no data is sent
 			c.Close()
 		}
 	}()

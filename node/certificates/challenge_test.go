@@ -62,7 +62,7 @@ func TestHangingHookEndsWithTheOrder(t *testing.T) {
 	dir := t.TempDir()
 	program, started := filepath.Join(dir, "hook"), filepath.Join(dir, "started")
 	script := "#!/bin/sh\necho contacting the provider\nsleep 3600 &\necho >" + started + "\nwait\n"
-	if err := os.WriteFile(program, []byte(script), 0o700); err != nil { //nolint:gosec // it has to run
+	if err := os.WriteFile(program, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())

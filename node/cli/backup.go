@@ -153,7 +153,7 @@ func (c *backupCommand) create(env *environment) (*outputFile, error) {
 
 func (c *backupCommand) checkName() error {
 	if _, err := os.Lstat(c.File); err != nil {
-		return nil //nolint:nilerr // creating the file reports other causes
+		return nil // creating the file reports other causes
 	}
 	return fmt.Errorf("%s already exists, and backups are never overwritten; choose another name, such as tallygate-$(date -I).backup, or - for standard output", c.File)
 }

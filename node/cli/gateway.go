@@ -198,7 +198,7 @@ func (c *remote) wrongPath(ctx context.Context, r *http.Response) error {
 
 	gateway, err := parseGateway(c.Addr)
 	if err != nil {
-		return nil //nolint:nilerr // a URL with a password, which isn't searched
+		return nil // a URL with a password, which isn't searched
 	}
 	right, err := findAPI(ctx, gateway)
 	switch {

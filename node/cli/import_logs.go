@@ -120,7 +120,7 @@ func examineLog(name string, info fs.FileInfo, format accesslog.Format) (log log
 	log = logFile{name: name, info: info, hasText: true}
 	content, err := imports.OpenLog(f)
 	if err != nil {
-		return log, false, nil //nolint:nilerr // the node reports a damaged file
+		return log, false, nil // the node reports a damaged file
 	}
 	if _, err := content.Peek(1); errors.Is(err, io.EOF) {
 		return logFile{}, false, nil

@@ -27,7 +27,7 @@ func noError(t *testing.T, err error) {
 func file(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	noError(t, os.WriteFile(path, []byte(text), 0o700)) //nolint:gosec // see above
+	noError(t, os.WriteFile(path, []byte(text), 0o700))
 	return path
 }
 

@@ -13,7 +13,7 @@ import (
 func CheckModes(dir string) error {
 	probe, err := os.CreateTemp(dir, "mode-*.tmp")
 	if err != nil {
-		return nil //nolint:nilerr // a node with a full disk must still start
+		return nil // a node with a full disk must still start
 	}
 	defer func() { _ = os.Remove(probe.Name()) }() // an empty file that remains does no harm
 	defer probe.Close()

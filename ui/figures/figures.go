@@ -246,7 +246,7 @@ type listsKey struct{}
 
 // answers are the reports of one page, by query.
 type answers struct {
-	ctx   context.Context //nolint:containedctx // of the page: a panel that gives up must not cancel the report of another
+	ctx   context.Context // of the page: a panel that gives up must not cancel the report of another
 	calls sync.Map
 }
 

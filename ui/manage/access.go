@@ -124,7 +124,7 @@ func (s *handler) revoke(_ http.ResponseWriter, r *http.Request, user *catalog.U
 		return "", page.RefusedAt(err, "people", "The access")
 	}
 	if _, err := s.EditablePackage(user, p.ID); err != nil {
-		return "/", nil //nolint:nilerr // the user gave up their own access
+		return "/", nil // the user gave up their own access
 	}
 	return accessPath(p) + "&done=" + done, nil
 }

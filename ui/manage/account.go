@@ -347,7 +347,7 @@ func picture(text string) (template.HTML, error) {
 		}
 	}
 	size := strconv.Itoa(code.Size + 2*quiet)
-	return template.HTML(`<svg class="qr" viewBox="0 0 ` + size + ` ` + size + `" role="img" aria-label="The key as a QR code, for the app’s camera" shape-rendering="crispEdges"><rect class="qr-back" width="` + //nolint:gosec // numbers alone
+	return template.HTML(`<svg class="qr" viewBox="0 0 ` + size + ` ` + size + `" role="img" aria-label="The key as a QR code, for the app’s camera" shape-rendering="crispEdges"><rect class="qr-back" width="` + // only numbers are inserted
 		size + `" height="` + size + `"/><path class="qr-lines" d="` + path.String() + `"/></svg>`), nil
 }
 

@@ -96,7 +96,7 @@ func readArticle(files fs.FS, file string) (*article, error) {
 	if err := markdown.Renderer().Render(&body, source, document); err != nil {
 		return nil, fmt.Errorf("render %s: %w", file, err)
 	}
-	a.Body = template.HTML(accessible.Replace(body.String())) //nolint:gosec // the renderer has escaped it
+	a.Body = template.HTML(accessible.Replace(body.String())) // the renderer has escaped it
 	return a, nil
 }
 

@@ -52,7 +52,7 @@ var funcs = template.FuncMap{
 
 // prose returns a sentence that is also printed in terminals as HTML: what is between backticks becomes code.
 func prose(text string) template.HTML {
-	return template.HTML(quoted.ReplaceAllString(template.HTMLEscapeString(text), "<code>$1</code>")) //nolint:gosec // it is escaped
+	return template.HTML(quoted.ReplaceAllString(template.HTMLEscapeString(text), "<code>$1</code>"))
 }
 
 var quoted = regexp.MustCompile("`([^`]+)`")

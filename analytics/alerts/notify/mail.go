@@ -192,7 +192,7 @@ func (c *mailer) startSession(ctx context.Context, conn net.Conn) (*smtp.Client,
 	isLocal := isLoopback(conn.RemoteAddr())
 
 	// On this machine, nobody can be in between, and the certificate is usually self-signed.
-	config := &tls.Config{ServerName: c.Host, InsecureSkipVerify: true, MinVersion: tls.VersionTLS12} //nolint:gosec // see below
+	config := &tls.Config{ServerName: c.Host, InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
 	if !isLocal {
 		config.VerifyConnection = c.verify
 	}
@@ -346,7 +346,7 @@ func (c *mailer) awaitGreeting(ctx context.Context, conn net.Conn, deadline time
 
 	_, err := greeted.reader.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // nothing is sent
+		dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} // nothing is sent
 		probe, err := dialer.DialContext(ctx, "tcp", c.address())
 		if err == nil {
 			return nil, errors.Join(errExpectsTLS, probe.Close())

@@ -180,7 +180,7 @@ func (t *Table) removeOldLog(ctx context.Context, now time.Time) error {
 	var last struct{ Version int64 }
 	text, err := t.Folder.Read(ctx, lastCheckpoint)
 	if err != nil || json.Unmarshal(text, &last) != nil || last.Version < keep {
-		return nil //nolint:nilerr // the next checkpoint writes it
+		return nil // the next checkpoint writes it
 	}
 
 	var errs []error

@@ -79,7 +79,7 @@ func (h *Handler) readHistory(ctx context.Context, q lookup.Query, complete bool
 		return history{}, imports.ErrNoStore
 	}
 	if err != nil {
-		return history{}, nil //nolint:nilerr // the nodes' own states have to do
+		return history{}, nil // fall back to the nodes' own states
 	}
 
 	records, err := imports.ReadRecords(found)

@@ -17,7 +17,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func script(t *testing.T, text string) *Helper {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "docker-credential-test")
-	if err := os.WriteFile(path, []byte("#!/bin/sh\necho >>$0.runs\n"+text), 0o700); err != nil { //nolint:gosec // it has to run
+	if err := os.WriteFile(path, []byte("#!/bin/sh\necho >>$0.runs\n"+text), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	return New(path, "registry.example")

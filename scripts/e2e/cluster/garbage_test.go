@@ -148,7 +148,7 @@ func sendGarbage(address string, random *rand.Rand, foreign tls.Certificate) {
 	case 6: // a certificate of another authority
 		protocols := [][]string{{"h2"}, {"tallygate-raft/1"}, {"tallygate-join/1"}, {"x"}, nil}
 		c := tls.Client(conn, &tls.Config{
-			Certificates: []tls.Certificate{foreign}, InsecureSkipVerify: true, //nolint:gosec // an attacker accepts any server
+			Certificates: []tls.Certificate{foreign}, InsecureSkipVerify: true, // an attacker accepts any server
 			NextProtos: protocols[random.IntN(len(protocols))],
 		})
 		c.Write(b)                                    //nolint:errcheck // the node should refuse it

@@ -142,7 +142,7 @@ func callWithKeysOf(dir, address, protocol, path string) ([]byte, error) {
 		return nil, err
 	}
 	config := &tls.Config{
-		Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, //nolint:gosec // an attacker accepts any server
+		Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, // an attacker accepts any server
 		NextProtos: []string{protocol}, ServerName: "node.tallygate.internal", MinVersion: tls.VersionTLS13,
 	}
 	if path == "" || protocol != "h2" {

@@ -33,7 +33,7 @@ const (
 )
 
 // passwordHash is the hash of Password with the lowest cost.
-const passwordHash = "$argon2id$v=19$m=64,t=1,p=1$c2l4dGVlbiBieXRlcyBvaw$rogE7y4WCBLdD/gxvSy5xSnK225whQ0ppeJmnPSXZ3c" //nolint:gosec // of the sample
+const passwordHash = "$argon2id$v=19$m=64,t=1,p=1$c2l4dGVlbiBieXRlcyBvaw$rogE7y4WCBLdD/gxvSy5xSnK225whQ0ppeJmnPSXZ3c"
 
 func ref(s string) *string { return &s }
 
