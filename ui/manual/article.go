@@ -36,6 +36,12 @@ type section struct {
 	links []string // paths on a node, and other URLs
 }
 
+// isGuide reports whether the article leads through a task. Troubleshooting does, so a pasted error finds its
+// remedy before the guides that happen to have the same words.
+func (a *article) isGuide() bool {
+	return strings.HasPrefix(a.file, "guides/") || a.file == "troubleshooting.md"
+}
+
 // Outline returns the main sections, if there are enough for a list.
 func (a *article) Outline() (main []*section) {
 	for _, s := range a.Sections {

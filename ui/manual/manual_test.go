@@ -98,3 +98,32 @@ func TestSearchFindsSections(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchListsGuidesFirst(t *testing.T) {
+	b := bookOf(t, map[string]string{
+		"reference/a.md":     "# Backups\n## Backup files\n## Flags\nA bucket is missing.",
+		"guides/b.md":        "# Daily\nA backup.\n## Try a backup\n## Next\nA backup in a bucket. Is one missing?",
+		"troubleshooting.md": "# Troubleshooting\n## A bucket is missing",
+	})
+	for name, c := range map[string]struct {
+		query string
+		limit int
+		want  string
+	}{
+		"also before better matches": {"backup", 8, "guides/b#try-a-backup guides/b guides/b#next reference/a reference/a#backup-files reference/a#flags"},
+		"other pages keep half":      {"backup", 4, "guides/b#try-a-backup guides/b reference/a reference/a#backup-files"},
+		"a single place":             {"backup", 1, "guides/b#try-a-backup"},
+		"unused places go to others": {"backups", 2, "reference/a reference/a#backup-files"},
+		"a pasted error":             {"a bucket is missing", 8, "troubleshooting#a-bucket-is-missing guides/b#next reference/a#flags"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var got []string
+			for _, m := range b.search(c.query, c.limit) {
+				got = append(got, strings.TrimPrefix(m.Href, root))
+			}
+			if want := strings.Fields(c.want); !slices.Equal(got, want) {
+				t.Errorf("%q found %v, want %v", c.query, got, want)
+			}
+		})
+	}
+}

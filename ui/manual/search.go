@@ -11,11 +11,12 @@ import (
 type Match struct {
 	Label, Href string
 
-	score int
+	score   int
+	isGuide bool
 }
 
-// Search returns the sections that have all words of a query, the best first. A word also matches the
-// beginning of longer ones.
+// Search returns the sections that have all words of a query: those of guides, then the others, each with the
+// best first. A word also matches the beginning of longer ones.
 func Search(query string, limit int) ([]Match, error) {
 	b, err := builtIn()
 	if err != nil {
@@ -44,7 +45,12 @@ func (b *book) search(query string, limit int) (matches []Match) {
 
 	for _, a := range b.articles {
 		for _, s := range a.Sections {
-			m := Match{Label: a.Title + ": " + s.Title, Href: withAnchor(a.Href, s.Anchor), score: score(a, s, phrase, terms)}
+			m := Match{
+				Label:   a.Title + ": " + s.Title,
+				Href:    withAnchor(a.Href, s.Anchor),
+				score:   score(a, s, phrase, terms),
+				isGuide: a.isGuide(),
+			}
 			if s.Level == 1 {
 				m.Label, m.Href = a.Title, a.Href
 			}
@@ -56,7 +62,25 @@ func (b *book) search(query string, limit int) (matches []Match) {
 
 	// Equal matches keep the order of the navigation.
 	slices.SortStableFunc(matches, func(a, b Match) int { return cmp.Compare(b.score, a.score) })
-	return matches[:min(len(matches), limit)]
+	return guidesFirst(matches, limit)
+}
+
+// guidesFirst returns up to limit matches, beginning with those of guides. Guides leave half of the places to
+// other pages, so that a word that many guides use still finds its page in the reference.
+func guidesFirst(matches []Match, limit int) []Match {
+	var guides, others []Match
+	for _, m := range matches {
+		if m.isGuide {
+			guides = append(guides, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+
+	reserved := min(len(others), limit/2)
+	guides = guides[:min(len(guides), limit-reserved)]
+	others = others[:min(len(others), limit-len(guides))]
+	return append(guides, others...)
 }
 
 // termsOf returns the words of a phrase that matter, each after a space, as in [wordsOf].
