@@ -74,7 +74,7 @@ type PackageBody struct {
 
 	Mirrors []Mirror `json:"mirrors,omitempty" nullable:"true" doc:"Docker and Python packages: registries or indexes that certain clients use before the others. Absent or null: unchanged"`
 
-	LatestOfHost *bool `json:"latest_of_host,omitempty" doc:"File packages: latest follows the host even to the repair of an older line. Absent: unchanged"`
+	LatestOfHost *bool `json:"latest_of_host,omitempty" doc:"File packages: latest follows the host even to a patch release of an older series. Absent: unchanged"`
 	FirstMatch   *bool `json:"first_match,omitempty" doc:"File and event packages: try the routes in their order, instead of the most specific one first. Absent: unchanged"`
 
 	Installer  *Installer         `json:"installer,omitempty" doc:"File packages: the one-line installer. Absent: unchanged"`

@@ -56,7 +56,7 @@ var Columns = []*Column{
 	},
 	{
 		Name: "type", Type: "VARCHAR",
-		Doc:  "manifest-fetch, blob-fetch, binary-download, index-fetch, package-install, pixel-fetch, event, or the type given in an import",
+		Doc:  "manifest-fetch, blob-fetch, binary-download, index-fetch, package-install, pixel-fetch, event, update-check, file-check, or the $type of a sent or imported event",
 		Text: func(e *Event) *string { return &e.Type },
 	},
 	{
@@ -182,7 +182,7 @@ var Columns = []*Column{
 	},
 	{
 		Name: "unique_id", Type: "VARCHAR", Visibility: NotOnPages,
-		Doc:  "$unique_id of an imported event; a later event with the same one replaces it",
+		Doc:  "$unique_id of a sent or imported event; a later event with the same one replaces it",
 		Text: func(e *Event) *string { return &e.UniqueID },
 	},
 	{
