@@ -156,35 +156,30 @@ func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) er
 		return err
 	}
 
-	_, retained := s.daysOfMonth(m.Start)
+	retained := s.retainedDays(m.Start)
 	if len(retained) == 0 {
 		return nil
 	}
 	return s.expire(ctx, retained)
 }
 
-// ExpiredIn reports whether some days of a month have expired, and whether all have. Until the database has been opened, it
-// reports both, so that nobody counts on its rows.
-func (s *Store) ExpiredIn(month time.Time) (some, all bool) {
-	if s.monthFiles.Load() == nil {
-		return true, true
-	}
-
-	expired, retained := s.daysOfMonth(month)
-	return len(expired) > 0, len(retained) == 0
+// MonthHasExpired reports whether all days of a month have expired. Until the database has been opened, it is true, so that
+// nobody counts on its rows.
+func (s *Store) MonthHasExpired(month time.Time) bool {
+	return s.monthFiles.Load() == nil || len(s.retainedDays(month)) == 0
 }
 
-func (s *Store) daysOfMonth(month time.Time) (expired, retained []int64) {
-	ranges := s.monthFiles.Load().expired
+// retainedDays returns the days of a month that haven't expired.
+func (s *Store) retainedDays(month time.Time) (days []int64) {
+	expired := s.monthFiles.Load().expired
 	lo, hi := monthBounds(monthOf(month.UnixMicro()))
+
 	for day := dayOf(lo); day < dayOf(hi); day++ {
-		if ranges.contains(day * microDay) {
-			expired = append(expired, day)
-		} else {
-			retained = append(retained, day)
+		if !expired.contains(day * microDay) {
+			days = append(days, day)
 		}
 	}
-	return expired, retained
+	return days
 }
 
 // listEmptyDays gives the days without rows their empty totals.

@@ -45,8 +45,9 @@ type Store interface {
 	HoldRows(hold bool) error
 	HoldFor(archive string) error
 	HeldFor() (archive string, err error)
-	Expired(day time.Time) bool
-	ExpiredIn(month time.Time) (some, all bool)
+	ExpiredPeriods() (list []store.Period, ok bool)
+	DayTotals(ctx context.Context, before time.Time) ([]store.DayTotal, error)
+	MonthHasExpired(month time.Time) bool
 	FinalMonths(ctx context.Context, now time.Time) ([]store.FinalMonth, error)
 	ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) error
 }

@@ -42,11 +42,9 @@ func (m *fakeStore) Summary(context.Context) (status.Summary, error)     { retur
 func (m *fakeStore) Positions(context.Context) ([]store.Position, error) { return nil, nil }
 func (m *fakeStore) TotalsStamp(context.Context) (string, error)         { return "0123456789abcdef", nil }
 
-func (m *fakeStore) HoldRows(bool) error                  { return nil }
-func (m *fakeStore) HoldFor(string) error                 { return nil }
-func (m *fakeStore) HeldFor() (string, error)             { return "", nil }
-func (m *fakeStore) ExpiredIn(time.Time) (some, all bool) { return false, false }
-func (m *fakeStore) Expired(time.Time) bool               { return false }
+func (m *fakeStore) HoldRows(bool) error      { return nil }
+func (m *fakeStore) HoldFor(string) error     { return nil }
+func (m *fakeStore) HeldFor() (string, error) { return "", nil }
 
 func (m *fakeStore) CurrentNames(context.Context) (map[report.Subject]report.Subject, error) {
 	return nil, nil

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"database/sql"
 	"errors"
 	"os"
 	"path/filepath"
@@ -125,4 +126,113 @@ func TestARestoreMergesAFileThatHasEventsOfTheLastRound(t *testing.T) {
 		t.Errorf("unmerged months: %v", got)
 	}
 	expectTable(t, "after catching up", dir, "1 2")
+}
+
+// filesWith returns the archive's files of events that have a row with a condition.
+func filesWith(t *testing.T, dir, condition string) (list []string) {
+	t.Helper()
+	db, err := sql.Open("duckdb", "?threads=1")
+	must(t, err)
+	defer db.Close()
+
+	for _, name := range listFiles(t, dir) {
+		if !monthFile.MatchString(name) && !dayFile.MatchString(name) {
+			continue
+		}
+
+		var rows int
+		must(t, db.QueryRow("SELECT count(*) FROM read_parquet('"+filepath.Join(dir, name)+"') WHERE "+condition).Scan(&rows))
+		if rows > 0 {
+			list = append(list, name)
+		}
+	}
+	return list
+}
+
+// expectCorrection checks that an exclusion of download 2 reaches all files of its month, which is then sealed.
+func expectCorrection(t *testing.T, h *history, a *Archive, dir string) {
+	t.Helper()
+	h.age()
+	syncAt(t, a, 0)
+
+	h.apply(organization("acme"), excluding("2"))
+	h.age()
+	for _, later := range []time.Duration{4 * oneDay, 40 * oneDay, 41 * oneDay} {
+		syncAt(t, a, later)
+	}
+
+	if s := a.Status(); s.Unmerged != nil || s.Sealed == nil {
+		t.Errorf("unmerged months are %v, and sealed ones %v", s.Unmerged, s.Sealed)
+	}
+	if got := filesWith(t, dir, "version = '2' AND exclusion IS NULL"); got != nil {
+		t.Errorf("files without the correction: %v", got)
+	}
+}
+
+func TestDaysThatExpiredBeforeTheSettingKeepNoFile(t *testing.T) {
+	for name, isRestored := range map[string]bool{"the node runs on": false, "the node is restored": true} {
+		t.Run(name, func(t *testing.T) {
+			month := daysAgo(200).AddDate(0, 0, 1-daysAgo(200).Day())
+			retention := time.Since(month.AddDate(0, 0, 15))
+			h := newHistory(t, "n1", store.Options{Retention: retention})
+			h.download("p", month.AddDate(0, 0, 2), "")
+			h.download("p", month.AddDate(0, 0, 25), "")
+			h.age()
+
+			to, dir := newDirectory(t)
+			a := keeping(newArchive(t, to, "n1", h, retention), 0)
+			syncAt(t, a, 0)
+			if isRestored {
+				h, a = restoreInto(t, newHistory(t, "n1", store.Options{}), to, dir, false)
+			}
+			expectCorrection(t, h, a, dir)
+		})
+	}
+}
+
+func TestAKeptFileGoesOnceItsRowsAreBack(t *testing.T) {
+	h := oldHistory(t)
+	to, dir := newDirectory(t)
+	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
+	syncAt(t, a, 0)
+	beforeSealing := copyOfDir(t, dir)
+	syncAt(t, a, afterGrace)
+	must(t, errors.Join(os.RemoveAll(dir), os.Rename(beforeSealing, dir)))
+	syncAt(t, a, 3*oneDay)
+
+	h, a = restoreInto(t, h, to, dir, false)
+	expectCorrection(t, h, a, dir)
+}
+
+func TestTheOnlyCopyOfADayWithGreaterTotalsStays(t *testing.T) {
+	to, dir := newDirectory(t)
+	syncAt(t, keeping(newArchive(t, to, "n1", oldHistory(t), nodeRetention), 365*oneDay), 0)
+
+	// The next database has the totals of download 2, and one more on that day.
+	month := daysAgo(200).AddDate(0, 0, 1-daysAgo(200).Day())
+	sameMonth := month.AddDate(0, 0, daysAgo(200).Day()%28)
+	peer := newHistory(t, "n1", store.Options{Retention: nodeRetention})
+	for _, ago := range []int{400, 200, 1, 200} {
+		peer.download("p", daysAgo(ago), "")
+	}
+	peer.age()
+	must(t, peer.HoldRows(true))
+	peer.download("p", sameMonth, "")
+	syncAt(t, ofNextDatabase(t, to, peer, nodeRetention), 0)
+
+	h, a := restoreInto(t, peer, to, dir, false)
+	h.apply(organization("acme"))
+	h.age()
+	for _, retention := range []time.Duration{nodeRetention, nodeRetention, 365 * oneDay, 400 * oneDay, 0} {
+		a.opts.Retention = retention
+		syncAt(t, a, 3*oneDay)
+		if filesWith(t, dir, "version = '2'") == nil {
+			t.Fatalf("with a retention of %v, the only copy of download 2 is gone", retention)
+		}
+	}
+
+	if got := a.Status().Sealed; !slices.Contains(got, month.Format(monthLayout)) {
+		t.Errorf("sealed months are %v, want %s among them", got, month.Format(monthLayout))
+	}
+	expectRestored(t, "with the kept file", dir, figures(t, h.Store))
 }

@@ -65,7 +65,7 @@ type fileList struct {
 
 	Files map[string]listedFile `json:"files"`
 
-	// Kept are those of Files with rows of days that have expired in the node's store; see [round.hasRowsThatExpired].
+	// Kept are those of Files that may have rows which the node has deleted; see kept.go.
 	Kept []string `json:"kept,omitempty"`
 
 	// Retired are obsolete files that queries of the table may still read.

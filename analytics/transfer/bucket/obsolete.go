@@ -7,7 +7,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/text"
@@ -20,12 +19,17 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 	superseded := r.superseded()
 	whole = whole && !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
 
+	deleted, err := r.deletedDays(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	r.list.Kept = nil
 	for name, listed := range r.theRest() {
 		remove := false
 		switch {
 		case r.current[name]:
-		case r.hasRowsThatExpired(name):
+		case deleted.areIn(name):
 			r.list.Kept = append(r.list.Kept, name)
 		case superseded(name):
 			remove = true
@@ -57,23 +61,6 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 		}
 	}
 	return obsolete, nil
-}
-
-// hasRowsThatExpired reports whether a file may have rows that the archive must keep, of a day that has expired in the store.
-// No file of the store replaces such a file. Days expire without a seal if the store is merged with another one, or
-// if the archive is put back from a copy that is older than the seal.
-func (r *round) hasRowsThatExpired(name string) bool {
-	keepsRows := r.keepsLonger() || r.seals.Retention != nil && r.opts.Retention == 0
-	if !keepsRows || r.hasExpired(monthOf(name)) {
-		return false
-	}
-
-	if dayFile.MatchString(name) {
-		day, err := time.Parse(time.DateOnly, path.Base(name)[:len(time.DateOnly)])
-		return err == nil && r.opts.Store.Expired(day)
-	}
-	some, _ := r.expiredIn(monthOf(name))
-	return some
 }
 
 // retire gives the list the obsolete files that queries of the table may still read, and returns those that can be deleted.

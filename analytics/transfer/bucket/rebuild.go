@@ -30,6 +30,10 @@ func (b *Backup) Rebuild(ctx context.Context, o store.Options) (dir string, err 
 	// Each database that has written to the archive becomes a store of its own.
 	events, sizes := map[string][]string{}, map[string]int64{}
 	for name, f := range b.fetched {
+		if b.list.isKeptBesideSeal(name) {
+			continue
+		}
+
 		dir := storeOf(name)
 		if !totalsFile.MatchString(name) {
 			events[dir] = append(events[dir], name)
@@ -66,8 +70,7 @@ func (b *Backup) Rebuild(ctx context.Context, o store.Options) (dir string, err 
 // storeOf returns the name of the store into which a file is read. A store takes no rows for its expired days, so kept files
 // get one without totals. Merging the two then prefers the rows, unless the totals are greater.
 func (b *Backup) storeOf(name string) string {
-	isSealed := b.list.Seals.Months[monthOf(name)] != nil
-	if slices.Contains(b.list.Kept, name) && !isSealed {
+	if slices.Contains(b.list.Kept, name) {
 		return "kept" + suffixOf(name)
 	}
 	return "database" + suffixOf(name)

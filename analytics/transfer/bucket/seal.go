@@ -37,6 +37,9 @@ type seals struct {
 	Version   int              `json:"version,omitempty"`   // grows with each change
 	Retention *time.Duration   `json:"retention,omitempty"` // zero: forever; nil: as long as the node
 	Months    map[string]*seal `json:"months,omitempty"`    // by names such as 2026-03
+
+	// Released are the days that had expired in the store before the archive kept rows longer.
+	Released []store.Period `json:"released,omitempty"`
 }
 
 type seal struct {
@@ -97,6 +100,7 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 		return errOtherArchive
 	}
 
+	keptLonger := r.keepsLonger()
 	if r.opts.ArchiveRetention != nil {
 		r.seals.Retention = r.opts.ArchiveRetention
 	}
@@ -113,6 +117,12 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 	if err := r.opts.Store.HoldRows(r.keepsLonger()); err != nil {
 		return err
 	}
+	if !keptLonger {
+		if err := r.releaseExpiredDays(); err != nil {
+			return err
+		}
+	}
+
 	if err := r.saveSeals(ctx); err != nil {
 		return err
 	}
@@ -160,17 +170,8 @@ func (r *round) readSeals(ctx context.Context, listFound bool) error {
 
 // wasDeleted reports whether the store has only the totals of a month. A new database hasn't: it must get them from the files.
 func (r *round) wasDeleted(month string) bool {
-	_, all := r.expiredIn(month)
-	return all
-}
-
-// expiredIn is [store.Store.ExpiredIn] for the name of a month.
-func (r *round) expiredIn(month string) (some, all bool) {
 	start, err := time.Parse(monthLayout, month)
-	if err != nil {
-		return false, false
-	}
-	return r.opts.Store.ExpiredIn(start)
+	return err == nil && r.opts.Store.MonthHasExpired(start)
 }
 
 // forgetLostFiles takes the files that don't exist out of the seals. Removing the list is how operators do without lost files.

@@ -319,7 +319,8 @@ func (r *run) succession() (s bucket.Succession) {
 	earlier, _ := bucket.ReadSuccession(r.storeDir)
 	s.Nodes = slices.Compact(slices.Sorted(slices.Values(append(s.Nodes, earlier.Nodes...))))
 	if r.staged == "" {
-		s.Database, s.Files = earlier.Database, earlier.Files
+		earlier.Nodes = s.Nodes
+		return earlier
 	}
 	return s
 }
