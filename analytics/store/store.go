@@ -4,7 +4,7 @@
 //
 // Two decisions depend on other rows. They are made here, and don't depend on the order of
 // arrival: which rows of a pull are counted (pulls.go), and which of several events with the
-// same unique ID is kept (unique.go). Others depend on the catalog, and are made again when it changes (rules.go).
+// same unique ID is kept (unique.go). Others depend on the catalog, and are made again when it changes (corrections_rules.go).
 package store
 
 import (

@@ -18,10 +18,10 @@ import (
 //
 //	A row has the judgement of the rules in judged_by, or is in a scope of unjudged.
 //
-// That also holds for a copy of the database on a node with another catalog. rejudge.go empties unjudged.
+// That also holds for a copy of the database on a node with another catalog. corrections_pass.go empties unjudged.
 
 // judgingTables creates the tables for that. unjudged_days is for reports, and erased has the times at which
-// rows lost variables that the file of the database may still contain (scrub.go).
+// rows lost variables that the file of the database may still contain (corrections_scrub.go).
 const judgingTables = `CREATE TABLE IF NOT EXISTS judged_by (scope VARCHAR NOT NULL);
 CREATE TABLE IF NOT EXISTS unjudged (scope VARCHAR NOT NULL);
 CREATE TABLE IF NOT EXISTS unjudged_days (day DATE NOT NULL, owner VARCHAR, package_id VARCHAR, pixel_id VARCHAR);

@@ -11,7 +11,7 @@ import (
 )
 
 // Exclusions are applied in SQL, for one owner at a time: rows of the table are updated, and files are copied
-// (exclude_files.go).
+// (corrections_exclude_files.go).
 //
 // All statements use the rules and names with which the pass began. If these change meanwhile, the rows for which that makes
 // a difference are in scopes that wait for the next pass.

@@ -21,8 +21,8 @@ import (
 // without blocking the writer, and judges them in small transactions between its writes. A row that already has
 // the right judgement isn't written, so after a crash, the pass simply starts again.
 //
-// If nothing but the column exclusion can change, SQL sets it where the row is (exclude.go). All other rows are read, judged
-// in Go and written again (rewrite.go).
+// If nothing but the column exclusion can change, SQL sets it where the row is (corrections_exclude.go). All other rows are read, judged
+// in Go and written again (corrections_rewrite.go).
 
 const (
 	// maxPassScopes limits the size of a pass's condition.
