@@ -24,7 +24,7 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 	if s.diskIsNearlyFull() && s.retiredBytes() >= s.opts.MinFree/4 {
 		return errNoRoomForCopies
 	}
-	s.maintain(ctx) // no checkpoint is possible while a file is being written
+	s.checkpointIfDue(ctx) // no checkpoint is possible while a file is being written
 
 	var days map[int64]int64
 	var corrected file
@@ -48,10 +48,10 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
-		s.retireLater([]file{old, corrected}) // the commit may have succeeded. The recorded one stays
+		s.retire([]file{old, corrected}) // the commit may have succeeded. The recorded one stays
 		return err
 	}
-	s.retireLater([]file{old})
+	s.retire([]file{old})
 	s.unmarkDeletable(corrected)
 	return nil
 }

@@ -87,10 +87,10 @@ func TestCorrectionOfAFileSurvivesFailuresAndCrashes(t *testing.T) {
 			}
 
 			for _, s := range []*Store{failed, open(t, Options{Dir: crashed})} {
-				s.retire(time.Now().Add(2 * replacedFileGrace))
+				s.deleteRetired(time.Now().Add(2 * replacedFileGrace))
 				c.tell(s)
 				rejudge(t, s)
-				s.retire(time.Now().Add(2 * replacedFileGrace))
+				s.deleteRetired(time.Now().Add(2 * replacedFileGrace))
 
 				expectRows(t, s, exclusionsInFiles, "1.0,NULL; spam,query")
 				aside, _ := filepath.Glob(s.MonthFilesDir() + ".unrecorded-*")
@@ -156,7 +156,7 @@ func TestExclusionsWaitWhileReplacedFilesFillTheDisk(t *testing.T) {
 		t.Fatalf("got %v, want %v", err, errNoRoomForCopies)
 	}
 
-	s.retire(time.Now().Add(2 * replacedFileGrace))
+	s.deleteRetired(time.Now().Add(2 * replacedFileGrace))
 	rejudge(t, s)
 	expectRows(t, s, exclusionsInFiles, "1.0,NULL; spam,NULL")
 }

@@ -106,7 +106,7 @@ func (s *Store) beginPass(ctx context.Context) (*pass, error) {
 	if j.wanted.Load() == nil || s.instance() == nil {
 		return nil, nil
 	}
-	s.resolve(ctx)
+	s.refreshNames(ctx)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -183,7 +183,7 @@ func (s *Store) correct(ctx context.Context, p *pass, change correction) error {
 		return change(w, tx, touched)
 	}
 
-	result, err := s.apply(ctx, func(w *write) { w.stale = unlessReloaded })
+	result, err := s.apply(ctx, func(w *write) { w.correction = unlessReloaded })
 	p.changed += result.Corrected
 	return err
 }

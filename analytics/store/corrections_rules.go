@@ -175,11 +175,11 @@ func (j *judging) judgeRow(r *Row) {
 func (s *Store) Judged() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.settled()
+	return s.isJudged()
 }
 
-// settled is [Store.Judged] for a caller that holds mu.
-func (s *Store) settled() bool {
+// isJudged is [Store.Judged] for a caller that holds mu.
+func (s *Store) isJudged() bool {
 	j := &s.judging
 	if j.wanted.Load() == nil {
 		return len(j.judgedBy)+len(j.unjudged) == 0

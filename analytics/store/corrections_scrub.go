@@ -58,10 +58,10 @@ func (s *Store) Scrub(ctx context.Context, now time.Time) (scrubbed bool, err er
 
 	s.rewriting.Lock()
 	defer s.rewriting.Unlock()
-	if now.Sub(s.scrubbed).Abs() < scrubPause || !s.awaitNoReaders(ctx, db, 0) {
+	if now.Sub(s.lastScrub).Abs() < scrubPause || !s.awaitNoReaders(ctx, db, 0) {
 		return false, nil
 	}
-	s.scrubbed = now
+	s.lastScrub = now
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

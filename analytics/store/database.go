@@ -137,7 +137,7 @@ func discard(ctx context.Context, conn *sql.Conn) {
 // the work's error and ignores cancellation, since the work is repeated later.
 func (s *Store) background(ctx context.Context, conn *sql.Conn) (context.Context, func(err error) error) {
 	inner, cancel := context.WithCancel(ctx)
-	instance := *s.life.Load()
+	instance := *s.instanceCtx.Load()
 	stop := context.AfterFunc(instance, cancel)
 	return inner, func(err error) error {
 		stop()

@@ -50,12 +50,12 @@ func readDays(ctx context.Context, conn *sql.Conn) (days, error) {
 			list.into(n)
 		}
 	}
-	return d, d.list(ctx, conn)
+	return d, d.saveWaiting(ctx, conn)
 }
 
-// list writes the days with rows but without rollups to a table, for reports. It does nothing if the table
+// saveWaiting writes the days with rows but without rollups to a table, for reports. It does nothing if the table
 // has them already.
-func (d *days) list(ctx context.Context, conn *sql.Conn) error {
+func (d *days) saveWaiting(ctx context.Context, conn *sql.Conn) error {
 	listed, err := column[int64](ctx, conn, "SELECT (day - DATE '1970-01-01')::BIGINT AS n FROM unrolled_days ORDER BY n")
 	waiting := slices.Sorted(maps.Keys(d.waiting))
 	if err != nil || slices.Equal(listed, waiting) {

@@ -37,3 +37,24 @@ func diskRefused(why *C.char) {
 	}
 	select {}
 }
+
+// runUnlessLost runs a function that writes DuckDB's log or waits for a writer. If the database is
+// lost in the meantime (see diskfailure.go), it returns that error, and f may never return.
+func runUnlessLost(f func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	select {
+	case err := <-done:
+		return err
+	case <-lost:
+		return lostErr()
+	}
+}
+
+// lostErr returns the reason why the database is lost, or nil.
+func lostErr() error {
+	if why := lostWhy.Load(); why != nil {
+		return *why
+	}
+	return nil
+}

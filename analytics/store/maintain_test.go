@@ -40,7 +40,7 @@ func TestServeMaintainsTheStore(t *testing.T) {
 
 		// Without writes, nothing else opens the database after a failure.
 		s.mu.Lock()
-		err := s.shut(t.Context(), s.db.Swap(nil))
+		err := s.closeInstance(t.Context(), s.db.Swap(nil))
 		s.mu.Unlock()
 		if err != nil || !errors.Is(s.Err(), ErrUnavailable) {
 			t.Fatal(err, s.Err())

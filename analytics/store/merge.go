@@ -176,7 +176,7 @@ func (s *Store) findSurplus(ctx context.Context, conn *sql.Conn) error {
 
 // finishCopy opens the copy as a store, and writes the rows that addTo has found.
 func (s *Store) finishCopy(ctx context.Context, path string) error {
-	return with(ctx, Options{Dir: filepath.Dir(path), MemoryLimit: s.opts.MemoryLimit, Threads: s.opts.Threads}, func(merged *Store) error {
+	return withStore(ctx, Options{Dir: filepath.Dir(path), MemoryLimit: s.opts.MemoryLimit, Threads: s.opts.Threads}, func(merged *Store) error {
 		if err := merged.writeSurplus(ctx); err != nil { // it has no rules, so its own become unjudged
 			return err
 		}

@@ -27,7 +27,7 @@ func (s *Store) newPath(f file) (string, error) {
 		return "", err
 	}
 
-	dir := part{f.owner, f.month}.dir()
+	dir := ownerMonth{f.owner, f.month}.dir()
 	return dir + "/" + id.String() + ".parquet", os.MkdirAll(s.fileName(dir), 0o700)
 }
 
@@ -38,9 +38,9 @@ func recordFile(ctx context.Context, db database, f file) error {
 	return err
 }
 
-// inspect checks the month files, and excludes those that are missing or incomplete,
+// markMissing checks the month files, and excludes those that are missing or incomplete,
 // in memory only.
-func (s *Store) inspect(a *monthFileSet) {
+func (s *Store) markMissing(a *monthFileSet) {
 	for name, f := range a.files {
 		err := checkParquet(s.fileName(name), f.bytes)
 		if f.missing = err != nil; f.missing {
@@ -150,8 +150,8 @@ type retired struct {
 	at   time.Time
 }
 
-// retireLater schedules the removal of files, unless they are recorded at that time. The caller holds mu.
-func (s *Store) retireLater(files []file) {
+// retire schedules the removal of files, unless they are recorded at that time. The caller holds mu.
+func (s *Store) retire(files []file) {
 	for _, f := range files {
 		if err := s.markDeletable(f); err != nil && !errors.Is(err, fs.ErrNotExist) { // its folder may be missing
 			s.log.Warn("cannot mark a replaced month file", "file", f.path, "err", err)
@@ -161,8 +161,8 @@ func (s *Store) retireLater(files []file) {
 	}
 }
 
-// retire removes files that were replaced long enough ago.
-func (s *Store) retire(now time.Time) {
+// deleteRetired removes files that were replaced long enough ago.
+func (s *Store) deleteRetired(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.dirty || s.instance() == nil { // it isn't known which files are recorded
@@ -178,7 +178,7 @@ func (s *Store) retire(now time.Time) {
 		if now.Sub(r.at) < replacedFileGrace {
 			return false
 		}
-		if err := s.discard([]file{{path: r.path}}); err != nil {
+		if err := s.deleteFiles([]file{{path: r.path}}); err != nil {
 			s.log.Warn("cannot delete a replaced month file; retrying", "file", r.path, "err", err)
 			return false
 		}
@@ -186,8 +186,8 @@ func (s *Store) retire(now time.Time) {
 	})
 }
 
-// discard removes files, and directories that become empty.
-func (s *Store) discard(files []file) error {
+// deleteFiles removes files, and directories that become empty.
+func (s *Store) deleteFiles(files []file) error {
 	var errs []error
 	for _, f := range files {
 		name := s.fileName(f.path)
@@ -267,3 +267,7 @@ func syncFile(name string) (int64, error) {
 	}
 	return st.Size(), nil
 }
+
+// MonthFilesDir returns the directory of the month files. Other programs may read those in
+// [Store.MonthFiles].
+func (s *Store) MonthFilesDir() string { return filepath.Join(s.opts.Dir, monthFilesFolder) }

@@ -49,78 +49,25 @@ const (
 	NullOwner = "__HIVE_DEFAULT_PARTITION__"
 )
 
-// file is a month file.
-type file struct {
-	path           string // below MonthFilesDir, with slashes
-	owner          sql.NullString
-	month          int64
-	rows, bytes    int64
-	oldest, newest int64 // microseconds
-	created        int64
-	version        int64 // of the schema whose columns it has; 0: before 8
-	missing        bool  // recorded, but missing or incomplete
-}
-
-// monthFileSet is the state of the month files in memory. It is immutable.
-type monthFileSet struct {
-	files   map[string]file
-	gone    map[string]bool // files with rows in archive_gone
-	expired dayRanges
-}
-
-// has reports whether rows of a period, [lo, hi], may be in files.
-func (a *monthFileSet) has(lo, hi int64) bool {
-	for _, f := range a.files {
-		if !f.missing && f.oldest <= hi && lo <= f.newest {
-			return true
-		}
-	}
-	return false
-}
-
-// lacks reports whether rows of a day may be in files that are missing.
-func (a *monthFileSet) lacks(day int64) bool {
-	for _, f := range a.files {
-		if f.missing && f.covers(day) {
-			return true
-		}
-	}
-	return false
-}
-
-// MonthFilesDir returns the directory of the month files. Other programs may read those in
-// [Store.MonthFiles].
-func (s *Store) MonthFilesDir() string { return filepath.Join(s.opts.Dir, monthFilesFolder) }
-
-// readMonthFiles reads the recorded files.
-func readMonthFiles(ctx context.Context, conn *sql.Conn) (*monthFileSet, error) {
-	a := &monthFileSet{files: map[string]file{}, gone: map[string]bool{}}
-	err := each(ctx, conn, `SELECT file, owner, epoch_us(oldest), epoch_us(newest), rows, bytes, epoch_us(created), coalesce(version, 0) FROM archive_files`, func(rows *sql.Rows) error {
-		var f file
-		err := rows.Scan(&f.path, &f.owner, &f.oldest, &f.newest, &f.rows, &f.bytes, &f.created, &f.version)
-		f.month = monthOf(f.oldest)
-		a.files[f.path] = f
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	gone, err := column[string](ctx, conn, `SELECT DISTINCT file FROM archive_gone`)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range gone {
-		a.gone[name] = true
-	}
-	expired, err := column[int64](ctx, conn, `SELECT (day - DATE '1970-01-01')::BIGINT FROM rolled_days WHERE expired`)
-	a.expired = newDayRanges(expired)
-	return a, err
-}
-
-// part is one month of an owner.
-type part struct {
+// ownerMonth is one month of an owner.
+type ownerMonth struct {
 	owner sql.NullString
 	month int64
+}
+
+// moveState tells a move about the writes before and during it.
+type moveState struct {
+	month        int64               // that is being moved, or noMonth
+	monthChanged bool                // a write has changed it since the move began
+	lastWrite    map[int64]time.Time // by month
+}
+
+// noteWrite notes that a write changes rows of a month.
+func (m *moveState) noteWrite(month int64, now time.Time) {
+	m.lastWrite[month] = now
+	if month == m.month {
+		m.monthChanged = true
+	}
 }
 
 // MoveMonth moves an owner's month to files if it is old enough at now, or rewrites its files if
@@ -129,7 +76,7 @@ type part struct {
 func (s *Store) MoveMonth(ctx context.Context, now time.Time) (moved bool, err error) {
 	s.rewriting.Lock()
 	defer s.rewriting.Unlock()
-	s.retire(now)
+	s.deleteRetired(now)
 	list, err := s.candidates(ctx, now)
 	if err != nil || len(list) == 0 {
 		return false, err
@@ -152,14 +99,14 @@ func (s *Store) MoveMonth(ctx context.Context, now time.Time) (moved bool, err e
 	var ranges []chunk
 	for i, c := range chunks {
 		// No checkpoint is possible while a file is being written, so make one here.
-		s.maintain(ctx)
+		s.checkpointIfDue(ctx)
 		var f file
 		err := s.Heavy(ctx, func() (err error) {
 			f, err = s.writeChunk(ctx, conn, p, c)
 			return err
 		})
 		if err != nil {
-			return false, errors.Join(fmt.Errorf("move events to month files: %w", err), s.discard(written))
+			return false, errors.Join(fmt.Errorf("move events to month files: %w", err), s.deleteFiles(written))
 		}
 		written, ranges = append(written, f), append(ranges, c)
 		if len(old) > 0 && i < len(chunks)-1 {
@@ -172,7 +119,7 @@ func (s *Store) MoveMonth(ctx context.Context, now time.Time) (moved bool, err e
 			return false, fmt.Errorf("move events to month files: %w", err)
 		}
 		if !done {
-			return true, s.discard(written)
+			return true, s.deleteFiles(written)
 		}
 		written, ranges = nil, nil
 	}
@@ -186,11 +133,9 @@ func (s *Store) MoveMonth(ctx context.Context, now time.Time) (moved bool, err e
 	return true, nil
 }
 
-func monthName(month int64) string { return fmt.Sprintf("%04d-%02d", month/12, month%12+1) }
-
 // candidates returns the parts that have something to move at now. It doesn't block the writer.
 // In a database that has no files yet, it reads all rows.
-func (s *Store) candidates(ctx context.Context, now time.Time) (list []part, err error) {
+func (s *Store) candidates(ctx context.Context, now time.Time) (list []ownerMonth, err error) {
 	db := s.instance()
 	if db == nil {
 		return nil, nil
@@ -207,7 +152,7 @@ func (s *Store) candidates(ctx context.Context, now time.Time) (list []part, err
 			SELECT owner, date_trunc('month', time) AS m FROM events_raw WHERE time < `+timestamp(limit)+`
 			UNION ALL SELECT owner, date_trunc('month', oldest) FROM archive_files SEMI JOIN archive_gone USING (file))
 		WHERE owner IS DISTINCT FROM '`+NullOwner+`' GROUP BY owner, n ORDER BY n, owner`, func(rows *sql.Rows) error {
-		var p part
+		var p ownerMonth
 		err := rows.Scan(&p.owner, &p.month)
 		list = append(list, p)
 		return err
@@ -220,31 +165,31 @@ func (s *Store) candidates(ctx context.Context, now time.Time) (list []part, err
 
 // beginMove chooses one of the parts and begins a transaction while no write is running. It
 // returns a nil connection if no part is due.
-func (s *Store) beginMove(ctx context.Context, list []part, now time.Time) (p part, conn *sql.Conn, epoch int, err error) {
+func (s *Store) beginMove(ctx context.Context, list []ownerMonth, now time.Time) (p ownerMonth, conn *sql.Conn, epoch int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.moving, s.moved = noMonth, false
+	s.move.month, s.move.monthChanged = noMonth, false
 	db := s.instance()
 	if s.closed || s.dirty || db == nil {
 		return p, nil, 0, nil
 	}
-	i := slices.IndexFunc(list, func(p part) bool { return s.due(p, now) })
+	i := slices.IndexFunc(list, func(p ownerMonth) bool { return s.due(p, now) })
 	if i < 0 {
 		return p, nil, 0, nil
 	}
 	if conn, err = begin(ctx, db, "BEGIN TRANSACTION READ ONLY"); err != nil {
 		return p, nil, 0, fmt.Errorf("move events to month files: %w", err)
 	}
-	s.moving = list[i].month
+	s.move.month = list[i].month
 	return list[i], conn, s.epoch, nil
 }
 
 // noMonth means that no month is being moved.
 const noMonth = int64(-1 << 62)
 
-// due reports whether a part may be moved now. The caller holds mu.
-func (s *Store) due(p part, now time.Time) bool {
-	if now.Sub(s.late[p.month]) < quietBeforeMove {
+// due reports whether an owner's month may be moved now. The caller holds mu.
+func (s *Store) due(p ownerMonth, now time.Time) bool {
+	if now.Sub(s.move.lastWrite[p.month]) < quietBeforeMove {
 		return false
 	}
 	for _, f := range s.monthFiles.Load().files {
@@ -260,8 +205,8 @@ func (s *Store) due(p part, now time.Time) bool {
 	return true
 }
 
-// filesOf returns the recorded files of a part.
-func (s *Store) filesOf(p part) (list []file) {
+// filesOf returns the recorded files of an owner's month.
+func (s *Store) filesOf(p ownerMonth) (list []file) {
 	for _, f := range s.monthFiles.Load().files {
 		if f.owner == p.owner && f.month == p.month {
 			list = append(list, f)
@@ -270,7 +215,7 @@ func (s *Store) filesOf(p part) (list []file) {
 	return list
 }
 
-// chunk selects the rows of a part for one file: those of a range of packages or, if a package has
+// chunk selects the rows of an owner's month for one file: those of a range of packages or, if a package has
 // too many rows for a file, some hours of one package.
 type chunk struct {
 	first, last string // packages
@@ -278,8 +223,8 @@ type chunk struct {
 	rows        int64
 }
 
-// dir returns the directory of a part's files.
-func (p part) dir() string {
+// dir returns the directory of the files.
+func (p ownerMonth) dir() string {
 	owner := "owner=" + NullOwner
 	if p.owner.Valid {
 		owner = OwnerDir(p.owner.String)
@@ -291,12 +236,12 @@ func (p part) dir() string {
 func OwnerDir(owner string) string { return "owner=" + escape(owner) }
 
 // where returns the condition for the rows of a chunk.
-func (p part) where(c chunk) string {
+func (p ownerMonth) where(c chunk) string {
 	return fmt.Sprintf("%s AND coalesce(package_id, '') BETWEEN %s AND %s", p.between(c.from, c.to), literal(c.first), literal(c.last))
 }
 
 // between returns the condition for the owner's rows in [from, to).
-func (p part) between(from, to int64) string {
+func (p ownerMonth) between(from, to int64) string {
 	owner := "owner IS NULL"
 	if p.owner.Valid {
 		owner = "owner = " + literal(p.owner.String)
@@ -304,8 +249,8 @@ func (p part) between(from, to int64) string {
 	return fmt.Sprintf("%s AND time >= %s AND time < %s", owner, timestamp(from), timestamp(to))
 }
 
-// chunks divides a part into files of at most FileRows rows, or of one hour of a package.
-func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p part) (list []chunk, err error) {
+// chunks divides an owner's month into files of at most FileRows rows, or of one hour of a package.
+func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p ownerMonth) (list []chunk, err error) {
 	lo, hi := monthBounds(p.month)
 	// Hours only matter for packages that are too large for a file.
 	err = each(ctx, conn, fmt.Sprintf(`SELECT p, if(total > %d, h, NULL) AS from_hour, sum(n)::BIGINT FROM (
@@ -336,7 +281,7 @@ func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p part) (list []chun
 }
 
 // writeChunk writes a chunk to a new file.
-func (s *Store) writeChunk(ctx context.Context, conn *sql.Conn, p part, c chunk) (file, error) {
+func (s *Store) writeChunk(ctx context.Context, conn *sql.Conn, p ownerMonth, c chunk) (file, error) {
 	f := file{owner: p.owner, month: p.month, rows: c.rows, created: time.Now().UnixMicro()}
 	from := "events_all WHERE " + p.where(c)
 	if err := conn.QueryRowContext(ctx, "SELECT epoch_us(min(time)), epoch_us(max(time)) FROM "+from).Scan(&f.oldest, &f.newest); err != nil {
@@ -356,7 +301,7 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 	name := s.fileName(f.path)
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, s.discard([]file{f}))
+			err = errors.Join(err, s.deleteFiles([]file{f}))
 		}
 	}()
 	if err := s.markDeletable(f); err != nil {
@@ -392,12 +337,12 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 
 // commitMove records new files, and removes the old ones and the rows in the table. It returns
 // false if the month was written to in the meantime, or if the database was reopened.
-func (s *Store) commitMove(ctx context.Context, p part, epoch int, old, written []file, ranges []chunk) (done bool, err error) {
+func (s *Store) commitMove(ctx context.Context, p ownerMonth, epoch int, old, written []file, ranges []chunk) (done bool, err error) {
 	if s.mu.LockContext(ctx) != nil {
 		return false, nil
 	}
 	defer s.mu.Unlock()
-	if s.moved || s.moving != p.month || s.dirty || s.closed || s.writer == nil || s.epoch != epoch {
+	if s.move.monthChanged || s.move.month != p.month || s.dirty || s.closed || s.writer == nil || s.epoch != epoch {
 		return false, nil
 	}
 	start := time.Now()
@@ -454,7 +399,7 @@ func (s *Store) commitMove(ctx context.Context, p part, epoch int, old, written 
 	}
 	s.dirty = false
 	s.monthFiles.Store(next)
-	s.retireLater(old)
+	s.retire(old)
 	for _, f := range written {
 		s.unmarkDeletable(f)
 	}

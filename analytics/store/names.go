@@ -91,13 +91,13 @@ func (c *identities) present() *catalog.View {
 
 // Names returns the names that differ from those in rows, by the latest catalog.
 func (s *Store) Names(ctx context.Context) *report.Names {
-	s.resolve(ctx)
+	s.refreshNames(ctx)
 	return s.names.Load()
 }
 
 // CurrentNames returns today's owner and names for each combination in the rows, including those that have expired.
 func (s *Store) CurrentNames(ctx context.Context) (map[report.Subject]report.Subject, error) {
-	s.resolve(ctx)
+	s.refreshNames(ctx)
 	if err := s.mu.LockContext(ctx); err != nil {
 		return nil, err
 	}
@@ -112,9 +112,9 @@ func (s *Store) CurrentNames(ctx context.Context) (map[report.Subject]report.Sub
 	return today, nil
 }
 
-// resolve updates the names from the catalog. If that fails, the old names stay in use and the
+// refreshNames updates the names from the catalog. If that fails, the old names stay in use and the
 // next reader tries again.
-func (s *Store) resolve(ctx context.Context) {
+func (s *Store) refreshNames(ctx context.Context) {
 	if !s.identities.waiting.Load() || s.mu.LockContext(ctx) != nil {
 		return
 	}
@@ -127,7 +127,7 @@ func (s *Store) resolve(ctx context.Context) {
 	}
 }
 
-// updateNames is resolve for a caller that holds mu.
+// updateNames is refreshNames for a caller that holds mu.
 func (s *Store) updateNames(ctx context.Context) error {
 	if !s.identities.waiting.Load() {
 		return nil
@@ -154,7 +154,7 @@ func (s *Store) updateNames(ctx context.Context) error {
 	if len(differ) == 0 && reflect.DeepEqual(names, s.names.Load()) {
 		return nil
 	}
-	if err := s.rename(ctx, next, names); err != nil {
+	if err := s.saveNames(ctx, next, names); err != nil {
 		s.identities.updateAll()
 		return err
 	}
@@ -211,8 +211,8 @@ func namesOf(view *catalog.View, list subjects) *report.Names {
 	return report.NewNames(list, owners)
 }
 
-// rename stores today's names and recreates the views. The caller holds mu.
-func (s *Store) rename(ctx context.Context, next subjects, names *report.Names) error {
+// saveNames stores today's names and recreates the views. The caller holds mu.
+func (s *Store) saveNames(ctx context.Context, next subjects, names *report.Names) error {
 	err := s.transact(ctx, func(tx *sql.Tx) error {
 		if _, err := tx.ExecContext(ctx, "DELETE FROM names"); err != nil {
 			return err
@@ -239,8 +239,8 @@ func (s *Store) appendNames(list subjects) error {
 	})
 }
 
-// name stores combinations of owner, package and pixel that are new in the rows of this write.
-func (w *write) name() error {
+// addNames stores combinations of owner, package and pixel that are new in the rows of this write.
+func (w *write) addNames() error {
 	fresh := subjects{}
 	view := w.store.identities.present()
 	deleted := sync.OnceValue(view.IDs)
@@ -258,9 +258,9 @@ func (w *write) name() error {
 	return w.store.appendNames(fresh)
 }
 
-// settleNames adds the new combinations to memory. They may have old names, from a node whose
+// cacheNames adds the new combinations to memory. They may have old names, from a node whose
 // catalog is behind.
-func (w *write) settleNames() {
+func (w *write) cacheNames() {
 	for was, is := range w.named {
 		w.store.subjects[was] = is
 		if was != is {

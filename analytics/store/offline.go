@@ -19,8 +19,8 @@ import (
 // ErrUnreadable is returned by [AddTo] if the store can't be opened, or its rows can't be read.
 var ErrUnreadable = errors.New("the event database can't be read")
 
-// with opens a store, calls f, and closes it. Unlike [Open], it fails if the database isn't available.
-func with(ctx context.Context, o Options, f func(*Store) error) error {
+// withStore opens a store, calls f, and closes it. Unlike [Open], it fails if the database isn't available.
+func withStore(ctx context.Context, o Options, f func(*Store) error) error {
 	s, err := Open(o)
 	if err != nil {
 		return err
@@ -33,7 +33,7 @@ func with(ctx context.Context, o Options, f func(*Store) error) error {
 
 // Unpack makes a snapshot the database in o.Dir, which must have none. It checks and upgrades it.
 func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.Contents) error {
-	return with(ctx, o, func(s *Store) error {
+	return withStore(ctx, o, func(s *Store) error {
 		path, err := s.Receive(snapshot)
 		if err != nil {
 			return err
@@ -51,7 +51,7 @@ func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.
 func AddTo(ctx context.Context, o Options, other string) error {
 	o.Retention = time.Nanosecond // a retention would prefer rows to greater totals
 	opened := false
-	err := with(ctx, o, func(s *Store) error {
+	err := withStore(ctx, o, func(s *Store) error {
 		if _, err := s.Hash(ctx); err != nil { // reads every row
 			return err
 		}
@@ -85,7 +85,7 @@ func moveStore(from, to string) error {
 
 // Correct judges the rows of the store in o.Dir by a catalog, as a node would in the background.
 func Correct(ctx context.Context, o Options, view *catalog.View) error {
-	return with(ctx, o, func(s *Store) error {
+	return withStore(ctx, o, func(s *Store) error {
 		s.Identify(view, nil)
 		s.SetRules(judge.New(view))
 		for {
@@ -102,7 +102,7 @@ func Correct(ctx context.Context, o Options, view *catalog.View) error {
 
 // Summarize returns what the store in o.Dir has.
 func Summarize(ctx context.Context, o Options) (summary status.Summary, err error) {
-	err = with(ctx, o, func(s *Store) error {
+	err = withStore(ctx, o, func(s *Store) error {
 		summary, err = s.Summary(ctx)
 		return err
 	})
@@ -111,7 +111,7 @@ func Summarize(ctx context.Context, o Options) (summary status.Summary, err erro
 
 // PositionsOf returns the positions of the store in o.Dir.
 func PositionsOf(ctx context.Context, o Options) (positions []Position, err error) {
-	err = with(ctx, o, func(s *Store) error {
+	err = withStore(ctx, o, func(s *Store) error {
 		positions, err = s.Positions(ctx)
 		return err
 	})

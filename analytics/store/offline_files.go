@@ -79,7 +79,7 @@ func (s *Store) loadFiles(ctx context.Context, paths []string) error {
 		if err != nil {
 			return err
 		}
-		if err := s.discard([]file{f}); err != nil {
+		if err := s.deleteFiles([]file{f}); err != nil {
 			return err
 		}
 	}

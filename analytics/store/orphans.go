@@ -12,7 +12,7 @@ import (
 
 // Orphans returns the packages and pixels in the table names that the catalog doesn't know, ordered by ID and without types.
 func (s *Store) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
-	s.resolve(ctx)
+	s.refreshNames(ctx)
 	if err := s.mu.LockContext(ctx); err != nil {
 		return nil, err
 	}

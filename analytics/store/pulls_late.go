@@ -21,7 +21,7 @@ var lookbacks = []time.Duration{2 * time.Minute, time.Hour, 24 * time.Hour, 30 *
 func (w *write) countFromDatabase(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span) error {
 	for _, ahead := range lookbacks {
 		end := func(sp *span) int64 { return min(sp.hi+ahead.Microseconds(), maxTime) }
-		chains, err := w.load(ctx, tx, spans, end)
+		chains, err := w.loadChains(ctx, tx, spans, end)
 		if err != nil {
 			return err
 		}
@@ -53,8 +53,8 @@ func (w *write) countFromDatabase(ctx context.Context, tx *sql.Tx, spans map[pul
 	return fmt.Errorf("%d chains without an end", len(spans)) // times end with maxTime
 }
 
-// load reads the stored rows of chains, beginning one window before the change.
-func (w *write) load(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span, end func(*span) int64) (map[pullKey]chain, error) {
+// loadChains reads the stored rows of chains, beginning one window before the change.
+func (w *write) loadChains(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span, end func(*span) int64) (map[pullKey]chain, error) {
 	const create = `CREATE OR REPLACE TEMP TABLE wanted_pulls (package_id VARCHAR, origin_id UUID, lo TIMESTAMP, hi TIMESTAMP)`
 	if _, err := tx.ExecContext(ctx, create); err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ type Copies struct {
 // Rebuild fills a store from copies of its month files and of its recent days. o.Dir may have the result of
 // [Store.WriteTotals] as its database.
 func Rebuild(ctx context.Context, o Options, c Copies) error {
-	return with(ctx, o, func(s *Store) error {
+	return withStore(ctx, o, func(s *Store) error {
 		for _, p := range c.Until {
 			if _, err := s.writer.ExecContext(ctx, `INSERT INTO offsets VALUES ($1, $2::UUID, $3, now()::TIMESTAMP)`, p.Node, p.Incarnation, p.Sequence); err != nil {
 				return err

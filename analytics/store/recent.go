@@ -34,9 +34,9 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 	if a == nil {
 		return nil, s.Err()
 	}
-	moved, changed := map[part]bool{}, map[part]bool{}
+	moved, changed := map[ownerMonth]bool{}, map[ownerMonth]bool{}
 	for name, f := range a.files {
-		p := part{f.owner, f.month}
+		p := ownerMonth{f.owner, f.month}
 		moved[p] = true
 		changed[p] = changed[p] || a.gone[name]
 	}
@@ -46,7 +46,7 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 		return each(ctx, conn, `SELECT owner, epoch_us(day::TIMESTAMP), epoch_us(built)
 				FROM (SELECT DISTINCT owner, time::DATE AS day FROM events_raw) LEFT JOIN rolled_days USING (day)
 				WHERE owner IS DISTINCT FROM '`+NullOwner+`' ORDER BY ALL`, func(rows *sql.Rows) error {
-			var p part
+			var p ownerMonth
 			var day int64
 			var built sql.NullInt64
 			if err := rows.Scan(&p.owner, &day, &built); err != nil {

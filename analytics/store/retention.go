@@ -76,7 +76,7 @@ func (s *Store) expiryTime(now time.Time) (_ time.Time, ok bool) {
 func (s *Store) canExpire() bool {
 	isOpen := !s.closed && !s.dirty && s.writer != nil && s.instance() != nil
 	isMerging := s.days.rollingMonth != noMonth // both delete unique_ids
-	return isOpen && !isMerging && s.settled()  // totals can't be corrected
+	return isOpen && !isMerging && s.isJudged() // totals can't be corrected
 }
 
 // Expired reports whether events with this time are older than the retention, so that new ones are
@@ -252,7 +252,7 @@ func (s *Store) expire(ctx context.Context, list []int64) error {
 	}
 
 	s.monthFiles.Store(next)
-	s.retireLater(dropped)
+	s.retire(dropped)
 	for _, day := range list {
 		s.days.rolled[day] = true
 	}

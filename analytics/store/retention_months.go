@@ -85,7 +85,7 @@ type FinalMonth struct {
 
 // FinalMonths returns the months that may expire at now, oldest first.
 func (s *Store) FinalMonths(ctx context.Context, now time.Time) ([]FinalMonth, error) {
-	s.resolve(ctx) // rows are judged by current names
+	s.refreshNames(ctx) // rows are judged by current names
 	if err := s.mu.LockContext(ctx); err != nil {
 		return nil, err
 	}

@@ -183,7 +183,7 @@ func (s *Store) beginRoll(ctx context.Context, now time.Time, quiet time.Duratio
 	files := s.monthFiles.Load()
 	due := func(day int64) bool {
 		written, ok := s.days.waiting[day]
-		if !ok || day >= finished(now) || time.Since(written) < quiet || quiet > 0 && s.pace.delays(day) {
+		if !ok || day >= firstUnfinishedDay(now) || time.Since(written) < quiet || quiet > 0 && s.pace.delays(day) {
 			return false
 		}
 		// Totals without the rows of a missing file would remain after it is restored.
@@ -256,3 +256,6 @@ func (b *batch) compute(ctx context.Context, conn *sql.Conn) error {
 	}
 	return rollUniques(ctx, conn, first, end)
 }
+
+// firstUnfinishedDay returns the first day since 1970 that can't be rolled up at now.
+func firstUnfinishedDay(now time.Time) int64 { return dayOf(now.Add(-report.RollAfter).UnixMicro()) }

@@ -78,9 +78,6 @@ func (s *Store) beginMonth(ctx context.Context, now time.Time) (month int64, con
 	return month, conn, s.epoch, nil
 }
 
-// monthDate returns the first day of a month as SQL.
-func monthDate(month int64) string { return "DATE '" + monthName(month) + "-01'" }
-
 func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 	within := fmt.Sprintf("day >= %[1]s AND day < %[1]s + INTERVAL 1 MONTH", monthDate(month))
 	err := run(ctx, conn, append(sortUniques(within),

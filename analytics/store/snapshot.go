@@ -72,7 +72,7 @@ func (s *Store) snapshot(ctx context.Context, whole bool) (path string, c status
 		}
 	}()
 
-	s.resolve(ctx)
+	s.refreshNames(ctx)
 	path, err = s.writeDatabase(ctx, func(conn *sql.Conn, to string) (err error) {
 		if whole && s.Partial() {
 			return ErrMissing
@@ -115,7 +115,7 @@ func (s *Store) writeDatabase(ctx context.Context, fill func(conn *sql.Conn, to 
 			err = errors.Join(err, removeAll(path))
 		}
 	}()
-	if err := s.empty(ctx, path); err != nil {
+	if err := s.createEmpty(ctx, path); err != nil {
 		return "", err
 	}
 
@@ -147,9 +147,9 @@ func (s *Store) inTransaction(ctx context.Context, f func(conn *sql.Conn) error)
 	return run(context.WithoutCancel(ctx), conn, "COMMIT")
 }
 
-// empty creates a database of this version without rows. COPY FROM DATABASE would create the
+// createEmpty creates a database of this version without rows. COPY FROM DATABASE would create the
 // tables, too, but it changes a setting, and settings are locked.
-func (s *Store) empty(ctx context.Context, path string) (err error) {
+func (s *Store) createEmpty(ctx context.Context, path string) (err error) {
 	db, err := s.connect(ctx, path)
 	if err != nil {
 		return err
@@ -289,7 +289,7 @@ func (s *Store) Restore(ctx context.Context, path string, accept func() error) e
 // install closes the database, calls replace, and opens whichever file is there then. The caller holds mu.
 func (s *Store) install(ctx context.Context, replace func() error) error {
 	if db := s.db.Swap(nil); db != nil {
-		if err := s.shut(ctx, db); err != nil {
+		if err := s.closeInstance(ctx, db); err != nil {
 			return errors.Join(err, s.reopen(ctx))
 		}
 	}

@@ -90,51 +90,62 @@ type Options struct {
 // Store is the database of one node. Only one process can open it at a time. Writes are
 // sequential; reads are concurrent with them.
 type Store struct {
+	// Set by Open, and constant afterwards.
 	opts    Options
 	log     *slog.Logger
 	metrics *metrics
 	lock    *os.File
 	started time.Time
 
-	holding, toldToHold atomic.Bool // see [Store.HoldRows]
+	// Locks, in the order in which they are taken.
+	rewriting sync.Mutex // one move, pass of Rejudge or Scrub at a time
+	heavy     semaphore  // one slot for each 100 MB of MemoryLimit; see Heavy
+	mu        semaphore  // one writer. See background for work that holds a connection and needs it
 
-	db         atomic.Pointer[sql.DB]          // nil while not available
-	fault      atomic.Pointer[error]           // why it isn't available
-	monthFiles atomic.Pointer[monthFileSet]    // replaced by the writer; nil before the first opening
-	life       atomic.Pointer[context.Context] // ends when the instance is about to be closed
-	end        context.CancelFunc              // of life; guarded by mu
+	// Replaced under mu, and read without it.
+	db          atomic.Pointer[sql.DB]          // nil while not available
+	fault       atomic.Pointer[error]           // why it isn't available
+	instanceCtx atomic.Pointer[context.Context] // ends when db is about to be closed
+	monthFiles  atomic.Pointer[monthFileSet]    // nil before the first opening
+	names       atomic.Pointer[report.Names]    // nil before the first opening
 
-	scratch    atomic.Pointer[context.Context] // of disposable work; replaced by watchDisk
-	endScratch context.CancelFunc              // of scratch
+	// Owned by opening and closing (store.go). Guarded by mu.
+	writer         *sql.Conn
+	cancelInstance context.CancelFunc // of instanceCtx
+	epoch          int                // changes when the data in memory is read again, or rows expire
+	dirty          bool               // memory may differ from the database: read it again first
+	closed         bool
 
-	names      atomic.Pointer[report.Names] // nil before the first opening
-	identities identities
-
-	heavy semaphore // one slot for each 100 MB of MemoryLimit; see Heavy. Never taken with mu held
-
-	mu            semaphore // one writer; guards the fields below. See background for work that holds a connection and needs it
-	writer        *sql.Conn
+	// Owned by writes (write.go). Guarded by mu.
 	offsets       map[stream]uint64
 	pulls         *recentPulls
-	days          days
-	pace          pace
 	subjects      subjects
 	companies     companies
-	judging       judging
-	epoch         int                 // changes when the data in memory is read again
-	moving        int64               // month that is being moved
-	moved         bool                // it has been written to since
-	late          map[int64]time.Time // when a month was last written to
-	retired       []retired
-	rewriting     sync.Mutex // one move, pass of Rejudge or Scrub at a time; taken before mu
-	scrubbed      time.Time  // of the last attempt; guarded by rewriting
-	loggedExpired bool       // once after each start
-	dirty         bool       // memory may differ from the database: read it again first
-	closed        bool
-	written       time.Time // of the last write
-	logged        int       // events written since the last checkpoint
-	merged        time.Time // of the last checkpoint, or of the start
-	unmerged      time.Time // when checkpoints started to fail, or when that was last logged
+	checkpoints   checkpoints
+	loggedExpired bool // dropped rows are logged once after each start
+
+	// Owned by rollups (rollup.go). Guarded by mu.
+	days days
+	pace pace
+
+	// Owned by moves to month files (monthfiles_move.go). Guarded by mu.
+	move    moveState
+	retired []retired
+
+	// Owned by corrections (corrections_rules.go, corrections_scrub.go).
+	judging   judging
+	lastScrub time.Time // of the last attempt; guarded by rewriting
+
+	// Owned by Identify (names.go). It guards its own state.
+	identities identities
+
+	// Owned by HoldRows (retention_months.go).
+	holding    atomic.Bool
+	toldToHold atomic.Bool // it was called since the start
+
+	// Owned by watchDisk (disk.go).
+	disposableCtx    atomic.Pointer[context.Context] // see Disposable
+	cancelDisposable context.CancelFunc
 }
 
 // stream is one incarnation of one node's stream.
@@ -148,6 +159,43 @@ type stream struct {
 // unavailable, and [Store.Serve] and each write try again. If another process uses the directory,
 // or the database has a newer version, Open returns an error.
 func Open(o Options) (*Store, error) {
+	o.setDefaults()
+	dir, err := filepath.Abs(o.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("open store: %w", err)
+	}
+	o.Dir = dir
+	if err := checkFolders(dir); err != nil {
+		return nil, fmt.Errorf("open store %q: %w", dir, err)
+	}
+
+	s := newStore(o)
+	for _, d := range []string{o.Dir, s.spillDir(), s.ExportDir(), s.MonthFilesDir()} {
+		if err := os.MkdirAll(d, 0o700); err != nil {
+			return nil, fmt.Errorf("open store: %w", err)
+		}
+	}
+
+	// DuckDB's lock doesn't prevent this process from opening the file twice.
+	s.lock, err = durable.Lock(filepath.Join(o.Dir, "lock"))
+	if err != nil {
+		return nil, fmt.Errorf("open store %q: %w", o.Dir, err)
+	}
+	s.metrics = newMetrics(o.Registerer, s)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err = s.open()
+	if errors.Is(err, ErrVersion) {
+		return nil, errors.Join(fmt.Errorf("open store %q: %w", o.Dir, err), s.lock.Close())
+	}
+	if err != nil {
+		s.log.Error("cannot open the event database; retrying", "err", err)
+	}
+	return s, nil
+}
+
+func (o *Options) setDefaults() {
 	o.MemoryLimit = cmp.Or(o.MemoryLimit, 1<<30)
 	o.Threads = cmp.Or(o.Threads, max(1, min(runtime.GOMAXPROCS(0), int(o.MemoryLimit/100_000_000))))
 	o.MonthsInDatabase = cmp.Or(o.MonthsInDatabase, 2)
@@ -160,41 +208,28 @@ func Open(o Options) (*Store, error) {
 	if o.Clock == nil {
 		o.Clock = clock.Open(clock.Options{Logger: o.Logger}).Time
 	}
-	dir, err := filepath.Abs(o.Dir)
-	if err != nil {
-		return nil, fmt.Errorf("open store: %w", err)
-	}
-	o.Dir = dir
-	if err := checkFolders(dir); err != nil {
-		return nil, fmt.Errorf("open store %q: %w", dir, err)
+}
+
+// newStore returns a store whose database isn't open yet.
+func newStore(o Options) *Store {
+	now := time.Now()
+	s := &Store{
+		opts:        o,
+		log:         o.Logger.With("component", "store"),
+		started:     now,
+		heavy:       make(semaphore, max(1, o.MemoryLimit/100_000_000)),
+		mu:          make(semaphore, 1),
+		checkpoints: checkpoints{last: now},
+		pace:        pace{attempts: map[int64]attempt{}, rows: o.RollRows},
+		move:        moveState{month: noMonth, lastWrite: map[int64]time.Time{}},
+		judging:     judging{wake: make(chan struct{}, 1)},
 	}
 
-	s := &Store{mu: make(semaphore, 1), heavy: make(semaphore, max(1, o.MemoryLimit/100_000_000)), late: map[int64]time.Time{}, moving: noMonth, opts: o, log: o.Logger.With("component", "store")}
-	s.started = time.Now()
-	_, notHeld := os.Stat(filepath.Join(o.Dir, HoldFile))
-	s.holding.Store(notHeld == nil)
-	s.merged = s.started
-	s.pace = pace{attempts: map[int64]attempt{}, rows: o.RollRows}
-	s.judging.wake = make(chan struct{}, 1)
-	s.renewScratch()
-	for _, d := range []string{o.Dir, s.spillDir(), s.ExportDir(), s.MonthFilesDir()} {
-		if err := os.MkdirAll(d, 0o700); err != nil {
-			return nil, fmt.Errorf("open store: %w", err)
-		}
-	}
-	// DuckDB's lock doesn't prevent this process from opening the file twice.
-	if s.lock, err = durable.Lock(filepath.Join(o.Dir, "lock")); err != nil {
-		return nil, fmt.Errorf("open store %q: %w", o.Dir, err)
-	}
-	s.metrics = newMetrics(o.Registerer, s)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.open(); errors.Is(err, ErrVersion) {
-		return nil, errors.Join(fmt.Errorf("open store %q: %w", o.Dir, err), s.lock.Close())
-	} else if err != nil {
-		s.log.Error("cannot open the event database; retrying", "err", err)
-	}
-	return s, nil
+	_, err := os.Stat(filepath.Join(o.Dir, HoldFile))
+	s.holding.Store(err == nil)
+
+	s.restartDisposable()
+	return s
 }
 
 // DatabaseFile is the name of the database in [Options.Dir].
@@ -253,8 +288,8 @@ func (s *Store) open() (err error) {
 		return errors.Join(err, writer.Close())
 	}
 	life, end := context.WithCancel(ctx)
-	s.life.Store(&life)
-	s.end = end
+	s.instanceCtx.Store(&life)
+	s.cancelInstance = end
 	s.identities.updateAll() // the file may be a copy from another node
 	s.db.Store(db)
 	return nil
@@ -268,7 +303,7 @@ func (s *Store) reopen(ctx context.Context) error {
 	if db := s.db.Swap(nil); db != nil {
 		s.metrics.reopened.Inc()
 		s.log.Error("fatal database error; reopening the event database")
-		if err := runUnlessLost(func() error { return s.shut(ctx, db) }); err != nil {
+		if err := runUnlessLost(func() error { return s.closeInstance(ctx, db) }); err != nil {
 			s.log.Warn("cannot close the failed event database", "err", err)
 		}
 	}
@@ -279,10 +314,10 @@ func (s *Store) reopen(ctx context.Context) error {
 	return nil
 }
 
-// shut closes an instance once it has no readers. Opening the file earlier would return the
+// closeInstance closes an instance once it has no readers. Opening the file earlier would return the
 // failed instance.
-func (s *Store) shut(ctx context.Context, db *sql.DB) error {
-	s.end()
+func (s *Store) closeInstance(ctx context.Context, db *sql.DB) error {
+	s.cancelInstance()
 	var errs []error
 	if s.writer != nil {
 		// A write that was interrupted has already closed the connection.
@@ -316,7 +351,7 @@ func (s *Store) Close(ctx context.Context) error {
 	s.closed = true
 	var err error
 	if db := s.db.Swap(nil); db != nil && lostErr() == nil {
-		err = runUnlessLost(func() error { return s.shut(ctx, db) })
+		err = runUnlessLost(func() error { return s.closeInstance(ctx, db) })
 	}
 	return errors.Join(err, s.lock.Close())
 }
@@ -333,7 +368,7 @@ func (s *Store) QueryContext(ctx context.Context, query string, args ...any) (*s
 
 // Conn returns a connection for reads, with current names in its views. The caller must close it.
 func (s *Store) Conn(ctx context.Context) (*sql.Conn, error) {
-	s.resolve(ctx)
+	s.refreshNames(ctx)
 	db := s.instance()
 	if db == nil {
 		return nil, ErrUnavailable
@@ -398,7 +433,7 @@ func (s *Store) reload(ctx context.Context) error {
 	if err := s.recoverInstall(files); err != nil {
 		return fmt.Errorf("clean up after an interrupted restore: %w", err)
 	}
-	s.inspect(files)
+	s.markMissing(files)
 	s.monthFiles.Store(files)
 	if err := s.makeViews(ctx, s.writer, files); err != nil {
 		return err
@@ -437,4 +472,12 @@ func (s *Store) Offsets(ctx context.Context, node string) (map[[16]byte]uint64, 
 		}
 	}
 	return offsets, nil
+}
+
+// reach passes the name of a step to [Options.Fault], if that is set.
+func (s *Store) reach(step string) error {
+	if s.opts.Fault == nil {
+		return nil
+	}
+	return s.opts.Fault(step)
 }

@@ -303,10 +303,10 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 		events[i].Path = strings.Repeat(fmt.Sprintf("/%09d", i), checkpointQuiet/9000)
 	}
 	mustWrite(t, s, message(1, events...))
-	s.written = time.Now().Add(time.Hour) // so that it was just now, however slow the machine is
-	s.maintain(t.Context())
+	s.checkpoints.lastWrite = time.Now().Add(time.Hour) // so that it was just now, however slow the machine is
+	s.checkpointIfDue(t.Context())
 	before := fileSize(s.Path() + ".wal")
-	s.written = time.Now().Add(-quietTime)
+	s.checkpoints.lastWrite = time.Now().Add(-quietTime)
 
 	other, err := s.instance().BeginTx(t.Context(), nil)
 	if err != nil {
@@ -316,18 +316,18 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	const warning = "its log keeps growing"
-	if s.maintain(t.Context()); strings.Contains(log.String(), warning) || s.unmerged.IsZero() {
+	if s.checkpointIfDue(t.Context()); strings.Contains(log.String(), warning) || s.checkpoints.failingSince.IsZero() {
 		t.Errorf("the first failure is logged, or the checkpoint succeeded: %s", &log)
 	}
-	s.unmerged = time.Now().Add(-patience - time.Second)
-	if s.maintain(t.Context()); !strings.Contains(log.String(), warning) {
+	s.checkpoints.failingSince = time.Now().Add(-checkpointPatience - time.Second)
+	if s.checkpointIfDue(t.Context()); !strings.Contains(log.String(), warning) {
 		t.Errorf("no warning about the growing log: %s", &log)
 	}
 	if err := other.Rollback(); err != nil {
 		t.Fatal(err)
 	}
 
-	if s.maintain(t.Context()); !s.unmerged.IsZero() {
+	if s.checkpointIfDue(t.Context()); !s.checkpoints.failingSince.IsZero() {
 		t.Errorf("no checkpoint: %s", &log)
 	}
 	if after := fileSize(s.Path() + ".wal"); before < checkpointQuiet || after >= before {
@@ -335,10 +335,10 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 	}
 
 	// A store that is never idle makes one after enough rows.
-	s.logged = checkpointRows - len(events)
+	s.checkpoints.rowsInLog = checkpointRows - len(events)
 	mustWrite(t, s, message(2, events...))
-	if size := fileSize(s.Path() + ".wal"); size >= checkpointQuiet || s.logged != 0 {
-		t.Errorf("log of %d bytes and %d rows", size, s.logged)
+	if size := fileSize(s.Path() + ".wal"); size >= checkpointQuiet || s.checkpoints.rowsInLog != 0 {
+		t.Errorf("log of %d bytes and %d rows", size, s.checkpoints.rowsInLog)
 	}
 }
 

@@ -27,7 +27,7 @@ func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
 	ctx, done := s.Disposable(ctx)
 	defer done()
 
-	s.resolve(ctx)
+	s.refreshNames(ctx)
 	path, err = s.writeDatabase(ctx, func(conn *sql.Conn, to string) error {
 		tables, err := dayTables(ctx, conn)
 		if err != nil {

@@ -58,9 +58,9 @@ func (r *Row) isLater(other *Row) bool {
 	) > 0
 }
 
-// replace keeps only the last of the new and stored rows with each unique ID. It adds the chains of
+// deduplicate keeps only the last of the new and stored rows with each unique ID. It adds the chains of
 // pulls from which rows were removed to touched.
-func (w *write) replace(ctx context.Context, tx *sql.Tx, touched map[pullKey]*span) error {
+func (w *write) deduplicate(ctx context.Context, tx *sql.Tx, touched map[pullKey]*span) error {
 	winners := make(map[uniqueKey]*Row, len(w.rows))
 	for _, r := range w.rows {
 		if r.UniqueID == "" {
@@ -71,7 +71,7 @@ func (w *write) replace(ctx context.Context, tx *sql.Tx, touched map[pullKey]*sp
 			winners[key] = r
 		}
 	}
-	gone, err := w.stored(ctx, tx, winners, touched)
+	gone, err := w.compareWithStored(ctx, tx, winners, touched)
 	if err != nil {
 		return err
 	}
@@ -126,9 +126,9 @@ func commonCondition(keys []uniqueKey) string {
 	return ""
 }
 
-// stored compares new rows with those in the database. It removes new rows from winners that
+// compareWithStored compares new rows with those in the database. It removes new rows from winners that
 // are replaced by stored ones, and returns stored rows that are replaced by new ones.
-func (w *write) stored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*Row, touched map[pullKey]*span) (gone []storedRow, err error) {
+func (w *write) compareWithStored(ctx context.Context, tx *sql.Tx, winners map[uniqueKey]*Row, touched map[pullKey]*span) (gone []storedRow, err error) {
 	listed, err := w.listUniques(ctx, tx, winners)
 	if err != nil || len(listed) == 0 {
 		return nil, err

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -122,14 +121,6 @@ func contractColumns() string {
 		}
 	})
 }
-
-// monthBounds returns the first microsecond of a month and of the next one.
-func monthBounds(month int64) (lo, hi int64) {
-	start := time.Date(int(month/12), 1+time.Month(month%12), 1, 0, 0, 0, 0, time.UTC)
-	return start.UnixMicro(), start.AddDate(0, 1, 0).UnixMicro()
-}
-
-func timestamp(us int64) string { return fmt.Sprintf("make_timestamp(%d)", us) }
 
 // viewStatements returns the statements that create the views of the table and the month files.
 func (a *monthFileSet) viewStatements(dir string) []string {

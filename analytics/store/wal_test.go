@@ -103,12 +103,12 @@ func TestLogOfADamagedDatabaseStaysInPlace(t *testing.T) {
 func TestSmallLogIsMergedWhenItIsOld(t *testing.T) {
 	s := open(t, Options{})
 	mustWrite(t, s, message(1, pullOf("img", 1, time.Now())))
-	if s.maintain(t.Context()); fileSize(s.logPath()) == 0 {
+	if s.checkpointIfDue(t.Context()); fileSize(s.logPath()) == 0 {
 		t.Fatal("a new log was merged")
 	}
 
-	s.merged = time.Now().Add(-checkpointAge)
-	if s.maintain(t.Context()); fileSize(s.logPath()) > 0 {
+	s.checkpoints.last = time.Now().Add(-checkpointAge)
+	if s.checkpointIfDue(t.Context()); fileSize(s.logPath()) > 0 {
 		t.Error("an old log wasn't merged")
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
@@ -91,7 +90,7 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 	}
 	w := &write{store: s, offsets: map[stream]uint64{}, touched: map[int64]bool{}, monthFiles: s.monthFiles.Load()}
 	fill(w)
-	if len(w.offsets)+len(w.reread)+len(w.rows)+len(w.twins) == 0 && w.stale == nil {
+	if len(w.offsets)+len(w.reread)+len(w.rows)+len(w.twins) == 0 && w.correction == nil {
 		return w.result, nil
 	}
 	err := s.transact(ctx, func(tx *sql.Tx) error { return w.run(ctx, tx) })
@@ -104,8 +103,8 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 	}
 	s.dirty = false
 	w.updateCaches()
-	s.written = time.Now()
-	s.logged += max(len(w.rows), w.result.Corrected)
+	s.checkpoints.lastWrite = time.Now()
+	s.checkpoints.rowsInLog += max(len(w.rows), w.result.Corrected)
 	s.metrics.duration.Observe(time.Since(start).Seconds())
 	s.metrics.rows.Add(float64(len(w.result.Rows)))
 	s.metrics.corrected.Add(float64(w.result.Corrected))
@@ -113,13 +112,6 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 		s.checkpoint(ctx)
 	}
 	return w.result, nil
-}
-
-// logIsFull reports whether DuckDB's log must be merged into the file, even if writes have to wait. The
-// caller holds mu.
-func (s *Store) logIsFull() bool {
-	log, err := os.Stat(s.logPath())
-	return s.logged >= checkpointRows || err == nil && log.Size() >= s.checkpointLimit()
 }
 
 // ensureOpen reopens the database if necessary. After other failures, it replaces the writer's connection
@@ -160,7 +152,7 @@ type write struct {
 	rows       []*Row
 	imports    []lookup.Record
 	twins      []Row           // to remove, instead of messages
-	stale      correction      // of stored rows, instead of messages
+	correction correction      // of stored rows, instead of messages
 	added      map[pullKey]int // new rows by chain
 	changed    []storedRow     // stored rows whose counted has changed
 	touched    map[int64]bool  // days (since 1970) whose rows change
@@ -214,8 +206,8 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 		return err
 	}
 	touched := map[pullKey]*span{}
-	if w.stale != nil {
-		if err := w.stale(w, tx, touched); err != nil {
+	if w.correction != nil {
+		if err := w.correction(w, tx, touched); err != nil {
 			return fmt.Errorf("judge again: %w", err)
 		}
 	} else if err := w.judgeNew(ctx, tx, touched); err != nil {
@@ -234,7 +226,7 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 		return err
 	}
 	if slices.ContainsFunc(w.rows, w.hasNewSubject) {
-		if err := w.name(); err != nil {
+		if err := w.addNames(); err != nil {
 			return err
 		}
 	}
@@ -268,7 +260,7 @@ func (w *write) judgeNew(ctx context.Context, tx *sql.Tx, touched map[pullKey]*s
 	}
 
 	if slices.ContainsFunc(w.rows, func(r *Row) bool { return r.UniqueID != "" }) {
-		if err := w.replace(ctx, tx, touched); err != nil {
+		if err := w.deduplicate(ctx, tx, touched); err != nil {
 			return fmt.Errorf("replace by unique id: %w", err)
 		}
 	}
@@ -295,7 +287,7 @@ func (r *Row) subject() report.Subject {
 // wait for their rollups yet are listed in the database.
 func (w *write) markDays(ctx context.Context, tx *sql.Tx) error {
 	s, now := w.store, time.Now()
-	unfinished, late := finished(now), int64(0)
+	unfinished, late := firstUnfinishedDay(now), int64(0)
 	for _, r := range w.rows {
 		day := dayOf(r.order.time)
 		w.touched[day] = true
@@ -312,7 +304,7 @@ func (w *write) markDays(ctx context.Context, tx *sql.Tx) error {
 			s.days.changed[day] = true
 		}
 		s.days.monthChanged = s.days.monthChanged || month == s.days.rollingMonth
-		s.late[month], s.moved = now, s.moved || month == s.moving
+		s.move.noteWrite(month, now)
 		_, listed := s.days.waiting[day]
 		outdated = outdated || !listed || s.days.rolled[day] || s.days.months[month]
 	}
@@ -358,7 +350,7 @@ func (w *write) updateCaches() {
 		}
 	}
 	if len(w.named) > 0 {
-		w.settleNames()
+		w.cacheNames()
 	}
 	s.monthFiles.Store(w.monthFiles)
 	if w.result.Expired > 0 {
@@ -373,34 +365,6 @@ func (w *write) updateCaches() {
 	}
 	s.pulls.shrink(now, s.opts.Horizon)
 }
-
-// The earliest and latest times that can be stored.
-var (
-	minTime = time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
-	maxTime = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC).UnixMicro()
-)
-
-func micros(t time.Time) int64 { return min(max(t.UnixMicro(), minTime), maxTime) }
-
-const microDay = int64(24 * time.Hour / time.Microsecond)
-
-// dayOf returns the number of days since 1970 for a time in microseconds.
-func dayOf(us int64) int64 {
-	day := us / microDay
-	if us%microDay < 0 {
-		day--
-	}
-	return day
-}
-
-// monthOf returns the number of months since January of the year 0 for a time in microseconds.
-func monthOf(us int64) int64 {
-	t := time.UnixMicro(us).UTC()
-	return int64(t.Year())*12 + int64(t.Month()) - 1
-}
-
-// finished returns the first day since 1970 that can't be rolled up at now.
-func finished(now time.Time) int64 { return dayOf(now.Add(-report.RollAfter).UnixMicro()) }
 
 // transact runs f in a transaction of the writer. It sets dirty, because memory may differ from
 // the database after an error or a panic. After a success, the caller updates memory and resets
@@ -430,50 +394,4 @@ func (s *Store) transact(ctx context.Context, f func(tx *sql.Tx) error) (err err
 		return fmt.Errorf("commit: %w", err)
 	}
 	return nil
-}
-
-// runUnlessLost runs a function that writes DuckDB's log or waits for a writer. If the database is
-// lost in the meantime (see diskfailure.go), it returns that error, and f may never return.
-func runUnlessLost(f func() error) error {
-	done := make(chan error, 1)
-	go func() { done <- f() }()
-	select {
-	case err := <-done:
-		return err
-	case <-lost:
-		return lostErr()
-	}
-}
-
-// lostErr returns the reason why the database is lost, or nil.
-func lostErr() error {
-	if why := lostWhy.Load(); why != nil {
-		return *why
-	}
-	return nil
-}
-
-// semaphore limits how many do something at once. With one slot, it is a mutex.
-type semaphore chan struct{}
-
-func (s semaphore) Lock() { s <- struct{}{} }
-
-func (s semaphore) Unlock() { <-s }
-
-// LockContext is Lock until ctx ends.
-func (s semaphore) LockContext(ctx context.Context) error {
-	select {
-	case s <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// reach passes the name of a step to [Options.Fault], if that is set.
-func (s *Store) reach(step string) error {
-	if s.opts.Fault == nil {
-		return nil
-	}
-	return s.opts.Fault(step)
 }

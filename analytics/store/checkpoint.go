@@ -1,0 +1,79 @@
+package store
+
+import (
+	"context"
+	"os"
+	"time"
+)
+
+const (
+	// A log of this size is merged into the file after quietTime without writes. At checkpointLimit
+	// or checkpointRows, the next write merges it, because the rows in the log need twice its size
+	// in memory, and the next start reads only about 80 MB of it per second.
+	checkpointQuiet = 4 << 20
+	quietTime       = 2 * time.Second
+	// Each checkpoint creates a row group. If up to four adjacent groups fit into one group fewer,
+	// of 122,880 rows each, DuckDB rewrites them with all their rows in memory.
+	checkpointRows = 100_000
+	// A smaller log is merged at this age. If it is damaged, the spool then still has its events, and
+	// the files that it has replaced still exist (replacedFileGrace).
+	checkpointAge      = 30 * time.Minute
+	checkpointPatience = time.Minute // before failing checkpoints are logged
+)
+
+// checkpoints is what decides when the log is merged into the file.
+type checkpoints struct {
+	last         time.Time // of the last one, or of the start
+	lastWrite    time.Time
+	rowsInLog    int       // written since the last one
+	failingSince time.Time // or when that was last logged; zero if the last one succeeded
+}
+
+// checkpointLimit returns the greatest size of the log. If memory allows, checkpointRows imported events fit in.
+func (s *Store) checkpointLimit() int64 { return min(max(s.opts.MemoryLimit/8, 48<<20), 72<<20) }
+
+// logIsFull reports whether DuckDB's log must be merged into the file, even if writes have to wait. The
+// caller holds mu.
+func (s *Store) logIsFull() bool {
+	log, err := os.Stat(s.logPath())
+	return s.checkpoints.rowsInLog >= checkpointRows || err == nil && log.Size() >= s.checkpointLimit()
+}
+
+// checkpointIfDue merges the log into the file if necessary.
+func (s *Store) checkpointIfDue(ctx context.Context) {
+	if fileSize(s.logPath()) == 0 || s.mu.LockContext(ctx) != nil {
+		return
+	}
+	defer s.mu.Unlock()
+	s.checkpoint(ctx)
+}
+
+// checkpoint merges the log into the file if necessary. This is impossible while a month file is
+// being written, so failures are only logged if they last longer than writing such a file. The
+// caller holds mu.
+func (s *Store) checkpoint(ctx context.Context) {
+	size := fileSize(s.logPath())
+	large := size >= checkpointQuiet && (s.logIsFull() || time.Since(s.checkpoints.lastWrite) >= quietTime)
+	old := size > 0 && time.Since(s.checkpoints.last) >= checkpointAge
+	if s.closed || s.writer == nil || !large && !old {
+		return
+	}
+
+	start := time.Now()
+	err := runUnlessLost(func() error { return run(ctx, s.writer, "CHECKPOINT") })
+	switch now := time.Now(); {
+	case err == nil:
+		s.checkpoints.last, s.checkpoints.failingSince = now, time.Time{}
+		s.checkpoints.rowsInLog = 0
+		s.metrics.checkpoint.Observe(now.Sub(start).Seconds())
+		s.log.Debug("checkpoint", "elapsed", now.Sub(start), "bytes", size)
+	case isFatal(err):
+		s.closeWriter()
+		s.log.Warn("database checkpoint failed", "err", err)
+	case s.checkpoints.failingSince.IsZero():
+		s.checkpoints.failingSince = now
+	case now.Sub(s.checkpoints.failingSince) > checkpointPatience:
+		s.checkpoints.failingSince = now
+		s.log.Warn("no database checkpoint for a minute; its log keeps growing", "bytes", size, "err", err)
+	}
+}

@@ -1,0 +1,70 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+)
+
+// file is a month file.
+type file struct {
+	path           string // below MonthFilesDir, with slashes
+	owner          sql.NullString
+	month          int64
+	rows, bytes    int64
+	oldest, newest int64 // microseconds
+	created        int64
+	version        int64 // of the schema whose columns it has; 0: before 8
+	missing        bool  // recorded, but missing or incomplete
+}
+
+// monthFileSet is the state of the month files in memory. It is immutable.
+type monthFileSet struct {
+	files   map[string]file
+	gone    map[string]bool // files with rows in archive_gone
+	expired dayRanges
+}
+
+// has reports whether rows of a period, [lo, hi], may be in files.
+func (a *monthFileSet) has(lo, hi int64) bool {
+	for _, f := range a.files {
+		if !f.missing && f.oldest <= hi && lo <= f.newest {
+			return true
+		}
+	}
+	return false
+}
+
+// lacks reports whether rows of a day may be in files that are missing.
+func (a *monthFileSet) lacks(day int64) bool {
+	for _, f := range a.files {
+		if f.missing && f.covers(day) {
+			return true
+		}
+	}
+	return false
+}
+
+// readMonthFiles reads the recorded files.
+func readMonthFiles(ctx context.Context, conn *sql.Conn) (*monthFileSet, error) {
+	a := &monthFileSet{files: map[string]file{}, gone: map[string]bool{}}
+	err := each(ctx, conn, `SELECT file, owner, epoch_us(oldest), epoch_us(newest), rows, bytes, epoch_us(created), coalesce(version, 0) FROM archive_files`, func(rows *sql.Rows) error {
+		var f file
+		err := rows.Scan(&f.path, &f.owner, &f.oldest, &f.newest, &f.rows, &f.bytes, &f.created, &f.version)
+		f.month = monthOf(f.oldest)
+		a.files[f.path] = f
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	gone, err := column[string](ctx, conn, `SELECT DISTINCT file FROM archive_gone`)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range gone {
+		a.gone[name] = true
+	}
+	expired, err := column[int64](ctx, conn, `SELECT (day - DATE '1970-01-01')::BIGINT FROM rolled_days WHERE expired`)
+	a.expired = newDayRanges(expired)
+	return a, err
+}

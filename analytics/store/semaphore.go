@@ -1,0 +1,20 @@
+package store
+
+import "context"
+
+// semaphore limits how many do something at once. With one slot, it is a mutex.
+type semaphore chan struct{}
+
+func (s semaphore) Lock() { s <- struct{}{} }
+
+func (s semaphore) Unlock() { <-s }
+
+// LockContext is Lock until ctx ends.
+func (s semaphore) LockContext(ctx context.Context) error {
+	select {
+	case s <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,70 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+)
+
+// Status is the state of the database.
+type Status struct {
+	Events         int64     // with those of expired days that wait in a file for the end of their month
+	Oldest, Newest time.Time // zero without events
+	Bytes          int64     // of the file and its log
+	FirstDay       time.Time // with totals or events; zero without both
+
+	// MonthFiles describes the month files. Missing counts those that are recorded but missing
+	// or incomplete.
+	MonthFiles struct {
+		Files, Missing int
+		Rows, Bytes    int64
+	}
+}
+
+// Status counts the rows and files.
+func (s *Store) Status(ctx context.Context) (Status, error) {
+	st := Status{Bytes: s.bytes()}
+	for _, f := range s.MonthFiles() {
+		st.MonthFiles.Files++
+		st.MonthFiles.Rows += f.Rows
+		st.MonthFiles.Bytes += f.Bytes
+		if f.Missing {
+			st.MonthFiles.Missing++
+			continue
+		}
+		st.Events += f.Rows
+		st.cover(f.Oldest, f.Newest)
+	}
+	db := s.instance()
+	if db == nil {
+		return st, ErrUnavailable
+	}
+	var rows int64
+	var oldest, newest *time.Time
+	var firstDay sql.NullTime
+	// Don't use the view, which would read all files.
+	err := db.QueryRowContext(ctx, `SELECT count(*) - (SELECT count(*) FROM archive_gone), min(time), max(time),
+		(SELECT min(day) FROM (`+knownDays+`)) FROM events_raw`).Scan(&rows, &oldest, &newest, &firstDay)
+	if err != nil {
+		return st, fmt.Errorf("count events: %w", err)
+	}
+	st.Events += rows
+	st.FirstDay = firstDay.Time
+	if oldest != nil && newest != nil {
+		st.cover(*oldest, *newest)
+	}
+	return st, nil
+}
+
+// cover extends the range between the oldest and newest event.
+func (st *Status) cover(oldest, newest time.Time) {
+	if st.Oldest.IsZero() || oldest.Before(st.Oldest) {
+		st.Oldest = oldest
+	}
+	st.Newest = timex.Latest(st.Newest, newest)
+}
+
+func (s *Store) bytes() int64 { return fileSize(s.Path()) + fileSize(s.logPath()) }
