@@ -38,7 +38,11 @@ func monthBounds(month int64) (lo, hi int64) {
 	return start.UnixMicro(), start.AddDate(0, 1, 0).UnixMicro()
 }
 
+// timestamp returns a time as SQL.
 func timestamp(us int64) string { return fmt.Sprintf("make_timestamp(%d)", us) }
+
+// dayDate returns a day as SQL.
+func dayDate(day int64) string { return fmt.Sprintf("DATE '1970-01-01' + %d", day) }
 
 func monthName(month int64) string { return fmt.Sprintf("%04d-%02d", month/12, month%12+1) }
 

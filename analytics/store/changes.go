@@ -27,11 +27,13 @@ func (w *write) mark(ctx context.Context, tx *sql.Tx, rows []storedRow) (lo, hi 
 	if _, err := tx.ExecContext(ctx, create); err != nil {
 		return 0, 0, err
 	}
+
 	lo, hi = maxTime, minTime
 	for _, r := range rows {
 		lo, hi = min(lo, r.order.time), max(hi, r.order.time)
 		w.touched[dayOf(r.order.time)] = true
 	}
+
 	err = appendTo(w.store.writer, "temp", "marked", len(rows), func(i int, buf []driver.Value) []driver.Value {
 		o := rows[i].order
 		return append(buf, time.UnixMicro(o.time).UTC(), duckdb.UUID(o.incarnation), o.sequence, o.position, rows[i].counted)
@@ -46,6 +48,7 @@ func (w *write) recountStored(ctx context.Context, tx *sql.Tx) error {
 	if len(w.changed) == 0 {
 		return nil
 	}
+
 	lo, hi, err := w.mark(ctx, tx, w.changed)
 	if err != nil {
 		return err
@@ -53,6 +56,7 @@ func (w *write) recountStored(ctx context.Context, tx *sql.Tx) error {
 	if err := w.takeMarkedFromFiles(ctx, tx, lo, hi, true); err != nil {
 		return err
 	}
+
 	w.store.metrics.recounted.Add(float64(len(w.changed)))
 	_, err = tx.ExecContext(ctx, `UPDATE events_raw SET counted = m.counted FROM marked m
 		WHERE events_raw.time = m.time AND events_raw.incarnation = m.incarnation
@@ -67,15 +71,18 @@ func (w *write) takeMarkedFromFiles(ctx context.Context, tx *sql.Tx, lo, hi int6
 	if !w.monthFiles.has(lo, hi) {
 		return nil
 	}
+
 	const same = `a.time = m.time AND a.incarnation = m.incarnation AND a.sequence = m.sequence AND a.position = m.position`
-	if _, err := tx.ExecContext(ctx, fmt.Sprintf(`CREATE OR REPLACE TEMP TABLE marked_in_files AS SELECT a.* REPLACE (m.counted AS counted)
-		FROM events_archived a JOIN marked m ON %s WHERE a.time BETWEEN %s AND %s`, same, timestamp(lo), timestamp(hi))); err != nil {
+	find := fmt.Sprintf(`CREATE OR REPLACE TEMP TABLE marked_in_files AS SELECT a.* REPLACE (m.counted AS counted)
+		FROM events_archived a JOIN marked m ON %s WHERE a.time BETWEEN %s AND %s`, same, timestamp(lo), timestamp(hi))
+	if _, err := tx.ExecContext(ctx, find); err != nil {
 		return err
 	}
 	files, err := column[string](ctx, tx, `SELECT DISTINCT file FROM marked_in_files`)
 	if err != nil || len(files) == 0 {
 		return err
 	}
+
 	if _, err := tx.ExecContext(ctx, `INSERT INTO archive_gone SELECT file, row FROM marked_in_files`); err != nil {
 		return err
 	}
@@ -97,6 +104,7 @@ func (w *write) noteGone(ctx context.Context, tx *sql.Tx, files ...string) error
 	if len(gone) == len(w.monthFiles.gone) {
 		return nil
 	}
+
 	w.monthFiles = &monthFileSet{files: w.monthFiles.files, gone: gone, expired: w.monthFiles.expired}
 	return w.store.makeViews(ctx, tx, w.monthFiles)
 }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"os"
 	"time"
 )
 
@@ -35,13 +34,16 @@ func (s *Store) checkpointLimit() int64 { return min(max(s.opts.MemoryLimit/8, 4
 // logIsFull reports whether DuckDB's log must be merged into the file, even if writes have to wait. The
 // caller holds mu.
 func (s *Store) logIsFull() bool {
-	log, err := os.Stat(s.logPath())
-	return s.checkpoints.rowsInLog >= checkpointRows || err == nil && log.Size() >= s.checkpointLimit()
+	return s.checkpoints.rowsInLog >= checkpointRows || fileSize(s.logPath()) >= s.checkpointLimit()
 }
 
-// checkpointIfDue merges the log into the file if necessary.
+// checkpointIfDue is [Store.checkpoint] for a caller that doesn't hold mu.
 func (s *Store) checkpointIfDue(ctx context.Context) {
-	if fileSize(s.logPath()) == 0 || s.mu.LockContext(ctx) != nil {
+	if fileSize(s.logPath()) == 0 {
+		return
+	}
+
+	if err := s.mu.LockContext(ctx); err != nil {
 		return
 	}
 	defer s.mu.Unlock()
@@ -52,28 +54,43 @@ func (s *Store) checkpointIfDue(ctx context.Context) {
 // being written, so failures are only logged if they last longer than writing such a file. The
 // caller holds mu.
 func (s *Store) checkpoint(ctx context.Context) {
+	c := &s.checkpoints
 	size := fileSize(s.logPath())
-	large := size >= checkpointQuiet && (s.logIsFull() || time.Since(s.checkpoints.lastWrite) >= quietTime)
-	old := size > 0 && time.Since(s.checkpoints.last) >= checkpointAge
-	if s.closed || s.writer == nil || !large && !old {
+	if s.closed || s.writer == nil || !s.needsCheckpoint(size) {
 		return
 	}
 
 	start := time.Now()
 	err := runUnlessLost(func() error { return run(ctx, s.writer, "CHECKPOINT") })
-	switch now := time.Now(); {
+	now := time.Now()
+
+	switch {
 	case err == nil:
-		s.checkpoints.last, s.checkpoints.failingSince = now, time.Time{}
-		s.checkpoints.rowsInLog = 0
+		c.last = now
+		c.rowsInLog = 0
+		c.failingSince = time.Time{}
 		s.metrics.checkpoint.Observe(now.Sub(start).Seconds())
 		s.log.Debug("checkpoint", "elapsed", now.Sub(start), "bytes", size)
 	case isFatal(err):
 		s.closeWriter()
 		s.log.Warn("database checkpoint failed", "err", err)
-	case s.checkpoints.failingSince.IsZero():
-		s.checkpoints.failingSince = now
-	case now.Sub(s.checkpoints.failingSince) > checkpointPatience:
-		s.checkpoints.failingSince = now
+	case c.failingSince.IsZero():
+		c.failingSince = now
+	case now.Sub(c.failingSince) > checkpointPatience:
+		c.failingSince = now
 		s.log.Warn("no database checkpoint for a minute; its log keeps growing", "bytes", size, "err", err)
 	}
+}
+
+// needsCheckpoint reports whether a log of this size should be merged into the file now. The caller holds mu.
+func (s *Store) needsCheckpoint(size int64) bool {
+	if size > 0 && time.Since(s.checkpoints.last) >= checkpointAge {
+		return true
+	}
+	if size < checkpointQuiet {
+		return false
+	}
+
+	isQuiet := time.Since(s.checkpoints.lastWrite) >= quietTime
+	return isQuiet || s.logIsFull()
 }

@@ -24,6 +24,7 @@ func (s *Store) connect(ctx context.Context, path string) (*sql.DB, error) {
 		return nil, err
 	}
 	db := sql.OpenDB(connector)
+
 	err = run(ctx, db,
 		// Without GLOBAL, a setting only applies to one connection of the pool.
 		"SET GLOBAL parquet_metadata_cache = true", // files never change
@@ -48,21 +49,26 @@ func (s *Store) dsn(path string) string {
 	} {
 		q.Set(off, "false")
 	}
+
 	q.Set("memory_limit", strconv.FormatInt(s.opts.MemoryLimit>>20, 10)+"MiB")
 	q.Set("temp_directory", s.spillDir())
 	// With little memory, a few million rows take gigabytes here. See also watchDisk.
 	q.Set("max_temp_directory_size", strconv.FormatInt(max(8<<30, 8*s.opts.MemoryLimit)>>20, 10)+"MiB")
+
 	// By default, glibc's allocator keeps up to 128 MiB per thread of what DuckDB has freed:
 	// the process grew to several times memory_limit. Each GROUP BY frees a few MiB at once: to return
 	// those, too, takes 5 ms, longer than most reports.
 	q.Set("allocator_flush_threshold", "1MiB")
 	q.Set("allocator_bulk_deallocation_flush_threshold", "16MiB")
+
 	// With the default of 16 MB, commits sometimes take a second. Instead, we make checkpoints when
 	// there are no writes, and always at checkpointLimit.
 	q.Set("checkpoint_threshold", "512MiB")
+
 	// By default, DuckDB makes files for its oldest versions, in which texts take more time and space. All our
 	// releases can read this format. An existing file keeps its own.
 	q.Set("storage_compatibility_version", "v1.5.0")
+
 	if s.opts.Threads > 0 {
 		q.Set("threads", strconv.Itoa(s.opts.Threads))
 	}
@@ -84,6 +90,15 @@ func run(ctx context.Context, db database, statements ...string) error {
 		}
 	}
 	return nil
+}
+
+// execCount runs a statement and returns the number of rows that it has written or deleted.
+func execCount(ctx context.Context, db database, statement string, args ...any) (int64, error) {
+	result, err := db.ExecContext(ctx, statement, args...)
+	if err != nil {
+		return 0, err
+	}
+	return result.RowsAffected()
 }
 
 // each runs a query and calls f for each row.
@@ -113,7 +128,9 @@ func begin(ctx context.Context, db *sql.DB, statement string) (*sql.Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := run(ctx, conn, statement, "SELECT count(*) FROM archive_files"); err != nil { // the first read fixes the moment
+
+	// The first read fixes the moment.
+	if err := run(ctx, conn, statement, "SELECT count(*) FROM archive_files"); err != nil {
 		discard(ctx, conn)
 		return nil, err
 	}
@@ -136,15 +153,19 @@ func discard(ctx context.Context, conn *sql.Conn) {
 // LockContext. The returned function ends the transaction and closes the connection. It takes
 // the work's error and ignores cancellation, since the work is repeated later.
 func (s *Store) background(ctx context.Context, conn *sql.Conn) (context.Context, func(err error) error) {
-	inner, cancel := context.WithCancel(ctx)
-	instance := *s.instanceCtx.Load()
-	stop := context.AfterFunc(instance, cancel)
-	return inner, func(err error) error {
+	workCtx, cancel := context.WithCancel(ctx)
+	instanceCtx := *s.instanceCtx.Load()
+	stop := context.AfterFunc(instanceCtx, cancel)
+
+	return workCtx, func(err error) error {
 		stop()
 		cancel()
-		if instance.Err() != nil && ctx.Err() == nil {
+
+		interruptedByClosing := instanceCtx.Err() != nil && ctx.Err() == nil
+		if interruptedByClosing {
 			err = nil
 		}
+
 		discard(ctx, conn)
 		return errors.Join(err, lostErr())
 	}
@@ -162,9 +183,16 @@ func (s *Store) Heavy(ctx context.Context, statement func() error) error {
 
 // isFatal reports whether an error leaves the instance unusable.
 func isFatal(err error) bool {
-	var de *duckdb.Error
-	return errors.As(err, &de) && (de.Type == duckdb.ErrorTypeFatal || de.Type == duckdb.ErrorTypeInternal) ||
-		err != nil && strings.Contains(err.Error(), "database has been invalidated")
+	if err == nil {
+		return false
+	}
+
+	if fault, ok := errors.AsType[*duckdb.Error](err); ok {
+		if fault.Type == duckdb.ErrorTypeFatal || fault.Type == duckdb.ErrorTypeInternal {
+			return true
+		}
+	}
+	return strings.Contains(err.Error(), "database has been invalidated")
 }
 
 func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -23,33 +22,52 @@ type days struct {
 
 	months       map[int64]bool // whose uniques are merged
 	rollingMonth int64          // the month that is being merged
-	monthChanged bool
+	monthChanged bool           // a write has touched it since
+}
+
+// noteWrite tells the rollups that are under way that a write changes a day of a month.
+func (d *days) noteWrite(day, month int64) {
+	if d.rolling.first <= day && day < d.rolling.end {
+		d.changed[day] = true
+	}
+	if month == d.rollingMonth {
+		d.monthChanged = true
+	}
+}
+
+// hasRowsOrRollups reports whether anything is stored for a day.
+func (d *days) hasRowsOrRollups(day int64) bool {
+	_, isWaiting := d.waiting[day]
+	return isWaiting || d.rolled[day]
 }
 
 // readDays reads which days have rollups, and which have only rows. Writes are blocked in the
 // meantime.
 func readDays(ctx context.Context, conn *sql.Conn) (days, error) {
 	d := days{rolled: map[int64]bool{}, waiting: map[int64]time.Time{}, months: map[int64]bool{}, rollingMonth: noMonth}
-	wait := func(day int64) { d.waiting[day] = time.Time{} }
-	for _, list := range []struct {
+	addWaiting := func(day int64) { d.waiting[day] = time.Time{} }
+
+	sources := []struct {
 		query string
-		into  func(n int64)
+		add   func(n int64)
 	}{
 		{"SELECT (year(month) * 12 + month(month) - 1)::BIGINT FROM rolled_months", func(month int64) { d.months[month] = true }},
 		{"SELECT (day - DATE '1970-01-01')::BIGINT FROM rolled_days", func(day int64) { d.rolled[day] = true }},
-		{"SELECT (day - DATE '1970-01-01')::BIGINT FROM unrolled_days", wait},
+		{"SELECT (day - DATE '1970-01-01')::BIGINT FROM unrolled_days", addWaiting},
 		// Files may have no rows for a day. Its rollups are then empty.
 		{`SELECT DISTINCT d FROM (SELECT unnest(range((oldest::DATE - DATE '1970-01-01')::BIGINT, (newest::DATE - DATE '1970-01-01')::BIGINT + 1)) AS d FROM archive_files)
-			WHERE DATE '1970-01-01' + d::INTEGER NOT IN (SELECT day FROM rolled_days)`, wait},
-	} {
-		numbers, err := column[int64](ctx, conn, list.query)
+			WHERE DATE '1970-01-01' + d::INTEGER NOT IN (SELECT day FROM rolled_days)`, addWaiting},
+	}
+	for _, source := range sources {
+		numbers, err := column[int64](ctx, conn, source.query)
 		if err != nil {
 			return d, err
 		}
 		for _, n := range numbers {
-			list.into(n)
+			source.add(n)
 		}
 	}
+
 	return d, d.saveWaiting(ctx, conn)
 }
 
@@ -57,15 +75,20 @@ func readDays(ctx context.Context, conn *sql.Conn) (days, error) {
 // has them already.
 func (d *days) saveWaiting(ctx context.Context, conn *sql.Conn) error {
 	listed, err := column[int64](ctx, conn, "SELECT (day - DATE '1970-01-01')::BIGINT AS n FROM unrolled_days ORDER BY n")
-	waiting := slices.Sorted(maps.Keys(d.waiting))
-	if err != nil || slices.Equal(listed, waiting) {
+	if err != nil {
 		return err
 	}
+	waiting := slices.Sorted(maps.Keys(d.waiting))
+	if slices.Equal(listed, waiting) {
+		return nil
+	}
+
 	tx, err := conn.BeginTx(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer tx.Rollback() //nolint:errcheck // after a commit, there is nothing to roll back
+
 	if _, err := tx.ExecContext(ctx, "DELETE FROM unrolled_days"); err != nil {
 		return err
 	}
@@ -80,32 +103,32 @@ func (d *days) saveWaiting(ctx context.Context, conn *sql.Conn) error {
 
 // invalidateRollups marks the days and months that a write changes as having no rollups.
 func (w *write) invalidateRollups(ctx context.Context, tx *sql.Tx) error {
-	var days, months, fresh []string
+	d := &w.store.days
+	var newlyWaiting, rolledDays, rolledMonths []string
 	for day := range w.touched {
 		month := monthOf(day * microDay)
-		if _, listed := w.store.days.waiting[day]; !listed {
-			fresh = append(fresh, fmt.Sprintf("(DATE '1970-01-01' + %d)", day))
+		if _, ok := d.waiting[day]; !ok {
+			newlyWaiting = append(newlyWaiting, "("+dayDate(day)+")")
 		}
-		if w.store.days.rolled[day] {
-			days = append(days, fmt.Sprintf("day = DATE '1970-01-01' + %d", day))
+		if d.rolled[day] {
+			rolledDays = append(rolledDays, "day = "+dayDate(day))
 		}
-		if w.store.days.months[month] {
-			months = append(months, "month = "+monthDate(month))
-		}
-	}
-	if len(fresh) > 0 {
-		if _, err := tx.ExecContext(ctx, "INSERT INTO unrolled_days VALUES "+strings.Join(fresh, ", ")); err != nil {
-			return err
+		if d.months[month] {
+			rolledMonths = append(rolledMonths, "month = "+monthDate(month))
 		}
 	}
-	for table, lost := range map[string][]string{"rolled_days": days, "rolled_months": months} {
-		if len(lost) > 0 {
-			if _, err := tx.ExecContext(ctx, "DELETE FROM "+table+" WHERE "+strings.Join(lost, " OR ")); err != nil {
-				return err
-			}
-		}
+
+	var statements []string
+	if len(newlyWaiting) > 0 {
+		statements = append(statements, "INSERT INTO unrolled_days VALUES "+strings.Join(newlyWaiting, ", "))
 	}
-	return nil
+	if len(rolledDays) > 0 {
+		statements = append(statements, "DELETE FROM rolled_days WHERE "+strings.Join(rolledDays, " OR "))
+	}
+	if len(rolledMonths) > 0 {
+		statements = append(statements, "DELETE FROM rolled_months WHERE "+strings.Join(rolledMonths, " OR "))
+	}
+	return run(ctx, tx, statements...)
 }
 
 // countByDay returns the number of rows for each day since 1970. from is what follows FROM.
@@ -126,14 +149,26 @@ type dayRange struct{ first, end int64 }
 // dayRanges are sorted and don't touch.
 type dayRanges []dayRange
 
+// newDayRanges returns the ranges that cover some days. It sorts the days.
 func newDayRanges(days []int64) (list dayRanges) {
 	slices.Sort(days)
 	for _, day := range days {
-		if n := len(list); n > 0 && day <= list[n-1].end {
-			list[n-1].end = max(list[n-1].end, day+1)
+		last := len(list) - 1
+		if last >= 0 && day <= list[last].end {
+			list[last].end = max(list[last].end, day+1)
 			continue
 		}
 		list = append(list, dayRange{day, day + 1})
+	}
+	return list
+}
+
+// days returns each day of the ranges, in order.
+func (l dayRanges) days() (list []int64) {
+	for _, r := range l {
+		for day := r.first; day < r.end; day++ {
+			list = append(list, day)
+		}
 	}
 	return list
 }

@@ -21,7 +21,10 @@ var ErrDisk = fmt.Errorf("%w: stopped because the disk is almost full; free some
 func (s *Store) Disposable(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(*s.disposableCtx.Load(), func() { cancel(ErrDisk) })
-	return ctx, func() { stop(); cancel(nil) }
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
 }
 
 // restartDisposable ends all running disposable work. New work may begin.
@@ -41,8 +44,10 @@ func (s *Store) watchDisk(ctx context.Context) {
 		if !s.diskIsNearlyFull() {
 			continue
 		}
-		if held := dirSize(s.spillDir()) + dirSize(s.ExportDir()) + dirSize(s.IncomingDir()); held >= s.opts.MinFree/4 {
-			s.log.Warn("the disk is almost full; stopped queries, exports and copies that use it", "bytes", held)
+
+		used := dirSize(s.spillDir()) + dirSize(s.ExportDir()) + dirSize(s.IncomingDir())
+		if used >= s.opts.MinFree/4 {
+			s.log.Warn("the disk is almost full; stopped queries, exports and copies that use it", "bytes", used)
 			s.restartDisposable()
 		}
 	}

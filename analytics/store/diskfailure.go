@@ -32,7 +32,8 @@ var errLost = errors.New("the disk failed during a commit; repair the disk, then
 //export diskRefused
 func diskRefused(why *C.char) {
 	err := fmt.Errorf("%w: %w: %s", ErrUnavailable, errLost, C.GoString(why))
-	if lostWhy.CompareAndSwap(nil, &err) {
+	isFirst := lostWhy.CompareAndSwap(nil, &err)
+	if isFirst {
 		close(lost)
 	}
 	select {}
@@ -53,8 +54,9 @@ func runUnlessLost(f func() error) error {
 
 // lostErr returns the reason why the database is lost, or nil.
 func lostErr() error {
-	if why := lostWhy.Load(); why != nil {
-		return *why
+	why := lostWhy.Load()
+	if why == nil {
+		return nil
 	}
-	return nil
+	return *why
 }

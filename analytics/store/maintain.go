@@ -23,9 +23,9 @@ func (s *Store) Serve(ctx context.Context) error {
 	background.Go(func() { s.watchDisk(ctx) })
 	defer background.Wait()
 	defer cancel()
+
 	failures := 0 // to open the database
-	reread, recounted := false, false
-	var checked *sql.DB // a copy of another node's database must be checked, too
+	var upgraded upgradeState
 	for range loop.Every(ctx, maintainInterval) {
 		if err := s.reach("maintain"); err != nil {
 			return err
@@ -35,71 +35,104 @@ func (s *Store) Serve(ctx context.Context) error {
 			<-ctx.Done()
 			return ctx.Err()
 		}
+
 		if s.instance() == nil {
-			s.mu.Lock()
-			err := s.ensureOpen(ctx)
-			s.mu.Unlock()
-			switch {
-			case err == nil:
-				s.log.Info("event database opened again")
-				failures = 0
-			case !s.isClosed():
-				if failures%logEvery == 0 {
-					s.log.Error("cannot open the event database; retrying", "err", err)
-				}
-				failures++
-			}
+			failures = s.retryOpen(ctx, failures)
 			continue
 		}
-		if db := s.instance(); db != checked {
-			reread, recounted, checked = false, false, db
-		}
-		if !reread {
-			events, err := s.Reread(ctx)
-			switch reread = err == nil; {
-			case err != nil && ctx.Err() == nil:
-				s.log.Warn("cannot read events of a newer version; retrying", "err", err)
-			case events > 0:
-				s.log.Info("stored events that an older version had set aside", "events", events)
-			}
-		}
-		if !recounted {
-			pulls, err := s.RecountPulls(ctx)
-			switch recounted = err == nil; {
-			case err != nil && ctx.Err() == nil:
-				s.log.Warn("cannot recount pulls that an older version stored; retrying", "err", err)
-			case pulls > 0:
-				s.log.Info("recounted pulls that an older version stored", "corrected", pulls)
-			}
-		}
+
+		s.upgradeRows(ctx, &upgraded)
 		s.catchUp(ctx)
 	}
 	return ctx.Err()
 }
 
-// catchUp rolls up all days and months that are due, with checkpoints in between.
-func (s *Store) catchUp(ctx context.Context) {
-	for more := true; more && ctx.Err() == nil; {
-		s.checkpointIfDue(ctx)
-		days, err := s.roll(ctx, time.Now(), quietTime)
-		if err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot compute the totals of a day; retrying", "err", err)
+// retryOpen tries to open the database after some failures in a row, and returns their new number.
+func (s *Store) retryOpen(ctx context.Context, failures int) int {
+	s.mu.Lock()
+	err := s.ensureOpen(ctx)
+	s.mu.Unlock()
+
+	if err == nil {
+		s.log.Info("event database opened again")
+		return 0
+	}
+	if s.isClosed() {
+		return failures
+	}
+
+	if failures%logEvery == 0 {
+		s.log.Error("cannot open the event database; retrying", "err", err)
+	}
+	return failures + 1
+}
+
+// upgradeState says which steps of [Store.upgradeRows] have succeeded for an instance of the database.
+type upgradeState struct {
+	db                *sql.DB
+	reread, recounted bool
+}
+
+// upgradeRows corrects what an older version has stored, once for each instance: a new one may be a copy of another
+// node's database.
+func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) {
+	db := s.instance()
+	if db != done.db {
+		*done = upgradeState{db: db}
+	}
+
+	if !done.reread {
+		events, err := s.Reread(ctx)
+		done.reread = err == nil
+		switch {
+		case err != nil && ctx.Err() == nil:
+			s.log.Warn("cannot read events of a newer version; retrying", "err", err)
+		case events > 0:
+			s.log.Info("stored events that an older version had set aside", "events", events)
 		}
-		month, err := s.RollMonth(ctx, time.Now())
-		if err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot compute the totals of a month; retrying", "err", err)
+	}
+
+	if !done.recounted {
+		pulls, err := s.RecountPulls(ctx)
+		done.recounted = err == nil
+		switch {
+		case err != nil && ctx.Err() == nil:
+			s.log.Warn("cannot recount pulls that an older version stored; retrying", "err", err)
+		case pulls > 0:
+			s.log.Info("recounted pulls that an older version stored", "corrected", pulls)
 		}
-		more = days || month
 	}
 }
 
-// keepInterval is how often to check for old rows.
-const keepInterval = time.Minute
+// catchUp rolls up all days and months that are due, with checkpoints in between.
+func (s *Store) catchUp(ctx context.Context) {
+	for ctx.Err() == nil {
+		s.checkpointIfDue(ctx)
+
+		rolledDays, err := s.roll(ctx, time.Now(), quietTime)
+		if err != nil && ctx.Err() == nil {
+			s.log.Warn("cannot compute the totals of a day; retrying", "err", err)
+		}
+
+		rolledMonth, err := s.RollMonth(ctx, time.Now())
+		if err != nil && ctx.Err() == nil {
+			s.log.Warn("cannot compute the totals of a month; retrying", "err", err)
+		}
+
+		if !rolledDays && !rolledMonth {
+			return
+		}
+	}
+}
+
+// oldRowsInterval is how often to check for old rows.
+const oldRowsInterval = time.Minute
 
 // maintainOldRows moves old months to files, and deletes expired rows and erased values. It runs concurrently with the rest
 // of Serve, because a move takes a while.
 func (s *Store) maintainOldRows(ctx context.Context) {
-	for pause := maintainInterval; loop.Sleep(ctx, pause) == nil; {
+	pause := maintainInterval
+	for loop.Sleep(ctx, pause) == nil {
 		now := time.Now()
 		if _, err := s.Expire(ctx, now); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot delete events older than --retention; retrying", "err", err)
@@ -107,16 +140,19 @@ func (s *Store) maintainOldRows(ctx context.Context) {
 		if _, err := s.Scrub(ctx, now); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot remove erased values from the event database; retrying", "err", err)
 		}
-		moved := false
+
+		pause = oldRowsInterval
 		now, err := s.opts.Clock(now)
-		if err == nil { // otherwise this month might be moved, and then rewritten again and again
-			if moved, err = s.MoveMonth(ctx, now); err != nil && ctx.Err() == nil {
-				s.log.Warn("cannot move old events to month files; retrying", "err", err)
-			}
+		if err != nil {
+			continue // this month might be moved, and then rewritten again and again
 		}
-		pause = keepInterval
+
+		moved, err := s.MoveMonth(ctx, now)
+		if err != nil && ctx.Err() == nil {
+			s.log.Warn("cannot move old events to month files; retrying", "err", err)
+		}
 		if moved && err == nil {
-			pause = maintainInterval
+			pause = maintainInterval // more months may be due
 		}
 	}
 }

@@ -34,9 +34,9 @@ func TestServeMaintainsTheStore(t *testing.T) {
 		after(time.Second, "2 days, 2 months, 0 files: expired old aside")
 		after(12*time.Minute, "2 days, 2 months, 0 files: expired old aside") // the clock is in doubt
 		ahead.Store(1)
-		after(keepInterval+time.Second, "2 days, 2 months, 2 files: expired old aside")
+		after(oldRowsInterval+time.Second, "2 days, 2 months, 2 files: expired old aside")
 		ahead.Store(int64(25 * time.Hour))
-		after(keepInterval, "2 days, 2 months, 1 files: old aside")
+		after(oldRowsInterval, "2 days, 2 months, 1 files: old aside")
 
 		// Without writes, nothing else opens the database after a failure.
 		s.mu.Lock()

@@ -38,16 +38,17 @@ func recordFile(ctx context.Context, db database, f file) error {
 	return err
 }
 
-// markMissing checks the month files, and excludes those that are missing or incomplete,
-// in memory only.
-func (s *Store) markMissing(a *monthFileSet) {
-	for name, f := range a.files {
-		err := checkParquet(s.fileName(name), f.bytes)
-		if f.missing = err != nil; f.missing {
+// markMissing checks the month files, and marks those that are missing or incomplete, in memory only.
+func (s *Store) markMissing(set *monthFileSet) {
+	for path, f := range set.files {
+		err := checkParquet(s.fileName(path), f.bytes)
+		if err != nil {
 			s.log.Error("cannot read a month file; reports leave out its events until another analytics node provides a copy, or the file is restored and the node restarted",
-				"file", name, "rows", f.rows, "err", err)
+				"file", path, "rows", f.rows, "err", err)
 		}
-		a.files[name] = f
+
+		f.missing = err != nil
+		set.files[path] = f
 	}
 }
 
@@ -59,6 +60,7 @@ func checkParquet(name string, size int64) error {
 		return err
 	}
 	defer f.Close()
+
 	st, err := f.Stat()
 	if err != nil {
 		return err
@@ -66,6 +68,7 @@ func checkParquet(name string, size int64) error {
 	if st.Size() != size || size < 8 {
 		return fmt.Errorf("it has %d bytes, not %d", st.Size(), size)
 	}
+
 	for _, at := range []int64{0, size - 4} {
 		magic := make([]byte, 4)
 		if _, err := f.ReadAt(magic, at); err != nil && !errors.Is(err, io.EOF) {
@@ -96,34 +99,43 @@ func (s *Store) unmarkDeletable(f file) {
 // move, and empty directories. Other files have the rows of another database, which was moved away
 // or restored from an older copy, and are moved aside. So are all files next to a new database,
 // because there is no record of which ones the previous one used.
-func (s *Store) removeUnrecorded(a *monthFileSet, made bool) error {
-	var folders []string
+func (s *Store) removeUnrecorded(set *monthFileSet, databaseIsNew bool) error {
 	root := s.MonthFilesDir()
 	aside := root + ".unrecorded-" + time.Now().UTC().Format("20060102T150405Z")
-	files, size := 0, int64(0)
+
+	var folders []string // below root, parents first
+	var filesAside int
+	var bytesAside int64
 	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
 		if d.IsDir() {
-			folders = append(folders, name)
+			if name != root {
+				folders = append(folders, name)
+			}
 			return nil
 		}
+
 		rel, err := filepath.Rel(root, name)
 		if err != nil {
 			return err
 		}
-		if _, recorded := a.files[filepath.ToSlash(rel)]; recorded {
+		if _, ok := set.files[filepath.ToSlash(rel)]; ok {
 			return nil
 		}
+
 		if strings.HasSuffix(name, deletableSuffix) { // sorted after its file
 			return os.Remove(name)
 		}
-		if _, err := os.Stat(name + deletableSuffix); err == nil && !made {
+		_, err = os.Stat(name + deletableSuffix)
+		isDeletable := err == nil
+		if isDeletable && !databaseIsNew {
 			return os.Remove(name)
 		}
-		files++
-		size += fileSize(name)
+
+		filesAside++
+		bytesAside += fileSize(name)
 		to := filepath.Join(aside, rel)
 		if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 			return err
@@ -133,12 +145,13 @@ func (s *Store) removeUnrecorded(a *monthFileSet, made bool) error {
 	if err != nil {
 		return fmt.Errorf("remove unrecorded month files: %w", err)
 	}
-	if files > 0 {
+
+	if filesAside > 0 {
 		s.log.Error("moved month files aside because they belong to another events.duckdb; stop the node and restore both, or delete the folder if another analytics node has the events",
-			"folder", aside, "files", files, "bytes", size)
+			"folder", aside, "files", filesAside, "bytes", bytesAside)
 	}
-	slices.Reverse(folders)
-	for _, name := range folders[:max(len(folders)-1, 0)] {
+
+	for _, name := range slices.Backward(folders) {
 		_ = os.Remove(name) // fails if it isn't empty
 	}
 	return nil
@@ -170,20 +183,23 @@ func (s *Store) deleteRetired(now time.Time) {
 	}
 
 	recorded := s.monthFiles.Load().files
-	s.retired = slices.DeleteFunc(s.retired, func(r retired) bool {
+	var remaining []retired
+	for _, r := range s.retired {
 		if f, ok := recorded[r.path]; ok {
 			s.unmarkDeletable(f)
-			return true
+			continue
 		}
 		if now.Sub(r.at) < replacedFileGrace {
-			return false
+			remaining = append(remaining, r)
+			continue
 		}
+
 		if err := s.deleteFiles([]file{{path: r.path}}); err != nil {
 			s.log.Warn("cannot delete a replaced month file; retrying", "file", r.path, "err", err)
-			return false
+			remaining = append(remaining, r)
 		}
-		return true
-	})
+	}
+	s.retired = remaining
 }
 
 // deleteFiles removes files, and directories that become empty.
@@ -196,7 +212,11 @@ func (s *Store) deleteFiles(files []file) error {
 				errs = append(errs, err)
 			}
 		}
-		for dir := filepath.Dir(name); dir != s.MonthFilesDir() && os.Remove(dir) == nil; dir = filepath.Dir(dir) {
+
+		for dir := filepath.Dir(name); dir != s.MonthFilesDir(); dir = filepath.Dir(dir) {
+			if err := os.Remove(dir); err != nil {
+				break // it isn't empty
+			}
 		}
 	}
 	return errors.Join(errs...)
@@ -216,13 +236,22 @@ type MonthFile struct {
 
 // MonthFiles returns the recorded files, sorted by path. It doesn't wait for writes.
 func (s *Store) MonthFiles() []MonthFile {
-	a := s.monthFiles.Load()
-	if a == nil {
+	set := s.monthFiles.Load()
+	if set == nil {
 		return nil
 	}
-	list := make([]MonthFile, 0, len(a.files))
-	for _, f := range a.files {
-		list = append(list, MonthFile{f.path, f.rows, f.bytes, time.UnixMicro(f.oldest), time.UnixMicro(f.newest), f.missing, !a.gone[f.path]})
+
+	list := make([]MonthFile, 0, len(set.files))
+	for _, f := range set.files {
+		list = append(list, MonthFile{
+			Path:    f.path,
+			Rows:    f.rows,
+			Bytes:   f.bytes,
+			Oldest:  time.UnixMicro(f.oldest),
+			Newest:  time.UnixMicro(f.newest),
+			Missing: f.missing,
+			Current: !set.gone[f.path],
+		})
 	}
 	slices.SortFunc(list, func(a, b MonthFile) int { return strings.Compare(a.Path, b.Path) })
 	return list
@@ -240,15 +269,23 @@ func escape(s string) string {
 	}
 
 	var b strings.Builder
-	for i := range len(s) {
-		c := s[i]
-		if c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '-' || c == '_' || c == '.' {
+	for _, c := range []byte(s) {
+		if isSafeInPath(c) {
 			b.WriteByte(c)
 		} else {
 			fmt.Fprintf(&b, "%%%02X", c)
 		}
 	}
 	return b.String()
+}
+
+func isSafeInPath(c byte) bool {
+	switch {
+	case '0' <= c && c <= '9', 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z':
+		return true
+	default:
+		return c == '-' || c == '_' || c == '.'
+	}
 }
 
 // syncFile makes a file durable and returns its size.
@@ -258,9 +295,11 @@ func syncFile(name string) (int64, error) {
 		return 0, err
 	}
 	defer f.Close()
+
 	if err := f.Sync(); err != nil {
 		return 0, err
 	}
+
 	st, err := f.Stat()
 	if err != nil {
 		return 0, err

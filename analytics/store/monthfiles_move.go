@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -29,7 +28,7 @@ import (
 //  3. replaced files are deleted once no reader can be using them.
 //
 // A crash before step 2 leaves files that were not recorded yet; a crash after it leaves files
-// that are no longer needed. Both have a marker file (see sweep) and are deleted at the next
+// that are no longer needed. Both have a marker file (see deletableSuffix) and are deleted at the next
 // start. Other files that are not recorded belong to another database, and are kept.
 
 const (
@@ -77,133 +76,158 @@ func (s *Store) MoveMonth(ctx context.Context, now time.Time) (moved bool, err e
 	s.rewriting.Lock()
 	defer s.rewriting.Unlock()
 	s.deleteRetired(now)
-	list, err := s.candidates(ctx, now)
-	if err != nil || len(list) == 0 {
+
+	candidates, err := s.monthsToMove(ctx, now)
+	if err != nil || len(candidates) == 0 {
 		return false, err
 	}
-	p, conn, epoch, err := s.beginMove(ctx, list, now)
+	p, conn, epoch, err := s.beginMove(ctx, candidates, now)
 	if err != nil || conn == nil {
 		return false, err
 	}
 	start := time.Now()
 	ctx, end := s.background(ctx, conn)
 	defer func() { err = end(err) }()
+
 	chunks, err := s.chunks(ctx, conn, p)
 	if err != nil {
-		return false, fmt.Errorf("move events to month files: %w", err)
+		return false, moveError(err)
 	}
 	old := s.filesOf(p)
-	// If there are no files yet, move each chunk separately, so that the writer only waits for a
-	// short time.
+
 	var written []file
 	var ranges []chunk
 	for i, c := range chunks {
-		// No checkpoint is possible while a file is being written, so make one here.
-		s.checkpointIfDue(ctx)
+		s.checkpointIfDue(ctx) // none is possible while a file is being written
+
 		var f file
 		err := s.Heavy(ctx, func() (err error) {
 			f, err = s.writeChunk(ctx, conn, p, c)
 			return err
 		})
 		if err != nil {
-			return false, errors.Join(fmt.Errorf("move events to month files: %w", err), s.deleteFiles(written))
+			return false, errors.Join(moveError(err), s.deleteFiles(written))
 		}
-		written, ranges = append(written, f), append(ranges, c)
-		if len(old) > 0 && i < len(chunks)-1 {
+		written = append(written, f)
+		ranges = append(ranges, c)
+
+		// Old files are replaced all at once. Without any, each chunk is committed separately, so that the
+		// writer only waits for a short time.
+		isLast := i == len(chunks)-1
+		if len(old) > 0 && !isLast {
 			continue
 		}
+
 		done, err := s.commitMove(ctx, p, epoch, old, written, ranges)
 		if err != nil {
 			// The commit may have succeeded despite the error, so keep the files. The next start
 			// removes them if they aren't recorded.
-			return false, fmt.Errorf("move events to month files: %w", err)
+			return false, moveError(err)
 		}
 		if !done {
 			return true, s.deleteFiles(written)
 		}
 		written, ranges = nil, nil
 	}
-	if len(chunks) == 0 && len(old) > 0 { // all rows are gone
+
+	allRowsAreGone := len(chunks) == 0 && len(old) > 0
+	if allRowsAreGone {
 		if _, err := s.commitMove(ctx, p, epoch, old, nil, nil); err != nil {
-			return false, fmt.Errorf("move events to month files: %w", err)
+			return false, moveError(err)
 		}
 	}
+
 	s.metrics.moveDuration.Observe(time.Since(start).Seconds())
 	s.log.Info("moved a month of events to month files", "owner", p.owner.String, "month", monthName(p.month), "files", len(chunks), "elapsed", time.Since(start))
 	return true, nil
 }
 
-// candidates returns the parts that have something to move at now. It doesn't block the writer.
+func moveError(err error) error { return fmt.Errorf("move events to month files: %w", err) }
+
+// monthsToMove returns the months that have something to move at now. It doesn't block the writer.
 // In a database that has no files yet, it reads all rows.
-func (s *Store) candidates(ctx context.Context, now time.Time) (list []ownerMonth, err error) {
+func (s *Store) monthsToMove(ctx context.Context, now time.Time) (list []ownerMonth, err error) {
 	db := s.instance()
 	if db == nil {
 		return nil, nil
 	}
-	limit, _ := monthBounds(monthOf(now.UnixMicro()) - int64(s.opts.MonthsInDatabase))
-	if s.opts.MonthsInDatabase < 0 {
-		limit = minTime // files from before that setting are still rewritten, because they may have erased values
-	}
-	if s.holding.Load() { // months expire only from files
-		retained, _ := monthBounds(s.firstRetainedMonth(now))
-		limit = max(limit, retained)
-	}
-	err = each(ctx, db, `SELECT owner, (year(m) * 12 + month(m) - 1)::BIGINT AS n FROM (
-			SELECT owner, date_trunc('month', time) AS m FROM events_raw WHERE time < `+timestamp(limit)+`
+
+	query := `SELECT owner, (year(m) * 12 + month(m) - 1)::BIGINT AS n FROM (
+			SELECT owner, date_trunc('month', time) AS m FROM events_raw WHERE time < ` + timestamp(s.moveBefore(now)) + `
 			UNION ALL SELECT owner, date_trunc('month', oldest) FROM archive_files SEMI JOIN archive_gone USING (file))
-		WHERE owner IS DISTINCT FROM '`+NullOwner+`' GROUP BY owner, n ORDER BY n, owner`, func(rows *sql.Rows) error {
+		WHERE owner IS DISTINCT FROM '` + NullOwner + `' GROUP BY owner, n ORDER BY n, owner`
+	err = each(ctx, db, query, func(rows *sql.Rows) error {
 		var p ownerMonth
 		err := rows.Scan(&p.owner, &p.month)
 		list = append(list, p)
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("move events to month files: %w", err)
+		return nil, moveError(err)
 	}
 	return list, nil
 }
 
-// beginMove chooses one of the parts and begins a transaction while no write is running. It
-// returns a nil connection if no part is due.
+// moveBefore returns the time before which rows leave the table at now.
+func (s *Store) moveBefore(now time.Time) int64 {
+	limit, _ := monthBounds(monthOf(now.UnixMicro()) - int64(s.opts.MonthsInDatabase))
+	if s.opts.MonthsInDatabase < 0 {
+		limit = minTime // files from before that setting are still rewritten, because they may have erased values
+	}
+
+	if s.holding.Load() { // months expire only from files
+		retained, _ := monthBounds(s.firstRetainedMonth(now))
+		limit = max(limit, retained)
+	}
+	return limit
+}
+
+// beginMove chooses one of the months and begins a transaction while no write is running. It
+// returns a nil connection if none is due.
 func (s *Store) beginMove(ctx context.Context, list []ownerMonth, now time.Time) (p ownerMonth, conn *sql.Conn, epoch int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.move.month, s.move.monthChanged = noMonth, false
+	s.move.month = noMonth
+	s.move.monthChanged = false
+
 	db := s.instance()
 	if s.closed || s.dirty || db == nil {
 		return p, nil, 0, nil
 	}
-	i := slices.IndexFunc(list, func(p ownerMonth) bool { return s.due(p, now) })
+	i := slices.IndexFunc(list, func(p ownerMonth) bool { return s.mayMove(p, now) })
 	if i < 0 {
 		return p, nil, 0, nil
 	}
-	if conn, err = begin(ctx, db, "BEGIN TRANSACTION READ ONLY"); err != nil {
-		return p, nil, 0, fmt.Errorf("move events to month files: %w", err)
+
+	conn, err = begin(ctx, db, "BEGIN TRANSACTION READ ONLY")
+	if err != nil {
+		return p, nil, 0, moveError(err)
 	}
 	s.move.month = list[i].month
 	return list[i], conn, s.epoch, nil
 }
 
-// noMonth means that no month is being moved.
-const noMonth = int64(-1 << 62)
-
-// due reports whether an owner's month may be moved now. The caller holds mu.
-func (s *Store) due(p ownerMonth, now time.Time) bool {
+// mayMove reports whether an owner's month may be moved now. The caller holds mu.
+func (s *Store) mayMove(p ownerMonth, now time.Time) bool {
 	if now.Sub(s.move.lastWrite[p.month]) < quietBeforeMove {
 		return false
 	}
-	for _, f := range s.monthFiles.Load().files {
-		if f.month != p.month || f.owner != p.owner {
-			continue
+
+	for _, f := range s.filesOf(p) {
+		if f.missing { // it may be restored, so don't change the others
+			return false
 		}
+
 		age := now.Sub(time.UnixMicro(f.created)) // negative if the clock was ahead
-		if f.missing || age >= 0 && age < minRewriteAge {
-			// Missing files may be restored, so don't change the others.
+		if 0 <= age && age < minRewriteAge {
 			return false
 		}
 	}
 	return true
 }
+
+// noMonth means that no month is being moved or rolled up.
+const noMonth = int64(-1 << 62)
 
 // filesOf returns the recorded files of an owner's month.
 func (s *Store) filesOf(p ownerMonth) (list []file) {
@@ -252,27 +276,38 @@ func (p ownerMonth) between(from, to int64) string {
 // chunks divides an owner's month into files of at most FileRows rows, or of one hour of a package.
 func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p ownerMonth) (list []chunk, err error) {
 	lo, hi := monthBounds(p.month)
-	// Hours only matter for packages that are too large for a file.
-	err = each(ctx, conn, fmt.Sprintf(`SELECT p, if(total > %d, h, NULL) AS from_hour, sum(n)::BIGINT FROM (
+
+	// Hours only matter for packages that are too large for a file. For the others, the hour is NULL.
+	query := fmt.Sprintf(`SELECT p, if(total > %d, h, NULL) AS from_hour, sum(n)::BIGINT FROM (
 			SELECT coalesce(package_id, '') AS p, epoch_us(date_trunc('hour', time)) AS h, count(*) AS n, sum(n) OVER (PARTITION BY p) AS total
 			FROM events_all WHERE %s GROUP BY p, h)
-		GROUP BY p, from_hour ORDER BY p, from_hour`, s.opts.FileRows, p.between(lo, hi)), func(rows *sql.Rows) error {
+		GROUP BY p, from_hour ORDER BY p, from_hour`, s.opts.FileRows, p.between(lo, hi))
+
+	err = each(ctx, conn, query, func(rows *sql.Rows) error {
 		next := chunk{from: lo, to: hi}
 		var hour sql.NullInt64
 		if err := rows.Scan(&next.first, &hour, &next.rows); err != nil {
 			return err
 		}
 		next.last = next.first
-		if len(list) > 0 {
-			c := &list[len(list)-1]
-			same := c.last == next.first
-			if (same || !hour.Valid && c.from == lo) && c.rows+next.rows <= s.opts.FileRows {
-				c.last, c.rows = next.last, c.rows+next.rows
-				return nil
-			}
-			if same {
-				c.to, next.from = hour.Int64, hour.Int64
-			}
+		if len(list) == 0 {
+			list = append(list, next)
+			return nil
+		}
+
+		previous := &list[len(list)-1]
+		samePackage := previous.last == next.first
+		bothCoverTheMonth := !hour.Valid && previous.from == lo
+		canJoin := samePackage || bothCoverTheMonth
+		if canJoin && previous.rows+next.rows <= s.opts.FileRows {
+			previous.last = next.last
+			previous.rows += next.rows
+			return nil
+		}
+
+		if samePackage {
+			previous.to = hour.Int64
+			next.from = hour.Int64
 		}
 		list = append(list, next)
 		return nil
@@ -284,7 +319,9 @@ func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p ownerMonth) (list 
 func (s *Store) writeChunk(ctx context.Context, conn *sql.Conn, p ownerMonth, c chunk) (file, error) {
 	f := file{owner: p.owner, month: p.month, rows: c.rows, created: time.Now().UnixMicro()}
 	from := "events_all WHERE " + p.where(c)
-	if err := conn.QueryRowContext(ctx, "SELECT epoch_us(min(time)), epoch_us(max(time)) FROM "+from).Scan(&f.oldest, &f.newest); err != nil {
+
+	err := conn.QueryRowContext(ctx, "SELECT epoch_us(min(time)), epoch_us(max(time)) FROM "+from).Scan(&f.oldest, &f.newest)
+	if err != nil {
 		return f, err
 	}
 	return s.writeFile(ctx, conn, f, report.Statement{Text: from + " ORDER BY package_id, time"})
@@ -299,6 +336,7 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 	}
 	f.version = schemaVersion
 	name := s.fileName(f.path)
+
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.deleteFiles([]file{f}))
@@ -311,12 +349,10 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 		return f, err
 	}
 
-	res, err := conn.ExecContext(ctx, fmt.Sprintf(`COPY (SELECT %s FROM %s) TO %s (FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE %d)`,
-		toFile(), from.Text, literal(name), max(2048, min(rowGroupSize, s.opts.FileRows/8))), from.Args...)
-	if err != nil {
-		return f, err
-	}
-	written, err := res.RowsAffected()
+	groupSize := max(2048, min(rowGroupSize, s.opts.FileRows/8))
+	statement := fmt.Sprintf(`COPY (SELECT %s FROM %s) TO %s (FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE %d)`,
+		toFile(), from.Text, literal(name), groupSize)
+	written, err := execCount(ctx, conn, statement, from.Args...)
 	if err != nil {
 		return f, err
 	}
@@ -324,7 +360,8 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 		return f, fmt.Errorf("%d rows were written, not %d", written, f.rows)
 	}
 
-	if f.bytes, err = syncFile(name); err != nil {
+	f.bytes, err = syncFile(name)
+	if err != nil {
 		return f, err
 	}
 	for _, dir := range []string{filepath.Dir(name), filepath.Dir(filepath.Dir(name)), s.MonthFilesDir()} {
@@ -338,57 +375,51 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 // commitMove records new files, and removes the old ones and the rows in the table. It returns
 // false if the month was written to in the meantime, or if the database was reopened.
 func (s *Store) commitMove(ctx context.Context, p ownerMonth, epoch int, old, written []file, ranges []chunk) (done bool, err error) {
-	if s.mu.LockContext(ctx) != nil {
+	if err := s.mu.LockContext(ctx); err != nil {
 		return false, nil
 	}
 	defer s.mu.Unlock()
-	if s.move.monthChanged || s.move.month != p.month || s.dirty || s.closed || s.writer == nil || s.epoch != epoch {
+	monthIsUnchanged := s.move.month == p.month && !s.move.monthChanged
+	if !monthIsUnchanged || !s.isCurrent(epoch) || s.writer == nil {
 		return false, nil
 	}
+
 	start := time.Now()
-	present := s.monthFiles.Load()
-	next := &monthFileSet{files: maps.Clone(present.files), gone: maps.Clone(present.gone), expired: present.expired}
-	moved := int64(0)
+	next := s.monthFiles.Load().clone()
+	var rowsAfter int64
+	for _, f := range written {
+		next.files[f.path] = f
+		rowsAfter += f.rows
+	}
+	for _, f := range old {
+		next.remove(f.path)
+	}
+
+	// Rows of expired days are removed with the old files, so the numbers of rows may differ then.
+	lo, hi := monthBounds(p.month)
+	dropsExpiredRows := len(old) > 0 && len(next.expired.within(lo, hi)) > 0
+
 	err = s.transact(ctx, func(tx *sql.Tx) error {
 		for _, f := range written {
-			moved += f.rows
-			next.files[f.path] = f
 			if err := recordFile(ctx, tx, f); err != nil {
 				return err
 			}
 		}
-		was := int64(0)
-		for _, f := range old {
-			var gone int64
-			if err := tx.QueryRowContext(ctx, `SELECT count(*) FROM archive_gone WHERE file = ?`, f.path).Scan(&gone); err != nil {
-				return err
-			}
-			was += f.rows - gone
-			for _, table := range []string{"archive_files", "archive_gone"} {
-				if _, err := tx.ExecContext(ctx, "DELETE FROM "+table+" WHERE file = ?", f.path); err != nil {
-					return err
-				}
-			}
-			delete(next.files, f.path)
-			delete(next.gone, f.path)
+
+		rowsInFiles, err := unrecordFiles(ctx, tx, old)
+		if err != nil {
+			return err
 		}
-		for _, c := range ranges {
-			res, err := tx.ExecContext(ctx, "DELETE FROM events_raw WHERE "+p.where(c))
-			if err != nil {
-				return err
-			}
-			n, err := res.RowsAffected()
-			if err != nil {
-				return err
-			}
-			was += n
+		rowsInTable, err := deleteChunks(ctx, tx, p, ranges)
+		if err != nil {
+			return err
 		}
-		// Rows of expired days are removed with the old files.
-		if lo, hi := monthBounds(p.month); len(old) == 0 || len(next.expired.within(lo, hi)) == 0 {
-			if was != moved {
-				return fmt.Errorf("%d rows would become %d", was, moved)
-			}
+
+		rowsBefore := rowsInFiles + rowsInTable
+		if rowsBefore != rowsAfter && !dropsExpiredRows {
+			return fmt.Errorf("%d rows would become %d", rowsBefore, rowsAfter)
 		}
+
 		if err := s.makeViews(ctx, tx, next); err != nil {
 			return err
 		}
@@ -397,14 +428,46 @@ func (s *Store) commitMove(ctx context.Context, p ownerMonth, epoch int, old, wr
 	if err != nil {
 		return false, err
 	}
+
 	s.dirty = false
 	s.monthFiles.Store(next)
 	s.retire(old)
 	for _, f := range written {
 		s.unmarkDeletable(f)
 	}
-	s.metrics.movedRows.Add(float64(moved))
+
+	s.metrics.movedRows.Add(float64(rowsAfter))
 	s.metrics.moveCommitDuration.Observe(time.Since(start).Seconds())
-	s.log.Debug("deleted moved rows from the table", "rows", moved, "elapsed", time.Since(start))
+	s.log.Debug("deleted moved rows from the table", "rows", rowsAfter, "elapsed", time.Since(start))
 	return true, s.reach("move committed")
+}
+
+// unrecordFiles deletes the records of files. It returns the number of their rows that weren't in archive_gone.
+func unrecordFiles(ctx context.Context, tx *sql.Tx, files []file) (rows int64, err error) {
+	for _, f := range files {
+		var gone int64
+		if err := tx.QueryRowContext(ctx, `SELECT count(*) FROM archive_gone WHERE file = ?`, f.path).Scan(&gone); err != nil {
+			return 0, err
+		}
+		rows += f.rows - gone
+
+		for _, table := range []string{"archive_files", "archive_gone"} {
+			if _, err := tx.ExecContext(ctx, "DELETE FROM "+table+" WHERE file = ?", f.path); err != nil {
+				return 0, err
+			}
+		}
+	}
+	return rows, nil
+}
+
+// deleteChunks deletes the rows of chunks from the table, and returns their number.
+func deleteChunks(ctx context.Context, tx *sql.Tx, p ownerMonth, chunks []chunk) (rows int64, err error) {
+	for _, c := range chunks {
+		deleted, err := execCount(ctx, tx, "DELETE FROM events_raw WHERE "+p.where(c))
+		if err != nil {
+			return 0, err
+		}
+		rows += deleted
+	}
+	return rows, nil
 }

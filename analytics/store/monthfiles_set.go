@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"database/sql"
+	"maps"
 )
 
 // file is a month file.
@@ -17,17 +18,28 @@ type file struct {
 	missing        bool  // recorded, but missing or incomplete
 }
 
-// monthFileSet is the state of the month files in memory. It is immutable.
+// monthFileSet is the state of the month files in memory. It is immutable once it is in [Store.monthFiles].
 type monthFileSet struct {
-	files   map[string]file
+	files   map[string]file // by path
 	gone    map[string]bool // files with rows in archive_gone
-	expired dayRanges
+	expired dayRanges       // days whose rows are deleted from the table, and hidden in files
+}
+
+// clone returns a copy in which files may be added and removed.
+func (set *monthFileSet) clone() *monthFileSet {
+	return &monthFileSet{files: maps.Clone(set.files), gone: maps.Clone(set.gone), expired: set.expired}
+}
+
+func (set *monthFileSet) remove(path string) {
+	delete(set.files, path)
+	delete(set.gone, path)
 }
 
 // has reports whether rows of a period, [lo, hi], may be in files.
-func (a *monthFileSet) has(lo, hi int64) bool {
-	for _, f := range a.files {
-		if !f.missing && f.oldest <= hi && lo <= f.newest {
+func (set *monthFileSet) has(lo, hi int64) bool {
+	for _, f := range set.files {
+		overlaps := f.oldest <= hi && lo <= f.newest
+		if overlaps && !f.missing {
 			return true
 		}
 	}
@@ -35,8 +47,8 @@ func (a *monthFileSet) has(lo, hi int64) bool {
 }
 
 // lacks reports whether rows of a day may be in files that are missing.
-func (a *monthFileSet) lacks(day int64) bool {
-	for _, f := range a.files {
+func (set *monthFileSet) lacks(day int64) bool {
+	for _, f := range set.files {
 		if f.missing && f.covers(day) {
 			return true
 		}
@@ -44,27 +56,31 @@ func (a *monthFileSet) lacks(day int64) bool {
 	return false
 }
 
-// readMonthFiles reads the recorded files.
+// readMonthFiles reads the recorded files and the expired days.
 func readMonthFiles(ctx context.Context, conn *sql.Conn) (*monthFileSet, error) {
-	a := &monthFileSet{files: map[string]file{}, gone: map[string]bool{}}
-	err := each(ctx, conn, `SELECT file, owner, epoch_us(oldest), epoch_us(newest), rows, bytes, epoch_us(created), coalesce(version, 0) FROM archive_files`, func(rows *sql.Rows) error {
+	set := &monthFileSet{files: map[string]file{}, gone: map[string]bool{}}
+
+	const files = `SELECT file, owner, epoch_us(oldest), epoch_us(newest), rows, bytes, epoch_us(created), coalesce(version, 0) FROM archive_files`
+	err := each(ctx, conn, files, func(rows *sql.Rows) error {
 		var f file
 		err := rows.Scan(&f.path, &f.owner, &f.oldest, &f.newest, &f.rows, &f.bytes, &f.created, &f.version)
 		f.month = monthOf(f.oldest)
-		a.files[f.path] = f
+		set.files[f.path] = f
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	gone, err := column[string](ctx, conn, `SELECT DISTINCT file FROM archive_gone`)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range gone {
-		a.gone[name] = true
+	for _, path := range gone {
+		set.gone[path] = true
 	}
+
 	expired, err := column[int64](ctx, conn, `SELECT (day - DATE '1970-01-01')::BIGINT FROM rolled_days WHERE expired`)
-	a.expired = newDayRanges(expired)
-	return a, err
+	set.expired = newDayRanges(expired)
+	return set, err
 }

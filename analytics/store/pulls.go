@@ -129,51 +129,61 @@ func (m *recentPulls) set(key pullKey, before, after chain) {
 	m.chains[key] = after
 }
 
-// merge adds new rows to a chain and returns the positions of the first and last one.
+// merge adds new rows to a chain and returns the positions of the first and last one. It sorts rows.
 func merge(c chain, rows []*Row) (merged chain, first, last int) {
 	slices.SortFunc(rows, func(a, b *Row) int { return a.order.compare(b.order) })
-	if n := len(c); n == 0 || c[n-1].order.compare(rows[0].order) < 0 {
+
+	// Usually, all new rows are later than the chain.
+	if len(c) == 0 || c[len(c)-1].order.compare(rows[0].order) < 0 {
+		first = len(c)
 		for _, r := range rows {
 			c = append(c, newPull(r))
 		}
-		return c, n, len(c) - 1
+		return c, first, len(c) - 1
 	}
+
 	merged = make(chain, 0, len(c)+len(rows))
-	first = -1
-	for len(rows) > 0 || len(c) > 0 {
-		if len(rows) == 0 || len(c) > 0 && c[0].order.compare(rows[0].order) < 0 {
-			merged, c = append(merged, c[0]), c[1:]
-			continue
+	for i, r := range rows {
+		for len(c) > 0 && c[0].order.compare(r.order) < 0 {
+			merged = append(merged, c[0])
+			c = c[1:]
 		}
-		if first < 0 {
+
+		if i == 0 {
 			first = len(merged)
 		}
 		last = len(merged)
-		merged, rows = append(merged, newPull(rows[0])), rows[1:]
+		merged = append(merged, newPull(r))
 	}
-	return merged, first, last
+	return append(merged, c...), first, last
 }
 
 // recount decides which rows count, beginning with the one at first. until is the time of the last
 // row that was added or removed. When nothing has changed for a whole window after that, later
 // decisions are still correct, and recount stops. It returns the stored rows that have changed, and
 // whether it stopped before the end.
-func recount(c chain, first int, until int64) (changed []storedRow, met bool) {
+func recount(c chain, first int, until int64) (changed []storedRow, stoppedEarly bool) {
 	if first == len(c) {
 		return nil, false
 	}
-	covered := map[unique.Handle[string]]int64{} // by version; unversioned: by any
+
+	// A counted row covers later ones of its version, and those without a version.
+	coveredUntil := map[unique.Handle[string]]int64{}
 	cover := func(p *pull) {
-		covered[p.version] = p.time + pullWindow
-		covered[unversioned] = p.time + pullWindow
+		coveredUntil[p.version] = p.time + pullWindow
+		coveredUntil[unversioned] = p.time + pullWindow
 	}
+
+	// Rows within one window before the first one may cover it.
 	from := first
 	for from > 0 && c[from-1].time >= c[first].time-pullWindow {
 		from--
 	}
+
 	for i := from; i < len(c); i++ {
 		p := &c[i]
-		if i < first || p.fixed {
+		isDecided := i < first || p.fixed
+		if isDecided {
 			if p.counted {
 				cover(p)
 			}
@@ -182,13 +192,16 @@ func recount(c chain, first int, until int64) (changed []storedRow, met bool) {
 		if p.time > until+pullWindow {
 			return changed, true
 		}
-		end, within := covered[p.version]
-		counts := !within || p.time > end
+
+		end, ok := coveredUntil[p.version]
+		counts := !ok || p.time > end
 		if counts {
 			cover(p)
 		}
+
 		if p.counted != counts {
-			p.counted, until = counts, max(until, p.time)
+			p.counted = counts
+			until = max(until, p.time)
 			if p.stored {
 				changed = append(changed, storedRow{p.order, counts})
 			}
@@ -217,7 +230,8 @@ func (m *recentPulls) markStored(key pullKey, n int) {
 	c := m.chains[key]
 	for i := len(c) - 1; i >= 0 && n > 0; i-- {
 		if !c[i].stored {
-			c[i].stored, c[i].row = true, nil
+			c[i].stored = true
+			c[i].row = nil
 			n--
 		}
 	}
@@ -226,24 +240,35 @@ func (m *recentPulls) markStored(key pullKey, n int) {
 // shrink removes rows before the horizon from memory, or more if there are too many. It has to
 // check every chain, so it waits until memory covers an eighth more than the horizon.
 func (m *recentPulls) shrink(now time.Time, horizon time.Duration) {
-	if m.size <= maxPulls && now.Add(-horizon-horizon/8).UnixMicro() < m.floor {
+	hasTooMany := m.size > maxPulls
+	coversTooLong := m.floor <= now.Add(-horizon-horizon/8).UnixMicro()
+	if !hasTooMany && !coversTooLong {
 		return
 	}
-	enough := maxPulls
-	if m.size > maxPulls {
-		enough = maxPulls / 2 // so that the next check isn't due after the next write
+
+	target := maxPulls
+	if hasTooMany {
+		target = maxPulls / 2 // so that the next check isn't due after the next write
 	}
+
 	for {
-		if floor := now.Add(-horizon).UnixMicro(); floor > m.floor {
-			m.floor = floor
-			for key, c := range m.chains {
-				m.set(key, c, trim(c, floor))
-			}
-		}
-		if m.size <= enough || horizon < time.Second {
+		m.raiseFloor(now.Add(-horizon).UnixMicro())
+		if m.size <= target || horizon < time.Second {
 			return
 		}
 		horizon /= 2
+	}
+}
+
+// raiseFloor removes the rows that aren't needed to decide rows at or after floor.
+func (m *recentPulls) raiseFloor(floor int64) {
+	if floor <= m.floor {
+		return
+	}
+
+	m.floor = floor
+	for key, c := range m.chains {
+		m.set(key, c, trim(c, floor))
 	}
 }
 
@@ -256,7 +281,7 @@ type span struct {
 
 func (s *span) include(t int64) { s.lo, s.hi = min(s.lo, t), max(s.hi, t) }
 
-// touch notes that a row at a time was removed from a chain.
+// touch notes that a row at a time joins or leaves a chain, which must then be read from the database.
 func touch(touched map[pullKey]*span, key pullKey, t int64) {
 	if touched[key] == nil {
 		touched[key] = &span{lo: t, hi: t}
@@ -275,27 +300,27 @@ func (w *write) countPulls(ctx context.Context, tx *sql.Tx, touched map[pullKey]
 			r.Counted = r.Countable
 		}
 	}
+
 	w.added = make(map[pullKey]int, len(chains))
 	for key, rows := range chains {
 		w.added[key] = len(rows)
+
 		first := slices.MinFunc(rows, func(a, b *Row) int { return a.order.compare(b.order) })
-		sp := touched[key]
-		if sp == nil {
-			if first.order.time >= w.store.pulls.floor {
-				w.changed = append(w.changed, w.store.pulls.add(key, rows)...)
-				continue
-			}
-			sp = &span{first.order.time, first.order.time, nil}
-			touched[key] = sp
+		memoryIsEnough := touched[key] == nil && first.order.time >= w.store.pulls.floor
+		if memoryIsEnough {
+			w.changed = append(w.changed, w.store.pulls.add(key, rows)...)
+			continue
 		}
-		sp.rows = rows
+
 		for _, r := range rows {
-			sp.include(r.order.time)
+			touch(touched, key, r.order.time)
 		}
+		touched[key].rows = rows
 	}
 	if len(touched) == 0 {
 		return nil
 	}
+
 	w.store.metrics.refolded.Add(float64(len(touched)))
 	return w.countFromDatabase(ctx, tx, touched)
 }

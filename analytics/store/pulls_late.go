@@ -12,45 +12,56 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// lookbacks lists how long after a change stored rows are read. If the decisions for a chain still
+// lookaheads lists how long after a change stored rows are read. If the decisions for a chain still
 // differ from the old ones at the end of one range, the next range is read. The first is enough for
 // most chains, and a program can make thousands of pulls per minute.
-var lookbacks = []time.Duration{2 * time.Minute, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour, 20_000 * 24 * time.Hour}
+var lookaheads = []time.Duration{2 * time.Minute, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour, 20_000 * 24 * time.Hour}
 
 // countFromDatabase decides chains with rows from the database.
 func (w *write) countFromDatabase(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span) error {
-	for _, ahead := range lookbacks {
+	for _, ahead := range lookaheads {
 		end := func(sp *span) int64 { return min(sp.hi+ahead.Microseconds(), maxTime) }
 		chains, err := w.loadChains(ctx, tx, spans, end)
 		if err != nil {
 			return err
 		}
-		further := map[pullKey]*span{}
+
+		undecided := map[pullKey]*span{}
 		for key, sp := range spans {
 			c := chains[key]
 			if len(sp.rows) > 0 {
 				c, _, _ = merge(c, sp.rows)
 			}
-			first := len(c)
-			if i := slices.IndexFunc(c, func(p pull) bool { return p.time >= sp.lo }); i >= 0 {
-				first = i
+
+			first := slices.IndexFunc(c, func(p pull) bool { return p.time >= sp.lo })
+			if first < 0 {
+				first = len(c)
 			}
-			changed, met := recount(c, first, sp.hi)
-			// After a gap longer than the window, nothing changes.
-			alone := len(c) == 0 || end(sp)-c[len(c)-1].time > pullWindow || end(sp) == maxTime
-			if !met && !alone {
-				further[key] = sp
+			changed, stoppedEarly := recount(c, first, sp.hi)
+			if !stoppedEarly && c.mayAffectRowsAfter(end(sp)) {
+				undecided[key] = sp
 				continue
 			}
+
 			w.changed = append(w.changed, changed...)
 			w.store.pulls.splice(key, c, sp.lo-pullWindow, end(sp))
 		}
-		if len(further) == 0 {
+
+		if len(undecided) == 0 {
 			return nil
 		}
-		spans = further
+		spans = undecided
 	}
 	return fmt.Errorf("%d chains without an end", len(spans)) // times end with maxTime
+}
+
+// mayAffectRowsAfter reports whether later rows may depend on a chain that was read up to end. After a gap
+// longer than the window, nothing changes.
+func (c chain) mayAffectRowsAfter(end int64) bool {
+	if len(c) == 0 || end == maxTime {
+		return false
+	}
+	return end-c[len(c)-1].time <= pullWindow
 }
 
 // loadChains reads the stored rows of chains, beginning one window before the change.
@@ -59,12 +70,14 @@ func (w *write) loadChains(ctx context.Context, tx *sql.Tx, spans map[pullKey]*s
 	if _, err := tx.ExecContext(ctx, create); err != nil {
 		return nil, err
 	}
+
 	keys := make([]pullKey, 0, len(spans))
 	lo, hi := maxTime, minTime
 	for key, sp := range spans {
 		keys = append(keys, key)
 		lo, hi = min(lo, sp.lo-pullWindow), max(hi, end(sp))
 	}
+
 	err := appendTo(w.store.writer, "temp", "wanted_pulls", len(keys), func(i int, buf []driver.Value) []driver.Value {
 		sp := spans[keys[i]]
 		return append(buf, keys[i].image.Value(), duckdb.UUID(keys[i].source),
@@ -73,11 +86,12 @@ func (w *write) loadChains(ctx context.Context, tx *sql.Tx, spans map[pullKey]*s
 	if err != nil {
 		return nil, err
 	}
-	return readPulls(ctx, tx, `SELECT `+pullColumns+` FROM events_all e
-		JOIN wanted_pulls w ON e.package_id = w.package_id AND e.origin_id = w.origin_id AND e.time BETWEEN w.lo AND w.hi
-		WHERE `+isPull+` AND e.time BETWEEN `+timestamp(lo)+` AND `+timestamp(hi)+`
-		UNION ALL SELECT `+pullColumns+` FROM fold_edges e
-		JOIN wanted_pulls w ON e.package_id = w.package_id AND e.origin_id = w.origin_id AND e.time BETWEEN w.lo AND w.hi`, w.monthFiles.expired)
+
+	const joinWanted = `JOIN wanted_pulls w ON e.package_id = w.package_id AND e.origin_id = w.origin_id AND e.time BETWEEN w.lo AND w.hi`
+	query := `SELECT ` + pullColumns + ` FROM events_all e ` + joinWanted + `
+		WHERE ` + isPull + ` AND e.time BETWEEN ` + timestamp(lo) + ` AND ` + timestamp(hi) + `
+		UNION ALL SELECT ` + pullColumns + ` FROM fold_edges e ` + joinWanted
+	return readPulls(ctx, tx, query, w.monthFiles.expired)
 }
 
 const (
@@ -98,12 +112,15 @@ func readPulls(ctx context.Context, db database, query string, expired dayRanges
 		if err := rows.Scan(&image, &source, &p.time, &p.node, &incarnation, &p.sequence, &p.position, &p.counted, &version); err != nil {
 			return err
 		}
-		p.incarnation, p.version = incarnation, unique.Make(version)
+		p.incarnation = incarnation
+		p.version = unique.Make(version)
 		p.fixed = expired.contains(p.time)
+
 		key := newPullKey(image, source)
 		chains[key] = append(chains[key], p)
 		return nil
 	})
+
 	for _, c := range chains {
 		slices.SortFunc(c, func(a, b pull) int { return a.order.compare(b.order) })
 	}
@@ -113,6 +130,7 @@ func readPulls(ctx context.Context, db database, query string, expired dayRanges
 // splice replaces the rows of a chain between two times, inclusive, with those from the database.
 func (m *recentPulls) splice(key pullKey, c chain, lo, hi int64) {
 	before := m.chains[key]
+
 	var joined chain
 	for _, p := range before {
 		if p.time < lo {
@@ -125,26 +143,32 @@ func (m *recentPulls) splice(key pullKey, c chain, lo, hi int64) {
 			joined = append(joined, p)
 		}
 	}
+
 	m.set(key, before, trim(joined, m.floor))
 }
 
 // loadRecentPulls reads recent rows from the database into memory.
 func (s *Store) loadRecentPulls(ctx context.Context) (*recentPulls, error) {
-	var any bool
-	if err := s.writer.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM events_raw) OR EXISTS (SELECT 1 FROM archive_files) OR EXISTS (SELECT 1 FROM fold_edges)`).Scan(&any); err != nil {
+	const anyRows = `SELECT EXISTS (SELECT 1 FROM events_raw) OR EXISTS (SELECT 1 FROM archive_files) OR EXISTS (SELECT 1 FROM fold_edges)`
+	var hasRows bool
+	if err := s.writer.QueryRowContext(ctx, anyRows).Scan(&hasRows); err != nil {
 		return nil, fmt.Errorf("read pulls: %w", err)
 	}
-	if !any {
+	if !hasRows {
 		return newRecentPulls(beginning), nil
 	}
+
 	now := time.Now()
 	m := newRecentPulls(now.Add(-s.opts.Horizon).UnixMicro())
-	recent := ` AND e.time >= ` + timestamp(m.floor-pullWindow)
-	chains, err := readPulls(ctx, s.writer, `SELECT `+pullColumns+` FROM events_all e WHERE `+isPull+recent+`
-		UNION ALL SELECT `+pullColumns+` FROM fold_edges e WHERE true`+recent, s.monthFiles.Load().expired)
+
+	isRecent := `e.time >= ` + timestamp(m.floor-pullWindow)
+	query := `SELECT ` + pullColumns + ` FROM events_all e WHERE ` + isPull + ` AND ` + isRecent + `
+		UNION ALL SELECT ` + pullColumns + ` FROM fold_edges e WHERE ` + isRecent
+	chains, err := readPulls(ctx, s.writer, query, s.monthFiles.Load().expired)
 	if err != nil {
 		return nil, fmt.Errorf("read pulls: %w", err)
 	}
+
 	for key, c := range chains {
 		m.set(key, nil, trim(c, m.floor))
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
 )
@@ -26,6 +25,7 @@ func (s *Store) RecountPulls(ctx context.Context) (corrected int, err error) {
 	if err != nil || len(done) > 0 {
 		return 0, err
 	}
+
 	days, err := column[int64](ctx, db, `SELECT DISTINCT epoch_us(date_trunc('day', e.time)) FROM events_all e WHERE NOT e.counted AND e.version IS NOT NULL AND `+isPull)
 	if err != nil {
 		return 0, err
@@ -37,25 +37,33 @@ func (s *Store) RecountPulls(ctx context.Context) (corrected int, err error) {
 			return corrected, err
 		}
 	}
+
+	return corrected, s.markRecounted(ctx)
+}
+
+// markRecounted records [pullsRecounted].
+func (s *Store) markRecounted(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.ensureOpen(ctx); err != nil {
-		return corrected, err
+		return err
 	}
-	err = s.transact(ctx, func(tx *sql.Tx) error {
+
+	err := s.transact(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO schema_migrations VALUES (?, now()::TIMESTAMP)`, pullsRecounted)
 		return err
 	})
-	if err == nil {
-		s.dirty = false
+	if err != nil {
+		return err
 	}
-	return corrected, err
+	s.dirty = false
+	return nil
 }
 
 // recountDay corrects the chains with a row that doesn't count although no counted row of the same
 // version precedes it within pullWindow. day is its start in microseconds since 1970.
 func (s *Store) recountDay(ctx context.Context, day int64) (corrected int, err error) {
-	end := day + (24 * time.Hour).Microseconds()
+	end := day + microDay
 	query := fmt.Sprintf(`SELECT package_id, origin_id, epoch_us(min(time)), epoch_us(max(time)) FROM (
 			SELECT e.package_id, e.origin_id, e.time, e.counted,
 				max(CASE WHEN e.counted THEN e.time END) OVER (PARTITION BY e.package_id, e.origin_id, e.version ORDER BY e.time) AS before
@@ -68,6 +76,7 @@ func (s *Store) recountDay(ctx context.Context, day int64) (corrected int, err e
 	if err := s.ensureOpen(ctx); err != nil {
 		return 0, err
 	}
+
 	spans := map[pullKey]*span{}
 	err = each(ctx, s.writer, query, func(rows *sql.Rows) error {
 		var image string
@@ -80,6 +89,7 @@ func (s *Store) recountDay(ctx context.Context, day int64) (corrected int, err e
 	if err != nil || len(spans) == 0 {
 		return 0, err
 	}
+
 	w := &write{store: s, touched: map[int64]bool{}, monthFiles: s.monthFiles.Load()}
 	err = s.transact(ctx, func(tx *sql.Tx) error {
 		if err := w.countFromDatabase(ctx, tx, spans); err != nil {
@@ -93,6 +103,7 @@ func (s *Store) recountDay(ctx context.Context, day int64) (corrected int, err e
 	if err != nil {
 		return 0, fmt.Errorf("recount pulls: %w", err)
 	}
+
 	s.dirty = false
 	w.updateCaches()
 	return len(w.changed), nil

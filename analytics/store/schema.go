@@ -47,13 +47,11 @@ const unrolledTable = `CREATE TABLE IF NOT EXISTS unrolled_days (day DATE NOT NU
 // migrate upgrades the database. It rejects databases of newer versions, because an older program
 // would write rows without the data that newer versions need.
 func migrate(ctx context.Context, db *sql.DB) error {
-	if _, err := db.ExecContext(ctx, `CREATE TABLE IF NOT EXISTS schema_migrations (version INTEGER NOT NULL, applied TIMESTAMP NOT NULL)`); err != nil {
+	version, err := readSchemaVersion(ctx, db)
+	if err != nil {
 		return fmt.Errorf("migrate: %w", err)
 	}
-	var version int
-	if err := db.QueryRowContext(ctx, `SELECT coalesce(max(version), 0) FROM schema_migrations`).Scan(&version); err != nil {
-		return fmt.Errorf("migrate: %w", err)
-	}
+
 	var statements string
 	switch {
 	case version == schemaVersion:
@@ -67,20 +65,36 @@ func migrate(ctx context.Context, db *sql.DB) error {
 	default:
 		statements = upgradeFrom(version)
 	}
-	tx, err := db.BeginTx(ctx, nil)
-	if err != nil {
-		return fmt.Errorf("migrate from %d: %w", version, err)
-	}
-	err = run(ctx, tx, statements, fmt.Sprintf(`INSERT INTO schema_migrations VALUES (%d, now()::TIMESTAMP)`, schemaVersion))
-	if err == nil {
-		err = tx.Commit()
-	} else {
-		_ = tx.Rollback() // the first error is more useful
-	}
-	if err != nil {
+
+	if err := applyMigration(ctx, db, statements); err != nil {
 		return fmt.Errorf("migrate from %d: %w", version, err)
 	}
 	return nil
+}
+
+// readSchemaVersion returns the version of a database, or 0 for a new one.
+func readSchemaVersion(ctx context.Context, db *sql.DB) (version int, err error) {
+	if err := run(ctx, db, `CREATE TABLE IF NOT EXISTS schema_migrations (version INTEGER NOT NULL, applied TIMESTAMP NOT NULL)`); err != nil {
+		return 0, err
+	}
+
+	err = db.QueryRowContext(ctx, `SELECT coalesce(max(version), 0) FROM schema_migrations`).Scan(&version)
+	return version, err
+}
+
+// applyMigration runs statements and records [schemaVersion] in one transaction.
+func applyMigration(ctx context.Context, db *sql.DB, statements string) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+
+	recordVersion := fmt.Sprintf(`INSERT INTO schema_migrations VALUES (%d, now()::TIMESTAMP)`, schemaVersion)
+	if err := run(ctx, tx, statements, recordVersion); err != nil {
+		_ = tx.Rollback() // the first error is more useful
+		return err
+	}
+	return tx.Commit()
 }
 
 // upgradeFrom returns the statements that bring a database of an earlier version to [schemaVersion]. The steps don't

@@ -2,7 +2,7 @@ package store
 
 import "context"
 
-// semaphore limits how many do something at once. With one slot, it is a mutex.
+// semaphore limits how many goroutines do something at once. With one slot, it is a mutex.
 type semaphore chan struct{}
 
 func (s semaphore) Lock() { s <- struct{}{} }

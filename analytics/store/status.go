@@ -28,35 +28,43 @@ type Status struct {
 func (s *Store) Status(ctx context.Context) (Status, error) {
 	st := Status{Bytes: s.bytes()}
 	for _, f := range s.MonthFiles() {
-		st.MonthFiles.Files++
-		st.MonthFiles.Rows += f.Rows
-		st.MonthFiles.Bytes += f.Bytes
-		if f.Missing {
-			st.MonthFiles.Missing++
-			continue
-		}
-		st.Events += f.Rows
-		st.cover(f.Oldest, f.Newest)
+		st.addFile(f)
 	}
+
 	db := s.instance()
 	if db == nil {
 		return st, ErrUnavailable
 	}
+
+	// Don't use the view, which would read all files.
 	var rows int64
 	var oldest, newest *time.Time
 	var firstDay sql.NullTime
-	// Don't use the view, which would read all files.
 	err := db.QueryRowContext(ctx, `SELECT count(*) - (SELECT count(*) FROM archive_gone), min(time), max(time),
 		(SELECT min(day) FROM (`+knownDays+`)) FROM events_raw`).Scan(&rows, &oldest, &newest, &firstDay)
 	if err != nil {
 		return st, fmt.Errorf("count events: %w", err)
 	}
+
 	st.Events += rows
 	st.FirstDay = firstDay.Time
 	if oldest != nil && newest != nil {
 		st.cover(*oldest, *newest)
 	}
 	return st, nil
+}
+
+func (st *Status) addFile(f MonthFile) {
+	st.MonthFiles.Files++
+	st.MonthFiles.Rows += f.Rows
+	st.MonthFiles.Bytes += f.Bytes
+	if f.Missing {
+		st.MonthFiles.Missing++
+		return
+	}
+
+	st.Events += f.Rows
+	st.cover(f.Oldest, f.Newest)
 }
 
 // cover extends the range between the oldest and newest event.

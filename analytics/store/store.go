@@ -253,12 +253,15 @@ func (s *Store) open() (err error) {
 			s.fault.Store(&fault)
 		}
 	}()
+
 	for _, d := range []string{s.spillDir(), s.ExportDir()} {
 		if err := emptyDir(d); err != nil {
 			return err
 		}
 	}
-	_, absent := os.Stat(s.Path())
+	_, statErr := os.Stat(s.Path())
+	isNew := errors.Is(statErr, fs.ErrNotExist)
+
 	db, err := s.connectOrRepair(ctx)
 	if err != nil {
 		return err
@@ -270,26 +273,30 @@ func (s *Store) open() (err error) {
 			err = errors.Join(err, runUnlessLost(db.Close))
 		}
 	}()
+
 	if err := runUnlessLost(func() error { return migrate(ctx, db) }); err != nil {
 		return err
 	}
+
 	writer, err := db.Conn(ctx)
 	if err != nil {
 		return err
 	}
 	s.writer = writer
+
 	if err := runUnlessLost(func() error { return s.reload(ctx) }); err != nil {
 		return errors.Join(err, runUnlessLost(writer.Close))
 	}
 	if err := runUnlessLost(func() error { return makeReportViews(ctx, writer, s.names.Load()) }); err != nil {
 		return errors.Join(err, runUnlessLost(writer.Close))
 	}
-	if err := s.removeUnrecorded(s.monthFiles.Load(), errors.Is(absent, fs.ErrNotExist)); err != nil {
+	if err := s.removeUnrecorded(s.monthFiles.Load(), isNew); err != nil {
 		return errors.Join(err, writer.Close())
 	}
-	life, end := context.WithCancel(ctx)
-	s.instanceCtx.Store(&life)
-	s.cancelInstance = end
+
+	instanceCtx, cancel := context.WithCancel(ctx)
+	s.instanceCtx.Store(&instanceCtx)
+	s.cancelInstance = cancel
 	s.identities.updateAll() // the file may be a copy from another node
 	s.db.Store(db)
 	return nil
@@ -300,13 +307,16 @@ func (s *Store) reopen(ctx context.Context) error {
 	if s.closed {
 		return ErrUnavailable
 	}
-	if db := s.db.Swap(nil); db != nil {
+
+	failed := s.db.Swap(nil)
+	if failed != nil {
 		s.metrics.reopened.Inc()
 		s.log.Error("fatal database error; reopening the event database")
-		if err := runUnlessLost(func() error { return s.closeInstance(ctx, db) }); err != nil {
+		if err := runUnlessLost(func() error { return s.closeInstance(ctx, failed) }); err != nil {
 			s.log.Warn("cannot close the failed event database", "err", err)
 		}
 	}
+
 	if err := s.open(); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
@@ -318,6 +328,7 @@ func (s *Store) reopen(ctx context.Context) error {
 // failed instance.
 func (s *Store) closeInstance(ctx context.Context, db *sql.DB) error {
 	s.cancelInstance()
+
 	var errs []error
 	if s.writer != nil {
 		// A write that was interrupted has already closed the connection.
@@ -326,6 +337,7 @@ func (s *Store) closeInstance(ctx context.Context, db *sql.DB) error {
 		}
 		s.writer = nil
 	}
+
 	if err := loop.Until(ctx, 5*time.Millisecond, func() bool { return db.Stats().InUse == 0 }); err != nil {
 		errs = append(errs, fmt.Errorf("queries still running (%d): %w", db.Stats().InUse, err))
 	}
@@ -340,6 +352,12 @@ func (s *Store) instance() *sql.DB {
 	return s.db.Load()
 }
 
+// writerIsReady reports whether the writer's connection can be used without [Store.ensureOpen]. The caller holds mu.
+func (s *Store) writerIsReady() bool { return !s.closed && !s.dirty && s.writer != nil }
+
+// isCurrent reports whether work that began in an epoch may still commit. The caller holds mu.
+func (s *Store) isCurrent(epoch int) bool { return !s.closed && !s.dirty && s.epoch == epoch }
+
 // Close closes the database. It merges the write-ahead log into the file, so that the next start is
 // fast.
 func (s *Store) Close(ctx context.Context) error {
@@ -349,8 +367,10 @@ func (s *Store) Close(ctx context.Context) error {
 		return nil
 	}
 	s.closed = true
+
 	var err error
-	if db := s.db.Swap(nil); db != nil && lostErr() == nil {
+	db := s.db.Swap(nil)
+	if db != nil && lostErr() == nil {
 		err = runUnlessLost(func() error { return s.closeInstance(ctx, db) })
 	}
 	return errors.Join(err, s.lock.Close())
@@ -384,10 +404,12 @@ func (s *Store) Err() error {
 	if s.db.Load() != nil {
 		return nil
 	}
-	if fault := s.fault.Load(); fault != nil {
-		return *fault
+
+	fault := s.fault.Load()
+	if fault == nil {
+		return ErrUnavailable
 	}
-	return ErrUnavailable
+	return *fault
 }
 
 func emptyDir(dir string) error {
@@ -412,20 +434,13 @@ func (s *Store) closeWriter() {
 }
 
 // reload refreshes the data in memory from the database.
-func (s *Store) reload(ctx context.Context) error {
-	s.offsets = map[stream]uint64{}
-	err := each(ctx, s.writer, `SELECT node, incarnation, sequence FROM offsets`, func(rows *sql.Rows) error {
-		var node string
-		var incarnation duckdb.UUID
-		var sequence uint64
-		err := rows.Scan(&node, &incarnation, &sequence)
-		s.offsets[stream{node, incarnation}] = sequence
-		return err
-	})
-	if err != nil {
+func (s *Store) reload(ctx context.Context) (err error) {
+	if err := s.readOffsets(ctx); err != nil {
 		return fmt.Errorf("read positions: %w", err)
 	}
 	s.epoch++
+
+	// The month files come first, because the other steps read their views.
 	files, err := readMonthFiles(ctx, s.writer)
 	if err != nil {
 		return fmt.Errorf("read the list of month files: %w", err)
@@ -438,23 +453,40 @@ func (s *Store) reload(ctx context.Context) error {
 	if err := s.makeViews(ctx, s.writer, files); err != nil {
 		return err
 	}
+
 	if err := s.readNames(ctx); err != nil {
 		return err
 	}
 	if err := s.completeUniques(ctx); err != nil {
 		return fmt.Errorf("list unique ids: %w", err)
 	}
-	if s.days, err = readDays(ctx, s.writer); err != nil {
+
+	s.days, err = readDays(ctx, s.writer)
+	if err != nil {
 		return fmt.Errorf("read rollups: %w", err)
 	}
+
 	if err := s.readCompanies(ctx); err != nil {
 		return fmt.Errorf("read the names of companies: %w", err)
 	}
 	if err := s.judging.read(ctx, s.writer); err != nil {
 		return err
 	}
+
 	s.pulls, err = s.loadRecentPulls(ctx)
 	return err
+}
+
+func (s *Store) readOffsets(ctx context.Context) error {
+	s.offsets = map[stream]uint64{}
+	return each(ctx, s.writer, `SELECT node, incarnation, sequence FROM offsets`, func(rows *sql.Rows) error {
+		var node string
+		var incarnation duckdb.UUID
+		var sequence uint64
+		err := rows.Scan(&node, &incarnation, &sequence)
+		s.offsets[stream{node, incarnation}] = sequence
+		return err
+	})
 }
 
 // Offsets returns the last stored sequence of each incarnation of a node's
@@ -465,6 +497,7 @@ func (s *Store) Offsets(ctx context.Context, node string) (map[[16]byte]uint64, 
 	if err := s.ensureOpen(ctx); err != nil {
 		return nil, err
 	}
+
 	offsets := map[[16]byte]uint64{}
 	for key, sequence := range s.offsets {
 		if key.node == node {

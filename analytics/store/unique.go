@@ -27,7 +27,7 @@ type uniqueKey struct{ owner, packageID, pixelID, uniqueID string }
 
 // unique returns the key of a row whose texts are [clean].
 func (r *Row) unique() uniqueKey {
-	key := uniqueKey{"", r.PackageID, r.PixelID, comparableID(r.UniqueID)}
+	key := uniqueKey{packageID: r.PackageID, pixelID: r.PixelID, uniqueID: comparableID(r.UniqueID)}
 	if key.packageID == "" && key.pixelID == "" {
 		key.owner = r.Owner
 	}
@@ -66,21 +66,26 @@ func (w *write) deduplicate(ctx context.Context, tx *sql.Tx, touched map[pullKey
 		if r.UniqueID == "" {
 			continue
 		}
+
 		key := r.unique()
-		if other := winners[key]; other == nil || r.isLater(other) {
+		other := winners[key]
+		if other == nil || r.isLater(other) {
 			winners[key] = r
 		}
 	}
+
 	gone, err := w.compareWithStored(ctx, tx, winners, touched)
 	if err != nil {
 		return err
 	}
+
 	before := len(w.rows)
 	if len(winners) < before {
 		w.rows = slices.DeleteFunc(w.rows, func(r *Row) bool { return r.UniqueID != "" && winners[r.unique()] != r })
 	}
 	w.result.Replaced = before - len(w.rows) + len(gone)
 	w.store.metrics.replaced.Add(float64(w.result.Replaced))
+
 	return w.remove(ctx, tx, gone)
 }
 
@@ -89,6 +94,7 @@ func (w *write) remove(ctx context.Context, tx *sql.Tx, gone []storedRow) error 
 	if len(gone) == 0 {
 		return nil
 	}
+
 	lo, hi, err := w.mark(ctx, tx, gone)
 	if err != nil {
 		return err
@@ -96,6 +102,7 @@ func (w *write) remove(ctx context.Context, tx *sql.Tx, gone []storedRow) error 
 	if err := w.takeMarkedFromFiles(ctx, tx, lo, hi, false); err != nil {
 		return err
 	}
+
 	_, err = tx.ExecContext(ctx, `DELETE FROM events_raw USING marked m
 		WHERE events_raw.time = m.time AND events_raw.incarnation = m.incarnation
 		AND events_raw.sequence = m.sequence AND events_raw.position = m.position
@@ -107,20 +114,24 @@ func (w *write) remove(ctx context.Context, tx *sql.Tx, gone []storedRow) error 
 // skip most parts of files, which are sorted by package, because an import is usually for one
 // package.
 func commonCondition(keys []uniqueKey) string {
-	for _, c := range []struct {
+	scopes := []struct {
 		column string
 		of     func(uniqueKey) string
 	}{
 		{"package_id", func(k uniqueKey) string { return k.packageID }},
 		{"pixel_id", func(k uniqueKey) string { return k.pixelID }},
 		{"owner", func(k uniqueKey) string { return k.owner }},
-	} {
-		first, last := c.of(keys[0]), c.of(keys[0])
+	}
+
+	for _, scope := range scopes {
+		first, last := scope.of(keys[0]), scope.of(keys[0])
 		for _, k := range keys {
-			first, last = min(first, c.of(k)), max(last, c.of(k))
+			first, last = min(first, scope.of(k)), max(last, scope.of(k))
 		}
-		if first != "" {
-			return " AND e." + c.column + " BETWEEN " + literal(first) + " AND " + literal(last)
+
+		allHaveOne := first != ""
+		if allHaveOne {
+			return " AND e." + scope.column + " BETWEEN " + literal(first) + " AND " + literal(last)
 		}
 	}
 	return ""
@@ -134,49 +145,61 @@ func (w *write) compareWithStored(ctx context.Context, tx *sql.Tx, winners map[u
 		return nil, err
 	}
 
-	const create = `CREATE OR REPLACE TEMP TABLE wanted_unique (owner VARCHAR, package_id VARCHAR, pixel_id VARCHAR, unique_id VARCHAR)`
-	if _, err := tx.ExecContext(ctx, create); err != nil {
-		return nil, err
-	}
 	keys := slices.Collect(maps.Keys(winners))
-	err = appendTo(w.store.writer, "temp", "wanted_unique", len(keys), func(i int, buf []driver.Value) []driver.Value {
-		k := keys[i]
-		return append(buf, k.owner, k.packageID, k.pixelID, k.uniqueID)
-	})
-	if err != nil {
+	if err := w.fillWantedUnique(ctx, tx, keys); err != nil {
 		return nil, err
 	}
-	err = each(ctx, tx, `SELECT u.owner, u.package_id, u.pixel_id, u.unique_id, coalesce(e.id, '00000000-0000-0000-0000-000000000000'),
+
+	query := `SELECT u.owner, u.package_id, u.pixel_id, u.unique_id, coalesce(e.id, '00000000-0000-0000-0000-000000000000'),
 			coalesce(e.imported, ''), epoch_us(e.time), e.stream, e.incarnation, e.sequence, e.position,
-			e.origin_id, coalesce(`+isPull+`, false)
-		FROM events_all e JOIN wanted_unique u ON `+comparableIDOfRow+` = u.unique_id
+			e.origin_id, coalesce(` + isPull + `, false)
+		FROM events_all e JOIN wanted_unique u ON ` + comparableIDOfRow + ` = u.unique_id
 			AND coalesce(e.package_id, '') = u.package_id AND coalesce(e.pixel_id, '') = u.pixel_id
 			AND (e.package_id IS NOT NULL OR e.pixel_id IS NOT NULL OR coalesce(e.owner, '') = u.owner)
-		WHERE e.unique_id IS NOT NULL AND `+onDaysOf(listed)+commonCondition(keys), func(rows *sql.Rows) error {
+		WHERE e.unique_id IS NOT NULL AND ` + onDaysOf(listed) + commonCondition(keys)
+
+	err = each(ctx, tx, query, func(rows *sql.Rows) error {
 		var key uniqueKey
 		var id, incarnation duckdb.UUID
 		var source *duckdb.UUID
 		var imported string
-		var ofPull bool
+		var inPull bool
 		var at order
-		if err := rows.Scan(&key.owner, &key.packageID, &key.pixelID, &key.uniqueID, &id, &imported,
-			&at.time, &at.node, &incarnation, &at.sequence, &at.position, &source, &ofPull); err != nil {
+		err := rows.Scan(&key.owner, &key.packageID, &key.pixelID, &key.uniqueID, &id, &imported,
+			&at.time, &at.node, &incarnation, &at.sequence, &at.position, &source, &inPull)
+		if err != nil {
 			return err
 		}
 		at.incarnation = incarnation
-		r := winners[key]
-		if r == nil {
+
+		winner := winners[key]
+		if winner == nil { // another stored row has replaced it
 			return nil
 		}
-		if !r.isLater(&Row{Event: &event.Event{ID: id, Imported: imported}, order: at}) {
+		stored := &Row{Event: &event.Event{ID: id, Imported: imported}, order: at}
+		if !winner.isLater(stored) {
 			delete(winners, key)
 			return nil
 		}
+
 		gone = append(gone, storedRow{order: at})
-		if ofPull && source != nil {
+		if inPull && source != nil {
 			touch(touched, newPullKey(key.packageID, *source), at.time)
 		}
 		return nil
 	})
 	return gone, err
+}
+
+// fillWantedUnique writes keys to a table that statements can join with.
+func (w *write) fillWantedUnique(ctx context.Context, tx *sql.Tx, keys []uniqueKey) error {
+	const create = `CREATE OR REPLACE TEMP TABLE wanted_unique (owner VARCHAR, package_id VARCHAR, pixel_id VARCHAR, unique_id VARCHAR)`
+	if _, err := tx.ExecContext(ctx, create); err != nil {
+		return err
+	}
+
+	return appendTo(w.store.writer, "temp", "wanted_unique", len(keys), func(i int, buf []driver.Value) []driver.Value {
+		k := keys[i]
+		return append(buf, k.owner, k.packageID, k.pixelID, k.uniqueID)
+	})
 }

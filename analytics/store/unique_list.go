@@ -71,18 +71,30 @@ var uniqueTable = fmt.Sprintf(`CREATE OR REPLACE TABLE unique_ids AS SELECT
 
 // completeUniques makes unique_ids after an upgrade or a restore, and again when files that were missing then are back.
 func (s *Store) completeUniques(ctx context.Context) error {
-	var usable bool
-	err := s.writer.QueryRowContext(ctx, `SELECT EXISTS (FROM duckdb_columns()
-		WHERE database_name = current_database() AND table_name = 'unique_ids' AND column_name = 'kind')`).Scan(&usable)
-	if err == nil && usable && !s.Partial() {
-		err = s.writer.QueryRowContext(ctx, fmt.Sprintf(`SELECT NOT EXISTS (FROM unique_ids WHERE kind = %d)`, unlisted)).Scan(&usable)
-	}
+	usable, err := s.uniqueTableIsUsable(ctx)
 	if err != nil || usable {
 		return err
 	}
 
 	noteMissingFiles := fmt.Sprintf("INSERT INTO unique_ids (kind) SELECT %d WHERE %t", unlisted, s.Partial())
 	return run(ctx, s.writer, "BEGIN", uniqueTable, noteMissingFiles, "COMMIT")
+}
+
+// uniqueTableIsUsable reports whether unique_ids exists, and is as complete as it can be.
+func (s *Store) uniqueTableIsUsable(ctx context.Context) (bool, error) {
+	var exists bool
+	err := s.writer.QueryRowContext(ctx, `SELECT EXISTS (FROM duckdb_columns()
+		WHERE database_name = current_database() AND table_name = 'unique_ids' AND column_name = 'kind')`).Scan(&exists)
+	if err != nil || !exists {
+		return false, err
+	}
+	if s.Partial() {
+		return true, nil
+	}
+
+	var isComplete bool
+	err = s.writer.QueryRowContext(ctx, fmt.Sprintf(`SELECT NOT EXISTS (FROM unique_ids WHERE kind = %d)`, unlisted)).Scan(&isComplete)
+	return isComplete, err
 }
 
 // sortUniques returns the statements that sort the entries of some days.
@@ -119,7 +131,7 @@ func candidatesFor(wanted []uniqueEntry) string {
 	case has[copiedID]:
 		parts = append(parts, ofKind(loggedID))
 	case has[loggedID]:
-		onTheirDays := fmt.Sprintf(" AND day BETWEEN DATE '1970-01-01' + %d AND DATE '1970-01-01' + %d", first, last)
+		onTheirDays := " AND day BETWEEN " + dayDate(first) + " AND " + dayDate(last)
 		parts = append(parts, ofKind(loggedID)+onTheirDays)
 	}
 	return strings.Join(parts, " UNION ALL ")

@@ -15,14 +15,17 @@ import (
 // setAside stores the messages that can't be decoded, and removes those that were read again.
 func (w *write) setAside(ctx context.Context, tx *sql.Tx) error {
 	for _, m := range w.reread {
-		if _, err := tx.ExecContext(ctx, `DELETE FROM unreadable WHERE node = ? AND incarnation = ?::UUID AND sequence = ?`,
-			m.Node, uuid.UUID(m.Incarnation).String(), m.Sequence); err != nil {
+		_, err := tx.ExecContext(ctx, `DELETE FROM unreadable WHERE node = ? AND incarnation = ?::UUID AND sequence = ?`,
+			m.Node, uuid.UUID(m.Incarnation).String(), m.Sequence)
+		if err != nil {
 			return err
 		}
 	}
+
 	for _, m := range w.unreadable {
-		if _, err := tx.ExecContext(ctx, `INSERT INTO unreadable VALUES (?, ?::UUID, ?, ?, ?, ?)`,
-			m.Node, uuid.UUID(m.Incarnation).String(), m.Sequence, time.Now().UTC(), text(m.Reason), m.Unreadable); err != nil {
+		_, err := tx.ExecContext(ctx, `INSERT INTO unreadable VALUES (?, ?::UUID, ?, ?, ?, ?)`,
+			m.Node, uuid.UUID(m.Incarnation).String(), m.Sequence, time.Now().UTC(), text(m.Reason), m.Unreadable)
+		if err != nil {
 			return err
 		}
 	}
@@ -41,7 +44,11 @@ func (s *Store) Reread(ctx context.Context) (events int, err error) {
 		if err != nil || len(messages) == 0 {
 			return events, err
 		}
-		result, err := s.write(ctx, messages, true)
+
+		result, err := s.apply(ctx, func(w *write) {
+			w.reread = messages
+			w.collect(messages)
+		})
 		if err != nil {
 			return events, err
 		}
@@ -56,6 +63,7 @@ func (s *Store) readable(ctx context.Context) (messages []Message, err error) {
 		return nil, fmt.Errorf("read the events set aside: %w", err)
 	}
 	defer rows.Close()
+
 	for rows.Next() && len(messages) < rereadMessages {
 		var m Message
 		var incarnation duckdb.UUID
@@ -64,13 +72,20 @@ func (s *Store) readable(ctx context.Context) (messages []Message, err error) {
 			return nil, err
 		}
 		m.Incarnation = incarnation
-		batch, err := event.AppendUnpacked(nil, payload)
-		if err == nil {
-			m.Events, err = event.DecodeBatch(batch)
+
+		m.Events, err = decodePayload(payload)
+		if err != nil {
+			continue // it stays for a newer version
 		}
-		if err == nil {
-			messages = append(messages, m)
-		}
+		messages = append(messages, m)
 	}
 	return messages, rows.Err()
+}
+
+func decodePayload(payload []byte) ([]*event.Event, error) {
+	batch, err := event.AppendUnpacked(nil, payload)
+	if err != nil {
+		return nil, err
+	}
+	return event.DecodeBatch(batch)
 }

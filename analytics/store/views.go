@@ -123,84 +123,109 @@ func contractColumns() string {
 }
 
 // viewStatements returns the statements that create the views of the table and the month files.
-func (a *monthFileSet) viewStatements(dir string) []string {
+func (set *monthFileSet) viewStatements(dir string) []string {
 	columns := columnNames(rowColumns)
-	type branch struct{ month, version int64 }
-	branches := map[branch][]file{}
-	for _, f := range a.files {
-		if !f.missing {
-			at := branch{f.month, f.version}
-			branches[at] = append(branches[at], f)
-		}
+
+	// The first branch has no rows. It gives the view its columns while there are no files.
+	branches := []string{"SELECT ''::VARCHAR AS file, 0::BIGINT AS row, " + columns + " FROM events_raw WHERE false"}
+	for _, files := range set.filesByBranch() {
+		branches = append(branches, set.branchQuery(dir, files))
 	}
-	order := slices.SortedFunc(maps.Keys(branches), func(a, b branch) int {
-		return cmp.Or(cmp.Compare(a.month, b.month), cmp.Compare(a.version, b.version))
-	})
-	prefix := dir + string(filepath.Separator)
-	var b strings.Builder
-	b.WriteString("CREATE OR REPLACE VIEW events_archived AS SELECT ''::VARCHAR AS file, 0::BIGINT AS row, " + columns + " FROM events_raw WHERE false")
-	for _, at := range order {
-		files := branches[at]
-		slices.SortFunc(files, func(f, g file) int { return strings.Compare(f.path, g.path) })
-		fmt.Fprintf(&b, " UNION ALL SELECT substr(f.filename, %d) AS file, f.file_row_number AS row, ", len([]rune(prefix))+1)
-		b.WriteString(fromFile(at.version) + " FROM read_parquet([")
-		var gone []string // files with such rows. The list keeps the join small after a correction of many months
-		for i, f := range files {
-			if i > 0 {
-				b.WriteString(", ")
-			}
-			b.WriteString(literal(filepath.Join(dir, filepath.FromSlash(f.path))))
-			if a.gone[f.path] {
-				gone = append(gone, literal(f.path))
-			}
-		}
-		lo, hi := monthBounds(at.month)
-		b.WriteString("], " + hiveOptions + ") f WHERE time >= " + timestamp(lo) + " AND time < " + timestamp(hi))
-		for _, r := range a.expired.within(lo, hi) {
-			// Expired rows are excluded here. The file is deleted when the whole month has expired.
-			switch {
-			case r.first*microDay <= lo:
-				b.WriteString(" AND time >= " + timestamp(r.end*microDay))
-			case r.end*microDay >= hi:
-				b.WriteString(" AND time < " + timestamp(r.first*microDay))
-			default:
-				b.WriteString(" AND (time < " + timestamp(r.first*microDay) + " OR time >= " + timestamp(r.end*microDay) + ")")
-			}
-		}
-		if len(gone) > 0 {
-			b.WriteString(" AND NOT EXISTS (SELECT 1 FROM archive_gone g WHERE g.file IN (" + strings.Join(gone, ", ") + ")")
-			b.WriteString(" AND g.row = f.file_row_number AND g.file = substr(f.filename, " + fmt.Sprint(len([]rune(prefix))+1) + "))")
-		}
-	}
+
 	return []string{
-		b.String(),
+		"CREATE OR REPLACE VIEW events_archived AS " + strings.Join(branches, " UNION ALL "),
 		"CREATE OR REPLACE VIEW events_all AS SELECT " + columns + " FROM events_raw UNION ALL SELECT " + columns + " FROM events_archived",
 		"CREATE OR REPLACE VIEW events_recorded AS SELECT " + contractColumns() + " FROM events_all",
 	}
 }
 
+// filesByBranch groups the files that aren't missing by month and version, in that order, and sorts each group by path.
+func (set *monthFileSet) filesByBranch() (groups [][]file) {
+	type branch struct{ month, version int64 }
+	byBranch := map[branch][]file{}
+	for _, f := range set.files {
+		if !f.missing {
+			key := branch{f.month, f.version}
+			byBranch[key] = append(byBranch[key], f)
+		}
+	}
+
+	keys := slices.SortedFunc(maps.Keys(byBranch), func(a, b branch) int {
+		return cmp.Or(cmp.Compare(a.month, b.month), cmp.Compare(a.version, b.version))
+	})
+	for _, key := range keys {
+		files := byBranch[key]
+		slices.SortFunc(files, func(a, b file) int { return strings.Compare(a.path, b.path) })
+		groups = append(groups, files)
+	}
+	return groups
+}
+
+// branchQuery returns a query for the valid rows of files with the same month and version.
+func (set *monthFileSet) branchQuery(dir string, files []file) string {
+	prefix := dir + string(filepath.Separator)
+	recordedPath := fmt.Sprintf("substr(f.filename, %d)", len([]rune(prefix))+1)
+	names := slicesx.Join(files, ", ", func(f file) string { return literal(filepath.Join(dir, filepath.FromSlash(f.path))) })
+	lo, hi := monthBounds(files[0].month)
+
+	query := "SELECT " + recordedPath + " AS file, f.file_row_number AS row, " + fromFile(files[0].version) +
+		" FROM read_parquet([" + names + "], " + hiveOptions + ") f WHERE time >= " + timestamp(lo) + " AND time < " + timestamp(hi)
+
+	// Expired rows are excluded here. The file is deleted when the whole month has expired.
+	for _, days := range set.expired.within(lo, hi) {
+		query += " AND " + outsideOf(days, lo, hi)
+	}
+
+	// The list of files with gone rows keeps the join small after a correction of many months.
+	var withGoneRows []string
+	for _, f := range files {
+		if set.gone[f.path] {
+			withGoneRows = append(withGoneRows, literal(f.path))
+		}
+	}
+	if len(withGoneRows) > 0 {
+		query += " AND NOT EXISTS (SELECT 1 FROM archive_gone g WHERE g.file IN (" + strings.Join(withGoneRows, ", ") + ")" +
+			" AND g.row = f.file_row_number AND g.file = " + recordedPath + ")"
+	}
+	return query
+}
+
+// outsideOf returns the condition for the rows in [lo, hi) that aren't on some days.
+func outsideOf(days dayRange, lo, hi int64) string {
+	first, end := days.first*microDay, days.end*microDay
+	switch {
+	case first <= lo:
+		return "time >= " + timestamp(end)
+	case end >= hi:
+		return "time < " + timestamp(first)
+	default:
+		return "(time < " + timestamp(first) + " OR time >= " + timestamp(end) + ")"
+	}
+}
+
 // makeReportViews creates the views that don't depend on the files in events_recorded.
 func makeReportViews(ctx context.Context, db database, names *report.Names) error {
-	// For reports on what is after all files.
-	views := [][2]string{
-		{"events_recent", "SELECT " + columnNames(rowColumns) + " FROM events_raw"},
+	type view struct{ name, query string }
+	views := []view{
+		{"events_recent", "SELECT " + columnNames(rowColumns) + " FROM events_raw"}, // for reports on what is after all files
 		{"events_exported", "SELECT " + report.UncountedIfIncluded + " AS uncounted_if_included, exclusion, import_id, " + contractColumns() + " FROM events_all"},
 		{"events", "SELECT * FROM " + names.Today("events_recorded", "package", "pixel")},
 	}
 	for _, v := range names.SQLViews() {
-		views = append(views, [2]string{v.Name, v.SQL})
+		views = append(views, view{v.Name, v.SQL})
 	}
+
 	for _, v := range views {
-		if _, err := db.ExecContext(ctx, "CREATE OR REPLACE VIEW "+v[0]+" AS "+v[1]); err != nil {
-			return fmt.Errorf("make view %s: %w", v[0], err)
+		if _, err := db.ExecContext(ctx, "CREATE OR REPLACE VIEW "+v.name+" AS "+v.query); err != nil {
+			return fmt.Errorf("make view %s: %w", v.name, err)
 		}
 	}
 	return nil
 }
 
 // makeViews creates the views for a set of month files.
-func (s *Store) makeViews(ctx context.Context, db database, a *monthFileSet) error {
-	if err := run(ctx, db, a.viewStatements(s.MonthFilesDir())...); err != nil {
+func (s *Store) makeViews(ctx context.Context, db database, set *monthFileSet) error {
+	if err := run(ctx, db, set.viewStatements(s.MonthFilesDir())...); err != nil {
 		return fmt.Errorf("make views: %w", err)
 	}
 	return nil

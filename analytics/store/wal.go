@@ -73,7 +73,8 @@ func (s *Store) intactLength(log string) (int64, error) {
 	intact, damaged := int64(0), fileSize(log)
 	for damaged-intact > 1 {
 		middle := (intact + damaged) / 2
-		switch err := try(middle); {
+		err := try(middle)
+		switch {
 		case err == nil:
 			intact = middle
 		case mayBeDamage(err):
@@ -85,8 +86,8 @@ func (s *Store) intactLength(log string) (int64, error) {
 	return intact, nil
 }
 
-// passingCauses are in the errors of DuckDB that say nothing about the content of its files.
-var passingCauses = []string{
+// transientCauses are in the errors of DuckDB that say nothing about the content of its files.
+var transientCauses = []string{
 	"Out of Memory", "Cannot allocate memory", "No space left", "Disk quota exceeded", "Too many open files",
 	"Permission denied", "Read-only file system", "Could not set lock", "configure database",
 }
@@ -94,7 +95,7 @@ var passingCauses = []string{
 // mayBeDamage reports whether an error may come from the content of a file. DuckDB has no
 // type for such errors, and doesn't always name the log in them.
 func mayBeDamage(err error) bool {
-	for _, cause := range passingCauses {
+	for _, cause := range transientCauses {
 		if strings.Contains(err.Error(), cause) {
 			return false
 		}

@@ -57,18 +57,7 @@ type Result struct {
 //
 // After an error, the messages may be stored or not. Write the same messages again.
 func (s *Store) Write(ctx context.Context, messages []Message) (Result, error) {
-	return s.write(ctx, messages, false)
-}
-
-// write stores messages. If again is set, they were set aside before, and the current positions
-// of their streams don't matter.
-func (s *Store) write(ctx context.Context, messages []Message, again bool) (Result, error) {
-	return s.apply(ctx, func(w *write) {
-		if again {
-			w.reread = messages
-		}
-		w.collect(messages)
-	})
+	return s.apply(ctx, func(w *write) { w.collect(messages) })
 }
 
 // apply runs one transaction, for which fill provides the rows and positions.
@@ -81,18 +70,22 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 	if err := s.adoptRules(ctx); err != nil {
 		return Result{}, err
 	}
+
 	start := time.Now()
 	if s.pulls.floor > start.UnixMicro() { // the clock was ahead, and each pull would be read from the database
 		var err error
-		if s.pulls, err = s.loadRecentPulls(ctx); err != nil {
+		s.pulls, err = s.loadRecentPulls(ctx)
+		if err != nil {
 			return Result{}, err
 		}
 	}
+
 	w := &write{store: s, offsets: map[stream]uint64{}, touched: map[int64]bool{}, monthFiles: s.monthFiles.Load()}
 	fill(w)
-	if len(w.offsets)+len(w.reread)+len(w.rows)+len(w.twins) == 0 && w.correction == nil {
+	if w.isEmpty() {
 		return w.result, nil
 	}
+
 	err := s.transact(ctx, func(tx *sql.Tx) error { return w.run(ctx, tx) })
 	if err == nil {
 		err = s.reach("committed")
@@ -103,11 +96,13 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 	}
 	s.dirty = false
 	w.updateCaches()
-	s.checkpoints.lastWrite = time.Now()
-	s.checkpoints.rowsInLog += max(len(w.rows), w.result.Corrected)
+
 	s.metrics.duration.Observe(time.Since(start).Seconds())
 	s.metrics.rows.Add(float64(len(w.result.Rows)))
 	s.metrics.corrected.Add(float64(w.result.Corrected))
+
+	s.checkpoints.lastWrite = time.Now()
+	s.checkpoints.rowsInLog += max(len(w.rows), w.result.Corrected)
 	if s.logIsFull() { // an import can write faster than Serve checks
 		s.checkpoint(ctx)
 	}
@@ -116,7 +111,7 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 
 // ensureOpen reopens the database if necessary. After other failures, it replaces the writer's connection
 // and refreshes the data in memory.
-func (s *Store) ensureOpen(ctx context.Context) error {
+func (s *Store) ensureOpen(ctx context.Context) (err error) {
 	if s.closed {
 		return ErrUnavailable
 	}
@@ -126,77 +121,99 @@ func (s *Store) ensureOpen(ctx context.Context) error {
 	if s.db.Load() == nil || s.writer == nil {
 		return s.reopen(ctx)
 	}
-	if s.dirty {
-		discard(ctx, s.writer) // the failure may have left it in a transaction
-		var err error
-		if s.writer, err = s.db.Load().Conn(context.WithoutCancel(ctx)); err != nil {
-			return s.reopen(ctx)
-		}
-		if err := s.reload(ctx); err != nil {
-			if isFatal(err) {
-				s.closeWriter()
-			}
-			return err
-		}
-		s.dirty = false
+	if !s.dirty {
+		return nil
 	}
+
+	discard(ctx, s.writer) // the failure may have left it in a transaction
+	s.writer, err = s.db.Load().Conn(context.WithoutCancel(ctx))
+	if err != nil {
+		return s.reopen(ctx)
+	}
+
+	if err := s.reload(ctx); err != nil {
+		if isFatal(err) {
+			s.closeWriter()
+		}
+		return err
+	}
+	s.dirty = false
 	return nil
 }
 
 // write is one transaction.
 type write struct {
-	store      *Store
+	store *Store
+
+	// What it is given to do.
 	offsets    map[stream]uint64 // new positions
-	unreadable []Message
-	reread     []Message // set aside before, and readable now
 	rows       []*Row
 	imports    []lookup.Record
-	twins      []Row           // to remove, instead of messages
-	correction correction      // of stored rows, instead of messages
+	unreadable []Message
+	reread     []Message  // set aside before, and readable now; the positions of their streams don't matter
+	twins      []Row      // to remove, instead of messages
+	correction correction // of stored rows, instead of messages
+
+	// What its steps find.
 	added      map[pullKey]int // new rows by chain
 	changed    []storedRow     // stored rows whose counted has changed
 	touched    map[int64]bool  // days (since 1970) whose rows change
+	named      subjects        // new ones
+	monthFiles *monthFileSet   // after this transaction
 	result     Result
-	named      subjects // new ones
+}
 
-	monthFiles *monthFileSet // after this transaction
+func (w *write) isEmpty() bool {
+	return len(w.offsets)+len(w.reread)+len(w.rows)+len(w.twins) == 0 && w.correction == nil
 }
 
 // collect adds the rows of messages that aren't stored yet.
 func (w *write) collect(messages []Message) {
+	// w.rows points into w.result.Rows, so that must not be reallocated.
 	n := 0
 	for _, m := range messages {
 		n += len(m.Events)
 	}
 	w.result.Rows = make([]Row, 0, n)
 	w.rows = make([]*Row, 0, n)
+
 	for _, m := range messages {
-		key := stream{m.Node, m.Incarnation}
-		last, here := w.offsets[key]
-		if !here {
-			last = w.store.offsets[key]
-		}
 		if w.reread == nil {
-			if m.Sequence <= last {
+			key := stream{m.Node, m.Incarnation}
+			if m.Sequence <= w.lastSequence(key) {
 				w.result.Repeated++
 				continue
 			}
 			w.offsets[key] = m.Sequence
 		}
+
 		if m.Unreadable != nil {
 			w.unreadable = append(w.unreadable, m)
 		}
 		w.collectImports(m)
-		for i, e := range m.Events {
-			if e.ImportRecord != "" {
-				continue
-			}
-			e.SourceID, e.EndpointID = packed(e.SourceID), packed(e.EndpointID)
-			w.result.Rows = append(w.result.Rows, Row{Event: e, order: order{
-				micros(e.Time), m.Node, m.Incarnation, m.Sequence, int32(i),
-			}})
-			w.rows = append(w.rows, &w.result.Rows[len(w.result.Rows)-1])
+		w.collectRows(m)
+	}
+}
+
+// lastSequence returns the position of a stream after the messages collected so far.
+func (w *write) lastSequence(key stream) uint64 {
+	if sequence, ok := w.offsets[key]; ok {
+		return sequence
+	}
+	return w.store.offsets[key]
+}
+
+// collectRows adds the events of a message, except the pieces of an import's record.
+func (w *write) collectRows(m Message) {
+	for i, e := range m.Events {
+		if e.ImportRecord != "" {
+			continue
 		}
+
+		e.SourceID, e.EndpointID = packed(e.SourceID), packed(e.EndpointID)
+		at := order{time: micros(e.Time), node: m.Node, incarnation: m.Incarnation, sequence: m.Sequence, position: int32(i)}
+		w.result.Rows = append(w.result.Rows, Row{Event: e, order: at})
+		w.rows = append(w.rows, &w.result.Rows[len(w.result.Rows)-1])
 	}
 }
 
@@ -205,6 +222,8 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 	if err := w.store.reach("begun"); err != nil {
 		return err
 	}
+
+	// Decide which rows are added and removed.
 	touched := map[pullKey]*span{}
 	if w.correction != nil {
 		if err := w.correction(w, tx, touched); err != nil {
@@ -219,12 +238,16 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 	if w.hasExpiredDays() {
 		w.dropExpired()
 	}
+
+	// Decide which of them count, and store them.
 	if err := w.countPulls(ctx, tx, touched); err != nil {
 		return fmt.Errorf("count pulls: %w", err)
 	}
 	if err := w.appendRows(ctx, tx, w.rows); err != nil {
 		return err
 	}
+
+	// Update what depends on the rows.
 	if slices.ContainsFunc(w.rows, w.hasNewSubject) {
 		if err := w.addNames(); err != nil {
 			return err
@@ -238,6 +261,8 @@ func (w *write) run(ctx context.Context, tx *sql.Tx) error {
 	if err := w.markDays(ctx, tx); err != nil {
 		return fmt.Errorf("mark daily totals as outdated: %w", err)
 	}
+
+	// Store the rest of the messages.
 	if len(w.unreadable)+len(w.reread) > 0 {
 		if err := w.setAside(ctx, tx); err != nil {
 			return fmt.Errorf("store unreadable messages: %w", err)
@@ -270,7 +295,12 @@ func (w *write) judgeNew(ctx context.Context, tx *sql.Tx, touched map[pullKey]*s
 // hasExpiredDays reports whether a new row isn't later than the last day that --retention has deleted.
 func (w *write) hasExpiredDays() bool {
 	expired := w.monthFiles.expired
-	return len(expired) > 0 && slices.ContainsFunc(w.rows, func(r *Row) bool { return dayOf(r.order.time) < expired[len(expired)-1].end })
+	if len(expired) == 0 {
+		return false
+	}
+
+	end := expired[len(expired)-1].end
+	return slices.ContainsFunc(w.rows, func(r *Row) bool { return dayOf(r.order.time) < end })
 }
 
 // hasNewSubject reports whether no stored row has the same owner, package and pixel.
@@ -286,8 +316,11 @@ func (r *Row) subject() report.Subject {
 // markDays tells rollups and moves that are under way which days this write changes. Days that don't
 // wait for their rollups yet are listed in the database.
 func (w *write) markDays(ctx context.Context, tx *sql.Tx) error {
-	s, now := w.store, time.Now()
-	unfinished, late := firstUnfinishedDay(now), int64(0)
+	s := w.store
+	now := time.Now()
+
+	unfinished := firstUnfinishedDay(now)
+	var late int64
 	for _, r := range w.rows {
 		day := dayOf(r.order.time)
 		w.touched[day] = true
@@ -300,13 +333,14 @@ func (w *write) markDays(ctx context.Context, tx *sql.Tx) error {
 	outdated := false
 	for day := range w.touched {
 		month := monthOf(day * microDay)
-		if s.days.rolling.first <= day && day < s.days.rolling.end {
-			s.days.changed[day] = true
-		}
-		s.days.monthChanged = s.days.monthChanged || month == s.days.rollingMonth
+		s.days.noteWrite(day, month)
 		s.move.noteWrite(month, now)
-		_, listed := s.days.waiting[day]
-		outdated = outdated || !listed || s.days.rolled[day] || s.days.months[month]
+
+		_, isWaiting := s.days.waiting[day]
+		hasRollups := s.days.rolled[day] || s.days.months[month]
+		if !isWaiting || hasRollups {
+			outdated = true
+		}
 	}
 	if !outdated {
 		return nil
@@ -324,23 +358,28 @@ func (w *write) appendRows(ctx context.Context, tx *sql.Tx, rows []*Row) error {
 func (w *write) storePositions(ctx context.Context, tx *sql.Tx) error {
 	for key, sequence := range w.offsets {
 		statement := `INSERT INTO offsets VALUES ($1, $2::UUID, $3, $4)`
-		if _, stored := w.store.offsets[key]; stored {
+		if _, ok := w.store.offsets[key]; ok {
 			statement = `UPDATE offsets SET sequence = $3, updated = $4 WHERE node = $1 AND incarnation = $2::UUID`
 		}
-		if _, err := tx.ExecContext(ctx, statement, key.node, uuid.UUID(key.incarnation).String(), sequence, time.Now().UTC()); err != nil {
+
+		_, err := tx.ExecContext(ctx, statement, key.node, uuid.UUID(key.incarnation).String(), sequence, time.Now().UTC())
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// updateCaches updates the data in memory after the commit.
+// updateCaches updates the data in memory after the commit, and leaves only the stored rows in the result.
 func (w *write) updateCaches() {
-	s, now := w.store, time.Now()
+	s := w.store
+	now := time.Now()
+
 	maps.Copy(s.offsets, w.offsets)
 	for key, n := range w.added {
 		s.pulls.markStored(key, n)
 	}
+
 	for day := range w.touched {
 		delete(s.days.rolled, day)
 		delete(s.days.months, monthOf(day*microDay))
@@ -349,6 +388,7 @@ func (w *write) updateCaches() {
 			delete(s.pace.attempts, day) // a correction doesn't trickle in like late events
 		}
 	}
+
 	if len(w.named) > 0 {
 		w.cacheNames()
 	}
@@ -356,6 +396,7 @@ func (w *write) updateCaches() {
 	if w.result.Expired > 0 {
 		s.countExpired(w.result.Expired)
 	}
+
 	if len(w.rows) < len(w.result.Rows) {
 		kept := w.result.Rows[:0]
 		for _, r := range w.rows {
@@ -363,6 +404,7 @@ func (w *write) updateCaches() {
 		}
 		w.result.Rows = kept
 	}
+
 	s.pulls.shrink(now, s.opts.Horizon)
 }
 
@@ -372,24 +414,27 @@ func (w *write) updateCaches() {
 func (s *Store) transact(ctx context.Context, f func(tx *sql.Tx) error) (err error) {
 	s.dirty = true
 	defer func() {
-		if err != nil && isFatal(err) {
+		if isFatal(err) {
 			s.closeWriter()
 		}
 	}()
+
 	tx, err := s.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}
-	done := false
+	committing := false
 	defer func() {
-		if !done {
+		if !committing {
 			_ = tx.Rollback() // the first error is more useful
 		}
 	}()
+
 	if err := f(tx); err != nil {
 		return err
 	}
-	done = true
+
+	committing = true
 	if err := runUnlessLost(tx.Commit); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
