@@ -126,6 +126,7 @@ func (s *Store) readCompanies(ctx context.Context) error {
 		return err
 	}
 	defer tx.Rollback() //nolint:errcheck // after a commit, there is nothing to roll back
+
 	if err := run(ctx, tx, `DELETE FROM company_names`); err != nil {
 		return err
 	}

@@ -89,6 +89,8 @@ func (s *Store) exclude(ctx context.Context, p *pass, owner string) error {
 	if err != nil {
 		return err
 	}
+
+	// A file is copied once, however many of its slices change.
 	sameFile := func(a, b slice) bool { return a.file != "" && a.file == b.file }
 	for _, part := range slices.CompactFunc(parts, sameFile) {
 		if part.file == "" {

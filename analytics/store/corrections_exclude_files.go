@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"maps"
 
 	"github.com/tallygate/tallygate/analytics/report"
 )
@@ -79,13 +78,13 @@ func (w *write) replaceFile(ctx context.Context, tx *sql.Tx, old, corrected file
 		return err
 	}
 
-	next := &monthFileSet{files: maps.Clone(w.monthFiles.files), gone: maps.Clone(w.monthFiles.gone), expired: w.monthFiles.expired}
+	next := w.monthFiles.clone()
 	next.files[corrected.path] = corrected
 	if next.gone[old.path] {
 		next.gone[corrected.path] = true
 	}
-	delete(next.files, old.path)
-	delete(next.gone, old.path)
+	next.remove(old.path)
+
 	w.monthFiles = next
 	return w.store.makeViews(ctx, tx, next)
 }

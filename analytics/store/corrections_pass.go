@@ -54,13 +54,16 @@ type pass struct {
 func (s *Store) runJudge(ctx context.Context) {
 	for ctx.Err() == nil {
 		more, err := s.Rejudge(ctx)
-		wake, pause := s.judging.wake, maintainInterval // names change without a wake-up
-		if err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot apply changed exclusions, networks or variables to stored events; retrying", "err", err)
-			wake, pause = nil, 10*maintainInterval
-		}
 		if more && err == nil {
 			continue
+		}
+
+		wake := s.judging.wake
+		pause := maintainInterval // names change without a wake-up
+		if err != nil && ctx.Err() == nil {
+			s.log.Warn("cannot apply changed exclusions, networks or variables to stored events; retrying", "err", err)
+			wake = nil
+			pause = 10 * maintainInterval
 		}
 
 		select {
@@ -116,8 +119,11 @@ func (s *Store) beginPass(ctx context.Context) (*pass, error) {
 	if err := s.ensureOpen(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.adoptRules(ctx); err != nil || len(j.unjudged) == 0 {
+	if err := s.adoptRules(ctx); err != nil {
 		return nil, err
+	}
+	if len(j.unjudged) == 0 {
+		return nil, nil
 	}
 
 	j.leftFiles = false
@@ -190,9 +196,10 @@ func (s *Store) correct(ctx context.Context, p *pass, change correction) error {
 
 // selectRows joins the conditions of the scopes.
 func (p *pass) selectRows(ctx context.Context, db database) error {
-	networks := false
 	p.exclusions.Add("(false")
 	p.others.Add("(false")
+
+	networksChanged := false
 	for _, text := range slices.Sorted(maps.Keys(p.scopes)) {
 		var scope judge.Scope
 		if err := json.Unmarshal([]byte(text), &scope); err != nil {
@@ -201,7 +208,7 @@ func (p *pass) selectRows(ctx context.Context, db database) error {
 
 		p.erases = p.erases || scope.Erases
 		if scope.Networks != "" {
-			networks = true
+			networksChanged = true
 			continue
 		}
 
@@ -215,7 +222,7 @@ func (p *pass) selectRows(ctx context.Context, db database) error {
 		}
 	}
 
-	if networks {
+	if networksChanged {
 		numbers, err := relabelledNetworks(ctx, db, p.rules)
 		if err != nil {
 			return err
@@ -224,6 +231,7 @@ func (p *pass) selectRows(ctx context.Context, db database) error {
 			p.others.Add(" OR asn IN (SELECT unnest(?::UINTEGER[]))", "["+strings.Join(numbers, ",")+"]")
 		}
 	}
+
 	p.exclusions.Add(")")
 	p.others.Add(")")
 	return nil
@@ -262,7 +270,7 @@ func (s *Store) listUnjudgedDays(ctx context.Context, rows report.Statement) err
 func (s *Store) finishPass(ctx context.Context, p *pass) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.dirty || s.writer == nil || s.epoch != p.epoch {
+	if !s.isCurrent(p.epoch) || s.writer == nil {
 		return errReloaded
 	}
 

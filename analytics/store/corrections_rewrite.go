@@ -59,10 +59,12 @@ func (w *write) judgeStale(ctx context.Context, tx *sql.Tx, part slice, selected
 		}
 
 		changed = append(changed, r)
-		if _, isPull := r.pull(); isPull == wasPull {
+		_, isPull := r.pull()
+		if isPull == wasPull {
 			sameChain = append(sameChain, r)
 			continue
 		}
+
 		w.rows = append(w.rows, r)
 		if wasPull {
 			touch(touched, chain, r.order.time)

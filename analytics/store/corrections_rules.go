@@ -100,6 +100,7 @@ func (s *Store) adoptRules(ctx context.Context) error {
 			scopes[encodeScope(scope)] = true
 		}
 	}
+
 	came, went := missingIn(j.judgedBy, scopes), missingIn(scopes, j.judgedBy)
 	if len(came)+len(went) > 0 {
 		if err := s.replaceScopes(ctx, came, went); err != nil {
@@ -107,7 +108,8 @@ func (s *Store) adoptRules(ctx context.Context) error {
 		}
 	}
 
-	j.rules, j.names, j.judgedBy = rules, names, scopes
+	j.rules, j.names = rules, names
+	j.judgedBy = scopes
 	return nil
 }
 
@@ -123,15 +125,17 @@ func missingIn(set, others map[string]bool) (list []string) {
 
 func (s *Store) replaceScopes(ctx context.Context, came, went []string) error {
 	changed := slices.Concat(came, went)
+	steps := []struct {
+		statement string
+		scopes    []string
+	}{
+		{`INSERT INTO judged_by SELECT unnest(?::VARCHAR[])`, came},
+		{`DELETE FROM judged_by WHERE scope IN (SELECT unnest(?::VARCHAR[]))`, went},
+		{`INSERT INTO unjudged SELECT unnest(?::VARCHAR[]) EXCEPT FROM unjudged`, changed},
+	}
+
 	err := s.transact(ctx, func(tx *sql.Tx) error {
-		for _, step := range []struct {
-			statement string
-			scopes    []string
-		}{
-			{`INSERT INTO judged_by SELECT unnest(?::VARCHAR[])`, came},
-			{`DELETE FROM judged_by WHERE scope IN (SELECT unnest(?::VARCHAR[]))`, went},
-			{`INSERT INTO unjudged SELECT unnest(?::VARCHAR[]) EXCEPT FROM unjudged`, changed},
-		} {
+		for _, step := range steps {
 			if len(step.scopes) == 0 {
 				continue
 			}
@@ -184,7 +188,9 @@ func (s *Store) isJudged() bool {
 	if j.wanted.Load() == nil {
 		return len(j.judgedBy)+len(j.unjudged) == 0
 	}
-	return j.wanted.Load() == j.rules && s.names.Load() == j.names && len(j.unjudged) == 0
+
+	usesNewest := j.wanted.Load() == j.rules && s.names.Load() == j.names
+	return usesNewest && len(j.unjudged) == 0
 }
 
 // catalogVersion returns the version of the rules in use, or zero.

@@ -48,6 +48,7 @@ func (s *Store) Scrub(ctx context.Context, now time.Time) (scrubbed bool, err er
 	if db == nil {
 		return false, nil
 	}
+
 	var last sql.NullTime
 	if err := db.QueryRowContext(ctx, `SELECT max(time) FROM erased`).Scan(&last); err != nil {
 		return false, fmt.Errorf("look for erasures: %w", err)
@@ -58,14 +59,18 @@ func (s *Store) Scrub(ctx context.Context, now time.Time) (scrubbed bool, err er
 
 	s.rewriting.Lock()
 	defer s.rewriting.Unlock()
-	if now.Sub(s.lastScrub).Abs() < scrubPause || !s.awaitNoReaders(ctx, db, 0) {
+	if now.Sub(s.lastScrub).Abs() < scrubPause {
+		return false, nil
+	}
+	isIdle := s.awaitNoReaders(ctx, db, 0)
+	if !isIdle {
 		return false, nil
 	}
 	s.lastScrub = now
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.dirty || s.writer == nil || s.instance() != db {
+	if !s.writerIsReady() || s.instance() != db {
 		return false, nil
 	}
 
@@ -82,12 +87,14 @@ func (s *Store) Scrub(ctx context.Context, now time.Time) (scrubbed bool, err er
 	}
 
 	err = errBusy
-	if s.awaitNoReaders(ctx, db, 1) {
+	isIdle = s.awaitNoReaders(ctx, db, 1) // the copy is our own file
+	if isIdle {
 		err = s.install(ctx, func() error { return renameDatabase(path, s.opts.Dir) })
 	}
 	if err != nil {
-		return false, errors.Join(fmt.Errorf("replace the database by a copy without erased values: %w", err), removeAll(path))
+		return false, errors.Join(fmt.Errorf("replace the database by a copy without erased values: %w", err), removeDatabase(path))
 	}
+
 	s.log.Info("rewrote the event database without erased values")
 	return true, nil
 }

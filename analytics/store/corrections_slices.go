@@ -35,16 +35,23 @@ func (s *Store) findSlices(ctx context.Context, selected report.Statement) (list
 			return err
 		}
 
-		if n := len(list); n > 0 && list[n-1].file == next.file && list[n-1].rows+next.rows <= limit {
-			list[n-1].to, list[n-1].rows = next.to, list[n-1].rows+next.rows
-			return nil
+		if len(list) > 0 {
+			last := &list[len(list)-1]
+			if last.file == next.file && last.rows+next.rows <= limit {
+				last.to = next.to
+				last.rows += next.rows
+				return nil
+			}
 		}
+
 		next.parts = (next.rows + limit - 1) / limit
-		for next.part = range next.parts {
+		for part := range next.parts {
+			next.part = part
 			list = append(list, next)
 		}
 		return nil
 	}
+
 	err = s.scan(ctx, func(conn *sql.Conn) error { return each(ctx, conn, counts.Text, add, counts.Args...) })
 	return list, err
 }

@@ -75,7 +75,8 @@ func (s *Store) FindRows(ctx context.Context, events []*event.Event) (found []lo
 			// Nothing is a better match than the same unique ID, in either of its forms.
 			settled := map[int64]bool{}
 			for _, r := range rows {
-				if e := events[r.Event]; comparableID(r.UniqueID) == comparableID(clean(e.UniqueID)) {
+				e := events[r.Event]
+				if comparableID(r.UniqueID) == comparableID(clean(e.UniqueID)) {
 					r.UniqueID = e.UniqueID
 					settled[int64(r.Event)] = lineNumber(e) == 0
 				}
@@ -106,7 +107,8 @@ func (s *Store) search(ctx context.Context, db database, by rowSearch, wanted []
 	byKey := map[string][]*Row{}
 	for _, r := range wanted {
 		key := by.key(r.Event)
-		keys, byKey[key] = append(keys, key), append(byKey[key], r)
+		keys = append(keys, key)
+		byKey[key] = append(byKey[key], r)
 	}
 
 	ofPackages := commonCondition(slicesx.Map(wanted, (*Row).unique))
@@ -150,7 +152,8 @@ func inSecondsOf(_ context.Context, _ database, wanted []*Row) (string, error) {
 // compare describes a stored row for the import of a wanted one.
 func (s *Store) compare(wanted, stored *Row) lookup.Row {
 	// An erasure or a renamed company must not make a line look corrected.
-	if rules := s.judging.wanted.Load(); rules != nil {
+	rules := s.judging.wanted.Load()
+	if rules != nil {
 		wanted.recorded = rules.Judge(wanted.Event, wanted.Owner, wanted.recorded)
 		stored.recorded = rules.Judge(stored.Event, wanted.Owner, stored.recorded)
 	}
@@ -177,7 +180,8 @@ func sameRequest(a, b *event.Event) bool {
 
 	// An export states what the store has decided about the requests of a pull.
 	sameReason := a.Uncounted == b.Uncounted || a.Uncounted == event.SamePull || b.Uncounted == event.SamePull
-	return micros(a.Time) == micros(b.Time) && sameReason && slices.Equal(texts(a), texts(b)) && slices.Equal(a.Variables, b.Variables)
+	sameTime := micros(a.Time) == micros(b.Time)
+	return sameTime && sameReason && slices.Equal(texts(a), texts(b)) && slices.Equal(a.Variables, b.Variables)
 }
 
 // sourcesDiffer reports whether two events are known to name different senders.

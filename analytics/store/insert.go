@@ -72,7 +72,8 @@ func (in insertion) newAppender(conn driver.Conn) (*duckdb.Appender, error) {
 		if err != nil {
 			return nil, fmt.Errorf("column %s: add its type to driverTypes: %w", c.Name, err)
 		}
-		names, types = append(names, c.Name), append(types, info)
+		names = append(names, c.Name)
+		types = append(types, info)
 	}
 
 	statement := "INSERT INTO events_raw SELECT " + strings.Join(in.selected, ", ") + " FROM passed"

@@ -70,8 +70,8 @@ func useRestoredFiles(dir string) error {
 	return durable.SyncDir(dir)
 }
 
-// recoverInstall completes or undoes an interrupted [Install]. a has the files that the database records.
-func (s *Store) recoverInstall(a *monthFileSet) error {
+// recoverInstall completes or undoes an interrupted [Install]. set has the files that the database records.
+func (s *Store) recoverInstall(set *monthFileSet) error {
 	restored := filepath.Join(s.opts.Dir, restoredFolder)
 	entries, err := os.ReadDir(restored)
 	switch {
@@ -79,11 +79,11 @@ func (s *Store) recoverInstall(a *monthFileSet) error {
 		return nil
 	case err != nil:
 		return err
-	case len(entries) == 0 && len(a.files) == 0: // the previous files may have erased values
+	case len(entries) == 0 && len(set.files) == 0: // the previous files may have erased values
 		return useRestoredFiles(s.opts.Dir)
 	}
 
-	for path := range a.files {
+	for path := range set.files {
 		_, err := os.Stat(filepath.Join(restored, filepath.FromSlash(path)))
 		if err == nil {
 			return useRestoredFiles(s.opts.Dir)

@@ -28,15 +28,23 @@ const (
 func (s *Store) Merge(ctx context.Context, path string) error {
 	ctx, done := s.Disposable(ctx)
 	defer done()
-	err := s.addTo(ctx, path)
-	if err == nil {
-		err = s.finishCopy(ctx, path)
-	}
-	if _, logErr := os.Stat(path + ".wal"); err == nil && logErr == nil {
-		err = errors.New("the copy has changes outside its file")
-	}
-	if err != nil {
+
+	if err := s.mergeInto(ctx, path); err != nil {
 		return fmt.Errorf("merge databases: %w", errors.Join(err, context.Cause(ctx), os.RemoveAll(s.IncomingDir())))
+	}
+	return nil
+}
+
+func (s *Store) mergeInto(ctx context.Context, path string) error {
+	if err := s.addTo(ctx, path); err != nil {
+		return err
+	}
+	if err := s.finishCopy(ctx, path); err != nil {
+		return err
+	}
+
+	if _, err := os.Stat(path + ".wal"); err == nil {
+		return errors.New("the copy has changes outside its file")
 	}
 	return nil
 }
@@ -48,9 +56,11 @@ func (s *Store) addTo(ctx context.Context, path string) error {
 		return err
 	}
 	defer conn.Close()
+
 	if err := run(ctx, conn, "ATTACH "+literal(path)+" AS "+mergedName); err != nil {
 		return err
 	}
+
 	err = s.inTransaction(ctx, func(conn *sql.Conn) error { return s.addTables(ctx, conn, filepath.Dir(path)) })
 	if err == nil {
 		err = run(ctx, conn, "CHECKPOINT "+mergedName)
@@ -68,17 +78,23 @@ func (s *Store) addTables(ctx context.Context, conn *sql.Conn, dir string) error
 	if err := s.findSurplus(ctx, conn); err != nil {
 		return err
 	}
+
 	return run(ctx, conn,
 		findTwinLines,
+
+		// Each stream continues at the further of its two positions.
 		`CREATE TEMP TABLE furthest AS SELECT node, incarnation, max(sequence) AS sequence, max(updated) AS updated
 			FROM (FROM offsets UNION ALL FROM merged.offsets) GROUP BY ALL`,
 		`DELETE FROM merged.offsets`,
 		`INSERT INTO merged.offsets FROM furthest`,
+
 		`INSERT INTO merged.unreadable FROM unreadable ANTI JOIN merged.unreadable o USING (incarnation, sequence)`,
 		`INSERT INTO merged.imports FROM imports ANTI JOIN merged.imports o USING (id, updated)`,
 		dropOutdatedImports("merged.imports"),
+
 		// Our rows have our judgement.
 		`INSERT INTO merged.unjudged FROM (FROM judged_by UNION FROM unjudged) EXCEPT FROM merged.unjudged`,
+
 		// Deleted packages keep their last names. If the copy has events but no names, the table is filled from the rows and totals later.
 		`INSERT INTO merged.names FROM names n WHERE (EXISTS (FROM merged.names) OR NOT (
 				EXISTS (FROM merged.events_raw) OR EXISTS (FROM merged.archive_files) OR EXISTS (FROM merged.rollup_package)))
@@ -89,29 +105,12 @@ func (s *Store) addTables(ctx context.Context, conn *sql.Conn, dir string) error
 // chooseExpiredDays decides about the days that have expired in one of the databases. Where ours are better, it
 // deletes the copy's, and adds our totals if we have no rows.
 func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
-	// events returns a query for the number of counted and excluded events of those days.
-	events := func(prefix, rows string) string {
-		return fmt.Sprintf(`SELECT day, true AS expired, coalesce(judged, 0) AS judged, coalesce(sum(downloads + views + events), 0) + coalesce(excluded, 0) AS n
-			FROM %[1]srolled_days LEFT JOIN %[1]srollup_owner_hours USING (day) WHERE expired GROUP BY day, judged, excluded
-			UNION ALL SELECT time::DATE, false, NULL, count(*) FILTER (counted) FROM %[2]s
-			WHERE time < (SELECT max(day) + 1 FROM expired_days) AND time::DATE IN (FROM expired_days) GROUP BY 1`, prefix, rows)
-	}
-	// Rows can still be judged, so they are newer than any totals.
-	const judgedLater = `(NOT o.expired OR coalesce(o.judged > t.judged, false))`
-	err := run(ctx, conn,
-		`CREATE TEMP TABLE expired_days AS SELECT day FROM rolled_days WHERE expired UNION SELECT day FROM merged.rolled_days WHERE expired`,
-		`CREATE TEMP TABLE choices AS SELECT day, o.expired, o.n > coalesce(t.n, 0) OR o.expired AND t.n IS NULL OR o.n = coalesce(t.n, 0) AND `+judgedLater+` AS ours
-			FROM (`+events("", "events_all")+`) o LEFT JOIN (`+events("merged.", "merged_events")+`) t USING (day)`)
-	if err != nil {
+	if err := compareExpiredDays(ctx, conn); err != nil {
 		return err
 	}
-	var limit time.Time // the first day that this store keeps
-	if s.opts.Retention > 0 && !s.awaitsArchive(time.Now()) {
-		now, err := s.opts.Clock(time.Now())
-		if err == nil {
-			limit = now.Add(-s.opts.Retention).UTC().Truncate(24 * time.Hour)
-		}
-	}
+
+	// Rows within the retention stay, even if the copy has greater totals.
+	limit := s.firstDayKeptInMerge()
 	kept, err := column[string](ctx, conn, `UPDATE choices SET ours = true WHERE NOT ours AND NOT expired AND day > `+timestamp(limit.UnixMicro())+` RETURNING day::VARCHAR`)
 	if err != nil {
 		return err
@@ -119,13 +118,57 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 	if len(kept) > 0 {
 		s.log.Warn("another node has greater totals of days whose events it has deleted; this node keeps its events and its lower totals", "days", kept)
 	}
-	if chosen, err := column[int](ctx, conn, `SELECT 1 FROM choices WHERE ours LIMIT 1`); err != nil || len(chosen) == 0 {
+
+	chosen, err := column[int](ctx, conn, `SELECT 1 FROM choices WHERE ours LIMIT 1`)
+	if err != nil || len(chosen) == 0 {
 		return err
 	}
+	return replaceChosenDays(ctx, conn)
+}
+
+// compareExpiredDays creates the temporary table choices. For each of our days that has expired in one of the
+// databases, it says whether ours has expired, and whether ours is better. In the statements, o is ours and t theirs.
+func compareExpiredDays(ctx context.Context, conn *sql.Conn) error {
+	// events returns a query for the number of counted and excluded events of those days.
+	events := func(prefix, rows string) string {
+		return fmt.Sprintf(`SELECT day, true AS expired, coalesce(judged, 0) AS judged, coalesce(sum(downloads + views + events), 0) + coalesce(excluded, 0) AS n
+			FROM %[1]srolled_days LEFT JOIN %[1]srollup_owner_hours USING (day) WHERE expired GROUP BY day, judged, excluded
+			UNION ALL SELECT time::DATE, false, NULL, count(*) FILTER (counted) FROM %[2]s
+			WHERE time < (SELECT max(day) + 1 FROM expired_days) AND time::DATE IN (FROM expired_days) GROUP BY 1`, prefix, rows)
+	}
+
+	const (
+		hasMoreEvents   = `o.n > coalesce(t.n, 0)`
+		copyLacksTotals = `(o.expired AND t.n IS NULL)`
+		isJudgedLater   = `(NOT o.expired OR coalesce(o.judged > t.judged, false))` // rows can still be judged, so they are newer than any totals
+		isEqualAndNewer = `(o.n = coalesce(t.n, 0) AND ` + isJudgedLater + `)`
+	)
+	return run(ctx, conn,
+		`CREATE TEMP TABLE expired_days AS SELECT day FROM rolled_days WHERE expired UNION SELECT day FROM merged.rolled_days WHERE expired`,
+		`CREATE TEMP TABLE choices AS SELECT day, o.expired, `+hasMoreEvents+` OR `+copyLacksTotals+` OR `+isEqualAndNewer+` AS ours
+			FROM (`+events("", "events_all")+`) o LEFT JOIN (`+events("merged.", "merged_events")+`) t USING (day)`)
+}
+
+// firstDayKeptInMerge is [Store.RetainsFrom] now. It is zero while this store may delete no rows.
+func (s *Store) firstDayKeptInMerge() time.Time {
+	if s.opts.Retention <= 0 || s.awaitsArchive(time.Now()) {
+		return time.Time{}
+	}
+
+	now, err := s.opts.Clock(time.Now())
+	if err != nil {
+		return time.Time{}
+	}
+	return s.RetainsFrom(now)
+}
+
+// replaceChosenDays deletes from the copy the days for which ours are better, and adds our totals of those that have expired.
+func replaceChosenDays(ctx context.Context, conn *sql.Conn) error {
 	tables, err := dayTables(ctx, conn)
 	if err != nil {
 		return err
 	}
+
 	const ours = "SELECT day FROM choices WHERE ours"
 	statements := []string{
 		"DELETE FROM merged.events_raw WHERE time::DATE IN (" + ours + ")", // rows in files go with loadChangedFiles
@@ -142,44 +185,67 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 // findSurplus puts our rows that the copy lacks into a table there. To need little memory, it compares the rows of
 // a few hours at a time, and only if their hashes differ.
 func (s *Store) findSurplus(ctx context.Context, conn *sql.Conn) error {
-	const hours = `SELECT epoch_us(date_trunc('hour', time)) AS hour, count(*) AS n, sum(hash(incarnation, sequence, position)) AS hash FROM `
-	type period struct {
-		from, to, rows int64
-		differs        bool
-	}
-	var periods []period
-	err := each(ctx, conn, `SELECT hour, o.n + coalesce(t.n, 0), o.n IS DISTINCT FROM t.n OR o.hash IS DISTINCT FROM t.hash
-		FROM (`+hours+`events_all GROUP BY 1) o LEFT JOIN (`+hours+`merged_events GROUP BY 1) t USING (hour) ORDER BY hour`, func(rows *sql.Rows) error {
-		var p period
-		err := rows.Scan(&p.from, &p.rows, &p.differs)
-		p.to = p.from + time.Hour.Microseconds()
-		if n := len(periods); n > 0 && periods[n-1].rows+p.rows <= s.opts.RollRows {
-			last := periods[n-1]
-			periods[n-1] = period{last.from, p.to, last.rows + p.rows, last.differs || p.differs}
-		} else {
-			periods = append(periods, p)
-		}
-		return err
-	})
+	periods, err := s.comparePeriods(ctx, conn)
 	if err != nil {
 		return err
 	}
+
 	statements := []string{"CREATE TABLE merged.surplus AS FROM events_all WHERE false"}
 	for _, p := range periods {
-		if within := " WHERE time >= " + timestamp(p.from) + " AND time < " + timestamp(p.to); p.differs {
-			statements = append(statements, "INSERT INTO merged.surplus FROM (FROM events_all"+within+
-				") ANTI JOIN (FROM merged_events"+within+") USING (incarnation, sequence, position)")
+		if !p.differs {
+			continue
 		}
+
+		within := " WHERE time >= " + timestamp(p.from) + " AND time < " + timestamp(p.to)
+		statements = append(statements, "INSERT INTO merged.surplus FROM (FROM events_all"+within+
+			") ANTI JOIN (FROM merged_events"+within+") USING (incarnation, sequence, position)")
 	}
 	return run(ctx, conn, statements...)
 }
 
+// comparedPeriod is some hours in which this store has rows.
+type comparedPeriod struct {
+	from, to int64 // microseconds, [from, to)
+	rows     int64 // in both databases together
+	differs  bool
+}
+
+// comparePeriods compares the hashes of each hour with those of the copy. It joins hours up to [Options.RollRows] rows.
+func (s *Store) comparePeriods(ctx context.Context, conn *sql.Conn) (periods []comparedPeriod, err error) {
+	const hours = `SELECT epoch_us(date_trunc('hour', time)) AS hour, count(*) AS n, sum(hash(incarnation, sequence, position)) AS hash FROM `
+	const query = `SELECT hour, o.n + coalesce(t.n, 0), o.n IS DISTINCT FROM t.n OR o.hash IS DISTINCT FROM t.hash
+		FROM (` + hours + `events_all GROUP BY 1) o LEFT JOIN (` + hours + `merged_events GROUP BY 1) t USING (hour) ORDER BY hour`
+
+	err = each(ctx, conn, query, func(rows *sql.Rows) error {
+		var hour comparedPeriod
+		if err := rows.Scan(&hour.from, &hour.rows, &hour.differs); err != nil {
+			return err
+		}
+		hour.to = hour.from + time.Hour.Microseconds()
+
+		fitsIntoLast := len(periods) > 0 && periods[len(periods)-1].rows+hour.rows <= s.opts.RollRows
+		if !fitsIntoLast {
+			periods = append(periods, hour)
+			return nil
+		}
+
+		last := &periods[len(periods)-1]
+		last.to = hour.to
+		last.rows += hour.rows
+		last.differs = last.differs || hour.differs
+		return nil
+	})
+	return periods, err
+}
+
 // finishCopy opens the copy as a store, and writes the rows that addTo has found.
 func (s *Store) finishCopy(ctx context.Context, path string) error {
-	return withStore(ctx, Options{Dir: filepath.Dir(path), MemoryLimit: s.opts.MemoryLimit, Threads: s.opts.Threads}, func(merged *Store) error {
+	o := Options{Dir: filepath.Dir(path), MemoryLimit: s.opts.MemoryLimit, Threads: s.opts.Threads}
+	return withStore(ctx, o, func(merged *Store) error {
 		if err := merged.writeSurplus(ctx); err != nil { // it has no rules, so its own become unjudged
 			return err
 		}
+
 		return run(ctx, merged.instance(),
 			// Only one of the two nodes could read these. They would count twice when they are read again.
 			"DELETE FROM unreadable USING events_all e WHERE e.incarnation = unreadable.incarnation AND e.sequence = unreadable.sequence",
@@ -194,11 +260,13 @@ func (s *Store) writeSurplus(ctx context.Context) error {
 	if err := db.QueryRowContext(ctx, `SELECT coalesce(max(rowid) + 1, 0) FROM surplus`).Scan(&end); err != nil {
 		return err
 	}
+
 	for first := int64(0); first < end; first += mergeBatch {
 		rows, err := readRows(ctx, db, "rowid", fmt.Sprintf("surplus WHERE rowid >= %d AND rowid < %d", first, first+mergeBatch))
 		if err != nil {
 			return err
 		}
+
 		_, err = s.apply(ctx, func(w *write) {
 			w.result.Rows = rows
 			for i := range rows {
@@ -209,6 +277,7 @@ func (s *Store) writeSurplus(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if err := s.removeImportedTwins(ctx); err != nil {
 		return err
 	}

@@ -56,7 +56,8 @@ func (s *Store) removeImportedTwins(ctx context.Context) error {
 		return err
 	}
 
-	for range (found + mergeBatch - 1) / mergeBatch {
+	batches := (found + mergeBatch - 1) / mergeBatch
+	for range batches {
 		twins, err := readRows(ctx, s.instance(), "0", fmt.Sprintf("events_all SEMI JOIN twin_lines USING (incarnation, sequence, position) LIMIT %d", mergeBatch))
 		if err != nil {
 			return err
@@ -68,7 +69,7 @@ func (s *Store) removeImportedTwins(ctx context.Context) error {
 	return run(ctx, s.instance(), "DROP TABLE twin_lines")
 }
 
-// removeTwins removes those of the write. It adds the chains of pulls that they leave to touched.
+// removeTwins removes the rows in w.twins. It adds the chains of pulls that they leave to touched.
 func (w *write) removeTwins(ctx context.Context, tx *sql.Tx, touched map[pullKey]*span) error {
 	var gone []storedRow
 	for _, r := range w.twins {

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// While a file of old events is missing, its rows can't be judged again, or compared with new ones. So its days
+// While a month file is missing, its rows can't be judged again, or compared with new ones. So its days
 // don't expire, which would make their totals final, and imports must leave them out.
 
 // missingFiles returns the files that were missing when the database was opened, or have disappeared since.
 func (s *Store) missingFiles() (list []file) {
-	a := s.monthFiles.Load()
-	if a == nil {
+	set := s.monthFiles.Load()
+	if set == nil {
 		return nil
 	}
 
-	for _, f := range a.files {
+	for _, f := range set.files {
 		if f.missing || fileSize(s.fileName(f.path)) != f.bytes {
 			list = append(list, f)
 		}

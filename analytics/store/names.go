@@ -20,8 +20,8 @@ import (
 // combination of owner, package and pixel in the rows, with today's names from the catalog.
 // Reports and views resolve those that differ.
 
-// namedTable creates the table names.
-const namedTable = `CREATE TABLE IF NOT EXISTS names (owner VARCHAR, package_id VARCHAR, package VARCHAR, pixel_id VARCHAR, pixel VARCHAR,
+// namesTable creates the table names.
+const namesTable = `CREATE TABLE IF NOT EXISTS names (owner VARCHAR, package_id VARCHAR, package VARCHAR, pixel_id VARCHAR, pixel VARCHAR,
 	owner_today VARCHAR, package_today VARCHAR, pixel_today VARCHAR);
 `
 
@@ -43,17 +43,22 @@ func (s *Store) Identify(view *catalog.View, changes []catalog.Change) {
 	c := &s.identities
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.view = view
+	if changes == nil {
+		c.all = true
+	}
 	if c.changed == nil {
 		c.changed = map[string]bool{}
 	}
-	c.all = c.all || changes == nil
+
 	for _, ch := range changes {
 		if ch.Kind == catalog.KindPackage || ch.Kind == catalog.KindPixel {
 			c.changed[ch.ID] = true
 		}
 		c.all = c.all || ch.ConcernsOwners()
 	}
+
 	if c.all || len(c.changed) > 0 {
 		c.waiting.Store(true)
 	}
@@ -63,9 +68,11 @@ func (s *Store) Identify(view *catalog.View, changes []catalog.Change) {
 func (c *identities) take() (view *catalog.View, changed map[string]bool, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	view, changed, all = c.view, c.changed, c.all
-	c.changed, c.all = nil, false
-	return view, changed, all
+
+	changed, all = c.changed, c.all
+	c.changed = nil
+	c.all = false
+	return c.view, changed, all
 }
 
 // done follows take when the names are updated. Until then, other readers have to wait for them too.
@@ -103,10 +110,13 @@ func (s *Store) CurrentNames(ctx context.Context) (map[report.Subject]report.Sub
 	}
 	defer s.mu.Unlock()
 
-	names, today := s.names.Load(), subjects{}
+	names := s.names.Load()
+	today := subjects{}
 	for was := range s.subjects {
 		is := was
-		is.Owner, is.Package, is.Pixel = names.Owner(was), names.Package(was.PackageID, was.Package), names.Pixel(was.PixelID, was.Pixel)
+		is.Owner = names.Owner(was)
+		is.Package = names.Package(was.PackageID, was.Package)
+		is.Pixel = names.Pixel(was.PixelID, was.Pixel)
 		today[was] = is
 	}
 	return today, nil
@@ -115,13 +125,18 @@ func (s *Store) CurrentNames(ctx context.Context) (map[report.Subject]report.Sub
 // refreshNames updates the names from the catalog. If that fails, the old names stay in use and the
 // next reader tries again.
 func (s *Store) refreshNames(ctx context.Context) {
-	if !s.identities.waiting.Load() || s.mu.LockContext(ctx) != nil {
+	if !s.identities.waiting.Load() {
+		return
+	}
+
+	if err := s.mu.LockContext(ctx); err != nil {
 		return
 	}
 	defer s.mu.Unlock()
-	if s.closed || s.dirty || s.writer == nil || s.instance() == nil {
+	if !s.writerIsReady() || s.instance() == nil {
 		return
 	}
+
 	if err := s.updateNames(ctx); err != nil {
 		s.log.Warn("cannot save the current names of packages and owners; retrying", "err", err)
 	}
@@ -136,24 +151,30 @@ func (s *Store) updateNames(ctx context.Context) error {
 	view, changed, all := s.identities.take()
 	defer s.identities.done()
 
-	differ := subjects{}
-	deleted := sync.OnceValue(view.IDs)
+	renamed := subjects{}
+	ids := sync.OnceValue(view.IDs)
 	for was, is := range s.subjects {
-		if all || changed[was.PackageID] || changed[was.PixelID] {
-			if now := currentSubject(view, deleted, was, is); now != is {
-				differ[was] = now
-			}
+		mayHaveChanged := all || changed[was.PackageID] || changed[was.PixelID]
+		if !mayHaveChanged {
+			continue
+		}
+
+		today := currentSubject(view, ids, was, is)
+		if today != is {
+			renamed[was] = today
 		}
 	}
-	if len(differ) == 0 && !all {
+	if len(renamed) == 0 && !all {
 		return nil
 	}
+
 	next := maps.Clone(s.subjects)
-	maps.Copy(next, differ)
+	maps.Copy(next, renamed)
 	names := namesOf(view, next)
-	if len(differ) == 0 && reflect.DeepEqual(names, s.names.Load()) {
+	if len(renamed) == 0 && reflect.DeepEqual(names, s.names.Load()) {
 		return nil
 	}
+
 	if err := s.saveNames(ctx, next, names); err != nil {
 		s.identities.updateAll()
 		return err
@@ -162,41 +183,56 @@ func (s *Store) updateNames(ctx context.Context) error {
 }
 
 // currentSubject returns today's owner and names of a recorded subject. is has the ones known so
-// far.
-func currentSubject(view *catalog.View, deleted func() *catalog.IDs, was, is report.Subject) report.Subject {
+// far. ids is only called for what the catalog lacks, because it is costly.
+func currentSubject(view *catalog.View, ids func() *catalog.IDs, was, is report.Subject) report.Subject {
 	if view == nil {
 		return is
 	}
 	is.Owner = currentOwner(view, is.Owner)
-	if px := view.Pixel(was.PixelID); px != nil {
-		is.Pixel = px.Name
-		if was.PackageID == "" {
-			is.Owner = px.Owner
-		}
-	} else if owner, name := deleted().Deleted(was.PixelID); owner != "" && was.PackageID == "" {
-		is.Owner, is.Pixel = owner, name
-	} else if was.PackageID == "" {
-		is.Owner = deleted().Unknown(is.Owner)
+
+	pixel := view.Pixel(was.PixelID)
+	if pixel != nil {
+		is.Pixel = pixel.Name
 	}
-	if p := view.Package(was.PackageID); p != nil {
-		is.Owner, is.Package = p.Owner, p.Name
-	} else if owner, name := deleted().Deleted(was.PackageID); owner != "" {
-		is.Owner, is.Package = owner, name
-	} else if was.PackageID != "" {
-		is.Owner = deleted().Unknown(is.Owner)
+
+	// The owner is that of the package or, without one, of the pixel.
+	pkg := view.Package(was.PackageID)
+	switch {
+	case pkg != nil:
+		is.Owner, is.Package = pkg.Owner, pkg.Name
+	case was.PackageID != "":
+		is.Owner, is.Package = lastNames(ids(), was.PackageID, is.Owner, is.Package)
+	case pixel != nil:
+		is.Owner = pixel.Owner
+	default:
+		is.Owner, is.Pixel = lastNames(ids(), was.PixelID, is.Owner, is.Pixel)
 	}
 	return is
 }
 
+// lastNames returns the owner and name of a package or pixel that the catalog lacks, from those known so far.
+func lastNames(ids *catalog.IDs, id, knownOwner, knownName string) (owner, name string) {
+	owner, name = ids.Deleted(id)
+	if owner == "" {
+		return ids.Unknown(knownOwner), knownName
+	}
+	return owner, name
+}
+
 // currentOwner returns the current name of the owner with a former name.
 func currentOwner(view *catalog.View, name string) string {
-	if f := view.FormerName(name); f != nil {
-		if o := view.OrganizationByID(f.OwnerID); o != nil {
-			return o.Name
-		}
-		if u := view.User(f.OwnerID); u != nil {
-			return u.Name
-		}
+	former := view.FormerName(name)
+	if former == nil {
+		return name
+	}
+
+	organization := view.OrganizationByID(former.OwnerID)
+	if organization != nil {
+		return organization.Name
+	}
+	user := view.User(former.OwnerID)
+	if user != nil {
+		return user.Name
 	}
 	return name
 }
@@ -225,7 +261,9 @@ func (s *Store) saveNames(ctx context.Context, next subjects, names *report.Name
 	if err != nil {
 		return err
 	}
-	s.dirty, s.subjects = false, next
+
+	s.dirty = false
+	s.subjects = next
 	s.names.Store(names)
 	return nil
 }
@@ -241,21 +279,24 @@ func (s *Store) appendNames(list subjects) error {
 
 // addNames stores combinations of owner, package and pixel that are new in the rows of this write.
 func (w *write) addNames() error {
-	fresh := subjects{}
 	view := w.store.identities.present()
-	deleted := sync.OnceValue(view.IDs)
+	ids := sync.OnceValue(view.IDs)
+
+	added := subjects{}
 	for _, r := range w.rows {
 		was := r.subject()
-		if _, listed := fresh[was]; listed || !w.hasNewSubject(r) {
+		if _, ok := added[was]; ok || !w.hasNewSubject(r) {
 			continue
 		}
+
 		for _, t := range []*string{&was.Owner, &was.PackageID, &was.Package, &was.PixelID, &was.Pixel} {
 			*t = strings.Clone(*t) // don't keep the whole batch in memory
 		}
-		fresh[was] = currentSubject(view, deleted, was, was)
+		added[was] = currentSubject(view, ids, was, was)
 	}
-	w.named = fresh
-	return w.store.appendNames(fresh)
+
+	w.named = added
+	return w.store.appendNames(added)
 }
 
 // cacheNames adds the new combinations to memory. They may have old names, from a node whose
@@ -272,20 +313,24 @@ func (w *write) cacheNames() {
 // readNames reads the table names. If it is empty, as after an upgrade, it is first filled from
 // the rows.
 func (s *Store) readNames(ctx context.Context) error {
-	var known bool
-	if err := s.writer.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM names)`).Scan(&known); err != nil {
+	var hasNames bool
+	if err := s.writer.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM names)`).Scan(&hasNames); err != nil {
 		return fmt.Errorf("read names: %w", err)
 	}
-	if !known {
-		if _, err := s.writer.ExecContext(ctx, `INSERT INTO names SELECT *, owner, package, pixel FROM (
+
+	if !hasNames {
+		const fill = `INSERT INTO names SELECT *, owner, package, pixel FROM (
 			SELECT owner, package_id, package, pixel_id, pixel FROM events_all UNION
-			SELECT owner, package_id, label, pixel_id, NULL FROM rollup_package SEMI JOIN (SELECT day FROM rolled_days WHERE expired) USING (day))`); err != nil {
+			SELECT owner, package_id, label, pixel_id, NULL FROM rollup_package SEMI JOIN (SELECT day FROM rolled_days WHERE expired) USING (day))`
+		if _, err := s.writer.ExecContext(ctx, fill); err != nil {
 			return fmt.Errorf("fill names: %w", err)
 		}
 	}
+
+	const query = `SELECT coalesce(owner, ''), coalesce(package_id, ''), coalesce(package, ''), coalesce(pixel_id, ''), coalesce(pixel, ''),
+		coalesce(owner_today, ''), coalesce(package_today, ''), coalesce(pixel_today, '') FROM names`
 	s.subjects = subjects{}
-	err := each(ctx, s.writer, `SELECT coalesce(owner, ''), coalesce(package_id, ''), coalesce(package, ''), coalesce(pixel_id, ''), coalesce(pixel, ''),
-		coalesce(owner_today, ''), coalesce(package_today, ''), coalesce(pixel_today, '') FROM names`, func(rows *sql.Rows) error {
+	err := each(ctx, s.writer, query, func(rows *sql.Rows) error {
 		var was, is report.Subject
 		err := rows.Scan(&was.Owner, &was.PackageID, &was.Package, &was.PixelID, &was.Pixel, &is.Owner, &is.Package, &is.Pixel)
 		is.PackageID, is.PixelID = was.PackageID, was.PixelID
@@ -295,6 +340,7 @@ func (s *Store) readNames(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read names: %w", err)
 	}
+
 	s.names.Store(namesOf(s.identities.present(), s.subjects))
 	return nil
 }

@@ -25,7 +25,9 @@ func withStore(ctx context.Context, o Options, f func(*Store) error) error {
 	if err != nil {
 		return err
 	}
-	if err = s.Err(); err == nil {
+
+	err = s.Err()
+	if err == nil {
 		err = f(s)
 	}
 	return errors.Join(err, s.Close(context.WithoutCancel(ctx)))
@@ -49,14 +51,16 @@ func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.
 // must be on the same file system. Of a day that has expired in one of them, the version with more events is kept.
 // After an error other than [ErrUnreadable], the other store is lost.
 func AddTo(ctx context.Context, o Options, other string) error {
-	o.Retention = time.Nanosecond // a retention would prefer rows to greater totals
-	opened := false
+	// Within a retention, or while rows are held for an archive, a merge would prefer rows to greater totals.
+	o.Retention = time.Nanosecond
+
+	isReadable := false
 	err := withStore(ctx, o, func(s *Store) error {
 		if _, err := s.Hash(ctx); err != nil { // reads every row
 			return err
 		}
-		opened = true
-		s.holding.Store(false) // and so would holding them
+		isReadable = true
+		s.holding.Store(false)
 
 		if err := errors.Join(os.RemoveAll(s.IncomingDir()), os.Mkdir(s.IncomingDir(), 0o700)); err != nil {
 			return err
@@ -69,9 +73,12 @@ func AddTo(ctx context.Context, o Options, other string) error {
 		}
 		return errors.Join(moveStore(s.IncomingDir(), other), os.RemoveAll(s.IncomingDir()))
 	})
+	if err == nil || isReadable {
+		return err
+	}
 
-	damaged := err != nil && !opened && ctx.Err() == nil && mayBeDamage(err) && !errors.Is(err, ErrVersion)
-	if damaged {
+	isDamaged := ctx.Err() == nil && mayBeDamage(err) && !errors.Is(err, ErrVersion)
+	if isDamaged {
 		return fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 	return err

@@ -17,8 +17,8 @@ import (
 // Nothing here is crash-safe, because an interrupted restore starts again.
 
 // hidesRowsOf reports whether the views may leave out rows of a file.
-func (a *monthFileSet) hidesRowsOf(f file) bool {
-	return a.gone[f.path] || len(a.expired.within(f.oldest, f.newest+1)) > 0
+func (set *monthFileSet) hidesRowsOf(f file) bool {
+	return set.gone[f.path] || len(set.expired.within(f.oldest, f.newest+1)) > 0
 }
 
 // keepFile moves the file at name, which f describes, to the month files. Call [Store.useRecordedFiles] afterwards.
@@ -46,20 +46,20 @@ func (s *Store) keepFile(ctx context.Context, name string, f file) error {
 
 // useRecordedFiles makes the views read the files that the database records.
 func (s *Store) useRecordedFiles(ctx context.Context) error {
-	a, err := readMonthFiles(ctx, s.writer)
+	set, err := readMonthFiles(ctx, s.writer)
 	if err != nil {
 		return err
 	}
 
-	s.monthFiles.Store(a)
-	return s.makeViews(ctx, s.writer, a)
+	s.monthFiles.Store(set)
+	return s.makeViews(ctx, s.writer, set)
 }
 
 // loadChangedFiles calls [Store.loadFiles] for the files with rows that are no longer valid.
 func (s *Store) loadChangedFiles(ctx context.Context) error {
-	a := s.monthFiles.Load()
-	unchanged := func(path string) bool { return !a.hidesRowsOf(a.files[path]) }
-	return s.loadFiles(ctx, slices.DeleteFunc(slices.Sorted(maps.Keys(a.files)), unchanged))
+	set := s.monthFiles.Load()
+	unchanged := func(path string) bool { return !set.hidesRowsOf(set.files[path]) }
+	return s.loadFiles(ctx, slices.DeleteFunc(slices.Sorted(maps.Keys(set.files)), unchanged))
 }
 
 // loadFiles moves the valid rows of month files to the table, and deletes the files.

@@ -16,7 +16,8 @@ func (s *Store) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
 	if err := s.mu.LockContext(ctx); err != nil {
 		return nil, err
 	}
-	today, isOpen := slices.Collect(maps.Values(s.subjects)), !s.closed && s.instance() != nil
+	today := slices.Collect(maps.Values(s.subjects))
+	isOpen := !s.closed && s.instance() != nil
 	s.mu.Unlock()
 
 	view := s.identities.present()
@@ -27,7 +28,12 @@ func (s *Store) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
 	ids := sync.OnceValue(view.IDs)
 	orphans := map[catalog.Orphan]bool{}
 	add := func(o catalog.Orphan) {
-		if o.ID != "" && o.Name != "" && view.Object(o.Kind, o.ID) == nil && !ids().Knows(o.Kind, o.ID) {
+		if o.ID == "" || o.Name == "" {
+			return
+		}
+
+		isKnown := view.Object(o.Kind, o.ID) != nil || ids().Knows(o.Kind, o.ID)
+		if !isKnown {
 			orphans[o] = true
 		}
 	}
@@ -35,5 +41,6 @@ func (s *Store) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
 		add(catalog.Orphan{Kind: catalog.KindPackage, ID: is.PackageID, Owner: is.Owner, Name: is.Package})
 		add(catalog.Orphan{Kind: catalog.KindPixel, ID: is.PixelID, Owner: is.Owner, Name: is.Pixel})
 	}
+
 	return slices.SortedFunc(maps.Keys(orphans), func(a, b catalog.Orphan) int { return cmp.Compare(a.ID, b.ID) }), nil
 }

@@ -31,7 +31,8 @@ type Copies struct {
 func Rebuild(ctx context.Context, o Options, c Copies) error {
 	return withStore(ctx, o, func(s *Store) error {
 		for _, p := range c.Until {
-			if _, err := s.writer.ExecContext(ctx, `INSERT INTO offsets VALUES ($1, $2::UUID, $3, now()::TIMESTAMP)`, p.Node, p.Incarnation, p.Sequence); err != nil {
+			_, err := s.writer.ExecContext(ctx, `INSERT INTO offsets VALUES ($1, $2::UUID, $3, now()::TIMESTAMP)`, p.Node, p.Incarnation, p.Sequence)
+			if err != nil {
 				return err
 			}
 		}
@@ -70,7 +71,12 @@ func Rebuild(ctx context.Context, o Options, c Copies) error {
 
 // rebuildMonth adds the rows of a month's files to the store.
 func (s *Store) rebuildMonth(ctx context.Context, c Copies, files []*copiedFile) error {
-	endsWork := func(err error) bool { return err != nil && (ctx.Err() != nil || !mayBeDamage(err)) }
+	endsWork := func(err error) bool {
+		if err == nil {
+			return false
+		}
+		return ctx.Err() != nil || !mayBeDamage(err)
+	}
 
 	// If a file is damaged, reading one at a time shows which.
 	if err := s.takeWholeFiles(ctx, c, files); endsWork(err) {
@@ -167,6 +173,7 @@ func (s *Store) setAsideCorrections(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	statements := []string{"CREATE TEMP TABLE corrections (row BIGINT)"}
 	for part := range parts {
 		statements = append(statements, fmt.Sprintf(`INSERT INTO corrections SELECT row FROM (

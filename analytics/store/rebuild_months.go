@@ -62,7 +62,8 @@ func (s *Store) takeWholeFiles(ctx context.Context, c Copies, files []*copiedFil
 			continue
 		}
 
-		keepable := c.IsMonth(f.path) && f.rows > 0 && monthOf(f.newest) == f.month && !s.monthFiles.Load().hidesRowsOf(f.file)
+		isMonthFile := c.IsMonth(f.path) && f.rows > 0 && monthOf(f.newest) == f.month
+		keepable := isMonthFile && !s.monthFiles.Load().hidesRowsOf(f.file)
 		if !keepable {
 			load = append(load, f)
 			continue
@@ -85,9 +86,11 @@ func (s *Store) describeCopies(ctx context.Context, files []*copiedFile, cut boo
 		f.version = versions[f.name]
 	}
 
-	rows, later := copiedRows(files)+" f", "false"
+	rows := copiedRows(files) + " f"
+	later := "false"
 	if cut {
-		rows, later = rows+withPositions, isAfterPositions
+		rows += withPositions
+		later = isAfterPositions
 	}
 	query := `SELECT f.file_index, any_value(owner), count(*), epoch_us(min(time)), epoch_us(max(time)), bool_or(` + later + `) FROM ` + rows + ` GROUP BY 1`
 
@@ -99,8 +102,11 @@ func (s *Store) describeCopies(ctx context.Context, files []*copiedFile, cut boo
 		}
 
 		f := files[i]
-		f.owner, f.rows, f.later = found.owner, found.rows, found.later
-		f.oldest, f.newest, f.month = found.oldest, found.newest, monthOf(found.oldest)
+		f.owner = found.owner
+		f.month = monthOf(found.oldest)
+		f.rows = found.rows
+		f.oldest, f.newest = found.oldest, found.newest
+		f.later = found.later
 		return nil
 	})
 }
@@ -111,7 +117,9 @@ func (s *Store) versionsOf(ctx context.Context, files []*copiedFile) (map[string
 	err := each(ctx, s.writer, "SELECT file_name, name FROM parquet_schema("+nameList(files)+")", func(rows *sql.Rows) error {
 		var name, column string
 		err := rows.Scan(&name, &column)
-		if c := event.ColumnNamed(column); c != nil { // the schema also names the parts of a map
+
+		c := event.ColumnNamed(column)
+		if c != nil { // the schema also names the parts of a map
 			versions[name] = max(versions[name], c.Since)
 		}
 		return err
@@ -187,7 +195,9 @@ func (s *Store) partsFor(ctx context.Context, rows string) (int64, error) {
 // columns, and at most as many rows as a month file has.
 func (s *Store) loadTogether(ctx context.Context, files []*copiedFile) error {
 	for len(files) > 0 {
-		n, rows, version := 1, files[0].rows, files[0].version
+		version := files[0].version
+		rows := files[0].rows
+		n := 1
 		for n < len(files) && files[n].version == version && rows+files[n].rows <= s.opts.FileRows {
 			rows += files[n].rows
 			n++

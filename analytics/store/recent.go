@@ -30,69 +30,78 @@ var ErrMoved = errors.New("the month files have changed meanwhile")
 // RecentDays returns the days that, together with the month files, have all events. See [Day.Corrects] for
 // when they have one twice.
 func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
-	a := s.monthFiles.Load()
-	if a == nil {
+	set := s.monthFiles.Load()
+	if set == nil {
 		return nil, s.Err()
 	}
-	moved, changed := map[ownerMonth]bool{}, map[ownerMonth]bool{}
-	for name, f := range a.files {
-		p := ownerMonth{f.owner, f.month}
-		moved[p] = true
-		changed[p] = changed[p] || a.gone[name]
-	}
-	// A write removes a day from rolled_days, so the totals are younger than the last write. They may be
-	// older than a move of some of the day's events to files.
-	err = s.read(ctx, func(conn *sql.Conn) error {
-		return each(ctx, conn, `SELECT owner, epoch_us(day::TIMESTAMP), epoch_us(built)
-				FROM (SELECT DISTINCT owner, time::DATE AS day FROM events_raw) LEFT JOIN rolled_days USING (day)
-				WHERE owner IS DISTINCT FROM '`+NullOwner+`' ORDER BY ALL`, func(rows *sql.Rows) error {
-			var p ownerMonth
-			var day int64
-			var built sql.NullInt64
-			if err := rows.Scan(&p.owner, &day, &built); err != nil {
-				return err
-			}
 
-			p.month = monthOf(day)
-			d := Day{
-				Start:      time.UnixMicro(day).UTC(),
-				Path:       path.Join(p.dir(), time.UnixMicro(day).UTC().Format(time.DateOnly)+".parquet"),
-				Corrects:   changed[p],
-				rows:       p.between(day, day+microDay),
-				monthFiles: a,
-			}
-			if built.Valid && !moved[p] {
-				d.Changed = time.UnixMicro(built.Int64)
-			}
-			list = append(list, d)
-			return nil
-		})
-	})
+	hasFiles := map[ownerMonth]bool{}
+	hasGoneRows := map[ownerMonth]bool{}
+	for path, f := range set.files {
+		p := ownerMonth{f.owner, f.month}
+		hasFiles[p] = true
+		if set.gone[path] {
+			hasGoneRows[p] = true
+		}
+	}
+
+	add := func(rows *sql.Rows) error {
+		var p ownerMonth
+		var start int64
+		var built sql.NullInt64
+		if err := rows.Scan(&p.owner, &start, &built); err != nil {
+			return err
+		}
+		p.month = monthOf(start)
+
+		d := Day{
+			Start:      time.UnixMicro(start).UTC(),
+			Path:       path.Join(p.dir(), time.UnixMicro(start).UTC().Format(time.DateOnly)+".parquet"),
+			Corrects:   hasGoneRows[p],
+			rows:       p.between(start, start+microDay),
+			monthFiles: set,
+		}
+
+		// A write removes a day from rolled_days, so the totals are younger than the last write. They may be
+		// older than a move of some of the day's events to files.
+		if built.Valid && !hasFiles[p] {
+			d.Changed = time.UnixMicro(built.Int64)
+		}
+		list = append(list, d)
+		return nil
+	}
+
+	const query = `SELECT owner, epoch_us(day::TIMESTAMP), epoch_us(built)
+		FROM (SELECT DISTINCT owner, time::DATE AS day FROM events_raw) LEFT JOIN rolled_days USING (day)
+		WHERE owner IS DISTINCT FROM '` + NullOwner + `' ORDER BY ALL`
+	err = s.read(ctx, func(conn *sql.Conn) error { return each(ctx, conn, query, add) })
 	return list, err
 }
 
 // WriteDay writes the events of a day to a Parquet file in [Store.ExportDir], with the columns of
 // month files.
 func (s *Store) WriteDay(ctx context.Context, day Day, file string) (rows int64, err error) {
-	err = s.read(ctx, func(conn *sql.Conn) error {
-		res, err := conn.ExecContext(ctx, "COPY (SELECT "+toFile()+" FROM events_raw WHERE "+day.rows+" ORDER BY package_id, time) TO "+
-			literal(file)+" (FORMAT parquet, COMPRESSION zstd, USE_TMP_FILE false)")
-		if err != nil {
-			return err
-		}
-		rows, err = res.RowsAffected()
+	statement := "COPY (SELECT " + toFile() + " FROM events_raw WHERE " + day.rows + " ORDER BY package_id, time) TO " +
+		literal(file) + " (FORMAT parquet, COMPRESSION zstd, USE_TMP_FILE false)"
+	err = s.read(ctx, func(conn *sql.Conn) (err error) {
+		rows, err = execCount(ctx, conn, statement)
 		return err
 	})
-	if err == nil && s.monthFiles.Load() != day.monthFiles {
-		err = ErrMoved
+	if err != nil {
+		return rows, err
 	}
-	return rows, err
+
+	if s.monthFiles.Load() != day.monthFiles {
+		return rows, ErrMoved
+	}
+	return rows, nil
 }
 
 // read runs f with a connection for statements that may need much memory and disk.
 func (s *Store) read(ctx context.Context, f func(conn *sql.Conn) error) error {
 	ctx, done := s.Disposable(ctx)
 	defer done()
+
 	err := s.Heavy(ctx, func() error { return report.ReadOnly(ctx, s, f) })
 	if err != nil {
 		return fmt.Errorf("read recent events: %w", errors.Join(context.Cause(ctx), err))

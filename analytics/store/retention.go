@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/store/lookup"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Rows older than the retention are deleted; rollups are kept. A day expires as a whole, after
@@ -43,27 +44,36 @@ func (s *Store) Expire(ctx context.Context, now time.Time) (days int, err error)
 		return 0, nil
 	}
 
-	limit := dayOf(now.Add(-s.opts.Retention).UnixMicro()) // the first day that has not expired yet
-	old, gone := false, s.monthFiles.Load().expired
-	for day := range s.days.rolled {
-		old = old || day < limit && !gone.contains(day*microDay)
-	}
-	if !old {
+	firstRetained := dayOf(now.Add(-s.opts.Retention).UnixMicro())
+	if !s.hasUnexpiredDayBefore(firstRetained) {
 		return 0, nil
 	}
-	list, err := s.expiring(ctx, limit, now)
+	list, err := s.daysToExpire(ctx, firstRetained, now)
 	if err != nil || len(list) == 0 {
 		return 0, err
 	}
+
 	if err := s.expire(ctx, list); err != nil {
 		return 0, err
 	}
 	return len(list), nil
 }
 
+// hasUnexpiredDayBefore reports whether a day before limit has rollups and hasn't expired. The caller holds mu.
+func (s *Store) hasUnexpiredDayBefore(limit int64) bool {
+	expired := s.monthFiles.Load().expired
+	for day := range s.days.rolled {
+		if day < limit && !expired.contains(day*microDay) {
+			return true
+		}
+	}
+	return false
+}
+
 // expiryTime returns the time by which rows expire. ok is false if none may.
 func (s *Store) expiryTime(now time.Time) (_ time.Time, ok bool) {
-	awaitsOthers := now.Sub(s.started).Abs() < startGrace && s.opts.Clustered != nil && s.opts.Clustered()
+	justStarted := now.Sub(s.started).Abs() < startGrace
+	awaitsOthers := justStarted && s.opts.Clustered != nil && s.opts.Clustered()
 	if s.opts.Retention <= 0 || awaitsOthers {
 		return now, false
 	}
@@ -74,16 +84,20 @@ func (s *Store) expiryTime(now time.Time) (_ time.Time, ok bool) {
 
 // canExpire reports whether the store is ready to delete rows. The caller holds mu.
 func (s *Store) canExpire() bool {
-	isOpen := !s.closed && !s.dirty && s.writer != nil && s.instance() != nil
-	isMerging := s.days.rollingMonth != noMonth // both delete unique_ids
-	return isOpen && !isMerging && s.isJudged() // totals can't be corrected
+	if !s.writerIsReady() || s.instance() == nil {
+		return false
+	}
+	if s.days.rollingMonth != noMonth { // RollMonth deletes from unique_ids too
+		return false
+	}
+	return s.isJudged() // the totals of an expired day can't be corrected
 }
 
 // Expired reports whether events with this time are older than the retention, so that new ones are
 // dropped. It doesn't wait for writes.
 func (s *Store) Expired(t time.Time) bool {
-	a := s.monthFiles.Load()
-	return a != nil && a.expired.contains(t.UnixMicro())
+	set := s.monthFiles.Load()
+	return set != nil && set.expired.contains(t.UnixMicro())
 }
 
 // Period is a period of whole days in UTC, without the end.
@@ -92,12 +106,13 @@ type Period = lookup.Period
 // ExpiredPeriods returns the periods for which [Store.Expired] is true, in order. ok is false while the
 // database can't be read. It doesn't wait for writes.
 func (s *Store) ExpiredPeriods() (list []Period, ok bool) {
-	a := s.monthFiles.Load()
-	if a == nil {
+	set := s.monthFiles.Load()
+	if set == nil {
 		return nil, false
 	}
+
 	list = []Period{}
-	for _, r := range a.expired {
+	for _, r := range set.expired {
 		list = append(list, Period{From: time.UnixMicro(r.first * microDay).UTC(), To: time.UnixMicro(r.end * microDay).UTC()})
 	}
 	return list, true
@@ -114,8 +129,10 @@ func (s *Store) RetainsFrom(now time.Time) time.Time {
 // DeletesUntil returns the end of the days whose rows were deleted, or will be soon. It is zero if there are none.
 func (s *Store) DeletesUntil(now time.Time) time.Time {
 	end := s.RetainsFrom(now)
-	if list, _ := s.ExpiredPeriods(); len(list) > 0 && list[len(list)-1].To.After(end) {
-		return list[len(list)-1].To
+
+	expired, _ := s.ExpiredPeriods()
+	if len(expired) > 0 && expired[len(expired)-1].To.After(end) {
+		return expired[len(expired)-1].To
 	}
 	return end
 }
@@ -126,10 +143,12 @@ func (s *Store) KeptSince(ctx context.Context, now time.Time) (time.Time, error)
 	if db == nil {
 		return time.Time{}, ErrUnavailable
 	}
+
 	var limit time.Time
 	if s.opts.Retention > 0 {
 		limit = now.Add(-s.opts.Retention).UTC() // its own day is left out, because clocks differ
 	}
+
 	var first sql.NullTime
 	err := db.QueryRowContext(ctx, `SELECT min(day) FROM (SELECT day FROM rolled_days WHERE NOT expired UNION ALL SELECT day FROM unrolled_days)
 		WHERE day > $1`, limit).Scan(&first)
@@ -154,15 +173,20 @@ func (s *Store) DayTotals(ctx context.Context, before time.Time) (list []DayTota
 		return nil, ErrUnavailable
 	}
 	end := timestamp(before.UnixMicro())
+
 	// With a constant period, DuckDB doesn't open the files of other months.
-	var unrolled time.Time
-	if err := db.QueryRowContext(ctx, `SELECT coalesce(min(day)::TIMESTAMP, `+end+`) FROM unrolled_days`).Scan(&unrolled); err != nil {
+	var firstUnrolled time.Time
+	err = db.QueryRowContext(ctx, `SELECT coalesce(min(day)::TIMESTAMP, `+end+`) FROM unrolled_days`).Scan(&firstUnrolled)
+	if err != nil {
 		return nil, fmt.Errorf("read totals: %w", err)
 	}
-	err = each(ctx, db, `SELECT day, (coalesce(sum(downloads + views + events), 0) + coalesce(excluded, 0))::BIGINT, expired, coalesce(excluded, 0), coalesce(judged, 0)
-		FROM rolled_days LEFT JOIN rollup_owner_hours USING (day) WHERE day < `+end+` GROUP BY day, expired, excluded, judged
-		UNION ALL SELECT time::DATE, count(*) FILTER (counted), false, 0, 0::UBIGINT FROM events_all
-		WHERE time >= `+timestamp(unrolled.UnixMicro())+` AND time < `+end+` AND time::DATE IN (SELECT day FROM unrolled_days) GROUP BY 1`, func(rows *sql.Rows) error {
+
+	fromRollups := `SELECT day, (coalesce(sum(downloads + views + events), 0) + coalesce(excluded, 0))::BIGINT, expired, coalesce(excluded, 0), coalesce(judged, 0)
+		FROM rolled_days LEFT JOIN rollup_owner_hours USING (day) WHERE day < ` + end + ` GROUP BY day, expired, excluded, judged`
+	fromRows := `SELECT time::DATE, count(*) FILTER (counted), false, 0, 0::UBIGINT FROM events_all
+		WHERE time >= ` + timestamp(firstUnrolled.UnixMicro()) + ` AND time < ` + end + ` AND time::DATE IN (SELECT day FROM unrolled_days) GROUP BY 1`
+
+	err = each(ctx, db, fromRollups+" UNION ALL "+fromRows, func(rows *sql.Rows) error {
 		var t DayTotal
 		err := rows.Scan(&t.Day, &t.Events, &t.Expired, &t.Excluded, &t.Judged)
 		list = append(list, t)
@@ -182,13 +206,14 @@ func (s *Store) resetFutureRollups(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// expiring returns the days that may expire.
-func (s *Store) expiring(ctx context.Context, limit int64, now time.Time) ([]int64, error) {
+// daysToExpire returns the days before limit that may expire at now, at most expireDays.
+func (s *Store) daysToExpire(ctx context.Context, limit int64, now time.Time) ([]int64, error) {
 	if err := s.resetFutureRollups(ctx, now); err != nil {
 		return nil, err
 	}
+
 	list, err := column[int64](ctx, s.writer, fmt.Sprintf(`SELECT (day - DATE '1970-01-01')::BIGINT AS n FROM rolled_days
-		WHERE NOT expired AND day < DATE '1970-01-01' + %d AND built <= %s ORDER BY n`, limit, timestamp(now.Add(-expireGrace).UnixMicro())))
+		WHERE NOT expired AND day < %s AND built <= %s ORDER BY n`, dayDate(limit), timestamp(now.Add(-expireGrace).UnixMicro())))
 	if err != nil {
 		return nil, fmt.Errorf("expire: %w", err)
 	}
@@ -198,48 +223,12 @@ func (s *Store) expiring(ctx context.Context, limit int64, now time.Time) ([]int
 }
 
 // expire deletes the rows of some days. The caller holds mu.
-func (s *Store) expire(ctx context.Context, list []int64) error {
-	present, next := s.monthFiles.Load(), &monthFileSet{files: map[string]file{}, gone: map[string]bool{}}
-	days := append([]int64(nil), list...)
-	for _, r := range present.expired {
-		for day := r.first; day < r.end; day++ {
-			days = append(days, day)
-		}
-	}
-	next.expired = newDayRanges(days)
-	var dropped []file
-	for name, f := range present.files {
-		if s.days.allExpired(f, next.expired) {
-			dropped = append(dropped, f)
-			continue
-		}
-		next.files[name] = f
-		if present.gone[name] {
-			next.gone[name] = true
-		}
-	}
-	var dates []string
-	var statements []string
-	for _, r := range newDayRanges(append([]int64(nil), list...)) {
-		// If the next day expires as well, the last minute of this day isn't needed.
-		hi := r.end * microDay
-		statements = append(statements, fmt.Sprintf(`INSERT INTO fold_edges SELECT DATE '1970-01-01' + %d, %s FROM events_all e
-			WHERE %s AND e.time >= %s AND e.time < %s`, r.end-1, strings.ReplaceAll(pullColumns, "epoch_us(e.time)", "e.time"), isPull, timestamp(hi-pullWindow), timestamp(hi)))
-		statements = append(statements, fmt.Sprintf(`DELETE FROM events_raw WHERE time >= %s AND time < %s`, timestamp(r.first*microDay), timestamp(hi)))
-	}
-	for _, day := range list {
-		dates = append(dates, fmt.Sprintf("DATE '1970-01-01' + %d", day))
-	}
-	statements = append(statements,
-		fmt.Sprintf("UPDATE rolled_days SET expired = true, judged = %d WHERE day IN (%s)", s.judging.catalogVersion(), strings.Join(dates, ", ")),
-		"DELETE FROM unique_ids WHERE day IN ("+strings.Join(dates, ", ")+")",
-		"DELETE FROM fold_edges WHERE (day + 1) IN (SELECT day FROM rolled_days WHERE expired)")
-	for _, f := range dropped {
-		statements = append(statements, "DELETE FROM archive_files WHERE file = "+literal(f.path), "DELETE FROM archive_gone WHERE file = "+literal(f.path))
-	}
-	statements = append(statements, next.viewStatements(s.MonthFilesDir())...)
+func (s *Store) expire(ctx context.Context, days []int64) error {
+	next, dropped := s.filesAfterExpiry(days)
+	statements := append(s.expiryStatements(days, dropped), next.viewStatements(s.MonthFilesDir())...)
+
 	err := s.transact(ctx, func(tx *sql.Tx) error {
-		if err := s.listEmptyDays(ctx, tx, list); err != nil {
+		if err := s.listEmptyDays(ctx, tx, days); err != nil {
 			return err
 		}
 		if err := run(ctx, tx, statements...); err != nil {
@@ -253,20 +242,62 @@ func (s *Store) expire(ctx context.Context, list []int64) error {
 
 	s.monthFiles.Store(next)
 	s.retire(dropped)
-	for _, day := range list {
+	for _, day := range days {
 		s.days.rolled[day] = true
 	}
 	s.dirty = false
 	s.epoch++ // a move that is under way has rows that are gone now
 
-	s.log.Info("events beyond the retention removed", "days", len(list))
+	s.log.Info("events beyond the retention removed", "days", len(days))
 	return s.reach("expired")
+}
+
+// filesAfterExpiry returns the month files once some more days have expired, and those that are no longer needed then.
+func (s *Store) filesAfterExpiry(days []int64) (next *monthFileSet, dropped []file) {
+	present := s.monthFiles.Load()
+	next = present.clone()
+	next.expired = newDayRanges(slices.Concat(days, present.expired.days()))
+
+	for path, f := range present.files {
+		if s.days.allExpired(f, next.expired) {
+			dropped = append(dropped, f)
+			next.remove(path)
+		}
+	}
+	return next, dropped
+}
+
+// expiryStatements returns the statements that mark days as expired, and delete their rows and the records of some files.
+func (s *Store) expiryStatements(days []int64, dropped []file) (statements []string) {
+	edgeColumns := strings.ReplaceAll(pullColumns, "epoch_us(e.time)", "e.time")
+	for _, r := range newDayRanges(slices.Clone(days)) {
+		lo, hi := r.first*microDay, r.end*microDay
+
+		// Only the last day of a range needs its last minute, because the others are followed by an expired day.
+		keepLastMinute := fmt.Sprintf(`INSERT INTO fold_edges SELECT %s, %s FROM events_all e WHERE %s AND e.time >= %s AND e.time < %s`,
+			dayDate(r.end-1), edgeColumns, isPull, timestamp(hi-pullWindow), timestamp(hi))
+		deleteRows := fmt.Sprintf(`DELETE FROM events_raw WHERE time >= %s AND time < %s`, timestamp(lo), timestamp(hi))
+		statements = append(statements, keepLastMinute, deleteRows)
+	}
+
+	dates := slicesx.Join(days, ", ", dayDate)
+	statements = append(statements,
+		fmt.Sprintf("UPDATE rolled_days SET expired = true, judged = %d WHERE day IN (%s)", s.judging.catalogVersion(), dates),
+		"DELETE FROM unique_ids WHERE day IN ("+dates+")",
+		"DELETE FROM fold_edges WHERE (day + 1) IN (SELECT day FROM rolled_days WHERE expired)")
+
+	for _, f := range dropped {
+		statements = append(statements,
+			"DELETE FROM archive_files WHERE file = "+literal(f.path),
+			"DELETE FROM archive_gone WHERE file = "+literal(f.path))
+	}
+	return statements
 }
 
 // allExpired reports whether all rows of a file have expired. Days without rows may never do so.
 func (d *days) allExpired(f file, expired dayRanges) bool {
 	for day := dayOf(f.oldest); day <= dayOf(f.newest); day++ {
-		if _, waits := d.waiting[day]; (waits || d.rolled[day]) && !expired.contains(day*microDay) {
+		if d.hasRowsOrRollups(day) && !expired.contains(day*microDay) {
 			return false
 		}
 	}

@@ -72,6 +72,13 @@ func (p *pace) delays(day int64) bool {
 	return ok && time.Since(a.at) < lateWait && p.late-a.late < lateRows
 }
 
+// postpone notes an attempt, after which [pace.delays] its days.
+func (p *pace) postpone(days []int64, a attempt) {
+	for _, day := range days {
+		p.attempts[day] = a
+	}
+}
+
 // Roll rolls up the newest days that ended at least an hour before now: one, or as many as
 // [Options.RollRows] allows. It returns false if there is none, or if other statements use the memory.
 func (s *Store) Roll(ctx context.Context, now time.Time) (rolled bool, err error) {
@@ -82,54 +89,69 @@ func (s *Store) Roll(ctx context.Context, now time.Time) (rolled bool, err error
 // would make the rollup useless. If quiet isn't zero, it also leaves out days that were rolled up recently:
 // until then, reports read their rows.
 func (s *Store) roll(ctx context.Context, now time.Time, quiet time.Duration) (rolled bool, err error) {
-	select {
-	case s.heavy <- struct{}{}:
-		defer s.heavy.Unlock()
-	default: // don't hold up checkpoints
-		return false, nil
+	locked := s.heavy.TryLock()
+	if !locked {
+		return false, nil // waiting would hold up checkpoints
 	}
+	defer s.heavy.Unlock()
+
 	b, conn, err := s.beginRoll(ctx, now, quiet)
 	if err != nil || conn == nil {
 		return false, err
 	}
 	ctx, end := s.background(ctx, conn)
 	defer func() { err = end(err) }()
-	if err = b.limit(ctx, conn); err == nil {
-		err = b.compute(ctx, conn)
-	}
-	if err != nil {
-		err = fmt.Errorf("roll up %s: %w", b, err)
-	} else {
-		err = s.reach("rolling")
-	}
+
+	computeErr := s.computeBatch(ctx, conn, b)
 
 	if err := s.mu.LockContext(ctx); err != nil {
 		return false, err
 	}
 	defer s.mu.Unlock()
-	changed := slices.DeleteFunc(slices.Clone(b.days), func(day int64) bool { return !s.days.changed[day] })
-	reloaded := s.epoch != b.epoch || s.dirty || s.closed
 	s.days.rolling = dayRange{}
-	postpone := func(days []int64) {
-		for _, day := range days {
-			s.pace.attempts[day] = b.attempt
-		}
+
+	if computeErr != nil {
+		return s.noteFailedRoll(b, computeErr)
 	}
-	switch {
-	case err != nil && len(b.days) > 1: // fewer days need less memory, or leave out the one that fails
-		s.pace.rows = b.rows / 2
-		if errors.Is(MemoryError(err), report.ErrMemory) {
-			return true, nil
-		}
-		return false, err
-	case err != nil:
-		postpone(b.days) // so that older days get their turn
-		return false, err
-	case len(changed) > 0 || reloaded:
-		postpone(changed) // so that they don't hold up the others again
-		return true, nil  // rolled back; it is tried again
+	return s.commitRoll(ctx, conn, b)
+}
+
+// computeBatch limits a batch, and writes its rollups without committing them.
+func (s *Store) computeBatch(ctx context.Context, conn *sql.Conn, b *batch) error {
+	if err := b.limit(ctx, conn); err != nil {
+		return fmt.Errorf("roll up %s: %w", b, err)
 	}
-	postpone(b.days)
+	if err := b.compute(ctx, conn); err != nil {
+		return fmt.Errorf("roll up %s: %w", b, err)
+	}
+	return s.reach("rolling")
+}
+
+// noteFailedRoll makes the next batch differ from one that has failed. It returns true instead of the error if the
+// next one can follow at once. The caller holds mu.
+func (s *Store) noteFailedRoll(b *batch, cause error) (retry bool, err error) {
+	if len(b.days) == 1 {
+		s.pace.postpone(b.days, b.attempt) // so that older days get their turn
+		return false, cause
+	}
+
+	s.pace.rows = b.rows / 2 // fewer days need less memory, or leave out the one that fails
+	if errors.Is(MemoryError(cause), report.ErrMemory) {
+		return true, nil
+	}
+	return false, cause
+}
+
+// commitRoll commits the rollups of a batch, unless its days have changed meanwhile. In both cases, it returns true,
+// because more days may be due. The caller holds mu.
+func (s *Store) commitRoll(ctx context.Context, conn *sql.Conn, b *batch) (more bool, err error) {
+	changed := slices.DeleteFunc(slices.Clone(b.days), func(day int64) bool { return !s.days.changed[day] })
+	if len(changed) > 0 || !s.isCurrent(b.epoch) {
+		s.pace.postpone(changed, b.attempt) // so that they don't hold up the others again
+		return true, nil
+	}
+
+	s.pace.postpone(b.days, b.attempt)
 	if err := s.reach("rolled"); err != nil {
 		return false, err
 	}
@@ -137,7 +159,10 @@ func (s *Store) roll(ctx context.Context, now time.Time, quiet time.Duration) (r
 		s.dirty = true // the commit may have succeeded, so read the state again
 		return false, fmt.Errorf("roll up %s: %w", b, err)
 	}
+
+	// After a failure, batches grow back slowly.
 	s.pace.rows = min(s.pace.rows+s.opts.RollRows/16+1, s.opts.RollRows)
+
 	elapsed := time.Since(b.attempt.at)
 	for _, day := range b.days {
 		delete(s.days.waiting, day)
@@ -175,43 +200,65 @@ func (s *Store) beginRoll(ctx context.Context, now time.Time, quiet time.Duratio
 	if err := s.ensureOpen(ctx); err != nil { // the next write, which would do it, may be far away
 		return nil, nil, err
 	}
+
 	s.days.rolling = dayRange{}
 	if s.pace.awaitsImport(time.Now(), quiet) {
 		return nil, nil, nil
 	}
-
-	files := s.monthFiles.Load()
-	due := func(day int64) bool {
-		written, ok := s.days.waiting[day]
-		if !ok || day >= firstUnfinishedDay(now) || time.Since(written) < quiet || quiet > 0 && s.pace.delays(day) {
-			return false
-		}
-		// Totals without the rows of a missing file would remain after it is restored.
-		return !files.lacks(day)
+	days := s.daysToRoll(now, quiet)
+	if len(days) == 0 {
+		return nil, nil, nil
 	}
-	newest := noDay // it is asked for most
+
+	b = &batch{attempt: attempt{at: time.Now(), late: s.pace.late}, days: days, rows: s.pace.rows, epoch: s.epoch}
+	conn, err = begin(ctx, s.instance(), "BEGIN TRANSACTION")
+	if err != nil {
+		return nil, nil, err
+	}
+
+	s.days.rolling.first, s.days.rolling.end = b.bounds()
+	s.days.changed = map[int64]bool{}
+	return b, conn, nil
+}
+
+// daysToRoll returns the days of the next batch. It begins with the newest one that is due, which reports need most.
+// The caller holds mu.
+func (s *Store) daysToRoll(now time.Time, quiet time.Duration) []int64 {
+	newest := noDay
 	for day := range s.days.waiting {
-		if day > newest && due(day) {
+		if day > newest && s.mayRoll(day, now, quiet) {
 			newest = day
 		}
 	}
 	if newest == noDay {
-		return nil, nil, nil
+		return nil
 	}
-	b = &batch{attempt: attempt{time.Now(), s.pace.late}, days: []int64{newest}, rows: s.pace.rows, epoch: s.epoch}
+
+	days := []int64{newest}
 	for day := newest - 1; day > newest-rollDays; day-- {
-		if due(day) {
-			b.days = append(b.days, day)
-		} else if _, waiting := s.days.waiting[day]; waiting || s.days.rolled[day] {
+		if s.mayRoll(day, now, quiet) {
+			days = append(days, day)
+		} else if s.days.hasRowsOrRollups(day) {
 			break
 		}
 	}
-	if conn, err = begin(ctx, s.instance(), "BEGIN TRANSACTION"); err != nil {
-		return nil, nil, err
+	return days
+}
+
+// mayRoll reports whether a day is due for its rollups. The caller holds mu.
+func (s *Store) mayRoll(day int64, now time.Time, quiet time.Duration) bool {
+	lastWrite, isWaiting := s.days.waiting[day]
+	switch {
+	case !isWaiting || day >= firstUnfinishedDay(now):
+		return false
+	case time.Since(lastWrite) < quiet:
+		return false
+	case quiet > 0 && s.pace.delays(day):
+		return false
 	}
-	s.days.rolling.first, s.days.rolling.end = b.bounds()
-	s.days.changed = map[int64]bool{}
-	return b, conn, nil
+
+	// Totals without the rows of a missing file would remain after it is restored.
+	return !s.monthFiles.Load().lacks(day)
 }
 
 const noDay = int64(-1 << 62)
@@ -221,34 +268,46 @@ func (b *batch) limit(ctx context.Context, conn *sql.Conn) error {
 	if len(b.days) == 1 {
 		return nil
 	}
+
 	first, end := b.bounds()
 	within := "events_all WHERE time >= " + timestamp(first*microDay) + " AND time < " + timestamp(end*microDay)
 	counts, err := countByDay(ctx, conn, report.Statement{Text: within})
 
-	n, rows := 1, counts[b.days[0]]
-	for ; n < len(b.days) && rows+counts[b.days[n]] < b.rows; n++ {
+	n := 1
+	rows := counts[b.days[0]]
+	for n < len(b.days) && rows+counts[b.days[n]] < b.rows {
 		rows += counts[b.days[n]]
+		n++
 	}
-	b.days, b.rows = b.days[:n], rows
+
+	b.days = b.days[:n]
+	b.rows = rows
 	return err
 }
 
 // compute writes the rollups of the days, and lists them as rolled.
 func (b *batch) compute(ctx context.Context, conn *sql.Conn) error {
 	first, end := b.bounds()
-	within := fmt.Sprintf("day >= DATE '1970-01-01' + %d AND day < DATE '1970-01-01' + %d", first, end)
+	within := "day >= " + dayDate(first) + " AND day < " + dayDate(end)
+
+	var hasOutdatedRollups bool
+	err := conn.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM rollup_hours WHERE "+within+")").Scan(&hasOutdatedRollups)
+	if err != nil {
+		return err
+	}
+
+	var statements []report.Statement
+	if hasOutdatedRollups {
+		statements = report.UnrollStatements(first, end)
+	}
+	statements = append(statements, report.RollupStatements(first, end)...)
+
 	excluded := "SELECT time::DATE AS day, count(*) AS excluded FROM events_all WHERE counted AND exclusion IS NOT NULL" +
 		" AND time >= " + timestamp(first*microDay) + " AND time < " + timestamp(end*microDay) + " GROUP BY day"
-	statements := report.RollupStatements(first, end)
-	left := false
-	if err := conn.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM rollup_hours WHERE "+within+")").Scan(&left); err != nil {
-		return err
-	} else if left {
-		statements = append(report.UnrollStatements(first, end), statements...)
-	}
 	statements = append(statements,
 		report.Statement{Text: "INSERT INTO rolled_days SELECT day, now()::TIMESTAMP, false, excluded, NULL FROM unrolled_days LEFT JOIN (" + excluded + ") USING (day) WHERE " + within},
 		report.Statement{Text: "DELETE FROM unrolled_days WHERE " + within})
+
 	for _, stmt := range statements {
 		if _, err := conn.ExecContext(ctx, stmt.Text, stmt.Args...); err != nil {
 			return err

@@ -25,21 +25,24 @@ func (s *Store) RollMonth(ctx context.Context, now time.Time) (rolled bool, err 
 	}
 	ctx, end := s.background(ctx, conn)
 	defer func() { err = end(err) }()
+
 	if err := mergeMonth(ctx, conn, month); err != nil {
 		return false, fmt.Errorf("roll up month %s: %w", monthName(month), err)
 	}
 	if err := s.reach("rolling month"); err != nil {
 		return false, err
 	}
+
 	if err := s.mu.LockContext(ctx); err != nil {
 		return false, err
 	}
 	defer s.mu.Unlock()
-	changed := s.days.monthChanged || s.days.rollingMonth != month || s.dirty || s.closed || s.epoch != epoch
+	monthIsUnchanged := s.days.rollingMonth == month && !s.days.monthChanged
 	s.days.rollingMonth = noMonth
-	if changed {
+	if !monthIsUnchanged || !s.isCurrent(epoch) {
 		return true, nil // rolled back; it is tried again
 	}
+
 	if err := runUnlessLost(func() error { return run(ctx, conn, "COMMIT") }); err != nil {
 		s.dirty = true // the commit may have succeeded, so read the state again
 		return false, fmt.Errorf("roll up month %s: %w", monthName(month), err)
@@ -53,70 +56,89 @@ func (s *Store) beginMonth(ctx context.Context, now time.Time) (month int64, con
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.days.rollingMonth = noMonth
+
 	db := s.instance()
 	if s.closed || s.dirty || db == nil {
 		return 0, nil, 0, nil
 	}
-	present := monthOf(now.Add(-report.RollAfter).UnixMicro())
-	month = noMonth
-	waiting := map[int64]bool{}
-	for day := range s.days.waiting {
-		waiting[monthOf(day*microDay)] = true
-	}
-	for day := range s.days.rolled {
-		if m := monthOf(day * microDay); m < present && m > month && !waiting[m] && !s.days.months[m] {
-			month = m
-		}
-	}
+	month = s.days.monthToRoll(now)
 	if month == noMonth {
 		return 0, nil, 0, nil
 	}
-	if conn, err = begin(ctx, db, "BEGIN TRANSACTION"); err != nil {
+
+	conn, err = begin(ctx, db, "BEGIN TRANSACTION")
+	if err != nil {
 		return 0, nil, 0, err
 	}
-	s.days.rollingMonth, s.days.monthChanged = month, false
+	s.days.rollingMonth = month
+	s.days.monthChanged = false
 	return month, conn, s.epoch, nil
 }
 
+// monthToRoll returns the newest month that is due at now, or noMonth.
+func (d *days) monthToRoll(now time.Time) int64 {
+	firstUnfinished := monthOf(now.Add(-report.RollAfter).UnixMicro())
+	hasWaitingDays := map[int64]bool{}
+	for day := range d.waiting {
+		hasWaitingDays[monthOf(day*microDay)] = true
+	}
+
+	newest := noMonth
+	for day := range d.rolled {
+		month := monthOf(day * microDay)
+		isDue := month < firstUnfinished && !hasWaitingDays[month] && !d.months[month]
+		if isDue {
+			newest = max(newest, month)
+		}
+	}
+	return newest
+}
+
+// mergeMonth writes the unique counts of a month, and lists it as rolled.
 func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 	within := fmt.Sprintf("day >= %[1]s AND day < %[1]s + INTERVAL 1 MONTH", monthDate(month))
-	err := run(ctx, conn, append(sortUniques(within),
+	statements := append(sortUniques(within),
 		"DELETE FROM rollup_month_uniques WHERE month = "+monthDate(month),
-		"INSERT INTO rolled_months VALUES ("+monthDate(month)+")",
-	)...)
-	if err != nil {
+		"INSERT INTO rolled_months VALUES ("+monthDate(month)+")")
+	if err := run(ctx, conn, statements...); err != nil {
 		return err
 	}
+
 	start, _ := monthBounds(month)
 	var list [][]driver.Value
-	var key group
-	var sources, endpoints *report.Uniques
-	finish := func() error {
+	var current group
+	var sources, endpoints *report.Uniques // of current; nil before the first group
+	finishGroup := func() error {
 		if sources == nil {
 			return nil
 		}
-		row, err := key.row(start, sources, endpoints)
+		row, err := current.row(start, sources, endpoints)
 		list = append(list, row)
 		return err
 	}
+
 	// Read one group after the other to have only one in memory.
-	err = each(ctx, conn, `SELECT scope, coalesce(owner, ''), coalesce(package_id, ''), origin_ids, endpoint_ids FROM rollup_uniques
-		WHERE `+within+` ORDER BY ALL`, func(rows *sql.Rows) error {
+	query := `SELECT scope, coalesce(owner, ''), coalesce(package_id, ''), origin_ids, endpoint_ids FROM rollup_uniques
+		WHERE ` + within + ` ORDER BY ALL`
+	err := each(ctx, conn, query, func(rows *sql.Rows) error {
 		var next group
-		var o, e []byte
-		if err := rows.Scan(&next.name, &next.owner, &next.packageID, &o, &e); err != nil {
+		var sourceIDs, endpointIDs []byte
+		if err := rows.Scan(&next.name, &next.owner, &next.packageID, &sourceIDs, &endpointIDs); err != nil {
 			return err
 		}
-		if sources == nil || next != key {
-			if err := finish(); err != nil {
+
+		if sources == nil || next != current {
+			if err := finishGroup(); err != nil {
 				return err
 			}
-			key, sources, endpoints = next, report.NewMerged(), report.NewMerged()
+			current = next
+			sources, endpoints = report.NewMerged(), report.NewMerged()
 		}
-		return errors.Join(sources.Merge(o), endpoints.Merge(e))
+		return errors.Join(sources.Merge(sourceIDs), endpoints.Merge(endpointIDs))
 	})
-	if err = errors.Join(err, finish()); err != nil {
+	if err := errors.Join(err, finishGroup()); err != nil {
 		return err
 	}
+
 	return appendTo(conn, "", "rollup_month_uniques", len(list), func(i int, _ []driver.Value) []driver.Value { return list[i] })
 }

@@ -19,62 +19,85 @@ import (
 // without a package belong to a package without an ID.
 type group struct{ name, owner, packageID string }
 
+// dayGroup is a group on one day.
+type dayGroup struct {
+	day int64
+	group
+}
+
+// groupUniques has the sources and endpoints of a [dayGroup].
+type groupUniques struct{ sources, endpoints report.DayUniques }
+
+type uniquesByGroup map[dayGroup]*groupUniques
+
+// of returns the entry of a group, and adds it if necessary.
+func (groups uniquesByGroup) of(key dayGroup) *groupUniques {
+	u := groups[key]
+	if u == nil {
+		u = &groupUniques{}
+		groups[key] = u
+	}
+	return u
+}
+
 // rollUniques counts the unique sources and endpoints of each day in [first, end), and creates their
 // sketches.
 func rollUniques(ctx context.Context, conn *sql.Conn, first, end int64) error {
-	type dayGroup struct {
-		day int64
-		group
-	}
-	type pair struct{ sources, endpoints report.DayUniques }
-	groups := map[dayGroup]*pair{}
-	of := func(key dayGroup) *pair {
-		p := groups[key]
-		if p == nil {
-			p = &pair{}
-			groups[key] = p
-		}
-		return p
-	}
-	stmt := report.UniquesStatement(first, end)
-	var day int64
-	var owner, packageID sql.NullString
-	var source, endpoint sql.Null[duckdb.UUID]
-	err := each(ctx, conn, stmt.Text, func(rows *sql.Rows) error {
-		if err := rows.Scan(&day, &owner, &packageID, &source, &endpoint); err != nil {
-			return err
-		}
-		p := of(dayGroup{day, group{"package", owner.String, packageID.String}})
-		if source.Valid {
-			p.sources.Add(source.V)
-		}
-		if endpoint.Valid {
-			p.endpoints.Add(endpoint.V)
-		}
-		return nil
-	}, stmt.Args...)
+	groups, err := readPackageUniques(ctx, conn, first, end)
 	if err != nil {
 		return err
 	}
-	for key, p := range maps.Clone(groups) {
-		for _, wider := range [...]group{{"all", "", ""}, {"owner", key.owner, ""}} {
-			sum := of(dayGroup{key.day, wider})
-			sum.sources.Include(&p.sources)
-			sum.endpoints.Include(&p.endpoints)
+
+	// Each package also counts for its owner and for all events.
+	for key, u := range maps.Clone(groups) {
+		for _, wider := range [...]group{{name: "all"}, {name: "owner", owner: key.owner}} {
+			sum := groups.of(dayGroup{key.day, wider})
+			sum.sources.Include(&u.sources)
+			sum.endpoints.Include(&u.endpoints)
 		}
 	}
-	var list [][]driver.Value
+
 	// Sorted, so that DuckDB can skip the days that a report doesn't need.
-	for _, key := range slices.SortedFunc(maps.Keys(groups), func(a, b dayGroup) int { return cmp.Compare(a.day, b.day) }) {
-		p := groups[key]
-		row, err := key.row(key.day*microDay, &p.sources, &p.endpoints)
+	keys := slices.SortedFunc(maps.Keys(groups), func(a, b dayGroup) int { return cmp.Compare(a.day, b.day) })
+	var list [][]driver.Value
+	for _, key := range keys {
+		u := groups[key]
+		row, err := key.row(key.day*microDay, &u.sources, &u.endpoints)
 		if err != nil {
 			return err
 		}
 		list = append(list, row)
 		delete(groups, key) // to free its memory
 	}
+
 	return appendTo(conn, "", "rollup_uniques", len(list), func(i int, _ []driver.Value) []driver.Value { return list[i] })
+}
+
+// readPackageUniques returns the sources and endpoints of each package on each day in [first, end).
+func readPackageUniques(ctx context.Context, conn *sql.Conn, first, end int64) (uniquesByGroup, error) {
+	groups := uniquesByGroup{}
+
+	var day int64
+	var owner, packageID sql.NullString
+	var source, endpoint sql.Null[duckdb.UUID]
+	add := func(rows *sql.Rows) error {
+		if err := rows.Scan(&day, &owner, &packageID, &source, &endpoint); err != nil {
+			return err
+		}
+
+		u := groups.of(dayGroup{day, group{name: "package", owner: owner.String, packageID: packageID.String}})
+		if source.Valid {
+			u.sources.Add(source.V)
+		}
+		if endpoint.Valid {
+			u.endpoints.Add(endpoint.V)
+		}
+		return nil
+	}
+
+	stmt := report.UniquesStatement(first, end)
+	err := each(ctx, conn, stmt.Text, add, stmt.Args...)
+	return groups, err
 }
 
 // uniques is a [report.DayUniques] or a [report.Uniques].
@@ -86,11 +109,11 @@ type uniques interface {
 // row returns a row of the tables with unique counts, for the day or month that starts at a time
 // in microseconds.
 func (g group) row(start int64, sources, endpoints uniques) ([]driver.Value, error) {
-	sourceIDs, failed := sources.Encode()
-	endpointIDs, failedToo := endpoints.Encode()
+	sourceIDs, sourcesErr := sources.Encode()
+	endpointIDs, endpointsErr := endpoints.Encode()
 	nSources, _ := sources.Count()
 	nEndpoints, _ := endpoints.Count()
-	return []driver.Value{
-		time.UnixMicro(start).UTC(), g.name, text(g.owner), text(g.packageID), nSources, nEndpoints, sourceIDs, endpointIDs,
-	}, errors.Join(failed, failedToo)
+
+	row := []driver.Value{time.UnixMicro(start).UTC(), g.name, text(g.owner), text(g.packageID), nSources, nEndpoints, sourceIDs, endpointIDs}
+	return row, errors.Join(sourcesErr, endpointsErr)
 }

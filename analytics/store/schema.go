@@ -59,7 +59,7 @@ func migrate(ctx context.Context, db *sql.DB) error {
 	case version > schemaVersion:
 		return fmt.Errorf("%w: install that version again (the database has format %d, and this version reads up to %d)", ErrVersion, version, schemaVersion)
 	case version == 0:
-		statements = eventsTable() + schema + namedTable + unrolledTable + judgingTables + companiesTable + importsTable + report.RollupTables()
+		statements = eventsTable() + schema + namesTable + unrolledTable + judgingTables + companiesTable + importsTable + report.RollupTables()
 	case version < 7:
 		return fmt.Errorf("%w: version %d was never released", ErrVersion, version)
 	default:
@@ -107,7 +107,7 @@ func upgradeFrom(version int) (statements string) {
 			ALTER TABLE archive_files ADD COLUMN version INTEGER;` + report.AddSender()
 		fallthrough
 	case 8:
-		statements += `ALTER TABLE fold_edges ADD COLUMN version VARCHAR;` + namedTable + report.RerollEvents + report.RerollUniques
+		statements += `ALTER TABLE fold_edges ADD COLUMN version VARCHAR;` + namesTable + report.RerollEvents + report.RerollUniques
 		fallthrough
 	case 9:
 		// A day whose events have moved away may still have outdated rollups. readDays adds the days of month files.

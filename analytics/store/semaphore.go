@@ -9,6 +9,16 @@ func (s semaphore) Lock() { s <- struct{}{} }
 
 func (s semaphore) Unlock() { <-s }
 
+// TryLock takes a slot if one is free, and reports whether it has.
+func (s semaphore) TryLock() bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 // LockContext is Lock until ctx ends.
 func (s semaphore) LockContext(ctx context.Context) error {
 	select {

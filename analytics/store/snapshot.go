@@ -24,7 +24,7 @@ import (
 // ErrSnapshot is returned for a file that doesn't match its [status.Contents].
 var ErrSnapshot = errors.New("the copy of the database is incomplete")
 
-// ErrMissing is returned by [Store.Snapshot] while files of old events can't be read. Otherwise, an
+// ErrMissing is returned by [Store.Snapshot] while month files can't be read. Otherwise, an
 // incomplete copy could replace a complete store.
 var ErrMissing = errors.New("month files are missing on this node")
 
@@ -62,7 +62,7 @@ func (s *Store) snapshotBytes() int64 {
 	return size
 }
 
-func (s *Store) snapshot(ctx context.Context, whole bool) (path string, c status.Contents, err error) {
+func (s *Store) snapshot(ctx context.Context, needsAllFiles bool) (path string, c status.Contents, err error) {
 	ctx, done := s.Disposable(ctx)
 	defer done()
 	defer func() {
@@ -74,15 +74,19 @@ func (s *Store) snapshot(ctx context.Context, whole bool) (path string, c status
 
 	s.refreshNames(ctx)
 	path, err = s.writeDatabase(ctx, func(conn *sql.Conn, to string) (err error) {
-		if whole && s.Partial() {
+		if needsAllFiles && s.Partial() {
 			return ErrMissing
 		}
-		if c, err = contents(ctx, conn, "events_all"); err != nil {
+
+		c, err = contents(ctx, conn, "events_all")
+		if err != nil {
 			return err
 		}
-		if c.Summary, err = summarize(ctx, conn); err != nil {
+		c.Summary, err = summarize(ctx, conn)
+		if err != nil {
 			return err
 		}
+
 		if err := copyTables(ctx, conn, to); err != nil {
 			return err
 		}
@@ -112,7 +116,7 @@ func (s *Store) writeDatabase(ctx context.Context, fill func(conn *sql.Conn, to 
 	path := filepath.Join(s.ExportDir(), name+".duckdb")
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, removeAll(path))
+			err = errors.Join(err, removeDatabase(path))
 		}
 	}()
 	if err := s.createEmpty(ctx, path); err != nil {
@@ -135,6 +139,7 @@ func (s *Store) inTransaction(ctx context.Context, f func(conn *sql.Conn) error)
 	if db == nil {
 		return ErrUnavailable
 	}
+
 	conn, err := begin(ctx, db, "BEGIN")
 	if err != nil {
 		return err
@@ -173,6 +178,7 @@ func copyTables(ctx context.Context, conn *sql.Conn, to string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, table := range tables {
 		target := to + ".main." + table
 		if err := run(ctx, conn, "DELETE FROM "+target, "INSERT INTO "+target+" SELECT * FROM main."+table); err != nil {
@@ -198,7 +204,8 @@ func (s *Store) Receive(r io.Reader) (path string, err error) {
 	if err := os.MkdirAll(s.IncomingDir(), 0o700); err != nil {
 		return "", fmt.Errorf("receive database: %w", err)
 	}
-	path = filepath.Join(s.IncomingDir(), filepath.Base(s.Path()))
+
+	path = filepath.Join(s.IncomingDir(), DatabaseFile)
 	if err := writeSynced(path, r); err != nil {
 		return "", errors.Join(fmt.Errorf("receive database: %w", err), os.RemoveAll(s.IncomingDir()))
 	}
@@ -213,6 +220,7 @@ func (s *Store) Verify(ctx context.Context, path string, expected status.Content
 		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
+
 	got, err := contents(ctx, db, "events_raw")
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
@@ -220,10 +228,12 @@ func (s *Store) Verify(ctx context.Context, path string, expected status.Content
 	if got.Rows != expected.Rows || got.Hash != expected.Hash {
 		return nil, fmt.Errorf("%w: %d rows of hash %s, not %d of %s", ErrSnapshot, got.Rows, got.Hash, expected.Rows, expected.Hash)
 	}
+
 	if err := migrate(ctx, db); err != nil {
 		return nil, err
 	}
-	// Here, all days change with the copy: see [Day].
+
+	// For this node, the copy changes all days: see [Day.Changed].
 	if _, err := db.ExecContext(ctx, `UPDATE rolled_days SET built = $1`, time.Now().UTC()); err != nil {
 		return nil, err
 	}
@@ -280,6 +290,7 @@ func (s *Store) Restore(ctx context.Context, path string, accept func() error) e
 	if err := accept(); err != nil {
 		return err
 	}
+
 	if err := s.install(ctx, func() error { return replaceDatabase(path, s.opts.Dir) }); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
@@ -288,22 +299,25 @@ func (s *Store) Restore(ctx context.Context, path string, accept func() error) e
 
 // install closes the database, calls replace, and opens whichever file is there then. The caller holds mu.
 func (s *Store) install(ctx context.Context, replace func() error) error {
-	if db := s.db.Swap(nil); db != nil {
+	db := s.db.Swap(nil)
+	if db != nil {
 		if err := s.closeInstance(ctx, db); err != nil {
 			return errors.Join(err, s.reopen(ctx))
 		}
 	}
 
-	err := replace()
+	replaceErr := replace()
+
 	s.dirty = true
-	if oerr := s.open(); oerr != nil {
-		return errors.Join(err, oerr)
+	if err := s.open(); err != nil {
+		return errors.Join(replaceErr, err)
 	}
 	s.dirty = false
-	return err
+	return replaceErr
 }
 
-func removeAll(path string) error {
+// removeDatabase deletes a database file and its log.
+func removeDatabase(path string) error {
 	return errors.Join(os.RemoveAll(path), os.RemoveAll(path+".wal"))
 }
 

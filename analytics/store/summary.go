@@ -31,6 +31,7 @@ func summarize(ctx context.Context, db database) (s status.Summary, err error) {
 	if err != nil {
 		return s, fmt.Errorf("count events and downloads: %w", err)
 	}
+
 	s.First, s.Last = first.Time, last.Time
 	return s, nil
 }

@@ -33,6 +33,7 @@ func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
 		if err != nil {
 			return err
 		}
+
 		statements := []string{"INSERT INTO " + to + ".names FROM names", "INSERT INTO " + to + ".imports FROM imports"}
 		for _, table := range tables {
 			statements = append(statements, "INSERT INTO "+to+"."+table+" BY NAME FROM "+table+" WHERE day IN ("+expiredDays+")")

@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Rows are stored in the table events_raw and, for old months, in Parquet files. Three views
+// Rows are stored in the table events_raw and, for old months, in month files. Three views
 // cover both. They are recreated in the transaction that moves rows, so that a reader always
 // finds each row exactly once:
 //

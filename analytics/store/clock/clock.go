@@ -74,6 +74,7 @@ type state struct {
 func Open(o Options) *Guard {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	g := &Guard{opts: o, log: o.Logger.With("component", "clock"), start: time.Now()}
+
 	g.state.Time = o.Last
 	if o.File != "" {
 		if err := durable.ReadJSON(o.File, &g.state); err != nil {
@@ -89,19 +90,28 @@ func Open(o Options) *Guard {
 // Serve compares the clock with those of other nodes, and counts the running time, until ctx ends.
 func (g *Guard) Serve(ctx context.Context) error {
 	for range loop.NowAndEvery(ctx, checkInterval) {
-		if g.opts.Ahead != nil {
-			off, known := g.opts.Ahead(ctx)
-			g.mu.Lock()
-			if known && off > maxAhead {
-				g.ahead = off
-			} else if known {
-				g.ahead = 0
-			}
-			g.mu.Unlock()
-		}
+		g.compareWithOthers(ctx)
 		_, _ = g.Time(time.Now()) // it logs the error
 	}
 	return ctx.Err()
+}
+
+// compareWithOthers notes how far the clock is ahead of those of other nodes. If none responds, the last result stays.
+func (g *Guard) compareWithOthers(ctx context.Context) {
+	if g.opts.Ahead == nil {
+		return
+	}
+	off, known := g.opts.Ahead(ctx)
+	if !known {
+		return
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.ahead = 0
+	if off > maxAhead {
+		g.ahead = off
+	}
 }
 
 // Time returns the time by which data may be deleted: now or, if that is earlier, the other nodes' time. If it
@@ -117,12 +127,17 @@ func (g *Guard) Settled(now time.Time) (time.Time, error) {
 
 func (g *Guard) settledAfter(running time.Duration, now time.Time) (time.Time, error) {
 	now, err := g.after(running, now)
+	if err != nil {
+		return now, err
+	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if err == nil && running < g.settled {
-		err = fmt.Errorf("%w: it has just changed by more than %v, or the node was off; no day ends for %v", ErrDoubt, maxShift, (g.settled - running).Round(time.Minute))
+	if running < g.settled {
+		remaining := (g.settled - running).Round(time.Minute)
+		return now, fmt.Errorf("%w: it has just changed by more than %v, or the node was off; no day ends for %v", ErrDoubt, maxShift, remaining)
 	}
-	return now, err
+	return now, nil
 }
 
 // Doubt returns why nothing may be deleted now, or nil.
@@ -137,28 +152,37 @@ func (g *Guard) after(running time.Duration, now time.Time) (time.Time, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now = now.Round(0).Add(-g.ahead)
+
+	// The running time tells what the clock should show.
 	passed := max(running-g.checked, 0)
 	g.checked += passed
 	g.state.Time = g.state.Time.Add(passed)
-	doubted := g.doubt != nil
-	step := now.Sub(g.state.Time)
-	if step.Abs() > maxShift {
+
+	step := now.Sub(g.state.Time).Abs()
+	if step > maxShift {
 		g.settled = running + settling
 	}
-	if step.Abs() <= maxStep || g.state.Waited+passed >= patience {
-		g.state, g.doubt = state{Time: now}, nil
-	} else {
+
+	wasInDoubt := g.doubt != nil
+	isInDoubt := step > maxStep && g.state.Waited+passed < patience
+	if isInDoubt {
 		g.state.Waited += passed
 		g.doubt = fmt.Errorf("%w: it went from %s to %s; if that is wrong, set it within %v", ErrDoubt,
 			g.state.Time.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime), (patience - g.state.Waited).Round(time.Minute))
+	} else {
+		g.state = state{Time: now}
+		g.doubt = nil
 	}
-	if doubted != (g.doubt != nil) || g.checked-g.saved >= saveInterval || g.saved == 0 {
+
+	saveIsDue := g.saved == 0 || g.checked-g.saved >= saveInterval
+	if saveIsDue || isInDoubt != wasInDoubt {
 		g.save()
 	}
+
 	switch {
-	case g.doubt != nil && !doubted:
+	case isInDoubt && !wasInDoubt:
 		g.log.Warn("old data is kept for a day of running time", "err", g.doubt)
-	case g.doubt == nil && doubted:
+	case !isInDoubt && wasInDoubt:
 		g.log.Info("old data is deleted again", "time", now)
 	}
 	return now, g.doubt
@@ -166,7 +190,7 @@ func (g *Guard) after(running time.Duration, now time.Time) (time.Time, error) {
 
 // save writes the state. The caller holds mu.
 func (g *Guard) save() {
-	g.saved = max(g.checked, 1)
+	g.saved = max(g.checked, 1) // zero means never
 	if g.opts.File == "" {
 		return
 	}
