@@ -15,8 +15,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// An archive may keep rows longer than the store. It then holds them here until it has a month's final files, and lets the
-// month expire as a whole.
+// An archive may keep rows longer than the store. The store then holds its rows beyond the retention, until the archive has
+// copied a month's final files and lets that month expire as a whole.
 
 // HoldFile is next to the database while the store holds its rows. So a start without the archive deletes none. It has the
 // archive's ID, once that is known.
@@ -25,7 +25,8 @@ const HoldFile = "rows-held-for-archive"
 // Hold makes the store in a directory hold its rows for an archive when it is opened, unless it holds them for a known one.
 func Hold(dir, archive string) error {
 	file := filepath.Join(dir, HoldFile)
-	if known, _ := os.ReadFile(file); len(known) > 0 {
+	known, _ := os.ReadFile(file)
+	if len(known) > 0 {
 		return nil
 	}
 	return durable.WriteFile(file, []byte(archive))
@@ -62,7 +63,7 @@ func (s *Store) HoldRows(hold bool) (err error) {
 	return nil
 }
 
-// HoldsRows reports whether [Store.HoldRows] has chosen that.
+// HoldsRows reports whether rows stay beyond the retention; see [Store.HoldRows].
 func (s *Store) HoldsRows() bool { return s.holding.Load() }
 
 // HoldsMissingRowsBefore reports whether the store holds its rows, and a missing file has some from before a time.
@@ -103,7 +104,8 @@ func (s *Store) finalMonths(ctx context.Context, now time.Time) ([]FinalMonth, e
 	limit := s.firstRetainedMonth(now)
 	files := map[int64][]MonthFile{}
 	for _, f := range s.MonthFiles() {
-		if month := monthOf(f.Oldest.UnixMicro()); month < limit {
+		month := monthOf(f.Oldest.UnixMicro())
+		if month < limit {
 			files[month] = append(files[month], f)
 		}
 	}
@@ -114,27 +116,38 @@ func (s *Store) finalMonths(ctx context.Context, now time.Time) ([]FinalMonth, e
 	if err := s.resetFutureRollups(ctx, now); err != nil {
 		return nil, err
 	}
-	end, _ := monthBounds(limit)
-	unfinished, err := column[int64](ctx, s.writer, `SELECT DISTINCT (year(day) * 12 + month(day) - 1)::BIGINT FROM (
-		SELECT time::DATE AS day FROM events_raw WHERE time < `+timestamp(end)+` AND owner IS DISTINCT FROM '`+NullOwner+`'
-		UNION ALL SELECT day FROM unrolled_days
-		UNION ALL SELECT day FROM rolled_days WHERE NOT expired AND built > `+timestamp(now.Add(-expireGrace).UnixMicro())+`)`)
+	unfinished, err := s.unfinishedMonths(ctx, limit, now)
 	if err != nil {
 		return nil, fmt.Errorf("expire: %w", err)
-	}
-	for _, f := range s.missingFiles() {
-		unfinished = append(unfinished, f.month)
 	}
 
 	var list []FinalMonth
 	for _, month := range slices.Sorted(maps.Keys(files)) {
-		isCorrected := slices.ContainsFunc(files[month], func(f MonthFile) bool { return !f.Current })
-		if !isCorrected && !slices.Contains(unfinished, month) {
+		awaitsRewrite := slices.ContainsFunc(files[month], func(f MonthFile) bool { return !f.Current })
+		if !awaitsRewrite && !slices.Contains(unfinished, month) {
 			start, _ := monthBounds(month)
 			list = append(list, FinalMonth{Start: time.UnixMicro(start).UTC(), Files: files[month]})
 		}
 	}
 	return list, nil
+}
+
+// unfinishedMonths returns the months before limit that have rows in the table. It adds all months with a missing
+// file, or with a day whose rollups are missing or younger than expireGrace. The caller holds mu.
+func (s *Store) unfinishedMonths(ctx context.Context, limit int64, now time.Time) ([]int64, error) {
+	end, _ := monthBounds(limit)
+	months, err := column[int64](ctx, s.writer, `SELECT DISTINCT (year(day) * 12 + month(day) - 1)::BIGINT FROM (
+		SELECT time::DATE AS day FROM events_raw WHERE time < `+timestamp(end)+` AND owner IS DISTINCT FROM '`+NullOwner+`'
+		UNION ALL SELECT day FROM unrolled_days
+		UNION ALL SELECT day FROM rolled_days WHERE NOT expired AND built > `+timestamp(now.Add(-expireGrace).UnixMicro())+`)`)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, f := range s.missingFiles() {
+		months = append(months, f.month)
+	}
+	return months, nil
 }
 
 // firstRetainedMonth returns the first month that has a day within the retention at now.
@@ -151,9 +164,12 @@ func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) er
 	defer s.mu.Unlock()
 
 	final, err := s.finalMonths(ctx, now)
-	isUnchanged := slices.ContainsFunc(final, func(f FinalMonth) bool { return slices.Equal(f.Files, m.Files) })
-	if err != nil || !isUnchanged {
+	if err != nil {
 		return err
+	}
+	isUnchanged := slices.ContainsFunc(final, func(f FinalMonth) bool { return slices.Equal(f.Files, m.Files) })
+	if !isUnchanged {
+		return nil
 	}
 
 	retained := s.retainedDays(m.Start)
@@ -188,7 +204,7 @@ func (s *Store) listEmptyDays(ctx context.Context, tx *sql.Tx, days []int64) err
 		if s.days.rolled[day] {
 			continue
 		}
-		if err := run(ctx, tx, fmt.Sprintf("INSERT INTO rolled_days VALUES (DATE '1970-01-01' + %d, now()::TIMESTAMP, false, NULL, NULL)", day)); err != nil {
+		if err := run(ctx, tx, "INSERT INTO rolled_days VALUES ("+dayDate(day)+", now()::TIMESTAMP, false, NULL, NULL)"); err != nil {
 			return err
 		}
 	}
