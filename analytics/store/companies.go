@@ -66,7 +66,7 @@ func (w *write) nameCompanies(ctx context.Context, tx *sql.Tx, rows []*Row) erro
 		if r.Company == "" {
 			continue
 		}
-		if _, known := c.keys[r.Company]; known {
+		if _, ok := c.keys[r.Company]; ok {
 			continue
 		}
 

@@ -67,7 +67,7 @@ func (s *Store) retryOpen(ctx context.Context, failures int) int {
 	return failures + 1
 }
 
-// upgradeState says which steps of [Store.upgradeRows] have succeeded for an instance of the database.
+// upgradeState records which steps of [Store.upgradeRows] have succeeded for an instance of the database.
 type upgradeState struct {
 	db                *sql.DB
 	reread, recounted bool

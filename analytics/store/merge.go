@@ -127,7 +127,7 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 }
 
 // compareExpiredDays creates the temporary table choices. For each of our days that has expired in one of the
-// databases, it says whether ours has expired, and whether ours is better. In the statements, o is ours and t theirs.
+// databases, it records whether ours has expired, and whether ours is better. In the statements, o is ours and t theirs.
 func compareExpiredDays(ctx context.Context, conn *sql.Conn) error {
 	// events returns a query for the number of counted and excluded events of those days.
 	events := func(prefix, rows string) string {

@@ -240,7 +240,7 @@ func currentOwner(view *catalog.View, name string) string {
 func namesOf(view *catalog.View, list subjects) *report.Names {
 	owners := map[string]string{}
 	for was := range list {
-		if _, known := owners[was.Owner]; !known && view != nil {
+		if _, ok := owners[was.Owner]; !ok && view != nil {
 			owners[was.Owner] = currentOwner(view, was.Owner)
 		}
 	}

@@ -39,16 +39,16 @@ type order struct {
 }
 
 func (o order) compare(p order) int {
-	if c := cmp.Compare(o.time, p.time); c != 0 {
-		return c
+	if o.time != p.time {
+		return cmp.Compare(o.time, p.time)
 	}
 	return o.compareInStreams(p)
 }
 
 // compareInStreams compares the positions without the time.
 func (o order) compareInStreams(p order) int {
-	if c := strings.Compare(o.node, p.node); c != 0 {
-		return c
+	if o.node != p.node {
+		return strings.Compare(o.node, p.node)
 	}
 	return cmp.Or(bytes.Compare(o.incarnation[:], p.incarnation[:]), cmp.Compare(o.sequence, p.sequence), cmp.Compare(o.position, p.position))
 }

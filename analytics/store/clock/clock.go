@@ -53,7 +53,7 @@ type Options struct {
 type Guard struct {
 	opts  Options
 	log   *slog.Logger
-	start time.Time // with the monotonic clock, which nobody can set
+	start time.Time // with the monotonic clock, which can't be set
 
 	mu      sync.Mutex
 	state   state
@@ -153,7 +153,7 @@ func (g *Guard) after(running time.Duration, now time.Time) (time.Time, error) {
 	defer g.mu.Unlock()
 	now = now.Round(0).Add(-g.ahead)
 
-	// The running time tells what the clock should show.
+	// Advance the expected time by the running time.
 	passed := max(running-g.checked, 0)
 	g.checked += passed
 	g.state.Time = g.state.Time.Add(passed)

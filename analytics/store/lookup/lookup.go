@@ -57,7 +57,7 @@ type Row struct {
 
 	Differs   bool `json:"differs"`    // the event says something else
 	Served    bool `json:"served"`     // it is a request that a gateway or a web server has answered
-	ByAddress bool `json:"by_address"` // it is excluded for good: see [event.ByCIDR]
+	ByAddress bool `json:"by_address"` // it is excluded permanently: see [event.ByCIDR]
 }
 
 // TellsFilesApart reports whether two lines with this time, the same number and the same request show that their files are
