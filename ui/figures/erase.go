@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/access"
@@ -89,7 +88,6 @@ func (s *handler) eraseForm(w http.ResponseWriter, r *http.Request, user *catalo
 	}
 	data.Package, data.Back = p, display.PackagePath(p)+"?tab=settings"
 	data.Presence = s.Presence(r)
-	data.Note = strings.Join(append([]string{data.Note}, s.sealedNotes(r.Context(), time.Time{}, time.Time{})...), " ")
 	data.Values = display.URL(values, [][2]string{{"in", p.ID}, {"period", allTime}})
 	if s.Catalog().Package(p.ID) == nil {
 		data.Values = display.URL(values, [][2]string{{"owner", p.Owner}, {"package", p.ID}, {"period", allTime}})
