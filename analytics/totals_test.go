@@ -1,11 +1,15 @@
 package analytics
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/store"
 )
 
 // total returns the number of downloads in the totals of finished days.
@@ -130,5 +134,34 @@ func TestStoreWithPartOfAnExpiredDayCopiesTheOtherDays(t *testing.T) {
 	c.whole([]*node{a}, "/old", "/recent")
 	if only := b.lastCopyNow(); only != (LastCopy{Stored: true}) {
 		t.Errorf("b has the greater total, but only b has %+v", only)
+	}
+}
+
+// An archive has no position for a stream whose rows have all expired.
+func TestNewNodeCopiesTotalsThatNoStreamLeadsTo(t *testing.T) {
+	t.Parallel()
+	first := newCluster(t, "a")
+	a := first.start("a", true, retention(30))
+	old := a.putOld(40)
+	first.settled(a)
+	a.expire(old)
+
+	totals, err := a.store.WriteTotals(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	restored := func(o *Options) {
+		dir := strings.Replace(filepath.Dir(a.store.MonthFilesDir()), a.options.Dir, o.Dir, 1)
+		if err := errors.Join(os.MkdirAll(dir, 0o700), os.Rename(totals, filepath.Join(dir, store.DatabaseFile))); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	c := newCluster(t, "r")
+	c.start("r", true, retention(30), restored)
+	n := c.start("n", true, retention(30))
+	until(t, "n is complete", func() bool { return n.Incomplete() == "" })
+	if got := n.total(); got != "1" {
+		t.Errorf("n has totals of %s downloads, want 1", got)
 	}
 }

@@ -24,8 +24,8 @@ type comparison struct {
 // dayPair is a day in this store and in another one.
 type dayPair struct{ ours, theirs store.DayTotal }
 
-// compareDays returns this store's days that have expired in at least one of the two stores. It returns none if
-// the other node runs an older version.
+// compareDays returns the days that have expired in at least one of the two stores. A day is zero for a store that doesn't
+// have it. It returns none if the other node runs an older version.
 func (c *CatchUp) compareDays(ctx context.Context, ours Coverage, other Other) (pairs []dayPair, err error) {
 	if !other.Totals || len(ours.Expired)+len(other.Expired) == 0 {
 		return nil, nil
@@ -53,6 +53,13 @@ func (c *CatchUp) compareDays(ctx context.Context, ours Coverage, other Other) (
 		if o.Expired || t.Expired {
 			pairs = append(pairs, dayPair{ours: o, theirs: t})
 		}
+		delete(theirs, o.Day.Unix())
+	}
+
+	for _, t := range theirs {
+		if t.Expired {
+			pairs = append(pairs, dayPair{theirs: t})
+		}
 	}
 	return pairs, nil
 }
@@ -69,10 +76,10 @@ func (c *CatchUp) TotalsAreIn(ctx context.Context, ours Coverage, other Other) b
 	return err == nil
 }
 
-// needsExpiredDays describes what a copy of another store would add to the days that have expired here, or returns "".
+// needsExpiredDays describes what a copy of another store would add to the days that have expired in either, or returns "".
 func (c *CatchUp) needsExpiredDays(ctx context.Context, ours Coverage, other Other) string {
 	last := c.compared[other.ID]
-	if len(ours.Expired) == 0 || time.Since(last.at) < compareEvery {
+	if len(ours.Expired)+len(other.Expired) == 0 || time.Since(last.at) < compareEvery {
 		return last.reason
 	}
 
@@ -83,8 +90,22 @@ func (c *CatchUp) needsExpiredDays(ctx context.Context, ours Coverage, other Oth
 
 	// A store with a longer retention isn't copied for its totals, because the copy would bring all its old rows.
 	reason := mergeGain(pairs, ours.RetainsFrom, !other.outlasts(ours))
+	if reason == "" {
+		reason = unknownTotals(pairs)
+	}
 	c.compared[other.ID] = comparison{at: time.Now(), reason: reason}
 	return reason
+}
+
+// unknownTotals describes an expired day of the other store that ours doesn't have at all, or returns "". Positions
+// don't always show that: a store that was restored from an archive has none for a stream whose rows have all expired.
+func unknownTotals(pairs []dayPair) string {
+	for _, p := range pairs {
+		if p.ours.Day.IsZero() && p.theirs.Events > 0 {
+			return "totals of " + p.theirs.Day.Format(time.DateOnly)
+		}
+	}
+	return ""
 }
 
 // mergeGain describes what [store.Store.Merge] would take from the other store for days that have expired in ours: rows
