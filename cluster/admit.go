@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -19,7 +20,7 @@ const admitAttempts = 5
 // admissions is the leader's state for admitting nodes. Admissions run concurrently: each is a conditional
 // change of the catalog, so raft orders them.
 type admissions struct {
-	// format is held for reading by each admission, and for writing while the catalog's format is raised.
+	// format is held for reading while a node's record is proposed, and for writing while the catalog's format is raised.
 	// Otherwise, the leader could find that all members read a newer format, admit B of the previous
 	// release, and then switch to a format that B can't read.
 	format sync.RWMutex
@@ -145,13 +146,6 @@ func (c *Cluster) admit(ctx context.Context, in rpc.JoinRequest, offset time.Dur
 		return rpc.JoinAnswer{}, err
 	}
 
-	// Not earlier, because the steps above may take long.
-	c.admissions.format.RLock()
-	defer c.admissions.format.RUnlock()
-	if err := c.checkFormat(in); err != nil {
-		return rpc.JoinAnswer{}, err
-	}
-
 	version, err := c.commitAdmission(ctx, in, key)
 	if err != nil {
 		return rpc.JoinAnswer{}, err
@@ -173,11 +167,14 @@ func (c *Cluster) commitAdmission(ctx context.Context, in rpc.JoinRequest, key e
 			return 0, refused
 		}
 		if node == nil { // the catalog is already correct
-			return view.Version(), nil
+			return view.Version(), c.checkFormat(in)
 		}
 
 		op := catalog.Op{Node: node, IfVersion: versionOf(view.NodeByID(node.ID))}
-		result, err := c.commit(ctx, c.command(op))
+		result, err := c.commitNodeRecord(ctx, in, c.command(op))
+		if rpc.CodeOf(err) == rpc.CodeVersion {
+			return 0, err
+		}
 		if err != nil {
 			return 0, rpc.Errorf(codeNotLeader, "%v", err)
 		}
@@ -188,6 +185,26 @@ func (c *Cluster) commitAdmission(ctx context.Context, in rpc.JoinRequest, key e
 		// The node was changed concurrently, or the view is outdated: decide again.
 	}
 	return 0, nil
+}
+
+// commitNodeRecord is [Cluster.commit] for the command that admits a node. It fails with [rpc.CodeVersion] if the node
+// can't read the catalog's format.
+func (c *Cluster) commitNodeRecord(ctx context.Context, in rpc.JoinRequest, cmd *catalog.Command) (catalog.Result, error) {
+	group := c.raft.group()
+	if group == nil {
+		return catalog.Result{}, consensus.ErrNotLeader
+	}
+
+	// Each attempt takes the lock itself, because raising the format between two attempts takes it for writing.
+	return c.proposeRaisingFormat(ctx, group, func() (catalog.Result, error) {
+		c.admissions.format.RLock()
+		defer c.admissions.format.RUnlock()
+
+		if err := c.checkFormat(in); err != nil {
+			return catalog.Result{}, err
+		}
+		return group.Propose(ctx, cmd)
+	})
 }
 
 // copyTimeout is how long a node may take to confirm that it still runs at its previous

@@ -106,6 +106,46 @@ func TestNewerFormatWaitsForAllMembers(t *testing.T) {
 	awaitStable(t, nodes, 3)
 }
 
+// No record of a node needs a newer format, so the command only claims to.
+func TestAdmissionThatNeedsANewerFormatRaisesIt(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		reads    int
+		admitted bool
+		code     string
+	}{
+		"a node that reads the format is admitted": {reads: catalog.Format, admitted: true},
+		"an older node is refused":                 {reads: 1, code: rpc.CodeVersion},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			leader := start(t, testOptions(t, "n1"))
+			in := rpc.JoinRequest{NodeID: catalog.NewID(), Formats: rpc.Formats{Min: 1, Max: tt.reads}}
+			cmd := leader.command(catalog.Op{Node: listed(in.NodeID, "asking", catalog.NodeMember)})
+			cmd.Format = catalog.Format
+
+			ctx := testContext(t)
+			done := make(chan error, 1)
+			go func() {
+				result, err := leader.commitNodeRecord(ctx, in, cmd)
+				done <- errors.Join(err, result.Err())
+			}()
+
+			select {
+			case <-ctx.Done():
+				t.Fatal("the admission hangs")
+			case err := <-done:
+				if (err == nil) != tt.admitted || rpc.CodeOf(err) != tt.code {
+					t.Fatalf("got %v, want the code %q", err, tt.code)
+				}
+			}
+			if admitted := leader.View().NodeByID(in.NodeID) != nil; admitted != tt.admitted {
+				t.Errorf("the node is in the catalog: %t, want %t", admitted, tt.admitted)
+			}
+		})
+	}
+}
+
 func TestChangesOfTheCommonFormatAreReported(t *testing.T) {
 	t.Parallel()
 	n1 := start(t, testOptions(t, "n1"))
