@@ -151,29 +151,33 @@ func openExisting(dir, nodeID string, logger *slog.Logger) (*files, error) {
 func (f *files) logState() (LogState, error) {
 	var s LogState
 	var groups []raft.Configuration
+
 	snapshots, err := f.snapshots.List()
 	if err != nil {
 		return s, fmt.Errorf("list raft snapshots in %s: %w", f.snapshots.dir, err)
 	}
-	var from uint64
-	var unseated []string // since the last change of the group
 	if len(snapshots) > 0 {
-		from, s.LastIndex, s.LastTerm = snapshots[0].Index, snapshots[0].Index, snapshots[0].Term
+		s.LastIndex, s.LastTerm = snapshots[0].Index, snapshots[0].Term
 		groups = append(groups, snapshots[0].Configuration)
 	}
+
 	last, err := f.store.LastIndex()
 	if err != nil {
 		return s, damagedError(f.path, err)
 	}
-	for i := from + 1; i <= last; i++ {
+
+	var unseated []string // since the last change of the group
+	for i := s.LastIndex + 1; i <= last; i++ {
 		var l raft.Log
 		if err := f.store.GetLog(i, &l); err != nil {
 			return s, damagedError(f.path, fmt.Errorf("entry %d: %w", i, err))
 		}
+
 		s.LastIndex, s.LastTerm = l.Index, l.Term
 		switch l.Type {
 		case raft.LogConfiguration:
-			groups, unseated = append(groups, raft.DecodeConfiguration(l.Data)), nil
+			groups = append(groups, raft.DecodeConfiguration(l.Data))
+			unseated = nil
 		case raft.LogCommand:
 			unseated = append(unseated, unseatedBy(l.Data)...)
 		}
@@ -181,27 +185,38 @@ func (f *files) logState() (LogState, error) {
 	if len(groups) == 0 {
 		return s, nil
 	}
+
 	s.Servers = servers(groups[len(groups)-1])
-	// The last change of the group may not be committed, so the previous one may still apply. raft
-	// allows only one uncommitted change. But the leader takes a node's vote in the catalog only after
-	// its removal from the group is committed.
-	for _, server := range servers(groups[max(0, len(groups)-2)]) {
-		if server.Voter && !slices.Contains(unseated, server.ID) {
-			s.Voters = append(s.Voters, server.ID)
-		}
-	}
-	for _, server := range s.Servers {
-		if server.Voter && !slices.Contains(s.Voters, server.ID) {
-			s.Voters = append(s.Voters, server.ID)
-		}
-	}
-	slices.Sort(s.Voters)
+	previous := servers(groups[max(0, len(groups)-2)])
+	s.Voters = possibleVoters(previous, s.Servers, unseated)
+
 	term, err := f.store.GetUint64([]byte("CurrentTerm"))
 	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return s, damagedError(f.path, err)
 	}
 	s.Epoch = Epoch(max(term, s.LastTerm))
 	return s, nil
+}
+
+// possibleVoters returns the sorted IDs of the nodes that may have a vote.
+//
+// The last change of the group may not be committed, so the previous one may still apply. raft
+// allows only one uncommitted change. But the leader takes a node's vote in the catalog only after
+// its removal from the group is committed.
+func possibleVoters(previous, latest []Server, unseated []string) (ids []string) {
+	for _, server := range previous {
+		if server.Voter && !slices.Contains(unseated, server.ID) {
+			ids = append(ids, server.ID)
+		}
+	}
+	for _, server := range latest {
+		if server.Voter && !slices.Contains(ids, server.ID) {
+			ids = append(ids, server.ID)
+		}
+	}
+
+	slices.Sort(ids)
+	return ids
 }
 
 // unseatedBy returns the IDs of the nodes that an encoded command stores without a vote.
