@@ -387,7 +387,7 @@ func (c *Candidate) verdict(wins *Rule, m *Match) string {
 	case c.Wins:
 		return selectedVerdict(wins, m)
 	case c.Matches && wins != nil:
-		return "It also matches, but " + wins.beats(c.rule) + "."
+		return "It also matches, but " + wins.beats(c.rule, theSelected) + "."
 	case c.Matches:
 		return "It also matches, but the package index is tried first."
 	}
@@ -417,8 +417,7 @@ func (e *explainer) selectedSummary(r *Rule, matching int) string {
 
 	for _, c := range e.out.Candidates {
 		if c.Matches && !c.Wins {
-			_, why, _ := strings.Cut(c.Why, "but ")
-			return fmt.Sprintf("%s serves it. %d routes match; compared with the next one, %s, %s", what, matching, c.Pattern, why)
+			return fmt.Sprintf("%s serves it. %d routes match; compared with the next one, %s, %s.", what, matching, c.Pattern, r.beats(c.rule, theSelected))
 		}
 	}
 	return what + " serves it."

@@ -21,7 +21,7 @@ type loss struct {
 func (l loss) describe() string {
 	winner := l.winner.Route.IncomingPath
 	isLater := l.winner.ord > l.loser.ord
-	reason := strings.Replace(l.winner.beats(l.loser), "the selected one", "that route", 1)
+	reason := l.winner.beats(l.loser, "that route")
 
 	const inOrder = "to try the routes in their order, set first_match: true"
 	switch {

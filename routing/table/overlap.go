@@ -354,7 +354,7 @@ func (o overlap) describe() Conflict {
 		who = fmt.Sprintf("%s of %s/%s", ref.Kind, ref.Owner, ref.Package)
 	}
 
-	wins := who + " serves it: " + winner.beats(loser)
+	wins := who + " serves it: " + winner.beats(loser, theSelected)
 	areRoutes := loser.Route != nil && winner.Route != nil
 	if areRoutes && !loser.ordered && winner.covers(loser) {
 		wins += "; the other one is never used there"

@@ -85,23 +85,26 @@ func (r *Rule) formerOrder() int {
 	return slices.Index([]RuleKind{TemplateRule, RegexpRule, EventRule, CatchAllRule}, r.Kind)
 }
 
-// beats returns the reason why r is tried before o, as a clause.
-func (r *Rule) beats(o *Rule) string {
+// theSelected is the usual name of the winner in [Rule.beats].
+const theSelected = "the selected one"
+
+// beats returns the reason why r is tried before o, as a clause that calls r by a name.
+func (r *Rule) beats(o *Rule, name string) string {
 	switch {
 	case r.ordered && r.id() == o.id():
-		return "the selected one comes first in the package, which has first_match"
+		return name + " comes first in the package, which has first_match"
 	case r.ordered && r.compare(o) > 0:
-		return "the selected one's package has a more specific route, and with first_match it uses the first that matches"
+		return name + "'s package has a more specific route, and with first_match it uses the first that matches"
 	case r.Route != nil && o.Route != nil && r.prefix() != o.prefix():
-		return fmt.Sprintf("the selected one starts with more literal text (%d bytes instead of %d)", r.prefix(), o.prefix())
+		return name + fmt.Sprintf(" starts with more literal text (%d bytes instead of %d)", r.prefix(), o.prefix())
 	case r.class() != o.class():
 		return fmt.Sprintf("%s routes are tried before %s routes", r.Kind, o.Kind)
 	case r.rank>>16 != o.rank>>16:
-		return fmt.Sprintf("the selected one has more literal characters (%d instead of %d)", r.literalBytes(), o.literalBytes())
+		return name + fmt.Sprintf(" has more literal characters (%d instead of %d)", r.literalBytes(), o.literalBytes())
 	case r.rank != o.rank:
-		return fmt.Sprintf("the selected one has fewer variables (%d instead of %d)", r.variableCount(), o.variableCount())
+		return name + fmt.Sprintf(" has fewer variables (%d instead of %d)", r.variableCount(), o.variableCount())
 	case !r.created().Equal(o.created()):
-		return fmt.Sprintf("the selected one is older (%s instead of %s)", r.created().UTC().Format(time.DateTime), o.created().UTC().Format(time.DateTime))
+		return name + fmt.Sprintf(" is older (%s instead of %s)", r.created().UTC().Format(time.DateTime), o.created().UTC().Format(time.DateTime))
 	}
 	return "both are equally specific and equally old, so the smaller ID is selected"
 }
