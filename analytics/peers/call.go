@@ -101,7 +101,7 @@ func handleUpTo[In any](limit int64, fn func(ctx context.Context, in In, w io.Wr
 			end, err = encoding.Marshal(value)
 		}
 		if err != nil {
-			end, _ = encoding.Marshal(failureOf(err)) // two strings
+			end, _ = encoding.Marshal(failureOf(err)) // only strings
 			return writeFrame(w, frameError, end)
 		}
 		return writeFrame(w, frameEnd, end)

@@ -1,8 +1,8 @@
 package peers
 
 import (
+	"cmp"
 	"errors"
-	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -16,6 +16,7 @@ import (
 type Failure struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
+	Reason  string `json:"reason,omitempty"` // of a [sql.Refused]; earlier releases don't send it
 	is      error
 }
 
@@ -49,7 +50,12 @@ func failureOf(err error) *Failure {
 	if known, ok := errors.AsType[*Failure](err); ok {
 		return known
 	}
-	return &Failure{Code: codeOf(err), Message: err.Error()}
+
+	f := &Failure{Code: codeOf(err), Message: err.Error()}
+	if refused, ok := errors.AsType[*sql.Refused](err); ok {
+		f.Reason = refused.Reason
+	}
+	return f
 }
 
 // codeOf returns the [Failure.Code] of an error.
@@ -73,7 +79,7 @@ func codeOf(err error) string {
 func (f *Failure) resolve() *Failure {
 	switch f.Code {
 	case "refused":
-		f.is = &sql.Refused{Reason: strings.TrimPrefix(f.Message, "refused: ")}
+		f.is = &sql.Refused{Reason: cmp.Or(f.Reason, f.Message)}
 	case "failed":
 		f.is = &sql.Failed{Err: errors.New(f.Message)}
 	}

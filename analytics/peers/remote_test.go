@@ -64,6 +64,11 @@ func TestErrorsKeepTheirIdentityOnOtherNodes(t *testing.T) {
 	if r, ok := errors.AsType[*sql.Refused](failureOf(&sql.Refused{Reason: "why"}).resolve()); !ok || r.Reason != "why" {
 		t.Errorf("a refused statement: %#v", r)
 	}
+
+	old := (&Failure{Code: "refused", Message: "refused: why"}).resolve()
+	if !errors.As(old, new(*sql.Refused)) || old.Error() != "refused: why" {
+		t.Errorf("a statement that an earlier release refused: %#v", old)
+	}
 }
 
 func TestExportsNeedAStoreWithNoMoreGaps(t *testing.T) {
