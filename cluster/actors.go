@@ -9,6 +9,7 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 )
 
 // Services returns the long-running tasks, for a supervisor.
@@ -77,6 +78,8 @@ func (c *Cluster) stuckDuties(now time.Time) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return fmt.Errorf("a task of the leader hangs (%s): it should have ended at %s UTC, when this node stopped being the leader. Restart this node. Until then, nobody does this work while it leads",
+
+	cause := fmt.Errorf("a task of the leader hangs (%s): it should have ended at %s UTC, when this node stopped being the leader",
 		strings.Join(names, ", "), oldest.UTC().Format(time.DateTime))
+	return remedy.Add(cause, "Restart this node. Until then, nobody does this work while it leads")
 }

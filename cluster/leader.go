@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -90,18 +91,20 @@ func (c *Cluster) Leaderless() error {
 
 	away := c.unresponsive(isVoter)
 	if len(away) > 0 {
-		remedy := "Only if most voters are permanently lost, run `tallygate recover` on a remaining one"
+		lastResort := "Only if most voters are permanently lost, run `tallygate recover` on a remaining one"
 		if len(away) == len(c.Voters()) {
-			remedy = "Only if their data is permanently lost, make a `tallygate backup` of node " + c.opts.Name + ", and create a new cluster from it with `tallygate restore`"
+			lastResort = "Only if their data is permanently lost, make a `tallygate backup` of node " + c.opts.Name + ", and create a new cluster from it with `tallygate restore`"
 		}
-		return fmt.Errorf("%w. Start these voters again: %s. If they run at new addresses, restart this node with one of these in --join. %s", ErrNoLeader, strings.Join(away, ", "), remedy)
+		return remedy.Add(ErrNoLeader, "Start these voters again: "+strings.Join(away, ", ")+
+			". If they run at new addresses, restart this node with one of these in --join. "+lastResort)
 	}
 
 	lostLog := c.votes(c.opts.NodeID) && c.raft.group() == nil
 	if lostLog && !c.othersHaveQuorum() {
-		return fmt.Errorf("%w. It can't elect one, because this node's vote is needed and its raft data is lost. Make a `tallygate backup` of this node, and create a new cluster from it with `tallygate restore`", ErrNoLeader)
+		return remedy.Add(ErrNoLeader, "It can't elect one, because this node's vote is needed and its raft data is lost. "+
+			"Make a `tallygate backup` of this node, and create a new cluster from it with `tallygate restore`")
 	}
-	return fmt.Errorf("%w; try again in a moment", ErrNoLeader)
+	return remedy.Add(ErrNoLeader, "try again in a moment")
 }
 
 // learnLeader records a member's claim to be the leader. Only claims of voters count, because the

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/server"
 	"github.com/tallygate/tallygate/routing/address"
@@ -157,9 +158,11 @@ func (n *listenerLayer) listenAt(port int) error {
 	case portText(have) == strconv.Itoa(port):
 		return nil
 	case have == "":
-		return fmt.Errorf("this node has no HTTPS listener; start it with %s :443, or let a proxy serve HTTPS and pass requests to port %s with their Host header", flag, portText(n.GatewayAddress()))
+		return remedy.Add(errors.New("this node has no HTTPS listener"),
+			fmt.Sprintf("start it with %s :443, or let a proxy serve HTTPS and pass requests to port %s with their Host header", flag, portText(n.GatewayAddress())))
 	}
-	return fmt.Errorf("this node listens on %s instead; forward port %d there in your router, or in a proxy that keeps the Host header, or start the node with %s :%[2]d", have, port, flag)
+	return remedy.Add(fmt.Errorf("this node listens on %s instead", have),
+		fmt.Sprintf("forward port %d there in your router, or in a proxy that keeps the Host header, or start the node with %s :%[1]d", port, flag))
 }
 
 // httpsError returns why the node couldn't open port 443 for the gateway's address, or nil. It doesn't try again,
@@ -180,9 +183,11 @@ func (n *listenerLayer) portError(port int, err error) error {
 	switch {
 	case errors.Is(err, syscall.EACCES):
 		program, _ := os.Executable()
-		return fmt.Errorf("this node may not open port %d; run `sudo setcap cap_net_bind_service=+ep %s` and start it again", port, program)
+		return remedy.Add(fmt.Errorf("this node may not open port %d", port),
+			"run `sudo setcap cap_net_bind_service=+ep "+program+"` and start it again")
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("another program uses port %d; stop it, or let it pass requests to port %s and start the node with --trusted-proxies", port, portText(n.GatewayAddress()))
+		return remedy.Add(fmt.Errorf("another program uses port %d", port),
+			"stop it, or let it pass requests to port "+portText(n.GatewayAddress())+" and start the node with --trusted-proxies")
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/config"
@@ -145,7 +146,7 @@ func (n *adminLayer) Status() wire.Status {
 		Recording:  recording,
 		Steps:      n.operations.RecentSteps(ctx),
 		Registries: n.registryProblems(),
-		Problems:   n.proxies.Problems(),
+		Problems:   slicesx.Map(n.proxies.Problems(), error.Error),
 
 		ResidentBytes: residentBytes(),
 		Goroutines:    runtime.NumGoroutine(),

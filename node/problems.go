@@ -11,6 +11,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/datadir"
@@ -48,17 +49,25 @@ func (n *adminLayer) recentProblems(ctx context.Context, scope problems.Scope) (
 // faultList collects what is wrong with a node.
 type faultList []problems.Fault
 
-// add adds a fault, unless detail is empty. Without a remedy, the problem has the usual one of its kind.
-func (l *faultList) add(kind, detail, remedy string) {
+// add adds a fault, unless detail is empty. Without an action, the problem has the usual one of its kind.
+func (l *faultList) add(kind, detail, action string) {
 	if detail != "" {
-		*l = append(*l, problems.Fault{Kind: kind, Detail: detail, Remedy: remedy})
+		*l = append(*l, problems.Fault{Kind: kind, Detail: detail, Remedy: action})
 	}
 }
 
-// addErr adds a fault, unless err is nil.
-func (l *faultList) addErr(kind string, err error, remedy string) {
+// addErr adds a fault, unless err is nil. The whole error is its detail.
+func (l *faultList) addErr(kind string, err error, action string) {
 	if err != nil {
-		l.add(kind, trust.Explain(err.Error()), remedy)
+		l.add(kind, trust.Explain(err.Error()), action)
+	}
+}
+
+// addWithRemedy adds a fault for an error that has its own remedy, unless err is nil.
+func (l *faultList) addWithRemedy(kind string, err error) {
+	if err != nil {
+		cause, action := remedy.Split(err)
+		l.add(kind, cause, action)
 	}
 }
 
@@ -91,25 +100,17 @@ func (n *clusterLayer) serviceFaults() (faults faultList) {
 	if err := n.exportErr.Load(); err != nil {
 		faults.addErr(problems.ExportFails, *err, "")
 	}
-	if err := n.cluster.StuckDuties(); err != nil {
-		cause, remedy, _ := strings.Cut(err.Error(), ". ")
-		faults.add(problems.DutyHangs, cause, remedy)
-	}
+	faults.addWithRemedy(problems.DutyHangs, n.cluster.StuckDuties())
 	return faults
 }
 
 // gatewayFaults returns what is wrong with the way in which clients and users reach this node.
 func (n *gatewayLayer) gatewayFaults() (faults faultList) {
-	if err := n.httpsError(); err != nil {
-		cause, remedy, _ := strings.Cut(err.Error(), "; ")
-		faults.add(problems.HTTPSClosed, cause, remedy)
-	}
-
+	faults.addWithRemedy(problems.HTTPSClosed, n.httpsError())
 	faults.add(problems.SignInFails, n.access.ProviderProblem(), "")
 
 	for _, problem := range n.proxies.Problems() {
-		cause, remedy, _ := strings.Cut(problem, ". ")
-		faults.add(problems.ProxyUntrusted, cause, remedy)
+		faults.addWithRemedy(problems.ProxyUntrusted, problem)
 	}
 
 	if file, ok := n.certs.ExpiringFile(time.Now()); ok {
@@ -172,8 +173,10 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 	}
 
 	for _, database := range recording.Networks {
-		cause, _, _ := strings.Cut(database.Warning(), "; run ")
-		faults.add(problems.NetworkDatabase, cause, "")
+		if err := database.Warning(); err != nil {
+			cause, _ := remedy.Split(err) // the kind has a remedy for all its causes
+			faults.add(problems.NetworkDatabase, cause, "")
+		}
 	}
 	return faults
 }

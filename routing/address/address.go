@@ -41,7 +41,8 @@ type Options struct {
 	// Lookup returns the addresses of a name, or why it has none.
 	Lookup func(ctx context.Context, name string) ([]netip.Addr, catalog.DomainFinding)
 
-	// Listen opens port 80 or 443 if the node should, and returns why it can't serve there, with the remedy.
+	// Listen opens port 80 or 443 if the node should, and returns why it can't serve there. The check of the
+	// port shows the parts of a remedy.Error separately.
 	Listen func(port int) error
 
 	Certificate func(name string) domains.Certificate

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/source"
 )
@@ -209,7 +210,8 @@ func TestChecksSayWhatToChange(t *testing.T) {
 			w.servers[here+":80"] = server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-w.t.Context().Done() })}
 		}, "done waiting done waiting", "another server answers", false},
 		"ports that can't be opened": {func(w *world) {
-			w.servers, w.opts.Listen = nil, func(port int) error { return fmt.Errorf("another program uses port %d; stop it", port) }
+			w.servers = nil
+			w.opts.Listen = func(port int) error { return remedy.Add(fmt.Errorf("another program uses port %d", port), "stop it") }
 		}, "done failed failed", "Another program uses port 443. Stop it.", true},
 		"router without hairpinning": {func(w *world) {
 			behindRouter(w)

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/publicsuffix"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
@@ -361,8 +362,8 @@ func (c *checker) port(replies []reply, secure bool) Check {
 	}
 	check.State = Failed
 	if err := c.opts.Listen(port); err != nil {
-		check.Text, check.Todo, _ = strings.Cut(err.Error(), "; ")
-		check.Text, check.Todo = text.Sentence(check.Text), text.Sentence(check.Todo)
+		cause, todo := remedy.Split(err)
+		check.Text, check.Todo = text.Sentence(cause), text.Sentence(todo)
 		return check
 	}
 	ip := replies[0].ip

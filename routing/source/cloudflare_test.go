@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // requestFrom returns a request with header lines of the form "Name: value".
@@ -96,7 +98,7 @@ func TestPublicProxiesGetAHint(t *testing.T) {
 				p.See(r, s.Resolve(r).Addr)
 			}
 
-			got := p.Problems()
+			got := slicesx.Map(p.Problems(), error.Error)
 			text := strings.Join(got, "\n")
 			if len(got) != min(len(tt.want), 1) || !strings.Contains(text, tt.want) || strings.Count(log.String(), "\n") != len(got) {
 				t.Errorf("got problems %q and log %q, want %q", got, &log, tt.want)

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 )
 
 // maxProxies limits how many addresses are remembered that may be proxies.
@@ -126,19 +129,21 @@ func private(a netip.Addr) bool {
 
 var shared = netip.MustParsePrefix("100.64.0.0/10")
 
-// Problems returns what an operator should change, in whole sentences.
-func (p *Proxies) Problems() (list []string) {
+// Problems returns what an operator should change, in whole sentences. Each is a [*remedy.Error].
+func (p *Proxies) Problems() (list []error) {
+	add := func(why fault, cause string) { list = append(list, remedy.Add(errors.New(cause), p.remedy(why))) }
+
 	if len(p.with(untrusted)) > 0 {
-		list = append(list, "All clients behind an untrusted proxy count as one. "+p.remedy(untrusted))
+		add(untrusted, "All clients behind an untrusted proxy count as one")
 	}
 	if found := p.with(silent); len(found) > 0 {
-		list = append(list, "All clients behind a proxy without X-Forwarded-For count as one ("+strings.Join(found, ", ")+"). "+p.remedy(silent))
+		add(silent, "All clients behind a proxy without X-Forwarded-For count as one ("+strings.Join(found, ", ")+")")
 	}
 	if p.public.has(untrustedCloudflare, p.now()) {
-		list = append(list, "Requests arrive through Cloudflare, and all clients behind one of its servers count as one. "+p.remedy(untrustedCloudflare))
+		add(untrustedCloudflare, "Requests arrive through Cloudflare, and all clients behind one of its servers count as one")
 	}
 	if p.public.has(untrustedPublic, p.now()) {
-		list = append(list, "A public address forwards requests for many clients, which count as one. "+p.remedy(untrustedPublic))
+		add(untrustedPublic, "A public address forwards requests for many clients, which count as one")
 	}
 	return list
 }

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Without this, an operator only sees that twenty machines are counted as one.
@@ -89,7 +91,7 @@ func TestProxiesThatHideClientsAreFound(t *testing.T) {
 					p.Handler(http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
 				}
 			}
-			got := strings.Join(p.Problems(), "\n")
+			got := strings.Join(slicesx.Map(p.Problems(), error.Error), "\n")
 			lines := 0
 			if tt.want != "" {
 				lines = 1

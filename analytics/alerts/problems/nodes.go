@@ -6,11 +6,11 @@ import (
 	"errors"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/origin"
 )
@@ -180,8 +180,8 @@ func (v viewer) leaderProblems(c *Cluster) List {
 		Cause: "The cluster has no leader.", Effect: continues, Action: Action{Text: "Try again later, or tell an operator."},
 	}
 	if v.operator() {
-		// The rest of the error is the remedy.
-		p.Action.Text = sentence(strings.TrimLeft(strings.TrimPrefix(c.Leaderless.Error(), member.ErrNoLeader.Error()), ".; "))
+		_, action := remedy.Split(c.Leaderless)
+		p.Action.Text = sentence(action)
 		if p.Nodes = c.named(func(n *Node) bool { return n.Role != member.RoleReplica && !n.State.Present() }); len(p.Nodes) > 0 {
 			p.Action = onNodes(p.Nodes, p.Action.Text)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -198,7 +199,7 @@ func TestProblems(t *testing.T) {
 			"warning gateway-down: The gateway of eu2 isn’t responding | It is drained, so new clients use other nodes. | Show eu2",
 		},
 		"there is no leader": {
-			func(w *world) { w.away(1, 0); w.cluster.Leaderless = fmt.Errorf("%w; start eu2", cluster.ErrNoLeader) },
+			func(w *world) { w.away(1, 0); w.cluster.Leaderless = remedy.Add(cluster.ErrNoLeader, "start eu2") },
 			"warning no-leader: The configuration can’t be changed | Downloads continue. | Show eu2",
 		},
 		"figures just within their limits": {
@@ -561,7 +562,7 @@ func TestWhatMembersAreShown(t *testing.T) {
 	}{
 		"unreadable statistics": {func(w *world) { w.err = errors.New("10.0.0.53 is down") }, ""},
 		"no leader": {
-			func(w *world) { w.away(1, 0); w.cluster.Leaderless = fmt.Errorf("%w; start eu2", cluster.ErrNoLeader) },
+			func(w *world) { w.away(1, 0); w.cluster.Leaderless = remedy.Add(cluster.ErrNoLeader, "start eu2") },
 			"warning no-leader: The configuration can’t be changed | Downloads continue. | ",
 		},
 		"a fault of their node, once": {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/metric"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 )
 
 // MaxAge is the age after which a database is stale, because address blocks change owners.
@@ -224,13 +225,14 @@ func (d *Databases) check() {
 	}
 }
 
-// Warning returns a problem with the database that an operator should know, or "".
-func (s Database) Warning() string {
+// Warning returns a problem with the database that an operator should know, or nil.
+func (s Database) Warning() error {
 	switch {
 	case s.Error != "":
-		return fmt.Sprintf("cannot load the network database %s: %s", s.File, s.Error)
+		return fmt.Errorf("cannot load the network database %s: %s", s.File, s.Error)
 	case s.Stale:
-		return fmt.Sprintf("the network database %s is from %s, so countries and networks become inaccurate; run `tallygate geo update`", s.File, s.Built.Format(time.DateOnly))
+		cause := fmt.Errorf("the network database %s is from %s, so countries and networks become inaccurate", s.File, s.Built.Format(time.DateOnly))
+		return remedy.Add(cause, "run `tallygate geo update`")
 	}
-	return ""
+	return nil
 }

@@ -3,6 +3,7 @@ package geo
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -179,7 +180,7 @@ func TestUnusableFilesAreReportedUntilReplaced(t *testing.T) {
 				t.Errorf("Lookup in an unusable file: %+v", got)
 			}
 			s := d.Status()
-			if len(s) != 1 || !strings.Contains(s[0].Warning(), tt.want) || !strings.Contains(s[0].Warning(), path) {
+			if len(s) != 1 || !strings.Contains(fmt.Sprint(s[0].Warning()), tt.want) || !strings.Contains(fmt.Sprint(s[0].Warning()), path) {
 				t.Errorf("got %+v", s)
 			}
 			write(t, path, good)
@@ -218,7 +219,7 @@ func TestChangedFilesAreReloadedUnlessBroken(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "country.mmdb")
 	write(t, path, build(t, "GeoLite2-Country", old, object{"country": object{"iso_code": text("DE")}}))
 	d := Open(Options{Country: path})
-	if s := d.Status(); len(s) != 1 || !s[0].Stale || !strings.Contains(s[0].Warning(), old.UTC().Format(time.DateOnly)) {
+	if s := d.Status(); len(s) != 1 || !s[0].Stale || !strings.Contains(fmt.Sprint(s[0].Warning()), old.UTC().Format(time.DateOnly)) {
 		t.Errorf("status %+v", s)
 	}
 	if c := d.Credits(); len(c) != 1 || !strings.Contains(c[0].Text, "MaxMind") {
@@ -234,7 +235,7 @@ func TestChangedFilesAreReloadedUnlessBroken(t *testing.T) {
 	}
 	write(t, path, build(t, "GeoLite2-Country", time.Now(), object{"country": object{"iso_code": text("FR")}}))
 	d.check()
-	if got, s := d.Lookup(inside), d.Status()[0]; got.Country != "FR" || s.Warning() != "" {
+	if got, s := d.Lookup(inside), d.Status()[0]; got.Country != "FR" || s.Warning() != nil {
 		t.Errorf("after a good file: %+v, %+v", got, s)
 	}
 	// A copy over the file keeps its inode, and here its size.

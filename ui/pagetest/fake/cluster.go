@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/figures/firststeps"
@@ -78,7 +79,7 @@ func (o *Operations) Cluster(context.Context) operate.Cluster {
 func (o *Operations) nodes(ctx context.Context) (c problems.Cluster) {
 	state := o.Cluster(ctx)
 	if state.Leader == "" {
-		c.Leaderless = fmt.Errorf("%w; try again in a moment", cluster.ErrNoLeader)
+		c.Leaderless = remedy.Add(cluster.ErrNoLeader, "try again in a moment")
 	}
 	for _, m := range state.Members {
 		c.Nodes = append(c.Nodes, problems.Node{
