@@ -62,13 +62,19 @@ func (u *rule) position(field, key string) fieldPosition {
 	return fieldPosition{field, u.m.Path + "." + key, n.Line, n.Column}
 }
 
+// objectPosition returns the position of an object that the rule creates.
+func (u *rule) objectPosition() document.Position {
+	return document.Position{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}
+}
+
+// markAll records the positions of a route or file. part is its path in the package.
 func markAll(pos *document.Position, part string, positions []fieldPosition) {
 	for _, o := range positions {
 		pos.Mark(part+o.field, o.path, o.line, o.column)
 	}
 }
 
-func (s *served[T]) add(domain string) {
+func (s *served[T]) addDomain(domain string) {
 	if !slices.Contains(s.domains, domain) {
 		s.domains = append(s.domains, domain)
 	}
@@ -78,125 +84,149 @@ func newBuilder(doc *document.Document, r *syntax.Reader, owner string) *builder
 	return &builder{doc: doc, r: r, owner: owner, byKey: make(map[groupKey]*group), owners: make(map[string]bool)}
 }
 
-// own creates an organization for the rule's owner, unless the owner exists.
-func (b *builder) own(u *rule) {
+// addOwner adds an organization for the rule's owner. It is created only if the catalog has no such owner.
+func (b *builder) addOwner(u *rule) {
 	if b.owners[u.owner] {
 		return
 	}
 	b.owners[u.owner] = true
-	o := document.Organization{IfMissing: true, Position: document.Position{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}}
+
+	o := document.Organization{IfMissing: true, Position: u.objectPosition()}
 	o.Name = u.owner
 	u.mark(&o.Position, "name", "owner")
 	b.doc.Organizations = append(b.doc.Organizations, o)
 }
 
-// group returns the package of a rule, and creates it for the first one.
-func (b *builder) group(u *rule, id string, kind catalog.PackageType, split string) *group {
+// ensureGroup returns the package of a rule, and creates it for the first one.
+func (b *builder) ensureGroup(u *rule, id string, kind catalog.PackageType, split string) *group {
 	key := groupKey{u.owner, id, kind, split}
-	if g := b.byKey[key]; g != nil {
+	if g, ok := b.byKey[key]; ok {
 		return g
 	}
-	b.own(u)
+
+	b.addOwner(u)
+
 	g := &group{key: key, index: make(map[string]int)}
-	g.pkg = document.Package{SoftID: true, Position: document.Position{Path: u.m.Path, Line: u.m.Node.Line, Column: u.m.Node.Column}}
-	g.pkg.Owner, g.pkg.Type = u.owner, kind
+	g.pkg = document.Package{SoftID: true, Position: u.objectPosition()}
+	g.pkg.Owner = u.owner
+	g.pkg.Type = kind
 	u.mark(&g.pkg.Position, "owner", "owner")
 	u.mark(&g.pkg.Position, "id", "package-id")
 	u.mark(&g.pkg.Position, "name", "package-name")
+
 	b.byKey[key] = g
 	b.groups = append(b.groups, g)
 	return g
 }
 
-// named sets the name of the package: that of the first rule with one, or else the one derived from
+// setName sets the name of the package: that of the first rule with one, or else the one derived from
 // the first rule.
-func (g *group) named(name, derived string) {
+func (g *group) setName(name, derived string) {
 	g.derived = cmp.Or(g.derived, derived)
 	g.pkg.Name = cmp.Or(g.pkg.Name, name)
 }
 
-// on adds a domain to the package.
-func (g *group) on(u *rule, domain string) {
+// addDomain adds a domain to the package, unless it has it.
+func (g *group) addDomain(u *rule, domain string) {
 	if slices.ContainsFunc(g.pkg.Domains, func(d catalog.PackageDomain) bool { return d.Name == domain }) {
 		return
 	}
+
 	u.mark(&g.pkg.Position, fmt.Sprintf("domains[%d]", len(g.pkg.Domains)), "domain")
 	g.pkg.Domains = append(g.pkg.Domains, catalog.PackageDomain{Name: domain})
 }
 
-// route adds a route. If it exists on another domain, it only adds the domain.
-func (g *group) route(u *rule, domain string, r catalog.Route) {
+// addRoute adds a route. If it exists on another domain, it only adds the domain.
+func (g *group) addRoute(u *rule, domain string, r catalog.Route) {
 	key := string(r.Kind) + "\x00" + r.IncomingPath
 	if r.OutgoingURL != nil {
 		key += "\x00" + *r.OutgoingURL
 	}
 	if i, ok := g.index[key]; ok {
-		g.routes[i].add(domain)
+		g.routes[i].addDomain(domain)
 		return
 	}
-	g.index[key] = len(g.routes)
+
 	target := "outgoing-url"
 	if r.Kind == catalog.CatchAllRoute {
 		target = "redirect-target-domain"
 	}
-	g.routes = append(g.routes, served[catalog.Route]{value: r, domains: []string{domain}, positions: []fieldPosition{
-		u.position("", "incoming-path"), u.position(".incoming_path", "incoming-path"), u.position(".outgoing_url", target),
-	}})
+	positions := []fieldPosition{
+		u.position("", "incoming-path"),
+		u.position(".incoming_path", "incoming-path"),
+		u.position(".outgoing_url", target),
+	}
+
+	g.index[key] = len(g.routes)
+	g.routes = append(g.routes, served[catalog.Route]{value: r, domains: []string{domain}, positions: positions})
 }
 
-// limits returns the domains for which a route or file must be repeated, or only "" if it is served
+// limitedTo returns the domains for which a route or file must be repeated, or only "" if it is served
 // on all domains of the package.
-func (g *group) limits(domains []string) []string {
+func (g *group) limitedTo(domains []string) []string {
 	if len(domains) == len(g.pkg.Domains) {
 		return []string{""}
 	}
 	return domains
 }
 
-// finish adds the packages to the document, with unique IDs and names.
+// finish adds the packages and collections to the document, with unique IDs and names.
 func (b *builder) finish() {
-	ids := make(map[string]bool)
-	type name struct {
+	b.assignNames()
+
+	packageIDs := make(map[string]bool)
+	for _, g := range b.groups {
+		g.finishRoutes()
+		g.finishFiles()
+		g.pkg.ID = reserveID(packageIDs, g.key.id, string(g.key.kind))
+		b.doc.Packages = append(b.doc.Packages, &g.pkg)
+	}
+
+	collectionIDs := make(map[string]bool)
+	for _, c := range b.collections {
+		c.ID = reserveID(collectionIDs, c.ID, c.Domain)
+	}
+	b.doc.Collections = b.collections
+}
+
+// assignNames gives each package a name that is unique for its owner and type. Names in rules take precedence over
+// derived ones.
+func (b *builder) assignNames() {
+	type fullName struct {
 		owner string
 		kind  catalog.PackageType
 		name  string
 	}
-	names := make(map[name]bool)
-	for _, g := range b.groups { // names in rules take precedence over derived ones
-		if g.pkg.Name != "" {
-			names[name{g.key.owner, g.key.kind, g.pkg.Name}] = true
-		}
-	}
-	given := make(map[name]bool)
+
+	inRules := make(map[fullName]bool)
 	for _, g := range b.groups {
-		g.finishRoutes()
-		g.finishFiles()
-		k := &g.pkg
-		k.ID = unused(ids, g.key.id, g.key.id+":"+string(g.key.kind))
-		taken := names
-		if k.Name == "" {
-			k.Name = g.derived
-		} else {
-			taken = given
+		if g.pkg.Name != "" {
+			inRules[fullName{g.key.owner, g.key.kind, g.pkg.Name}] = true
 		}
-		candidate := func(s string) bool { return !taken[name{k.Owner, k.Type, s}] && !given[name{k.Owner, k.Type, s}] }
-		if !candidate(k.Name) {
-			k.Name = firstOf(candidate, k.Name+" ("+g.key.id+")")
+	}
+
+	assigned := make(map[fullName]bool)
+	for _, g := range b.groups {
+		isDerived := g.pkg.Name == ""
+		isFree := func(name string) bool {
+			full := fullName{g.key.owner, g.key.kind, name}
+			isReserved := isDerived && inRules[full]
+			return !isReserved && !assigned[full]
 		}
-		given[name{k.Owner, k.Type, k.Name}] = true
-		b.doc.Packages = append(b.doc.Packages, k)
+
+		name := cmp.Or(g.pkg.Name, g.derived)
+		if !isFree(name) {
+			name = numberUntilFree(name+" ("+g.key.id+")", isFree)
+		}
+		g.pkg.Name = name
+		assigned[fullName{g.key.owner, g.key.kind, name}] = true
 	}
-	rules := make(map[string]bool)
-	for _, c := range b.collections {
-		c.ID = unused(rules, c.ID, c.ID+":"+c.Domain)
-	}
-	b.doc.Collections = b.collections
 }
 
 // finishRoutes adds the routes to the package, each with its domains.
 func (g *group) finishRoutes() {
 	for _, s := range g.routes {
-		for _, domain := range g.limits(s.domains) {
+		for _, domain := range g.limitedTo(s.domains) {
 			markAll(&g.pkg.Position, fmt.Sprintf("routes[%d]", len(g.pkg.Routes)), s.positions)
 			r := s.value
 			r.Domain = domain
@@ -205,27 +235,21 @@ func (g *group) finishRoutes() {
 	}
 }
 
-// unused returns the first candidate that isn't taken, and adds it to taken. If all are, it appends
-// a number to the last one.
-func unused(taken map[string]bool, candidates ...string) string {
-	for _, c := range candidates[:len(candidates)-1] {
-		if !taken[c] {
-			taken[c] = true
-			return c
-		}
+// reserveID adds an ID to taken, and returns it: id if that is free, or else id with the suffix, and a number if necessary.
+func reserveID(taken map[string]bool, id, suffix string) string {
+	if taken[id] {
+		id = numberUntilFree(id+":"+suffix, func(s string) bool { return !taken[s] })
 	}
-	c := firstOf(func(s string) bool { return !taken[s] }, candidates[len(candidates)-1])
-	taken[c] = true
-	return c
+
+	taken[id] = true
+	return id
 }
 
-func firstOf(ok func(string) bool, s string) string {
-	if ok(s) {
-		return s
+// numberUntilFree returns the first of "s", "s 2", "s 3" and so on that is free.
+func numberUntilFree(s string, isFree func(string) bool) string {
+	candidate := s
+	for n := 2; !isFree(candidate); n++ {
+		candidate = fmt.Sprintf("%s %d", s, n)
 	}
-	for n := 2; ; n++ {
-		if numbered := fmt.Sprintf("%s %d", s, n); ok(numbered) {
-			return numbered
-		}
-	}
+	return candidate
 }
