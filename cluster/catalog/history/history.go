@@ -28,28 +28,42 @@ func Requests(entries iter.Seq[*catalog.AuditEntry], about Subject) iter.Seq[Req
 		var r Request
 		var previous *catalog.AuditEntry
 		for e := range entries {
-			if previous == nil || e.Version != previous.Version && (e.Actor.RequestID == "" || e.Actor != previous.Actor) {
+			if previous == nil || !sameRequest(e, previous) {
 				if len(r.Entries) > 0 && !yield(r) {
 					return
 				}
 				r = Request{Last: e.Number}
 			}
-			previous, r.First = e, e.Number
+			previous = e
+
+			r.First = e.Number
 			r.All++
 			if about == nil || about(e) {
 				r.Entries = append(r.Entries, e)
 			}
 		}
+
 		if len(r.Entries) > 0 {
 			yield(r)
 		}
 	}
 }
 
+// sameRequest reports whether two entries are from one command, or from commands of one request.
+func sameRequest(a, b *catalog.AuditEntry) bool {
+	if a.Version == b.Version {
+		return true
+	}
+	return a.Actor.RequestID != "" && a.Actor == b.Actor
+}
+
 // Package selects the changes of a package, and of its permissions, invitations, shared links and pixels.
 func Package(view *catalog.View, id string) Subject {
 	belongs := refersTo(view, "package_id", id)
-	return func(e *catalog.AuditEntry) bool { return e.Kind == catalog.KindPackage && e.ID == id || belongs(e) }
+	return func(e *catalog.AuditEntry) bool {
+		isPackage := e.Kind == catalog.KindPackage && e.ID == id
+		return isPackage || belongs(e)
+	}
 }
 
 // Domain selects the changes of the claims on a domain name, and those that put something on it or took it off.
@@ -60,14 +74,14 @@ func Domain(name string) Subject {
 		case catalog.KindDomain:
 			return e.Label == name
 		case catalog.KindPackage, catalog.KindPixel, catalog.KindCollection:
-			return strings.Contains(e.Before+e.After, quoted) && uses(e.Before, quoted) != uses(e.After, quoted)
+			return strings.Contains(e.Before+e.After, quoted) && hasDomain(e.Before, quoted) != hasDomain(e.After, quoted)
 		}
 		return false
 	}
 }
 
-// uses reports whether the domains in a value of an entry have a name.
-func uses(value, quoted string) bool {
+// hasDomain reports whether the object in an entry's Before or After has a domain, whose name is in quotes.
+func hasDomain(value, quoted string) bool {
 	var object struct{ Domain, Domains json.RawMessage }
 	_ = json.Unmarshal([]byte(value), &object) // written by the catalog; may be empty
 	return string(object.Domain) == quoted || strings.Contains(string(object.Domains), quoted)
@@ -77,19 +91,26 @@ func uses(value, quoted string) bool {
 func Person(view *catalog.View, user *catalog.User) Subject {
 	belongs := refersTo(view, "user_id", user.ID)
 	tokens := map[string]bool{} // that were deleted after the entry
+
 	return func(e *catalog.AuditEntry) bool {
-		if belongs(e) || (e.Kind == catalog.KindUser || e.Kind == catalog.KindLogin) && e.ID == user.ID {
+		isAccount := e.Kind == catalog.KindUser || e.Kind == catalog.KindLogin
+		isOwnAccount := isAccount && e.ID == user.ID
+		if belongs(e) || isOwnAccount {
 			tokens[e.ID] = e.Kind == catalog.KindToken
 			return true
 		}
+
 		if e.Actor.Kind != "token" {
 			return e.Actor.Kind == "user" && e.Actor.ID == user.ID
 		}
-		if t := view.Token(e.Actor.ID); t != nil {
+		t := view.Token(e.Actor.ID)
+		if t != nil {
 			return t.UserID == user.ID
 		}
+
 		// An organization's part of the log has no tokens, and an earlier user may have had the name.
-		return tokens[e.Actor.ID] || e.Actor.Name == user.Name && !e.Time.Before(user.CreatedAt)
+		hasUsersName := e.Actor.Name == user.Name && !e.Time.Before(user.CreatedAt)
+		return tokens[e.Actor.ID] || hasUsersName
 	}
 }
 
@@ -98,19 +119,23 @@ func Person(view *catalog.View, user *catalog.User) Subject {
 func refersTo(view *catalog.View, field, id string) Subject {
 	value, _ := json.Marshal(id) // never fails for a string
 	pair := `"` + field + `":` + string(value)
-	known := map[catalog.Ref]bool{}
+	known := map[catalog.Ref]bool{} // whether an object had the ID before the last entry that was seen
+
 	return func(e *catalog.AuditEntry) bool {
 		if e.Kind == catalog.KindPackage || e.Kind == catalog.KindSecret {
 			return false // the largest objects refer to neither packages nor users
 		}
+
 		ref := catalog.Ref{Kind: e.Kind, ID: e.ID}
-		if was := strings.Contains(e.Before, pair); was || strings.Contains(e.After, pair) {
-			known[ref] = was
+		referred := strings.Contains(e.Before, pair)
+		if referred || strings.Contains(e.After, pair) {
+			known[ref] = referred
 			return true
 		}
 		if e.Action() != "update" {
 			return false
 		}
+
 		refers, ok := known[ref]
 		if !ok {
 			object, _ := json.Marshal(view.Object(e.Kind, e.ID)) // never fails for the catalog's objects

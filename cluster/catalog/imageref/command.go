@@ -41,10 +41,12 @@ func Pulled(command []string) (string, error) {
 	if len(command) == 0 || !tools[strings.ToLower(path.Base(command[0]))] {
 		return "", nil
 	}
+
 	rest := command[1:]
 	for {
 		var err error
-		if rest, err = operands(rest); err != nil || len(rest) == 0 {
+		rest, err = operands(rest)
+		if err != nil || len(rest) == 0 {
 			return "", err
 		}
 		if !groups[rest[0]] {
@@ -52,18 +54,20 @@ func Pulled(command []string) (string, error) {
 		}
 		rest = rest[1:]
 	}
-	switch subcommand := rest[0]; subcommand {
+
+	subcommand, args := rest[0], rest[1:]
+	switch subcommand {
 	case "pull", "manifest", "digest", "inspect":
-		if len(rest) == 1 {
+		if len(args) == 0 {
 			return "", nil
 		}
-		return rest[len(rest)-1], nil // with any flags before it
+		return args[len(args)-1], nil // with any flags before it
 	case "run", "create", "copy":
-		rest, err := operands(rest[1:])
-		if err != nil || len(rest) == 0 {
+		args, err := operands(args)
+		if err != nil || len(args) == 0 {
 			return "", err
 		}
-		return rest[0], nil
+		return args[0], nil
 	}
 	return "", nil
 }
@@ -72,26 +76,40 @@ func Pulled(command []string) (string, error) {
 func operands(rest []string) ([]string, error) {
 	for len(rest) > 0 && strings.HasPrefix(rest[0], "-") {
 		flag := rest[0]
-		name, _, hasValue := strings.Cut(flag, "=")
 		rest = rest[1:]
 		if flag == "--" {
 			break
 		}
-		if !strings.HasPrefix(flag, "--") { // -it, -dp 80:80, -p80:80
-			for i := 1; i < len(flag); i++ {
-				name, hasValue = "-"+flag[i:i+1], i+1 < len(flag)
-				if !switches[name] {
-					break
-				}
-			}
+
+		name, hasValue := parseFlag(flag)
+		canHaveValue := valued[name] || strings.HasPrefix(flag, "--") // --flag=value is clear even if the flag is unknown
+		includesValue := hasValue && canHaveValue
+		if switches[name] || includesValue {
+			continue
 		}
-		switch {
-		case switches[name] || valued[name] && hasValue || strings.HasPrefix(flag, "--") && hasValue:
-		case valued[name] && len(rest) > 0:
-			rest = rest[1:]
-		default:
+
+		if !valued[name] || len(rest) == 0 {
 			return nil, fmt.Errorf("the flag %s is unknown or has no value; remove it", flag)
 		}
+		rest = rest[1:] // its value
 	}
 	return rest, nil
+}
+
+// parseFlag returns the name of a flag, and whether the word goes on after it. Of combined short flags, as in -it,
+// -dp 80:80 and -p80:80, it returns the first that isn't a switch, or else the last.
+func parseFlag(flag string) (name string, hasValue bool) {
+	name, _, hasValue = strings.Cut(flag, "=")
+	if strings.HasPrefix(flag, "--") {
+		return name, hasValue
+	}
+
+	for i := 1; i < len(flag); i++ {
+		name = "-" + flag[i:i+1]
+		hasValue = i+1 < len(flag)
+		if !switches[name] {
+			break
+		}
+	}
+	return name, hasValue
 }

@@ -4,6 +4,7 @@
 package imageref
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -27,8 +28,8 @@ var ErrInvalid = errors.New("not an image")
 // of a command.
 const maxText = 2048
 
-// straight replaces typographic quotes, which word processors and web pages write.
-var straight = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`, "‟", `"`, "«", `"`, "»", `"`, "‘", "'", "’", "'", "‚", "'", "\\\n", " ")
+// plainText replaces typographic quotes, which word processors and web pages write, and joins continued lines.
+var plainText = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`, "‟", `"`, "«", `"`, "»", `"`, "‘", "'", "’", "'", "‚", "'", "\\\n", " ")
 
 // Parse reads a reference, the address of an image's page on a public registry, or a
 // command that pulls or runs an image. Any of them may be in quotes.
@@ -39,26 +40,22 @@ func Parse(text string) (Image, error) {
 	if strings.Contains(text, "\x00") { // the parser for shell commands drops it
 		return Image{}, fmt.Errorf("%w: it has a zero byte", ErrInvalid)
 	}
-	text = strings.TrimLeft(strings.TrimSpace(straight.Replace(text)), "$# ")
+
+	text = strings.TrimLeft(strings.TrimSpace(plainText.Replace(text)), "$# ") // without the prompt
 	if strings.Contains(text, "\n") {
 		return Image{}, fmt.Errorf("%w: it has several lines; keep the one that names the image", ErrInvalid)
 	}
-	// Variables are not expanded, which makes the reference invalid.
-	words, err := shell.Fields(text, func(name string) string { return "$" + name })
-	if err == nil && len(words) == 1 && strings.Contains(words[0], " ") { // a command in quotes
-		words = strings.Fields(words[0])
-	}
-	if len(words) > 0 && words[0] == "sudo" {
-		words = words[1:]
-	}
+
+	words, err := commandWords(text)
 	switch {
 	case err != nil:
 		return Image{}, fmt.Errorf("%w: %.60q is not a command: %w", ErrInvalid, text, err)
 	case len(words) == 0:
 		return Image{}, fmt.Errorf("%w: it is empty", ErrInvalid)
 	case len(words) == 1:
-		return parse(words[0])
+		return parseReference(words[0])
 	}
+
 	pulled, err := Pulled(words)
 	switch {
 	case err != nil:
@@ -66,26 +63,45 @@ func Parse(text string) (Image, error) {
 	case pulled == "":
 		return Image{}, fmt.Errorf("%w: %.60q is neither an image reference nor a pull command", ErrInvalid, text)
 	}
-	return parse(pulled)
+	return parseReference(pulled)
 }
 
-func parse(word string) (Image, error) {
-	last := strings.TrimPrefix(word, "docker://")
-	if scheme, rest, found := strings.Cut(last, "://"); found {
-		if last = page(rest); last == "" {
+// commandWords splits a command as a shell does, and leaves out sudo.
+func commandWords(text string) ([]string, error) {
+	// Variables are not expanded, which makes the reference invalid.
+	words, err := shell.Fields(text, func(name string) string { return "$" + name })
+	if err != nil {
+		return nil, err
+	}
+
+	isQuotedCommand := len(words) == 1 && strings.Contains(words[0], " ")
+	if isQuotedCommand {
+		words = strings.Fields(words[0])
+	}
+	if len(words) > 0 && words[0] == "sudo" {
+		words = words[1:]
+	}
+	return words, nil
+}
+
+// parseReference reads a reference, or the address of an image's page.
+func parseReference(word string) (Image, error) {
+	ref := strings.TrimPrefix(word, "docker://")
+	scheme, address, hasScheme := strings.Cut(ref, "://")
+	if hasScheme {
+		ref = imageOfPage(address)
+		if ref == "" {
 			return Image{}, fmt.Errorf("%w: remove %q", ErrInvalid, scheme+"://")
 		}
-	} else if p := page(last); p != "" {
-		last = p
+	} else {
+		ref = cmp.Or(imageOfPage(ref), ref)
 	}
-	domain, _, _ := strings.Cut(last, "/")
-	if lower := strings.ToLower(domain); len(lower) < len(last) && strings.ContainsAny(lower, ".:") {
-		last = lower + last[len(lower):] // hosts have no case; repositories must be in lower case
-	}
-	named, err := reference.ParseNormalizedNamed(last)
+
+	named, err := reference.ParseNormalizedNamed(withLowerHost(ref))
 	if err != nil {
 		return Image{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
+
 	image := Image{Registry: reference.Domain(named), Repository: reference.Path(named)}
 	if image.Registry == "docker.io" {
 		image.Repository = strings.TrimPrefix(image.Repository, "library/")
@@ -99,14 +115,26 @@ func parse(word string) (Image, error) {
 	return image, nil
 }
 
-// page returns the image of a page on a public registry, or "" for other addresses. The address has
+// withLowerHost returns a reference with its host in lower case. Hosts have no case, but a repository with capitals is an error.
+func withLowerHost(ref string) string {
+	first, _, _ := strings.Cut(ref, "/")
+	lower := strings.ToLower(first)
+
+	isHost := len(lower) < len(ref) && strings.ContainsAny(lower, ".:")
+	if !isHost {
+		return ref
+	}
+	return lower + ref[len(lower):]
+}
+
+// imageOfPage returns the image of a page on a public registry, or "" for other addresses. The address has
 // no scheme.
-func page(address string) string {
-	address, _, _ = strings.Cut(address, "?")
-	address, _, _ = strings.Cut(address, "#")
-	parts := strings.Split(strings.TrimPrefix(address, "www."), "/")
-	parts = append(parts, "", "", "", "", "", "")
-	switch host := strings.ToLower(parts[0]); {
+func imageOfPage(address string) string {
+	parts := strings.Split(strings.TrimPrefix(withoutQuery(address), "www."), "/")
+	parts = append(parts, "", "", "", "", "", "") // so that all indexes below exist
+	host := strings.ToLower(parts[0])
+
+	switch {
 	case host == "hub.docker.com" && parts[1] == "_" && parts[2] != "":
 		return "docker.io/" + parts[2]
 	case host == "hub.docker.com" && parts[1] == "r" && parts[3] != "":
@@ -119,4 +147,11 @@ func page(address string) string {
 		return "ghcr.io/" + strings.ToLower(parts[1]+"/"+parts[5])
 	}
 	return ""
+}
+
+// withoutQuery removes the query and the fragment from an address.
+func withoutQuery(address string) string {
+	address, _, _ = strings.Cut(address, "?")
+	address, _, _ = strings.Cut(address, "#")
+	return address
 }

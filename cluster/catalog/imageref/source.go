@@ -64,37 +64,61 @@ func Source(text string) (string, error) {
 	if len(text) > maxText {
 		return refuse("")
 	}
-	service, name := "", ""
+
+	service, name := splitSource(text)
+	if service == "" {
+		return refuse("")
+	}
+
+	name = canonicalName(service, name)
+	isOfOtherTap := strings.HasPrefix(service, "homebrew") && strings.Count(name, "/") == 2
+	if isOfOtherTap {
+		return refuse(", because Homebrew counts only its own formulae and casks, not those of other taps")
+	}
+	if !names[service].MatchString(name) {
+		return refuse("")
+	}
+	return service + ":" + name, nil
+}
+
+// splitSource splits "SERVICE:NAME" or an address. The service is empty if it is unknown.
+func splitSource(text string) (service, name string) {
 	address := strings.TrimSpace(text)
-	if ssh, ok := strings.CutPrefix(address, "git@github.com:"); ok {
-		address = "github.com/" + ssh
+	if path, ok := strings.CutPrefix(address, "git@github.com:"); ok {
+		address = "github.com/" + path
 	}
 	if _, after, ok := strings.Cut(address, "://"); ok {
 		address = after
 	}
-	if before, after, ok := strings.Cut(address, ":"); ok && !strings.Contains(before, "/") {
-		if service = services[strings.ToLower(strings.TrimSpace(before))]; service == "" {
-			return refuse("")
-		}
-		name = strings.TrimSpace(after)
-	} else {
-		address, _, _ = strings.Cut(address, "?")
-		address, _, _ = strings.Cut(address, "#")
-		host, path, _ := strings.Cut(address, "/")
-		address = strings.TrimPrefix(strings.ToLower(host), "www.") + "/" + path
-		for _, p := range pages {
-			if rest, ok := strings.CutPrefix(address, p.prefix); ok {
-				if strings.HasSuffix(p.prefix, "/_/") { // an official image
-					rest = "library/" + rest
-				}
-				service, name = p.service, firstParts(p.service, rest)
-				break
-			}
-		}
-		if service == "" {
-			return refuse("")
-		}
+
+	before, after, hasColon := strings.Cut(address, ":")
+	if hasColon && !strings.Contains(before, "/") {
+		return services[strings.ToLower(strings.TrimSpace(before))], strings.TrimSpace(after)
 	}
+	return sourceOfPage(address)
+}
+
+// sourceOfPage returns what a public page is about, or nothing for other addresses. The address has no scheme.
+func sourceOfPage(address string) (service, name string) {
+	host, path, _ := strings.Cut(withoutQuery(address), "/")
+	address = strings.TrimPrefix(strings.ToLower(host), "www.") + "/" + path
+
+	for _, p := range pages {
+		rest, ok := strings.CutPrefix(address, p.prefix)
+		if !ok {
+			continue
+		}
+
+		if strings.HasSuffix(p.prefix, "/_/") { // an official image
+			rest = "library/" + rest
+		}
+		return p.service, leadingName(p.service, rest)
+	}
+	return "", ""
+}
+
+// canonicalName returns a name as its service spells it.
+func canonicalName(service, name string) string {
 	name = strings.Trim(name, "/")
 	switch service {
 	case "github":
@@ -109,21 +133,17 @@ func Source(text string) (string, error) {
 	case "homebrew", "homebrew-cask", "crates":
 		name = strings.ToLower(name)
 	}
-	if strings.Count(name, "/") == 2 && strings.HasPrefix(service, "homebrew") {
-		return refuse(", because Homebrew counts only its own formulae and casks, not those of other taps")
-	}
-	if !names[service].MatchString(name) {
-		return refuse("")
-	}
-	return service + ":" + name, nil
+	return name
 }
 
-// firstParts returns the name at the start of a path, without the rest of the address.
-func firstParts(service, path string) string {
-	parts := strings.Split(path, "/")
+// leadingName returns the name at the start of a path, without the rest of the address.
+func leadingName(service, path string) string {
 	n := 1
-	if service == "github" || service == "dockerhub" || strings.HasPrefix(path, "@") {
+	hasOwner := service == "github" || service == "dockerhub" || strings.HasPrefix(path, "@")
+	if hasOwner {
 		n = 2
 	}
+
+	parts := strings.Split(path, "/")
 	return strings.Join(parts[:min(n, len(parts))], "/")
 }
