@@ -55,29 +55,13 @@ func domainName(d *catalog.Domain) string { return d.Owner + "/" + d.Name }
 // colors.
 func (p *Plan) WriteDiff(w io.Writer, color bool) error {
 	d := &diffWriter{w: bufio.NewWriter(w), color: color}
+
 	count := make(map[Action]int)
 	for _, c := range p.Changes {
 		count[c.Action]++
-		switch c.Action {
-		case Create:
-			d.line('+', string(c.Kind)+" "+c.Name)
-			ks := keysOf(c.After)
-			for _, inTitle := range []string{"owner", "name", "type", "id", "asn", "cidr"} {
-				ks.take(inTitle)
-			}
-			if c.Kind == catalog.KindExclusion { // its name has the others
-				ks = slices.DeleteFunc(ks, func(k key) bool { return k.name != "reason" })
-			}
-			for _, f := range appendFields(nil, "", ks) {
-				d.field('+', f.name, f.value)
-			}
-		case Delete:
-			d.line('-', string(c.Kind)+" "+c.Name)
-		case Update:
-			d.line('~', string(c.Kind)+" "+c.Name)
-			d.update(appendFields(nil, "", keysOf(c.Before)), appendFields(nil, "", keysOf(c.After)))
-		}
+		d.change(c)
 	}
+
 	if len(p.Changes) == 0 {
 		fmt.Fprintf(d.w, "no changes, %d unchanged\n", p.Unchanged)
 	} else {
@@ -85,6 +69,19 @@ func (p *Plan) WriteDiff(w io.Writer, color bool) error {
 			count[Create], count[Update], count[Delete], p.Unchanged)
 	}
 	return d.w.Flush()
+}
+
+// keysBelowTitle returns the keys of a new object, without its ID and those that its name shows.
+func keysBelowTitle(c Change) keys {
+	ks := keysOf(c.After)
+	if c.Kind == catalog.KindExclusion { // its name has the others
+		return slices.DeleteFunc(ks, func(k key) bool { return k.name != "reason" })
+	}
+
+	for _, inTitle := range []string{"owner", "name", "type", "id", "asn", "cidr"} {
+		ks.take(inTitle)
+	}
+	return ks
 }
 
 // field is a line of a diff. Elements of lists are identified by their content instead of their
@@ -112,31 +109,43 @@ func appendFields(fields []field, prefix string, ks keys) []field {
 		case keys:
 			fields = appendFields(fields, name+".", v)
 		case []keys:
-			seen := make(map[string]int)
-			for _, element := range v {
-				id, summary := summarize(k.name, &element)
-				if id == "" {
-					fields = append(fields, field{name, summary, summary})
-					continue
-				}
-				if seen[id]++; seen[id] > 1 {
-					id += " #" + strconv.Itoa(seen[id])
-				}
-				path := name + "[" + id + "]"
-				fields = appendFields(append(fields, field{name: path, value: summary}), path+".", element)
-			}
+			fields = appendElements(fields, prefix, k.name, v)
 		}
 	}
 	return fields
 }
 
-// summarize returns what identifies an element of a list, and the value of its first line. It removes
+// appendElements is [appendFields] for the mappings in a list.
+func appendElements(fields []field, prefix, list string, elements []keys) []field {
+	name := prefix + list
+	seen := make(map[string]int)
+	for _, element := range elements {
+		id, summary := takeSummary(list, &element)
+		if id == "" {
+			fields = append(fields, field{name, summary, summary})
+			continue
+		}
+
+		seen[id]++
+		if seen[id] > 1 {
+			id += " #" + strconv.Itoa(seen[id])
+		}
+
+		path := name + "[" + id + "]"
+		fields = append(fields, field{name: path, value: summary})
+		fields = appendFields(fields, path+".", element)
+	}
+	return fields
+}
+
+// takeSummary returns what identifies an element of a list, and the value of its first line. It removes
 // the keys that it uses. An element without an id is shown in that one line.
-func summarize(list string, element *keys) (id, summary string) {
+func takeSummary(list string, element *keys) (id, summary string) {
 	text := func(name string) string {
 		value, _ := element.take(name)
 		return value
 	}
+
 	switch list {
 	case "routes":
 		url, redirectsOrCounts := element.take("outgoing_url")
@@ -151,6 +160,7 @@ func summarize(list string, element *keys) (id, summary string) {
 	case "files":
 		return strings.TrimPrefix(text("domain")+"/"+text("file_name"), "/"), text("url")
 	}
+
 	var words []string
 	for _, k := range *element {
 		if k.value == word("true") {
@@ -169,12 +179,30 @@ type diffWriter struct {
 	color bool
 }
 
+// change writes the title of an object, and the fields that are new or differ.
+func (d *diffWriter) change(c Change) {
+	title := string(c.Kind) + " " + c.Name
+	switch c.Action {
+	case Create:
+		d.line('+', title)
+		for _, f := range appendFields(nil, "", keysBelowTitle(c)) {
+			d.field('+', f.name, f.value)
+		}
+	case Delete:
+		d.line('-', title)
+	case Update:
+		d.line('~', title)
+		d.update(appendFields(nil, "", keysOf(c.Before)), appendFields(nil, "", keysOf(c.After)))
+	}
+}
+
 // update writes the fields that differ: first in the order of the new ones, then those that are gone.
 func (d *diffWriter) update(before, after []field) {
 	old := make(map[[2]string]string, len(before))
 	for _, f := range before {
 		old[[2]string{f.name, f.element}] = f.value
 	}
+
 	differs := false
 	for _, f := range after {
 		id := [2]string{f.name, f.element}
@@ -185,12 +213,15 @@ func (d *diffWriter) update(before, after []field) {
 		}
 		delete(old, id)
 	}
+
 	for _, f := range before {
-		if _, gone := old[[2]string{f.name, f.element}]; gone {
+		_, gone := old[[2]string{f.name, f.element}]
+		if gone {
 			differs = true
 			d.field('-', f.name, f.value)
 		}
 	}
+
 	if !differs {
 		const name = "order of routes, domains or files"
 		d.field('-', name, "previous order")
@@ -200,25 +231,29 @@ func (d *diffWriter) update(before, after []field) {
 
 // field writes a field, unless it has no value. It shortens the value and escapes control characters.
 func (d *diffWriter) field(sign byte, name, value string) {
-	const most = 160
 	if value == "" {
 		return
 	}
+
+	const most = 160
 	if strings.ContainsFunc(value, unicode.IsControl) {
 		value = strconv.Quote(value)
 	}
 	if utf8.RuneCountInString(value) > most {
 		value = string([]rune(value)[:most]) + "…"
 	}
+
 	d.line(sign, "  "+name+": "+value)
 }
 
 var diffColors = map[byte]string{'+': "\x1b[32m", '-': "\x1b[31m", '~': "\x1b[33m"}
 
 func (d *diffWriter) line(sign byte, text string) {
-	if text = string(sign) + " " + text; d.color {
+	text = string(sign) + " " + text
+	if d.color {
 		text = diffColors[sign] + text + "\x1b[0m"
 	}
+
 	d.w.WriteString(text) //nolint:errcheck // kept until the flush
 	d.w.WriteByte('\n')   //nolint:errcheck // the same
 }

@@ -15,48 +15,65 @@ func (p *planner) validate(plan *Plan, steps []*step) {
 	if len(plan.Ops) == 0 {
 		return
 	}
+
 	ops, from, errs := catalog.Transfers(p.view, plan.Ops)
 	plan.completed, plan.from = ops, from
 	if len(errs) == 0 {
-		errs = catalog.ValidateOps(p.view, p.opts.Actor, p.opts.Now, ops)
-		if p.opts.Check != nil {
-			errs = append(errs, p.opts.Check(&catalog.Command{
-				Format: catalog.FormatOf(ops), Time: p.opts.Now, Actor: p.opts.Actor, Ops: ops,
-			})...)
-		}
-		for _, e := range errs {
-			if e.Op >= 0 && e.Op < len(from) {
-				e.Op = from[e.Op]
-			}
+		errs = p.catalogErrors(plan)
+	}
+
+	rejected := make(map[claim]bool) // claims whose own step is rejected
+	for _, e := range errs {
+		s := stepAt(steps, e.Op)
+		if s != nil && s.op.Domain != nil {
+			rejected[claim{s.op.Domain.Owner, s.op.Domain.Name}] = true
 		}
 	}
-	refused := make(map[claim]bool) // claims whose own step is rejected
+
 	for _, e := range errs {
-		if s := at(steps, e.Op); s != nil && s.op.Domain != nil {
-			refused[claim{s.op.Domain.Owner, s.op.Domain.Name}] = true
-		}
-	}
-	for _, e := range errs {
-		s := at(steps, e.Op)
-		switch {
-		case s == nil:
-			p.r.Add(&Problem{Message: e.Error()})
-		case s.pos == nil:
-			p.r.Add(&Problem{Message: "deleting " + string(s.change.Kind) + " " + s.change.Name + ": " + e.Message})
-		case p.incomplete && e.Code == catalog.CodeOwnerNotFound:
-			// The owner may be in the unreadable part of the file.
-		case s.op.Domain == nil && strings.HasPrefix(e.Field, "domain") && causedByRejectedClaim(s, e, refused):
-		case s.field != "" && e.Code == catalog.CodeOwnerNotFound:
-			// The object that is served on the domain has the same owner, and was already reported.
-		case s.field != "":
-			p.problem(s.pos, s.field, e.Message, "")
-		case !p.alreadyReported(s.pos, e.Field):
-			p.problem(s.pos, e.Field, e.Message, "")
-		}
+		p.reportCatalogError(e, stepAt(steps, e.Op), rejected)
 	}
 }
 
-func at(steps []*step, i int) *step {
+// catalogErrors returns the errors of a completed plan, each with an index in its Ops.
+func (p *planner) catalogErrors(plan *Plan) []*catalog.Error {
+	ops := plan.completed
+	errs := catalog.ValidateOps(p.view, p.opts.Actor, p.opts.Now, ops)
+	if p.opts.Check != nil {
+		cmd := &catalog.Command{Format: catalog.FormatOf(ops), Time: p.opts.Now, Actor: p.opts.Actor, Ops: ops}
+		errs = append(errs, p.opts.Check(cmd)...)
+	}
+
+	for _, e := range errs {
+		if e.Op >= 0 && e.Op < len(plan.from) {
+			e.Op = plan.from[e.Op]
+		}
+	}
+	return errs
+}
+
+// reportCatalogError reports an error at its step, which may be nil, unless it only follows from another error.
+func (p *planner) reportCatalogError(e *catalog.Error, s *step, rejected map[claim]bool) {
+	switch {
+	case s == nil:
+		p.r.Add(&Problem{Message: e.Error()})
+	case s.pos == nil:
+		p.r.Add(&Problem{Message: "deleting " + string(s.change.Kind) + " " + s.change.Name + ": " + e.Message})
+	case p.incomplete && e.Code == catalog.CodeOwnerNotFound:
+		// The owner may be in the unreadable part of the file.
+	case causedByRejectedClaim(s, e, rejected):
+		// The claim has its own error.
+	case s.field != "" && e.Code == catalog.CodeOwnerNotFound:
+		// The object that is served on the domain has the same owner, and was already reported.
+	case s.field != "":
+		p.report(s.pos, s.field, e.Message, "")
+	case !p.alreadyReported(s.pos, e.Field):
+		p.report(s.pos, e.Field, e.Message, "")
+	}
+}
+
+// stepAt returns the step with an index, or nil.
+func stepAt(steps []*step, i int) *step {
 	if i < 0 || i >= len(steps) {
 		return nil
 	}
@@ -69,8 +86,9 @@ func (p *planner) alreadyReported(pos *Position, field string) bool {
 	if !pos.broken {
 		return false
 	}
+
 	path, _, _ := pos.Find(field)
-	return slices.ContainsFunc(p.reading[pos.Path], func(other string) bool {
+	return slices.ContainsFunc(p.readErrors[pos.Path], func(other string) bool {
 		return within(path, other) || within(other, path)
 	})
 }
@@ -78,79 +96,97 @@ func (p *planner) alreadyReported(pos *Position, field string) bool {
 // within reports whether a path is another one or below it.
 func within(path, other string) bool {
 	rest, ok := strings.CutPrefix(path, other)
-	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
+	if !ok {
+		return false
+	}
+	return rest == "" || rest[0] == '.' || rest[0] == '['
 }
 
 // causedByRejectedClaim reports whether a domain can't be used only because the claim on it was
 // rejected.
-func causedByRejectedClaim(s *step, e *catalog.Error, refused map[claim]bool) bool {
-	switch e.Code {
-	case catalog.CodePublicDomainIsReserved, catalog.CodeDomainInUse, catalog.CodePublicDomainInUse, catalog.CodeDomainNotClaimed:
-	default:
+func causedByRejectedClaim(s *step, e *catalog.Error, rejected map[claim]bool) bool {
+	isAboutItsDomain := s.op.Domain == nil && strings.HasPrefix(e.Field, "domain")
+	if !isAboutItsDomain {
 		return false
 	}
-	for _, c := range s.attach {
-		if refused[c] && strings.Contains(e.Message, c.name) {
-			return true
-		}
+
+	switch e.Code {
+	case catalog.CodePublicDomainIsReserved, catalog.CodeDomainInUse, catalog.CodePublicDomainInUse, catalog.CodeDomainNotClaimed:
+		return slices.ContainsFunc(s.claims, func(c claim) bool { return rejected[c] && strings.Contains(e.Message, c.name) })
 	}
 	return false
 }
 
-// owned reports whether everything in the document belongs to owners that the actor may change.
+// checkOwners reports whether everything in the document belongs to owners that the actor may change.
 // Everything else is reported with the same message whether it exists or not, and the rest of
 // the document is then not compared with the catalog, because the result would reveal other
 // owners' objects.
-func (p *planner) owned() bool {
+func (p *planner) checkOwners() bool {
+	if p.opts.Owns == nil {
+		return true
+	}
 	before := p.r.Count()
-	mine := func(owner, field string, pos *Position) {
-		if owner = cmp.Or(owner, p.opts.Owner); owner != "" && !p.opts.Owns(owner) {
-			p.problem(pos, field, fmt.Sprintf("there is no organization or user %q of which you are an admin", owner),
-				"leave it out, or ask for the role admin; a new organization is created with `tallygate create organization`")
-		}
-	}
-	// unknown reports an ID of an object with another owner.
-	unknown := func(from, id, field string, pos *Position) {
-		if !p.opts.Owns(from) {
-			p.problem(pos, field, fmt.Sprintf("%q is not the id of anything that is yours", id), "leave it out")
-		}
-	}
+
 	for i := range p.doc.Organizations {
 		o := &p.doc.Organizations[i]
-		mine(o.Name, "name", &o.Position)
+		p.checkOwner(&o.Position, "name", o.Name)
 	}
 	for i := range p.doc.Users {
-		p.problem(&p.doc.Users[i].Position, "name", "users are changed by operators", "leave them out")
+		p.report(&p.doc.Users[i].Position, "name", "users are changed by operators", "leave them out")
 	}
 	for i := range p.doc.Networks {
-		p.problem(&p.doc.Networks[i].Position, "", "networks are changed by operators", "leave them out")
+		p.report(&p.doc.Networks[i].Position, "", "networks are changed by operators", "leave them out")
 	}
 	for _, d := range p.doc.Domains {
-		mine(d.Owner, "owner", &d.Position)
+		p.checkOwner(&d.Position, "owner", d.Owner)
 	}
 	for _, x := range p.doc.Exclusions {
-		mine(x.Owner, "owner", &x.Position)
+		p.checkOwner(&x.Position, "owner", x.Owner)
 	}
+
+	// These have IDs, by which an entry could take another owner's object.
 	for _, k := range p.doc.Packages {
-		mine(k.Owner, "owner", &k.Position)
-		if current := p.view.Package(k.ID); current != nil {
-			unknown(current.Owner, k.ID, "id", &k.Position)
+		p.checkOwner(&k.Position, "owner", k.Owner)
+		current := p.view.Package(k.ID)
+		if current != nil {
+			p.checkOwnerOfID(&k.Position, "id", k.ID, current.Owner)
 		}
 	}
 	for _, c := range p.doc.Collections {
-		mine(c.Owner, "owner", &c.Position)
-		if current := p.view.Collection(c.ID); current != nil {
-			unknown(current.Owner, c.ID, "id", &c.Position)
+		p.checkOwner(&c.Position, "owner", c.Owner)
+		current := p.view.Collection(c.ID)
+		if current != nil {
+			p.checkOwnerOfID(&c.Position, "id", c.ID, current.Owner)
 		}
 	}
 	for _, x := range p.doc.Pixels {
-		mine(x.Owner, "owner", &x.Position)
-		if current := p.view.Pixel(x.ID); current != nil {
-			unknown(current.Owner, x.ID, "id", &x.Position)
+		p.checkOwner(&x.Position, "owner", x.Owner)
+		current := p.view.Pixel(x.ID)
+		if current != nil {
+			p.checkOwnerOfID(&x.Position, "id", x.ID, current.Owner)
 		}
-		if current := p.view.Package(x.PackageID); current != nil {
-			unknown(current.Owner, x.PackageID, "package_id", &x.Position)
+
+		pkg := p.view.Package(x.PackageID)
+		if pkg != nil {
+			p.checkOwnerOfID(&x.Position, "package_id", x.PackageID, pkg.Owner)
 		}
 	}
+
 	return p.r.Count() == before
+}
+
+// checkOwner reports an entry of an owner that the actor may not change.
+func (p *planner) checkOwner(pos *Position, field, owner string) {
+	owner = cmp.Or(owner, p.opts.Owner)
+	if owner != "" && !p.opts.Owns(owner) {
+		p.report(pos, field, fmt.Sprintf("there is no organization or user %q of which you are an admin", owner),
+			"leave it out, or ask for the role admin; a new organization is created with `tallygate create organization`")
+	}
+}
+
+// checkOwnerOfID reports the ID of an object whose owner the actor may not change.
+func (p *planner) checkOwnerOfID(pos *Position, field, id, owner string) {
+	if !p.opts.Owns(owner) {
+		p.report(pos, field, fmt.Sprintf("%q is not the id of anything that is yours", id), "leave it out")
+	}
 }

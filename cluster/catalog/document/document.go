@@ -155,6 +155,7 @@ func (p *Position) Find(field string) (path string, line, column int) {
 			if m.field != field {
 				continue
 			}
+
 			path := m.shown
 			switch {
 			case path == "":
@@ -164,6 +165,7 @@ func (p *Position) Find(field string) (path string, line, column int) {
 			}
 			return path, int(m.line), int(m.column)
 		}
+
 		field = field[:max(strings.LastIndexAny(field, ".["), 0)]
 	}
 	return p.Path, p.Line, p.Column

@@ -21,7 +21,7 @@ import (
 type entry struct {
 	*syntax.Mapping
 	pos   *Position
-	names names
+	paths pathCache
 
 	field string // path of the mapping in the catalog's object: "", "image." or "routes[2]."
 	shown string // its path in the file, below the entry: "." or ".routes[2]."
@@ -29,7 +29,7 @@ type entry struct {
 
 func (p *parser) begin(m *syntax.Mapping, pos *Position) entry {
 	*pos = Position{Path: m.Path, Line: m.Node.Line, Column: m.Node.Column}
-	return entry{Mapping: m, pos: pos, names: p.names, shown: "."}
+	return entry{Mapping: m, pos: pos, paths: p.paths, shown: "."}
 }
 
 // read sets fields of the struct that into points to. A key whose field has another name is
@@ -37,15 +37,18 @@ func (p *parser) begin(m *syntax.Mapping, pos *Position) entry {
 func (e entry) read(into any, keys ...string) {
 	object := reflect.ValueOf(into).Elem()
 	fields := fieldsOf(object.Type())
+
 	for _, key := range keys {
 		key, name, renamed := strings.Cut(key, "=")
 		if !renamed {
 			name = key
 		}
-		switch field := object.FieldByIndex(fields[name]); field.Kind() {
+
+		field := object.FieldByIndex(fields[name])
+		switch field.Kind() {
 		case reflect.Slice:
 			field.Set(reflect.ValueOf(e.texts(key, name)))
-			continue
+			continue // texts has marked each element
 		case reflect.Bool:
 			field.SetBool(isTrue(e.Bool(key)))
 		case reflect.Int:
@@ -61,15 +64,22 @@ func (e entry) read(into any, keys ...string) {
 
 // mark records the position of a key's value as that of a field, for errors of the catalog.
 func (e entry) mark(key, field string) {
-	if n := e.Get(key); n != nil {
-		e.pos.Mark(e.names.join(e.field, field), e.names.join(e.shown, key), n.Line, n.Column)
+	n := e.Get(key)
+	if n != nil {
+		e.pos.Mark(e.paths.join(e.field, field), e.paths.join(e.shown, key), n.Line, n.Column)
 	}
+}
+
+// reject reports a key that exists, but isn't allowed here.
+func (e entry) reject(key, message, fix string) {
+	e.Get(key) // so that it isn't reported as unknown, too
+	e.Report(key, message, fix)
 }
 
 // texts reads a list of text.
 func (e entry) texts(key, field string) []string {
 	for i, n := range e.List(key) {
-		e.pos.Mark(e.names.join(e.field, indexed(field, i)), e.names.join(e.shown, indexed(key, i)), n.Line, n.Column)
+		e.pos.Mark(e.paths.join(e.field, indexed(field, i)), e.paths.join(e.shown, indexed(key, i)), n.Line, n.Column)
 	}
 	return e.Texts(key)
 }
@@ -78,10 +88,12 @@ func (e entry) texts(key, field string) []string {
 // read gets an entry without a Mapping for elements that are something else, which is reported.
 func (e entry) each(key string, read func(entry)) {
 	for i, n := range e.List(key) {
-		field, shown := e.names.join(e.field, indexed(key, i)), e.names.join(e.shown, indexed(key, i))
+		field := e.paths.join(e.field, indexed(key, i))
+		shown := e.paths.join(e.shown, indexed(key, i))
 		e.pos.Mark(field, shown, n.Line, n.Column)
+
 		inner := e.Element(key, i)
-		read(entry{Mapping: inner, pos: e.pos, names: e.names, field: e.names.join(field, "."), shown: e.names.join(shown, ".")})
+		read(entry{Mapping: inner, pos: e.pos, paths: e.paths, field: e.paths.join(field, "."), shown: e.paths.join(shown, ".")})
 		if inner != nil {
 			inner.Close(keyCorrections)
 			e.Adopt(inner)
@@ -97,14 +109,14 @@ func (e entry) end(instead map[string]string) {
 	}
 }
 
-// names has each path once, because millions of entries have the same ones.
-type names map[[2]string]string
+// pathCache stores each path once, because millions of entries have the same ones.
+type pathCache map[[2]string]string
 
-func (n names) join(a, b string) string {
-	joined, ok := n[[2]string{a, b}]
+func (c pathCache) join(a, b string) string {
+	joined, ok := c[[2]string{a, b}]
 	if !ok {
 		joined = a + b
-		n[[2]string{a, b}] = joined
+		c[[2]string{a, b}] = joined
 	}
 	return joined
 }
@@ -118,11 +130,13 @@ func fieldsOf(t reflect.Type) map[string][]int {
 	if known, ok := structFields.Load(t); ok {
 		return known.(map[string][]int)
 	}
+
 	fields := make(map[string][]int)
 	for _, f := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		fields[name] = f.Index
 	}
+
 	structFields.Store(t, fields)
 	return fields
 }
@@ -130,15 +144,19 @@ func fieldsOf(t reflect.Type) map[string][]int {
 func (p *parser) organization(m *syntax.Mapping) {
 	var o Organization
 	e := p.begin(m, &o.Position)
+
 	e.Required("name", "set it to a short name such as acme, which appears in host names")
 	e.read(&o.Organization, "name", "description", "website", "billing_email", "hide_front_page")
+
 	e.mark("variable_overrides", "variable_overrides")
 	overrides, positions := e.Map("variable_overrides")
 	o.VariableOverrides = catalog.OverridesOf(overrides)
 	for _, n := range positions {
 		o.Position.Mark("variable_overrides."+catalog.VariableName(n.Value), "", n.Line, n.Column)
 	}
+
 	o.Notes = e.notes()
+
 	e.end(keyCorrections)
 	p.doc.Organizations = append(p.doc.Organizations, o)
 }
@@ -146,8 +164,10 @@ func (p *parser) organization(m *syntax.Mapping) {
 func (p *parser) user(m *syntax.Mapping) {
 	var u User
 	e := p.begin(m, &u.Position)
+
 	e.Required("name", "set it to the name for signing in")
 	e.read(&u.User, "name", "operator")
+
 	e.end(keyCorrections)
 	p.doc.Users = append(p.doc.Users, u)
 }
@@ -156,37 +176,52 @@ func (p *parser) domain(m *syntax.Mapping) {
 	d := new(Domain)
 	p.owners = append(p.owners, &d.Owner)
 	e := p.begin(m, &d.Position)
+
 	e.Required("name", "set it to the domain name, such as get.acme.org")
 	e.read(&d.Domain, "owner", "name", "state")
 	d.Name = CanonicalDomain(d.Name)
-	if d.State != "" && d.State != catalog.Asserted && d.State != catalog.Pending && !e.Broken() {
+
+	isValidState := d.State == "" || d.State == catalog.Asserted || d.State == catalog.Pending
+	if !isValidState && !e.Broken() {
 		e.Report("state", fmt.Sprintf("%q can't be set as the state of a domain", d.State),
 			"use asserted to serve it without a DNS check, pending to verify it first, or remove it")
 	}
-	e.mark("hsts", "hsts")
-	if text := e.Text("hsts"); text == "never" {
-		d.HSTS = -1
-	} else if text != "" {
-		age, err := time.ParseDuration(text)
-		if err != nil || age < time.Second {
-			e.Report("hsts", fmt.Sprintf("%q is not a duration", text), "use how long browsers must use only HTTPS, such as 4320h, or never")
-		}
-		d.HSTS = int64(age / time.Second)
-	}
+	d.HSTS = e.hsts()
+
 	e.end(keyCorrections)
 	p.doc.Domains = append(p.doc.Domains, d)
+}
+
+// hsts reads the key hsts, in seconds. It is zero if the key is missing, and -1 for never.
+func (e entry) hsts() int64 {
+	e.mark("hsts", "hsts")
+	text := e.Text("hsts")
+	switch text {
+	case "":
+		return 0
+	case "never":
+		return -1
+	}
+
+	age, err := time.ParseDuration(text)
+	if err != nil || age < time.Second {
+		e.Report("hsts", fmt.Sprintf("%q is not a duration", text), "use how long browsers must use only HTTPS, such as 4320h, or never")
+	}
+	return int64(age / time.Second)
 }
 
 func (p *parser) pixel(m *syntax.Mapping) {
 	x := new(Pixel)
 	p.owners = append(p.owners, &x.Owner)
 	e := p.begin(m, &x.Position)
+
 	e.Required("name", "set it to a name that is unique within the owner")
 	e.read(&x.Pixel, "owner", "name", "id", "package_id", "domains")
 	for i, name := range x.Domains {
 		x.Domains[i] = CanonicalDomain(name)
 	}
 	x.Package = e.packageName(x.PackageID)
+
 	e.end(keyCorrections)
 	p.doc.Pixels = append(p.doc.Pixels, x)
 }
@@ -204,14 +239,18 @@ func (p *parser) collection(m *syntax.Mapping) {
 	c := new(Collection)
 	p.owners = append(p.owners, &c.Owner)
 	e := p.begin(m, &c.Position)
+
 	e.Required("pattern", "set it to the images to include, such as acme/*")
 	e.Required("backend_domain", "set it to the registry that hosts the images, such as ghcr.io")
 	e.read(&c.Collection, "owner", "id", "pattern", "public_domain=domain", "backend_domain=registry",
 		"always_proxy", "plain_http", "allow_private_pulls", "token_host", "serve_with_stored_credentials")
 	c.Domain = CanonicalDomain(c.Domain)
-	if t := e.Text("type"); t != "" && t != "docker" {
-		e.Report("type", fmt.Sprintf("%q is not a collection type", t), "use docker, or remove it")
+
+	kind := e.Text("type")
+	if kind != "" && kind != "docker" {
+		e.Report("type", fmt.Sprintf("%q is not a collection type", kind), "use docker, or remove it")
 	}
+
 	e.end(map[string]string{
 		"domain": "public_domain", "domains": "public_domain", "registry": "backend_domain",
 		"backend_registry": "backend_domain", "name": "pattern", "rule_id": "id",
@@ -222,41 +261,62 @@ func (p *parser) collection(m *syntax.Mapping) {
 func (p *parser) network(m *syntax.Mapping) {
 	var n Network
 	e := p.begin(m, &n.Position)
+
 	e.mark("asn", "asn")
-	if asn := e.Text("asn"); asn != "" {
+	asn := e.Text("asn")
+	if asn != "" {
 		number, err := strconv.ParseUint(strings.TrimPrefix(strings.ToUpper(asn), "AS"), 10, 32)
 		if err != nil {
 			e.Report("asn", fmt.Sprintf("%q is not an autonomous system number", asn), "use a number such as 64500")
 		}
 		n.Number = uint32(number)
 	}
+
 	e.Required("network_type", "business, education, government, hosting, isp or other")
 	e.read(&n.Network, "cidr", "network_type", "company", "company_domain", "confidence")
 	if cidr, err := catalog.CanonicalCIDR(n.CIDR); err == nil {
 		n.CIDR = cidr // the catalog reports errors in other ranges
 	}
 	n.Domain = CanonicalDomain(n.Domain)
+
 	e.end(keyCorrections)
 	p.doc.Networks = append(p.doc.Networks, n)
 }
 
 func (p *parser) pkg(m *syntax.Mapping) {
 	k := new(Package)
+	p.doc.Packages = append(p.doc.Packages, k)
 	p.owners = append(p.owners, &k.Owner)
 	e := p.begin(m, &k.Position)
+
 	e.Required("name", "set it to the package's name, unique for its owner and type")
 	kind := e.Required("type", "set it to one of docker, file, python, event, npm, hackage")
 	e.mark("type", "type")
 	e.read(&k.Package, "owner", "name", "id", "short_description", "long_description", "website")
+
 	for _, name := range e.texts("domains", "domains") {
 		k.Domains = append(k.Domains, catalog.PackageDomain{Name: CanonicalDomain(name)})
 	}
 	k.Notes = e.notes()
 	e.releases(k)
-	k.PublicCounts, k.HiddenPublicCounts = e.publicCounts("public_counts"), e.publicCounts("hidden_public_counts")
-	if slices.Contains(packageTypes, kind) {
-		k.Type = catalog.PackageType(kind)
+	k.PublicCounts = e.publicCounts("public_counts")
+	k.HiddenPublicCounts = e.publicCounts("hidden_public_counts")
+
+	if !slices.Contains(packageTypes, kind) {
+		if kind != "" {
+			e.Report("type", fmt.Sprintf("%q is not a package type", kind), syntax.DidYouMean(kind, packageTypes))
+		}
+		k.Position.Break() // the type decides which other keys are valid
+		return
 	}
+
+	k.Type = catalog.PackageType(kind)
+	e.keysOfType(k)
+	e.end(keyCorrections)
+}
+
+// keysOfType reads the keys that depend on the type of a package, and reports those of other types.
+func (e entry) keysOfType(k *Package) {
 	switch k.Type {
 	case catalog.Docker:
 		k.Image = e.image()
@@ -272,23 +332,14 @@ func (p *parser) pkg(m *syntax.Mapping) {
 		k.Routes = e.routes(k)
 		k.Events = e.eventAccess()
 		e.telemetry(k)
-	case "":
-		if kind != "" {
-			e.Report("type", fmt.Sprintf("%q is not a package type", kind), syntax.DidYouMean(kind, packageTypes))
-		}
-		k.Position.Break() // the type decides which other keys are valid
-		p.doc.Packages = append(p.doc.Packages, k)
-		return
 	}
+
 	for _, key := range e.Unread() {
 		if types, ok := typeKeys[key]; ok {
-			e.Get(key)
-			e.Report(key, fmt.Sprintf("a %s package can't have %s; only %s packages can", k.Type, key, types),
+			e.reject(key, fmt.Sprintf("a %s package can't have %s; only %s packages can", k.Type, key, types),
 				"remove it, or change the type")
 		}
 	}
-	e.end(keyCorrections)
-	p.doc.Packages = append(p.doc.Packages, k)
 }
 
 var packageTypes = []string{"docker", "file", "python", "event", "npm", "hackage"}
@@ -308,11 +359,12 @@ var typeKeys = map[string]string{
 }
 
 func (e entry) image() *catalog.Image {
-	whole := e
+	pkg := e
 	e.field = "image."
+
 	img := new(catalog.Image)
 	if e.Has("image") {
-		img.Registry, img.Repository = e.pasted()
+		img.Registry, img.Repository = e.imageReference()
 	} else {
 		e.Required("backend_registry", "set it to the registry that hosts the image, such as ghcr.io")
 		e.read(img, "backend_registry=registry", "repository_name=repository")
@@ -320,35 +372,39 @@ func (e entry) image() *catalog.Image {
 			e.pos.Mark("image.registry", ".backend_registry", e.Node.Line, e.Node.Column)
 		}
 	}
+
 	e.read(img, "public_name=name", "failover_registries", "always_proxy", "plain_http",
 		"allow_private_pulls", "token_host", "serve_with_stored_credentials")
 	img.Mirrors = e.mirrors()
+
+	// Errors about the repository, or the whole image, are reported at the key that gave it its name.
 	if img.Repository == "" {
 		e.mark("name", "repository")
 	}
 	for _, key := range []string{"public_name", "repository_name", "name"} {
 		if e.Has(key) {
-			whole.mark(key, "image")
+			pkg.mark(key, "image")
 			break
 		}
 	}
 	return img
 }
 
-// pasted reads the key image, which contains what users pass to docker pull.
-func (e entry) pasted() (registry, repository string) {
+// imageReference reads the key image, which contains what users pass to docker pull.
+func (e entry) imageReference() (registry, repository string) {
 	e.mark("image", "repository")
 	e.mark("image", "registry")
 	pasted := e.Text("image")
+
 	for _, key := range []string{"backend_registry", "repository_name"} {
 		if e.Has(key) {
-			e.Get(key)
-			e.Report(key, "image already specifies where the image is hosted", "use either image, or backend_registry and repository_name")
+			e.reject(key, "image already specifies where the image is hosted", "use either image, or backend_registry and repository_name")
 		}
 	}
 	if e.Broken() {
 		return "", ""
 	}
+
 	image, err := imageref.Parse(pasted)
 	if err != nil {
 		e.Report("image", err.Error(), "use the same form as for docker pull, such as ghcr.io/acme/rocket")
@@ -361,32 +417,39 @@ func (e entry) python(name string) *catalog.PythonProject {
 	index := new(catalog.PythonProject)
 	e.read(index, "project", "repository_url", "failover_indexes", "plain_http")
 	index.Mirrors = e.mirrors()
+
 	if index.Project == "" {
 		index.Project = name
 		e.mark("name", "project")
 	}
 	index.Project = catalog.NormalizePythonProject(index.Project)
-	e.each("files", func(e entry) {
-		var f catalog.PythonFile
-		if e.Mapping != nil {
-			e.Required("file_name", "set it to the distribution's file, such as rocket-1.0-py3-none-any.whl")
-			e.Required("version", "set it to the release, such as 1.0")
-			e.Required("url", "set it to the URL of the file")
-			e.read(&f, "file_name", "version", "url", "hash_type", "hash", "requires_python", "upload_time", "domain", "gpg_sig")
-			f.Domain = CanonicalDomain(f.Domain)
-			if t, err := catalog.CanonicalTime(f.UploadTime); err == nil { // the catalog reports errors
-				f.UploadTime = t
-			}
-			if f.Hash != "" && f.HashType == "" {
-				e.Report("hash", "the hash has no hash_type", "add hash_type: sha256")
-			}
-		}
-		index.Files = append(index.Files, f)
-	})
+
+	e.each("files", func(e entry) { index.Files = append(index.Files, e.pythonFile()) })
 	if index.RepositoryURL == "" && len(index.Files) == 0 {
 		index.RepositoryURL = catalog.PyPI
 	}
 	return index
+}
+
+func (e entry) pythonFile() (f catalog.PythonFile) {
+	if e.Mapping == nil {
+		return f
+	}
+
+	e.Required("file_name", "set it to the distribution's file, such as rocket-1.0-py3-none-any.whl")
+	e.Required("version", "set it to the release, such as 1.0")
+	e.Required("url", "set it to the URL of the file")
+	e.read(&f, "file_name", "version", "url", "hash_type", "hash", "requires_python", "upload_time", "domain", "gpg_sig")
+
+	f.Domain = CanonicalDomain(f.Domain)
+	if t, err := catalog.CanonicalTime(f.UploadTime); err == nil { // the catalog reports errors
+		f.UploadTime = t
+	}
+
+	if f.Hash != "" && f.HashType == "" {
+		e.Report("hash", "the hash has no hash_type", "add hash_type: sha256")
+	}
+	return f
 }
 
 // RouteKeys are the keys of a route that a package with one route can have itself.
@@ -399,6 +462,7 @@ var RouteKeys = []string{
 // package itself.
 func (e entry) routes(k *Package) (routes []catalog.Route) {
 	e.read(&k.Package, "first_match")
+
 	if e.Has("incoming_path") {
 		if e.Get("routes") != nil {
 			e.Report("incoming_path", "the package also has routes", "move it to one of the routes")
@@ -406,13 +470,14 @@ func (e entry) routes(k *Package) (routes []catalog.Route) {
 		e.field = "routes[0]."
 		return []catalog.Route{e.route()}
 	}
+
 	for _, key := range RouteKeys {
 		if e.Has(key) {
-			e.Get(key)
-			e.Report(key, key+" can only be set for a route", "add incoming_path, or move it to one of the routes")
+			e.reject(key, key+" can only be set for a route", "add incoming_path, or move it to one of the routes")
 		}
 	}
-	e.Get("incoming_path")
+	e.Get("incoming_path") // so that it is suggested for a misspelled key
+
 	e.each("routes", func(e entry) {
 		var r catalog.Route
 		if e.Mapping != nil {
@@ -423,7 +488,9 @@ func (e entry) routes(k *Package) (routes []catalog.Route) {
 		}
 		routes = append(routes, r)
 	})
-	if k.Type == catalog.File && !e.Has("routes") && !e.Broken() { // an explicit empty list is allowed
+
+	lacksRoutes := k.Type == catalog.File && !e.Has("routes") // an explicit empty list is allowed
+	if lacksRoutes && !e.Broken() {
 		e.Report("routes", "a file package requires at least one route", "add routes, or incoming_path and outgoing_url")
 	}
 	return routes
@@ -431,15 +498,18 @@ func (e entry) routes(k *Package) (routes []catalog.Route) {
 
 func (e entry) route() (r catalog.Route) {
 	e.Required("incoming_path", "set it to the path that clients request, such as /dl/{version}/rocket.tgz")
-	e.mark("outgoing_url", "outgoing_url")
+
 	// Without a URL, the route responds with 200 and counts. An empty one is an error, most
 	// likely an empty variable of a template.
-	if n := e.Get("outgoing_url"); n != nil && !syntax.IsNull(n) {
+	e.mark("outgoing_url", "outgoing_url")
+	if hasValue(e.Get("outgoing_url")) {
 		url := e.Required("outgoing_url", "use the origin's URL, or null to count requests and return status 200")
 		r.OutgoingURL = &url
 	}
+
 	e.read(&r, "incoming_path", "failover_origins", "redirect_status", "counts", "kind", "latest_version", "version", "always_proxy")
 	r.Mirrors = e.mirrors()
+
 	e.mark("platform_urls", "platform_urls")
 	r.PlatformURLs, _ = e.Map("platform_urls")
 	if len(r.PlatformURLs) == 0 {
@@ -458,23 +528,27 @@ func (e entry) route() (r catalog.Route) {
 
 // mirrors reads the mirrors of a route, an image or a Python project.
 func (e entry) mirrors() (mirrors []catalog.Mirror) {
-	e.each("mirrors", func(e entry) {
-		var m catalog.Mirror
-		if e.Mapping != nil {
-			if !e.Has("for") {
-				e.Required("for", "list the clients that use the mirror, such as [CN, AS64500]")
-			}
-			e.Required("origin", "set it to the mirror, in the same form as the general origin")
-			e.read(&m, "for", "origin")
-			for i, clients := range m.For {
-				if canonical, err := catalog.CanonicalClients(clients); err == nil {
-					m.For[i] = canonical // the catalog reports errors in others
-				}
-			}
-		}
-		mirrors = append(mirrors, m)
-	})
+	e.each("mirrors", func(e entry) { mirrors = append(mirrors, e.mirror()) })
 	return mirrors
+}
+
+func (e entry) mirror() (m catalog.Mirror) {
+	if e.Mapping == nil {
+		return m
+	}
+
+	if !e.Has("for") {
+		e.Required("for", "list the clients that use the mirror, such as [CN, AS64500]")
+	}
+	e.Required("origin", "set it to the mirror, in the same form as the general origin")
+	e.read(&m, "for", "origin")
+
+	for i, clients := range m.For {
+		if canonical, err := catalog.CanonicalClients(clients); err == nil {
+			m.For[i] = canonical // the catalog reports errors in others
+		}
+	}
+	return m
 }
 
 // notes reads the notes of a package or an organization. They are nil if the key is missing, and the
@@ -483,6 +557,7 @@ func (e entry) notes() (notes []catalog.Note) {
 	if e.Has("notes") {
 		notes = []catalog.Note{}
 	}
+
 	e.each("notes", func(e entry) {
 		var n catalog.Note
 		if e.Mapping != nil {
@@ -500,11 +575,15 @@ func (e entry) publicCounts(key string) []string {
 	if !e.Has(key) {
 		return nil
 	}
+
+	// "npm: rocket" without quotes is a mapping, which is turned back into text.
 	for _, n := range e.List(key) {
-		if len(n.Content) == 2 && !syntax.IsList(n) { // "npm: rocket" without quotes is a mapping
+		isPair := len(n.Content) == 2 && !syntax.IsList(n)
+		if isPair {
 			*n = syntax.Node{Kind: n.Content[0].Kind, Tag: "!!str", Value: n.Content[0].Value + ": " + n.Content[1].Value, Line: n.Line, Column: n.Column}
 		}
 	}
+
 	services := e.texts(key, key)
 	for i, text := range services {
 		service, err := imageref.Source(text)
@@ -520,9 +599,10 @@ func (e entry) publicCounts(key string) []string {
 // empty.
 func (e entry) eventAccess() *catalog.EventAccess {
 	tokens, hashes := e.Get("access_tokens"), e.Get("token_hashes")
-	if (tokens == nil || syntax.IsNull(tokens)) && (hashes == nil || syntax.IsNull(hashes)) {
+	if !hasValue(tokens) && !hasValue(hashes) {
 		return nil
 	}
+
 	access := &catalog.EventAccess{Restricted: true}
 	for _, key := range []string{"token_hashes", "access_tokens"} {
 		nodes := e.List(key)
@@ -544,5 +624,8 @@ func HashToken(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:])
 }
+
+// hasValue reports whether the value of a key is neither missing nor null.
+func hasValue(n *syntax.Node) bool { return n != nil && !syntax.IsNull(n) }
 
 func isTrue(b *bool) bool { return b != nil && *b }

@@ -17,7 +17,8 @@ const maxNamedErasures = 20
 // ErasureWarnings returns a warning for each erasure that the export for these owners, or for all, leaves out.
 func ErasureWarnings(view *catalog.View, owners ...string) (warnings []string) {
 	erased := erasedVariables(view, owners)
-	if more := len(erased) - maxNamedErasures; more > 0 {
+	more := len(erased) - maxNamedErasures
+	if more > 0 {
 		erased = append(erased[:maxNamedErasures], fmt.Sprintf("%d more, which `tallygate get erasures OWNER` lists", more))
 	}
 
@@ -29,7 +30,9 @@ func ErasureWarnings(view *catalog.View, owners ...string) (warnings []string) {
 
 // erasedVariables describes the erasures of the owners' packages, also of deleted ones.
 func erasedVariables(view *catalog.View, owners []string) (lines []string) {
+	ofAllOwners := len(owners) == 0
 	ids := sync.OnceValue(view.IDs)
+
 	for e := range view.Erasures() {
 		p := view.Package(e.PackageID)
 		if p == nil {
@@ -37,9 +40,11 @@ func erasedVariables(view *catalog.View, owners []string) (lines []string) {
 		}
 
 		switch {
-		case p == nil && len(owners) == 0:
+		case p == nil && ofAllOwners:
 			lines = append(lines, fmt.Sprintf("variable %q of the package with the ID %q", e.Variable, e.PackageID))
-		case p != nil && (len(owners) == 0 || slices.Contains(owners, p.Owner)):
+		case p == nil:
+			// Its owner is unknown.
+		case ofAllOwners || slices.Contains(owners, p.Owner):
 			lines = append(lines, fmt.Sprintf("variable %q of %s package %q", e.Variable, p.Type, p.Owner+"/"+p.Name))
 		}
 	}

@@ -18,7 +18,7 @@ func (p *planner) readQuery(desired *catalog.Exclusion, existing []*catalog.Excl
 
 	query, err := p.opts.ReadFilters(desired.Query)
 	if err != nil {
-		p.problem(pos, "query", err.Error(), "")
+		p.report(pos, "query", err.Error(), "")
 		return false
 	}
 	desired.Query = query

@@ -37,17 +37,17 @@ func (p *parser) exclusion(m *syntax.Mapping) {
 	p.doc.Exclusions = append(p.doc.Exclusions, x)
 }
 
-// exclusions plans the entries. Others are pruned only if the file has the key, so that a file whose author doesn't
+// planExclusions plans the entries. Others are pruned only if the file has the key, so that a file whose author doesn't
 // know of them brings no events back.
-func (p *planner) exclusions() {
+func (p *planner) planExclusions() {
 	existing := p.existingExclusions()
 	var listed []*catalog.Exclusion
 	for _, x := range p.doc.Exclusions {
 		desired := x.Exclusion
-		desired.Owner = p.ownerOf(x.Owner, &x.Position)
+		desired.Owner = p.addOwner(x.Owner, &x.Position)
 		valid := desired.Owner != "" && p.resolvePackages(x, &desired) && p.readQuery(&desired, existing[desired.Owner], &x.Position)
 		if valid {
-			p.exclusion(&desired, &x.Position)
+			p.planExclusion(&desired, &x.Position)
 			listed = append(listed, &desired)
 		}
 	}
@@ -79,20 +79,22 @@ func copiesOneOf(x *catalog.Exclusion, entries []*catalog.Exclusion) bool {
 	})
 }
 
-func (p *planner) exclusion(desired *catalog.Exclusion, pos *Position) {
+func (p *planner) planExclusion(desired *catalog.Exclusion, pos *Position) {
 	current := p.currentExclusion(desired)
 
 	// The file is from another cluster, where the package was deleted. Its events may still be restored here.
 	lacksPackage := desired.PackageID != "" && p.plannedOwner(desired.PackageID) != desired.Owner
 	if current == nil && lacksPackage {
-		if !movePackageToQuery(desired) {
+		moved := movePackageToQuery(desired)
+		if !moved {
 			p.unchanged++
 			return
 		}
 		current = p.currentExclusion(desired)
 	}
 
-	if !p.checkDuplicate(pos, "", "exclusion", exclusionName(desired)) {
+	unique := p.register(pos, "", "exclusion", exclusionName(desired))
+	if !unique {
 		return
 	}
 
@@ -108,7 +110,9 @@ func (p *planner) exclusion(desired *catalog.Exclusion, pos *Position) {
 // another owner is returned with that owner.
 func (p *planner) currentExclusion(desired *catalog.Exclusion) *catalog.Exclusion {
 	owner := desired.Owner
-	if k := p.view.Package(desired.PackageID); k != nil && desired.CIDR == "" && p.plannedOwner(k.ID) == owner {
+	k := p.view.Package(desired.PackageID)
+	followsPackage := k != nil && desired.CIDR == "" && p.plannedOwner(k.ID) == owner
+	if followsPackage {
 		owner = k.Owner
 	}
 
@@ -127,10 +131,12 @@ func (p *planner) plannedOwner(packageID string) string {
 	if owner, ok := p.packageOwner[packageID]; ok {
 		return owner
 	}
-	if k := p.view.Package(packageID); k != nil {
-		return k.Owner
+
+	k := p.view.Package(packageID)
+	if k == nil {
+		return ""
 	}
-	return ""
+	return k.Owner
 }
 
 // movePackageToQuery makes the package a filter, which may name a deleted one. It returns false if
@@ -140,6 +146,7 @@ func movePackageToQuery(x *catalog.Exclusion) bool {
 	if x.Import != "" || x.CIDR != "" || filters.Has("package") {
 		return false
 	}
+
 	x.Query = strings.TrimPrefix(x.Query+"&package="+url.QueryEscape(x.PackageID), "&")
 	x.PackageID = ""
 	return true
@@ -148,7 +155,7 @@ func movePackageToQuery(x *catalog.Exclusion) bool {
 // resolvePackages replaces the names of packages by their IDs, also in the query. It returns false after an error.
 func (p *planner) resolvePackages(x *Exclusion, desired *catalog.Exclusion) (ok bool) {
 	if x.Package != "" {
-		desired.PackageID, ok = p.packageNamed(desired.Owner, x.Package, &x.Position, "package_id")
+		desired.PackageID, ok = p.resolvePackage(desired.Owner, x.Package, &x.Position, "package_id")
 		if !ok {
 			return false
 		}
@@ -159,7 +166,7 @@ func (p *planner) resolvePackages(x *Exclusion, desired *catalog.Exclusion) (ok 
 		if name != "package" || value == "" || p.isPackageID(desired.Owner, value) {
 			return value, nil
 		}
-		id, ok := p.packageNamed(desired.Owner, value, &x.Position, "query")
+		id, ok := p.resolvePackage(desired.Owner, value, &x.Position, "query")
 		if !ok {
 			return "", errUnresolved
 		}
@@ -168,7 +175,7 @@ func (p *planner) resolvePackages(x *Exclusion, desired *catalog.Exclusion) (ok 
 	return err == nil
 }
 
-// errUnresolved ends the resolution of a query. [planner.packageNamed] has reported the cause.
+// errUnresolved ends the resolution of a query. [planner.resolvePackage] has reported the cause.
 var errUnresolved = errors.New("unresolved package name")
 
 // isPackageID reports whether a value is the ID of one of an owner's packages, which may have been deleted.

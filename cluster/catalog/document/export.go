@@ -24,37 +24,35 @@ func Export(view *catalog.View, w io.Writer, owners ...string) error {
 // ExportInOrder is [Export] with a function that returns the routes of a package in the order in which they are written.
 func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Package) []catalog.Route, owners ...string) error {
 	e := &exporter{w: bufio.NewWriterSize(w, 64<<10)}
+	isWhole := len(owners) == 0
+
 	what := "The catalog"
-	if len(owners) > 0 {
+	if !isWhole {
 		what = "The part of the catalog that belongs to " + strings.Join(owners, ", ")
 	}
 	fmt.Fprintf(e.w, "# %s at version %d, for \"tallygate apply -f\".\n", what, view.Version())
-	if len(owners) == 0 {
+
+	if isWhole {
 		writeAll(e, "organizations", slices.Collect(view.Organizations()))
 		writeAll(e, "users", slices.Collect(view.Users()))
 	}
 	for _, name := range owners {
-		if o := view.Organization(name); o != nil {
+		o := view.Organization(name)
+		if o != nil {
 			e.entry("organizations", keysOf(o))
 		}
 	}
+
 	packages := owned(owners, view.Packages, view.PackagesOf)
 	collections := owned(owners, view.Collections, view.CollectionsOf)
 	pixels := owned(owners, view.Pixels, view.PixelsOf)
+
 	implied := make(map[claim]bool)
 	addClaims(implied, packages)
 	addClaims(implied, collections)
 	addClaims(implied, pixels)
-	for _, d := range owned(owners, view.Domains, view.DomainsOf) {
-		// A file only tells pending claims from established ones, and those follow from what they serve.
-		written := catalog.Domain{Owner: d.Owner, Name: d.Name, HSTS: d.HSTS}
-		if !d.State.Established() {
-			written.State = catalog.Pending
-		} else if implied[claim{d.Owner, d.Name}] && d.HSTS == 0 {
-			continue
-		}
-		e.entry("domains", keysOf(&written))
-	}
+	e.domains(owned(owners, view.Domains, view.DomainsOf), implied)
+
 	for _, p := range packages {
 		ordered := *p
 		ordered.Routes = routesOf(p)
@@ -64,12 +62,14 @@ func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Packa
 	for _, x := range pixels {
 		e.entry("pixels", withPackageName(keysOf(x), view.Package(x.PackageID), x.Owner))
 	}
-	if len(owners) == 0 {
+
+	if isWhole {
 		writeAll(e, "networks", slices.Collect(view.Networks()))
 	}
 	for _, x := range owned(owners, view.Exclusions, view.ExclusionsOf) {
 		e.entry("exclusions", withPackageName(keysOf(x), view.Package(x.PackageID), x.Owner))
 	}
+
 	return e.w.Flush()
 }
 
@@ -113,6 +113,23 @@ func writeAll[T any](e *exporter, section string, objects []*T) {
 type exporter struct {
 	w       *bufio.Writer
 	section string // of the last entry
+}
+
+// domains writes claims. A file only distinguishes pending claims from established ones. It leaves out established
+// ones without settings if other entries imply them.
+func (e *exporter) domains(domains []*catalog.Domain, implied map[claim]bool) {
+	for _, d := range domains {
+		needsNoEntry := d.State.Established() && d.HSTS == 0 && implied[claim{d.Owner, d.Name}]
+		if needsNoEntry {
+			continue
+		}
+
+		written := catalog.Domain{Owner: d.Owner, Name: d.Name, HSTS: d.HSTS}
+		if !d.State.Established() {
+			written.State = catalog.Pending
+		}
+		e.entry("domains", keysOf(&written))
+	}
 }
 
 // entry writes an entry, and starts its section if it is the first one.

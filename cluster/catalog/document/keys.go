@@ -98,37 +98,27 @@ func (ks *keys) pkg(k *catalog.Package) {
 	ks.text("short_description", k.ShortDescription)
 	ks.text("long_description", k.LongDescription)
 	ks.text("website", k.Website)
+
 	_, domains := catalog.Served(k)
 	ks.texts("domains", domains)
 	list(ks, "notes", k.Notes, (*keys).note)
 	ks.texts("public_counts", k.PublicCounts)
 	ks.texts("hidden_public_counts", k.HiddenPublicCounts)
 	ks.releases(k)
-	if img := k.Image; img != nil {
-		ks.text("backend_registry", img.Registry)
-		ks.text("repository_name", img.Repository)
-		if img.Name != img.Repository {
-			ks.text("public_name", img.Name)
-		}
-		ks.failovers("failover_registries", img.FailoverRegistries, img.Mirrors)
-		ks.flag("always_proxy", img.AlwaysProxy)
-		ks.flag("plain_http", img.PlainHTTP)
-		ks.privatePulls(img.PrivatePulls)
+
+	if k.Image != nil {
+		ks.image(k.Image)
 	}
-	if index := k.Index; index != nil {
-		if index.Project != catalog.NormalizePythonProject(k.Name) {
-			ks.text("project", index.Project)
-		}
-		ks.text("repository_url", index.RepositoryURL)
-		ks.failovers("failover_indexes", index.FailoverIndexes, index.Mirrors)
-		ks.flag("plain_http", index.PlainHTTP)
-		list(ks, "files", index.Files, (*keys).file)
+	if k.Index != nil {
+		ks.python(k.Index, k.Name)
 	}
+
 	ks.flag("first_match", k.FirstMatch)
 	list(ks, "routes", k.Routes, (*keys).route)
 	if k.Type == catalog.File && len(k.Routes) == 0 {
 		ks.set("routes", word("[]"))
 	}
+
 	ks.telemetry(k.TelemetrySettings())
 	if k.Events != nil && k.Events.Restricted {
 		ks.texts("token_hashes", k.Events.TokenHashes)
@@ -136,6 +126,30 @@ func (ks *keys) pkg(k *catalog.Package) {
 			ks.set("token_hashes", word("[]"))
 		}
 	}
+}
+
+func (ks *keys) image(img *catalog.Image) {
+	ks.text("backend_registry", img.Registry)
+	ks.text("repository_name", img.Repository)
+	if img.Name != img.Repository {
+		ks.text("public_name", img.Name)
+	}
+
+	ks.failovers("failover_registries", img.FailoverRegistries, img.Mirrors)
+	ks.flag("always_proxy", img.AlwaysProxy)
+	ks.flag("plain_http", img.PlainHTTP)
+	ks.privatePulls(img.PrivatePulls)
+}
+
+func (ks *keys) python(index *catalog.PythonProject, packageName string) {
+	if index.Project != catalog.NormalizePythonProject(packageName) {
+		ks.text("project", index.Project)
+	}
+
+	ks.text("repository_url", index.RepositoryURL)
+	ks.failovers("failover_indexes", index.FailoverIndexes, index.Mirrors)
+	ks.flag("plain_http", index.PlainHTTP)
+	list(ks, "files", index.Files, (*keys).file)
 }
 
 func (ks *keys) route(r *catalog.Route) {
@@ -148,6 +162,7 @@ func (ks *keys) route(r *catalog.Route) {
 	if r.Kind != catalog.TemplateRoute {
 		ks.text("kind", string(r.Kind))
 	}
+
 	ks.failovers("failover_origins", r.FailoverOrigins, r.Mirrors)
 	ks.mapping("platform_urls", r.PlatformURLs)
 	ks.text("version", r.Version)
@@ -239,6 +254,7 @@ func list[T any](ks *keys, name string, elements []T, fill func(*keys, *T)) {
 	if len(elements) == 0 {
 		return
 	}
+
 	mappings := make([]keys, len(elements))
 	for i := range elements {
 		fill(&mappings[i], &elements[i])
@@ -252,6 +268,7 @@ func (ks *keys) take(name string) (text string, found bool) {
 	if i < 0 {
 		return "", false
 	}
+
 	text, _ = (*ks)[i].value.(string)
 	*ks = slices.Delete(*ks, i, i+1)
 	return text, true
@@ -261,7 +278,7 @@ func (ks *keys) take(name string) (text string, found bool) {
 // effect: no list and an empty one, a default and the same value in the file.
 func same(a, b any) bool { return reflect.DeepEqual(keysOf(a), keysOf(b)) }
 
-// estimateBytes estimates the size of a value in a command, and rather returns too much.
+// estimateBytes estimates the size of a value in a command. It errs on the high side.
 func estimateBytes(value any) (n int) {
 	const element = 128 // for its ID and its time
 	switch v := value.(type) {

@@ -15,9 +15,10 @@ var sections = []string{"owner", "organizations", "users", "packages", "domains"
 // Parse reads a catalog file. The document is never nil, and contains all valid entries. The
 // returned errors are also in its Problems, ordered by position. name is only used in messages.
 func Parse(name string, data []byte) (*Document, []*Problem) {
-	p := &parser{doc: &Document{Name: name}, r: &syntax.Reader{File: name}, lines: map[string]int{}, names: names{}}
-	p.r.Read(data, p.entry)
+	p := &parser{doc: &Document{Name: name}, r: &syntax.Reader{File: name}, lines: map[string]int{}, paths: pathCache{}}
+	p.r.Read(data, p.readEntry)
 	p.endDocument()
+
 	p.doc.Problems = p.r.Finish()
 	return p.doc, p.doc.Problems
 }
@@ -26,59 +27,71 @@ type parser struct {
 	doc   *Document
 	r     *syntax.Reader
 	lines map[string]int // of the top-level keys of the current document
-	names names
+	paths pathCache
 
 	number int       // of the current document
 	owner  string    // of its entries without one
 	owners []*string // of its packages, domains, pixels, collections and exclusions
 }
 
-// entry reads a value below a top-level key.
-func (p *parser) entry(e syntax.Entry) {
+// readEntry reads a value below a top-level key.
+func (p *parser) readEntry(e syntax.Entry) {
 	if e.Document != p.number {
 		p.endDocument()
 		p.number = e.Document
 	}
+
 	key := e.Key.Value
 	if strings.HasPrefix(key, "x-") {
 		return // for anchors and comments
 	}
-	if line, seen := p.lines[key]; !seen {
-		p.lines[key] = e.Key.Line
-	} else if line != e.Key.Line {
-		if e.Index <= 0 {
+
+	// Each element of a list is an entry. Errors about the key are reported for the first only.
+	isFirst := e.Index <= 0
+	line, seen := p.lines[key]
+	if seen && line != e.Key.Line {
+		if isFirst {
 			p.r.At(e.Key, key, fmt.Sprintf("this key is already in line %d", line), "put all entries below one of them")
 		}
 		return
 	}
-	value := syntax.Follow(e.Value)
-	if key == "owner" {
-		p.owner = p.r.Text(value, key)
-		return
-	}
+	p.lines[key] = e.Key.Line
+
 	read := p.reader(key)
-	if read == nil {
-		switch {
-		case e.Index > 0:
-		case key == "rules":
-			p.r.At(e.Key, key, "this is a gateway manifest, not a catalog file", "apply it with --format manifest")
-		default:
-			p.r.At(e.Key, key, fmt.Sprintf("unknown key %q", key), syntax.DidYouMean(key, sections))
-		}
-		return
+	switch {
+	case key == "owner":
+		p.owner = p.r.Text(syntax.Follow(e.Value), key)
+	case read != nil:
+		p.readElement(e, read)
+	case isFirst && key == "rules":
+		p.r.At(e.Key, key, "this is a gateway manifest, not a catalog file", "apply it with --format manifest")
+	case isFirst:
+		p.r.At(e.Key, key, fmt.Sprintf("unknown key %q", key), syntax.DidYouMean(key, sections))
 	}
-	p.doc.ListsExclusions = p.doc.ListsExclusions || key == "exclusions"
+}
+
+// readElement reads an element of a section, or reports that the section isn't a list.
+func (p *parser) readElement(e syntax.Entry, read func(*syntax.Mapping)) {
+	section := e.Key.Value
+	if section == "exclusions" {
+		p.doc.ListsExclusions = true
+	}
+
+	value := syntax.Follow(e.Value)
 	if e.Index < 0 {
 		if !syntax.IsNull(value) && !syntax.IsList(value) {
-			p.r.At(value, key, "expected a list of "+key, "put each on its own line, starting with \"- \"")
+			p.r.At(value, section, "expected a list of "+section, "put each on its own line, starting with \"- \"")
 		}
 		return
 	}
-	if m := p.r.Mapping(value, e.Path); m != nil {
+
+	m := p.r.Mapping(value, e.Path)
+	if m != nil {
 		read(m)
 	}
 }
 
+// reader returns the function that reads the elements of a section, or nil for another key.
 func (p *parser) reader(key string) func(*syntax.Mapping) {
 	switch key {
 	case "organizations":
@@ -107,7 +120,9 @@ func (p *parser) endDocument() {
 	for _, owner := range p.owners {
 		*owner = cmp.Or(*owner, p.owner)
 	}
-	p.owner, p.owners = "", nil
+
+	p.owner = ""
+	p.owners = nil
 	clear(p.lines)
 }
 

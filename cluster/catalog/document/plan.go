@@ -68,32 +68,40 @@ type Plan struct {
 // name; owner and name; owner, type and name; owner, domain and pattern. A route keeps its ID while
 // its domain and incoming path stay the same. Unchanged objects need no operation.
 func (d *Document) Plan(view *catalog.View, opts PlanOptions) (*Plan, []*Problem) {
-	if n := len(d.Problems); n > 0 && d.Problems[n-1].More > 0 {
+	isTruncated := len(d.Problems) > 0 && d.Problems[len(d.Problems)-1].More > 0
+	if isTruncated {
 		return nil, d.Problems // the catalog would repeat those that are left out
 	}
+
 	p := newPlanner(d, view, opts)
-	if opts.Owns != nil && !p.owned() {
+	allowed := p.checkOwners()
+	if !allowed {
 		return nil, p.finish()
 	}
+
 	p.readIDs()
-	p.organizations()
-	p.users()
-	p.packages()
-	p.collections()
-	p.pixels()
-	p.domains()
-	p.networks()
-	p.exclusions()
+	p.planOrganizations()
+	p.planUsers()
+	p.planPackages()
+	p.planCollections()
+	p.planPixels()
+	p.planDomains()
+	p.planNetworks()
+	p.planExclusions()
 	if opts.Prune {
 		p.prune()
 	}
-	steps := p.ordered()
+
+	steps := p.orderSteps()
 	plan := &Plan{Ops: make([]catalog.Op, len(steps)), Changes: make([]Change, len(steps)), Unchanged: p.unchanged, now: opts.Now, actor: opts.Actor}
 	for i, s := range steps {
-		plan.Ops[i], plan.Changes[i] = s.op, s.change
+		plan.Ops[i] = s.op
+		plan.Changes[i] = s.change
 	}
+
 	p.validate(plan, steps)
-	if problems := p.finish(); len(problems) > 0 {
+	problems := p.finish()
+	if len(problems) > 0 {
 		return nil, problems
 	}
 	return plan, nil
@@ -113,35 +121,37 @@ func (p *Plan) Commands(maxOps int, newID func() string) []*catalog.Command {
 	if maxOps <= 0 || maxOps > catalog.MaxOps {
 		maxOps = catalog.MaxOps
 	}
-	const roomy = catalog.MaxCommandBytes / 2 // sizes are estimated
-	ops, from := p.completed, p.from
-	first, last := transferred(from)
+	const maxBytes = catalog.MaxCommandBytes / 2 // sizes are estimated
+	first, last := transferRange(p.from)
+
 	var out []*catalog.Command
-	for start := 0; start < len(ops); {
-		end, size := start, 0
-		for end < len(ops) {
-			n := 512 + estimateBytes(keysOf(p.Changes[from[end]].After))
-			if full := end-start >= maxOps || end > start && size+n > roomy; full && (end <= first || end > last) {
+	for start := 0; start < len(p.completed); {
+		end := start
+		for size := 0; end < len(p.completed); end++ {
+			size += 512 + estimateBytes(keysOf(p.Changes[p.from[end]].After))
+			isTooLarge := end > start && size > maxBytes
+			isFull := end-start >= maxOps || isTooLarge
+			splitsTransfer := first < end && end <= last
+			if isFull && !splitsTransfer {
 				break
 			}
-			size += n
-			end++
 		}
-		out = append(out, &catalog.Command{
-			Format: catalog.FormatOf(ops[start:end:end]), ID: newID(), Time: p.now, Actor: p.actor, Ops: ops[start:end:end],
-		})
+
+		ops := p.completed[start:end:end]
+		out = append(out, &catalog.Command{Format: catalog.FormatOf(ops), ID: newID(), Time: p.now, Actor: p.actor, Ops: ops})
 		start = end
 	}
 	return out
 }
 
-// transferred returns the first and the last operation of those that transfer objects with their
+// transferRange returns the first and the last operation of those that transfer objects with their
 // domains. Several of them belong to one operation of the plan.
-func transferred(from []int) (first, last int) {
+func transferRange(from []int) (first, last int) {
 	steps := make(map[int]int)
 	for _, i := range from {
 		steps[i]++
 	}
+
 	first = -1
 	for at, i := range from {
 		if steps[i] < 2 {

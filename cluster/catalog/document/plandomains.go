@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -16,81 +17,107 @@ type desiredClaim struct {
 	field string
 }
 
-// addImpliedClaim records that an object is served on a domain, which requires a claim. Invalid
-// names are ignored here; the catalog rejects them.
-func (p *planner) addImpliedClaim(c claim, pos *Position, field string) {
-	if p.claims[c] != nil || c.name == "" {
+// requireClaim records that the object of a step is served on a domain, which requires a claim. No claim is
+// planned for an invalid name; the catalog rejects the object.
+func (p *planner) requireClaim(s *step, domain, field string) {
+	c := claim{s.owner, domain}
+	s.claims = append(s.claims, c)
+	if p.claims[c] != nil || domain == "" {
 		return
 	}
-	if canonical, err := catalog.CanonicalDomain(c.name); err != nil || canonical != c.name {
+
+	canonical, err := catalog.CanonicalDomain(domain)
+	if err != nil || canonical != domain {
 		return
 	}
-	w := &desiredClaim{claim: c, pos: pos, field: field}
-	p.claims[c] = w
-	p.claimList = append(p.claimList, w)
+
+	w := p.ensureClaim(c)
+	w.pos, w.field = s.pos, field
 }
 
-// domains is called after everything that is served on a domain, because a separate entry has
+// ensureClaim returns a desired claim, and adds it if it is new.
+func (p *planner) ensureClaim(c claim) *desiredClaim {
+	w := p.claims[c]
+	if w == nil {
+		w = &desiredClaim{claim: c}
+		p.claims[c] = w
+		p.claimList = append(p.claimList, w)
+	}
+	return w
+}
+
+// planDomains is called after everything that is served on a domain, because a separate entry has
 // more data than a reference.
-func (p *planner) domains() {
+func (p *planner) planDomains() {
 	for _, d := range p.doc.Domains {
-		owner := p.ownerOf(d.Owner, &d.Position)
-		if owner == "" || d.Name == "" || !p.checkDuplicate(&d.Position, "name", "domain", owner, d.Name) {
+		owner := p.addOwner(d.Owner, &d.Position)
+		if owner == "" || d.Name == "" {
 			continue
 		}
-		c := claim{owner, d.Name}
-		w := p.claims[c]
-		if w == nil {
-			w = &desiredClaim{claim: c}
-			p.claims[c] = w
-			p.claimList = append(p.claimList, w)
+
+		unique := p.register(&d.Position, "name", "domain", owner, d.Name)
+		if !unique {
+			continue
 		}
-		w.state, w.hsts, w.pos, w.field = d.State, &d.HSTS, &d.Position, ""
+
+		w := p.ensureClaim(claim{owner, d.Name})
+		w.state = d.State
+		w.hsts = &d.HSTS
+		w.pos, w.field = &d.Position, ""
 	}
+
 	for _, w := range p.claimList {
-		p.claimed(w)
+		p.planClaim(w)
 	}
 }
 
-func (p *planner) claimed(w *desiredClaim) {
+func (p *planner) planClaim(w *desiredClaim) {
 	current := p.view.Claim(w.owner, w.name)
 	if current != nil {
-		p.named[catalog.Ref{Kind: catalog.KindDomain, ID: current.ID}] = true
+		p.keep(catalog.KindDomain, current.ID)
 	}
-	if moved := p.moved[w.claim]; moved != nil {
-		p.named[catalog.Ref{Kind: catalog.KindDomain, ID: moved.ID}] = true
+
+	if moved, ok := p.moved[w.claim]; ok {
+		p.keep(catalog.KindDomain, moved.ID)
 		if w.hsts != nil && *w.hsts != moved.HSTS {
-			p.problem(w.pos, "hsts", "can't change while the domain gets another owner", "leave it as it is, and change it afterwards")
+			p.report(w.pos, "hsts", "can't change while the domain gets another owner", "leave it as it is, and change it afterwards")
 		}
 		return
 	}
-	state := w.state
-	if state == "" {
-		state = catalog.Pending
-		if p.trusted {
-			state = catalog.Asserted
-		}
-	}
-	desired := catalog.Domain{Name: w.name, Owner: w.owner, State: state}
-	if current != nil {
-		desired = *current
 
-		// A ready domain is served already, so only an explicit state ends its checks. Otherwise, any file of an
-		// operator would have a certificate ordered before the name points here.
-		suffices := current.State.Established() || current.State == catalog.Ready && w.state == ""
-		if !suffices && state != catalog.Pending {
-			desired.State = state
-		}
-	} else {
-		desired.ID = p.opts.NewID()
-		if state == catalog.Pending {
-			desired.Code = p.opts.NewID()
-		}
-	}
+	desired := p.desiredDomain(w, current)
 	if w.hsts != nil {
 		desired.HSTS = *w.hsts
 	}
 	p.put(catalog.Op{Domain: &desired}, domainName(&desired), current, &desired, desired.Version, step{pos: w.pos, field: w.field, owner: w.owner})
+}
+
+// desiredDomain returns a claim in the state that the plan gives it. current may be nil.
+func (p *planner) desiredDomain(w *desiredClaim, current *catalog.Domain) catalog.Domain {
+	defaultState := catalog.Pending
+	if p.trusted {
+		defaultState = catalog.Asserted
+	}
+	state := cmp.Or(w.state, defaultState)
+
+	if current == nil {
+		desired := catalog.Domain{ID: p.opts.NewID(), Name: w.name, Owner: w.owner, State: state}
+		if state == catalog.Pending {
+			desired.Code = p.opts.NewID()
+		}
+		return desired
+	}
+
+	// A ready domain is served already, so only an explicit state ends its checks. Otherwise, any file of an
+	// operator would have a certificate ordered before the name points here.
+	staysReady := current.State == catalog.Ready && w.state == ""
+	suffices := current.State.Established() || staysReady
+
+	desired := *current
+	if !suffices && state != catalog.Pending {
+		desired.State = state
+	}
+	return desired
 }
 
 // prune deletes the objects of the document's owners that are not in the document.
@@ -99,37 +126,50 @@ func (p *planner) prune() {
 		for x := range p.view.PixelsOf(owner) {
 			p.drop(catalog.KindPixel, x.ID, owner+"/"+x.Name, x, x.Version)
 		}
-		var collections []*catalog.Collection
-		for _, c := range p.doc.Collections {
-			if c.Owner == owner || c.Owner == "" && p.opts.Owner == owner {
-				collections = append(collections, &c.Collection)
-			}
-		}
 		for c := range p.view.CollectionsOf(owner) {
 			p.drop(catalog.KindCollection, c.ID, collectionName(c), c, c.Version)
 		}
-		for k := range p.view.PackagesOf(owner) {
-			if !slices.ContainsFunc(collections, func(c *catalog.Collection) bool { return p.mayHaveCreated(c, k) }) {
-				p.drop(catalog.KindPackage, k.ID, packageName(k), k, k.Version)
-				continue
-			}
-			for i := range k.Domains { // the package is kept, and so are its claims
-				if current := p.view.Claim(owner, k.Domains[i].Name); current != nil {
-					p.named[catalog.Ref{Kind: catalog.KindDomain, ID: current.ID}] = true
-				}
-			}
-		}
+
+		p.prunePackages(owner) // before the domains, some of which it keeps
 		for d := range p.view.DomainsOf(owner) {
 			p.drop(catalog.KindDomain, d.ID, domainName(d), d, d.Version)
 		}
 	}
 }
 
+// prunePackages deletes an owner's packages that are not in the document. Those that one of its collections may have
+// created are kept, with their claims.
+func (p *planner) prunePackages(owner string) {
+	var collections []*catalog.Collection
+	for _, c := range p.doc.Collections {
+		if cmp.Or(c.Owner, p.opts.Owner) == owner {
+			collections = append(collections, &c.Collection)
+		}
+	}
+
+	for k := range p.view.PackagesOf(owner) {
+		isOfCollection := slices.ContainsFunc(collections, func(c *catalog.Collection) bool { return p.mayHaveCreated(c, k) })
+		if !isOfCollection {
+			p.drop(catalog.KindPackage, k.ID, packageName(k), k, k.Version)
+			continue
+		}
+
+		for i := range k.Domains {
+			current := p.view.Claim(owner, k.Domains[i].Name)
+			if current != nil {
+				p.keep(catalog.KindDomain, current.ID)
+			}
+		}
+	}
+}
+
+// drop adds a step that deletes an object, unless it is kept.
 func (p *planner) drop(kind catalog.Kind, id, name string, current any, version uint64) {
 	ref := catalog.Ref{Kind: kind, ID: id}
-	if p.named[ref] {
+	if p.kept[ref] {
 		return
 	}
+
 	p.steps = append(p.steps, &step{
 		op:     catalog.Op{Delete: &ref, IfVersion: &version},
 		change: Change{Action: Delete, Kind: kind, ID: id, Name: name, Before: current},

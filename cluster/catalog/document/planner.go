@@ -18,24 +18,28 @@ type planner struct {
 	opts PlanOptions
 	r    syntax.Reader
 
-	trusted    bool // the actor has the operator's rights
-	incomplete bool // the file has syntax errors, so entries may be missing
-	unchanged  int
-	steps      []*step
-	named      map[catalog.Ref]bool // objects of the view that are in the document
-	claims     map[claim]*desiredClaim
-	claimList  []*desiredClaim           // in the order of the file
-	moved      map[claim]*catalog.Domain // current claims that are transferred with the objects that use them
-	owners     map[string]bool
-	positions  map[string]*Position // first entry of each object, to find duplicates
-	entries    map[catalog.Ref]bool // objects whose IDs are in the file
-	keys       map[string]bool      // unique keys of desired objects with a soft ID
-	reading    map[string][]string  // paths of errors found while reading, by entry
-	packageID  map[packageKey]string
-	patterns   map[string]map[[2]string]*catalog.Collection
-	ids        func() *catalog.IDs // for packages and pixels that are created again
+	trusted    bool                // the actor has the operator's rights
+	incomplete bool                // the file has syntax errors, so entries may be missing
+	readErrors map[string][]string // paths of errors found while reading, by entry
 
-	packageOwner map[string]string // of the packages in the file, by ID
+	steps     []*step
+	unchanged int
+
+	owners    map[string]bool      // of the entries
+	kept      map[catalog.Ref]bool // objects that are in the document, or that it needs; they aren't pruned
+	positions map[string]*Position // first entry of each object, to find duplicates
+	fixedIDs  map[catalog.Ref]bool // objects whose IDs are in the file, and aren't soft
+	softKeys  map[string]bool      // unique keys of desired objects with a soft ID
+
+	claims    map[claim]*desiredClaim
+	claimList []*desiredClaim           // in the order of the file
+	moved     map[claim]*catalog.Domain // current claims that are transferred with the objects that use them
+
+	packageID    map[packageKey]string // of the packages in the file; empty for one with errors
+	packageOwner map[string]string     // of the packages in the file, by ID
+
+	patterns map[string]map[[2]string]*catalog.Collection // collections of the view by owner, then by domain and pattern
+	ids      func() *catalog.IDs                          // for packages and pixels that are created again
 }
 
 // step is an operation and its position in the file.
@@ -46,10 +50,10 @@ type step struct {
 	pos   *Position
 	field string // of pos, if the operation is only about a part of that object
 
-	attach []claim // claims that the object requires
-	owner  string
-	rank   int
-	moves  bool // transfers claims from another owner
+	claims      []claim // that the object requires
+	owner       string
+	rank        int
+	movesClaims bool // transfers claims from another owner
 }
 
 type claim struct{ owner, name string }
@@ -62,27 +66,33 @@ type packageKey struct {
 
 func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 	p := &planner{
-		doc: d, view: view, opts: opts,
-		r:         syntax.Reader{File: d.Name, Problems: slices.Clone(d.Problems)},
-		trusted:   opts.Actor.Operator || opts.Actor.Kind == "local" || opts.Actor.Kind == "node",
-		named:     make(map[catalog.Ref]bool, len(d.Packages)),
-		claims:    make(map[claim]*desiredClaim),
-		moved:     make(map[claim]*catalog.Domain),
-		owners:    make(map[string]bool),
-		positions: make(map[string]*Position, len(d.Packages)),
-		entries:   make(map[catalog.Ref]bool),
-		keys:      make(map[string]bool),
-		packageID: make(map[packageKey]string, len(d.Packages)),
-		patterns:  make(map[string]map[[2]string]*catalog.Collection),
-		reading:   make(map[string][]string),
+		doc:  d,
+		view: view,
+		opts: opts,
+		r:    syntax.Reader{File: d.Name, Problems: slices.Clone(d.Problems)},
 
+		trusted:    opts.Actor.Operator || opts.Actor.Kind == "local" || opts.Actor.Kind == "node",
+		readErrors: make(map[string][]string),
+
+		owners:    make(map[string]bool),
+		kept:      make(map[catalog.Ref]bool, len(d.Packages)),
+		positions: make(map[string]*Position, len(d.Packages)),
+		fixedIDs:  make(map[catalog.Ref]bool),
+		softKeys:  make(map[string]bool),
+
+		claims: make(map[claim]*desiredClaim),
+		moved:  make(map[claim]*catalog.Domain),
+
+		packageID:    make(map[packageKey]string, len(d.Packages)),
 		packageOwner: make(map[string]string, len(d.Packages)),
+		patterns:     make(map[string]map[[2]string]*catalog.Collection),
 	}
 	p.ids = sync.OnceValue(p.idsWithOwners)
+
 	for _, problem := range d.Problems {
 		p.incomplete = p.incomplete || problem.Path == ""
 		entry, _, _ := strings.Cut(problem.Path, ".")
-		p.reading[entry] = append(p.reading[entry], problem.Path)
+		p.readErrors[entry] = append(p.readErrors[entry], problem.Path)
 	}
 	return p
 }
@@ -100,98 +110,129 @@ func (p *planner) idsWithOwners() *catalog.IDs {
 
 func (p *planner) finish() []*Problem { return p.r.Finish() }
 
-// problem reports an error in a field of the object at pos.
-func (p *planner) problem(pos *Position, field, message, fix string) {
+// report adds an error in a field of the object at pos.
+func (p *planner) report(pos *Position, field, message, fix string) {
 	path, line, column := pos.Find(field)
 	p.r.Add(&Problem{Line: line, Column: column, Path: path, Message: message, Fix: fix})
 }
 
-// checkDuplicate reports a duplicate entry for an object.
-func (p *planner) checkDuplicate(pos *Position, field, what string, key ...string) bool {
+// register records the entry for an object, which key identifies. If an earlier entry has the object, it reports that
+// and returns false.
+func (p *planner) register(pos *Position, field, what string, key ...string) (unique bool) {
 	k := what + "\x00" + strings.Join(key, "\x00")
-	first, seen := p.positions[k]
-	if !seen {
-		p.positions[k] = pos
-		return true
+	if first, ok := p.positions[k]; ok {
+		p.report(pos, field, fmt.Sprintf("this %s is already in line %d", what, first.Line), "combine them into one entry")
+		return false
 	}
-	p.problem(pos, field, fmt.Sprintf("this %s is already in line %d", what, first.Line), "combine them into one entry")
-	return false
+
+	p.positions[k] = pos
+	return true
 }
 
-// ownerOf returns the owner of an entry. If it has none, it reports that and returns "".
-func (p *planner) ownerOf(owner string, pos *Position) string {
-	if owner = cmp.Or(owner, p.opts.Owner); owner == "" {
-		p.problem(pos, "owner", "owner is missing", "add owner here, or at the top of the file for all entries")
+// addOwner records the owner of an entry, and returns it. If it has none, it reports that and returns "".
+func (p *planner) addOwner(owner string, pos *Position) string {
+	owner = cmp.Or(owner, p.opts.Owner)
+	if owner == "" {
+		p.report(pos, "owner", "owner is missing", "add owner here, or at the top of the file for all entries")
 		return ""
 	}
+
 	p.owners[owner] = true
 	return owner
 }
 
+// keep protects an object from being pruned.
+func (p *planner) keep(kind catalog.Kind, id string) { p.kept[catalog.Ref{Kind: kind, ID: id}] = true }
+
 // put adds a step that changes current to desired, unless they are equal. version is zero for a new object.
 func (p *planner) put(op catalog.Op, name string, current, desired any, version uint64, s step) {
 	ref, _ := op.Target()
-	p.named[ref] = true
-	if version != 0 && same(current, desired) {
+	p.keep(ref.Kind, ref.ID)
+
+	exists := version != 0
+	if exists && same(current, desired) {
 		p.unchanged++
 		return
 	}
+
 	s.op = op
 	s.op.IfVersion = &version
 	s.change = Change{Action: Create, Kind: ref.Kind, ID: ref.ID, Name: name, After: desired}
-	if version != 0 {
-		s.change.Action, s.change.Before = Update, current
-		if from, domains := catalog.Served(current); from != s.owner {
-			for _, c := range s.attach {
-				if old := p.view.Claim(from, c.name); old != nil && slices.Contains(domains, c.name) {
-					p.moved[c], s.moves = old, true
-				}
-			}
-		}
+	if exists {
+		s.change.Action = Update
+		s.change.Before = current
+		p.moveClaims(&s, current)
 	}
 	p.steps = append(p.steps, &s)
 }
 
-func (p *planner) organizations() {
-	for i := range p.doc.Organizations {
-		o := &p.doc.Organizations[i]
-		p.owners[o.Name] = true
-		if o.IfMissing {
-			if p.view.HasOwner(o.Name) || p.positions["organization\x00"+o.Name] != nil {
-				continue
-			}
-		} else if o.Name == "" || !p.checkDuplicate(&o.Position, "name", "organization", o.Name) {
-			continue
+// moveClaims records the claims that follow an object to its new owner, if it gets one.
+func (p *planner) moveClaims(s *step, current any) {
+	from, domains := catalog.Served(current)
+	if from == s.owner {
+		return
+	}
+
+	for _, c := range s.claims {
+		old := p.view.Claim(from, c.name)
+		if old != nil && slices.Contains(domains, c.name) {
+			p.moved[c] = old
+			s.movesClaims = true
 		}
-		desired := o.Organization
-		if len(desired.VariableOverrides) == 0 {
-			desired.VariableOverrides = nil
-		}
-		current := p.view.Organization(desired.Name)
-		if current != nil {
-			desired.ID, desired.Meta = current.ID, current.Meta
-			desired.Notes = p.notes(desired.Notes, current.Notes)
-		} else {
-			desired.ID = p.opts.NewID()
-			desired.Notes = p.notes(desired.Notes, nil)
-		}
-		p.put(catalog.Op{Organization: &desired}, desired.Name, current, &desired, desired.Version, step{pos: &o.Position})
 	}
 }
 
-// notes returns the notes of an object with the IDs of its existing notes, which stay if the file
+func (p *planner) planOrganizations() {
+	for i := range p.doc.Organizations {
+		o := &p.doc.Organizations[i]
+		p.owners[o.Name] = true
+
+		var isNeeded bool
+		switch {
+		case o.IfMissing:
+			isNeeded = !p.view.HasOwner(o.Name) && p.positions["organization\x00"+o.Name] == nil
+		case o.Name != "":
+			isNeeded = p.register(&o.Position, "name", "organization", o.Name)
+		}
+		if isNeeded {
+			p.planOrganization(o)
+		}
+	}
+}
+
+func (p *planner) planOrganization(o *Organization) {
+	desired := o.Organization
+	if len(desired.VariableOverrides) == 0 {
+		desired.VariableOverrides = nil
+	}
+
+	current := p.view.Organization(desired.Name)
+	if current != nil {
+		desired.ID, desired.Meta = current.ID, current.Meta
+		desired.Notes = p.notesWithIDs(desired.Notes, current.Notes)
+	} else {
+		desired.ID = p.opts.NewID()
+		desired.Notes = p.notesWithIDs(desired.Notes, nil)
+	}
+
+	p.put(catalog.Op{Organization: &desired}, desired.Name, current, &desired, desired.Version, step{pos: &o.Position})
+}
+
+// notesWithIDs returns the notes of an object with the IDs of its existing notes, which stay if the file
 // has no list.
-func (p *planner) notes(desired, current []catalog.Note) []catalog.Note {
+func (p *planner) notesWithIDs(desired, current []catalog.Note) []catalog.Note {
 	if desired == nil {
 		return current
 	}
-	current = slices.Clone(current)
+
+	unmatched := slices.Clone(current)
 	notes := slices.Clone(desired)
 	for i := range notes {
 		n := &notes[i]
-		if j := slices.IndexFunc(current, func(o catalog.Note) bool { return o.Date == n.Date && o.Text == n.Text }); j >= 0 {
-			n.ID = current[j].ID
-			current = slices.Delete(current, j, j+1)
+		j := slices.IndexFunc(unmatched, func(o catalog.Note) bool { return o.Date == n.Date && o.Text == n.Text })
+		if j >= 0 {
+			n.ID = unmatched[j].ID
+			unmatched = slices.Delete(unmatched, j, j+1)
 		} else {
 			n.ID = p.opts.NewID()
 		}
@@ -199,13 +240,19 @@ func (p *planner) notes(desired, current []catalog.Note) []catalog.Note {
 	return notes
 }
 
-func (p *planner) users() {
+func (p *planner) planUsers() {
 	for i := range p.doc.Users {
 		u := &p.doc.Users[i]
 		p.owners[u.Name] = true
-		if u.Name == "" || !p.checkDuplicate(&u.Position, "name", "user", u.Name) {
+		if u.Name == "" {
 			continue
 		}
+
+		unique := p.register(&u.Position, "name", "user", u.Name)
+		if !unique {
+			continue
+		}
+
 		desired := u.User
 		current := p.view.UserByName(desired.Name)
 		if current != nil {
@@ -217,9 +264,9 @@ func (p *planner) users() {
 	}
 }
 
-// found contains the objects in the view that match an entry: by ID, and by what makes it unique
+// matches contains the objects in the view that match an entry: by ID, and by what makes it unique
 // otherwise.
-type found[T any] struct {
+type matches[T any] struct {
 	kind        catalog.Kind
 	byID, byKey *T
 	id          func(*T) string
@@ -229,22 +276,27 @@ type found[T any] struct {
 // identify returns the existing object of an entry, or nil for a new one. If the file contradicts
 // itself or the view, it reports that and ok is false. id is cleared if it belongs to another
 // object and the entry has a soft ID.
-func identify[T any](p *planner, pos *Position, id *string, soft bool, f found[T]) (current *T, ok bool) {
-	if f.byKey != nil && f.id(f.byKey) != *id && p.entries[catalog.Ref{Kind: f.kind, ID: f.id(f.byKey)}] {
-		f.byKey = nil // another entry has its id and renames it
+func identify[T any](p *planner, pos *Position, id *string, soft bool, m matches[T]) (current *T, ok bool) {
+	hasOtherID := m.byKey != nil && m.id(m.byKey) != *id
+	if hasOtherID && p.fixedIDs[catalog.Ref{Kind: m.kind, ID: m.id(m.byKey)}] {
+		m.byKey = nil // another entry has its id and renames it
 	}
+
 	switch {
-	case *id == "", soft && f.byKey != nil:
-		return f.byKey, true
-	case soft && f.byID != nil && (p.keys[f.key(f.byID)] || p.named[catalog.Ref{Kind: f.kind, ID: *id}]):
-		*id = ""
-		return nil, true
-	case f.byKey != nil && f.byID == nil:
-		p.problem(pos, "id", fmt.Sprintf("the %s has the ID %q, which can't be changed to %q", f.kind, f.id(f.byKey), *id),
+	case *id == "", soft && m.byKey != nil:
+		return m.byKey, true
+	case soft && m.byID != nil:
+		belongsToOtherEntry := p.softKeys[m.key(m.byID)] || p.kept[catalog.Ref{Kind: m.kind, ID: *id}]
+		if belongsToOtherEntry {
+			*id = ""
+			return nil, true
+		}
+	case m.byKey != nil && m.byID == nil:
+		p.report(pos, "id", fmt.Sprintf("the %s has the ID %q, which can't be changed to %q", m.kind, m.id(m.byKey), *id),
 			"remove id, or use the current one")
 		return nil, false
 	}
-	return f.byID, true
+	return m.byID, true
 }
 
 func packageKeyOf(k *catalog.Package) string {
@@ -260,60 +312,74 @@ func collectionKeyOf(c *catalog.Collection) string {
 func (p *planner) readIDs() {
 	for _, k := range p.doc.Packages {
 		if k.SoftID {
-			p.keys[packageKeyOf(&catalog.Package{Owner: cmp.Or(k.Owner, p.opts.Owner), Type: k.Type, Name: k.Name})] = true
+			p.softKeys[packageKeyOf(&catalog.Package{Owner: cmp.Or(k.Owner, p.opts.Owner), Type: k.Type, Name: k.Name})] = true
 		} else if k.ID != "" {
-			p.entries[catalog.Ref{Kind: catalog.KindPackage, ID: k.ID}] = true
+			p.fixedIDs[catalog.Ref{Kind: catalog.KindPackage, ID: k.ID}] = true
 		}
 	}
+
 	for _, c := range p.doc.Collections {
 		if c.SoftID {
-			p.keys[collectionKeyOf(&catalog.Collection{Owner: cmp.Or(c.Owner, p.opts.Owner), Domain: c.Domain, Pattern: c.Pattern})] = true
+			p.softKeys[collectionKeyOf(&catalog.Collection{Owner: cmp.Or(c.Owner, p.opts.Owner), Domain: c.Domain, Pattern: c.Pattern})] = true
 		} else if c.ID != "" {
-			p.entries[catalog.Ref{Kind: catalog.KindCollection, ID: c.ID}] = true
+			p.fixedIDs[catalog.Ref{Kind: catalog.KindCollection, ID: c.ID}] = true
 		}
 	}
+
 	for _, x := range p.doc.Pixels {
 		if x.ID != "" {
-			p.entries[catalog.Ref{Kind: catalog.KindPixel, ID: x.ID}] = true
+			p.fixedIDs[catalog.Ref{Kind: catalog.KindPixel, ID: x.ID}] = true
 		}
 	}
 }
 
-func (p *planner) collections() {
+func (p *planner) planCollections() {
 	for _, c := range p.doc.Collections {
-		owner := p.ownerOf(c.Owner, &c.Position)
-		if owner == "" || c.Pattern == "" || !p.checkDuplicate(&c.Position, "pattern", "collection", owner, c.Domain, c.Pattern) {
+		owner := p.addOwner(c.Owner, &c.Position)
+		if owner == "" || c.Pattern == "" {
 			continue
 		}
-		if c.ID != "" && !c.SoftID && !p.checkDuplicate(&c.Position, "id", "collection id", c.ID) {
-			continue
+
+		unique := p.register(&c.Position, "pattern", "collection", owner, c.Domain, c.Pattern)
+		if unique && c.ID != "" && !c.SoftID {
+			unique = p.register(&c.Position, "id", "collection id", c.ID)
 		}
-		desired := c.Collection
-		desired.Owner = owner
-		current, ok := identify(p, &c.Position, &desired.ID, c.SoftID, found[catalog.Collection]{
-			kind: catalog.KindCollection, byID: p.view.Collection(desired.ID), byKey: p.collection(owner, desired.Domain, desired.Pattern),
-			id:  func(c *catalog.Collection) string { return c.ID },
-			key: collectionKeyOf,
-		})
-		if !ok {
-			continue
+		if unique {
+			p.planCollection(c, owner)
 		}
-		s := step{pos: &c.Position, owner: owner}
-		if desired.Domain != "" {
-			s.attach = []claim{{owner, desired.Domain}}
-			p.addImpliedClaim(claim{owner, desired.Domain}, &c.Position, "domain")
-		}
-		if current != nil {
-			desired.ID, desired.Meta = current.ID, current.Meta
-		} else if desired.ID == "" {
-			desired.ID = p.opts.NewID()
-		}
-		p.put(catalog.Op{Collection: &desired}, collectionName(&desired), current, &desired, desired.Version, s)
 	}
 }
 
-// collection returns the collection with an owner, domain and pattern.
-func (p *planner) collection(owner, domain, pattern string) *catalog.Collection {
+func (p *planner) planCollection(c *Collection, owner string) {
+	desired := c.Collection
+	desired.Owner = owner
+
+	current, ok := identify(p, &c.Position, &desired.ID, c.SoftID, matches[catalog.Collection]{
+		kind:  catalog.KindCollection,
+		byID:  p.view.Collection(desired.ID),
+		byKey: p.currentCollection(owner, desired.Domain, desired.Pattern),
+		id:    func(c *catalog.Collection) string { return c.ID },
+		key:   collectionKeyOf,
+	})
+	if !ok {
+		return
+	}
+
+	s := step{pos: &c.Position, owner: owner}
+	if desired.Domain != "" {
+		p.requireClaim(&s, desired.Domain, "domain")
+	}
+
+	if current != nil {
+		desired.ID, desired.Meta = current.ID, current.Meta
+	} else if desired.ID == "" {
+		desired.ID = p.opts.NewID()
+	}
+	p.put(catalog.Op{Collection: &desired}, collectionName(&desired), current, &desired, desired.Version, s)
+}
+
+// currentCollection returns the view's collection with an owner, domain and pattern, or nil.
+func (p *planner) currentCollection(owner, domain, pattern string) *catalog.Collection {
 	known, ok := p.patterns[owner]
 	if !ok {
 		known = make(map[[2]string]*catalog.Collection)
@@ -325,99 +391,123 @@ func (p *planner) collection(owner, domain, pattern string) *catalog.Collection 
 	return known[[2]string{domain, pattern}]
 }
 
-func (p *planner) pixels() {
+func (p *planner) planPixels() {
 	for _, x := range p.doc.Pixels {
-		owner := p.ownerOf(x.Owner, &x.Position)
-		if owner == "" || x.Name == "" || !p.checkDuplicate(&x.Position, "name", "pixel", owner, x.Name) {
+		owner := p.addOwner(x.Owner, &x.Position)
+		if owner == "" || x.Name == "" {
 			continue
 		}
-		if x.ID != "" && !p.checkDuplicate(&x.Position, "id", "pixel id", x.ID) {
-			continue
+
+		unique := p.register(&x.Position, "name", "pixel", owner, x.Name)
+		if unique && x.ID != "" {
+			unique = p.register(&x.Position, "id", "pixel id", x.ID)
 		}
-		desired := x.Pixel
-		desired.Owner, desired.Domains = owner, slices.Clone(x.Domains)
-		current, ok := identify(p, &x.Position, &desired.ID, false, found[catalog.Pixel]{
-			kind: catalog.KindPixel, byID: p.view.Pixel(desired.ID), byKey: p.view.PixelByName(owner, desired.Name),
-			id: func(x *catalog.Pixel) string { return x.ID },
-		})
-		if !ok {
-			continue
+		if unique {
+			p.planPixel(x, owner)
 		}
-		if current != nil {
-			p.named[catalog.Ref{Kind: catalog.KindPixel, ID: current.ID}] = true
-		}
-		s := step{pos: &x.Position, owner: owner}
-		for j, name := range desired.Domains {
-			s.attach = append(s.attach, claim{owner, name})
-			p.addImpliedClaim(claim{owner, name}, &x.Position, indexed("domains", j))
-		}
-		if x.Package != "" {
-			if desired.PackageID, ok = p.packageNamed(owner, x.Package, &x.Position, "package_id"); !ok {
-				continue
-			}
-		}
-		if current != nil {
-			desired.ID, desired.Meta = current.ID, current.Meta
-		} else if desired.ID == "" {
-			desired.ID = p.freeID(catalog.KindPixel, p.ids().Pixel(owner, desired.Name))
-		}
-		p.put(catalog.Op{Pixel: &desired}, owner+"/"+desired.Name, current, &desired, desired.Version, s)
 	}
+}
+
+func (p *planner) planPixel(x *Pixel, owner string) {
+	desired := x.Pixel
+	desired.Owner = owner
+	desired.Domains = slices.Clone(x.Domains)
+
+	current, ok := identify(p, &x.Position, &desired.ID, false, matches[catalog.Pixel]{
+		kind:  catalog.KindPixel,
+		byID:  p.view.Pixel(desired.ID),
+		byKey: p.view.PixelByName(owner, desired.Name),
+		id:    func(x *catalog.Pixel) string { return x.ID },
+	})
+	if !ok {
+		return
+	}
+	if current != nil {
+		p.keep(catalog.KindPixel, current.ID)
+	}
+
+	s := step{pos: &x.Position, owner: owner}
+	for i, name := range desired.Domains {
+		p.requireClaim(&s, name, indexed("domains", i))
+	}
+
+	if x.Package != "" {
+		desired.PackageID, ok = p.resolvePackage(owner, x.Package, &x.Position, "package_id")
+		if !ok {
+			return
+		}
+	}
+
+	if current != nil {
+		desired.ID, desired.Meta = current.ID, current.Meta
+	} else if desired.ID == "" {
+		desired.ID = p.freeID(catalog.KindPixel, p.ids().Pixel(owner, desired.Name))
+	}
+	p.put(catalog.Op{Pixel: &desired}, owner+"/"+desired.Name, current, &desired, desired.Version, s)
 }
 
 // freeID returns the ID that continues counts, or a new one if it is empty or another entry has it.
 func (p *planner) freeID(kind catalog.Kind, id string) string {
-	if ref := (catalog.Ref{Kind: kind, ID: id}); id == "" || p.named[ref] || p.entries[ref] {
+	ref := catalog.Ref{Kind: kind, ID: id}
+	if id == "" || p.kept[ref] || p.fixedIDs[ref] {
 		return p.opts.NewID()
 	}
 	return id
 }
 
-// packageNamed returns the ID of an owner's package in the file or the view, by NAME or TYPE/NAME. If ok is false, an
+// resolvePackage returns the ID of an owner's package in the file or the view, by NAME or TYPE/NAME. If ok is false, an
 // error was reported, at the field or at the package.
-func (p *planner) packageNamed(owner, name string, pos *Position, field string) (id string, ok bool) {
-	find := func(kind catalog.PackageType, name string) bool {
-		key := packageKey{owner, kind, name}
-		if planned, ok := p.packageID[key]; ok {
-			id = planned
-			return true
-		}
-		if k := p.view.PackageByName(key.owner, key.kind, key.name); k != nil {
-			id = k.ID
-			return true
-		}
-		return false
-	}
-	if kind, name, ok := strings.Cut(name, "/"); ok && slices.Contains(packageTypes, kind) {
-		if find(catalog.PackageType(kind), name) {
-			return id, id != "" // "": that package is broken
+func (p *planner) resolvePackage(owner, name string, pos *Position, field string) (id string, ok bool) {
+	prefix, rest, hasSlash := strings.Cut(name, "/")
+	if hasSlash && slices.Contains(packageTypes, prefix) {
+		if id, ok := p.findPackage(owner, prefix, rest); ok {
+			return id, id != ""
 		}
 	}
+
 	var found []string
 	for _, kind := range packageTypes {
-		if find(catalog.PackageType(kind), name) {
+		if match, ok := p.findPackage(owner, kind, name); ok {
+			id = match
 			found = append(found, kind+"/"+name)
 		}
 	}
+
 	switch {
 	case len(found) == 1:
 		return id, id != ""
 	case len(found) > 1:
-		p.problem(pos, field, fmt.Sprintf("%s has several packages named %q", owner, name), "use one of "+strings.Join(found, ", "))
+		p.report(pos, field, fmt.Sprintf("%s has several packages named %q", owner, name), "use one of "+strings.Join(found, ", "))
 	case !p.incomplete:
-		p.problem(pos, field, fmt.Sprintf("%s has no package named %q", owner, name), "add it to packages, or remove package here")
+		p.report(pos, field, fmt.Sprintf("%s has no package named %q", owner, name), "add it to packages, or remove package here")
 	}
 	return "", false
 }
 
-// networks plans the entries, which are identified by asn or cidr. If the file has networks, others
+// findPackage returns the ID of a package in the file, or else in the view. The ID is empty if its entry has errors.
+func (p *planner) findPackage(owner, kind, name string) (id string, ok bool) {
+	key := packageKey{owner, catalog.PackageType(kind), name}
+	if id, ok := p.packageID[key]; ok {
+		return id, true
+	}
+
+	k := p.view.PackageByName(key.owner, key.kind, key.name)
+	if k == nil {
+		return "", false
+	}
+	return k.ID, true
+}
+
+// planNetworks plans the entries, which are identified by asn or cidr. If the file has networks, others
 // are pruned.
-func (p *planner) networks() {
+func (p *planner) planNetworks() {
 	for i := range p.doc.Networks {
 		n := &p.doc.Networks[i]
-		if !p.checkDuplicate(&n.Position, "", "network", n.Name()) {
+		unique := p.register(&n.Position, "", "network", n.Name())
+		if !unique {
 			continue
 		}
+
 		desired := n.Network
 		current := p.view.NetworkByName(desired.Name())
 		if current != nil {
@@ -427,6 +517,7 @@ func (p *planner) networks() {
 		}
 		p.put(catalog.Op{Network: &desired}, desired.Name(), current, &desired, desired.Version, step{pos: &n.Position})
 	}
+
 	if !p.opts.Prune || len(p.doc.Networks) == 0 {
 		return
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-func (p *planner) packages() {
+func (p *planner) planPackages() {
 	for _, k := range p.doc.Packages {
-		owner := p.ownerOf(k.Owner, &k.Position)
+		owner := p.addOwner(k.Owner, &k.Position)
 		if owner == "" {
 			continue
 		}
@@ -21,100 +21,129 @@ func (p *planner) packages() {
 			}
 			continue
 		}
-		if !p.checkDuplicate(&k.Position, "name", "package", owner, string(k.Type), k.Name) {
-			continue
+
+		unique := p.register(&k.Position, "name", "package", owner, string(k.Type), k.Name)
+		if unique && k.ID != "" && !k.SoftID {
+			unique = p.register(&k.Position, "id", "package id", k.ID)
 		}
-		if k.ID != "" && !k.SoftID && !p.checkDuplicate(&k.Position, "id", "package id", k.ID) {
-			continue
+		if unique {
+			p.planPackage(k, owner)
 		}
-		p.pkg(k, owner)
 	}
 }
 
-func (p *planner) pkg(k *Package, owner string) {
+func (p *planner) planPackage(k *Package, owner string) {
 	key := packageKey{owner, k.Type, k.Name}
-	id := k.ID
-	current, ok := identify(p, &k.Position, &id, k.SoftID, found[catalog.Package]{
-		kind: catalog.KindPackage, byID: p.view.Package(k.ID), byKey: p.view.PackageByName(owner, k.Type, k.Name),
-		id:  func(k *catalog.Package) string { return k.ID },
-		key: packageKeyOf,
+	desired := copyFor(k, owner)
+
+	current, ok := identify(p, &k.Position, &desired.ID, k.SoftID, matches[catalog.Package]{
+		kind:  catalog.KindPackage,
+		byID:  p.view.Package(k.ID),
+		byKey: p.view.PackageByName(owner, k.Type, k.Name),
+		id:    func(k *catalog.Package) string { return k.ID },
+		key:   packageKeyOf,
 	})
 	if !ok {
 		p.packageID[key] = ""
 		return
 	}
-	if current != nil {
-		p.named[catalog.Ref{Kind: catalog.KindPackage, ID: current.ID}] = true
-	}
+
 	s := step{pos: &k.Position, owner: owner}
 	for i := range k.Domains {
-		c := claim{owner, k.Domains[i].Name}
-		s.attach = append(s.attach, c)
-		p.addImpliedClaim(c, &k.Position, indexed("domains", i))
+		p.requireClaim(&s, k.Domains[i].Name, indexed("domains", i))
 	}
+
+	keepReleases(k, current, desired)
+	desired.Telemetry = k.TelemetryChange.Apply(cmp.Or(current, new(catalog.Package)).TelemetrySettings())
+	if current != nil {
+		p.keep(catalog.KindPackage, current.ID)
+		p.inherit(current, desired)
+	} else {
+		desired.Notes = p.notesWithIDs(desired.Notes, nil)
+		if desired.ID == "" {
+			desired.ID = p.freeID(catalog.KindPackage, p.ids().Package(desired))
+		}
+	}
+	p.setNewIDs(desired)
+	p.setUploadTimes(current, desired)
+
+	p.packageID[key] = desired.ID
+	p.packageOwner[desired.ID] = owner
+	p.put(catalog.Op{Package: desired}, packageName(desired), current, desired, desired.Version, s)
+}
+
+// copyFor returns the package of an entry with its owner and default repository. Its domains and routes may be changed.
+func copyFor(k *Package, owner string) *catalog.Package {
 	desired := k.Package
-	desired.ID, desired.Owner = id, owner
-	desired.Domains, desired.Routes = slices.Clone(k.Domains), slices.Clone(k.Routes)
+	desired.Owner = owner
+	desired.Domains = slices.Clone(k.Domains)
+	desired.Routes = slices.Clone(k.Routes)
+
 	if desired.Image != nil && desired.Image.Repository == "" {
 		image := *desired.Image
 		image.Repository = defaultRepository(owner, desired.Name)
 		desired.Image = &image
 	}
-	keepReleases(k, current, &desired)
-	desired.Telemetry = k.TelemetryChange.Apply(cmp.Or(current, new(catalog.Package)).TelemetrySettings())
-	if current != nil {
-		desired.ID, desired.Meta = current.ID, current.Meta
-		keepIDs(current, &desired)
-		desired.Notes = p.notes(desired.Notes, current.Notes)
-		if desired.PublicCounts == nil { // people add and hide them on pages
-			desired.PublicCounts = current.PublicCounts
-		}
-		if desired.HiddenPublicCounts == nil {
-			desired.HiddenPublicCounts = current.HiddenPublicCounts
-		}
-		desired.Index = withUploadTimes(desired.Index, current.Index, "", "")
-	} else {
-		desired.Notes = p.notes(desired.Notes, nil)
-		if desired.ID == "" {
-			desired.ID = p.freeID(catalog.KindPackage, p.ids().Package(&desired))
-		}
+	return &desired
+}
+
+// inherit completes a desired package with the IDs and times of the current one, and with the lists that the file leaves out.
+func (p *planner) inherit(current, desired *catalog.Package) {
+	desired.ID, desired.Meta = current.ID, current.Meta
+	keepDomainIDs(current, desired)
+	keepRouteIDs(current, desired)
+	desired.Notes = p.notesWithIDs(desired.Notes, current.Notes)
+	desired.Index = withUploadTimes(desired.Index, current.Index, "", "")
+
+	// People add and hide these on pages.
+	if desired.PublicCounts == nil {
+		desired.PublicCounts = current.PublicCounts
 	}
-	p.packageID[key], p.packageOwner[desired.ID] = desired.ID, owner
-	p.newIDs(&desired)
-	if desired.Index != nil && len(desired.Index.Files) > 0 && p.opts.Format >= 4 {
-		if now := uploadTime(p.opts.Now); current == nil {
-			desired.Index = withUploadTimes(desired.Index, nil, now, now)
-		} else if !same(current, &desired) {
-			desired.Index = withUploadTimes(desired.Index, current.Index, now, uploadTime(current.UpdatedAt))
-		}
+	if desired.HiddenPublicCounts == nil {
+		desired.HiddenPublicCounts = current.HiddenPublicCounts
 	}
-	p.put(catalog.Op{Package: &desired}, packageName(&desired), current, &desired, desired.Version, s)
+}
+
+// setUploadTimes dates the files of a new or changed Python project: see [PlanOptions.Format]. current may be nil.
+func (p *planner) setUploadTimes(current, desired *catalog.Package) {
+	hasFiles := desired.Index != nil && len(desired.Index.Files) > 0
+	if !hasFiles || p.opts.Format < 4 {
+		return
+	}
+
+	now := uploadTime(p.opts.Now)
+	if current == nil {
+		desired.Index = withUploadTimes(desired.Index, nil, now, now)
+	} else if !same(current, desired) {
+		desired.Index = withUploadTimes(desired.Index, current.Index, now, uploadTime(current.UpdatedAt))
+	}
 }
 
 func uploadTime(t time.Time) string { return t.UTC().Truncate(time.Second).Format(time.RFC3339) }
 
-// withUploadTimes returns a project whose files have the upload times of the same files in current,
-// unless they have others. Files that aren't in current get the time added, and those that have no time there
-// the time known, when they existed.
-func withUploadTimes(desired, current *catalog.PythonProject, added, known string) *catalog.PythonProject {
+// withUploadTimes returns a project in which files without an upload time have that of the same file in current.
+// If current has the file without a time, it gets ifUndated. If current doesn't have it, it gets ifNew.
+func withUploadTimes(desired, current *catalog.PythonProject, ifNew, ifUndated string) *catalog.PythonProject {
 	if desired == nil || len(desired.Files) == 0 {
 		return desired
 	}
+
 	type file struct{ name, domain, url, hash string }
 	uploaded := map[file]string{}
 	if current != nil {
 		for i := range current.Files {
 			f := &current.Files[i]
-			uploaded[file{f.FileName, f.Domain, f.URL, f.Hash}] = cmp.Or(f.UploadTime, known)
+			uploaded[file{f.FileName, f.Domain, f.URL, f.Hash}] = cmp.Or(f.UploadTime, ifUndated)
 		}
 	}
+
 	dated := *desired
 	dated.Files = slices.Clone(desired.Files)
 	for i := range dated.Files {
 		f := &dated.Files[i]
-		at, there := uploaded[file{f.FileName, f.Domain, f.URL, f.Hash}]
-		if !there {
-			at = added
+		at, ok := uploaded[file{f.FileName, f.Domain, f.URL, f.Hash}]
+		if !ok {
+			at = ifNew
 		}
 		f.UploadTime = cmp.Or(f.UploadTime, at)
 	}
@@ -129,58 +158,72 @@ func defaultRepository(owner, name string) string {
 	return owner + "/" + name
 }
 
-// keepIDs copies the IDs and times of existing domains and routes to desired. A regular expression that
-// isn't there any more was corrected, and the new one keeps its rank among those that match the same
-// paths, which are tried in the order of their age.
-func keepIDs(current, desired *catalog.Package) {
+// keepDomainIDs copies the IDs and times of existing domains to desired.
+func keepDomainIDs(current, desired *catalog.Package) {
 	for i := range desired.Domains {
 		d := &desired.Domains[i]
-		if j := slices.IndexFunc(current.Domains, func(o catalog.PackageDomain) bool { return o.Name == d.Name }); j >= 0 {
+		j := slices.IndexFunc(current.Domains, func(o catalog.PackageDomain) bool { return o.Name == d.Name })
+		if j >= 0 {
 			*d = current.Domains[j]
 		}
 	}
-	type key struct {
-		domain, path string
-	}
-	known := make(map[key][]*catalog.Route, len(current.Routes))
+}
+
+// keepRouteIDs copies the IDs and times of existing routes to desired.
+func keepRouteIDs(current, desired *catalog.Package) {
+	type key struct{ domain, path string }
+	unmatched := make(map[key][]*catalog.Route, len(current.Routes))
 	for i := range current.Routes {
 		r := &current.Routes[i]
 		k := key{r.Domain, r.IncomingPath}
-		known[k] = append(known[k], r)
+		unmatched[k] = append(unmatched[k], r)
 	}
+
+	takeID := func(r *catalog.Route, k key) {
+		old := unmatched[k][0]
+		unmatched[k] = unmatched[k][1:]
+		r.ID, r.CreatedAt = old.ID, old.CreatedAt
+	}
+
 	for i := range desired.Routes {
 		r := &desired.Routes[i]
 		k := key{r.Domain, r.IncomingPath}
-		if old := known[k]; len(old) > 0 {
-			r.ID, r.CreatedAt = old[0].ID, old[0].CreatedAt
-			known[k] = old[1:]
+		if len(unmatched[k]) > 0 {
+			takeID(r, k)
 		}
 	}
+
+	// A new regular expression is taken for a correction of one that is gone. It keeps that one's rank among those
+	// that match the same paths, which are tried in the order of their age.
 	for i := range desired.Routes {
 		r := &desired.Routes[i]
 		if r.ID != "" || r.Kind != catalog.RegexpRoute {
 			continue
 		}
+
 		for _, o := range current.Routes {
 			k := key{o.Domain, o.IncomingPath}
-			if old := known[k]; o.Kind == r.Kind && o.Domain == r.Domain && len(old) > 0 {
-				r.ID, r.CreatedAt = old[0].ID, old[0].CreatedAt
-				known[k] = old[1:]
+			isCorrected := o.Kind == r.Kind && o.Domain == r.Domain && len(unmatched[k]) > 0
+			if isCorrected {
+				takeID(r, k)
 				break
 			}
 		}
 	}
 }
 
-// newIDs sets the IDs of new domains and routes.
-func (p *planner) newIDs(desired *catalog.Package) {
+// setNewIDs sets the IDs and times of new domains and routes.
+func (p *planner) setNewIDs(desired *catalog.Package) {
 	for i := range desired.Domains {
-		if d := &desired.Domains[i]; d.ID == "" {
+		d := &desired.Domains[i]
+		if d.ID == "" {
 			d.ID, d.CreatedAt = p.opts.NewID(), p.opts.Now
 		}
 	}
+
 	for i := range desired.Routes {
-		if r := &desired.Routes[i]; r.ID == "" {
+		r := &desired.Routes[i]
+		if r.ID == "" {
 			r.ID, r.CreatedAt = p.opts.NewID(), p.opts.Now
 		}
 	}
@@ -190,9 +233,14 @@ func (p *planner) newIDs(desired *catalog.Package) {
 // with a matching name on the collection's registry and host. Such packages aren't pruned, because
 // the file has no entry for them.
 func (p *planner) mayHaveCreated(c *catalog.Collection, k *catalog.Package) bool {
-	if k.Type != catalog.Docker || k.Image == nil || k.Owner != c.Owner && c.Owner != "" || k.Image.Registry != c.Registry {
+	isImage := k.Type == catalog.Docker && k.Image != nil
+	sameOwner := c.Owner == "" || c.Owner == k.Owner
+	if !isImage || !sameOwner || k.Image.Registry != c.Registry {
 		return false
 	}
-	sameHost := len(k.Domains) == 0 && c.Domain == "" || len(k.Domains) == 1 && k.Domains[0].Name == c.Domain
+
+	bothOnDefaultHost := len(k.Domains) == 0 && c.Domain == ""
+	sameDomain := len(k.Domains) == 1 && k.Domains[0].Name == c.Domain
+	sameHost := bothOnDefaultHost || sameDomain
 	return sameHost && p.opts.Includes(c.Pattern, k.Image.PublicName())
 }

@@ -9,9 +9,9 @@ import (
 
 // telemetry reads the keys that say what a package records of events and update checks.
 func (e entry) telemetry(k *Package) {
-	e.recordedVariables(&k.TelemetryChange)
-
 	change := &k.TelemetryChange
+	e.recordedVariables(change)
+
 	e.mark("public_page", "public_page")
 	change.PublicPage = e.Bool("public_page")
 	if e.Get("opt_out") != nil {
@@ -35,15 +35,14 @@ func (e entry) telemetryOfRoute(k *Package, r catalog.Route) {
 
 	for _, key := range []string{"installation_id", "variables"} {
 		if e.Has(key) {
-			e.Get(key)
-			e.Report(key, key+" applies to all events or update checks of a package", "move it to the package")
+			e.reject(key, key+" applies to all events or update checks of a package", "move it to the package")
 		}
 	}
 }
 
 // recordedVariables adds the keys installation_id and variables to a change, which may have them from an update check.
 func (e entry) recordedVariables(change *catalog.TelemetryChange) {
-	differs := func(key string) {
+	reportConflict := func(key string) {
 		e.Report(key, "an update check of this package has another value for "+key, "set it only once, for the package")
 	}
 
@@ -51,19 +50,20 @@ func (e entry) recordedVariables(change *catalog.TelemetryChange) {
 		e.mark("installation_id", "installation_id")
 		name := e.Text("installation_id")
 		if change.InstallationID != nil && *change.InstallationID != name {
-			differs("installation_id")
+			reportConflict("installation_id")
 		}
 		change.InstallationID = &name
 	}
 
-	if n := e.Get("variables"); n != nil {
+	n := e.Get("variables")
+	if n != nil {
 		if syntax.IsNull(n) {
 			e.Report("variables", "variables has no value", "list the names, use [] for none, or use all_variables: true")
 		}
 		e.mark("variables", "variables")
 		names := e.texts("variables", "variables")
 		if change.Variables != nil && !slices.Equal(change.Variables, names) {
-			differs("variables")
+			reportConflict("variables")
 		}
 		change.Variables = names
 	}
