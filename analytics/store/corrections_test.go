@@ -458,7 +458,12 @@ func TestErasureRewritesFilesWithExpiredDays(t *testing.T) {
 	s.opts.MonthsInDatabase = -1 // which doesn't keep old files as they are
 	c.must(catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "a", Variable: "email"}})
 	c.tell(s)
+	before, _ := s.Status(t.Context())
 	rejudge(t, s)
+	if after, err := s.Status(t.Context()); err != nil || after.Events != before.Events {
+		t.Errorf("the status has %d events instead of %d: %v", after.Events, before.Events, err)
+	}
+
 	repeat(t, s.MoveMonth, later)
 	if files := s.MonthFiles(); len(files) != 1 || files[0].Rows != 1 {
 		t.Errorf("got the files %+v, want one without the expired row", files)

@@ -40,7 +40,7 @@ func (s *Store) Status(ctx context.Context) (Status, error) {
 	var rows int64
 	var oldest, newest *time.Time
 	var firstDay sql.NullTime
-	err := db.QueryRowContext(ctx, `SELECT count(*) - (SELECT count(*) FROM archive_gone), min(time), max(time),
+	err := db.QueryRowContext(ctx, `SELECT count(*) - (SELECT count(*) FROM archive_gone WHERE row >= 0), min(time), max(time),
 		(SELECT min(day) FROM (`+knownDays+`)) FROM events_raw`).Scan(&rows, &oldest, &newest, &firstDay)
 	if err != nil {
 		return st, fmt.Errorf("count events: %w", err)
