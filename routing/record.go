@@ -71,6 +71,8 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 		set.AddAll(m.Extra)
 	}
 
+	// The first of these gives the version: the route's variables, the requested file's name, the served file's name or path,
+	// and the outgoing URL (Target). The outgoing URL is read first only for its platform.
 	if e.Type == event.BinaryDownload {
 		var versionOfTarget string
 		if file.Target != "" && !namesVersionAndPlatform(m.Vars) {

@@ -52,10 +52,12 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 		show = func() any { return nil }
 	}
 	a, ctx := c.api, c.Context()
+
 	expected, err := c.ifMatch()
 	if err != nil {
 		return err
 	}
+
 	for attempt := 0; ; attempt++ {
 		if attempt == 1 {
 			// On each node, only one change is retried at a time; otherwise they would keep
@@ -67,6 +69,7 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 				return ctx.Err()
 			}
 		}
+
 		c.view = a.opts.Catalog.View()
 		list, err := ops()
 		if err != nil {
@@ -75,62 +78,86 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 		if err := c.checkRepeated(show()); err != nil || len(list) == 0 {
 			return err
 		}
+
 		main := mainOf(list)
-		if expected != nil {
+		meta := metaOf(c.view, main)
+		switch {
+		case expected != nil:
 			main.IfVersion = expected
-		} else if meta := metaOf(c.view, main); meta != nil && main.IfVersion == nil {
+		case meta != nil && main.IfVersion == nil:
 			main.IfVersion = &meta.Version
 		}
-		complete, _, errs := catalog.Transfers(c.view, list)
-		if len(errs) > 0 {
-			return refused(c.op, errs)
-		}
-		cmd := catalog.NewCommand(a.opts.Now(), c.Actor(), complete...)
-		cmd.Format = c.view.FormatFor(cmd.Actor, cmd.Ops)
-		if errs := a.unservable(c.view, cmd); errs != nil {
-			return refused(c.op, errs)
-		}
-		ended := a.EndedAddresses(c.view, cmd)
-		result, err := a.opts.Catalog.Propose(ctx, cmd)
-		if err != nil {
+
+		conflicts, err := c.tryChange(list)
+		if !conflicts {
 			return err
 		}
-		if !slices.ContainsFunc(result.Errors, func(e *catalog.Error) bool { return e.Code == catalog.CodeVersionMismatch }) {
-			if len(result.Errors) > 0 {
-				return refused(c.op, result.Errors)
-			}
-			before := c.view
-			c.view = a.opts.Catalog.View()
-			c.Warn(EndedWarnings(ended, maxEndedInHeader)...)
-			c.Warn(c.orphans().Warnings(before, cmd.Ops)...)
-			c.Warn(c.ExclusionEffects(before, cmd.Ops).Warnings...)
-			c.warnOfDomains(before, cmd.Ops)
-			c.warn(before, cmd.Ops)
-			return nil
-		}
+
 		if err := a.await(ctx, main); err != nil {
 			return err
 		}
 		if expected != nil || attempt == retries {
-			c.view = a.opts.Catalog.View()
-			meta := metaOf(c.view, main)
-			if meta == nil {
-				return notFound()
-			}
-			return &Error{
-				Status: http.StatusConflict, Code: string(catalog.CodeVersionMismatch), etag: etag(meta), Current: show(),
-				Message: "the object was changed by someone else; current has its new values",
-			}
+			return c.conflict(main, show)
 		}
+	}
+}
+
+// tryChange proposes operations once, and adds the warnings about their effects to the response. conflicts is true if an object
+// has another version than its operation expects.
+func (c *Call) tryChange(ops []catalog.Op) (conflicts bool, err error) {
+	a, before := c.api, c.view
+
+	complete, _, errs := catalog.Transfers(before, ops)
+	if len(errs) > 0 {
+		return false, refused(c.op, errs)
+	}
+	cmd := catalog.NewCommand(a.opts.Now(), c.Actor(), complete...)
+	cmd.Format = before.FormatFor(cmd.Actor, cmd.Ops)
+	if errs := a.unservable(before, cmd); errs != nil {
+		return false, refused(c.op, errs)
+	}
+	ended := a.EndedAddresses(before, cmd)
+
+	result, err := a.opts.Catalog.Propose(c.Context(), cmd)
+	if err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(result.Errors, func(e *catalog.Error) bool { return e.Code == catalog.CodeVersionMismatch }) {
+		return true, nil
+	}
+	if len(result.Errors) > 0 {
+		return false, refused(c.op, result.Errors)
+	}
+
+	c.view = a.opts.Catalog.View()
+	c.Warn(EndedWarnings(ended, maxEndedInHeader)...)
+	c.Warn(c.orphans().Warnings(before, cmd.Ops)...)
+	c.Warn(c.ExclusionEffects(before, cmd.Ops).Warnings...)
+	c.warnOfDomains(before, cmd.Ops)
+	c.warnOfPackages(before, cmd.Ops)
+	return false, nil
+}
+
+// conflict returns the error for an operation whose object somebody else has changed or deleted.
+func (c *Call) conflict(op *catalog.Op, show func() any) error {
+	c.view = c.api.opts.Catalog.View()
+	meta := metaOf(c.view, op)
+	if meta == nil {
+		return notFound()
+	}
+
+	return &Error{
+		Status: http.StatusConflict, Code: string(catalog.CodeVersionMismatch), etag: etag(meta), Current: show(),
+		Message: "the object was changed by someone else; current has its new values",
 	}
 }
 
 // maxWarnings limits the header Warning.
 const maxWarnings = 10
 
-// warn adds header fields Warning for changed routes that overlap with those of other packages, if the
+// warnOfPackages adds header fields Warning for changed routes that overlap with those of other packages, if the
 // caller may see them.
-func (c *Call) warn(before *catalog.View, ops []catalog.Op) {
+func (c *Call) warnOfPackages(before *catalog.View, ops []catalog.Op) {
 	if c.api.opts.Overlaps == nil {
 		return
 	}

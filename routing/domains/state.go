@@ -43,7 +43,7 @@ func nextState(d *catalog.Domain, before *catalog.DomainCheck, proof, target cat
 	missed := proof.Missed() || target.Missed()
 	state := d.State
 	switch {
-	case state == catalog.Asserted:
+	case state == catalog.Asserted: // an operator's word holds, whatever DNS says
 	case right:
 		state, seen.FailingSince = catalog.Verified, time.Time{}
 	case state == catalog.Pending && proof.Outcome == catalog.RecordRight:
@@ -52,7 +52,7 @@ func nextState(d *catalog.Domain, before *catalog.DomainCheck, proof, target cat
 		state, seen.FailingSince, seen.Misses = catalog.Failing, now.UTC(), 0
 	case state == catalog.Ready && proof.Missed():
 		state, seen.Misses = catalog.Pending, 0
-	case !missed:
+	case !missed: // no response, so the cases below don't apply
 	case state == catalog.Verified:
 		state, seen.FailingSince, seen.Misses = catalog.Failing, now.UTC(), 0
 	case state == catalog.Failing && now.Sub(seen.FailingSince) >= grace:

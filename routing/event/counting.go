@@ -40,10 +40,12 @@ const (
 	Automation = "automation" // CI, mirrors, scanners, scheduled jobs
 )
 
-// SetCountable decides whether an event counts, and is the only place that does. It needs the
-// event's type, path, reference and Bot. Uncounted must already be [Failed] or [Withdrawn] if the request was refused,
-// [Companion] if a manifest is known to be attached to an image, and [Index] if a path that the client
-// chose isn't that of an artifact. If the query selects the file, it must be the [FileReason] of that.
+// SetCountable decides whether an event counts, taken alone. The gateway may still find that it repeats an earlier one
+// (routing/repeat.go), and an imported export keeps its own decision.
+//
+// It needs the event's type, path, reference and Bot. Uncounted must already be [Failed] or [Withdrawn] if the request was refused,
+// [Route] if it is redirected back to the gateway, [Companion] if a manifest is known to be attached to an image, and
+// [Index] if a path that the client chose isn't that of an artifact. If the query selects the file, it must be the [FileReason] of that.
 // r is the request of the event, or nil if that is unknown. counts is the route's setting in the catalog;
 // if nil, the file name decides.
 func (e *Event) SetCountable(r *http.Request, counts *bool) {

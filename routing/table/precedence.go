@@ -41,7 +41,7 @@ func (r *Rule) compare(o *Rule) int {
 }
 
 // sortAsTried sorts items by their rules: by [Rule.compare], except that the rules of a package with first_match take
-// their places in the package's order.
+// their places in the package's order. Requests are decided in match.go, which must give the same order.
 func sortAsTried[T any](items []T, ruleOf func(T) *Rule) {
 	slices.SortFunc(items, func(a, b T) int { return ruleOf(a).compare(ruleOf(b)) })
 

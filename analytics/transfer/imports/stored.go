@@ -176,7 +176,7 @@ func (r *run) supersede(e *event.Event, row lookup.Row) {
 
 	e.UniqueID = row.UniqueID
 	if e.Imported < row.Imported { // by another node's clock
-		e.Imported = row.Imported + "+"
+		e.Imported = row.Imported + "+" // these are compared as texts, so a longer one is later
 	}
 }
 
