@@ -44,7 +44,7 @@ const (
 // (routing/repeat.go), and an imported export keeps its own decision.
 //
 // It needs the event's type, path, reference and Bot. Uncounted must already be [Failed] or [Withdrawn] if the request was refused,
-// [Route] if it is redirected back to the gateway, [Companion] if a manifest is known to be attached to an image, and
+// [Route] if another route will count it, [Companion] if a manifest is known to be attached to an image, and
 // [Index] if a path that the client chose isn't that of an artifact. If the query selects the file, it must be the [FileReason] of that.
 // r is the request of the event, or nil if that is unknown. counts is the route's setting in the catalog;
 // if nil, the file name decides.
