@@ -129,7 +129,8 @@ func (c *CatchUp) checkCopy(ours, theirs Coverage) error {
 		return nil
 	}
 
-	if c.opts.Store.HoldsMissingRowsBefore(theirs.DeletesUntil) {
+	deletesHeldRows := !ours.missingHeldRow.IsZero() && ours.missingHeldRow.Before(theirs.DeletesUntil)
+	if deletesHeldRows {
 		return errors.New("it deletes the events of a file that is missing here, and which the archive must keep")
 	}
 

@@ -26,6 +26,8 @@ type Coverage struct {
 	Longer []string `json:"longer,omitempty"`
 
 	Totals bool `json:"totals,omitempty"` // the node serves PathTotals; older versions don't
+
+	missingHeldRow time.Time // see [store.Store.OldestMissingHeldRow]; known only of this node's store
 }
 
 // Contains reports whether a store has, and will keep, all events of another one. Only then may the other be given up.

@@ -66,9 +66,19 @@ func (s *Store) HoldRows(hold bool) (err error) {
 // HoldsRows reports whether rows stay beyond the retention; see [Store.HoldRows].
 func (s *Store) HoldsRows() bool { return s.holding.Load() }
 
-// HoldsMissingRowsBefore reports whether the store holds its rows, and a missing file has some from before a time.
-func (s *Store) HoldsMissingRowsBefore(end time.Time) bool {
-	return s.HoldsRows() && slices.ContainsFunc(s.MonthFiles(), func(f MonthFile) bool { return f.Missing && f.Oldest.Before(end) })
+// OldestMissingHeldRow returns the time of the first row in the missing files if the store holds its rows, or the zero time.
+func (s *Store) OldestMissingHeldRow() (oldest time.Time) {
+	if !s.HoldsRows() {
+		return oldest
+	}
+
+	for _, f := range s.MonthFiles() {
+		isOlder := oldest.IsZero() || f.Oldest.Before(oldest)
+		if f.Missing && isOlder {
+			oldest = f.Oldest
+		}
+	}
+	return oldest
 }
 
 // awaitsArchive reports whether only [Store.ExpireMonth] may delete rows at now. After a start, an archive gets some time to
