@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -146,11 +147,12 @@ func startServing(tb testing.TB, serve func(context.Context) error) (stop func()
 	return stop
 }
 
-// fakeGossip records the broadcasts.
+// fakeGossip records the broadcasts. Tests read them under its lock, because sleeping in a synctest bubble doesn't order
+// their reads before the next write.
 type fakeGossip struct {
-	mu   sync.Mutex
-	keys []string
-	sent [][]byte
+	mu       sync.Mutex
+	keyList  []string
+	messages [][]byte
 }
 
 func (*fakeGossip) MaxBroadcast() int { return 1350 }
@@ -158,15 +160,24 @@ func (*fakeGossip) MaxBroadcast() int { return 1350 }
 func (g *fakeGossip) Broadcast(key string, b []byte) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.keys, g.sent = append(g.keys, key), append(g.sent, b)
+	g.keyList = append(g.keyList, key)
+	g.messages = append(g.messages, b)
 	return nil
 }
 
-func (g *fakeGossip) count() int {
+func (g *fakeGossip) keys() []string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return len(g.sent)
+	return slices.Clone(g.keyList)
 }
+
+func (g *fakeGossip) sent() [][]byte {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.Clone(g.messages)
+}
+
+func (g *fakeGossip) count() int { return len(g.sent()) }
 
 // fakeFetch is a Fetch made of functions, so that tests can simulate faults.
 type fakeFetch struct {

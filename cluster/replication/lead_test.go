@@ -17,16 +17,16 @@ func TestBurstIsAnnouncedWithoutAllDeltas(t *testing.T) {
 		h.commitAll(t, r, 201)
 		advance(10 * time.Second)
 		deltas, last := 0, ""
-		for _, key := range gossip.keys {
+		for _, key := range gossip.keys() {
 			if key != "h" {
 				deltas++
 			}
 			last = key
 		}
-		if deltas == 0 || deltas > 10 || len(gossip.keys) > 20 || last != "h" {
-			t.Errorf("%d messages, %d of them deltas; want at most 20 and 10, and the head last", len(gossip.keys), deltas)
+		if deltas == 0 || deltas > 10 || len(gossip.keys()) > 20 || last != "h" {
+			t.Errorf("%d messages, %d of them deltas; want at most 20 and 10, and the head last", len(gossip.keys()), deltas)
 		}
-		head, err := DecodeDelta(gossip.sent[len(gossip.sent)-1])
+		head, err := DecodeDelta(gossip.sent()[len(gossip.sent())-1])
 		if err != nil || head.Version != 201 || head.Term != 5 || head.verify(testCluster, h.view()) != nil {
 			t.Errorf("got head %+v, %v", head, err)
 		}
@@ -42,27 +42,27 @@ func TestNewLeaderRepeatsTheLastDelta(t *testing.T) {
 		h.commitAll(t, r, 10)
 		synctest.Wait()
 		if gossip.count() != 0 {
-			t.Errorf("a follower gossiped %v", gossip.keys)
+			t.Errorf("a follower gossiped %v", gossip.keys())
 		}
 		r.Lead(9)
 		synctest.Wait()
-		if gossip.count() != 2 || gossip.keys[1] != "h" {
-			t.Fatalf("broadcast %v, want a delta and the head", gossip.keys)
+		if gossip.count() != 2 || gossip.keys()[1] != "h" {
+			t.Fatalf("broadcast %v, want a delta and the head", gossip.keys())
 		}
-		d, err := DecodeDelta(gossip.sent[0])
+		d, err := DecodeDelta(gossip.sent()[0])
 		if err != nil || d.Version != 10 || d.Leader != "b" || d.Term != 9 || d.verify(testCluster, h.view()) != nil {
 			t.Errorf("got delta %+v, %v", d, err)
 		}
 		if answer, _ := NewServer(r.Log(), r.View).Deltas(t.Context(), DeltasRequest{From: 10}); len(answer.Deltas) != 1 {
 			t.Error("earlier releases can't fetch the signed delta")
 		}
-		if advance(time.Hour); !slices.Equal(gossip.keys[1:], []string{"h", "h"}) {
-			t.Errorf("broadcast %v, want the head to be repeated once", gossip.keys)
+		if advance(time.Hour); !slices.Equal(gossip.keys()[1:], []string{"h", "h"}) {
+			t.Errorf("broadcast %v, want the head to be repeated once", gossip.keys())
 		}
 		r.Follow()
 		h.add(1, 10).commitAll(t, r, 11)
 		if advance(time.Hour); gossip.count() != 3 {
-			t.Errorf("a former leader gossiped %v", gossip.keys[3:])
+			t.Errorf("a former leader gossiped %v", gossip.keys()[3:])
 		}
 	})
 }

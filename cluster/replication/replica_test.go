@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,7 +42,7 @@ func TestDeltasReceivedOutOfOrderApplyInOrder(t *testing.T) {
 			t.Errorf("published versions %v, want ascending ones", versions)
 		}
 		if gossip.count() != 6 {
-			t.Errorf("relayed %v, want each delta once", gossip.keys)
+			t.Errorf("relayed %v, want each delta once", gossip.keys())
 		}
 		if value(r.metrics.deltas.WithLabelValues(resultDuplicate)) != 4 {
 			t.Error("duplicates were not counted")
@@ -67,7 +68,7 @@ func TestSignerMustBeAVoterAtThatVersion(t *testing.T) {
 		r.Receive(h.delta(2, "a").Encode(), "peer")
 		synctest.Wait()
 		if r.View().Version() != 3 || gossip.count() != 2 {
-			t.Errorf("got version %d, want 3; relayed %v", r.View().Version(), gossip.keys)
+			t.Errorf("got version %d, want 3; relayed %v", r.View().Version(), gossip.keys())
 		}
 		r.Receive(h.delta(5, "b").Encode(), "peer") // b is a voter at version 3, but not at version 4
 		r.Receive(h.delta(4, "a").Encode(), "peer")
@@ -386,9 +387,11 @@ func TestPausesBetweenFailedFetchesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHistory(t).add(3, 10)
 		fetch, back := h.fetch(4), time.Now().Add(time.Hour)
-		good, calls := fetch.deltas, 0
+		good := fetch.deltas
+		var fetches atomic.Int64
 		fetch.deltas = func(p Peer, req DeltasRequest) (DeltasAnswer, error) {
-			if calls++; time.Now().Before(back) {
+			fetches.Add(1)
+			if time.Now().Before(back) {
 				return DeltasAnswer{}, errors.New("down")
 			}
 			return good(p, req)
@@ -397,6 +400,7 @@ func TestPausesBetweenFailedFetchesAreLimited(t *testing.T) {
 		defer startServing(t, r.Serve)()
 		r.Announce(4, nil, "a")
 		advance(time.Hour - 1)
+		calls := fetches.Load()
 		if calls < 240 || calls > 730 || r.Behind() != 3 || value(r.metrics.fetches.WithLabelValues("error")) != float64(calls) {
 			t.Errorf("%d calls in an hour, want one every 5 to 15 s; %d versions behind", calls, r.Behind())
 		}
@@ -487,12 +491,12 @@ func TestOnlySignedHeadsAreForwardedAndOnlyOnce(t *testing.T) {
 				r.Receive(d.Encode(), "peer")
 			}
 			synctest.Wait()
-			if gossip.count() != 1 || !bytes.Equal(gossip.sent[0], head.Encode()) || r.Behind() != behind {
-				t.Errorf("voting=%t: forwarded %v, %d versions behind", voting, gossip.keys, r.Behind())
+			if gossip.count() != 1 || !bytes.Equal(gossip.sent()[0], head.Encode()) || r.Behind() != behind {
+				t.Errorf("voting=%t: forwarded %v, %d versions behind", voting, gossip.keys(), r.Behind())
 			}
 			r.Receive(h.delta(2, "a").Encode(), "peer")
 			if synctest.Wait(); (r.View().Version() == 1) != voting || gossip.count() != 2 {
-				t.Errorf("voting=%t: version %d after a delta, forwarded %v", voting, r.View().Version(), gossip.keys)
+				t.Errorf("voting=%t: version %d after a delta, forwarded %v", voting, r.View().Version(), gossip.keys())
 			}
 		})
 	}
