@@ -95,7 +95,7 @@ func TestNodesWorkTogether(t *testing.T) {
 		awaitText(t, "Scheduled exports fail on n2", first.shows("/v1/health"))
 		awaitText(t, "Scheduled exports fail on n2", first.shows("/v1/status"))
 		awaitText(t, `tallygate_problems{check="backups",severity="warning"} 1`, first.shows("/metrics"))
-		awaitText(t, "Origin:"+problems.ExportFails, func() string {
+		awaitText(t, "Key:"+problems.ExportFails, func() string {
 			list, err := (failures{first.problems}).ofCluster(t.Context())
 			return fmt.Sprintf("%+v %v", list, err)
 		})
