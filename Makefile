@@ -203,8 +203,8 @@ geo: build ## Download the free databases of countries and networks for the node
 race: $(NODE_MODULES) setup-test ## Unit tests under the race detector
 	go test -race -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/)
 
-# Packages that start goroutines, with `go` or with a method Go, or that have an actor.
-CONCURRENT = $(sort $(dir $(shell grep -lE '^\s+go [a-zA-Z]|\.Go\b| Serve.ctx ' $(filter-out %_test.go scripts/%,$(GOFILES)))))
+# Packages that start goroutines, with `go` or with a method Go. `make race` also has those whose actors others start.
+CONCURRENT = $(sort $(dir $(shell grep -lE '^\s+go [a-zA-Z]|\.Go\b' $(filter-out %_test.go scripts/%,$(GOFILES)))))
 
 .PHONY: race-quick
 race-quick: $(NODE_MODULES) setup-test ## The quick tests of the packages with goroutines of their own, under the race detector
