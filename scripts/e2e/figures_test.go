@@ -80,6 +80,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 	awaitText(t, ctx, ".chips", "Client curl")
 	awaitText(t, ctx, "#cards .card", "15")
 	awaitText(t, ctx, "#cards .card", "from 5")
+	steps(t, ctx, browser.Until(`!document.querySelector('.stale, main[aria-busy="true"]')`)) // panels are dimmed while they load
 	checkAccessibility(t, ctx, "overview with a filter")
 
 	// The CSV must have the same figures as SQL.
