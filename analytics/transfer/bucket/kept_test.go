@@ -16,25 +16,25 @@ import (
 // node with its next database.
 func restoreInto(t *testing.T, into *history, to Destination, dir string, streamsExist bool) (*history, *Archive) {
 	t.Helper()
-	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
-	b.StreamsExist = streamsExist
+	options, succession := stageRestore(t, dir, into, streamsExist)
 
-	staged, err := b.Rebuild(t.Context(), store.Options{Dir: t.TempDir(), Threads: 1})
-	must(t, err)
-	must(t, into.Close(t.Context()))
-	must(t, store.AddTo(t.Context(), store.Options{Dir: filepath.Dir(into.MonthFilesDir()), Threads: 1}, staged))
-	must(t, store.Hold(staged, b.ID()))
-
-	h := newHistory(t, "n1", store.Options{Dir: staged, Retention: nodeRetention})
+	h := newHistory(t, "n1", options)
 	h.sequence = into.sequence
-	a := newArchive(t, to, "n1", h, nodeRetention)
-	a.opts.Database = "0000000c"
+	return h, succeeding(t, newArchive(t, to, "n1", h, nodeRetention), succession)
+}
 
-	succession := b.Succession()
-	succession.Database = a.opts.Database
-	must(t, succession.Save(a.opts.Dir))
-	return h, a
+// outdatedArchive returns an archive that has sealed the old months of its history, and was then put back from an earlier copy.
+func outdatedArchive(t *testing.T) (h *history, a *Archive, to Destination, dir string) {
+	t.Helper()
+	h = oldHistory(t)
+	to, dir = newDirectory(t)
+	a = keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
+	syncAt(t, a, 0)
+
+	beforeSealing := copyOfDir(t, dir)
+	syncAt(t, a, afterGrace)
+	must(t, errors.Join(os.RemoveAll(dir), os.Rename(beforeSealing, dir)))
+	return h, a, to, dir
 }
 
 // expectMerge checks that an archive reports months as unmerged, and that the remedy brings the downloads 1 to 3 back.
@@ -63,14 +63,7 @@ func expectMerge(t *testing.T, h *history, a *Archive, dir string, months ...tim
 func TestMonthsReturnToAnArchiveThatIsPutBackFromItsBackup(t *testing.T) {
 	for name, restarts := range map[string]bool{"the node runs": false, "the node restarts": true} {
 		t.Run(name, func(t *testing.T) {
-			h := oldHistory(t)
-			to, dir := newDirectory(t)
-			a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
-			syncAt(t, a, 0)
-			beforeSealing := copyOfDir(t, dir)
-			syncAt(t, a, afterGrace)
-
-			must(t, errors.Join(os.RemoveAll(dir), os.Rename(beforeSealing, dir)))
+			h, a, to, dir := outdatedArchive(t)
 			if restarts {
 				a = newArchive(t, to, "n1", h, nodeRetention)
 			}
@@ -191,13 +184,7 @@ func TestDaysThatExpiredBeforeTheSettingKeepNoFile(t *testing.T) {
 }
 
 func TestAKeptFileGoesOnceItsRowsAreBack(t *testing.T) {
-	h := oldHistory(t)
-	to, dir := newDirectory(t)
-	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
-	syncAt(t, a, 0)
-	beforeSealing := copyOfDir(t, dir)
-	syncAt(t, a, afterGrace)
-	must(t, errors.Join(os.RemoveAll(dir), os.Rename(beforeSealing, dir)))
+	h, a, to, dir := outdatedArchive(t)
 	syncAt(t, a, 3*oneDay)
 
 	h, a = restoreInto(t, h, to, dir, false)

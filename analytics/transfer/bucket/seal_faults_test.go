@@ -140,10 +140,14 @@ func TestFilesStayIfARestoreLeftTheirRowsOut(t *testing.T) {
 	}
 }
 
-// takeOver restores an archive as the command does, into the directory of a history unless that is nil. It returns the new node.
-func takeOver(t *testing.T, to Destination, dir string, into *history) (*store.Store, *Archive) {
+// stageRestore restores an archive as the command does, into the directory of a history unless that is nil. It returns the
+// options of the restored store.
+func stageRestore(t *testing.T, dir string, into *history, streamsExist bool) (store.Options, Succession) {
+	t.Helper()
 	b, err := OpenBackup(t.Context(), dir, "")
 	must(t, err)
+	b.StreamsExist = streamsExist
+
 	staged, err := b.Rebuild(t.Context(), store.Options{Dir: t.TempDir(), Threads: 1})
 	must(t, err)
 	if into != nil {
@@ -152,14 +156,23 @@ func takeOver(t *testing.T, to Destination, dir string, into *history) (*store.S
 	}
 	must(t, store.Hold(staged, b.ID()))
 
-	s := openStore(t, store.Options{Dir: staged, Retention: nodeRetention})
-	a := newArchive(t, to, "n9", s, nodeRetention)
-	a.opts.Database = "0000000c"
+	return store.Options{Dir: staged, Retention: nodeRetention}, b.Succession()
+}
 
-	succession := b.Succession()
+// succeeding makes an archive that of a restored database.
+func succeeding(t *testing.T, a *Archive, succession Succession) *Archive {
+	t.Helper()
+	a.opts.Database = "0000000c"
 	succession.Database = a.opts.Database
 	must(t, succession.Save(a.opts.Dir))
-	return s, a
+	return a
+}
+
+// takeOver is [stageRestore] for a new node, which it returns.
+func takeOver(t *testing.T, to Destination, dir string, into *history) (*store.Store, *Archive) {
+	options, succession := stageRestore(t, dir, into, false)
+	s := openStore(t, options)
+	return s, succeeding(t, newArchive(t, to, "n9", s, nodeRetention), succession)
 }
 
 func TestARestoredNodeWaitsForItsArchiveToBeMounted(t *testing.T) {
