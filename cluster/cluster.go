@@ -83,7 +83,7 @@ type Cluster struct {
 	// Owned by the service "cluster watch" (watch.go).
 	woken        chan struct{} // wakes it
 	watched      signal        // notified after each check
-	commonFormat atomic.Int32  // 0: not known yet; whoever needs it sooner updates it too
+	commonFormat atomic.Int32  // 0: not known yet; a caller that needs it sooner also updates it
 
 	// Owned by the service "cluster certificate" (certificates.go).
 	renewNow chan struct{} // wakes it

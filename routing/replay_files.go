@@ -108,8 +108,8 @@ var (
 var splitsFiles = map[string]bool{"aria2": true, "axel": true, "JDownloader": true}
 
 // addRangeHeader gives a request for an unknown part the header that lets all parts count once, in whatever order the
-// log has them. A request for the whole file counts. If there is none before, the part counts with which the client has more
-// than a probe, and it stands for a request for the whole file that follows: nginx writes a line when its transfer ends.
+// log has them. A request for the whole file counts. Without an earlier one, the first part that takes the client past the size
+// of a probe counts, in place of a later request for the whole file: nginx writes a line when its transfer ends.
 func (r *Replayer) addRangeHeader() {
 	line := r.line
 	splits := splitsFiles[r.opts.Clients.Recognize(line.UserAgent()).Name]

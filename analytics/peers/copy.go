@@ -117,8 +117,8 @@ func (c *CatchUp) installCopy(ctx context.Context, path string, theirs Coverage)
 
 // checkCopy returns an error if a store can't be copied, or if ours can't be merged with it.
 //
-// Our store loses a file of old events. A merge can't add its rows to a copy, and installing the copy gives the file up
-// for good. So the other store must contain all that ours had when the loss was noticed. Later events don't matter: they
+// Our store loses a file of old events. A merge can't add its rows to a copy, and installing the copy abandons the file
+// permanently. So the other store must contain all that ours had when the loss was noticed. Later events don't matter: they
 // aren't in that file, and the merge adds them.
 func (c *CatchUp) checkCopy(ours, theirs Coverage) error {
 	if theirs.Partial {

@@ -55,7 +55,7 @@ func (c *CatchUp) recordSurvey(nodes []Peer, others []Other) {
 
 // HasStoreOf reports whether this store contains that of a node which can't be asked, or that node has none.
 //
-// It goes by the node's last answer, unless a departure may have outdated that. B answers, B stores the last events of C,
+// It relies on the node's last answer, unless a departure may have outdated that. B answers, B stores the last events of C,
 // C leaves because B has them, B stops. This store contains all that B answered, but removing B would lose those events.
 func (c *CatchUp) HasStoreOf(ctx context.Context, node string) bool {
 	ours, err := c.Coverage(ctx)

@@ -229,7 +229,7 @@ func (p *plan) installed(ctx context.Context, q Query, b *buckets) (map[int64]in
 }
 
 // lastValues adds a table with a row for each installation in each month and bucket. b may be nil. The columns key0, key1
-// and so on have the last values of the dimensions, and passes tells whether the last values pass the query's filters.
+// and so on have the last values of the dimensions, and passes is true if the last values pass the query's filters.
 func (p *plan) lastValues(s *Statement, q Query, by []Dimension, b *buckets) {
 	scope, filters := q.splitFilters()
 

@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// Lookups tell what a change of the catalog means for stored events. Unlike reports, they include events that are
+// Lookups report what a change of the catalog means for stored events. Unlike reports, they include events that are
 // excluded or don't count. [Reader] implements them.
 type Lookups interface {
 	// Orphans returns the packages and pixels that have statistics, but that the catalog doesn't know.

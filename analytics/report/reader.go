@@ -133,7 +133,7 @@ func (p *plan) latest(ctx context.Context, q Query, limit int) ([]Latest, error)
 var ErrMemory = errors.New("this needs more memory than the node has for analytics: choose a shorter period or fewer columns, or ask an operator to increase --analytics-memory")
 
 // MemoryLimited is a [Querier] that can run out of memory. *store.Store implements it. Only the driver's
-// error type tells that it did, and this package doesn't import the driver: the API shares its types with clients.
+// error type identifies that failure, and this package doesn't import the driver: the API shares its types with clients.
 type MemoryLimited interface {
 	// MemoryError returns err, marked as [ErrMemory] if the database ran out of memory.
 	MemoryError(err error) error

@@ -35,7 +35,7 @@ func (r *Reader) Variables(ctx context.Context, q Query) (Variables, error) {
 	q.names = r.names(ctx)
 	found := Variables{Results: []SentVariable{}}
 
-	// One event more tells whether there are more. Their times are much quicker to read than their variables.
+	// Read one extra event to detect whether there are more. Their times are much quicker to read than their variables.
 	var count int
 	var oldest sql.NullTime
 	err := r.newest(ctx, q, maxExamined+1, func(p *plan, q Query) (int, error) {

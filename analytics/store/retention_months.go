@@ -190,7 +190,7 @@ func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) er
 }
 
 // MonthHasExpired reports whether all days of a month have expired. Until the database has been opened, it is true, so that
-// nobody counts on its rows.
+// no caller relies on its rows.
 func (s *Store) MonthHasExpired(month time.Time) bool {
 	return s.monthFiles.Load() == nil || len(s.retainedDays(month)) == 0
 }

@@ -26,7 +26,7 @@ const (
 
 // Full is a backup of the catalog together with the statistics. The file is written and read as a stream:
 //
-//	magic        8 bytes, one for the format, and one that tells whether the rest is encrypted
+//	magic        8 bytes, one for the format, and a flag for whether the rest is encrypted
 //	catalog      a backup of format 1, in pieces as its snapshot is
 //	description  in pieces
 //	database     in pieces

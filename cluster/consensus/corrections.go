@@ -23,7 +23,7 @@ import (
 // retryEvery is the pause between attempts to write to a disk that fails.
 const retryEvery = 500 * time.Millisecond
 
-// diskWaiter repeats writes that raft can't go on without.
+// diskWaiter retries writes that raft needs in order to continue.
 type diskWaiter struct {
 	log     *slog.Logger
 	closing <-chan struct{}

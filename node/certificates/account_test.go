@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Whoever has the key of the original cluster can read the backup's account key.
+// Anyone with the key of the original cluster can read the backup's account key.
 func TestRestoredClusterReplacesTheAccountKey(t *testing.T) {
 	const old, current = "01890000-0000-7000-8000-00000000000a", "01890000-0000-7000-8000-00000000000b"
 	for name, stored := range map[string]accountSecret{
@@ -157,8 +157,8 @@ func TestAccountIsFoundAfterAnInterruptedKeyChange(t *testing.T) {
 	}
 }
 
-// The leader stops while it replaces the account's key, and then the cluster's key is replaced again. Whoever
-// has the second cluster key could read the account's next one.
+// The leader stops while it replaces the account's key, and then the cluster's key is replaced again. Anyone
+// with the second cluster key could read the account's next one.
 func TestAccountKeyIsAsNewAsTheClusterKey(t *testing.T) {
 	for name, earlier := range map[string]bool{"interrupted": false, "started by an earlier version": true} {
 		t.Run(name, func(t *testing.T) {

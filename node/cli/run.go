@@ -50,7 +50,7 @@ func (c *runCommand) Run(ctx context.Context, parsed *kong.Context, env *environ
 // in a container, at the first one. JSON logs and systemd's journal get only log lines.
 func welcomeOption(s *config.Settings, env *environment) node.Option {
 	terminal := isTerminal(env.stdout)
-	inJournal, _ := journal.StdoutIsJournalStream() // false if that can't be told
+	inJournal, _ := journal.StdoutIsJournalStream() // false if unknown
 	wanted := s.LogFormat == "text" && s.LogLevel <= slog.LevelInfo && !inJournal
 	return node.WithWelcome(func(n *node.Node) {
 		w := n.Welcome()

@@ -64,7 +64,7 @@ func (v *validator) cluster(c *Config) Cluster {
 	return s
 }
 
-// readable rejects the path of a file that can't be read. An empty path is none.
+// readable rejects the path of a file that can't be read. It accepts an empty path.
 func (v *validator) readable(field, path string) {
 	if path == "" {
 		return

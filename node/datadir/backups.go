@@ -19,7 +19,7 @@ const (
 	lastStatisticsFile = "last-backup-of-statistics"
 )
 
-// Copied says what a backup has.
+// Copied describes what a backup contains.
 type Copied struct{ Catalog, Statistics bool }
 
 // NoteBackup records the time of a backup.
@@ -55,7 +55,7 @@ func NoteHalfBackup(dir string, half status.HalfBackup) error {
 	return durable.WriteFile(filepath.Join(dir, halfBackupFile), text)
 }
 
-// LastHalfBackup returns that of [NoteHalfBackup]. It is zero if there is none, or its file is damaged.
+// LastHalfBackup returns what [NoteHalfBackup] saved. It is zero if there is none, or its file is damaged.
 func LastHalfBackup(dir string) (half status.HalfBackup) {
 	text, _ := os.ReadFile(filepath.Join(dir, halfBackupFile))
 	_ = json.Unmarshal(text, &half)

@@ -138,7 +138,7 @@ var (
 const hiddenAddress = "0.0.0.0"
 
 // WithoutClient returns a text of the line, such as its target, without the addresses of the client and its proxies.
-// Loopback addresses name nobody, and stay.
+// Loopback addresses identify no client, and are kept.
 func (r *Request) WithoutClient(text string) string {
 	text = hideAddress(text, r.Addr)
 	for _, hops := range r.Header["X-Forwarded-For"] {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Format describes a log that isn't recognized by itself. It is immutable, and the zero Format describes nothing.
+// Format describes a log that isn't detected automatically. It is immutable, and the zero Format describes nothing.
 type Format struct {
 	template *template
 	names    map[string]alias // of JSON fields, as the user has given them

@@ -107,7 +107,7 @@ type Event struct {
 	CompanyDomain string
 	Confidence    string
 	NetworkSource string // where the type and the company are from, such as [FromList]
-	ASN           uint32 // beside the two flags, with which it shares a word
+	ASN           uint32 // placed next to the two flags, to share a machine word with them
 
 	Bot bool
 

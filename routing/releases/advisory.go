@@ -34,7 +34,7 @@ func (k Known) Advisories() (list []catalog.Advisory, complete bool) {
 
 var moduleVersion = regexp.MustCompile(`/v[0-9]+$`)
 
-// concerning returns the entries of one advisory that are about the package. If that can't be told, it returns
+// concerning returns the entries of one advisory that are about the package. If that is unclear, it returns
 // one whose versions are unknown.
 func (k Known) concerning(entries []Advisory) []Advisory {
 	nameOf := func(text string) string {

@@ -26,7 +26,7 @@ func CompanionSuffix(name string) string {
 }
 
 // described returns the name, in each version, of the file that a checksum or signature with a suffix describes. Its name
-// may lack the file's extension, as with linux.sha256 and linux.tar.gz. The latest release that has it tells which.
+// may lack the file's extension, as with linux.sha256 and linux.tar.gz. The latest release that has it decides the extension.
 func (k Known) described(companion func(version string) string, suffix string) func(version string) string {
 	stem := func(version string) string { return strings.TrimSuffix(companion(version), suffix) }
 

@@ -56,7 +56,7 @@ func (s *handler) mountVariables(mux *http.ServeMux) {
 	mux.Handle("GET "+valuesPath+"{dimension}", s.withState(s.variablePage))
 }
 
-// eventsInPeriod returns the number of events that event packages got, and 0 for other packages. Daily totals tell that quickly.
+// eventsInPeriod returns the number of events that event packages got, and 0 for other packages. It reads daily totals, which is fast.
 // If they fail, the panels show why.
 func (s *handler) eventsInPeriod(ctx context.Context, st state) int64 {
 	if st.pkg != nil && st.pkg.Type != catalog.Event {

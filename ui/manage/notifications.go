@@ -245,7 +245,7 @@ func (s *handler) notificationLink(w http.ResponseWriter, r *http.Request) error
 	return s.showNotificationLink(w, r, action, nil)
 }
 
-// showNotificationLink shows the page for a link. It changes nothing by itself, because mail
+// showNotificationLink shows the page for a link. Opening the link changes nothing, because mail
 // scanners open links. If do is set, it is called with the subscription.
 func (s *handler) showNotificationLink(w http.ResponseWriter, r *http.Request, action string, do func(*notify.Subscription) error) error {
 	r.Body = http.MaxBytesReader(w, r.Body, page.MaxForm)

@@ -65,7 +65,7 @@ func (s *handler) signIn(w http.ResponseWriter, r *http.Request) error {
 	return s.Render(w, r, status, "sign-in.gohtml", data)
 }
 
-// tokenRefusal returns why a token can't open a session. Who has the secret may know that.
+// tokenRefusal returns why a token can't open a session. Anyone who has the secret may see the reason.
 func (s *handler) tokenRefusal(secret string) string {
 	view := s.Catalog()
 	token := view.TokenByHash(access.Hash(secret))

@@ -191,7 +191,7 @@ func (c *mailer) startSession(ctx context.Context, conn net.Conn) (*smtp.Client,
 	hello := c.helloName(conn.LocalAddr())
 	isLocal := isLoopback(conn.RemoteAddr())
 
-	// On this machine, nobody can be in between, and the certificate is usually self-signed.
+	// A local connection can't be intercepted, and the certificate is usually self-signed.
 	config := &tls.Config{ServerName: c.Host, InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
 	if !isLocal {
 		config.VerifyConnection = c.verify

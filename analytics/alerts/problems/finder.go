@@ -109,7 +109,7 @@ type Findings struct {
 }
 
 // Find returns observations that are at most maxAge old. When ctx ends, it returns the last known ones,
-// and the checks go on for the next caller.
+// and the checks continue for the next caller.
 func (f *Finder) Find(ctx context.Context, maxAge time.Duration) *Findings {
 	q := f.question(maxAge)
 	f.nodes.start(q)

@@ -74,7 +74,7 @@ func (c *nodeFacts) outages() (list []outage) {
 	return list
 }
 
-// reach tells whether an origin responded to a node that had no failures with it.
+// reach records whether an origin responded to a node that had no failures with it.
 type reach struct {
 	ok bool
 	at time.Time

@@ -36,7 +36,7 @@ func Checks() []Check {
 	return []Check{Downloads, Certificates, Domains, Origins, Releases, Changes, Statistics, Disks, Clocks, Backups}
 }
 
-// Severity tells how urgent a problem is.
+// Severity is how urgent a problem is.
 type Severity string
 
 // The severities.

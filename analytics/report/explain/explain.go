@@ -35,7 +35,7 @@ type Input struct {
 	Series         []Series
 	Releases       []Release
 
-	// Step is that of the chart beside the text. Days are compared around a release if it is [report.Day],
+	// Step is that of the chart next to the text. Days are compared around a release if it is [report.Day],
 	// otherwise weeks. The default is days for a period under [WeeksFrom] days.
 	Step report.Bucket
 

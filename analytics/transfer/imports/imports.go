@@ -40,7 +40,7 @@ const (
 
 // Errors that callers decide on.
 var (
-	// ErrTooMany: as many imports run as may (HTTP 422, as documented).
+	// ErrTooMany: the limit of concurrent imports is reached (HTTP 422, as documented).
 	ErrTooMany = errors.New("too many active imports")
 	// ErrNotFound: the owner has no such import on this node.
 	ErrNotFound = errors.New("import not found")

@@ -8,8 +8,8 @@ import (
 
 // readQuery translates the values in the query of a new exclusion. It returns false after an error.
 //
-// An entry for one of the existing exclusions keeps its text, even if that would be refused today. Otherwise, a file that
-// nobody has changed would fail after an upgrade, or exclude other events.
+// An entry for one of the existing exclusions keeps its text, even if that would be refused today. Otherwise, an
+// unchanged file would fail after an upgrade, or exclude other events.
 func (p *planner) readQuery(desired *catalog.Exclusion, existing []*catalog.Exclusion, pos *Position) bool {
 	exists := slices.ContainsFunc(existing, func(x *catalog.Exclusion) bool { return isEntryFor(*desired, x) })
 	if exists || p.opts.ReadFilters == nil {

@@ -96,7 +96,7 @@ func operands(rest []string) ([]string, error) {
 	return rest, nil
 }
 
-// parseFlag returns the name of a flag, and whether the word goes on after it. Of combined short flags, as in -it,
+// parseFlag returns the name of a flag, and whether the word continues after it. Of combined short flags, as in -it,
 // -dp 80:80 and -p80:80, it returns the first that isn't a switch, or else the last.
 func parseFlag(flag string) (name string, hasValue bool) {
 	name, _, hasValue = strings.Cut(flag, "=")

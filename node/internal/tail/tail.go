@@ -137,11 +137,11 @@ func (t *Tail) restart(f *file) {
 	*f = *newFile(f.File)
 }
 
-// findCopy opens the file beside the log that has its former content, such as access.log.1, or returns nil.
+// findCopy opens the file next to the log that has its former content, such as access.log.1, or returns nil.
 func (t *Tail) findCopy(f *file) *os.File {
 	dir, name := filepath.Split(t.path)
 	stem := strings.TrimSuffix(name, filepath.Ext(name))
-	entries, _ := os.ReadDir(filepath.Clean(dir)) // a copy that can't be listed is none
+	entries, _ := os.ReadDir(filepath.Clean(dir)) // on an error, no copy is found
 
 	for _, e := range entries {
 		if e.Name() == name || !strings.HasPrefix(e.Name(), stem) || !e.Type().IsRegular() {
@@ -228,7 +228,7 @@ func (f *file) read(limit, before int) (Lines, error) {
 	return lines, nil
 }
 
-// readAfterZeros reads from the offset. At the beginning of the file, it skips zeros: a server that doesn't append goes on
+// readAfterZeros reads from the offset. At the beginning of the file, it skips zeros: a server that doesn't append continues
 // at its old offset after a truncation.
 func (f *file) readAfterZeros(limit int) ([]byte, error) {
 	for {

@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// Builder keeps the indexes up to date for one term of the leader. Files are read beside that, so that no slow host
+// Builder keeps the indexes up to date for one term of the leader. Files are read in the background, so that no slow host
 // delays a withdrawal.
 type Builder struct {
 	*Repositories
@@ -116,7 +116,7 @@ func (b *Builder) round(ctx context.Context, view *catalog.View) (reading bool) 
 func (b *Builder) update(ctx context.Context, owner, domain string) error {
 	name := b.indexName(owner, domain)
 	last := b.builds[name]
-	delete(b.builds, name) // after a failure, the next round starts anew
+	delete(b.builds, name) // after a failure, the next round starts over
 
 	keys, keysErr := b.Keys(owner)
 	old, indexErr := b.Index(owner, domain)

@@ -152,7 +152,7 @@ func (f *Files) refresh(ctx context.Context, s *share, q Request, known origin.E
 	return file, TTL, nil
 }
 
-// companions are the suffixes of signatures and checksums that lie beside their file.
+// companions are the suffixes of signatures and checksums that are stored next to their file.
 var companions = []string{".asc", ".sig", ".minisig", ".sha256", ".sha512"}
 
 // expireRelated lets a file expire with its signatures and checksums. Otherwise, the old script would come with the new signature

@@ -99,7 +99,7 @@ func (v versions) add(version string, published time.Time) *Release {
 	return r
 }
 
-// sorted returns the releases, the highest first. Of an image, those such as 1.4 beside 1.4.2 are moving tags.
+// sorted returns the releases, the highest first. It omits moving tags of images, such as 1.4 if there is 1.4.2.
 func (v versions) sorted(p *catalog.Package) (list []Release) {
 	moving := map[string]bool{"": true}
 	for version := range v {

@@ -1,4 +1,4 @@
-// Package compare tells what changes for clients when a domain moves to the gateway. It takes requests from a list of
+// Package compare reports what changes for clients when a domain moves to the gateway. It takes requests from a list of
 // URLs or an access log, and compares the gateway's answers with the logged ones, or with those of the old server.
 //
 // It runs in the command. The gateway's answers come from a node, so that no rule of routing is repeated here.
@@ -80,7 +80,7 @@ type entry struct {
 
 const (
 	windowBytes = 32 << 20 // the size at which a window is compared and emptied
-	entryBytes  = 512      // what an entry needs beside its texts
+	entryBytes  = 512      // the size of an entry without its texts
 )
 
 // New returns a Comparison. Call [Comparison.StartFile] first.
