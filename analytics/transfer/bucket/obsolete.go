@@ -19,13 +19,16 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 	superseded := r.superseded()
 	whole = whole && !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
 
-	deleted, err := r.deletedDays(ctx)
-	if err != nil {
-		return nil, err
+	rest := r.theRest()
+	var deleted daySet
+	if len(rest) > 0 {
+		if deleted, err = r.deletedDays(ctx); err != nil {
+			return nil, err
+		}
 	}
 
 	r.list.Kept = nil
-	for name, listed := range r.theRest() {
+	for name, listed := range rest {
 		remove := false
 		switch {
 		case r.current[name]:
