@@ -238,6 +238,10 @@ func (r *round) sealMonths(ctx context.Context) error {
 	if err := r.settlePendingSeals(ctx); err != nil || !r.keepsLonger() {
 		return err
 	}
+	if r.shortfall.Lacks != "" {
+		return nil // the missing events may be of any month, and the table takes none for a sealed one
+	}
+
 	final, err := r.opts.Store.FinalMonths(ctx, r.opts.Now())
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -270,6 +271,28 @@ func TestOnlyIntactFilesAreSealed(t *testing.T) {
 	if err := b.Check(t.Context()); !errors.Is(err, ErrDamaged) {
 		t.Errorf("a check of a damaged sealed file: %v", err)
 	}
+}
+
+func TestAStoreThatLacksEventsSealsNothing(t *testing.T) {
+	h := oldHistory(t)
+	to, dir := newDirectory(t)
+	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
+
+	a.opts.Await = func(context.Context) status.Shortfall { return status.Shortfall{Lacks: "events of node b"} }
+	syncAt(t, a, 0)
+	syncAt(t, a, afterGrace)
+	if got := rowsOf(t, h.Store); got != "1 2 3" || a.Status().Sealed != nil {
+		t.Fatalf("the node has %q, and sealed months are %v", got, a.Status().Sealed)
+	}
+
+	h.download("p", daysAgo(200), "")
+	h.age()
+	a.opts.Await = nil
+	syncAt(t, a, afterGrace)
+	if got := rowsOf(t, h.Store); got != "3" {
+		t.Errorf("after catching up, the node has %q", got)
+	}
+	expectTable(t, "after catching up", dir, "1 2 3 4")
 }
 
 func TestAStoreRemembersThatItHoldsItsRows(t *testing.T) {
