@@ -128,6 +128,7 @@ func TestInvalidQueriesAreErrors(t *testing.T) {
 		"variable's name":  fails(r.Top(t.Context(), year, "variable:", 1)),
 		"measure":          fails(r.Top(t.Context(), report.Query{Measure: "nope"}, report.ByType, 1)),
 		"measure of time":  fails(r.Series(t.Context(), report.Query{Measure: "nope"}, report.Day)),
+		"measure of lists": fails(r.Series(t.Context(), report.Query{Measure: report.SourceDays}, report.Week)),
 		"bucket":           fails(r.Series(t.Context(), year, "minute")),
 		"too many buckets": fails(r.Series(t.Context(), hours(20_001), report.Hour)),
 		"filter":           fails(r.Totals(t.Context(), report.Query{Filters: only("nope", "x")})),

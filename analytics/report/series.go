@@ -11,12 +11,15 @@ import (
 )
 
 // Series returns the count of each bucket in the query's zone, oldest first, including those with
-// zero. Without From, it begins with the oldest event. Without To, it ends now.
+// zero. Without From, it begins with the oldest event. Without To, it ends now. It returns [ErrQuery] for [SourceDays].
 func (r *Reader) Series(ctx context.Context, q Query, step Bucket) ([]Point, error) {
 	q.names = r.names(ctx)
 	measure, ok := measures[q.Measure]
 	if !ok {
 		return nil, fmt.Errorf("%w: measure %q", ErrQuery, q.Measure)
+	}
+	if q.Measure == SourceDays {
+		return nil, fmt.Errorf("%w: measure %q is only for lists; use a daily series of %q", ErrQuery, SourceDays, UniqueSources)
 	}
 
 	if q.To.IsZero() {
