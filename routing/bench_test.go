@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/routingtest"
 )
@@ -111,5 +112,40 @@ func TestRedirectAllocations(t *testing.T) {
 	serve()
 	if n := testing.AllocsPerRun(200, serve); n > 2 {
 		t.Errorf("got %v allocations, want at most 2", n)
+	}
+}
+
+func TestCatchAllAllocatesNoMoreNextToAnInstaller(t *testing.T) {
+	if underRace {
+		t.Skip("sync.Pool drops objects at random under the race detector")
+	}
+
+	g, err := routing.New(routingtest.Options(t, tableOf(t, rocketCatalog(catalog.Package{
+		Installer: &catalog.Installer{Main: new(false)},
+		Routes:    []catalog.Route{{IncomingPath: "/*", OutgoingURL: new("https://old.test/*")}},
+	}))))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	allocations := func(path string) float64 {
+		r := benchRequest()
+		r.Host, r.URL.Path, r.RequestURI = "go.acme.com", path, path
+		w := &discardWriter{header: http.Header{}}
+		n := testing.AllocsPerRun(200, func() {
+			clear(w.header)
+			g.ServeHTTP(w, r)
+		})
+		if w.status != http.StatusFound {
+			t.Fatalf("%s: got status %d, want 302", path, w.status)
+		}
+		return n
+	}
+
+	want := allocations("/other.sh")
+	for _, path := range []string{"/install.sh", "/install/anvil.sh", "/apt/key.sh"} {
+		if got := allocations(path); got > want {
+			t.Errorf("%s: got %v allocations, want at most %v", path, got, want)
+		}
 	}
 }

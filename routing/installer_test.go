@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-func TestRoutesTakePrecedenceOverInstallers(t *testing.T) {
+func TestOnlySomeRoutesHideInstallers(t *testing.T) {
 	const script, route = "200 #!/bin/sh", "302 https://files.test/"
 	tests := []struct {
 		incoming  string // the path of the package's only route
@@ -61,8 +61,11 @@ func TestRoutesTakePrecedenceOverInstallers(t *testing.T) {
 		{
 			incoming: "/*",
 			exchanges: []exchange{
-				{target: "/install.sh", want: route},
-				{target: "/install/rocket.sh", want: route},
+				{target: "/install.sh", want: script},
+				{target: "/install/rocket.sh", want: script},
+				{target: "/install.sh?system=linux/amd64", want: "200 # error=rocket has no route to releases"},
+				{target: "/install/anvil.sh", want: route},
+				{target: "/apt/stable/InRelease", want: route}, // apt is off
 			},
 		},
 	}

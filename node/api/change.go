@@ -116,7 +116,9 @@ func (c *Call) tryChange(ops []catalog.Op) (conflicts bool, err error) {
 	if errs := a.unservable(before, cmd); errs != nil {
 		return false, refused(c.op, errs)
 	}
-	ended := a.EndedAddresses(before, cmd)
+	addressWarnings := AddressWarnings(a.table(), before, cmd, maxEndedInHeader, func(p *catalog.Package) bool {
+		return c.Caller.PackageRole(before, p) != ""
+	})
 
 	result, err := a.opts.Catalog.Propose(c.Context(), cmd)
 	if err != nil {
@@ -130,7 +132,7 @@ func (c *Call) tryChange(ops []catalog.Op) (conflicts bool, err error) {
 	}
 
 	c.view = a.opts.Catalog.View()
-	c.Warn(EndedWarnings(ended, maxEndedInHeader)...)
+	c.Warn(addressWarnings...)
 	c.Warn(c.orphans().Warnings(before, cmd.Ops)...)
 	c.Warn(c.ExclusionEffects(before, cmd.Ops).Warnings...)
 	c.warnOfDomains(before, cmd.Ops)

@@ -82,7 +82,7 @@ func (e *Editor) EndedAddresses(id access.Identity, ops ...catalog.Op) []table.E
 		return nil
 	}
 
-	ended := e.api.EndedAddresses(view, cmd)
+	ended := e.api.table().EndedAddresses(view, cmd)
 	if len(ended) == 0 || e.Refused(id, ops...) != nil {
 		return nil
 	}

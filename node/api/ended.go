@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -11,19 +12,33 @@ import (
 // maxEndedInHeader keeps the header of a response within the 4 KB that proxies accept by default.
 const maxEndedInHeader = 5
 
-// EndedAddresses returns the addresses that a command would end. Call it before the command is proposed.
-func (a *API) EndedAddresses(view *catalog.View, cmd *catalog.Command) []table.EndedAddress {
+// table returns the routing table, or nil.
+func (a *API) table() *table.Table {
 	if a.opts.Table == nil {
 		return nil
 	}
-	return a.opts.Table().EndedAddresses(view, cmd)
+	return a.opts.Table()
 }
 
-// EndedWarnings returns a warning for each address up to a limit, and one that counts the rest.
-func EndedWarnings(ended []table.EndedAddress, limit int) []string {
-	warnings := slicesx.Map(ended[:min(len(ended), limit)], table.EndedAddress.String)
-	if len(ended) > limit {
-		warnings = append(warnings, fmt.Sprintf("this change ends %d addresses; only the first %d are listed", len(ended), limit))
+// AddressWarnings returns the warnings about a valid command: of addresses that it ends, and of routes that collide with installers and
+// apt repositories. It lists up to limit of each. t and view are from before the command, and t may be nil. maySee reports
+// whether a warning may name a package; nil: all.
+func AddressWarnings(t *table.Table, view *catalog.View, cmd *catalog.Command, limit int, maySee func(*catalog.Package) bool) []string {
+	collisions := slices.DeleteFunc(t.NewCollisions(view, cmd), func(c table.Collision) bool {
+		return maySee != nil && (!maySee(c.Package) || !maySee(c.Rule.Package))
+	})
+
+	return slices.Concat(
+		firstWarnings(t.EndedAddresses(view, cmd), limit, "this change ends %d addresses"),
+		firstWarnings(collisions, limit, "this change causes %d collisions of routes with installers or apt"),
+	)
+}
+
+// firstWarnings returns a warning for each item up to a limit, and one that counts them all if there are more. total is its format.
+func firstWarnings[T fmt.Stringer](items []T, limit int, total string) []string {
+	warnings := slicesx.Map(items[:min(len(items), limit)], T.String)
+	if len(items) > limit {
+		warnings = append(warnings, fmt.Sprintf(total+"; only the first %d are listed", len(items), limit))
 	}
 	return warnings
 }

@@ -254,12 +254,13 @@ func (c *change) hostsOf(p *catalog.Package, f func(name string)) {
 	}
 }
 
-// putPackage adds or removes the rules of a package at each of its hosts.
+// putPackage adds or removes the rules and built-in paths of a package at each of its hosts.
 func (c *change) putPackage(p *catalog.Package, in bool) {
 	c.putNPM(p, in)
 
 	rules := compilePackage(p, c.overridesOf(p.Owner))
-	if len(rules) == 0 {
+	builtIns := builtInKeys(p)
+	if len(rules) == 0 && len(builtIns) == 0 {
 		return
 	}
 
@@ -269,6 +270,9 @@ func (c *change) putPackage(p *catalog.Package, in bool) {
 				if r.at(name) {
 					h.put(c.t.step, r, in)
 				}
+			}
+			for _, key := range builtIns {
+				h.countBuiltIn(c.t.step, key, in)
 			}
 		})
 	})

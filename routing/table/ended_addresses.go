@@ -75,7 +75,7 @@ func packageAddresses(host string, p *catalog.Package) (addresses []address) {
 
 	if p.Installer != nil {
 		addresses = append(addresses, installerAddress(host, "/install/"+p.Name+".sh", "keep the installer and the name "+p.Name, p))
-		if p.Installer.Main != nil && *p.Installer.Main {
+		if hasMainScript(p) {
 			addresses = append(addresses, installerAddress(host, "/install.sh", "keep the installer, with main: true", p))
 		}
 	}

@@ -57,13 +57,7 @@ func TestEndedAddresses(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			store := catalog.NewStore()
-			if result, _ := store.Apply(commandFor(t, store.View(), tt.before)); result.Err() != nil {
-				t.Fatal(result.Err())
-			}
-			routes, err := table.Build(store.View(), table.Options{BaseDomain: "base.test"})
-			if err != nil {
-				t.Fatal(err)
-			}
+			routes := applyFile(t, store, tt.before)
 
 			ended := routes.EndedAddresses(store.View(), commandFor(t, store.View(), tt.after))
 			if got := slicesx.Join(ended, " ", func(e table.EndedAddress) string { return e.Address }); got != tt.want {

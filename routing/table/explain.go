@@ -165,11 +165,11 @@ func (e *explainer) releases(t *Table) {
 
 	installed := t.Installer(e.host, e.path, m.Rule)
 	if installed != nil {
-		e.servedWithoutRule(installed, "This is the install script of "+installed.Name+".")
+		e.servedWithoutRule(installed, "This is the install script of "+installed.Name+".", "the install script")
 		return
 	}
 	if t.Apt(e.host, e.path, m.Rule) != nil {
-		e.servedWithoutRule(nil, "This path belongs to the apt repository.")
+		e.servedWithoutRule(nil, "This path belongs to the apt repository.", "the apt repository")
 		return
 	}
 
@@ -186,14 +186,19 @@ func (e *explainer) releases(t *Table) {
 	}
 }
 
-// servedWithoutRule replaces the result of the rules: the gateway serves the request itself. p may be nil.
-func (e *explainer) servedWithoutRule(p *catalog.Package, summary string) {
+// servedWithoutRule replaces the result of the rules: the gateway serves the request itself, as what. p may be nil.
+func (e *explainer) servedWithoutRule(p *catalog.Package, summary, what string) {
 	e.out.Summary = summary
 	e.out.Package = p
-	e.out.Fails = false
+	e.out.Fails, e.out.Failure = false, ""
 	e.out.Location = ""
+
 	for i := range e.out.Candidates {
-		e.out.Candidates[i].Wins = false
+		c := &e.out.Candidates[i]
+		c.Wins = false
+		if c.Matches {
+			c.Why = "It also matches, but " + what + " is tried first."
+		}
 	}
 }
 

@@ -316,7 +316,7 @@ func TestExplainWhatTheGatewayAnswersItself(t *testing.T) {
 	check := kind(catalog.CheckRoute, route("/check/{version}"))
 	feed := kind(catalog.CheckRoute, route("/feed/{version}", "https://o.test/feed"))
 	p := file("rocket", routes(route("/{version}/{file}", "https://o.test/{version}/{file}"), route("/r/{v}", "https://o.test/{v}"), route("/seen/{version}"), check, feed), "dl.test")
-	p.Installer, p.Apt, p.Withdrawn = new(catalog.Installer), true, []catalog.Withdrawal{{Version: "1.1", Reason: "Broken."}}
+	p.Installer, p.Apt, p.Withdrawn = &catalog.Installer{Main: new(true)}, true, []catalog.Withdrawal{{Version: "1.1", Reason: "Broken."}}
 	plain := image("app", "dl.test")
 	plain.Image.PlainHTTP = true
 	src := newFakeSource().addDomain("acme", "dl.test").add(p).add(plain)

@@ -159,6 +159,8 @@ type hostMore struct {
 	named  pages[[]*Rule]
 	counts [CatchAllRule + 1]int32 // rules in named, by kind
 
+	builtIn pages[int32] // packages, by the hash of their [builtInKeys]
+
 	private []privateRegistry // of images that allow private pulls
 	stored  int               // rules whose images are served with stored credentials
 }
@@ -366,5 +368,5 @@ func (h *Host) empty() bool {
 	hasRules := hasNamed || h.patterns != (finder{})
 	isServedDomain := h.kind == CustomHost && h.serves
 	alwaysExists := h.kind == StaticHost || h.kind == BaseHost
-	return !hasRules && h.pixels == 0 && !isServedDomain && !alwaysExists
+	return !hasRules && !h.hasBuiltIns() && h.pixels == 0 && !isServedDomain && !alwaysExists
 }

@@ -260,13 +260,18 @@ func TestWhatComesBeforeARoute(t *testing.T) {
 		{"/{version}/{file}", "/install/p.sh", "installer"},
 		{"/{file}", "/install.sh", "route"},
 		{"/install/{file}", "/install/p.sh", "route"},
-		{"/*", "/install/p.sh", "route"},
+		{"/install.sh", "/install.sh", "exact route"},
+		{"/install/*", "/install/p.sh", "route"},
+		{"/*", "/install.sh", "installer"},
+		{"/*", "/install/p.sh", "installer"},
+		{"/*", "/install/other.sh", "route"},
 		{"/a", "/install/.sh", ""},
 		{"/a", "/installp.sh", ""},
 		{"/a", "/install/p", ""},
 		{"/{version}/{file}", "/apt/key", "apt"},
 		{"/apt/{file}", "/apt/key", "route"},
-		{"/*", "/apt/key", "route"},
+		{"/apt/*", "/apt/key", "route"},
+		{"/*", "/apt/key", "apt"},
 		{"/a", "/aptitude", ""},
 		{"/{a}/{b}", "/simple/rocket", "index"},
 		{"/simple/{b}", "/simple/rocket", "route"},
@@ -279,7 +284,7 @@ func TestWhatComesBeforeARoute(t *testing.T) {
 		{"/docs/*", "/docs/", "route"},
 	} {
 		p := file("p", routes(kind(catalog.RouteKind("").For(tt.route), route(tt.route))), "dl.test")
-		p.Installer, p.Apt = new(catalog.Installer), true
+		p.Installer, p.Apt = &catalog.Installer{Main: new(true)}, true
 		python := file("py", nil, "dl.test")
 		python.Type, python.Index = catalog.Python, &catalog.PythonProject{Project: "rocket"}
 		tab := mustBuild(t, newFakeSource().addDomain("acme", "dl.test").add(p).add(python).add(image("app", "dl.test")))

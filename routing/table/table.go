@@ -154,65 +154,6 @@ func (t *Table) claimed(name, owner string) *Host {
 // Pixel returns a pixel by ID, or nil.
 func (t *Table) Pixel(id string) *catalog.Pixel { return t.src.Pixel(id) }
 
-// Installer returns the package whose install script is at a path of a host, or nil. matched is the rule that
-// [Host.Match] found, or nil. It takes precedence, unless it would take the "install" of /install/NAME.sh for the
-// value of a variable.
-func (t *Table) Installer(h *Host, escapedPath string, matched *Rule) *catalog.Package {
-	rest, ok := strings.CutPrefix(escapedPath, "/install")
-	if !ok {
-		return nil
-	}
-
-	rest, ok = strings.CutSuffix(rest, ".sh")
-	if !ok {
-		rest, ok = strings.CutSuffix(rest, ".ps1")
-	}
-	if !ok {
-		return nil
-	}
-
-	name, hasSlash := strings.CutPrefix(rest, "/")
-	isMain := rest == "" && matched == nil                            // /install.sh
-	isNamed := hasSlash && name != "" && !hidesBuiltInFolder(matched) // /install/NAME.sh
-	if !isMain && !isNamed {
-		return nil
-	}
-	return t.src.Installer(h.owner, h.Domain(), name)
-}
-
-// Apt returns the packages of the apt repository to which a path of a host belongs, or nil. matched takes precedence
-// as for an installer.
-func (t *Table) Apt(h *Host, escapedPath string, matched *Rule) []*catalog.Package {
-	if !strings.HasPrefix(escapedPath, "/apt/") || hidesBuiltInFolder(matched) {
-		return nil
-	}
-	return t.src.AptPackages(h.owner, h.Domain())
-}
-
-// hidesBuiltInFolder reports whether a rule that matches a path below /install/ or /apt/ serves it instead of the gateway.
-// One that begins with a variable, such as /{version}/{file}, doesn't. matched may be nil.
-func hidesBuiltInFolder(matched *Rule) bool {
-	if matched == nil {
-		return false
-	}
-	return matched.Kind == CatchAllRule || matched.prefix() > len("/")
-}
-
-// RouteHidesInstaller reports whether a route answers at the path of an install script or in an apt repository. t may
-// be nil.
-func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
-	if t == nil {
-		return false
-	}
-
-	h := t.Host(host)
-	m := new(Match)
-	if h == nil || !h.Match(escapedPath, "", m) {
-		return false
-	}
-	return t.Installer(h, escapedPath, m.Rule) == nil && t.Apt(h, escapedPath, m.Rule) == nil
-}
-
 // PackageByID returns a package by ID, or nil.
 func (t *Table) PackageByID(id string) *catalog.Package { return t.src.Package(id) }
 

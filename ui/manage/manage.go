@@ -154,7 +154,13 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 		}
 	}
 	if links.Saved != "" && !links.Hidden {
-		if warnings := table.RouteWarnings(p); len(warnings) > 0 {
+		warnings := table.RouteWarnings(p)
+		for _, c := range routes.HiddenBuiltIns(p) {
+			if s.Catalog().MaySee(user, c.Package) && s.Catalog().MaySee(user, c.Rule.Package) {
+				warnings = append(warnings, c.String())
+			}
+		}
+		if len(warnings) > 0 {
 			sentence := func(text string) string { return page.Sentence("", text) }
 			links.Hidden = true
 			links.Saved = "Package saved, but check its routes. " + slicesx.Join(warnings[:min(len(warnings), maxWarnings)], " ", sentence)

@@ -265,7 +265,7 @@ func (g Gateway) Apt(p *catalog.Package, name string, byDistribution bool) (c Co
 	return Command{
 		ID: "apt", Label: "Install on Debian or Ubuntu", Hint: hint,
 		Text: first + "sudo " + g.curl() + "o /etc/apt/sources.list.d/" + file + " " + url + file + "\nsudo apt update && sudo apt install " + shell.Quote(cmp.Or(name, p.Name)),
-	}, g.Table().RouteHidesInstaller(g.HostName(p), "/apt/"+file) || g.Table().RouteHidesInstaller(g.HostName(p), "/apt/stable/InRelease")
+	}, g.Table().RouteHidesApt(g.HostName(p), p)
 }
 
 // FileURL returns the URL at which a route of a package leads to a released file, or else the file's own.

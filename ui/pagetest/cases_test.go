@@ -204,6 +204,10 @@ func TestPagesAboutReleases(t *testing.T) {
 		{"a route hides the apt repository", fake.Member, aptPath, with(withRepository, editing("p-agent", func(p *catalog.Package) {
 			p.Routes = append(slices.Clip(p.Routes), catalog.Route{ID: "apt", IncomingPath: "/apt/stable/{file}"})
 		})), []string{"A route already serves paths under"}},
+		{"a route hides the files of the apt repository", fake.Member, aptPath, with(withRepository, withCatchAll("/apt/pool/*")), []string{"A route already serves paths under"}},
+		{"a catch-all leaves the apt repository", fake.Member, aptPath, with(withRepository, withCatchAll("/*")), []string{"!A route already serves"}},
+		{"a catch-all leaves the installer", fake.Member, installerPath, with(fake.Released, withCatchAll("/*")), []string{"/install.ps1 | iex", "/install/agent.sh | sh"}},
+		{"saved with a route that hides apt", fake.Member, agentPage + "?tab=settings&saved=true", with(withRepository, withCatchAll("/apt/*")), []string{"hides the apt repository of acme/agent"}},
 		{"files of another package", fake.Member, "/releases/apt?package=p-all", with(withRepository, overlapping, editing("p-all", func(p *catalog.Package) { p.Apt = true })), []string{"has been read yet", "!acme-agent"}},
 	})
 }
@@ -313,4 +317,12 @@ func TestFilesNameNoPackageOfOthers(t *testing.T) {
 	if file := read(t, s.get("/download/over/package").Body); !strings.Contains(file, ",p-worker,,") {
 		t.Errorf("got %s, want the ID without a name", file)
 	}
+}
+
+// withCatchAll adds a catch-all to the package agent.
+func withCatchAll(path string) func(*fake.World) {
+	return editing("p-agent", func(p *catalog.Package) {
+		r := catalog.Route{ID: "added", Kind: catalog.CatchAllRoute, IncomingPath: path, OutgoingURL: new("https://old.example/*")}
+		p.Routes = append(slices.Clip(p.Routes), r)
+	})
 }

@@ -67,7 +67,7 @@ func newFixture(t *testing.T) *fixture {
 		return built
 	}
 	f.api = New(Options{
-		Options: api.Options{Catalog: c, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler)},
+		Options: api.Options{Catalog: c, Table: built, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler)},
 		Access:  f.access, Routes: publish.Checker{Table: built},
 		SQL: &sql.Runner{}, Status: func() wire.Status { return wire.Status{Name: "n1"} },
 		Ready: func() []wire.Check { return f.ready },

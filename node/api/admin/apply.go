@@ -55,7 +55,7 @@ type ApplyOptions struct {
 	// CommonFormat returns [document.PlanOptions].Format. If it is nil, that is zero.
 	CommonFormat func() int
 
-	// Table returns the routing table, for warnings about addresses that end. It may be nil.
+	// Table returns the routing table, for [api.AddressWarnings]. It may be nil.
 	Table func() *table.Table
 
 	// Lookups find restored statistics for new packages and pixels. It may be nil.
@@ -85,7 +85,7 @@ type Applied struct {
 	Plan    *document.Plan
 	Version uint64 // of the catalog that contains the changes
 
-	Warnings []string      // about addresses that end, and restored statistics
+	Warnings []string      // about addresses, and restored statistics
 	before   *catalog.View // on which the plan was made
 }
 
@@ -183,7 +183,7 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 	applied := &Applied{Plan: plan, Version: view.Version(), before: view}
 	if o.Table != nil {
 		whole := &catalog.Command{Time: options.Now, Actor: o.Actor, Ops: plan.Completed()}
-		applied.Warnings = api.EndedWarnings(o.Table().EndedAddresses(view, whole), maxEnded)
+		applied.Warnings = api.AddressWarnings(o.Table(), view, whole, maxEnded, nil) // a host has the packages of one owner
 	}
 	if o.DryRun {
 		return applied, 0, nil
@@ -438,7 +438,7 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 	if len(refused) > 0 {
 		return out, api.Rejected(refused)
 	}
-	ended := api.EndedWarnings(a.public.EndedAddresses(view, cmd), maxEnded)
+	warnings := api.AddressWarnings(a.opts.Routes.Table(), view, cmd, maxEnded, nil)
 	result, err := a.opts.Catalog.Propose(c.Context(), cmd)
 	if err != nil {
 		return out, err
@@ -452,7 +452,7 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 	}
 
 	effects := c.ExclusionEffects(view, cmd.Ops)
-	return commandResult{cmd.ID, result.Version, append(ended, effects.Warnings...), effects.Named}, nil
+	return commandResult{cmd.ID, result.Version, append(warnings, effects.Warnings...), effects.Named}, nil
 }
 
 // configurable has the kinds of objects that commands may create, update and delete.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -80,5 +81,25 @@ func TestExplanationHasTheProblemsOfItsRegistry(t *testing.T) {
 		if got := f.expect("GET", "/v1/explain?format=text&url=https://acme."+url, "", 200, want...); strings.Count(got, "\n! ") != len(want) {
 			t.Errorf("%s: got %s, want only the problems %q", url, got, want)
 		}
+	}
+}
+
+func TestFilesAndUpdatesWarnOfCollisionsWithInstallers(t *testing.T) {
+	const (
+		file = `{organizations: [{name: acme}], packages: [{owner: acme, name: rocket, id: rocket, type: file, domains: [get.acme.test], %s routes: [
+			{incoming_path: "/apt/*", outgoing_url: "https://old.test/apt/*"}, {incoming_path: "/*", outgoing_url: "https://old.test/*"}]}]}`
+		taken = "with this change, get.acme.test/install.sh serves the installer of acme/rocket instead of the route /* of acme/rocket; " +
+			"to keep the redirect, add a route /install.sh"
+		hidden = "the route /apt/* of acme/rocket hides the apt repository of acme/rocket at get.acme.test/apt/; change the route"
+	)
+
+	f := newFixture(t)
+	f.apply(fmt.Sprintf(file, ""), 200)
+	f.expect("POST", "/v1/apply?dry_run=true", fmt.Sprintf(file, "installer: true, apt: true,"), 200, taken, hidden)
+
+	w := f.do(f.api.Local(), "PATCH", "/v1/entries/acme/packages/rocket", `{"keys": {"installer": true, "apt": true}}`, "Content-Type", "application/json")
+	got := w.Header()["Warning"]
+	if len(got) != 2 || !strings.Contains(got[0], taken) || !strings.Contains(got[1], hidden) {
+		t.Errorf("update: got %d %s with warnings %q", w.Code, w.Body, got)
 	}
 }

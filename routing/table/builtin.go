@@ -1,0 +1,126 @@
+package table
+
+import (
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Install scripts and apt repositories are built in: a package switches them on, and the gateway serves them without a route.
+const (
+	scriptStem   = "/install" // of /install.sh
+	scriptFolder = "/install/"
+	aptFolder    = "/apt/"
+)
+
+var scriptEndings = []string{".sh", ".ps1"}
+
+// hidesBuiltIn reports whether a rule that matches a built-in path serves it instead of the gateway. r may be nil.
+//
+// A route needs a literal beginning for that, as /apt/* and /install.sh have. The exception is the main script, which is in no
+// folder: only /* yields to it. A route such as /{file} may lead to the project's own install.sh, and the installer is still
+// in its folder.
+func (r *Rule) hidesBuiltIn(isMainScript bool) bool {
+	switch {
+	case r == nil:
+		return false
+	case r.prefix() > len("/"):
+		return true
+	}
+	return isMainScript && r.Kind != CatchAllRule
+}
+
+// Installer returns the package whose install script is at a path of a host, or nil. matched is the rule that
+// [Host.Match] found, or nil.
+func (t *Table) Installer(h *Host, escapedPath string, matched *Rule) *catalog.Package {
+	name, ok := scriptName(escapedPath)
+	if !ok || !h.mayHaveBuiltIn(name) || matched.hidesBuiltIn(name == "") {
+		return nil
+	}
+	return t.src.Installer(h.owner, h.Domain(), name)
+}
+
+// scriptName returns the NAME of /install/NAME.sh, or "" for /install.sh. ok is false if the path isn't that of a script.
+func scriptName(path string) (name string, ok bool) {
+	if !strings.HasPrefix(path, scriptStem) {
+		return "", false
+	}
+
+	for _, ending := range scriptEndings {
+		stem, ok := strings.CutSuffix(path, ending)
+		if !ok {
+			continue
+		}
+		if stem == scriptStem {
+			return "", true
+		}
+		name, inFolder := strings.CutPrefix(stem, scriptFolder)
+		return name, inFolder && name != ""
+	}
+	return "", false
+}
+
+// Apt returns the packages of the apt repository to which a path of a host belongs, or nil. matched is as
+// for [Table.Installer].
+func (t *Table) Apt(h *Host, escapedPath string, matched *Rule) []*catalog.Package {
+	if !strings.HasPrefix(escapedPath, aptFolder) || !h.mayHaveBuiltIn(aptFolder) || matched.hidesBuiltIn(false) {
+		return nil
+	}
+	return t.src.AptPackages(h.owner, h.Domain())
+}
+
+// servesBuiltIn reports whether the gateway serves a path as an install script or in an apt repository.
+func (t *Table) servesBuiltIn(h *Host, escapedPath string, matched *Rule) bool {
+	return t.Installer(h, escapedPath, matched) != nil || t.Apt(h, escapedPath, matched) != nil
+}
+
+// RouteHidesInstaller reports whether a route answers at the path of an install script or in an apt repository. t may
+// be nil.
+func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
+	if t == nil {
+		return false
+	}
+
+	h := t.Host(host)
+	m := new(Match)
+	return h != nil && h.Match(escapedPath, "", m) && !t.servesBuiltIn(h, escapedPath, m.Rule)
+}
+
+// builtInKeys returns the keys under which a host counts what a package has switched on: the names that [scriptName]
+// returns, and [aptFolder].
+func builtInKeys(p *catalog.Package) (keys []string) {
+	if p.Installer != nil {
+		keys = append(keys, p.Name)
+	}
+	if hasMainScript(p) {
+		keys = append(keys, "")
+	}
+	if p.Apt {
+		keys = append(keys, aptFolder)
+	}
+	return keys
+}
+
+func hasMainScript(p *catalog.Package) bool {
+	return p.Installer != nil && p.Installer.Main != nil && *p.Installer.Main
+}
+
+// countBuiltIn adds or removes one of the [builtInKeys] in a host of this step.
+func (h *Host) countBuiltIn(step uint64, key string, in bool) {
+	if h.more == nil {
+		h.more = new(hostMore)
+	}
+	h.more.builtIn.update(step, nonZero(hashOf(key)), func(n int32) (int32, bool) {
+		n += delta(in)
+		return n, n > 0
+	})
+}
+
+// mayHaveBuiltIn reports whether a package of the host has a key, or one with the same hash. A lookup in the catalog
+// allocates, which a redirect of such a path must not.
+func (h *Host) mayHaveBuiltIn(key string) bool {
+	return h.more != nil && h.more.builtIn.get(nonZero(hashOf(key))) > 0
+}
+
+// hasBuiltIns reports whether a package of the host has an installer or is in its apt repository.
+func (h *Host) hasBuiltIns() bool { return h.more != nil && h.more.builtIn.n > 0 }

@@ -1,0 +1,194 @@
+package table
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Collision is a route that matches a path of an installer or an apt repository.
+type Collision struct {
+	Host, Path string
+	Package    *catalog.Package // with the installer, or in the repository
+	Rule       *Rule
+	Hidden     bool // the route serves the path
+}
+
+// String returns a warning. If the route doesn't serve the path, that is about a change: see [Table.NewCollisions].
+func (c Collision) String() string {
+	address := c.Host + c.Path
+	route := fmt.Sprintf("the route %s of %s/%s", c.Rule.Route.IncomingPath, c.Rule.Package.Owner, c.Rule.Package.Name)
+
+	what, ownRoute := "the installer", c.Path
+	if c.isApt() {
+		address = c.Host + aptFolder
+		what, ownRoute = "the apt repository", aptFolder+"*"
+	}
+	what += " of " + c.Package.Owner + "/" + c.Package.Name
+
+	if !c.Hidden {
+		return fmt.Sprintf("with this change, %s serves %s instead of %s; to keep the redirect, add a route %s", address, what, route, ownRoute)
+	}
+
+	remedy := "change the route"
+	if name, ok := scriptName(c.Path); ok && name == "" {
+		remedy += ", or set installer.main to false and use " + scriptFolder + c.Package.Name + strings.TrimPrefix(c.Path, scriptStem)
+	}
+	return fmt.Sprintf("%s hides %s at %s; %s", route, what, address, remedy)
+}
+
+func (c Collision) isApt() bool { return strings.HasPrefix(c.Path, aptFolder) }
+
+// HiddenBuiltIns returns where routes hide the installer or the apt repository of a package in the table, and where its routes hide
+// those of others. t may be nil.
+func (t *Table) HiddenBuiltIns(p *catalog.Package) []Collision {
+	if t == nil {
+		return nil
+	}
+
+	return slices.DeleteFunc(t.collisions([]*catalog.Package{p}), func(c Collision) bool {
+		involved := c.Package.ID == p.ID || c.Rule.id() == p.ID
+		return !c.Hidden || !involved
+	})
+}
+
+// NewCollisions returns what a valid command does to built-in paths: those that a route hides only afterwards, and those that
+// a catch-all loses to the gateway. t and view are from before the command. t may be nil.
+func (t *Table) NewCollisions(view *catalog.View, cmd *catalog.Command) []Collision {
+	if t == nil {
+		return nil
+	}
+
+	var changed []*catalog.Package
+	for i := range cmd.Ops {
+		p := cmd.Ops[i].Package
+		if p != nil && t.mayCollide(p) {
+			changed = append(changed, p)
+		}
+	}
+	if changed == nil {
+		return nil // spares most commands the cost of a preview
+	}
+
+	next, changes := view.Preview(cmd.Actor, cmd.Time, cmd.Ops)
+	if len(changes) == 0 {
+		return nil
+	}
+
+	type key struct{ host, path, packageID string }
+	wasHidden := map[key]bool{}
+	for _, c := range t.collisions(changed) {
+		wasHidden[key{c.Host, c.Path, c.Package.ID}] = c.Hidden
+	}
+
+	return slices.DeleteFunc(t.Update(next, changes).collisions(changed), func(c Collision) bool {
+		if c.Hidden {
+			return wasHidden[key{c.Host, c.Path, c.Package.ID}]
+		}
+		return !t.catchAllServes(c)
+	})
+}
+
+// mayCollide reports whether a package has built-in paths, or is at a host that has some.
+func (t *Table) mayCollide(p *catalog.Package) bool {
+	return builtInKeys(p) != nil || slices.ContainsFunc(t.hostNames(p), func(name string) bool {
+		h := t.claimed(name, p.Owner)
+		return h != nil && h.hasBuiltIns()
+	})
+}
+
+// catchAllServes reports whether the route of a collision in another table is a catch-all that serves the path in this one.
+func (t *Table) catchAllServes(c Collision) bool {
+	h := t.claimed(c.Host, c.Package.Owner)
+	if h == nil || c.Rule.Kind != CatchAllRule {
+		return false
+	}
+
+	r := h.matchTarget(c.Path).Rule
+	isSameRoute := r != nil && r.id() == c.Rule.id() && r.routeID() == c.Rule.routeID()
+	return isSameRoute && !t.servesBuiltIn(h, c.Path, r)
+}
+
+// collisions returns those on the hosts of some packages, whether the hosts are served or not.
+func (t *Table) collisions(pkgs []*catalog.Package) (found []Collision) {
+	var owners []string
+	hosts := map[*Host]bool{}
+	for _, p := range pkgs {
+		for _, name := range t.hostNames(p) {
+			h := t.claimed(name, p.Owner)
+			if h != nil && h.hasBuiltIns() {
+				hosts[h] = true
+				owners = append(owners, p.Owner)
+			}
+		}
+	}
+	slices.Sort(owners)
+
+	for _, owner := range slices.Compact(owners) {
+		for p := range t.src.PackagesOf(owner) {
+			if p.Installer == nil && !p.Apt {
+				continue
+			}
+			for _, name := range t.hostNames(p) {
+				h := t.claimed(name, owner)
+				if hosts[h] {
+					found = append(found, t.collisionsAt(h, p, scriptPaths(p))...)
+					found = append(found, t.collisionsAt(h, p, aptPaths(p))...)
+				}
+			}
+		}
+	}
+	return found
+}
+
+// collisionsAt returns a collision for each route that matches some paths of a package, with the first such path.
+func (t *Table) collisionsAt(h *Host, p *catalog.Package, paths []string) (found []Collision) {
+	for _, path := range paths {
+		r := h.matchTarget(path).Rule
+		if r == nil {
+			continue
+		}
+
+		c := Collision{Host: h.name, Path: path, Package: p, Rule: r, Hidden: !t.servesBuiltIn(h, path, r)}
+		isKnown := slices.ContainsFunc(found, func(o Collision) bool { return o.Rule == r && o.Hidden == c.Hidden })
+		if !isKnown {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+// scriptPaths returns the paths of a package's install scripts, the main ones first.
+func scriptPaths(p *catalog.Package) (paths []string) {
+	var stems []string
+	if hasMainScript(p) {
+		stems = append(stems, scriptStem)
+	}
+	if p.Installer != nil {
+		stems = append(stems, scriptFolder+p.Name)
+	}
+
+	for _, stem := range stems {
+		for _, ending := range scriptEndings {
+			paths = append(paths, stem+ending)
+		}
+	}
+	return paths
+}
+
+// aptPaths returns a sample of each kind of path that an installation of a package with apt requests.
+func aptPaths(p *catalog.Package) []string {
+	if !p.Apt {
+		return nil
+	}
+
+	deb := "pool/" + strings.Repeat("0", 64) + "/package_amd64.deb"
+	return []string{aptFolder + p.Owner + ".sources", aptFolder + "stable/InRelease", aptFolder + deb}
+}
+
+// RouteHidesApt reports whether a route serves paths that apt needs to install a package from a host. t may be nil.
+func (t *Table) RouteHidesApt(host string, p *catalog.Package) bool {
+	return slices.ContainsFunc(aptPaths(p), func(path string) bool { return t.RouteHidesInstaller(host, path) })
+}
