@@ -12,7 +12,7 @@ import (
 const maxRouteWarnings = 20
 
 // RouteWarnings describes the routes of packages that don't do what they seem to say: those in another server's spelling,
-// those that get no request, and those that lose requests to a later one of their package.
+// those without HTTPS, those that get no request, and those that lose requests to a later one of their package.
 func RouteWarnings(pkgs ...*catalog.Package) (texts []string) {
 	until := time.Now().Add(maxOverlapTime)
 	complete := true
@@ -38,6 +38,9 @@ func warningsOf(p *catalog.Package, losses []loss) (texts []string) {
 	for i := range p.Routes {
 		for _, text := range misspellings(&p.Routes[i]) {
 			warn(&p.Routes[i], text)
+		}
+		if onlyPlainHTTP(&p.Routes[i]) {
+			warn(&p.Routes[i], plainHTTPWarning)
 		}
 	}
 	for _, l := range losses {

@@ -144,6 +144,9 @@ func TestPagesAboutPackages(t *testing.T) {
 	checkCases(t, []pageCase{
 		{"a domain that another owner has", fake.Member, "/packages/acme/docker/server?tab=settings", taken, []string{images + " Not verified"}},
 		{"it needs records", fake.Member, "/packages/edit?package=p-server", taken, []string{"At the DNS provider of " + images, "!no longer served"}},
+		{"saved with a route without HTTPS", fake.Member, agentPage + "?tab=settings&saved=true", editing("p-agent", func(p *catalog.Package) {
+			p.Routes = []catalog.Route{{ID: "r", IncomingPath: "/old", OutgoingURL: new("http://old.example/agent")}}
+		}), []string{"leads to an address without HTTPS"}},
 		{"saved with a verified domain", fake.Member, "/packages/acme/docker/server?saved=true", nil, []string{"The changes are live"}},
 		{"an unverified domain, not saved", fake.Member, "/packages/acme/python/acme-cli", unverified, []string{"!is saved"}},
 		{"a path to try, not saved", fake.Member, agentPage + "?tab=settings&try=/tried", nil, []string{"!/tried"}},

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -309,43 +307,6 @@ func (a *API) warn(w io.Writer, plan *document.Plan) {
 	for _, text := range table.RouteWarnings(changed...) {
 		fmt.Fprintln(w, "warning:", text)
 	}
-	for _, p := range changed {
-		for i := range p.Routes {
-			if onlyPlainHTTP(&p.Routes[i]) {
-				fmt.Fprintf(w, "warning: %s of %s/%s leads to an address without HTTPS, which browsers, apt and others refuse after an HTTPS request; use https:// if the host has it, or add an origin that does\n",
-					p.Routes[i].IncomingPath, p.Owner, p.Name)
-			}
-		}
-	}
-}
-
-var withoutVariables = strings.NewReplacer("{", "", "}", "", "%", "")
-
-// onlyPlainHTTP reports whether a route leads to hosts on the internet, none of which has HTTPS.
-func onlyPlainHTTP(r *catalog.Route) bool {
-	if r.OutgoingURL == nil {
-		return false
-	}
-	return !slices.ContainsFunc(append([]string{*r.OutgoingURL}, r.FailoverOrigins...), func(to string) bool {
-		if !strings.HasPrefix(strings.ToLower(to), "http:") {
-			return true
-		}
-		u, err := url.Parse(withoutVariables.Replace(to))
-		if err != nil {
-			return true
-		}
-		return isLocalName(u.Hostname())
-	})
-}
-
-// isLocalName reports whether a host is an IP address, or a name that isn't in the public DNS.
-func isLocalName(host string) bool {
-	if _, err := netip.ParseAddr(host); err == nil {
-		return true
-	}
-
-	dot := strings.LastIndexByte(host, '.')
-	return dot < 0 || slices.Contains([]string{"localhost", "local", "internal", "lan", "arpa", "test"}, host[dot+1:])
 }
 
 // mistakes returns an error with the first errors of a file, and the number of the others.

@@ -103,3 +103,14 @@ func TestFilesAndUpdatesWarnOfCollisionsWithInstallers(t *testing.T) {
 		t.Errorf("update: got %d %s with warnings %q", w.Code, w.Body, got)
 	}
 }
+
+func TestUpdatesWarnOfRoutesWithoutHTTPSAsFilesDo(t *testing.T) {
+	f := newFixture(t)
+	f.apply(`{organizations: [{name: acme}], packages: [{owner: acme, name: cli, id: cli, type: file, incoming_path: /cli}]}`, 200)
+
+	const change = `{"keys": {"routes": [{"incoming_path": "/cli", "outgoing_url": "http://old.example/cli"}]}}`
+	w := f.do(f.api.Local(), "PATCH", "/v1/entries/acme/packages/cli", change, "Content-Type", "application/json")
+	if got := w.Header().Get("Warning"); w.Code != 200 || !strings.Contains(got, "without HTTPS") {
+		t.Errorf("got %d %s with the warning %q", w.Code, w.Body, got)
+	}
+}
