@@ -32,7 +32,7 @@ func gzipped(data []byte) []byte {
 func tarred(name string, data []byte) []byte {
 	var b bytes.Buffer
 	a := tar.NewWriter(&b)
-	a.AddFS(fstest.MapFS{"GeoLite2/COPYRIGHT.txt": {Data: []byte("text")}, name: {Data: data}})
+	a.AddFS(fstest.MapFS{"GeoLite2/COPYRIGHT.txt": {Data: []byte("text")}, "GeoLite2/._attributes.mmdb": {Data: []byte("of macOS")}, name: {Data: data}})
 	a.Close()
 	return b.Bytes()
 }
@@ -51,9 +51,25 @@ const site = "https://geo.test"
 
 func serve(t *testing.T, content map[string][]byte, modified time.Time) *internet {
 	i := &internet{content: content, modified: modified}
-	http.DefaultClient.Transport = i
-	t.Cleanup(func() { http.DefaultClient.Transport = nil })
+	useTransport(t, i)
 	return i
+}
+
+func useTransport(t *testing.T, transport http.RoundTripper) {
+	before := client.Transport
+	client.Transport = transport
+	t.Cleanup(func() { client.Transport = before })
+}
+
+// handlerTransport answers all requests with a handler.
+type handlerTransport http.HandlerFunc
+
+func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	h(w, r)
+	resp := w.Result()
+	resp.Request = r
+	return resp, nil
 }
 
 func (i *internet) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -119,11 +135,109 @@ func TestUpdateUnpacksArchives(t *testing.T) {
 			if _, changed, err = o.Update(t.Context(), now); err != nil || changed || web.since != built.UTC().Format(http.TimeFormat) {
 				t.Errorf("fetched again: %v, %v; If-Modified-Since: %s", changed, err, web.since)
 			}
-			if left, _ := filepath.Glob(o.File + ".*"); len(left) != 0 {
+			if left, _ := filepath.Glob(o.File + partSuffix + "*"); len(left) != 0 {
 				t.Errorf("temporary files left: %v", left)
 			}
 		})
 	}
+}
+
+func TestUpdateReplacesFilesFromElsewhere(t *testing.T) {
+	made := time.Now().Add(-time.Hour)
+	serve(t, map[string][]byte{"/country": build(t, "country", made, dutch), "/city": build(t, "city", made, dutch)}, made)
+	file := filepath.Join(t.TempDir(), "country.mmdb")
+	expectDownload := func(when, kind string) {
+		t.Helper()
+		if d, changed, err := (Origin{site + "/" + kind, file}).Update(t.Context(), time.Now()); err != nil || !changed || d.Type != kind {
+			t.Errorf("%s: %+v, changed %v, %v", when, d, changed, err)
+		}
+	}
+
+	expectDownload("at first", "country")
+	expectDownload("with another URL", "city")
+	write(t, file, build(t, "old", made.AddDate(-1, 0, 0), dutch))
+	expectDownload("after an old file was copied there", "city")
+}
+
+func TestUpdateRemovesWhatKilledDownloadsLeft(t *testing.T) {
+	serve(t, map[string][]byte{"/x": build(t, "x", time.Now(), dutch)}, time.Now())
+	o := Origin{URL: site + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}
+	abandoned, running := o.File+partSuffix+"1", o.File+partSuffix+"2"
+	yesterday := time.Now().AddDate(0, 0, -1)
+	if err := errors.Join(os.WriteFile(abandoned, nil, 0o600), os.WriteFile(running, nil, 0o600), os.Chtimes(abandoned, yesterday, yesterday)); err != nil {
+		t.Fatal(err)
+	}
+
+	_, _, err := o.Update(t.Context(), time.Now())
+	if left, _ := filepath.Glob(o.File + partSuffix + "*"); err != nil || !slices.Equal(left, []string{running}) {
+		t.Errorf("left %q, %v", left, err)
+	}
+}
+
+func TestUpdateThroughARedirectToAPrivateBucket(t *testing.T) {
+	data := build(t, "x", time.Now(), dutch)
+	useTransport(t, handlerTransport(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Host == "geo.test":
+			http.Redirect(w, r, "https://bucket.test"+r.URL.Path, http.StatusFound)
+		case r.Referer() != "":
+			t.Errorf("the bucket learns of %s", r.Referer())
+		case r.URL.Path == "/2026-10":
+			w.Write(data)
+		default:
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+
+	o := Origin{URL: site + "/" + Month + "?license_key=hidden-word", File: filepath.Join(t.TempDir(), "country.mmdb")}
+	if _, changed, err := o.Update(t.Context(), time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)); err != nil || !changed {
+		t.Errorf("changed %v, %v", changed, err)
+	}
+}
+
+// trickle sends a response of one byte a minute, and then stalls.
+type trickle struct {
+	request *http.Request
+	bytes   int
+}
+
+func (s *trickle) RoundTrip(r *http.Request) (*http.Response, error) {
+	s.request = r
+	return &http.Response{StatusCode: http.StatusOK, Request: r, Body: io.NopCloser(s)}, nil
+}
+
+func (s *trickle) Read(p []byte) (int, error) {
+	if s.bytes == 0 {
+		<-s.request.Context().Done()
+		return 0, context.Cause(s.request.Context())
+	}
+	time.Sleep(time.Minute)
+	s.bytes--
+	return copy(p, "x"), nil
+}
+
+func TestUpdateEndsIfTheDownloadStalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		useTransport(t, &trickle{bytes: 10})
+		began := time.Now()
+		_, _, err := Origin{URL: site + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}.Update(t.Context(), began)
+		if took := time.Since(began); !errors.Is(err, errStalled) || took != 10*time.Minute+stallTimeout {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
+
+func TestUpdaterWaitsLongerAfterEachFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		web, path := serve(t, map[string][]byte{}, time.Now()), filepath.Join(t.TempDir(), "country.mmdb")
+		go NewUpdater(nil, Open(Options{Country: path}), Origin{URL: site + "/x", File: path}, Origin{}).Serve(t.Context())
+
+		web.expect(t, 0, "GET /x")
+		for _, hours := range []time.Duration{1, 2, 4, 8, 16, 24, 24} {
+			web.expect(t, hours*time.Hour-time.Second)
+			web.expect(t, time.Second, "GET /x")
+		}
+	})
 }
 
 func TestUpdateReplacesDamagedFiles(t *testing.T) {
@@ -141,11 +255,13 @@ func TestFailedUpdatesKeepTheFileAndHideSecrets(t *testing.T) {
 	good := build(t, "x", time.Now(), dutch)
 	flipped := bytes.Clone(good)
 	copy(flipped, bytes.Repeat([]byte{0xff}, 24)) // invalidates the first nodes of the tree
+	wrongSum := gzipped(tarred("x.mmdb", good))
+	wrongSum[len(wrongSum)-8]++
 	serve(t, map[string][]byte{
 		"/page": []byte("<html>log in first</html>"), "/half": good[:len(good)/2], "/truncated.gz": gzipped(good)[:100],
-		"/damaged": flipped, "/none.tar": tarred("README", nil),
+		"/damaged": flipped, "/none.tar": tarred("README", nil), "/sum.tar.gz": wrongSum,
 	}, time.Time{})
-	for _, address := range []string{site + "/page", site + "/half", site + "/truncated.gz", site + "/damaged", site + "/none.tar", site + "/missing", "https://down.test/x", "no address"} {
+	for _, address := range []string{site + "/page", site + "/half", site + "/truncated.gz", site + "/damaged", site + "/none.tar", site + "/sum.tar.gz", site + "/missing", "https://down.test/x", "no address"} {
 		t.Run(address, func(t *testing.T) {
 			o := Origin{URL: strings.Replace(address, "https://", "https://user:hidden-word@", 1) + "?license_key=hidden-word", File: filepath.Join(t.TempDir(), "country.mmdb")}
 			if err := os.WriteFile(o.File, good, 0o600); err != nil {
