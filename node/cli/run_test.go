@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"io"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,6 +31,24 @@ func TestGeoErrors(t *testing.T) {
 				t.Errorf("exit code %d, message %q", code, stderr)
 			}
 		})
+	}
+}
+
+func TestGeoUpdateAsRootLeavesItsFolderToTheNode(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	const nodeUser = 12345
+	dir := t.TempDir()
+	noError(t, os.Chown(dir, nodeUser, nodeUser))
+	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "no database") }))
+	defer origin.Close()
+
+	runCLI(t, "geo", "update", "--data-dir", dir, "--geo-asn-url", origin.URL)
+	info, err := os.Stat(filepath.Join(dir, "geo"))
+	noError(t, err)
+	if owner := info.Sys().(*syscall.Stat_t).Uid; owner != nodeUser {
+		t.Errorf("the folder belongs to user %d", owner)
 	}
 }
 

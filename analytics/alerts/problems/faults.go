@@ -88,7 +88,7 @@ var faultTexts = map[string]faultText{
 	},
 	MonthFilesDamaged: {check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may be missing these events.", remedy: "Copy the files back from another analytics node or the archive."},
 	ProxyUntrusted:    {check: Statistics, title: "Clients of NODES can’t be told apart", effect: "Downloads continue, but their sources, countries and companies are wrong."},
-	NetworkDatabase:   {check: Statistics, title: "A network database on NODES must be replaced", remedy: "Run `tallygate geo update`."},
+	NetworkDatabase:   {check: Statistics, title: "A network database on NODES must be replaced", remedy: "Run `tallygate geo update`. If the node has settings for its databases, pass them as flags."},
 	ClockDoubted:      {check: Clocks, title: "Old data isn’t being deleted on NODES", remedy: "Check the machine’s clock."},
 	ArchiveFails:      {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would be missing the latest events.", remedy: "Check the directory or bucket set in --archive-url."},
 	RowsHeld: {
