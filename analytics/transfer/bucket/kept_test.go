@@ -223,3 +223,52 @@ func TestTheOnlyCopyOfADayWithGreaterTotalsStays(t *testing.T) {
 	}
 	expectRestored(t, "with the kept file", dir, figures(t, h.Store))
 }
+
+// copyStore merges another node's store into a history, as a node that catches up does.
+func copyStore(t *testing.T, h, peer *history) {
+	t.Helper()
+	path, contents, err := peer.Snapshot(t.Context())
+	must(t, err)
+	f, err := os.Open(path)
+	must(t, err)
+	defer f.Close()
+
+	path, err = h.Receive(f)
+	must(t, err)
+	_, err = h.Verify(t.Context(), path, contents)
+	must(t, err)
+	must(t, h.Merge(t.Context(), path))
+	must(t, h.Restore(t.Context(), path, t.Context().Err))
+}
+
+func TestAMonthsFileStaysUntilTheDaysThatReplaceItAreWritten(t *testing.T) {
+	h := oldHistory(t)
+	to, dir := newDirectory(t)
+	failing := &hookedDestination{to, func(name string) error {
+		if dayFile.MatchString(name) && monthOf(name) == daysAgo(200).Format(monthLayout) {
+			return errors.New("disk full")
+		}
+		return nil
+	}}
+	a := keeping(newArchive(t, failing, "n1", h, nodeRetention), 0)
+	syncAt(t, a, 0)
+	want := figures(t, h.Store)
+
+	peer := newHistory(t, "n1", store.Options{Retention: nodeRetention})
+	for _, ago := range []int{400, 200, 1} {
+		peer.download("p", daysAgo(ago), "")
+	}
+	peer.age()
+	copyStore(t, h, peer)
+	if a.Sync(t.Context()) == nil {
+		t.Fatal("the round wrote no day of the old month")
+	}
+	expectRestored(t, "after the failed round", dir, want)
+
+	a.opts.Destination = to
+	syncAt(t, a, 0)
+	syncAt(t, a, 3*time.Hour)
+	if got := filesWith(t, dir, "version = '2'"); len(got) != 1 {
+		t.Errorf("once the day is written, download 2 is in %q", got)
+	}
+}

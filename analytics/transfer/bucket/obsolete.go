@@ -13,11 +13,11 @@ import (
 )
 
 // listTheRest decides about the files that the round doesn't write. It returns those that are obsolete, and lists
-// the others: a new database knows no files, and the archive may have the only copy. whole tells whether the archive
-// has a file for each day.
-func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string, err error) {
+// the others: a new database knows no files, and the archive may have the only copy. unwritten are the months
+// in which the archive lacks the file of a day.
+func (r *round) listTheRest(ctx context.Context, unwritten []string) (obsolete []string, err error) {
 	superseded := r.superseded()
-	whole = whole && !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
+	whole := len(unwritten) == 0 && !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
 
 	rest := r.theRest()
 	var deleted daySet
@@ -34,6 +34,8 @@ func (r *round) listTheRest(ctx context.Context, whole bool) (obsolete []string,
 		case r.current[name]:
 		case deleted.areIn(name):
 			r.list.Kept = append(r.list.Kept, name)
+		case slices.Contains(unwritten, monthOf(name)) && !r.hasExpired(monthOf(name)):
+			// A copy of another store turns months into days again, so this file may have the rows of that day.
 		case superseded(name):
 			remove = true
 		case whole:

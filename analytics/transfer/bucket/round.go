@@ -116,7 +116,7 @@ func (r *round) copyEvents(ctx context.Context) error {
 		return addErr
 	}
 
-	obsolete, err := r.listTheRest(ctx, addErr == nil)
+	obsolete, err := r.listTheRest(ctx, r.unwrittenMonths(added, addErr))
 	if err != nil {
 		return err
 	}
@@ -139,6 +139,17 @@ func (r *round) copyEvents(ctx context.Context) error {
 		r.tableErr = r.updateTables(ctx, days)
 	}
 	return removeErr
+}
+
+// unwrittenMonths returns the months of the added days whose files couldn't be written.
+func (r *round) unwrittenMonths(added []store.Day, addErr error) (months []string) {
+	for _, day := range added {
+		name := r.dayName(day)
+		if _, isListed := r.list.Files[name]; !isListed && addErr != nil {
+			months = append(months, monthOf(name))
+		}
+	}
+	return months
 }
 
 // updateTables commits the files of a complete round.
