@@ -27,7 +27,9 @@ type Coverage struct {
 
 	Totals bool `json:"totals,omitempty"` // the node serves PathTotals; older versions don't
 
-	missingHeldRow time.Time // see [store.Store.OldestMissingHeldRow]; known only of this node's store
+	// These are known only of this node's store.
+	holdsRows      bool      // see [store.Store.HoldsRows]
+	missingHeldRow time.Time // see [store.Store.OldestMissingHeldRow]
 }
 
 // Contains reports whether a store has, and will keep, all events of another one. Only then may the other be given up.

@@ -42,9 +42,10 @@ func (c Coverage) retainsFrom() time.Time {
 	return c.RetainsFrom
 }
 
-// keepsLonger reports whether a store keeps rows that another one deletes, or would if it had them.
+// keepsLonger reports whether a store or its archive keeps rows that another one deletes, or would if it had them.
 func (c Coverage) keepsLonger(other Coverage) bool {
-	return c.outlasts(other) || c.retainsFrom().Add(expiryLag).Before(other.retainsFrom())
+	archivesDeletedDays := c.holdsRows && len(other.Expired) > 0
+	return archivesDeletedDays || c.outlasts(other) || c.retainsFrom().Add(expiryLag).Before(other.retainsFrom())
 }
 
 // longestFirst is the order in which stores are copied.
@@ -64,7 +65,7 @@ func (c *CatchUp) checkLastResort(ours Coverage, from Other, nodes []Peer, other
 	}
 
 	// All other stores must answer.
-	const unreachable = "it has a shorter --retention, and node %s, which may have older events, is not responding; start or remove that node"
+	const unreachable = "it keeps events for a shorter time, and node %s, which may have older events, is not responding; start or remove that node"
 	silent := c.silentMember(nodes, append([]Other{from}, others...))
 	if silent != "" {
 		return false, fmt.Errorf(unreachable, silent)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
 )
 
 func TestShorterRetentionIsCopiedLast(t *testing.T) {
@@ -41,6 +42,22 @@ func TestShorterRetentionIsCopiedLast(t *testing.T) {
 		reading, err := (&CatchUp{}).checkLastResort(test.ours, from, []Peer{from.Peer, test.node}, test.others, test.streams)
 		if reading != test.reading || (err == nil) != (test.waits == "") || err != nil && !strings.Contains(err.Error(), test.waits) {
 			t.Errorf("%s: got %v, %v", name, reading, err)
+		}
+	}
+}
+
+func TestAnArchivingStoreReadsStreamsBeforeItCopies(t *testing.T) {
+	limit := time.Now().AddDate(0, 0, -90)
+	ours, theirs := upTo(5), upTo(9)
+	ours.KeptSince, ours.DeletesUntil = time.Now(), limit
+	theirs.RetainsFrom, theirs.Expired = limit, []store.Period{{From: limit.AddDate(0, 0, -1), To: limit}}
+
+	from := Other{Peer{ID: "a", Analytics: true, Alive: true}, theirs}
+	streams := []status.Stream{{Node: "a", Sequence: 5, Segments: []spool.Segment{{Incarnation: "1", First: 1}}}}
+	for _, ours.holdsRows = range []bool{false, true} {
+		reading, err := (&CatchUp{}).checkLastResort(ours, from, []Peer{from.Peer}, nil, streams)
+		if reading != ours.holdsRows || err != nil {
+			t.Errorf("holds rows: %v; reads first: %v, %v", ours.holdsRows, reading, err)
 		}
 	}
 }
