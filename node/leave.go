@@ -216,6 +216,8 @@ func describeLoss(name string, only analytics.LastCopy, storing []cluster.Member
 			"start it with analytics until another node has copied them"
 	case only.Unreadable:
 		return "node " + name + " can't read its database, which may have events that no other node has", seeStatus
+	case only.Unarchived:
+		return "node " + name + " holds old events for its archive, which isn't up to date", seeStatus
 	}
 
 	var parts []string
