@@ -39,13 +39,13 @@ CONFORMANCE   := v0.0.0-20260831232431-97274622c111
 # The binary takes its version from the commit that it is built from, or from VERSION, for
 # sources without git.
 GO_LDFLAGS := -s -w $(if $(VERSION),-X github.com/tallygate/tallygate/node/version.Version=$(VERSION))
-GOFILES := $(shell git ls-files -co --exclude-standard '*.go' 2>/dev/null)
 
 # Styles, scripts and logos are committed as built; UI_SUMS has the hashes of their sources.
 UI_SOURCES := $(shell find ui/page/assets/src -type f 2>/dev/null | sort) $(wildcard ui/*/*.css) ui/build.mjs ui/world.mjs ui/badge/logos.mjs ui/package.json ui/package-lock.json
 UI_SUMS    := ui/page/assets/sources.sha256
 NODE_MODULES := ui/node_modules/.package-lock.json
-SOURCES    := $(GOFILES) $(wildcard ui/*/templates/* ui/page/assets/dist/* docs/*.md docs/*/*) go.mod go.sum $(UI_SUMS)
+# Go decides whether a binary is up to date, because it also knows the tags, the flags and its own version.
+SOURCES := FORCE $(UI_SUMS)
 
 # A demonstration keeps its data apart from a node's, unless DATA says where.
 DEMO_DATA := $(DATA)
@@ -88,7 +88,7 @@ $(CLIENTS): $(SOURCES)
 .PHONY: clients
 clients: $(CLIENTS) ## The client for Linux, macOS and Windows on amd64 and arm64, into bin/client
 
-bin/demo: $(wildcard scripts/demo/*.go scripts/sample/*.go node/welcome/*.go) go.mod go.sum | setup-build
+bin/demo: FORCE | setup-build
 	go build -ldflags '-s -w' -o $@ ./scripts/demo
 
 $(NODE_MODULES): ui/package.json ui/package-lock.json | setup-ui
@@ -204,7 +204,7 @@ race: $(NODE_MODULES) setup-test ## Unit tests under the race detector
 	go test -race -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/)
 
 # Packages that start goroutines, with `go` or with a method Go. `make race` also has those whose actors others start.
-CONCURRENT = $(sort $(dir $(shell grep -lE '^\s+go [a-zA-Z]|\.Go\b' $(filter-out %_test.go scripts/%,$(GOFILES)))))
+CONCURRENT = $(sort $(dir $(shell grep -lE '^\s+go [a-zA-Z]|\.Go\b' $(filter-out %_test.go scripts/%,$(shell git ls-files -co --exclude-standard '*.go')))))
 
 .PHONY: race-quick
 race-quick: $(NODE_MODULES) setup-test ## The quick tests of the packages with goroutines of their own, under the race detector
@@ -308,6 +308,9 @@ vulnerabilities: $(TOOLS)/govulncheck
 PINNED := $(TOOLS)/pinned
 $(PINNED)/%:
 	@mkdir -p $(@D) && rm -f $(@D)/$(firstword $(subst @, ,$*))@* && touch $@
+
+# These read Go's own sources, so they must be built by the same version.
+$(TOOLS)/golangci-lint $(TOOLS)/govulncheck: $(PINNED)/go@$(firstword $(shell go env GOVERSION 2>/dev/null))
 
 $(TOOLS)/actionlint: $(PINNED)/actionlint@$(ACTIONLINT) | setup-build
 	GOBIN=$(TOOLS) go install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT)
