@@ -14,15 +14,15 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the binary takes its version from the tag
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
           check-latest: true
           cache: false
-      - run: make release
+      - run: make release VERSION="$GITHUB_REF_NAME"
       - name: Make a draft of the release
-        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." bin/release/*
+        run: gh release create "$GITHUB_REF_NAME" --draft --prerelease="$PRERELEASE" --verify-tag --notes "See CHANGELOG.md." bin/release/*
         env:
+          PRERELEASE: ${{ contains(github.ref_name, '-') }}
           GH_TOKEN: ${{ github.token }}

@@ -15,6 +15,10 @@ scripts/package/clients.sh bin/client $out "$version"
 scripts/package/installers.sh $out "$version"
 "$tools"/cyclonedx-gomod app -json -licenses -main node/tallygate -output "$out/tallygate-$version.cdx.json" .
 cd $out
+# GitHub would replace the tilde of a pre-release's package, and the checksums would name a missing file.
+for package in *.deb; do
+	[[ $package != *~* ]] || mv -- "$package" "${package//\~/.}"
+done
 sha256sum -- * >SHA256SUMS
 [[ -z $key ]] || gpg --batch --local-user "$key" --armor --detach-sign SHA256SUMS
 ls -l
