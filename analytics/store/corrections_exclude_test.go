@@ -160,3 +160,19 @@ func TestExclusionsWaitWhileReplacedFilesFillTheDisk(t *testing.T) {
 	rejudge(t, s)
 	expectRows(t, s, exclusionsInFiles, "1.0,NULL; spam,NULL")
 }
+
+func TestAnExclusionKeepsTheTotalsOfExpiredDaysInAFile(t *testing.T) {
+	s, later := open(t, Options{Retention: untilMidMarch(), Clock: trusted}), time.Now().AddDate(0, 0, 2)
+	for i, day := range []int{4, 25} {
+		mustWrite(t, s, message(uint64(i+1), downloadOf("1.0", dayOf2024(3, day)), downloadOf("spam", dayOf2024(3, day))))
+	}
+	repeat(t, s.MoveMonth, later)
+	repeat(t, s.Roll, time.Now())
+	if days, err := s.Expire(t.Context(), later); err != nil || days != 1 {
+		t.Fatalf("%d days expired: %v", days, err)
+	}
+
+	newCatalog(t).applyTo(t, s, excluding("version=spam"))
+	repeat(t, s.Roll, later)
+	expectRows(t, s, `SELECT day(day), sum(downloads) FROM daily GROUP BY ALL ORDER BY ALL`, "4,2; 25,1")
+}

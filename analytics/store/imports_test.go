@@ -2,6 +2,7 @@ package store
 
 import (
 	"crypto/rand"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -134,5 +135,26 @@ func TestANewSaltChangesNoLineButAnotherNetworkDoes(t *testing.T) {
 	again.Country = "ES"
 	if !sourcesDiffer(&again, &stored) {
 		t.Error("an address in another country isn't noticed in the next month")
+	}
+}
+
+func TestALineIsFoundOnlyForItsPixelAndComparedByItsVariables(t *testing.T) {
+	at := time.Now().AddDate(0, 0, -2)
+	view := func(pixel, plan string) *event.Event {
+		return &event.Event{
+			ID: event.NewID(at), Time: at, Type: event.PixelFetch, Owner: "acme", PixelID: pixel,
+			UniqueID: "7", Variables: []event.Variable{{Name: "plan", Value: plan}}, Countable: true,
+		}
+	}
+	s := open(t, Options{})
+	mustWrite(t, s, message(1, view("docs", "free")))
+
+	rows, err := s.FindRows(t.Context(), []*event.Event{view("docs", "free"), view("docs", "pro"), view("blog", "free")})
+	differs := map[int]bool{}
+	for _, row := range rows {
+		differs[row.Event] = row.Differs
+	}
+	if want := map[int]bool{0: false, 1: true}; err != nil || !maps.Equal(differs, want) {
+		t.Errorf("got %v and error %v, want %v", differs, err, want)
 	}
 }
