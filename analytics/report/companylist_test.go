@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,5 +106,51 @@ func TestCompanyListIsTheSameFromRowsAndTotals(t *testing.T) {
 		got, err := rolled.Companies(t.Context(), q, list)
 		want, errOfRows := rows.Companies(t.Context(), q, list)
 		compareResults(t, fmt.Sprintf("%+v", q), got, want, err, errOfRows)
+	}
+}
+
+// downloadsOf returns downloads of a package by a company, each from another source.
+func downloadsOf(company, packageID string, at time.Time, n int) (events []*event.Event) {
+	for range n {
+		events = append(events, served(event.BinaryDownload, func(e *event.Event) {
+			e.Time, e.PackageID, e.Company, e.NetworkType = at, packageID, company, "business"
+		}))
+	}
+	return events
+}
+
+func TestACompanyGrowsAsSoonAsItReachesBothLimits(t *testing.T) {
+	var events []*event.Event
+	for name, counts := range map[string][2]int{"Both": {20, 25}, "Few": {4, 8}, "Slow": {21, 26}} {
+		events = slices.Concat(events, downloadsOf(name, "p1", november(3), counts[0]), downloadsOf(name, "p1", november(10), counts[1]))
+	}
+
+	week := report.Query{Owner: "acme", From: november(9), To: november(16)}
+	list := report.CompanyList{Earlier: report.Span{From: november(2), To: november(9)}, Stage: report.Growing, Limit: 10}
+	found, err := reader(t, events...).Companies(t.Context(), week, list)
+	if err != nil || len(found.Results) != 1 || found.Results[0].Name != "Both" {
+		t.Errorf("got %+v, %v, want only Both", found.Results, err)
+	}
+}
+
+func TestEachFigureOfACompanyHasItsOwnPeriod(t *testing.T) {
+	r := reader(t, slices.Concat(
+		downloadsOf("Initech", "abandoned", november(3), 1),
+		downloadsOf("Initech", "p1", november(9), 4),
+		downloadsOf("Initech", "p2", november(11), 3), // on the day that isn't over
+	)...)
+
+	q := report.Query{Owner: "acme", From: november(9), To: november(12)}
+	found, err := r.Companies(t.Context(), q, report.CompanyList{
+		Earlier: report.Span{From: november(2), To: november(5)},
+		Days:    report.Span{From: november(9), To: november(11)},
+		Limit:   1,
+	})
+	if err != nil || len(found.Results) != 1 {
+		t.Fatalf("got %+v, %v", found, err)
+	}
+
+	if c := found.Results[0]; c.Packages != 2 || c.Unique != 7 || c.SourcesPerDay != 2 {
+		t.Errorf("got %+v, want 2 packages, 7 sources, and 2 of them per day", c)
 	}
 }

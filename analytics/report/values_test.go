@@ -130,6 +130,8 @@ func TestInstallationsAndTheirLastValues(t *testing.T) {
 	// The versions are those of the last month, although the first has more installations.
 	late, err := r.Installations(t.Context(), q, "")
 	compareResults(t, "two months", fmt.Sprint(late.Count, late.Versions, late.End.Days), "3 [{1.2 1 []}] 10", err)
+	nodes, err := r.Values(t.Context(), q, "variable:nodes", report.PerInstallation, 10)
+	compareResults(t, "the days of last values", nodes.End, late.End, err)
 
 	q.To = november(20)
 	installed, err := r.Installations(t.Context(), q, "")

@@ -231,3 +231,13 @@ func TestAYoungPackageIsNotComparedHoweverItIsSelected(t *testing.T) {
 		t.Errorf("in a list: old is %q, young %q, %v", old, young, err)
 	}
 }
+
+func TestAPeriodIsComparedIfEarlierEventsHaveExpired(t *testing.T) {
+	expired := func(context.Context, report.Query) (bool, error) { return false, report.ErrExpired }
+	r := trend.Reader{Now: date(time.December, 1), CountedBefore: expired}
+
+	c, err := r.Compare(t.Context(), report.Query{From: date(time.November, 3), To: date(time.November, 10)}, trend.Rule{})
+	if err != nil || !c.OK() {
+		t.Errorf("got %+v, %v, want a comparison", c, err)
+	}
+}
