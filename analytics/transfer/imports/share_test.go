@@ -1,0 +1,55 @@
+package imports
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// sharedBatches returns the number of batches that [Manager.ShareAll] stores.
+func (n *node) sharedBatches(want error) int {
+	n.t.Helper()
+	before := len(n.batches)
+	if err := n.ShareAll(n.t.Context()); !errors.Is(err, want) {
+		n.t.Fatalf("got error %v, want %v", err, want)
+	}
+	return len(n.batches) - before
+}
+
+func TestAStateIsSharedUntilTheSpoolTakesIt(t *testing.T) {
+	canShare := false
+	n := newNode(t, Options{CanShare: func() bool { return canShare }})
+	n.send(keyed("mine"), body(3), nil, 3)
+
+	full := errors.New("the spool is full")
+	canShare, n.stored = true, func() error { return full }
+	n.sharedBatches(full)
+
+	n.stored = nil
+	if next, last := n.sharedBatches(nil), n.sharedBatches(nil); next != 1 || last != 0 {
+		t.Errorf("the next rounds stored %d and %d batches, want 1 and 0", next, last)
+	}
+}
+
+func TestAnImportThatContinuesWhileItsStateIsSharedIsSharedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		canShare := false
+		n := newNode(t, Options{CanShare: func() bool { return canShare }})
+		n.send(keyed("mine"), body(3), ErrBody, 3)
+
+		time.Sleep(time.Minute)
+		canShare = true
+		n.stored = func() error {
+			canShare, n.stored = false, nil
+			_, err := n.Run(t.Context(), keyed("mine"), lines(body(5)), n.decoder)
+			return err
+		}
+		n.sharedBatches(nil)
+
+		canShare = true
+		if got := n.sharedBatches(nil); got != 1 {
+			t.Errorf("the next round stored %d batches, want the final state", got)
+		}
+	})
+}
