@@ -36,7 +36,7 @@ func wantInForce(t *testing.T, s *Store, owner string, want ...string) {
 	t.Helper()
 	var got []string
 	for _, x := range s.View().ExclusionsInForce(owner) {
-		got = append(got, strings.Join(strings.Fields(fmt.Sprintln(x.PackageID, x.Query, x.Import, x.CIDR, x.From, x.Reason)), " "))
+		got = append(got, strings.Join(strings.Fields(fmt.Sprintln(x.PackageID, x.Query, x.Import, x.CIDR, x.From, x.To, x.Reason)), " "))
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
@@ -47,7 +47,7 @@ func wantInForce(t *testing.T, s *Store, owner string, want ...string) {
 func TestTransfersCopyTheExclusionsThatApply(t *testing.T) {
 	s := NewStore()
 	mustApply(t, s, harbor, meadow, kiteOf("harbor"),
-		ofHarbor("a", Exclusion{Query: "version=junk", From: "2026-03-01", Reason: "private"}),
+		ofHarbor("a", Exclusion{Query: "version=junk", From: "2026-03-01", To: "2026-03-31", Reason: "private"}),
 		ofHarbor("b", Exclusion{Import: "march"}),
 		ofHarbor("c", Exclusion{Query: "package=sail&client=wget&package=kite"}),
 		ofHarbor("d", Exclusion{Query: "client=wget&package!=sail"}),
@@ -57,7 +57,7 @@ func TestTransfersCopyTheExclusionsThatApply(t *testing.T) {
 		ofHarbor("h", Exclusion{Query: "version=0", PackageID: "kite"}),
 		ofHarbor("i", Exclusion{Query: "version=deleted"}),
 	)
-	want := []string{"kite client=wget", "kite march", "kite version=0", "kite version=junk 2026-03-01"}
+	want := []string{"kite client=wget", "kite march", "kite version=0", "kite version=junk 2026-03-01 2026-03-31"}
 
 	applyCompleted(t, s, deleting(KindExclusion, "i"), kiteOf("meadow"))
 	wantInForce(t, s, "meadow", want...)
@@ -77,6 +77,9 @@ func TestTransfersAreRefusedIfTheCopiesDoNotFit(t *testing.T) {
 	if _, _, errs := Transfers(s.View(), []Op{kiteOf("meadow")}); len(errs) != 1 || errs[0].Code != CodeTooMany {
 		t.Errorf("got %v", errs)
 	}
+
+	mustApply(t, s, deleting(KindExclusion, "0"))
+	applyCompleted(t, s, kiteOf("meadow"))
 }
 
 func TestOwnersRegainExclusionsWithTheirCounts(t *testing.T) {
