@@ -65,6 +65,36 @@ func TestAdminsOfAPackageUndoOnlyItsImports(t *testing.T) {
 	env.as("kay", "DELETE", acmeExclusions+"/"+id, "").expect(t, 204)
 }
 
+func TestAdminsOfAPackageSeeNoneOfItsOtherExclusions(t *testing.T) {
+	env := newTestEnv(t)
+	view := env.catalog.View()
+	env.apply(
+		catalog.Op{Permission: view.NewPermission("kay-file", view.Package("file"), "user-kay", catalog.RoleAdmin)},
+		catalog.Op{Exclusion: &catalog.Exclusion{ID: "office", Owner: "acme", PackageID: "file", CIDR: "192.0.2.0/24"}},
+	)
+
+	env.as("kay", "GET", acmeExclusions, "").expect(t, 200, "!192.0.2")
+	env.as("kay", "GET", acmeExclusions+"/office", "").expect(t, 404)
+}
+
+// The store may not know yet that a package has left the owner.
+func TestAdminsOfAPackageUndoNothingInPackagesOfOtherOwners(t *testing.T) {
+	env := newTestEnv(t)
+	env.api.opts.Lookups = storedRows{imports: map[string][]string{"moved": {"joes"}}}
+	view := env.catalog.View()
+	env.apply(permission("kay", catalog.RoleAdmin), catalog.Op{Permission: view.NewPermission("kay-file", view.Package("file"), "user-kay", catalog.RoleAdmin)})
+
+	for _, path := range []string{acmeExclusions + "/preview", acmeExclusions} {
+		env.as("kay", "POST", path, `{"import":"moved"}`).expect(t, 403, "has events outside the packages")
+	}
+}
+
+func TestTransfersNameNoExclusionsToATokenThatCannotRead(t *testing.T) {
+	env := newTestEnv(t)
+	env.do(tokenOf("ann", catalog.ScopeWrite), "POST", "/v2/packages/joe/joes/transfer", `{"owner":"acme"}`).expect(t, 200).
+		warns(t, "new owner has 1 exclusion;", "!version=spam")
+}
+
 func TestTransfersNameOnlyExclusionsThatTheCallerMayRead(t *testing.T) {
 	env := newTestEnv(t)
 	env.api.opts.Lookups = storedRows{}

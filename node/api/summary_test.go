@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 )
@@ -35,4 +36,15 @@ func TestSummaryHasThePeriodsOfThePages(t *testing.T) {
 		}
 	}
 	env.as("ann", "GET", "/v1/reports/acme/summary?from=yesterday", "").expect(t, http.StatusUnprocessableEntity)
+}
+
+func TestCompaniesAreListedAsRequested(t *testing.T) {
+	env := newTestEnv(t)
+	env.as("cid", "GET", "/v1/reports/acme/companies?stage=growing&q=acm&sort=-name&offset=40&limit=20", "").
+		expect(t, http.StatusOK, `"name":"ACME"`, `"change":"up 50%"`, `"previous":{`, `"definition":"Companies seen before`)
+
+	const want = `growing "acm" "-name" 40 20`
+	if !slices.Contains(env.reports.asked, want) {
+		t.Errorf("asked for %q, want %s", env.reports.asked, want)
+	}
 }

@@ -233,7 +233,7 @@ func TestLinesThatARestoredStoreLacksAreStoredAgain(t *testing.T) {
 	forEachFormat(t, func(env *testEnv, file growingFile) {
 		env.sendFile(rocketPath, file(10))
 		env.sendFile(rocketPath, file(20))
-		env.query("DELETE FROM events_raw WHERE second(time) BETWEEN 8 AND 12")
+		env.query("DELETE FROM events_raw WHERE second(time) BETWEEN 8 AND 12 OR time = (SELECT max(time) FROM events_raw)")
 		env.stores.database = "restored"
 
 		env.sendFile(rocketPath, file(20))
@@ -384,12 +384,34 @@ func TestPeopleSeeTheirPartOfAnImport(t *testing.T) {
 	expect("eve", "acme", "")
 	expect("op", "other", "")
 
-	env.apply(catalog.Op{Permission: &catalog.Permission{ID: "e", PackageID: "p-npm", UserID: "u-stranger", OrganizationID: "o1", Level: catalog.RoleAdmin}})
+	permit := func(level catalog.Role) {
+		env.apply(catalog.Op{Permission: &catalog.Permission{ID: "e", PackageID: "p-npm", UserID: "u-stranger", OrganizationID: "o1", Level: level}})
+	}
+	permit(catalog.RoleMember)
+	expect("eve", "acme", "")
+	permit(catalog.RoleAdmin)
 	expect("eve", "acme", "2 map[left-pad:2] 0")
 
 	env.transferRocket("other")
 	expect("bob", "acme", "2 map[left-pad:2] 0")
 	expect("op", "other", "3 map[rocket:3] 0")
+}
+
+func TestOthersWhoGetANameSeeNoneOfItsImports(t *testing.T) {
+	env := newTestEnv(t)
+	unmatched := env.sendFile(importPath, strings.Replace(logLine(0, "1", 200), "/dl/", "/secret/", 1))
+
+	env.apply(catalog.Op{Organization: &catalog.Organization{ID: "o1", Name: "renamed"}})
+	taking := catalog.NewCommand(time.Now().Add(time.Minute), nodeActor,
+		catalog.Op{Organization: &catalog.Organization{ID: "o3", Name: "acme"}},
+		catalog.Op{Membership: &catalog.Membership{ID: "m3", OrganizationID: "o3", UserID: "u-stranger", Role: catalog.RoleOwner}})
+	result, _ := env.catalog.Apply(taking)
+	noError(t, result.Err())
+
+	status, _, answer := env.ask("GET", "/v2/imports/acme", "eve", nil, nil)
+	if status != http.StatusOK || strings.Contains(answer, unmatched.ID) {
+		t.Errorf("got %d %s, want a list without the import", status, answer)
+	}
 }
 
 func TestStatesAreSharedOnceAllNodesAreUpgraded(t *testing.T) {
