@@ -106,3 +106,24 @@ func TestLogHasNoAddressesOrSecrets(t *testing.T) {
 		}
 	}
 }
+
+// Only one of the two addresses is taken for the client's, but both may be.
+func TestEventsHaveNeitherTheClaimedAddressNorThatOfTheSender(t *testing.T) {
+	const body = `{"$remote_address":"198.51.100.7","$user_agent":"probe/1 (198.51.100.7 via 203.0.113.9)"}`
+	for _, target := range []string{"/collect/app", "/closed"} {
+		g := newTestGateway(t)
+		headers := []string{ownHost}
+		if target == "/closed" {
+			headers = append(headers, "Authorization: Bearer "+validToken)
+		}
+		send(t, g, "POST", target, body, headers...)
+
+		events := g.recorder.take()
+		if len(events) != 1 {
+			t.Fatalf("%s: got %d events, want 1", target, len(events))
+		}
+		if got, want := events[0].UserAgent, "probe/1 ({address} via {address})"; got != want {
+			t.Errorf("%s: got the agent %q, want %q", target, got, want)
+		}
+	}
+}

@@ -98,6 +98,25 @@ func TestPlatformsGetTheirOwnTarget(t *testing.T) {
 	}
 }
 
+func TestAPlatformDoesNotGetTheGeneralFileFromOtherOrigins(t *testing.T) {
+	place := catalog.Place{Country: "CN"}
+	located := func(o *routing.Options) { o.Locate = func(*http.Request) catalog.Place { return place } }
+	g := newTestGateway(t, withRealClients, located, withRoutes(t, catalog.Route{
+		IncomingPath: "/get", OutgoingURL: new("https://o.test/install.sh"),
+		Mirrors:         []catalog.Mirror{{For: []string{"CN"}, Origin: "https://cn.test/install.sh"}},
+		FailoverOrigins: []string{"https://spare.test/install.sh"},
+		PlatformURLs:    map[string]string{"windows": "https://o.test/install.ps1"},
+	}))
+	onWindows := exchange{
+		target: "/get", headers: []string{"User-Agent: Mozilla/5.0 (Windows NT; Windows NT 10.0; en-US) WindowsPowerShell/5.1.19041.4648"},
+		want: "302 https://o.test/install.ps1",
+	}
+	g.expect(t, []exchange{{target: "/get", want: "302 https://cn.test/install.sh"}, onWindows})
+
+	place, g.origins["o.test"] = catalog.Place{}, true // it is down
+	g.expect(t, []exchange{{target: "/get", want: "302 https://spare.test/install.sh"}, onWindows})
+}
+
 func TestTheTargetSaysWhatThePathDoesNot(t *testing.T) {
 	for _, tt := range []struct{ path, target, request, want string }{
 		{"/x86_64", "/v2.1.0/rocket-2.1.0-windows-amd64.zip", "", "2.1.0 windows amd64 true"},

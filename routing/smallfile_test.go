@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 	"github.com/tallygate/tallygate/routing/routingtest"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 func withSmallFiles(origin routingtest.Transport) func(*routing.Options) {
@@ -134,5 +138,65 @@ func TestTheLastGoodCopyIsSentOnlyWhileTheOriginFails(t *testing.T) {
 				t.Errorf("step %d: got %q, want %q", i, got, step.want)
 			}
 		}
+	})
+}
+
+func TestAWithdrawnFileOfAFailoverOriginIsNotSent(t *testing.T) {
+	origin := func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Host == "down.test" {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+		fmt.Fprint(w, r.URL.Path)
+	}
+	route := sending("/get", "https://down.test/1.2/rocket.tgz")
+	route.FailoverOrigins = []string{"https://o.test/1.1/rocket.tgz", "https://o.test/1.0/rocket.tgz"}
+
+	g := newTestGateway(t, withSmallFiles(origin), withRocket(t, catalog.Package{
+		Withdrawn: []catalog.Withdrawal{{Version: "1.1", Reason: "Broken"}},
+		Routes:    []catalog.Route{route},
+	}))
+	g.expect(t, []exchange{{target: "/get", want: "200 /1.0/rocket.tgz"}})
+}
+
+func TestSentFilesNoLongerCountTowardsTheLimitOfTheirOwner(t *testing.T) {
+	body := make([]byte, smallfile.MaxSize)
+	g := newTestGateway(t, withRoutes(t, sending("/*", "https://o.test/*")), withSmallFiles(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(body)
+	}))
+
+	for i := range 6 { // four can be sent at once
+		g.expect(t, []exchange{{target: fmt.Sprintf("/%c.bin", 'a'+i), want: "200 "}})
+	}
+}
+
+func TestPreviewsDoNotUseUpTheFetchesOfClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rules := tableOf(t, rocketCatalog(catalog.Package{Routes: []catalog.Route{sending("/*", "https://o.test/*")}}))
+		g := newTestGateway(t, withSmallFiles(func(http.ResponseWriter, *http.Request) {}), func(o *routing.Options) {
+			o.Table = func() *table.Table { return rules }
+		})
+		previewer, err := routing.NewPreviewer(g.Gateway)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var previews sync.WaitGroup
+		defer previews.Wait()
+		var refused atomic.Bool
+		for i := range 1000 {
+			previews.Go(func() {
+				w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, fmt.Sprintf("https://go.acme.com/%d.sh", i), nil)
+				previewer.Serve(w, r, rules, rules.Host("go.acme.com"), catalog.Place{})
+				if w.Code == http.StatusServiceUnavailable {
+					refused.Store(true)
+				}
+			})
+		}
+		synctest.Wait()
+		if !refused.Load() {
+			t.Fatal("the previews haven't reached their limit")
+		}
+
+		g.expect(t, []exchange{{target: "/install.sh", want: "200 "}})
 	})
 }

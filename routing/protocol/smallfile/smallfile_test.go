@@ -200,21 +200,23 @@ func TestAnOlderFileReplacesANewerOne(t *testing.T) {
 }
 
 func TestAFileAndItsSignatureChangeTogether(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		content := "old"
-		files := filesOf(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, content) })
-		get := func(name string) string {
-			file, _ := files.Get(t.Context(), Request{URL: "https://o.test/" + name})
-			return string(file.Body)
-		}
+	for route, chosen := range map[string]bool{"a fixed path": false, "a wildcard": true} {
+		synctest.Test(t, func(t *testing.T) {
+			content := "old"
+			files := filesOf(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, content) })
+			get := func(name string, chosen bool) string {
+				file, _ := files.Get(t.Context(), Request{URL: "https://o.test/" + name, Chosen: chosen})
+				return string(file.Body)
+			}
 
-		get("install.sh")
-		time.Sleep(TTL / 2)
-		content = "new"
-		if signature, script := get("install.sh.sig"), get("install.sh"); signature != script {
-			t.Errorf("got the %s signature and the %s script", signature, script)
-		}
-	})
+			get("install.sh", false)
+			time.Sleep(TTL / 2)
+			content = "new"
+			if signature, script := get("install.sh.sig", chosen), get("install.sh", false); signature != script {
+				t.Errorf("got the %s signature through %s, and the %s script", signature, route, script)
+			}
+		})
+	}
 }
 
 func TestAScriptIsTextWhateverItsOriginSays(t *testing.T) {
