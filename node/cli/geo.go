@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
-	"github.com/tallygate/tallygate/cluster/lib/durable"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -58,11 +57,6 @@ func (c *geoUpdateCommand) Run(ctx context.Context, env *environment) error {
 		if d.Stale {
 			fmt.Fprintf(env.stderr, "tallygate: %s is outdated; check whether its provider has a newer one at another URL\n", filepath.Base(d.File))
 		}
-	}
-
-	// The node must be able to update what root has downloaded.
-	if err := durable.GiveToOwner(c.DataDir, filepath.Join(c.DataDir, "geo")); !errors.Is(err, os.ErrNotExist) {
-		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }

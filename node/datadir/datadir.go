@@ -101,7 +101,7 @@ func Change(dir string, do func() error) error {
 		return err
 	}
 
-	err = errors.Join(do(), durable.GiveToOwner(dir, dir))
+	err = errors.Join(do(), giveToOwner(dir))
 	if err != nil && !hadLock {
 		_ = os.Remove(lockPath) // the error of do is the one that matters
 	}
@@ -114,4 +114,21 @@ func Change(dir string, do func() error) error {
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
+}
+
+func giveToOwner(dir string) error {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	owner, ok := info.Sys().(*syscall.Stat_t)
+	if !ok || os.Geteuid() != 0 || owner.Uid == 0 {
+		return nil
+	}
+
+	// The directory may be a link to another disk. With a slash, that is followed.
+	give := func(path string, _ fs.DirEntry, err error) error {
+		return errors.Join(err, os.Lchown(path, int(owner.Uid), int(owner.Gid)))
+	}
+	return filepath.WalkDir(dir+"/", give)
 }

@@ -136,7 +136,7 @@ func (o Origin) saveReceipt() error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(o.File+receiptSuffix, []byte(o.receipt(info)), 0o644)
+	return replaceText(o.File+receiptSuffix, o.receipt(info))
 }
 
 // installedVersion returns when the origin modified the database that the file has. It returns false if the file's time says

@@ -159,6 +159,22 @@ func TestUpdateReplacesFilesFromElsewhere(t *testing.T) {
 	expectDownload("after an old file was copied there", "city")
 }
 
+func TestUpdateDoesNotWriteThroughALink(t *testing.T) {
+	serve(t, map[string][]byte{"/x": build(t, "x", time.Now(), dutch)}, time.Now())
+	o := Origin{URL: site + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}
+	other := filepath.Join(t.TempDir(), "other")
+	if err := os.Symlink(other, o.File+receiptSuffix); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, _, err := o.Update(t.Context(), time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(other); err == nil {
+		t.Error("the receipt was written to the link's target")
+	}
+}
+
 func TestUpdateRemovesWhatKilledDownloadsLeft(t *testing.T) {
 	serve(t, map[string][]byte{"/x": build(t, "x", time.Now(), dutch)}, time.Now())
 	o := Origin{URL: site + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}

@@ -1,0 +1,30 @@
+//go:build unix
+
+package durable
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+func TestRootGivesAwayOnlyTheDirectoriesThatItCreates(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	const nodeUser = 12345
+	data, elsewhere := t.TempDir(), t.TempDir()
+	created, link := filepath.Join(data, "a", "b"), filepath.Join(data, "link")
+	if err := errors.Join(os.Chown(data, nodeUser, nodeUser), os.Symlink(elsewhere, link), MkdirAll(created, 0o755), MkdirAll(link, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+
+	for dir, want := range map[string]uint32{created: nodeUser, filepath.Dir(created): nodeUser, elsewhere: 0} {
+		var got syscall.Stat_t
+		if err := syscall.Stat(dir, &got); err != nil || got.Uid != want {
+			t.Errorf("%s belongs to user %d, want %d; %v", dir, got.Uid, want, err)
+		}
+	}
+}
