@@ -242,33 +242,43 @@ func copyStore(t *testing.T, h, peer *history) {
 }
 
 func TestAMonthsFileStaysUntilTheDaysThatReplaceItAreWritten(t *testing.T) {
-	h := oldHistory(t)
-	to, dir := newDirectory(t)
-	failing := &hookedDestination{to, func(name string) error {
-		if dayFile.MatchString(name) && monthOf(name) == daysAgo(200).Format(monthLayout) {
-			return errors.New("disk full")
-		}
-		return nil
-	}}
-	a := keeping(newArchive(t, failing, "n1", h, nodeRetention), 0)
-	syncAt(t, a, 0)
-	want := figures(t, h.Store)
+	for name, hasLateEvent := range map[string]bool{"the day is added": false, "the day has a file already": true} {
+		t.Run(name, func(t *testing.T) {
+			h := oldHistory(t)
+			if hasLateEvent {
+				h.download("p", daysAgo(200), "")
+			}
+			to, dir := newDirectory(t)
+			a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
+			syncAt(t, a, 0)
+			want := rowsOf(t, h.Store)
 
-	peer := newHistory(t, "n1", store.Options{Retention: nodeRetention})
-	for _, ago := range []int{400, 200, 1} {
-		peer.download("p", daysAgo(ago), "")
-	}
-	peer.age()
-	copyStore(t, h, peer)
-	if a.Sync(t.Context()) == nil {
-		t.Fatal("the round wrote no day of the old month")
-	}
-	expectRestored(t, "after the failed round", dir, want)
+			peer := newHistory(t, "n1", store.Options{Retention: nodeRetention})
+			for _, ago := range []int{400, 200, 1} {
+				peer.download("p", daysAgo(ago), "")
+			}
+			peer.age()
+			copyStore(t, h, peer)
 
-	a.opts.Destination = to
-	syncAt(t, a, 0)
-	syncAt(t, a, 3*time.Hour)
-	if got := filesWith(t, dir, "version = '2'"); len(got) != 1 {
-		t.Errorf("once the day is written, download 2 is in %q", got)
+			a.opts.Destination = &hookedDestination{to, func(name string) error {
+				if dayFile.MatchString(name) && monthOf(name) == daysAgo(200).Format(monthLayout) {
+					return errors.New("disk full")
+				}
+				return nil
+			}}
+			if a.Sync(t.Context()) == nil {
+				t.Fatal("the round wrote no day of the old month")
+			}
+			if s, _ := restored(t, dir); rowsOf(t, s) != want {
+				t.Errorf("after the failed round, a restore has %q, want %q", rowsOf(t, s), want)
+			}
+
+			a.opts.Destination = to
+			syncAt(t, a, 0)
+			syncAt(t, a, 3*time.Hour)
+			if got := filesWith(t, dir, "version = '2'"); len(got) != 1 {
+				t.Errorf("once the day is written, download 2 is in %q", got)
+			}
+		})
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // listTheRest decides about the files that the round doesn't write. It returns those that are obsolete, and lists
 // the others: a new database knows no files, and the archive may have the only copy. unwritten are the months
-// in which the archive lacks the file of a day.
+// in which the archive lacks the current file of a day.
 func (r *round) listTheRest(ctx context.Context, unwritten []string) (obsolete []string, err error) {
 	superseded := r.superseded()
 	whole := len(unwritten) == 0 && !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })

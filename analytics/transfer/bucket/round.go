@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,10 +20,11 @@ import (
 // right after each of them:
 //
 //  1. Files that the list lacks are written.
-//  2. The list gets them. It loses obsolete files, and the checksums of the days that step 4 replaces.
-//  3. Obsolete files are deleted, or retired if the table may need them. Until they are gone, readers of the folders see their rows twice.
-//  4. The files of days that have changed are replaced.
-//  5. The list gets their checksums, and the time at which the round began.
+//  2. The list gets them. It loses the checksums of the days that have changed.
+//  3. The files of those days are replaced.
+//  4. The list loses obsolete files. They are deleted, or retired if the table may need them. Until they are gone, readers of the
+//     folders see their rows twice.
+//  5. The list gets the time at which the round began.
 //  6. The tables are committed (table.go), and final months are sealed (seal.go).
 type round struct {
 	*Archive
@@ -111,25 +113,28 @@ func (r *round) copyEvents(ctx context.Context) error {
 	}
 
 	added, changed := r.divide(days)
-	addErr := r.copyDays(ctx, added)
-	if errors.Is(addErr, store.ErrMoved) || addErr != nil && r.earlier.Time.IsZero() {
-		return addErr
+	daysErr := r.copyDays(ctx, added)
+	if !errors.Is(daysErr, store.ErrMoved) {
+		daysErr = errors.Join(daysErr, r.replaceDays(ctx, changed))
+	}
+	if errors.Is(daysErr, store.ErrMoved) || daysErr != nil && r.earlier.Time.IsZero() {
+		return daysErr
 	}
 
-	obsolete, err := r.listTheRest(ctx, r.unwrittenMonths(added, addErr))
+	obsolete, err := r.listTheRest(ctx, r.unwrittenMonths(days, daysErr))
 	if err != nil {
-		return err
+		return errors.Join(daysErr, err)
 	}
 	obsolete = r.retire(obsolete)
-	if !r.earlier.Time.IsZero() && (len(obsolete)+len(changed) > 0 || addErr != nil) {
+	if !r.earlier.Time.IsZero() && (len(obsolete) > 0 || daysErr != nil) {
 		if err := r.saveList(ctx); err != nil {
-			return err
+			return errors.Join(daysErr, err)
 		}
 	}
 
 	removeErr := r.remove(ctx, obsolete)
-	if err := errors.Join(addErr, r.copyDays(ctx, changed)); err != nil {
-		return errors.Join(err, removeErr)
+	if daysErr != nil {
+		return errors.Join(daysErr, removeErr)
 	}
 	if err := r.finish(ctx); err != nil {
 		return errors.Join(err, removeErr)
@@ -141,11 +146,24 @@ func (r *round) copyEvents(ctx context.Context) error {
 	return removeErr
 }
 
-// unwrittenMonths returns the months of the added days whose files couldn't be written.
-func (r *round) unwrittenMonths(added []store.Day, addErr error) (months []string) {
-	for _, day := range added {
+// replaceDays takes the steps 2 and 3.
+func (r *round) replaceDays(ctx context.Context, changed []store.Day) error {
+	if len(changed) > 0 && !r.earlier.Time.IsZero() {
+		interim := r.list
+		interim.Files = maps.Clone(r.earlier.Files)
+		maps.Copy(interim.Files, r.list.Files)
+		if err := r.writeList(ctx, &interim); err != nil {
+			return err
+		}
+	}
+	return r.copyDays(ctx, changed)
+}
+
+// unwrittenMonths returns the months of the days whose files couldn't be written.
+func (r *round) unwrittenMonths(days []store.Day, daysErr error) (months []string) {
+	for _, day := range days {
 		name := r.dayName(day)
-		if _, isListed := r.list.Files[name]; !isListed && addErr != nil {
+		if daysErr != nil && r.list.Files[name].SHA256 == "" {
 			months = append(months, monthOf(name))
 		}
 	}
@@ -361,12 +379,15 @@ func (r *round) checkClaim(ctx context.Context) error {
 	return c.check(r.opts.Node)
 }
 
-// saveList writes the list, if the prefix is still this node's.
-func (r *round) saveList(ctx context.Context) error {
+// saveList writes the round's list.
+func (r *round) saveList(ctx context.Context) error { return r.writeList(ctx, &r.list) }
+
+// writeList writes a list, if the prefix is still this node's.
+func (r *round) writeList(ctx context.Context, list *fileList) error {
 	if err := r.checkClaim(ctx); err != nil {
 		return err
 	}
-	return writePacked(ctx, r.opts.Destination, listFile, &r.list)
+	return writePacked(ctx, r.opts.Destination, listFile, list)
 }
 
 // finish writes the list of a complete round.
