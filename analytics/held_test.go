@@ -33,20 +33,15 @@ func TestALostFileOfHeldRowsIsNotReplacedByANodeThatDeletedThem(t *testing.T) {
 	}
 }
 
-func TestHeldRowsAreALastCopyWithoutTheirArchive(t *testing.T) {
+func TestHeldRowsAreALastCopy(t *testing.T) {
 	c := newCluster(t, "a")
 	archiving := func(o *Options) { o.Archive = Archive{URL: t.TempDir(), Retention: new(time.Duration)} }
 	a, b := c.start("a", true, retention(90), archiving), c.start("b", true, retention(90))
+	until(t, "a holds its rows", a.store.HoldsRows)
 	a.putOld(100)
 	c.settled(a, b)
-	until(t, "the archive is up to date", func() bool { return !a.archive.Status().Updated.IsZero() })
-	if a.lastCopyNow().Unarchived {
-		t.Error("a may not leave, although its archive works")
-	}
 
-	a.stop()
-	a = c.restart(a, func(o *Options) { o.Archive = Archive{} })
-	if !a.lastCopyNow().Unarchived {
-		t.Error("a may leave with rows that b will delete")
+	if !a.lastCopyNow().Held || b.lastCopyNow().Held {
+		t.Errorf("only a has %+v, and only b %+v", a.lastCopyNow(), b.lastCopyNow())
 	}
 }

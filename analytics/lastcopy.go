@@ -23,8 +23,8 @@ type LastCopy struct {
 	Unopened bool `json:"unopened,omitempty"`
 	// Unused is true if the node has a database from before --no-analytics, which can't be compared with others.
 	Unused bool `json:"unused,omitempty"`
-	// Unarchived is true if the node holds events for an archive that isn't up to date. Other nodes delete those.
-	Unarchived bool `json:"unarchived,omitempty"`
+	// Held is true if the node holds old events for an archive, which may not have them yet. Other nodes delete those.
+	Held bool `json:"held,omitempty"`
 	// Stored is true if no other running node has everything in the node's store. Events is the number of its
 	// rows, which is zero if only totals of expired days would be lost, or if it is Unreadable.
 	Stored     bool  `json:"stored,omitempty"`
@@ -36,7 +36,7 @@ type LastCopy struct {
 // may have lost its disk. Only stored events count as a copy; those in a stream don't. If another analytics node is
 // running, LastCopy waits until one has all events, or until ctx ends.
 func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
-	only := LastCopy{Unused: a.unusedStore, Unarchived: a.holdsUnarchivedRows()}
+	only := LastCopy{Unused: a.unusedStore, Held: a.store != nil && a.store.HoldsRows()}
 	spooled, err := a.manager.RecordedBy(ctx, a.self)
 	if err == nil {
 		only.Batches = spooled.Unread(nil)
@@ -70,18 +70,6 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 		only.Awaited = ""
 	}
 	return only
-}
-
-// holdsUnarchivedRows reports whether the store may have rows beyond the retention that its archive lacks.
-func (a *Analytics) holdsUnarchivedRows() bool {
-	if a.store == nil || !a.store.HoldsRows() {
-		return false
-	}
-	if a.archive == nil {
-		return true
-	}
-	archive := a.archive.Status()
-	return archive.Updated.IsZero() || archive.Error != ""
 }
 
 // Unshared reports whether this node may have events that no other node has. [Analytics.LastCopy] finds out.

@@ -95,7 +95,7 @@ func TestDescribeLastCopy(t *testing.T) {
 		"node a has the last complete copy of 140 events":                                                                    {Batches: 3, Stored: true, Events: 140},
 		"node a has the last copy of the daily totals in its database and 2 batches of events that no other node has stored": {Batches: 2, Stored: true},
 		"node a can't open its spool, which may have events that no other node has stored":                                   {Unopened: true},
-		"node a holds old events for its archive, which isn't up to date":                                                    {Unarchived: true},
+		"node a holds old events for its archive, which other nodes delete":                                                  {Held: true},
 		"node a has a database from before --no-analytics, which may have events that no other node has":                     {Unused: true},
 	} {
 		if lost, _ := describeLoss("a", only, nil); lost != want {

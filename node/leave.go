@@ -216,8 +216,9 @@ func describeLoss(name string, only analytics.LastCopy, storing []cluster.Member
 			"start it with analytics until another node has copied them"
 	case only.Unreadable:
 		return "node " + name + " can't read its database, which may have events that no other node has", seeStatus
-	case only.Unarchived:
-		return "node " + name + " holds old events for its archive, which isn't up to date", seeStatus
+	case only == analytics.LastCopy{Held: true}:
+		return "node " + name + " holds old events for its archive, which other nodes delete",
+			"once the archive was updated after your last import, restart the node without --archive-url and analytics/rows-held-for-archive"
 	}
 
 	var parts []string
