@@ -16,7 +16,7 @@ import (
 // Times of [Updater].
 const (
 	updateEvery = 24 * time.Hour
-	firstRetry  = time.Hour // doubles with each failure, because providers limit the downloads per day
+	firstRetry  = time.Hour        // doubles with each failure, because providers limit the downloads per day
 	firstAfter  = 10 * time.Minute // if no file is missing, so that a node that restarts repeatedly sends no requests
 )
 
