@@ -20,6 +20,8 @@ import (
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
+	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/table/publish"
 )
 
 type plainSealer struct{}
@@ -58,6 +60,7 @@ func TestConfirmAReplacedFile(t *testing.T) {
 			Catalog: c, Logger: slog.New(slog.DiscardHandler), Releases: &withdraw.Finder{Lists: lists},
 			Check: func(*catalog.View, *catalog.Command) []*catalog.Error { return nil },
 		},
+		Routes: publish.Checker{Table: func() *table.Table { return nil }},
 		Access: access.New(access.Options{Catalog: c}), SQL: noTables{}, Pages: http.NotFoundHandler(), Gatherer: prometheus.NewRegistry(),
 	}).Local()}
 	go server.Serve(socket)
