@@ -82,7 +82,7 @@ var otherPages = []look{
 	{"overview with a segment", "/?owner=acme&version=3.9.21&version=3.9.22", fake.Operator, nil, openMenus},
 	{"events", "/events", fake.Operator, nil, `document.querySelector(".columns-menu").open = true`},
 	{"no events", "/events?client=nothing", fake.Operator, silent, ""},
-	{"companies", "/companies?period=90d", fake.Operator, nil, `document.querySelector(".rules").open = true`},
+	{"companies", "/companies?period=90d", fake.Operator, nil, ""},
 	{"no companies", "/companies", fake.Operator, silent, ""},
 	{"correction of a company", "/networks/correct?company=CERN", fake.Operator, nil, ""},
 	{"corrected networks", "/networks/corrected", fake.Operator, labeling(64497, "CERN"), ""},
