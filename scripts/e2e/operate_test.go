@@ -131,8 +131,8 @@ func TestOperatorsPagesInABrowser(t *testing.T) {
 	steps(t, ctx, chromedp.Navigate("http://"+n.Admin+"/sql"), browser.Visible("#query"))
 	for _, c := range []struct{ query, want string }{
 		{"SELECT range AS n, range * range AS square FROM range(5)", "16"},
-		{"SELECT 1,\n  nothing FROM events", "line 2, column 3"},
-		{"SELECT 1 FORM events WHERE", "line 1, column "},
+		{"SELECT 1,\n  nothing FROM events", "Line 2, column 3"},
+		{"SELECT 1 FORM events WHERE", "Line 1, column "},
 	} {
 		evaluate[chromedp.Void](t, ctx, fmt.Sprintf("document.getElementById('query').value = %q; document.querySelector('[data-run]').click()", c.query))
 		awaitText(t, ctx, "#result", c.want)
