@@ -218,7 +218,7 @@ func describeLoss(name string, only analytics.LastCopy, storing []cluster.Member
 		return "node " + name + " can't read its database, which may have events that no other node has", seeStatus
 	case only == analytics.LastCopy{Held: true}:
 		return "node " + name + " holds old events for its archive, which other nodes delete",
-			"once the archive was updated after your last import, restart the node without --archive-url and analytics/rows-held-for-archive"
+			"wait until the archive has your last import, stop the node, remove analytics/rows-held-for-archive, and start it without --archive-url"
 	}
 
 	var parts []string
