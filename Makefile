@@ -49,6 +49,8 @@ SOURCES := FORCE $(UI_SUMS)
 
 # A demonstration keeps its data apart from a node's, unless DATA says where.
 DEMO_DATA := $(DATA)
+# A node would take PORT for the port of a hosting platform, and warn while the demonstration is prepared on another one.
+unexport PORT
 
 FUZZTIME ?= 60s
 DATA     ?= data
