@@ -83,26 +83,12 @@ func (o Origin) removeAbandonedParts() {
 func (o Origin) credit(m maxminddb.Metadata) error {
 	file := o.File + creditSuffix
 	if credit := creditIn(o.URL); creditOf(m) == nil && credit != nil {
-		return replaceText(file, credit.Text+"\n"+credit.URL+"\n")
+		return durable.ReplaceReadable(file, []byte(credit.Text+"\n"+credit.URL+"\n"))
 	}
 	if err := os.Remove(file); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil
-}
-
-// replaceText writes a small file that everybody may read. It replaces one of another user, such as root, and follows no link.
-func replaceText(file, text string) error {
-	f, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+partSuffix+"*")
-	if err != nil {
-		return err
-	}
-
-	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Chmod(0o644), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return os.Rename(f.Name(), file)
 }
 
 // unpack writes the database of a download, which may be compressed with gzip and in a tar archive.

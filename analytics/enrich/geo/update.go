@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
 // Origin is where a database is downloaded from, and the file where it is stored.
@@ -113,7 +115,7 @@ func (o Origin) requestLatest(ctx context.Context, now time.Time) (*http.Respons
 		return resp, err
 	}
 
-	// A bucket that nobody may list answers 403 for a missing file.
+	// A bucket without list permission answers 403 for a missing file.
 	if resp.StatusCode != http.StatusNotFound && resp.StatusCode != http.StatusForbidden {
 		return resp, nil
 	}
@@ -136,7 +138,7 @@ func (o Origin) saveReceipt() error {
 	if err != nil {
 		return err
 	}
-	return replaceText(o.File+receiptSuffix, o.receipt(info))
+	return durable.ReplaceReadable(o.File+receiptSuffix, []byte(o.receipt(info)))
 }
 
 // installedVersion returns when the origin modified the database that the file has. It returns false if the file's time says

@@ -20,12 +20,20 @@ func WriteFile(path string, b []byte) error {
 }
 
 // Replace replaces a file as a whole, but a power failure may undo that. Without sync, it may also leave the file empty.
-func Replace(path string, b []byte, sync bool) error {
+func Replace(path string, b []byte, sync bool) error { return replace(path, b, sync, false) }
+
+// ReplaceReadable is [Replace] without sync, for a file that all users may read.
+func ReplaceReadable(path string, b []byte) error { return replace(path, b, false, true) }
+
+func replace(path string, b []byte, sync, readable bool) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // mode 0600
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(b)
+	if err == nil && readable {
+		err = f.Chmod(0o644)
+	}
 	if err == nil && sync {
 		err = f.Sync()
 	}
