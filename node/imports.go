@@ -33,7 +33,7 @@ func (n *storageLayer) countImported(ctx context.Context, importID string) (map[
 }
 
 // newTransfer returns the handler for the API's imports and exports, and lets the nodes see each other's imports.
-func (n *gatewayLayer) newTransfer(own *imports.Manager) *transfer.Handler {
+func (n *adminLayer) newTransfer(own *imports.Manager) *transfer.Handler {
 	mux, _ := n.cluster.RPC()
 	for path, handler := range peers.ImportHandlers(own) {
 		mux.Handle(path, handler)
@@ -66,6 +66,7 @@ func (n *gatewayLayer) newTransfer(own *imports.Manager) *transfer.Handler {
 
 		BaseDomain:      n.settings.BaseDomain,
 		Retention:       n.settings.Retention,
+		SealedMonths:    n.problems.SealedMonths,
 		RequestPackage:  n.images.RequestPackage,
 		MissingNetworks: n.analytics.Networks().Missing,
 	})

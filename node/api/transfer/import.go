@@ -66,7 +66,7 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 	}
 
 	body := &deadlineReader{r: r.Body, control: http.NewResponseController(w), timeout: h.opts.IdleTimeout}
-	in, err := h.newUpload(r.Header, body, q.Owner, to)
+	in, err := h.newUpload(r.Context(), r.Header, body, q.Owner, to)
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,7 @@ type lines struct {
 	owner  string
 	to     artifact // if unknown, each line contains it
 	limits collect.Limits
+	closed *closedDays
 
 	view      *catalog.View
 	overrides map[string]string
@@ -36,9 +37,9 @@ type lines struct {
 	exported *rows // decodes lines of an export; nil until there is one
 }
 
-func (h *Handler) newLines(owner string, to artifact) *lines {
+func (h *Handler) newLines(owner string, to artifact, closed *closedDays) *lines {
 	return &lines{
-		h: h, owner: owner, to: to,
+		h: h, owner: owner, to: to, closed: closed,
 		limits:  collect.ImportLimits(imports.MaxRecord),
 		builder: routing.NewBuilder(h.opts.Clients, h.opts.Enricher),
 	}
@@ -101,7 +102,7 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 		}
 		return nil, undecodable("$time is missing; for an access log in an unknown format, name its fields with --fields")
 	}
-	if l.h.opts.Expired(o.Time) {
+	if l.closed.contain(o.Time) {
 		return nil, undecodable(expired)
 	}
 	if problem := optedOut(append(o.Headers["Dnt"], o.Headers["Sec-Gpc"]...)...); problem != nil {

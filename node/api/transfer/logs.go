@@ -66,11 +66,11 @@ func invalidParameter(message string) error {
 
 // logs is a body with one or several access logs. It implements [imports.Stream].
 type logs struct {
-	h        *Handler
 	opts     logOptions
 	ids      *accesslog.IDs
 	replayer *routing.Replayer
 	latest   time.Time // that a request may have
+	closed   *closedDays
 
 	parts  *multipart.Reader // nil if the body is one file
 	name   string            // of the current file; may be empty
@@ -90,7 +90,7 @@ func (h *Handler) openLogs(in *upload, view *catalog.View, q *imports.Request, t
 		return nil, invalidParameter("an access log can't be imported into a tracking pixel; leave the pixel out, and its views count with the rest")
 	}
 
-	l := &logs{h: h, opts: in.logOptions, ids: accesslog.NewIDs(in.logOptions.server), parts: in.parts, latest: h.opts.Now().Add(24 * time.Hour)}
+	l := &logs{closed: in.lines.closed, opts: in.logOptions, ids: accesslog.NewIDs(in.logOptions.server), parts: in.parts, latest: h.opts.Now().Add(24 * time.Hour)}
 	l.unknown, l.networks = in.unknownLog, h.newNetworkWarning(q)
 	l.hints.choseRedirects = l.opts.redirects != routing.SomeRedirects
 	if in.parts == nil {
@@ -226,10 +226,10 @@ func (l *logs) decode(text string) imports.Line {
 		line.Unmatched = &imports.Unmatched{Host: request.Host, Path: request.Path()}
 	}
 
-	if line.Retracted != nil && l.h.opts.Expired(line.Retracted.Time) {
+	if line.Retracted != nil && l.closed.contain(line.Retracted.Time) {
 		line.Retracted = nil
 	}
-	if line.Event != nil && l.h.opts.Expired(line.Event.Time) {
+	if line.Event != nil && l.closed.contain(line.Event.Time) {
 		line.Event, line.LeftOut = nil, wire.Expired
 	}
 

@@ -156,7 +156,7 @@ func TestMissingNetworkDatabasesAreNamedBeforeLinesAreStored(t *testing.T) {
 		warnings++
 		env.expectDownloads("")
 	}}
-	in, err := env.handler.newUpload(http.Header{}, strings.NewReader(logLine(0, "1", 200)+logLine(1, "2", 200)), "acme", artifact{})
+	in, err := env.handler.newUpload(t.Context(), http.Header{}, strings.NewReader(logLine(0, "1", 200)+logLine(1, "2", 200)), "acme", artifact{})
 	noError(t, err)
 
 	state, err := env.handler.run(t.Context(), &q, in, env.catalog.View(), artifact{})

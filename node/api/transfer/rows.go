@@ -175,7 +175,7 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 	if err != nil {
 		return nil, undecodable("time " + err.Error())
 	}
-	if r.lines.h.opts.Expired(when) {
+	if r.lines.closed.contain(when) {
 		return nil, undecodable(expired)
 	}
 	id := r.get("id")

@@ -45,6 +45,9 @@ type Options struct {
 	// than the retention. It may be nil.
 	Expired func(time.Time) bool
 
+	// SealedMonths returns the months, such as 2026-03, that the archive of any node has sealed. It may be nil.
+	SealedMonths func(context.Context) []string
+
 	// Reported waits until reports include the events recorded so far, and returns false if that can't be expected
 	// soon. It may be nil.
 	Reported func(ctx context.Context, progress func(done, total uint64)) bool
@@ -96,6 +99,9 @@ func New(o Options) *Handler {
 	}
 	if o.Expired == nil {
 		o.Expired = func(time.Time) bool { return false }
+	}
+	if o.SealedMonths == nil {
+		o.SealedMonths = func(context.Context) []string { return nil }
 	}
 	if o.Format == nil {
 		o.Format = func() int { return catalog.Format }

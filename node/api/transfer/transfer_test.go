@@ -168,7 +168,7 @@ func (env *testEnv) awaitRunning(count int) {
 // decode returns the only event of a body, without storing it.
 func (env *testEnv) decode(body string) *event.Event {
 	env.t.Helper()
-	in, err := env.handler.newUpload(http.Header{}, strings.NewReader(body), "acme", artifact{})
+	in, err := env.handler.newUpload(env.t.Context(), http.Header{}, strings.NewReader(body), "acme", artifact{})
 	noError(env.t, err)
 	noError(env.t, in.open())
 	var events []*event.Event
@@ -586,7 +586,7 @@ func FuzzLines(f *testing.F) {
 	h := New(Options{View: c.View, Clients: useragent.New(), Enricher: enrich.New(salts, nil)})
 	f.Fuzz(func(t *testing.T, line []byte) {
 		for name, body := range map[string]string{"lines": "{}\n" + string(line), "rows": "id,time,package,variables\n" + string(line)} {
-			in, _ := h.newUpload(http.Header{}, strings.NewReader(body), "acme", artifact{})
+			in, _ := h.newUpload(t.Context(), http.Header{}, strings.NewReader(body), "acme", artifact{})
 			if in.open() != nil || in.hasLogs() {
 				continue
 			}

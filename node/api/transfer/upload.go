@@ -3,6 +3,7 @@ package transfer
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -42,8 +43,8 @@ type upload struct {
 }
 
 // newUpload returns the reader of a body. It only uses the headers for the character encoding and for parts.
-func (h *Handler) newUpload(header http.Header, body io.Reader, owner string, to artifact) (*upload, error) {
-	u := &upload{from: body, lines: h.newLines(owner, to)}
+func (h *Handler) newUpload(ctx context.Context, header http.Header, body io.Reader, owner string, to artifact) (*upload, error) {
+	u := &upload{from: body, lines: h.newLines(owner, to, h.newClosedDays(ctx))}
 	switch strings.ToLower(strings.TrimSpace(header.Get("Content-Encoding"))) {
 	case "", "identity", "zstd":
 	case "gzip", "x-gzip":
