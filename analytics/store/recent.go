@@ -75,7 +75,10 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 		FROM (SELECT DISTINCT owner, time::DATE AS day FROM events_raw) LEFT JOIN rolled_days USING (day)
 		WHERE owner IS DISTINCT FROM '` + NullOwner + `' ORDER BY ALL`
 	err = s.read(ctx, func(conn *sql.Conn) error { return each(ctx, conn, query, add) })
-	return list, err
+	if err != nil {
+		return nil, err
+	}
+	return list, s.awaitWriter(ctx)
 }
 
 // WriteDay writes the events of a day to a Parquet file in [Store.ExportDir], with the columns of
@@ -91,10 +94,23 @@ func (s *Store) WriteDay(ctx context.Context, day Day, file string) (rows int64,
 		return rows, err
 	}
 
+	if err := s.awaitWriter(ctx); err != nil {
+		return rows, err
+	}
 	if s.monthFiles.Load() != day.monthFiles {
 		return rows, ErrMoved
 	}
 	return rows, nil
+}
+
+// awaitWriter waits until the month files are those of the last commit. A move or an expiry commits first, and replaces them
+// afterwards. A query in between would miss rows that seem to be in the table still.
+func (s *Store) awaitWriter(ctx context.Context) error {
+	if err := s.mu.LockContext(ctx); err != nil {
+		return err
+	}
+	s.mu.Unlock()
+	return nil
 }
 
 // read runs f with a connection for statements that may need much memory and disk.

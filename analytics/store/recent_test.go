@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -71,5 +72,31 @@ func TestDaysAreWrittenByOwnerUntilTheyAreInMonthFiles(t *testing.T) {
 	repeat(t, s.Roll, time.Now())
 	if days, err := s.RecentDays(t.Context()); err != nil || len(days) != 1 || !days[0].Changed.IsZero() {
 		t.Errorf("a late event of a month in files: %+v, %v", days, err)
+	}
+}
+
+// A move has committed, but not yet replaced the month files. The day's file would lack its rows.
+func TestADayThatIsWrittenDuringAMoveIsRefused(t *testing.T) {
+	s := open(t, Options{})
+	mustWrite(t, s, message(1, &event.Event{Time: dayOf2024(3, 5), Owner: "acme"}))
+	days, err := s.RecentDays(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	s.mu.Lock()
+	file, written := filepath.Join(s.ExportDir(), "day.parquet"), make(chan error, 1)
+	go func() {
+		_, err := s.WriteDay(t.Context(), days[0], file)
+		written <- err
+	}()
+	for fileSize(file) <= 0 && len(written) == 0 {
+		runtime.Gosched()
+	}
+	s.monthFiles.Store(s.monthFiles.Load().clone())
+	s.mu.Unlock()
+
+	if err := <-written; !errors.Is(err, ErrMoved) {
+		t.Errorf("got %v", err)
 	}
 }
