@@ -89,21 +89,23 @@ func (c *CatchUp) setLacks(lacks string) {
 	}
 }
 
-// lacksFiles describes what a [Coverage.Partial] store lacks.
+// lacksFiles describes what a [Coverage.Partial] store lacks. An archive ignores it, so it is named only if nothing else is missing.
 const lacksFiles = "files of old events"
 
 // Lacks describes events that other nodes have, or may have, and this store doesn't.
 func (c *CatchUp) Lacks() string {
-	if c.opts.Store.Partial() {
+	hasOthers := HasOthers(c.opts.Peers.Nodes(), c.opts.Self)
+	gaps := c.opts.Gaps.Lacks()
+
+	switch {
+	case hasOthers && c.opts.Store.Err() != nil:
+		return "all events, because the database can't be read"
+	case hasOthers && gaps != "":
+		return gaps
+	case c.opts.Store.Partial():
 		return lacksFiles
 	}
-	if !HasOthers(c.opts.Peers.Nodes(), c.opts.Self) {
-		return ""
-	}
-	if c.opts.Store.Err() != nil {
-		return "all events, because the database can't be read"
-	}
-	return c.opts.Gaps.Lacks()
+	return ""
 }
 
 func (c *CatchUp) String() string { return "catch-up" }
@@ -286,10 +288,6 @@ func (c *CatchUp) tryCopy(ctx context.Context, from Other, reason string) (copie
 // that depends on a stream that can't be read now. abandoned is [CatchUp.streamAbandoned], and lost is
 // [CatchUp.incarnationLost].
 func needsCopy(ours, theirs Coverage, streams []status.Stream, abandoned, lost func(id string) bool) (reason string, known bool) {
-	if ours.Partial && !theirs.Partial {
-		return lacksFiles, true
-	}
-
 	known = true
 	for _, missing := range ours.missing(theirs) {
 		stream, open := openStream(streams, missing.Node)
@@ -313,6 +311,10 @@ func needsCopy(ours, theirs Coverage, streams []status.Stream, abandoned, lost f
 		if !listed {
 			known = false
 		}
+	}
+
+	if ours.Partial && !theirs.Partial {
+		return lacksFiles, true
 	}
 	return "", known
 }

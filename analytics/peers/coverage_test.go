@@ -140,6 +140,7 @@ func TestOnlyEventsThatNoStreamProvidesAreCopied(t *testing.T) {
 		"they end before our gap":                  {ours: upTo(30, 5, 20), theirs: upTo(4), stream: reading(30, "1"), want: nothing},
 		"each has the gap of the other":            {ours: upTo(30, 5, 10), theirs: upTo(30, 15, 20), stream: reading(30, "1"), want: events},
 		"files are missing here":                   {ours: partial(upTo(9)), theirs: upTo(9), stream: reading(9, "1"), want: files},
+		"files and events are missing here":        {ours: partial(upTo(8)), theirs: upTo(9), stream: reading(9, "1"), want: events},
 		"files are missing on both":                {ours: partial(upTo(9)), theirs: partial(upTo(9)), stream: reading(9, "1"), want: nothing},
 		"only another node's stream has that name": {ours: upTo(8), theirs: upTo(9), stream: status.Stream{Node: "b", Segments: broken.Segments}, want: unknown},
 	} {
