@@ -175,7 +175,7 @@ var leftOutTexts = map[string]string{
 	routing.NoEvent:    "nothing to record, such as a registry's login, or events in a request's body",
 	imports.Repeated:   "the same line or ID occurs earlier, and counts once",
 	wire.NoRequest:     "not a request",
-	wire.Expired:       "older than --retention, and the totals of the day are final",
+	wire.Expired:       "older than --retention or in a sealed month, and the totals of the day are final",
 }
 
 func describeLeftOut(reason string) string {

@@ -74,9 +74,20 @@ type nodeFacts struct {
 func (f *Finder) readNodes(ctx context.Context, last nodeFacts) nodeFacts {
 	facts := nodeFacts{Cluster: f.opts.Cluster(ctx), at: f.opts.Now()}
 	facts.Nodes = slices.DeleteFunc(facts.Nodes, func(n Node) bool { return n.State == member.StateLeft })
+	facts.rememberSealed(last.Nodes)
 	facts.uses = failingUses(f.opts.View(), &facts)
 	facts.elsewhere = f.tryElsewhere(ctx, &facts, last.elsewhere)
 	return facts
+}
+
+// rememberSealed gives the nodes that didn't answer the sealed months of their last answer. These stay sealed while a node is down.
+func (c *Cluster) rememberSealed(last []Node) {
+	for _, earlier := range last {
+		i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.ID == earlier.ID })
+		if i >= 0 && c.Nodes[i].Report == nil {
+			c.Nodes[i].Sealed = earlier.Sealed
+		}
+	}
 }
 
 // named returns the names of the nodes that meet a condition.

@@ -824,3 +824,28 @@ func TestReplacedFilesAreProblemsUntilAPersonDecides(t *testing.T) {
 		}
 	}
 }
+
+func TestMonthsStaySealedWhileTheirNodeIsDown(t *testing.T) {
+	w := newWorld(t)
+	for i := range w.cluster.Nodes {
+		w.node(i).ID = w.node(i).Name
+	}
+	f := w.finder()
+	expect := func(when string, want ...string) {
+		t.Helper()
+		if got := f.SealedMonths(t.Context()); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", when, got, want)
+		}
+	}
+
+	w.node(1).Sealed = []string{"2026-03"}
+	expect("while the node runs", "2026-03")
+
+	answer := w.node(1).Report
+	w.node(1).Sealed, w.node(1).Report = nil, nil
+	expect("without its answer", "2026-03")
+	expect("without it again", "2026-03")
+
+	w.node(1).Report = answer
+	expect("after the archive's retention")
+}

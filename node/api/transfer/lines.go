@@ -52,7 +52,7 @@ func undecodable(why string) *imports.Log {
 	return &imports.Log{Type: imports.FailedToDecode, Class: imports.Failure, Message: why}
 }
 
-const expired = "the event is older than --retention, and the totals of its day are final"
+const expired = "the event is older than --retention or in a month that the archive has sealed, and the totals of its day are final"
 
 // noObject returns why a line is not exactly one JSON object.
 func noObject(line []byte, objects int, fault *collect.Fault) string {

@@ -249,7 +249,7 @@ func (o *Operations) Cluster(ctx context.Context) operate.Cluster {
 
 // insights requests the observations of all running nodes.
 func (o *Operations) insights(ctx context.Context) map[string]insight {
-	all := map[string]insight{o.opts.ID: o.insight(ctx)}
+	all := map[string]insight{}
 	_, client := o.opts.Cluster.RPC()
 	var mu sync.Mutex // guards all
 	var asking sync.WaitGroup
@@ -267,7 +267,10 @@ func (o *Operations) insights(ctx context.Context) map[string]insight {
 			mu.Unlock()
 		})
 	}
+
+	own := o.insight(ctx) // meanwhile, so that a busy store doesn't use up the time of the others
 	asking.Wait()
+	all[o.opts.ID] = own
 	return all
 }
 
