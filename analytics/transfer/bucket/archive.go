@@ -163,10 +163,14 @@ func (a *Archive) Sync(ctx context.Context) error {
 
 	next := a.Status()
 	next.Files, next.Pending = r.copied, r.pending
+	if r.hasReadSeals { // a round can seal a month, and fail elsewhere
+		next.Sealed = r.sealedMonths()
+	}
+
 	switch {
 	case err == nil:
 		next.Updated, next.Error = time.Now(), r.loss()
-		next.TableError, next.Unmerged, next.Sealed = r.tableProblem(), r.unmergedMonths(), r.sealedMonths()
+		next.TableError, next.Unmerged = r.tableProblem(), r.unmergedMonths()
 		if next.Retention = nil; r.keepsLonger() {
 			next.Retention = new(r.retention())
 		}

@@ -13,11 +13,10 @@ import (
 )
 
 // listTheRest decides about the files that the round doesn't write. It returns those that are obsolete, and lists
-// the others: a new database knows no files, and the archive may have the only copy. unwritten are the months
-// in which the archive lacks the current file of a day.
-func (r *round) listTheRest(ctx context.Context, unwritten []string) (obsolete []string, err error) {
-	superseded := r.superseded()
-	whole := len(unwritten) == 0 && !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
+// the others: a new database knows no files, and the archive may have the only copy.
+func (r *round) listTheRest(ctx context.Context) (obsolete []string, err error) {
+	superseded, uncopied := r.superseded(), r.uncopiedMonths()
+	whole := !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
 
 	rest := r.theRest()
 	var deleted daySet
@@ -34,8 +33,8 @@ func (r *round) listTheRest(ctx context.Context, unwritten []string) (obsolete [
 		case r.current[name]:
 		case deleted.areIn(name):
 			r.list.Kept = append(r.list.Kept, name)
-		case slices.Contains(unwritten, monthOf(name)) && !r.hasExpired(monthOf(name)):
-			// A copy of another store turns months into days again, so this file may have the rows of that day.
+		case slices.Contains(uncopied, monthOf(name)) && !r.hasExpired(monthOf(name)):
+			// The lost file was to replace this one.
 		case superseded(name):
 			remove = true
 		case whole:

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,8 +23,8 @@ import (
 //  1. Files that the list lacks are written.
 //  2. The list gets them. It loses the checksums of the days that have changed.
 //  3. The files of those days are replaced.
-//  4. The list loses obsolete files. They are deleted, or retired if the table may need them. Until they are gone, readers of the
-//     folders see their rows twice.
+//  4. If all days were written, the list loses obsolete files. They are deleted, or retired if the table may need them.
+//     Until they are gone, readers of the folders see their rows twice.
 //  5. The list gets the time at which the round began.
 //  6. The tables are committed (table.go), and final months are sealed (seal.go).
 type round struct {
@@ -45,6 +46,7 @@ type round struct {
 	copied, pending int             // files of months
 
 	seals, savedSeals seals
+	hasReadSeals      bool
 	copies            map[string]Object // of days for the table, at the beginning
 	dayRows           map[string]int64  // of the files of days that were written
 	tableErr          error             // stops the work on the tables, but not the backup
@@ -107,35 +109,31 @@ func (r *round) copyEvents(ctx context.Context) error {
 	if err != nil {
 		return err // obsolete files stay until their replacements exist
 	}
+	if len(r.uncopiedMonths()) > 0 {
+		r.shortfall.Lacks = cmp.Or(r.shortfall.Lacks, "month files of which the archive has no copy")
+	}
+
 	// After the days were listed: one that has expired and is missing there is in the totals.
 	if err := r.copyTotals(ctx); err != nil {
 		return err
 	}
 
-	added, changed := r.divide(days)
-	daysErr := r.copyDays(ctx, added)
-	if !errors.Is(daysErr, store.ErrMoved) {
-		daysErr = errors.Join(daysErr, r.replaceDays(ctx, changed))
-	}
-	if errors.Is(daysErr, store.ErrMoved) || daysErr != nil && r.earlier.Time.IsZero() {
-		return daysErr
+	if err := r.copyChangedDays(ctx, days); err != nil {
+		return err // any obsolete file may have the rows or the totals of a day that wasn't written
 	}
 
-	obsolete, err := r.listTheRest(ctx, r.unwrittenMonths(days, daysErr))
+	obsolete, err := r.listTheRest(ctx)
 	if err != nil {
-		return errors.Join(daysErr, err)
+		return err
 	}
 	obsolete = r.retire(obsolete)
-	if !r.earlier.Time.IsZero() && (len(obsolete) > 0 || daysErr != nil) {
+	if !r.earlier.Time.IsZero() && len(obsolete) > 0 {
 		if err := r.saveList(ctx); err != nil {
-			return errors.Join(daysErr, err)
+			return err
 		}
 	}
 
 	removeErr := r.remove(ctx, obsolete)
-	if daysErr != nil {
-		return errors.Join(daysErr, removeErr)
-	}
 	if err := r.finish(ctx); err != nil {
 		return errors.Join(err, removeErr)
 	}
@@ -146,25 +144,44 @@ func (r *round) copyEvents(ctx context.Context) error {
 	return removeErr
 }
 
-// replaceDays takes the steps 2 and 3.
-func (r *round) replaceDays(ctx context.Context, changed []store.Day) error {
-	if len(changed) > 0 && !r.earlier.Time.IsZero() {
-		interim := r.list
-		interim.Files = maps.Clone(r.earlier.Files)
-		maps.Copy(interim.Files, r.list.Files)
-		if err := r.writeList(ctx, &interim); err != nil {
-			return err
+// copyChangedDays writes the days that the archive lacks, and then takes the steps 2 and 3. If some fail, the list gets the others.
+func (r *round) copyChangedDays(ctx context.Context, days []store.Day) error {
+	added, changed := r.divide(days)
+	addErr := r.copyDays(ctx, added)
+	if errors.Is(addErr, store.ErrMoved) {
+		return addErr
+	}
+
+	if len(changed) > 0 {
+		if err := r.saveInterimList(ctx); err != nil {
+			return errors.Join(addErr, err)
 		}
 	}
-	return r.copyDays(ctx, changed)
+
+	err := errors.Join(addErr, r.copyDays(ctx, changed))
+	if err == nil || errors.Is(err, store.ErrMoved) {
+		return err
+	}
+	return errors.Join(err, r.saveInterimList(ctx))
 }
 
-// unwrittenMonths returns the months of the days whose files couldn't be written.
-func (r *round) unwrittenMonths(days []store.Day, daysErr error) (months []string) {
-	for _, day := range days {
-		name := r.dayName(day)
-		if daysErr != nil && r.list.Files[name].SHA256 == "" {
-			months = append(months, monthOf(name))
+// saveInterimList adds the round's files to the earlier list, if there is one.
+func (r *round) saveInterimList(ctx context.Context) error {
+	if r.earlier.Time.IsZero() {
+		return nil
+	}
+
+	interim := r.list
+	interim.Files = maps.Clone(r.earlier.Files)
+	maps.Copy(interim.Files, r.list.Files)
+	return r.writeList(ctx, &interim)
+}
+
+// uncopiedMonths returns the months of the files that the store lost before the archive had them.
+func (r *round) uncopiedMonths() (months []string) {
+	for _, f := range r.months {
+		if f.Missing && r.present[withSuffix(f.Path, r.suffix)].Size != f.Bytes {
+			months = append(months, monthOf(f.Path))
 		}
 	}
 	return months

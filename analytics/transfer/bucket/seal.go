@@ -99,6 +99,7 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 	if heldFor != "" && heldFor != r.seals.ID {
 		return errOtherArchive
 	}
+	r.hasReadSeals = true
 
 	keptLonger := r.keepsLonger()
 	if r.opts.ArchiveRetention != nil {
@@ -332,7 +333,8 @@ func (r *round) saveSealsAndList(ctx context.Context) error {
 	return r.saveList(ctx)
 }
 
-// sealedMonths returns the months whose seals are confirmed, in order.
+// sealedMonths returns the sealed months that the store has deleted, in order.
 func (r *round) sealedMonths() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.seals.Months)), func(month string) bool { return r.seals.Months[month].Pending })
+	mayBeDropped := func(month string) bool { return r.seals.Months[month].Pending && !r.wasDeleted(month) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.seals.Months)), mayBeDropped)
 }

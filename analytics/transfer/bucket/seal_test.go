@@ -347,3 +347,26 @@ func TestEmptyDaysOfASealedMonthStayClosedAfterAMerge(t *testing.T) {
 		t.Errorf("the month of %v is open again", first)
 	}
 }
+
+type unremovable struct{ Destination }
+
+func (unremovable) Remove(context.Context, string) error { return errTest }
+
+// Other nodes refuse imports by this status.
+func TestARoundThatFailsElsewhereReportsItsSeals(t *testing.T) {
+	h := oldHistory(t)
+	to, _ := newDirectory(t)
+	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
+	syncAt(t, a, 0)
+
+	must(t, replaceBytes(t.Context(), to, restoreDir+"totals-0000000000000000.duckdb", []byte("obsolete")))
+	a.opts.Destination = unremovable{to}
+	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
+	if a.Sync(t.Context()) == nil || !h.Expired(daysAgo(200)) {
+		t.Fatal("the round should fail, and seal the month all the same")
+	}
+
+	if sealed := a.Status().Sealed; !slices.Contains(sealed, daysAgo(200).Format(monthLayout)) {
+		t.Errorf("the status has the months %q", sealed)
+	}
+}
