@@ -194,7 +194,9 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 		}
 
 		needed = true
-		c.setLacks(reason)
+		if reason != lacksFiles { // the store knows that itself, and it would replace what another peer has shown
+			c.setLacks(reason)
+		}
 		c.announce() // the copy may take hours
 
 		err := c.checkCopy(ours, other.Coverage)

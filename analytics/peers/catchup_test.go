@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // answering returns the handlers of a store with a coverage, whose copies fail.
@@ -122,4 +124,49 @@ func TestStoreSendsOneCopyAtATime(t *testing.T) {
 	if left, _ := os.ReadDir(c.opts.Store.ExportDir()); len(left) > 0 || len(c.copies) > 0 {
 		t.Errorf("files %v are left, or the next copy must wait", left)
 	}
+}
+
+// An archive ignores missing files, so they must not replace the knowledge of missing events.
+func TestALostFileHidesNoMissingEvents(t *testing.T) {
+	ahead := Peer{ID: "ahead", Analytics: true, Alive: true, RTT: 1}
+	level := Peer{ID: "level", Analytics: true, Alive: true, RTT: 2}
+	aheadIsDown := Peer{ID: "ahead", Analytics: true, NATSAddress: "x"}
+	copyFails := func() error { return errors.New("disk full") }
+
+	nodes := newList()
+	c := newCatchUp(t, nodes)
+	c.opts.Store = storeWithALostFile(t)
+	c.opts.Caller = importNodes{"ahead": answering(upTo(1), copyFails), "level": answering(Coverage{}, copyFails)}
+
+	for _, others := range [][]Peer{{ahead}, {ahead, level}, {aheadIsDown, level}} {
+		nodes.Set(append(others, Peer{ID: "b", Analytics: true, Alive: true}, Peer{ID: "a", Left: true})...)
+		c.copyFromPeer(t.Context())
+		if got := c.Lacks(); got != "events of node a" {
+			t.Errorf("with %+v, it lacks %q", others, got)
+		}
+	}
+}
+
+func storeWithALostFile(t *testing.T) *store.Store {
+	options := store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20}
+	s, err := store.Open(options)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	old := &event.Event{ID: event.NewID(time.Now()), Time: time.Now().AddDate(0, 0, -200), Owner: "acme"}
+	_, writeErr := s.Write(t.Context(), []store.Message{{Node: "b", Sequence: 1, Events: []*event.Event{old}}})
+	_, moveErr := s.MoveMonth(t.Context(), time.Now().AddDate(0, 0, 2))
+	if err := errors.Join(writeErr, moveErr, s.Close(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(filepath.Join(s.MonthFilesDir(), s.MonthFiles()[0].Path)); err != nil {
+		t.Fatal(err)
+	}
+
+	if s, err = store.Open(options); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close(context.Background()) })
+	return s
 }
