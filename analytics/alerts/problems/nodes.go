@@ -84,7 +84,8 @@ func (f *Finder) readNodes(ctx context.Context, last nodeFacts) nodeFacts {
 func (c *Cluster) rememberSealed(last []Node) {
 	for _, earlier := range last {
 		i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.ID == earlier.ID })
-		if i >= 0 && c.Nodes[i].Report == nil {
+		isSilent := i >= 0 && c.Nodes[i].Report == nil && len(c.Nodes[i].Sealed) == 0
+		if isSilent {
 			c.Nodes[i].Sealed = earlier.Sealed
 		}
 	}

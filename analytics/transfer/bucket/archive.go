@@ -156,6 +156,13 @@ func (a *Archive) Status() status.Archive {
 	return a.status
 }
 
+// reportSealed puts the sealed months into the status at once. Imports depend on them, and the round may take long or fail.
+func (a *Archive) reportSealed(months []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.status.Sealed = months
+}
+
 // Sync brings the archive up to date. It is not safe for concurrent use.
 func (a *Archive) Sync(ctx context.Context) error {
 	r := &round{Archive: a, began: time.Now(), dayRows: map[string]int64{}, pending: len(a.opts.Store.MonthFiles())}
@@ -163,10 +170,6 @@ func (a *Archive) Sync(ctx context.Context) error {
 
 	next := a.Status()
 	next.Files, next.Pending = r.copied, r.pending
-	if r.hasReadSeals { // a round can seal a month, and fail elsewhere
-		next.Sealed = r.sealedMonths()
-	}
-
 	switch {
 	case err == nil:
 		next.Updated, next.Error = time.Now(), r.loss()

@@ -33,7 +33,7 @@ func (r *round) listTheRest(ctx context.Context) (obsolete []string, err error) 
 		case r.current[name]:
 		case deleted.areIn(name):
 			r.list.Kept = append(r.list.Kept, name)
-		case slices.Contains(uncopied, monthOf(name)) && !r.hasExpired(monthOf(name)):
+		case slices.Contains(uncopied, monthDir(name)):
 			// The lost file was to replace this one.
 		case superseded(name):
 			remove = true

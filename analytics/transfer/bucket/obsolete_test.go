@@ -5,11 +5,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // failingDay is a destination that refuses the files of one day.
@@ -63,33 +65,72 @@ func TestTotalsStayUntilTheRowsThatCameBackAreWritten(t *testing.T) {
 	expectRestored(t, "after the failed round", dir, want)
 }
 
-func TestDaysStayIfTheirMonthFileIsLostBeforeItIsCopied(t *testing.T) {
-	options := store.Options{Dir: t.TempDir(), FileRows: 2, Threads: 1, MemoryLimit: 256 << 20}
-	options.Clock = func(now time.Time) (time.Time, error) { return now, nil }
-	first, err := store.Open(options)
+// historyThatLoses returns a history, and a function that restarts it without the first month file whose path has a text.
+func historyThatLoses(t *testing.T, o store.Options) (h *history, lose func(inPath string)) {
+	o.Dir, o.Threads, o.MemoryLimit = t.TempDir(), 1, 256<<20
+	o.Clock = func(now time.Time) (time.Time, error) { return now, nil }
+	s, err := store.Open(o)
 	must(t, err)
-	h := &history{Store: first, t: t, node: "n1"}
+	h = &history{Store: s, t: t, node: "n1"}
+	t.Cleanup(func() { _ = h.Close(context.Background()) })
 
+	return h, func(inPath string) {
+		files := h.MonthFiles()
+		lost := files[slices.IndexFunc(files, func(f store.MonthFile) bool { return strings.Contains(f.Path, inPath) })]
+		must(t, errors.Join(h.Close(t.Context()), os.Remove(filepath.Join(h.MonthFilesDir(), lost.Path))))
+
+		h.Store, err = store.Open(o)
+		must(t, err)
+	}
+}
+
+func TestDaysStayIfTheirMonthFileIsLostBeforeItIsCopied(t *testing.T) {
+	h, lose := historyThatLoses(t, store.Options{FileRows: 2})
 	month := daysAgo(200).AddDate(0, 0, 1-daysAgo(200).Day())
 	for day := range 4 {
 		h.download("p", month.AddDate(0, 0, day), "")
 	}
-	h.download("p", daysAgo(1), "")
+	ofOther := &event.Event{ID: event.NewID(time.Now()), Time: month, Owner: "other", PackageID: "o", Version: "9"}
+	_, err := h.Write(t.Context(), []store.Message{{Node: "n2", Sequence: 1, Events: []*event.Event{ofOther}}})
+	must(t, err)
+
 	to, dir := newDirectory(t)
 	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
 	want := rowsOf(t, h.Store)
 
-	// The month moves to two files, and one of them is lost.
-	h.age()
-	lost := filepath.Join(h.MonthFilesDir(), h.MonthFiles()[0].Path)
-	must(t, errors.Join(first.Close(t.Context()), os.Remove(lost)))
-	h.Store, err = store.Open(options)
-	must(t, err)
-	t.Cleanup(func() { _ = h.Close(context.Background()) })
+	h.age() // into two files of acme
+	lose("owner=acme")
 	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
 
 	s, backup := restored(t, dir)
 	if rowsOf(t, s) != want || backup.Shortfall().Lacks == "" {
 		t.Errorf("restored %q with the shortfall %+v, want %q and a warning", rowsOf(t, s), backup.Shortfall(), want)
+	}
+	if kept, _ := filepath.Glob(filepath.Join(dir, recentDir, "owner=other", "*", "*")); len(kept) > 0 {
+		t.Errorf("erasures wouldn't reach the other owner's %q", kept)
+	}
+}
+
+func TestALostFileHoldsUpOnlyItsOwnMonth(t *testing.T) {
+	h, lose := historyThatLoses(t, store.Options{Retention: nodeRetention, HasArchive: true})
+	for _, ago := range []int{400, 200, 1} {
+		h.download("p", daysAgo(ago), "")
+	}
+	must(t, h.HoldRows(true))
+	h.age()
+	lose(daysAgo(400).Format(monthLayout))
+
+	to, dir := newDirectory(t)
+	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 365*oneDay)
+	syncAt(t, a, afterGrace)
+	if got, want := a.Status().Sealed, []string{daysAgo(200).Format(monthLayout)}; !slices.Equal(got, want) {
+		t.Errorf("sealed %q, want %q", got, want)
+	}
+
+	syncAt(t, a, 60*oneDay)
+	backup, err := OpenBackup(t.Context(), dir, "")
+	must(t, err)
+	if lacks := backup.Shortfall().Lacks; lacks != "" {
+		t.Errorf("after its retention for the lost month, the archive lacks %s", lacks)
 	}
 }

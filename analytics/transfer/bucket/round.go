@@ -46,7 +46,6 @@ type round struct {
 	copied, pending int             // files of months
 
 	seals, savedSeals seals
-	hasReadSeals      bool
 	copies            map[string]Object // of days for the table, at the beginning
 	dayRows           map[string]int64  // of the files of days that were written
 	tableErr          error             // stops the work on the tables, but not the backup
@@ -109,10 +108,6 @@ func (r *round) copyEvents(ctx context.Context) error {
 	if err != nil {
 		return err // obsolete files stay until their replacements exist
 	}
-	if len(r.uncopiedMonths()) > 0 {
-		r.shortfall.Lacks = cmp.Or(r.shortfall.Lacks, "month files of which the archive has no copy")
-	}
-
 	// After the days were listed: one that has expired and is missing there is in the totals.
 	if err := r.copyTotals(ctx); err != nil {
 		return err
@@ -177,14 +172,15 @@ func (r *round) saveInterimList(ctx context.Context) error {
 	return r.writeList(ctx, &interim)
 }
 
-// uncopiedMonths returns the months of the files that the store lost before the archive had them.
-func (r *round) uncopiedMonths() (months []string) {
+// uncopiedMonths returns the owners' months, as by [monthDir], of which the store lost a file that the archive should have and lacks.
+func (r *round) uncopiedMonths() (dirs []string) {
 	for _, f := range r.months {
-		if f.Missing && r.present[withSuffix(f.Path, r.suffix)].Size != f.Bytes {
-			months = append(months, monthOf(f.Path))
+		hasCopy := r.present[withSuffix(f.Path, r.suffix)].Size == f.Bytes
+		if f.Missing && !hasCopy && !r.hasExpired(monthOf(f.Path)) {
+			dirs = append(dirs, monthDir(f.Path))
 		}
 	}
-	return months
+	return dirs
 }
 
 // updateTables commits the files of a complete round.
@@ -414,6 +410,9 @@ func (r *round) finish(ctx context.Context) (err error) {
 	}
 	r.list.Time, r.list.Suffix, r.list.Positions = r.began.UTC(), r.suffix, r.positions
 	r.list.Shortfall, r.list.Retention = r.shortfall, &r.opts.Retention
+	if len(r.uncopiedMonths()) > 0 {
+		r.list.Lacks = cmp.Or(r.list.Lacks, "month files of which the archive has no copy")
+	}
 	if err := r.saveList(ctx); err != nil {
 		return err
 	}

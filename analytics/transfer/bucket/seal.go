@@ -99,7 +99,6 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 	if heldFor != "" && heldFor != r.seals.ID {
 		return errOtherArchive
 	}
-	r.hasReadSeals = true
 
 	keptLonger := r.keepsLonger()
 	if r.opts.ArchiveRetention != nil {
@@ -204,8 +203,10 @@ func (r *round) settlePendingSeals(ctx context.Context) error {
 	return r.saveSealsAndList(ctx)
 }
 
-// saveSeals writes the seals if they have changed, and gives them to the list.
+// saveSeals writes the seals if they have changed, and gives them to the list and the status.
 func (r *round) saveSeals(ctx context.Context) error {
+	r.reportSealed(r.sealedMonths())
+
 	if len(r.seals.Months) == 0 {
 		r.seals.Months = nil
 	}

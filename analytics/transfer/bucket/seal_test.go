@@ -370,3 +370,22 @@ func TestARoundThatFailsElsewhereReportsItsSeals(t *testing.T) {
 		t.Errorf("the status has the months %q", sealed)
 	}
 }
+
+func TestSealsAreReportedDuringTheFirstRound(t *testing.T) {
+	h, to, _ := sealedArchive(t)
+	h.download("p", daysAgo(0), "")
+
+	var reported []string
+	a := newArchive(t, to, "n1", h, nodeRetention)
+	a.opts.Destination = &hookedDestination{to, func(name string) error {
+		if dayFile.MatchString(name) {
+			reported = a.Status().Sealed
+		}
+		return nil
+	}}
+
+	syncAt(t, a, afterGrace)
+	if len(reported) == 0 {
+		t.Error("the round wrote a day before it reported the seals")
+	}
+}
