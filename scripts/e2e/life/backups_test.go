@@ -178,6 +178,11 @@ func (w *world) restoreOn(n *node, b backup, flags ...string) {
 	if n.archive != nil && !b.catalogOnly {
 		n.archive.hasEarlierFiles = b.path != n.archive.dir
 	}
+
+	isHeldForOtherArchive := b.archive != nil && b.archive.keepsAll && !n.sealsMonths()
+	if isHeldForOtherArchive {
+		w.giveUpArchive(n)
+	}
 	w.start(n)
 }
 

@@ -26,8 +26,12 @@ func (w *world) expire() bool {
 		return false
 	}
 
-	// A node with peers deletes nothing in its first hour of running time, which no clock shortens.
 	n := w.anyAnalyticsNode()
+	if w.sealAwaitsMerge(n) {
+		return false
+	}
+
+	// A node with peers deletes nothing in its first hour of running time, which no clock shortens.
 	for _, other := range w.nodesBut(n) {
 		w.remove(other)
 	}
@@ -45,7 +49,7 @@ func (w *world) expire() bool {
 	}
 
 	step := 2
-	if n.archive != nil && n.archive.keepsAll {
+	if n.sealsMonths() {
 		w.seal(n.archive)
 		step = longestMonth + 1
 	} else {

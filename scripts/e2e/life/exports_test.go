@@ -55,7 +55,7 @@ func (w *world) importExport() bool {
 	x, ok := pick(w, possible)
 	if ok {
 		w.runImport(w.anyNode(), x.events, []string{"import", x.path, "--owner", ownerOf(x)})
-		m.importExported(x.events)
+		m.importExported(x.events, w.isSealed)
 	}
 	return ok
 }

@@ -115,7 +115,7 @@ func (w *world) importAs(n *node, f *file, p pkg) {
 	lines := filter(f.lines, func(e event) bool { return m.has(e.pkg) && m.packages[e.pkg].owner == p.owner })
 
 	id := w.runImport(n, lines, w.importCommand(f, p))
-	m.importLines(w.number(), id, f.edition(), lines)
+	m.importLines(w.number(), id, f.edition(), lines, w.isSealed)
 	f.importedOn = n
 }
 
@@ -128,10 +128,11 @@ func (w *world) importCommand(f *file, p pkg) []string {
 }
 
 // runImport runs a command that imports lines, and returns the ID that it prints. The command may fail only if
-// there are no lines, or if it has to refuse those of expired days.
+// there are no lines, or if it has to refuse those of expired days or sealed months.
 func (w *world) runImport(n *node, lines []event, args []string) string {
+	w.awaitSeals()
 	out, err := w.try(n, append(args, "-o", "json")...)
-	mayFail := len(lines) == 0 || slices.ContainsFunc(lines, func(e event) bool { return w.model.expired[e.day] })
+	mayFail := len(lines) == 0 || slices.ContainsFunc(lines, func(e event) bool { return w.model.expired[e.day] || w.isSealed(e) })
 	if !mayFail || out == "" {
 		w.must(err)
 	}

@@ -49,11 +49,19 @@ func (m *model) mergeExpired(other *model, day int) {
 	isTie := ours == theirs && m.expired[day] && other.expired[day]
 
 	switch {
+	case !other.knows(day): // so the empty days of a sealed month stay closed
+	case !m.knows(day):
+		m.takeDay(other, day)
 	case ours > 0 && theirs > 0 && (isTie || m.mixed[day] || other.mixed[day]):
 		m.mixDay(other, day)
 	case theirs > ours || theirs == ours && m.expired[day]:
 		m.takeDay(other, day)
 	}
+}
+
+// knows reports whether the model has events or totals of a day.
+func (m *model) knows(day int) bool {
+	return m.expired[day] || len(m.eventsWhere(func(e event) bool { return e.day == day })) > 0
 }
 
 func (m *model) takeDay(other *model, day int) {

@@ -128,7 +128,7 @@ func (m *model) store(e event) {
 
 // importLines gives an import the lines that are new, changed or undone. The known beginning of a file
 // changes nothing, even if another file has corrected its rows.
-func (m *model) importLines(number int, id, edition string, lines []event) {
+func (m *model) importLines(number int, id, edition string, lines []event, isSealed func(event) bool) {
 	known := m.known[edition]
 	m.known[edition] = len(lines)
 
@@ -143,6 +143,9 @@ func (m *model) importLines(number int, id, edition string, lines []event) {
 			m.arriveLate(line)
 			continue
 		}
+		if isSealed(line) {
+			continue
+		}
 
 		line.imported, line.replaces = number, exists
 		m.store(line)
@@ -151,14 +154,14 @@ func (m *model) importLines(number int, id, edition string, lines []event) {
 }
 
 // importExported brings back the events that are missing, as they were.
-func (m *model) importExported(events []event) {
+func (m *model) importExported(events []event, isSealed func(event) bool) {
 	for _, e := range events {
 		_, exists := m.events[e.number]
 		switch {
 		case exists:
 		case m.expired[e.day]:
 			m.arriveLate(e)
-		default:
+		case !isSealed(e):
 			m.store(e)
 		}
 	}

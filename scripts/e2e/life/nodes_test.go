@@ -196,8 +196,15 @@ func (w *world) leave() bool {
 	return ok
 }
 
-// remove makes a node leave. It refuses until it knows that others have its events.
+// remove makes a node leave. It refuses until it knows that others have its events, and while it holds rows for an archive.
 func (w *world) remove(n *node) {
+	if n.sealsMonths() {
+		w.stop(n)
+		w.giveUpArchive(n)
+		n.archive, n.keepAll = nil, false
+		w.start(n)
+	}
+
 	w.note("%s leaves", n.name)
 	w.await(n.name+" to leave", func() error {
 		_, err := n.Try("leave")

@@ -3,6 +3,7 @@ package life
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -84,4 +85,33 @@ func (w *world) seal(a *archive) {
 	for _, day := range days {
 		m.expired[day], a.months[w.month(day)] = true, true
 	}
+}
+
+// isSealed reports whether the archive of a node has sealed the month of an event. Imports refuse it, even if a restore
+// has brought rows of its day back.
+func (w *world) isSealed(e event) bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.archive != nil && n.archive.months[w.month(e.day)] })
+}
+
+// awaitSeals waits until the nodes have read the seals of their archives.
+func (w *world) awaitSeals() {
+	for _, n := range w.nodes {
+		if n.archive != nil && len(n.archive.months) > 0 {
+			w.awaitRound(n)
+		}
+	}
+}
+
+// sealAwaitsMerge reports whether a node can't seal an old month, because an earlier database has files of it in the archive.
+func (w *world) sealAwaitsMerge(n *node) bool {
+	isOld := func(month string) bool { return month < w.month(retentionDays) }
+	return n.sealsMonths() && slices.ContainsFunc(w.awaitRound(n), isOld)
+}
+
+func (n *node) sealsMonths() bool { return n.archive != nil && n.archive.keepsAll }
+
+// giveUpArchive lets a stopped node delete its old rows, which it would hold for an archive.
+func (w *world) giveUpArchive(n *node) {
+	w.note("%s no longer holds rows for an archive", n.name)
+	w.must(os.Remove(filepath.Join(n.Dir, "analytics", "rows-held-for-archive")))
 }

@@ -46,8 +46,8 @@ func (w *world) rememberStates() {
 	}
 }
 
-// awaitRound waits until a node has updated its archive, which it does when it starts.
-func (w *world) awaitRound(n *node) {
+// awaitRound waits until a node has updated its archive, which it does when it starts. It returns the unmerged months.
+func (w *world) awaitRound(n *node) (unmerged []string) {
 	var last status
 	w.awaitStatus(n, "to update its archive", func(s status) bool {
 		last = s
@@ -59,6 +59,7 @@ func (w *world) awaitRound(n *node) {
 	if bucket.TableError != "" || hasUnexplainedFiles {
 		w.t.Fatalf("the table of %s is incomplete: %+v", n.name, bucket)
 	}
+	return bucket.Unmerged
 }
 
 // compareTable compares the table of a node's archive, if it has one, with the model. The model must not have
