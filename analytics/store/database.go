@@ -23,7 +23,7 @@ func (s *Store) connect(ctx context.Context, path string) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	db := sql.OpenDB(connector)
+	db := sql.OpenDB(tidyConnector{connector})
 
 	err = run(ctx, db,
 		// Without GLOBAL, a setting only applies to one connection of the pool.

@@ -117,7 +117,7 @@ func appendTo(conn *sql.Conn, catalog, table string, n int, values rowValues) er
 
 func appendWith(conn *sql.Conn, open func(driver.Conn) (*duckdb.Appender, error), n int, values rowValues) error {
 	return conn.Raw(func(conn any) error {
-		appender, err := open(conn.(driver.Conn))
+		appender, err := open(conn.(tidyConn).Conn)
 		if err != nil {
 			return err
 		}
