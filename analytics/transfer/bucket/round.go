@@ -172,11 +172,15 @@ func (r *round) saveInterimList(ctx context.Context) error {
 	return r.writeList(ctx, &interim)
 }
 
+// hasCopy reports whether the archive has a month file of the database.
+func (r *round) hasCopy(f store.MonthFile) bool {
+	return r.present[withSuffix(f.Path, r.suffix)].Size == f.Bytes
+}
+
 // uncopiedMonths returns the owners' months, as by [monthDir], of which the store lost a file that the archive should have and lacks.
 func (r *round) uncopiedMonths() (dirs []string) {
 	for _, f := range r.months {
-		hasCopy := r.present[withSuffix(f.Path, r.suffix)].Size == f.Bytes
-		if f.Missing && !hasCopy && !r.hasExpired(monthOf(f.Path)) {
+		if f.Missing && !r.hasCopy(f) && !r.hasExpired(monthOf(f.Path)) {
 			dirs = append(dirs, monthDir(f.Path))
 		}
 	}

@@ -109,7 +109,7 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 	}
 
 	r.seals.Months = maps.Clone(r.seals.Months)
-	maps.DeleteFunc(r.seals.Months, func(month string, s *seal) bool { return r.hasExpired(month) || s.Pending && !r.wasDeleted(month) })
+	maps.DeleteFunc(r.seals.Months, func(month string, _ *seal) bool { return r.hasExpired(month) || r.isUnfulfilled(month) })
 	if errors.Is(listErr, fs.ErrNotExist) {
 		r.forgetLostFiles()
 	}
@@ -172,6 +172,11 @@ func (r *round) readSeals(ctx context.Context, listFound bool) error {
 func (r *round) wasDeleted(month string) bool {
 	start, err := time.Parse(monthLayout, month)
 	return err == nil && r.opts.Store.MonthHasExpired(start)
+}
+
+// isUnfulfilled reports whether a month's seal is pending, and the store still has its rows.
+func (r *round) isUnfulfilled(month string) bool {
+	return r.seals.Months[month].Pending && !r.wasDeleted(month)
 }
 
 // forgetLostFiles takes the files that don't exist out of the seals. Removing the list is how operators do without lost files.
@@ -336,6 +341,5 @@ func (r *round) saveSealsAndList(ctx context.Context) error {
 
 // sealedMonths returns the sealed months that the store has deleted, in order.
 func (r *round) sealedMonths() []string {
-	mayBeDropped := func(month string) bool { return r.seals.Months[month].Pending && !r.wasDeleted(month) }
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.seals.Months)), mayBeDropped)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.seals.Months)), r.isUnfulfilled)
 }

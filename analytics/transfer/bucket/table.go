@@ -121,7 +121,8 @@ type tableFile struct {
 // monthFiles returns the archive's copies of the database's files of months.
 func (r *round) monthFiles() (files []tableFile) {
 	for _, f := range r.months {
-		if name := withSuffix(f.Path, r.suffix); r.present[name].Size == f.Bytes {
+		if r.hasCopy(f) {
+			name := withSuffix(f.Path, r.suffix)
 			files = append(files, tableFile{Name: name, Bytes: f.Bytes, Rows: f.Rows, Oldest: f.Oldest.UTC(), Newest: f.Newest.UTC()})
 		}
 	}
