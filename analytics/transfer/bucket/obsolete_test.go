@@ -1,7 +1,6 @@
 package bucket
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -67,20 +66,15 @@ func TestTotalsStayUntilTheRowsThatCameBackAreWritten(t *testing.T) {
 
 // historyThatLoses returns a history, and a function that restarts it without the first month file whose path has a text.
 func historyThatLoses(t *testing.T, o store.Options) (h *history, lose func(inPath string)) {
-	o.Dir, o.Threads, o.MemoryLimit = t.TempDir(), 1, 256<<20
-	o.Clock = func(now time.Time) (time.Time, error) { return now, nil }
-	s, err := store.Open(o)
-	must(t, err)
-	h = &history{Store: s, t: t, node: "n1"}
-	t.Cleanup(func() { _ = h.Close(context.Background()) })
+	o.Dir = t.TempDir()
+	h = newHistory(t, "n1", o)
 
 	return h, func(inPath string) {
 		files := h.MonthFiles()
 		lost := files[slices.IndexFunc(files, func(f store.MonthFile) bool { return strings.Contains(f.Path, inPath) })]
 		must(t, errors.Join(h.Close(t.Context()), os.Remove(filepath.Join(h.MonthFilesDir(), lost.Path))))
 
-		h.Store, err = store.Open(o)
-		must(t, err)
+		h.Store = newHistory(t, "n1", o).Store
 	}
 }
 
