@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/membership"
@@ -123,6 +124,8 @@ func TestBroadcastReplacesAnOlderOneWithItsKey(t *testing.T) {
 		got := collect(b)
 		joinAll(t, []*node{a, b})
 		time.Sleep(5 * time.Second)
+		synctest.Wait() // a round of gossip may be due at this very moment
+
 		for i := range 10 {
 			a.Broadcast(kind, "head", fmt.Append(nil, i))
 		}
