@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -76,7 +78,7 @@ type ArchiveOptions struct {
 
 	// Await waits until the store has the events that were acknowledged by now, and returns what it still lacks. It may be nil.
 	Await func(ctx context.Context) status.Shortfall
-	// OnRound is called when the archive has all that the store has. It may be nil.
+	// OnRound is called after a complete round, with what a restore would lack. It may be nil.
 	OnRound func(status.Shortfall)
 
 	Logger     *slog.Logger
@@ -100,7 +102,8 @@ type Archive struct {
 	secrets map[string]string // digests of the catalog and the salts that were written since the start, by name
 
 	mu     sync.Mutex
-	status status.Archive
+	status status.Archive   // but for its sealed months
+	sealed map[string]*seal // as last read or saved
 }
 
 // NewArchive returns an archive. It doesn't connect.
@@ -149,18 +152,22 @@ func (a *Archive) Serve(ctx context.Context) error {
 	}
 }
 
-// Status returns the present state.
+// Status returns the present state. Imports depend on its sealed months, so a month is among them from the moment at which the
+// store deletes it, however the round goes on.
 func (a *Archive) Status() status.Archive {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.status
+
+	current := a.status
+	current.Sealed = slices.DeleteFunc(slices.Sorted(maps.Keys(a.sealed)), func(month string) bool { return a.isUnfulfilled(month, a.sealed[month]) })
+	return current
 }
 
-// reportSealed puts the sealed months into the status at once. Imports depend on them, and the round may take long or fail.
-func (a *Archive) reportSealed(months []string) {
+// reportSeals gives the seals of months to [Archive.Status].
+func (a *Archive) reportSeals(months map[string]*seal) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.status.Sealed = months
+	a.sealed = maps.Clone(months)
 }
 
 // Sync brings the archive up to date. It is not safe for concurrent use.
@@ -185,7 +192,7 @@ func (a *Archive) Sync(ctx context.Context) error {
 		a.log.Warn("cannot update the table in the archive; retrying", "err", r.tableErr)
 	}
 	if err == nil && a.opts.OnRound != nil {
-		a.opts.OnRound(r.shortfall)
+		a.opts.OnRound(r.list.Shortfall)
 	}
 
 	a.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -94,7 +95,14 @@ func TestDaysStayIfTheirMonthFileIsLostBeforeItIsCopied(t *testing.T) {
 
 	h.age() // into two files of acme
 	lose("owner=acme")
-	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+
+	var reported status.Shortfall
+	a := newArchive(t, to, "n1", h, 0)
+	a.opts.OnRound = func(s status.Shortfall) { reported = s }
+	syncAt(t, a, 0)
+	if reported.Lacks == "" {
+		t.Error("the round counts as a complete backup")
+	}
 
 	s, backup := restored(t, dir)
 	if rowsOf(t, s) != want || backup.Shortfall().Lacks == "" {

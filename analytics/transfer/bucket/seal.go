@@ -109,7 +109,7 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 	}
 
 	r.seals.Months = maps.Clone(r.seals.Months)
-	maps.DeleteFunc(r.seals.Months, func(month string, _ *seal) bool { return r.hasExpired(month) || r.isUnfulfilled(month) })
+	maps.DeleteFunc(r.seals.Months, func(month string, s *seal) bool { return r.hasExpired(month) || r.isUnfulfilled(month, s) })
 	if errors.Is(listErr, fs.ErrNotExist) {
 		r.forgetLostFiles()
 	}
@@ -169,14 +169,14 @@ func (r *round) readSeals(ctx context.Context, listFound bool) error {
 }
 
 // wasDeleted reports whether the store has only the totals of a month. A new database hasn't: it must get them from the files.
-func (r *round) wasDeleted(month string) bool {
+func (a *Archive) wasDeleted(month string) bool {
 	start, err := time.Parse(monthLayout, month)
-	return err == nil && r.opts.Store.MonthHasExpired(start)
+	return err == nil && a.opts.Store.MonthHasExpired(start)
 }
 
 // isUnfulfilled reports whether a month's seal is pending, and the store still has its rows.
-func (r *round) isUnfulfilled(month string) bool {
-	return r.seals.Months[month].Pending && !r.wasDeleted(month)
+func (a *Archive) isUnfulfilled(month string, s *seal) bool {
+	return s.Pending && !a.wasDeleted(month)
 }
 
 // forgetLostFiles takes the files that don't exist out of the seals. Removing the list is how operators do without lost files.
@@ -210,7 +210,7 @@ func (r *round) settlePendingSeals(ctx context.Context) error {
 
 // saveSeals writes the seals if they have changed, and gives them to the list and the status.
 func (r *round) saveSeals(ctx context.Context) error {
-	r.reportSealed(r.sealedMonths())
+	r.reportSeals(r.seals.Months)
 
 	if len(r.seals.Months) == 0 {
 		r.seals.Months = nil
@@ -337,9 +337,4 @@ func (r *round) saveSealsAndList(ctx context.Context) error {
 		return err
 	}
 	return r.saveList(ctx)
-}
-
-// sealedMonths returns the sealed months that the store has deleted, in order.
-func (r *round) sealedMonths() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.seals.Months)), r.isUnfulfilled)
 }

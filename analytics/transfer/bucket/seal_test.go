@@ -389,3 +389,27 @@ func TestSealsAreReportedDuringTheFirstRound(t *testing.T) {
 		t.Error("the round wrote a day before it reported the seals")
 	}
 }
+
+func TestAMonthIsReportedAsSealedOnceItIsDeleted(t *testing.T) {
+	h := oldHistory(t)
+	to, _ := newDirectory(t)
+	oldest := daysAgo(400)
+
+	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
+	a.opts.Destination = &hookedDestination{to, func(string) error {
+		isDeleted := h.MonthHasExpired(oldest)
+		if sealed := a.Status().Sealed; slices.Contains(sealed, oldest.Format(monthLayout)) != isDeleted {
+			t.Errorf("the status has the months %q; the oldest is deleted: %v", sealed, isDeleted)
+		}
+		if isDeleted {
+			return errTest
+		}
+		return nil
+	}}
+	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
+
+	must(t, a.Sync(t.Context())) // sealing isn't part of the backup
+	if s := a.Status(); s.TableError == "" || len(s.Sealed) != 2 {
+		t.Errorf("the status is %+v, want the error and two months", s)
+	}
+}
