@@ -150,6 +150,10 @@ func TestOperatorsPagesInABrowser(t *testing.T) {
 	}
 }
 
+// failingChecks is a script that lists what needs attention on the cluster's page. It leaves out the disk, which is the machine's, and may be almost full.
+const failingChecks = `[...document.querySelectorAll("#checks li")].map((check) => check.textContent)
+	.filter((text) => text.includes("needs attention") && !text.startsWith("Disks")).join("; ")`
+
 // TestOperatorsSeeANodeDieAndReturn needs a machine that is fast enough for three nodes to keep a
 // leader.
 func TestOperatorsSeeANodeDieAndReturn(t *testing.T) {
@@ -163,17 +167,22 @@ func TestOperatorsSeeANodeDieAndReturn(t *testing.T) {
 	steps(t, ctx, chromedp.Navigate("http://"+nodes[0].Admin+"/cluster"), browser.Visible("#checks"))
 	evaluate[chromedp.Void](t, ctx, "window.loaded = 'once'")
 	awaitText(t, ctx, "#checks", "3 of 3 voters")
+
 	stopped := nodes[2]
 	stopped.Kill()
 	awaitText(t, ctx, "#checks", "2 of 3 voters")
 	awaitText(t, ctx, "#nodes", "not responding")
 	checkAccessibility(t, ctx, "cluster page with a dead node")
+
 	stopped.Start()
 	awaitText(t, ctx, "#checks", "3 of 3 voters")
-	awaitText(t, ctx, "h1", "All healthy")
+	awaitText(t, ctx, "#checks", "3 of 3 nodes answer")
+	awaitText(t, ctx, "#checks", "Last check at")
+	await(t, ctx, "no failing check", failingChecks, func(got string) bool { return got == "" })
 	if got := evaluate[string](t, ctx, "window.loaded"); got != "once" {
 		t.Error("the page was reloaded")
 	}
+
 	_, port, _ := strings.Cut(nodes[1].Gateway, ":")
 	steps(t, ctx, chromedp.Navigate("http://gateway.localhost:"+port+"/"), browser.Visible("h1"))
 	awaitText(t, ctx, "h1", "All systems operational")
