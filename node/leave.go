@@ -248,7 +248,7 @@ func copyRemedy(only analytics.LastCopy, storing []cluster.Member) string {
 	case only.Events > 0:
 		remedy += " (it can't if its --retention is shorter)"
 	case only.Stored:
-		remedy += " (it can't for days of which it keeps only some events)"
+		remedy += ", which can take ten minutes (it can't for days of which it keeps only some events)"
 	}
 	return remedy
 }
