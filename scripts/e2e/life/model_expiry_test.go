@@ -1,6 +1,9 @@
 package life
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // An expired day has only totals, so the rule ends there: the day takes no lines and no corrections.
 //
@@ -26,10 +29,24 @@ func (m *model) trackMixedDays(stores int) {
 		maps.Copy(m.mixed, m.expired)
 	}
 	for _, e := range m.events {
-		if m.mixed[e.day] && m.covered(e) != e.wasExcluded {
+		mayBeUndone := e.resent && m.hasUndo(m.packages[e.pkg])
+		if m.mixed[e.day] && (m.covered(e) != e.wasExcluded || mayBeUndone) {
 			e.optional = true
 			m.store(e)
 		}
+	}
+}
+
+func (m *model) hasUndo(p pkg) bool {
+	return slices.ContainsFunc(m.exclusions, func(x exclusion) bool { return x.undoes != 0 && x.appliesTo(p) })
+}
+
+// arriveAgain takes an event that an import has once more. On a mixed day, the import may ask a node that has deleted
+// the row. It takes the line for a new one then, and the other nodes give their row to that import.
+func (m *model) arriveAgain(e event) {
+	if m.mixed[e.day] {
+		e.resent = true
+		m.store(e)
 	}
 }
 

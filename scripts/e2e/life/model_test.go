@@ -45,6 +45,7 @@ type event struct {
 	replaces bool // that import took it over, or changed it
 
 	wasExcluded bool // when its day expired
+	resent      bool // another import had it while its day was mixed
 	optional    bool // it may count or not, because it changed on a mixed day
 }
 
@@ -137,6 +138,7 @@ func (m *model) importLines(number int, id, edition string, lines []event, isSea
 		changed := i >= known && stored.version != line.version
 		stays := exists && !changed && !m.undone(stored)
 		if stays {
+			m.arriveAgain(stored)
 			continue
 		}
 		if m.expired[line.day] {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -208,8 +209,18 @@ func (w *world) remove(n *node) {
 	w.note("%s leaves", n.name)
 	w.await(n.name+" to leave", func() error {
 		_, err := n.Try("leave")
+		if err != nil && strings.Contains(err.Error(), "last copy of the daily totals") {
+			w.hurryComparison(n)
+		}
 		return err
 	})
 	n.AwaitExit(0)
 	w.nodes = w.nodesBut(n)
+}
+
+// hurryComparison makes the other stores compare their expired days with a node. They do that after a start, and then every ten minutes.
+func (w *world) hurryComparison(with *node) {
+	for _, n := range filter(w.nodesBut(with), hasAnalytics) {
+		w.restart(n)
+	}
 }
