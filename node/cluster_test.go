@@ -103,7 +103,9 @@ func TestDescribeLastCopy(t *testing.T) {
 		}
 	}
 	for want, only := range map[string]analytics.LastCopy{
-		"wait until c runs": {Batches: 1, Awaited: "c"}, "b has copied them (it can't if its --retention": {Stored: true, Events: 1}, "b has copied them, which can take ten minutes": {Stored: true},
+		"wait until c runs": {Batches: 1, Awaited: "c"},
+		"b has copied them (it can't if its --retention":                   {Stored: true, Events: 1},
+		"b has copied them, which can take ten minutes (it can't for days": {Stored: true},
 	} {
 		if _, remedy := describeLoss("a", only, []cluster.Member{{Name: "b"}}); !strings.Contains(remedy, want) {
 			t.Errorf("%+v: got the remedy %q, want %q in it", only, remedy, want)

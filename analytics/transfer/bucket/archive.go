@@ -102,7 +102,7 @@ type Archive struct {
 	secrets map[string]string // digests of the catalog and the salts that were written since the start, by name
 
 	mu     sync.Mutex
-	status status.Archive   // but for its sealed months
+	status status.Archive   // Sealed is set by Status
 	sealed map[string]*seal // as last read or saved
 }
 
@@ -152,8 +152,8 @@ func (a *Archive) Serve(ctx context.Context) error {
 	}
 }
 
-// Status returns the present state. Imports depend on its sealed months, so a month is among them from the moment at which the
-// store deletes it, however the round goes on.
+// Status returns the present state. Imports depend on its sealed months, so a month is listed as soon as the
+// store has deleted it, even if the round then fails.
 func (a *Archive) Status() status.Archive {
 	a.mu.Lock()
 	defer a.mu.Unlock()
