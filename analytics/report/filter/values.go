@@ -61,7 +61,7 @@ func (r Reader) translate(d report.Dimension, text string) (string, error) {
 	case report.ByNetworkType:
 		return oneOf(d, value, slicesx.Strings(catalog.NetworkTypes()))
 	case report.ByCountry:
-		return country(value)
+		return country(text)
 	case report.ByClient:
 		return strings.TrimSpace(value), nil
 	case report.ByPlatform:
@@ -103,10 +103,15 @@ func oneOf(d report.Dimension, text string, valid []string) (string, error) {
 }
 
 // country accepts any two letters, because databases and imports have codes that aren't assigned to a country.
+// It refuses those that people mistake for a code, such as UK, as mirrors do.
 func country(text string) (string, error) {
-	code := strings.ToUpper(text)
-	if len(code) != 2 {
+	code := strings.ToUpper(display.CodeOf(string(report.ByCountry), text))
+	isMistakenCode := len(text) == 2 && !strings.EqualFold(text, code)
+	switch {
+	case len(code) != 2:
 		return "", impossible(report.ByCountry, text, "use an English name, or a code such as DE")
+	case isMistakenCode:
+		return "", impossible(report.ByCountry, text, "use "+code)
 	}
 	return code, nil
 }
