@@ -78,7 +78,7 @@ type ArchiveOptions struct {
 
 	// Await waits until the store has the events that were acknowledged by now, and returns what it still lacks. It may be nil.
 	Await func(ctx context.Context) status.Shortfall
-	// OnRound is called after a complete round, with what a restore would lack. It may be nil.
+	// OnRound is called after a complete round, with the shortfall in its list: what the archive never got. It may be nil.
 	OnRound func(status.Shortfall)
 
 	Logger     *slog.Logger
