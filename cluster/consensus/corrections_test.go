@@ -399,7 +399,7 @@ func TestLeadershipIsNotOfferedToAVoterThatHangs(t *testing.T) {
 	propose(t, leader.Consensus, organization(2)) // raft would refuse it during a transfer
 
 	noError(t, leader.TransferLeadership(t.Context()))
-	await(t, "the other voter to lead", func() bool { return members[2].Status().State == "leader" })
+	await(t, "the other voter to lead", members[2].leads)
 	if n := trans.handovers.Load(); n != 1 {
 		t.Errorf("%d voters were asked to take over, want 1", n)
 	}

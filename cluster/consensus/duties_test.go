@@ -183,7 +183,7 @@ func TestStuckDutyDelaysOnlyItself(t *testing.T) {
 	noError(t, members[0].TransferLeadership(t.Context(), "node-1"))
 	await(t, "the other duty to end", func() bool { return w.runs() == 0 })
 	await(t, "the stuck duty to be reported", func() bool { return !duties[0].StoppingSince().IsZero() })
-	await(t, "the other node to lead", func() bool { return members[1].Status().State == "leader" })
+	await(t, "the other node to lead", members[1].leads)
 	noError(t, members[1].TransferLeadership(t.Context(), "node-0"))
 	await(t, "the other duty to start again", func() bool { return w.runsOn("node-0") })
 	if starts := hung.starts.Load(); starts != 1 {
@@ -377,7 +377,7 @@ func TestFormerLeadersDutyCannotWrite(t *testing.T) {
 		disconnect(members, leader)
 		await(t, "another leader", func() bool {
 			for _, m := range members {
-				if m != leader && m.raft.State() == raft.Leader {
+				if m != leader && m.leads() {
 					return true
 				}
 			}

@@ -54,7 +54,7 @@ func TestNewLeaderAwaitsTheCommandsOfEarlierOnes(t *testing.T) {
 	propose(t, old.Consensus, organization(1))
 	await(t, "the next leader", func() bool {
 		_ = old.TransferLeadership(t.Context()) // repeated until it works
-		return next.Status().State == "leader"
+		return next.leads()
 	})
 	seen := make(chan uint64, 1)
 	go func() {

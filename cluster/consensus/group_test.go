@@ -72,12 +72,19 @@ func groupWith(t testing.TB, lease time.Duration, n int, change ...func(i int) f
 	return members
 }
 
+// leads reports whether the member knows itself as the leader. raft's state says so a moment earlier,
+// while methods still return ErrNotLeader.
+func (c *Consensus) leads() bool {
+	id, _ := c.Leader()
+	return id == string(c.id)
+}
+
 func awaitLeader(t testing.TB, members []*member) *member {
 	t.Helper()
 	var leader *member
 	await(t, "a leader", func() bool {
 		for _, m := range members {
-			if m.raft.State() == raft.Leader {
+			if m.leads() {
 				leader = m
 				return true
 			}

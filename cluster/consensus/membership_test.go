@@ -112,7 +112,7 @@ func TestReturningFounderDoesNotElectItself(t *testing.T) {
 	propose(t, founder.Consensus, organization(1))
 	awaitAgreement(t, []*member{founder, other})
 	noError(t, founder.TransferLeadership(t.Context()))
-	await(t, "the other node to lead", func() bool { return other.Status().State == "leader" })
+	await(t, "the other node to lead", other.leads)
 	noError(t, other.RemoveServer(t.Context(), "node-0"))
 	disconnect([]*member{other}, founder)
 	mustClose(t, founder.Consensus)
