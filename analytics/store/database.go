@@ -181,6 +181,16 @@ func (s *Store) Heavy(ctx context.Context, statement func() error) error {
 	return statement()
 }
 
+// inBulk runs work that passes whole rows through memory, after other work of this kind has ended. It needs
+// more than a slot of [Store.Heavy]: with 256 MB, there are two slots, but no room for two such jobs.
+func (s *Store) inBulk(ctx context.Context, work func() error) error {
+	if err := s.bulk.LockContext(ctx); err != nil {
+		return err
+	}
+	defer s.bulk.Unlock()
+	return work()
+}
+
 // isFatal reports whether an error leaves the instance unusable.
 func isFatal(err error) bool {
 	if err == nil {

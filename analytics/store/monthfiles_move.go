@@ -98,13 +98,7 @@ func (s *Store) MoveMonth(ctx context.Context, now time.Time) (moved bool, err e
 	var written []file
 	var ranges []chunk
 	for i, c := range chunks {
-		s.checkpointIfDue(ctx) // none is possible while a file is being written
-
-		var f file
-		err := s.Heavy(ctx, func() (err error) {
-			f, err = s.writeChunk(ctx, conn, p, c)
-			return err
-		})
+		f, err := s.writeChunkInTurn(ctx, conn, p, c)
 		if err != nil {
 			return false, errors.Join(moveError(err), s.deleteFiles(written))
 		}
@@ -313,6 +307,19 @@ func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p ownerMonth) (list 
 		return nil
 	})
 	return list, err
+}
+
+// writeChunkInTurn is [Store.writeChunk] once there is memory for it.
+func (s *Store) writeChunkInTurn(ctx context.Context, conn *sql.Conn, p ownerMonth, c chunk) (f file, err error) {
+	err = s.inBulk(ctx, func() error {
+		s.checkpointIfDue(ctx) // none is possible while a file or a snapshot is being written
+
+		return s.Heavy(ctx, func() (err error) {
+			f, err = s.writeChunk(ctx, conn, p, c)
+			return err
+		})
+	})
+	return f, err
 }
 
 // writeChunk writes a chunk to a new file.

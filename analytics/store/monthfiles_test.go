@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -223,6 +224,55 @@ func TestMonthsMoveWhenTheyAreOldAndQuiet(t *testing.T) {
 		move(10*time.Minute, "")
 		s.opts.MonthsInDatabase = 2
 		move(10*time.Minute, "old")
+	})
+}
+
+// With little memory, they would fail together. The bubble's clock advances only while the snapshot waits.
+func TestASnapshotWaitsForTheFileOfAMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, Options{})
+		mustWrite(t, s, message(1, pullOf("img", 1, time.Now().AddDate(-1, 0, 0))))
+
+		var besideMove error
+		s.opts.Fault = once("writing month file", func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			_, _, besideMove = s.SnapshotOfReadable(ctx)
+			return nil
+		})
+		repeat(t, s.MoveMonth, time.Now().Add(time.Hour))
+
+		if !errors.Is(besideMove, context.DeadlineExceeded) {
+			t.Errorf("the snapshot didn't wait: %v", besideMove)
+		}
+		if _, c, err := s.SnapshotOfReadable(t.Context()); err != nil || c.Rows != 1 {
+			t.Errorf("after the move: %d rows, %v", c.Rows, err)
+		}
+	})
+}
+
+// Closing waits for the connection of the move.
+func TestAMoveThatWaitsForItsTurnEndsWithTheDatabase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, Options{})
+		mustWrite(t, s, message(1, pullOf("img", 1, time.Now().AddDate(-1, 0, 0))))
+		s.bulk.Lock()
+
+		ended := make(chan error)
+		go func() {
+			_, err := s.MoveMonth(t.Context(), time.Now().Add(time.Hour))
+			ended <- err
+		}()
+		synctest.Wait()
+
+		s.cancelInstance() // as closing does first
+		if err := <-ended; err != nil || len(filesIn(t, s)) > 0 {
+			t.Errorf("files %q, %v", filesIn(t, s), err)
+		}
+
+		s = restart(t, s)
+		repeat(t, s.MoveMonth, time.Now().Add(time.Hour))
+		expectRows(t, s, `SELECT count(*) FROM events_archived`, "1")
 	})
 }
 

@@ -26,11 +26,17 @@ func (s *Store) RecountPulls(ctx context.Context) (corrected int, err error) {
 		return 0, err
 	}
 
+	// While the transaction of a move is open, changed rows stay in memory.
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
+
 	days, err := column[int64](ctx, db, `SELECT DISTINCT epoch_us(date_trunc('day', e.time)) FROM events_all e WHERE NOT e.counted AND e.version IS NOT NULL AND `+isPull)
 	if err != nil {
 		return 0, err
 	}
 	for _, day := range days { // to need little memory
+		s.checkpointIfDue(ctx)
+
 		n, err := s.recountDay(ctx, day)
 		corrected += n
 		if err != nil {
@@ -87,6 +93,10 @@ func (s *Store) recountDay(ctx context.Context, day int64) (corrected int, err e
 		return err
 	})
 	if err != nil || len(spans) == 0 {
+		return 0, err
+	}
+
+	if err := s.reach("recounting"); err != nil {
 		return 0, err
 	}
 

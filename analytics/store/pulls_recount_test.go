@@ -43,6 +43,13 @@ func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
 	if got := query(t, s, rows); got == want {
 		t.Fatal("both releases would count the same pulls; the test needs others")
 	}
+	s.opts.Fault = once("recounting", func() error {
+		if s.rewriting.TryLock() {
+			s.rewriting.Unlock()
+			t.Error("a month may move meanwhile, which would keep all changed rows in memory")
+		}
+		return nil
+	})
 	if n, err := s.RecountPulls(t.Context()); n == 0 || err != nil {
 		t.Fatalf("got %d corrected, %v", n, err)
 	}

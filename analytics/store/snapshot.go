@@ -72,8 +72,7 @@ func (s *Store) snapshot(ctx context.Context, needsAllFiles bool) (path string, 
 		}
 	}()
 
-	s.refreshNames(ctx)
-	path, err = s.writeDatabase(ctx, func(conn *sql.Conn, to string) (err error) {
+	fill := func(conn *sql.Conn, to string) (err error) {
 		if needsAllFiles && s.Partial() {
 			return ErrMissing
 		}
@@ -91,6 +90,12 @@ func (s *Store) snapshot(ctx context.Context, needsAllFiles bool) (path string, 
 			return err
 		}
 		return addRowsOfFiles(ctx, conn, to)
+	}
+
+	err = s.inBulk(ctx, func() (err error) {
+		s.refreshNames(ctx)
+		path, err = s.writeDatabase(ctx, fill)
+		return err
 	})
 	if err != nil {
 		return "", c, fmt.Errorf("snapshot: %w", err)
