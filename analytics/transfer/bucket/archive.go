@@ -78,7 +78,7 @@ type ArchiveOptions struct {
 
 	// Await waits until the store has the events that were acknowledged by now, and returns what it still lacks. It may be nil.
 	Await func(ctx context.Context) status.Shortfall
-	// OnRound is called after a complete round, with the shortfall in its list: what the archive never got. It may be nil.
+	// OnRound is called after a complete round, with what the archive never got or has lost. It may be nil.
 	OnRound func(status.Shortfall)
 
 	Logger     *slog.Logger
@@ -192,7 +192,7 @@ func (a *Archive) Sync(ctx context.Context) error {
 		a.log.Warn("cannot update the table in the archive; retrying", "err", r.tableErr)
 	}
 	if err == nil && a.opts.OnRound != nil {
-		a.opts.OnRound(r.list.Shortfall)
+		a.opts.OnRound(r.shortfallOfRestore())
 	}
 
 	a.mu.Lock()

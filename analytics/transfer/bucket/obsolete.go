@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
@@ -139,6 +141,15 @@ func (r *round) loss() string {
 	}
 	return fmt.Sprintf("the archive has lost %s that this node can't write again, such as %s. Put intact copies there, or remove the damaged ones and %s to do without them",
 		text.Count(len(r.lost), "file", "files"), slices.Min(r.lost), listFile)
+}
+
+// shortfallOfRestore returns what a restore would lack. The list says nothing about lost files, because they may be put back.
+func (r *round) shortfallOfRestore() status.Shortfall {
+	shortfall := r.list.Shortfall
+	if len(r.lost) > 0 {
+		shortfall.Lacks = cmp.Or(shortfall.Lacks, "files that the archive has lost")
+	}
+	return shortfall
 }
 
 // superseded returns a function that reports whether the content of a file that the database doesn't have is in

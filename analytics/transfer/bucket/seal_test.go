@@ -212,15 +212,23 @@ func TestALostSealedFileIsReportedAndBreaksNoQuery(t *testing.T) {
 	h, to, dir := sealedArchive(t)
 	must(t, os.RemoveAll(filepath.Join(dir, "owner=acme", "month="+daysAgo(400).Format(monthLayout))))
 
+	var reported status.Shortfall
 	a := newArchive(t, to, "n1", h, nodeRetention)
+	a.opts.OnRound = func(s status.Shortfall) { reported = s }
 	must(t, a.Sync(t.Context()))
 	expectTable(t, "without a file", dir, "2 3")
 	if got := a.Status().Error; !strings.Contains(got, "has lost 1 file") {
 		t.Errorf("the problem is %q", got)
 	}
+	if reported.Lacks == "" {
+		t.Error("the round counts as a complete backup, although a restore would fail")
+	}
 
 	must(t, os.Remove(filepath.Join(dir, listFile))) // as the problem says
 	syncAt(t, a, 3*oneDay)
+	if reported.Lacks != "" {
+		t.Errorf("after giving the file up, the archive lacks %q", reported.Lacks)
+	}
 }
 
 func TestAMonthWithEventsOfAnEarlierDatabaseIsNotSealed(t *testing.T) {
