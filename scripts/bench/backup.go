@@ -74,21 +74,37 @@ func (b *bench) startWithHistory(events int) (*meter, error) {
 	node.halt()
 
 	m := &meter{process: node}
-	fill := exec.Command("go", "run", "./scripts/synthetic", "-data-dir", node.dir, "-events", strconv.Itoa(events), "-days", "365", "-packages", "50")
-	fill.Stderr = os.Stderr
-	err = fill.Run()
-	if err == nil {
-		err = errors.Join(node.start(2), m.awaitIdle())
-	}
-	if err == nil {
-		node.halt() // the memory of that work isn't the backup's
-		err = node.start(2, backupMemory)
-	}
-	if err != nil {
+	if err := m.fillYear(events); err != nil {
 		node.stop()
 		return nil, err
 	}
 	return m, nil
+}
+
+// fillYear gives a stopped node a year of events, and starts it once it has no work left with them.
+func (m *meter) fillYear(events int) error {
+	fill := exec.Command("go", "run", "./scripts/synthetic", "-data-dir", m.dir, "-events", strconv.Itoa(events), "-days", "365", "-packages", "50")
+	if err := runCommand(fill); err != nil {
+		return err
+	}
+	if err := errors.Join(m.start(2), m.awaitIdle()); err != nil {
+		return err
+	}
+
+	// The node has recounted the pulls. Without a restart, months move only ten minutes after that write.
+	m.halt()
+	if err := m.start(2); err != nil {
+		return err
+	}
+	if _, err := m.awaitMonthFiles(); err != nil {
+		return err
+	}
+	if err := m.awaitIdle(); err != nil {
+		return err
+	}
+
+	m.halt() // the memory of that work isn't the backup's
+	return m.start(2, backupMemory)
 }
 
 // fillArchive restarts the node with an archive, and waits for its first round.
