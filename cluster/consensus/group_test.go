@@ -72,7 +72,7 @@ func groupWith(t testing.TB, lease time.Duration, n int, change ...func(i int) f
 	return members
 }
 
-// leads reports whether the member knows itself as the leader. raft's state says so a moment earlier,
+// leads reports whether this node is the leader. raft's state says so a moment earlier,
 // while methods still return ErrNotLeader.
 func (c *Consensus) leads() bool {
 	id, _ := c.Leader()

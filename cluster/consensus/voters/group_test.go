@@ -155,7 +155,10 @@ func (c *cluster) leader() *clusterNode {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, n := range c.nodes {
-		if n.Consensus != nil && n.Status().State == "leader" {
+		if n.Consensus == nil {
+			continue
+		}
+		if id, _ := n.Leader(); id == n.ID { // raft's state says so a moment too early
 			return n
 		}
 	}
