@@ -121,7 +121,7 @@ test e2e e2e-full chaos soak life conformance: export TALLYGATE_E2E_BINARY := $(
 # machine. Long tests, and those with helm or Caddy, which take minutes to build, are listed as skipped; e2e-full runs them.
 .PHONY: test
 test: setup-test build $(NODE_MODULES) $(TOOLS)/gotestsum $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Unit and end-to-end tests, with the real binary and real clients
-	@echo "The tests take about 15 minutes on two cores."
+	@echo "The tests take 15 to 30 minutes on two cores."
 	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -short -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./ui/pagetest ./scripts/e2e/... ./...
 
 .PHONY: e2e
