@@ -23,18 +23,18 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 	if s.diskIsNearlyFull() && s.retiredBytes() >= s.opts.MinFree/4 {
 		return errNoRoomForCopies
 	}
-	s.checkpointIfDue(ctx) // no checkpoint is possible while a file is being written
 
 	var days map[int64]int64
 	var corrected file
-	err := s.scan(ctx, func(conn *sql.Conn) (err error) {
+	writeCopy := func(conn *sql.Conn) (err error) {
 		days, err = countByDay(ctx, conn, s.rowsOf(slice{file: path, to: old.rows}, v.outdated()))
 		if err != nil {
 			return err
 		}
 		corrected, err = s.writeFile(ctx, conn, old, s.correctedRows(old, v))
 		return err
-	})
+	}
+	err := s.inBulk(ctx, func() error { return s.scan(ctx, writeCopy) })
 	if err != nil {
 		return err
 	}

@@ -181,13 +181,16 @@ func (s *Store) Heavy(ctx context.Context, statement func() error) error {
 	return statement()
 }
 
-// inBulk runs work that passes whole rows through memory, after other work of this kind has ended. It needs
-// more than a slot of [Store.Heavy]: with 256 MB, there are two slots, but no room for two such jobs.
+// inBulk runs one of the store's own large jobs: a snapshot, a month file, or a recounted day. Rollups take a slot too.
+// With 256 MB, two of them can fail together, so they take turns. Queries don't wait for a snapshot that way, as they would
+// if it took the slots of [Store.Heavy].
 func (s *Store) inBulk(ctx context.Context, work func() error) error {
 	if err := s.bulk.LockContext(ctx); err != nil {
 		return err
 	}
 	defer s.bulk.Unlock()
+
+	s.checkpointIfDue(ctx) // none is possible during the work
 	return work()
 }
 

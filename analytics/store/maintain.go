@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"sync"
 	"time"
 
@@ -96,6 +97,7 @@ func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) {
 		pulls, err := s.RecountPulls(ctx)
 		done.recounted = err == nil
 		switch {
+		case errors.Is(err, errRewriting):
 		case err != nil && ctx.Err() == nil:
 			s.log.Warn("cannot recount pulls that an older version stored; retrying", "err", err)
 		case pulls > 0:

@@ -311,14 +311,12 @@ func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p ownerMonth) (list 
 
 // writeChunkInTurn is [Store.writeChunk] once there is memory for it.
 func (s *Store) writeChunkInTurn(ctx context.Context, conn *sql.Conn, p ownerMonth, c chunk) (f file, err error) {
-	err = s.inBulk(ctx, func() error {
-		s.checkpointIfDue(ctx) // none is possible while a file or a snapshot is being written
+	write := func() (err error) {
+		f, err = s.writeChunk(ctx, conn, p, c)
+		return err
+	}
 
-		return s.Heavy(ctx, func() (err error) {
-			f, err = s.writeChunk(ctx, conn, p, c)
-			return err
-		})
-	})
+	err = s.inBulk(ctx, func() error { return s.Heavy(ctx, write) })
 	return f, err
 }
 

@@ -228,13 +228,17 @@ func TestMonthsMoveWhenTheyAreOldAndQuiet(t *testing.T) {
 }
 
 // With little memory, they would fail together. The bubble's clock advances only while the snapshot waits.
-func TestASnapshotWaitsForTheFileOfAMove(t *testing.T) {
+func TestSnapshotsAndRollupsWaitForTheFileOfAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := open(t, Options{})
+		s := open(t, Options{MemoryLimit: 256_000_000})
 		mustWrite(t, s, message(1, pullOf("img", 1, time.Now().AddDate(-1, 0, 0))))
 
 		var besideMove error
 		s.opts.Fault = once("writing month file", func() error {
+			if rolled, err := s.Roll(t.Context(), time.Now()); rolled || err != nil {
+				t.Errorf("rolled up beside the move: %v, %v", rolled, err)
+			}
+
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			_, _, besideMove = s.SnapshotOfReadable(ctx)
@@ -248,13 +252,16 @@ func TestASnapshotWaitsForTheFileOfAMove(t *testing.T) {
 		if _, c, err := s.SnapshotOfReadable(t.Context()); err != nil || c.Rows != 1 {
 			t.Errorf("after the move: %d rows, %v", c.Rows, err)
 		}
+		if rolled, err := s.Roll(t.Context(), time.Now()); !rolled || err != nil {
+			t.Errorf("not rolled up after the move: %v", err)
+		}
 	})
 }
 
 // Closing waits for the connection of the move.
 func TestAMoveThatWaitsForItsTurnEndsWithTheDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := open(t, Options{})
+		s := open(t, Options{MemoryLimit: 256_000_000})
 		mustWrite(t, s, message(1, pullOf("img", 1, time.Now().AddDate(-1, 0, 0))))
 		s.bulk.Lock()
 

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 
 	"github.com/duckdb/duckdb-go/v2"
@@ -11,6 +12,9 @@ import (
 // pullsRecounted is the version in schema_migrations of databases whose pulls were all counted by
 // the present rule (see pullWindow). It doesn't affect which programs can open the database.
 const pullsRecounted = 0
+
+// errRewriting makes [Store.Serve] try the recount again. Waiting would hold up its rollups and checkpoints.
+var errRewriting = errors.New("stored events are being moved or corrected")
 
 // RecountPulls counts stored pulls by the present rule, once for each database, and returns how many
 // it has corrected. The first release counted one pull of an image and source within a minute, whatever
@@ -27,7 +31,9 @@ func (s *Store) RecountPulls(ctx context.Context) (corrected int, err error) {
 	}
 
 	// While the transaction of a move is open, changed rows stay in memory.
-	s.rewriting.Lock()
+	if !s.rewriting.TryLock() {
+		return 0, errRewriting
+	}
 	defer s.rewriting.Unlock()
 
 	days, err := column[int64](ctx, db, `SELECT DISTINCT epoch_us(date_trunc('day', e.time)) FROM events_all e WHERE NOT e.counted AND e.version IS NOT NULL AND `+isPull)
@@ -35,10 +41,11 @@ func (s *Store) RecountPulls(ctx context.Context) (corrected int, err error) {
 		return 0, err
 	}
 	for _, day := range days { // to need little memory
-		s.checkpointIfDue(ctx)
-
-		n, err := s.recountDay(ctx, day)
-		corrected += n
+		err := s.inBulk(ctx, func() error {
+			n, err := s.recountDay(ctx, day)
+			corrected += n
+			return err
+		})
 		if err != nil {
 			return corrected, err
 		}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -44,9 +45,8 @@ func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
 		t.Fatal("both releases would count the same pulls; the test needs others")
 	}
 	s.opts.Fault = once("recounting", func() error {
-		if s.rewriting.TryLock() {
-			s.rewriting.Unlock()
-			t.Error("a month may move meanwhile, which would keep all changed rows in memory")
+		if _, err := s.RecountPulls(t.Context()); !errors.Is(err, errRewriting) {
+			t.Errorf("a recount doesn't keep other rewrites out, or waits for them: %v", err)
 		}
 		return nil
 	})

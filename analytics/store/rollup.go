@@ -89,9 +89,13 @@ func (s *Store) Roll(ctx context.Context, now time.Time) (rolled bool, err error
 // would make the rollup useless. If quiet isn't zero, it also leaves out days that were rolled up recently:
 // until then, reports read their rows.
 func (s *Store) roll(ctx context.Context, now time.Time, quiet time.Duration) (rolled bool, err error) {
-	locked := s.heavy.TryLock()
-	if !locked {
-		return false, nil // waiting would hold up checkpoints
+	// Waiting for a slot would hold up checkpoints.
+	if !s.bulk.TryLock() {
+		return false, nil
+	}
+	defer s.bulk.Unlock()
+	if !s.heavy.TryLock() {
+		return false, nil
 	}
 	defer s.heavy.Unlock()
 

@@ -17,8 +17,13 @@ import (
 // has changed the month since, and invalidated by a later write that does.
 
 // RollMonth merges the unique counts of one month that ended at least an hour before now and
-// whose days are all rolled up. It returns false if there is none. [Store.Serve] calls it.
+// whose days are all rolled up. It returns false if there is none, or if other work uses the memory. [Store.Serve] calls it.
 func (s *Store) RollMonth(ctx context.Context, now time.Time) (rolled bool, err error) {
+	if !s.bulk.TryLock() {
+		return false, nil
+	}
+	defer s.bulk.Unlock()
+
 	month, conn, epoch, err := s.beginMonth(ctx, now)
 	if err != nil || conn == nil {
 		return false, err

@@ -99,7 +99,7 @@ type Store struct {
 
 	// Locks, in the order in which they are taken.
 	rewriting sync.Mutex // one move, pass of Rejudge, Scrub or RecountPulls at a time
-	bulk      semaphore  // one snapshot or file of a move at a time; see inBulk
+	bulk      semaphore  // one slot for each 500 MB of MemoryLimit; see inBulk
 	heavy     semaphore  // one slot for each 100 MB of MemoryLimit; see Heavy
 	mu        semaphore  // one writer. See background for work that holds a connection and needs it
 
@@ -218,7 +218,7 @@ func newStore(o Options) *Store {
 		opts:        o,
 		log:         o.Logger.With("component", "store"),
 		started:     now,
-		bulk:        make(semaphore, 1),
+		bulk:        make(semaphore, max(1, o.MemoryLimit/500_000_000)),
 		heavy:       make(semaphore, max(1, o.MemoryLimit/100_000_000)),
 		mu:          make(semaphore, 1),
 		checkpoints: checkpoints{last: now},
