@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"slices"
 	"time"
 )
@@ -34,6 +35,34 @@ func (s *Store) MissingMonths() (months []Period) {
 
 	slices.SortFunc(months, func(a, b Period) int { return a.From.Compare(b.From) })
 	return slices.Compact(months)
+}
+
+// expectedRows returns how many rows each owner's month with a missing file would have with that file.
+func (s *Store) expectedRows(ctx context.Context) (map[ownerMonth]int64, error) {
+	expected := map[ownerMonth]int64{}
+	for _, f := range s.missingFiles() {
+		var gone int64
+		err := s.instance().QueryRowContext(ctx, `SELECT count(*) FROM archive_gone WHERE file = ? AND row >= 0`, f.path).Scan(&gone)
+		if err != nil {
+			return nil, err
+		}
+		expected[ownerMonth{f.owner, f.month}] += f.rows - gone
+	}
+
+	for p := range expected {
+		readable, err := s.countRows(ctx, p)
+		if err != nil {
+			return nil, err
+		}
+		expected[p] += readable
+	}
+	return expected, nil
+}
+
+// countRows returns the number of readable rows in an owner's month.
+func (s *Store) countRows(ctx context.Context, p ownerMonth) (rows int64, err error) {
+	err = s.instance().QueryRowContext(ctx, "SELECT count(*) FROM events_all WHERE "+p.between(monthBounds(p.month))).Scan(&rows)
+	return rows, err
 }
 
 // withoutMissing removes the days of missing files from a list.

@@ -84,6 +84,35 @@ func AddTo(ctx context.Context, o Options, other string) error {
 	return err
 }
 
+// GivenUp returns the events in missing files of the store in o.Dir that the other store lacks after [AddTo], by
+// months such as 2026-03.
+func GivenUp(ctx context.Context, o Options, other string) (events map[string]int64, err error) {
+	var expected map[ownerMonth]int64
+	err = withStore(ctx, o, func(s *Store) (err error) {
+		expected, err = s.expectedRows(ctx)
+		return err
+	})
+	if err != nil || len(expected) == 0 {
+		return nil, err
+	}
+
+	events = map[string]int64{}
+	o.Dir = other
+	err = withStore(ctx, o, func(s *Store) error {
+		for p, want := range expected {
+			got, err := s.countRows(ctx, p)
+			if err != nil {
+				return err
+			}
+			if got < want {
+				events[monthName(p.month)] += want - got
+			}
+		}
+		return nil
+	})
+	return events, err
+}
+
 // moveStore moves a database and its month files to a directory that has neither.
 func moveStore(from, to string) error {
 	move := func(name string) error { return os.Rename(filepath.Join(from, name), filepath.Join(to, name)) }

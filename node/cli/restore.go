@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -141,6 +143,10 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 
 	if r.SetAside != "" {
 		note("the database in the data directory can't be read, and was moved to %s", r.SetAside)
+	}
+	for _, month := range slices.Sorted(maps.Keys(r.GivenUp)) {
+		note("this backup lacks %s of %s from a month file that is missing here. Reports may be too low until you restore a backup with that month",
+			display.Plural(r.GivenUp[month], "event", "events"), month)
 	}
 	for _, correction := range r.Corrections {
 		note("%s", correction)

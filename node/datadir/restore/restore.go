@@ -43,6 +43,9 @@ type Result struct {
 	Merged      bool     // the statistics include those that it had
 	SetAside    string   // where its unreadable database was moved, if it had one
 	HasCatalog  bool     // the directory has a catalog, from the backup or from before
+
+	// GivenUp has the events of the directory's missing month files that the backup lacks, by months such as 2026-03.
+	GivenUp map[string]int64
 }
 
 // stagingFolder exists in a data directory, or in its folder for the store, while a restore reads its backup.
@@ -177,6 +180,11 @@ func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err e
 		r.result.Merged = hadStore && err == nil
 		r.unreadable = errors.Is(err, store.ErrUnreadable)
 		if err != nil && !r.unreadable {
+			return err
+		}
+	}
+	if r.result.Merged {
+		if r.result.GivenUp, err = store.GivenUp(ctx, in(r.storeDir), r.staged); err != nil {
 			return err
 		}
 	}

@@ -162,6 +162,31 @@ func TestEventsOfTheDirectoryAreKept(t *testing.T) {
 	}
 }
 
+func TestEventsOfAMissingFileThatTheBackupLacksAreReported(t *testing.T) {
+	for name, c := range map[string]struct {
+		inFile, late []uint64
+		want         map[string]int64
+	}{
+		"the backup has them":        {inFile: []uint64{1, 2}, late: []uint64{3}},
+		"it lacks two":               {inFile: []uint64{1, 2, 3, 4}, want: map[string]int64{"2026-03": 2}},
+		"late events don't hide one": {inFile: []uint64{1, 2, 3}, late: []uint64{4, 5}, want: map[string]int64{"2026-03": 1}},
+	} {
+		dir := t.TempDir()
+		storeDir := filepath.Join(dir, "analytics")
+		s := storeWith(t, storeDir, c.inFile...)
+		_, err := s.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0))
+		must(t, errors.Join(err, s.Close(t.Context())))
+		must(t, storeWith(t, storeDir, c.late...).Close(t.Context()))
+		must(t, os.RemoveAll(s.MonthFilesDir()))
+
+		r, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir, Replace: true})
+		must(t, err)
+		if !maps.Equal(r.GivenUp, c.want) {
+			t.Errorf("%s: given up %v, want %v", name, r.GivenUp, c.want)
+		}
+	}
+}
+
 func TestStatisticsReplaceADamagedDatabase(t *testing.T) {
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "analytics", store.DatabaseFile), strings.Repeat("damaged", 5000))
