@@ -21,6 +21,7 @@ func (a *Analytics) Status(ctx context.Context) status.Recording {
 			Events: s.Events, Oldest: s.Oldest, Newest: s.Newest, Bytes: s.Bytes, Error: text(err), FirstDay: s.FirstDay,
 			Files: s.MonthFiles.Files, FileEvents: s.MonthFiles.Rows, FileBytes: s.MonthFiles.Bytes, MissingFiles: s.MonthFiles.Missing,
 		}
+		st.Store.MissingMonths = s.MonthFiles.MissingMonths
 		st.Store.HoldsRows = a.store.HoldsRows()
 		if a.archive != nil {
 			st.Store.Bucket = new(a.archive.Status())

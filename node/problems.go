@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
@@ -145,6 +146,8 @@ func (n *clusterLayer) eventFaults(recording *status.Recording) (faults faultLis
 
 	missing, catchUp := n.analytics.ReportsLack(), recording.CatchUp
 	switch {
+	case missing == peers.LacksFiles: // no other node has them, so waiting doesn't help
+		faults.add(problems.ReportsLack, "missing: "+missing, "Bring these files back.")
 	case missing != "":
 		faults.add(problems.ReportsLack, "missing: "+missing, "")
 	case catchUp != nil && catchUp.Problem+catchUp.Lacks != "":
@@ -159,7 +162,8 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 
 	store := recording.Store
 	if store != nil && store.MissingFiles > 0 {
-		faults.add(problems.MonthFilesDamaged, display.Plural(int64(store.MissingFiles), "file is", "files are")+" missing or damaged", "")
+		files := display.Plural(int64(store.MissingFiles), "file is", "files are")
+		faults.add(problems.MonthFilesDamaged, files+" missing or damaged, for "+display.Months(store.MissingMonths), "")
 	}
 	if store != nil && store.HoldsRows && store.Bucket == nil {
 		faults.add(problems.RowsHeld, "they are kept for an archive with --archive-retention, but the node has no --archive-url", "")

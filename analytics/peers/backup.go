@@ -147,7 +147,7 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 func (b *Backup) AwaitArchived(ctx context.Context) status.Shortfall {
 	own := slices.IndexFunc(b.sources, func(s copySource) bool { return s.own })
 	lacks := b.await(ctx, b.sources[own])
-	if lacks == lacksFiles { // the archive keeps its copies of them
+	if lacks == LacksFiles { // the archive keeps its copies of them
 		lacks = ""
 	}
 	return b.shortfall(lacks)

@@ -89,8 +89,8 @@ func (c *CatchUp) setLacks(lacks string) {
 	}
 }
 
-// lacksFiles describes what a [Coverage.Partial] store lacks. An archive ignores it, so it is named only if nothing else is missing.
-const lacksFiles = "files of old events"
+// LacksFiles describes what a [Coverage.Partial] store lacks. An archive ignores it, so it is named only if nothing else is missing.
+const LacksFiles = "files of old events"
 
 // Lacks describes events that other nodes have, or may have, and this store doesn't.
 func (c *CatchUp) Lacks() string {
@@ -103,7 +103,7 @@ func (c *CatchUp) Lacks() string {
 	case hasOthers && gaps != "":
 		return gaps
 	case c.opts.Store.Partial():
-		return lacksFiles
+		return LacksFiles
 	}
 	return ""
 }
@@ -194,7 +194,7 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 		}
 
 		needed = true
-		if reason != lacksFiles { // the store knows that itself, and it would replace what another peer has shown
+		if reason != LacksFiles { // the store knows that itself, and it would replace what another peer has shown
 			c.setLacks(reason)
 		}
 		c.announce() // the copy may take hours
@@ -316,7 +316,7 @@ func needsCopy(ours, theirs Coverage, streams []status.Stream, abandoned, lost f
 	}
 
 	if ours.Partial && !theirs.Partial {
-		return lacksFiles, true
+		return LacksFiles, true
 	}
 	return "", known
 }

@@ -41,6 +41,8 @@ type Store struct {
 	FileBytes    int64 `json:"file_bytes,omitempty"`
 	MissingFiles int   `json:"missing_files,omitempty"`
 
+	MissingMonths []string `json:"missing_months,omitempty"` // of the missing files, such as 2026-03
+
 	Bucket    *Archive `json:"bucket,omitempty"`     // nil: none
 	HoldsRows bool     `json:"holds_rows,omitempty"` // it deletes events only once its archive has sealed them
 }

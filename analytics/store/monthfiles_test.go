@@ -175,7 +175,7 @@ func TestMissingAndDamagedFilesAreReported(t *testing.T) {
 		if !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), f.Path) || err != nil {
 			t.Errorf("%s: %v, log: %s", damage, err, log.String())
 		}
-		if st, err := s.Status(t.Context()); err != nil || st.MonthFiles.Missing != 1 || st.Events != 4-f.Rows {
+		if st, err := s.Status(t.Context()); err != nil || !slices.Equal(st.MonthFiles.MissingMonths, []string{f.Oldest.Format("2006-01")}) || st.MonthFiles.Missing != 1 || st.Events != 4-f.Rows {
 			t.Errorf("%s: %+v, %v", damage, st, err)
 		}
 	}

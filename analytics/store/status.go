@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/timex"
@@ -21,6 +22,7 @@ type Status struct {
 	MonthFiles struct {
 		Files, Missing int
 		Rows, Bytes    int64
+		MissingMonths  []string // such as 2026-03, in order
 	}
 }
 
@@ -60,6 +62,9 @@ func (st *Status) addFile(f MonthFile) {
 	st.MonthFiles.Bytes += f.Bytes
 	if f.Missing {
 		st.MonthFiles.Missing++
+		months := append(st.MonthFiles.MissingMonths, monthName(monthOf(f.Oldest.UnixMicro())))
+		slices.Sort(months)
+		st.MonthFiles.MissingMonths = slices.Compact(months)
 		return
 	}
 

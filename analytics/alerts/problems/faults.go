@@ -91,8 +91,9 @@ var faultTexts = map[string]faultText{
 	ClockDoubted:    {check: Clocks, title: "Old data isn’t being deleted on NODES", remedy: "Check the machine’s clock."},
 	ArchiveFails:    {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would be missing the latest events.", remedy: "Check the directory or bucket set in --archive-url."},
 	MonthFilesDamaged: {
-		check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may be missing these events, and no backup is complete.",
-		remedy: "Stop the node, and run `tallygate restore --statistics-only` with a backup or the archive. If none has these events, make a new backup first, and restore that.",
+		check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may be missing these events.",
+		remedy: "Put the files back and restart the node. Or stop it, run `tallygate restore --statistics-only` with a backup or archive that has these months, and start it. " +
+			"To give the events up, make a new backup while the node runs, and restore that.",
 	},
 	RowsHeld: {
 		check: Backups, title: "Old events aren’t being deleted on NODES", effect: "Downloads continue, but the disk fills up with events beyond --retention.",
