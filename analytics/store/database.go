@@ -182,15 +182,13 @@ func (s *Store) Heavy(ctx context.Context, statement func() error) error {
 }
 
 // inBulk runs one of the store's own large jobs: a snapshot, a month file, or a recounted day. Rollups take a slot too.
-// With 256 MB, two of them can fail together, so they take turns. Queries don't wait for a snapshot that way, as they would
-// if it took the slots of [Store.Heavy].
+// With 256 MB, two of them can fail together, so they take turns. These slots aren't those of [Store.Heavy], so that
+// queries needn't wait for a snapshot.
 func (s *Store) inBulk(ctx context.Context, work func() error) error {
 	if err := s.bulk.LockContext(ctx); err != nil {
 		return err
 	}
 	defer s.bulk.Unlock()
-
-	s.checkpointIfDue(ctx) // none is possible during the work
 	return work()
 }
 

@@ -97,7 +97,7 @@ func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) {
 		pulls, err := s.RecountPulls(ctx)
 		done.recounted = err == nil
 		switch {
-		case errors.Is(err, errRewriting):
+		case errors.Is(err, errRewriting): // no fault; the next round tries again
 		case err != nil && ctx.Err() == nil:
 			s.log.Warn("cannot recount pulls that an older version stored; retrying", "err", err)
 		case pulls > 0:

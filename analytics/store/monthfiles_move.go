@@ -312,6 +312,7 @@ func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p ownerMonth) (list 
 // writeChunkInTurn is [Store.writeChunk] once there is memory for it.
 func (s *Store) writeChunkInTurn(ctx context.Context, conn *sql.Conn, p ownerMonth, c chunk) (f file, err error) {
 	write := func() (err error) {
+		s.checkpointIfDue(ctx) // none is possible while a file or a snapshot is being written
 		f, err = s.writeChunk(ctx, conn, p, c)
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 // the present rule (see pullWindow). It doesn't affect which programs can open the database.
 const pullsRecounted = 0
 
-// errRewriting makes [Store.Serve] try the recount again. Waiting would hold up its rollups and checkpoints.
+// errRewriting makes [Store.Serve] try the recount again. Waiting for a move would hold up its rollups and checkpoints.
 var errRewriting = errors.New("stored events are being moved or corrected")
 
 // RecountPulls counts stored pulls by the present rule, once for each database, and returns how many
@@ -42,6 +42,8 @@ func (s *Store) RecountPulls(ctx context.Context) (corrected int, err error) {
 	}
 	for _, day := range days { // to need little memory
 		err := s.inBulk(ctx, func() error {
+			s.checkpointIfDue(ctx)
+
 			n, err := s.recountDay(ctx, day)
 			corrected += n
 			return err
