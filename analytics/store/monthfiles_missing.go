@@ -37,10 +37,15 @@ func (s *Store) MissingMonths() (months []Period) {
 	return slices.Compact(months)
 }
 
-// expectedRows returns how many rows each owner's month with a missing file would have with that file.
+// expectedRows returns how many rows each owner's month with a missing file would have with that file. It leaves out months
+// with expired days, because nothing says how many of the file's rows are of those.
 func (s *Store) expectedRows(ctx context.Context) (map[ownerMonth]int64, error) {
 	expected := map[ownerMonth]int64{}
 	for _, f := range s.missingFiles() {
+		if s.hasExpiredDays(f.month) {
+			continue
+		}
+
 		var gone int64
 		err := s.instance().QueryRowContext(ctx, `SELECT count(*) FROM archive_gone WHERE file = ? AND row >= 0`, f.path).Scan(&gone)
 		if err != nil {
@@ -57,6 +62,10 @@ func (s *Store) expectedRows(ctx context.Context) (map[ownerMonth]int64, error) 
 		expected[p] += readable
 	}
 	return expected, nil
+}
+
+func (s *Store) hasExpiredDays(month int64) bool {
+	return len(s.monthFiles.Load().expired.within(monthBounds(month))) > 0
 }
 
 // countRows returns the number of readable rows in an owner's month.

@@ -357,6 +357,27 @@ func TestOwnersAreEscapedInPaths(t *testing.T) {
 	}
 }
 
+func TestExpiredRowsOfAMissingFileAreNotGivenUp(t *testing.T) {
+	march, now := time.Date(2024, 3, 1, 0, 0, 0, 0, time.UTC), time.Now().Add(48*time.Hour)
+	storeWithOneExpiredDay := func() *Store {
+		s := open(t, Options{Retention: now.Sub(march.AddDate(0, 0, 10))})
+		mustWrite(t, s, message(1, pullOf("img", 1, march), pullOf("img", 2, march.AddDate(0, 0, 20))))
+		repeat(t, s.MoveMonth, now)
+		repeat(t, s.Roll, now)
+		if n, err := s.Expire(t.Context(), now); n != 1 || err != nil {
+			t.Fatalf("%d days expired, %v", n, err)
+		}
+		mustClose(t, s)
+		return s
+	}
+	damaged, backup := storeWithOneExpiredDay(), storeWithOneExpiredDay()
+	succeed(t, os.RemoveAll(damaged.MonthFilesDir()))
+
+	if events, err := GivenUp(t.Context(), damaged.opts, backup.opts.Dir); len(events) > 0 || err != nil {
+		t.Errorf("a complete backup lacks %v, %v", events, err)
+	}
+}
+
 func TestDaysOfMissingFilesDontExpire(t *testing.T) {
 	s, now := openWithMonthFiles(t, Options{Retention: 30 * 24 * time.Hour}, 1), time.Now().Add(48*time.Hour)
 	repeat(t, s.Roll, now)

@@ -84,8 +84,8 @@ func AddTo(ctx context.Context, o Options, other string) error {
 	return err
 }
 
-// GivenUp returns the events in missing files of the store in o.Dir that the other store lacks after [AddTo], by
-// months such as 2026-03.
+// GivenUp returns how many events of the missing files in o.Dir the other store lacks after [AddTo], by months such as
+// 2026-03. That is a minimum: it compares numbers of rows, and no month of which a day has expired in either store.
 func GivenUp(ctx context.Context, o Options, other string) (events map[string]int64, err error) {
 	var expected map[ownerMonth]int64
 	err = withStore(ctx, o, func(s *Store) (err error) {
@@ -104,7 +104,7 @@ func GivenUp(ctx context.Context, o Options, other string) (events map[string]in
 			if err != nil {
 				return err
 			}
-			if got < want {
+			if got < want && !s.hasExpiredDays(p.month) {
 				events[monthName(p.month)] += want - got
 			}
 		}

@@ -145,8 +145,8 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 		note("the database in the data directory can't be read, and was moved to %s", r.SetAside)
 	}
 	for _, month := range slices.Sorted(maps.Keys(r.GivenUp)) {
-		note("this backup lacks %s of %s from a month file that is missing here. Reports may be too low until you restore a backup with that month",
-			display.Plural(r.GivenUp[month], "event", "events"), month)
+		note("a month file for %s is missing, and this backup lacks at least %s of it. Reports may be too low until you restore a backup with that month",
+			month, display.Plural(r.GivenUp[month], "event", "events"))
 	}
 	for _, correction := range r.Corrections {
 		note("%s", correction)

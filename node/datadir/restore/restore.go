@@ -44,7 +44,7 @@ type Result struct {
 	SetAside    string   // where its unreadable database was moved, if it had one
 	HasCatalog  bool     // the directory has a catalog, from the backup or from before
 
-	// GivenUp has the events of the directory's missing month files that the backup lacks, by months such as 2026-03.
+	// GivenUp counts the events of the directory's missing month files that the backup lacks, by months such as 2026-03.
 	GivenUp map[string]int64
 }
 
@@ -185,7 +185,7 @@ func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err e
 	}
 	if r.result.Merged {
 		if r.result.GivenUp, err = store.GivenUp(ctx, in(r.storeDir), r.staged); err != nil {
-			return err
+			return fmt.Errorf("compare the backup with missing month files: %w", err)
 		}
 	}
 
