@@ -160,7 +160,7 @@ func (v viewer) faultProblems(c *Cluster) (list List) {
 			continue
 		default:
 			p.Title, p.Cause, p.Action.Text = text.public, "A node of this gateway has a problem.", "If it persists, tell an operator."
-			if f.Kind == ReportsLack {
+			if waitingHelps := f.Kind == ReportsLack && f.Remedy == ""; waitingHelps {
 				p.Cause = "Events are still being copied between nodes."
 			}
 		}
