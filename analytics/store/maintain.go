@@ -19,11 +19,13 @@ const (
 func (s *Store) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
-	background.Go(func() { s.maintainOldRows(ctx) })
 	background.Go(func() { s.runJudge(ctx) })
 	background.Go(func() { s.watchDisk(ctx) })
 	defer background.Wait()
 	defer cancel()
+
+	// Rows that are recounted after their move would leave their files again, which is slow and takes much memory.
+	beginWithOldRows := sync.OnceFunc(func() { background.Go(func() { s.maintainOldRows(ctx) }) })
 
 	failures := 0 // to open the database
 	var upgraded upgradeState
@@ -42,7 +44,9 @@ func (s *Store) Serve(ctx context.Context) error {
 			continue
 		}
 
-		s.upgradeRows(ctx, &upgraded)
+		if postponed := s.upgradeRows(ctx, &upgraded); !postponed {
+			beginWithOldRows()
+		}
 		s.catchUp(ctx)
 	}
 	return ctx.Err()
@@ -75,8 +79,8 @@ type upgradeState struct {
 }
 
 // upgradeRows corrects what an older version has stored, once for each instance: a new one may be a copy of another
-// node's database.
-func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) {
+// node's database. It returns true if the recount of pulls must wait for other work.
+func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) (postponed bool) {
 	db := s.instance()
 	if db != done.db {
 		*done = upgradeState{db: db}
@@ -97,13 +101,15 @@ func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) {
 		pulls, err := s.RecountPulls(ctx)
 		done.recounted = err == nil
 		switch {
-		case errors.Is(err, errRewriting): // no fault; the next round tries again
+		case errors.Is(err, errRewriting):
+			return true
 		case err != nil && ctx.Err() == nil:
 			s.log.Warn("cannot recount pulls that an older version stored; retrying", "err", err)
 		case pulls > 0:
 			s.log.Info("recounted pulls that an older version stored", "corrected", pulls)
 		}
 	}
+	return false
 }
 
 // catchUp rolls up all days and months that are due, with checkpoints in between.
@@ -133,7 +139,7 @@ const oldRowsInterval = time.Minute
 // maintainOldRows moves old months to files, and deletes expired rows and erased values. It runs concurrently with the rest
 // of Serve, because a move takes a while.
 func (s *Store) maintainOldRows(ctx context.Context) {
-	pause := maintainInterval
+	var pause time.Duration
 	for loop.Sleep(ctx, pause) == nil {
 		now := time.Now()
 		if _, err := s.Expire(ctx, now); err != nil && ctx.Err() == nil {

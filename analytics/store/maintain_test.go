@@ -73,3 +73,24 @@ func TestServeRecountsPullsAlsoOfACopy(t *testing.T) {
 		recounted()
 	})
 }
+
+func TestServeRecountsPullsBeforeItMovesThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, Options{Clock: trusted})
+		pull := pullOf("img", 1, time.Now().AddDate(-1, 0, 0))
+		pull.Version = "2.0"
+		mustWrite(t, s, message(1, pull))
+		mustExec(t, s, `UPDATE events_raw SET counted = false`)
+		time.Sleep(quietBeforeMove)
+
+		s.opts.Fault = once("maintain", func() error {
+			time.Sleep(oldRowsInterval) // a move has time to come first
+			return nil
+		})
+		serve(t, s)
+		time.Sleep(2 * quietBeforeMove)
+		synctest.Wait()
+
+		expectRows(t, s, `SELECT count(*) FILTER (counted), (SELECT count(*) FROM archive_gone) FROM events_archived`, "1,0")
+	})
+}
