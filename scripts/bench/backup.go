@@ -45,7 +45,7 @@ func (b *bench) backUp(events int) error {
 	defer m.stop()
 
 	start := time.Now()
-	m.measure("backup", func() error { return m.run("backup", file, "--passphrase-file", passphrase) })
+	m.measure("backup", func() error { return m.run("backup", file, "--passphrase-file", passphrase, "--require-statistics") })
 	elapsed := time.Since(start)
 	info, err := os.Stat(file)
 	if err = errors.Join(m.err, err); err != nil {
@@ -169,7 +169,7 @@ func (b *bench) redirectsDuringBackups(node *process, passphrase string, duratio
 		go func() {
 			var err error
 			for err == nil && ctx.Err() == nil {
-				backup := node.cli("backup", "-", "--passphrase-file", passphrase)
+				backup := node.cli("backup", "-", "--passphrase-file", passphrase, "--require-statistics")
 				backup.Stdout = io.Discard
 				err = backup.Run()
 			}
