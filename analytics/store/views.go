@@ -169,14 +169,10 @@ func (set *monthFileSet) branchQuery(dir string, files []file) string {
 	lo, hi := monthBounds(files[0].month)
 
 	query := "SELECT " + recordedPath + " AS file, f.file_row_number AS row, " + fromFile(files[0].version) +
-		" FROM read_parquet([" + names + "], " + hiveOptions + ") f WHERE time >= " + timestamp(lo) + " AND time < " + timestamp(hi)
+		" FROM read_parquet([" + names + "], " + hiveOptions + ") f"
 
-	// Expired rows are excluded here. The file is deleted when the whole month has expired.
-	for _, days := range set.expired.within(lo, hi) {
-		query += " AND " + outsideOf(days, lo, hi)
-	}
-
-	// The list of files with gone rows keeps the join small after a correction of many months.
+	// The list of files with gone rows keeps the join small after a correction of many months. With NOT EXISTS,
+	// DuckDB would keep the position of every row of the files in memory.
 	var withGoneRows []string
 	for _, f := range files {
 		if set.gone[f.path] {
@@ -184,8 +180,14 @@ func (set *monthFileSet) branchQuery(dir string, files []file) string {
 		}
 	}
 	if len(withGoneRows) > 0 {
-		query += " AND NOT EXISTS (SELECT 1 FROM archive_gone g WHERE g.file IN (" + strings.Join(withGoneRows, ", ") + ")" +
-			" AND g.row = f.file_row_number AND g.file = " + recordedPath + ")"
+		query += " ANTI JOIN (FROM archive_gone WHERE file IN (" + strings.Join(withGoneRows, ", ") + ")) g" +
+			" ON g.row = f.file_row_number AND g.file = " + recordedPath
+	}
+
+	// Expired rows are excluded here. The file is deleted when the whole month has expired.
+	query += " WHERE time >= " + timestamp(lo) + " AND time < " + timestamp(hi)
+	for _, days := range set.expired.within(lo, hi) {
+		query += " AND " + outsideOf(days, lo, hi)
 	}
 	return query
 }
