@@ -338,6 +338,19 @@ func TestReplacedRowsLeaveTheirFiles(t *testing.T) {
 	expect("2 of 2 events; 0 rows in 0 files, current: true")
 }
 
+// A delim join keeps the keys of all rows of the files, so a backup of a large store would run out of memory.
+func TestGoneRowsAreLeftOutWithoutADelimJoin(t *testing.T) {
+	s, at := open(t, Options{}), time.Date(2024, 3, 5, 0, 0, 0, 0, time.UTC)
+	mustWrite(t, s, message(1, &event.Event{ID: [16]byte{1}, Time: at, PackageID: "p", UniqueID: "a"}))
+	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
+	mustWrite(t, s, message(2, &event.Event{ID: [16]byte{2}, Time: time.Now(), PackageID: "p", UniqueID: "a"}))
+
+	plan := query(t, s, `EXPLAIN SELECT count(*) FROM events_archived`)
+	if !strings.Contains(plan, "ANTI") || strings.Contains(plan, "DELIM") {
+		t.Errorf("the plan is\n%s", plan)
+	}
+}
+
 func TestFilesCoverTheirFirstAndLastMoment(t *testing.T) {
 	const oldest, newest = 2 * microDay, 4*microDay - 1
 	for _, missing := range []bool{false, true} {
