@@ -38,7 +38,7 @@ func (s *Store) MissingMonths() (months []Period) {
 }
 
 // expectedRows returns how many rows each owner's month with a missing file would have with that file. It leaves out months
-// with expired days, because nothing says how many of the file's rows are of those.
+// with expired days, because the number of expired rows in a missing file is unknown.
 func (s *Store) expectedRows(ctx context.Context) (map[ownerMonth]int64, error) {
 	expected := map[ownerMonth]int64{}
 	for _, f := range s.missingFiles() {

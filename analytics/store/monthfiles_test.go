@@ -236,7 +236,7 @@ func TestSnapshotsAndRollupsWaitForTheFileOfAMove(t *testing.T) {
 		var besideMove error
 		s.opts.Fault = once("writing month file", func() error {
 			if rolled, err := s.Roll(t.Context(), time.Now()); rolled || err != nil {
-				t.Errorf("rolled up beside the move: %v, %v", rolled, err)
+				t.Errorf("the rollup ran during the move: %v, %v", rolled, err)
 			}
 
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -72,8 +72,8 @@ func groupWith(t testing.TB, lease time.Duration, n int, change ...func(i int) f
 	return members
 }
 
-// leads reports whether this node is the leader. raft's state says so a moment earlier,
-// while methods still return ErrNotLeader.
+// leads reports whether this node is the leader. Don't use raft.State for this: it changes
+// before the methods stop returning ErrNotLeader.
 func (c *Consensus) leads() bool {
 	id, _ := c.Leader()
 	return id == string(c.id)

@@ -158,7 +158,7 @@ func (c *cluster) leader() *clusterNode {
 		if n.Consensus == nil {
 			continue
 		}
-		if id, _ := n.Leader(); id == n.ID { // raft's state says so a moment too early
+		if id, _ := n.Leader(); id == n.ID { // Status().State changes before the node accepts writes
 			return n
 		}
 	}
