@@ -355,9 +355,7 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 		return f, err
 	}
 
-	groupSize := max(2048, min(rowGroupSize, s.opts.FileRows/8))
-	statement := fmt.Sprintf(`COPY (SELECT %s FROM %s) TO %s (FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE %d)`,
-		toFile(), from.Text, literal(name), groupSize)
+	statement := fmt.Sprintf(`COPY (SELECT %s FROM %s) TO %s (%s)`, toFile(), from.Text, literal(name), s.parquetOptions())
 	written, err := execCount(ctx, conn, statement, from.Args...)
 	if err != nil {
 		return f, err
@@ -376,6 +374,12 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 		}
 	}
 	return f, s.reach("month file written")
+}
+
+// parquetOptions returns the options of COPY for a file of events.
+func (s *Store) parquetOptions() string {
+	groupSize := max(2048, min(rowGroupSize, s.opts.FileRows/8))
+	return fmt.Sprintf("FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE %d", groupSize)
 }
 
 // commitMove records new files, and removes the old ones and the rows in the table. It returns

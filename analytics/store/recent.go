@@ -20,7 +20,8 @@ type Day struct {
 	// may repeat rows of these files, until they are rewritten, usually after a day.
 	Corrects bool
 
-	rows       string        // condition
+	condition  string        // for its rows
+	rows       int64         // when it was listed
 	monthFiles *monthFileSet // when it was listed
 }
 
@@ -47,9 +48,9 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 
 	add := func(rows *sql.Rows) error {
 		var p ownerMonth
-		var start int64
+		var start, count int64
 		var built sql.NullInt64
-		if err := rows.Scan(&p.owner, &start, &built); err != nil {
+		if err := rows.Scan(&p.owner, &start, &count, &built); err != nil {
 			return err
 		}
 		p.month = monthOf(start)
@@ -58,7 +59,8 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 			Start:      time.UnixMicro(start).UTC(),
 			Path:       path.Join(p.dir(), time.UnixMicro(start).UTC().Format(time.DateOnly)+".parquet"),
 			Corrects:   hasGoneRows[p],
-			rows:       p.between(start, start+microDay),
+			condition:  p.between(start, start+microDay),
+			rows:       count,
 			monthFiles: set,
 		}
 
@@ -71,8 +73,8 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 		return nil
 	}
 
-	const query = `SELECT owner, epoch_us(day::TIMESTAMP), epoch_us(built)
-		FROM (SELECT DISTINCT owner, time::DATE AS day FROM events_raw) LEFT JOIN rolled_days USING (day)
+	const query = `SELECT owner, epoch_us(day::TIMESTAMP), n, epoch_us(built)
+		FROM (SELECT owner, time::DATE AS day, count(*) AS n FROM events_raw GROUP BY ALL) LEFT JOIN rolled_days USING (day)
 		WHERE owner IS DISTINCT FROM '` + NullOwner + `' ORDER BY ALL`
 	err = s.read(ctx, func(conn *sql.Conn) error { return each(ctx, conn, query, add) })
 	if err != nil {
@@ -84,13 +86,11 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 // WriteDay writes the events of a day to a Parquet file in [Store.ExportDir], with the columns of
 // month files.
 func (s *Store) WriteDay(ctx context.Context, day Day, file string) (rows int64, err error) {
-	statement := "COPY (SELECT " + toFile() + " FROM events_raw WHERE " + day.rows + " ORDER BY package_id, time) TO " +
-		literal(file) + " (FORMAT parquet, COMPRESSION zstd, USE_TMP_FILE false)"
-	err = s.read(ctx, func(conn *sql.Conn) (err error) {
-		rows, err = execCount(ctx, conn, statement)
+	write := func(conn *sql.Conn) (err error) {
+		rows, err = execCount(ctx, conn, s.copyOfDay(day, file))
 		return err
-	})
-	if err != nil {
+	}
+	if err := s.inBulk(ctx, func() error { return s.read(ctx, write) }); err != nil {
 		return rows, err
 	}
 
@@ -101,6 +101,22 @@ func (s *Store) WriteDay(ctx context.Context, day Day, file string) (rows int64,
 		return rows, ErrMoved
 	}
 	return rows, nil
+}
+
+// copyOfDay returns the statement that writes a day to a file.
+//
+// Sorted, the same events give the same file, which the archive's table needn't copy again. But to sort many rows, or
+// only to keep their order, takes all memory, and minutes.
+func (s *Store) copyOfDay(day Day, file string) string {
+	query := "SELECT " + toFile() + " FROM events_raw WHERE " + day.condition
+	options := s.parquetOptions() + ", USE_TMP_FILE false"
+
+	if day.rows <= s.opts.FileRows {
+		query += " ORDER BY package_id, time"
+	} else {
+		options += ", PRESERVE_ORDER false"
+	}
+	return fmt.Sprintf("COPY (%s) TO %s (%s)", query, literal(file), options)
 }
 
 // awaitWriter waits until the month files are those of the last commit. A move or an expiry commits first, and replaces them

@@ -1,12 +1,14 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -99,4 +101,46 @@ func TestADayThatIsWrittenDuringAMoveIsRefused(t *testing.T) {
 	if err := <-written; !errors.Is(err, ErrMoved) {
 		t.Errorf("got %v", err)
 	}
+}
+
+// A sort of millions of rows takes all memory of a small node.
+func TestOnlyDaysThatFitInMemoryAreSorted(t *testing.T) {
+	for fileRows, want := range map[int64]string{3: "a b c", 2: "c a b"} {
+		s := open(t, Options{FileRows: fileRows})
+		at := dayOf2024(3, 5)
+		mustWrite(t, s, message(1, &event.Event{Time: at, PackageID: "c"}, &event.Event{Time: at, PackageID: "a"}, &event.Event{Time: at, PackageID: "b"}))
+		days, err := s.RecentDays(t.Context())
+		succeed(t, err)
+
+		file := filepath.Join(s.ExportDir(), "day.parquet")
+		_, err = s.WriteDay(t.Context(), days[0], file)
+		succeed(t, err)
+
+		expectRows(t, s, "SELECT string_agg(package_id, ' ') FROM read_parquet("+literal(file)+")", want)
+	}
+}
+
+// With little memory, they would fail together. The bubble's clock advances only while a file waits.
+func TestFilesForTheArchiveWaitForOtherLargeJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, Options{MemoryLimit: 256_000_000})
+		mustWrite(t, s, message(1, &event.Event{Time: time.Now(), Owner: "acme"}))
+		s.bulk.Lock()
+		defer s.bulk.Unlock()
+
+		days, err := s.RecentDays(t.Context())
+		succeed(t, err)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := s.WriteDay(ctx, days[0], filepath.Join(s.ExportDir(), "day.parquet")); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the day didn't wait: %v", err)
+		}
+
+		ctx, cancel = context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := s.WriteTotals(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the totals didn't wait: %v", err)
+		}
+	})
 }

@@ -92,15 +92,21 @@ func (s *Store) snapshot(ctx context.Context, needsAllFiles bool) (path string, 
 		return addRowsOfFiles(ctx, conn, to)
 	}
 
+	path, err = s.writeDatabaseInTurn(ctx, fill)
+	if err != nil {
+		return "", c, fmt.Errorf("snapshot: %w", err)
+	}
+	return path, c, nil
+}
+
+// writeDatabaseInTurn is [Store.writeDatabase] once there is memory for it, with the names of that moment.
+func (s *Store) writeDatabaseInTurn(ctx context.Context, fill func(conn *sql.Conn, to string) error) (path string, err error) {
 	err = s.inBulk(ctx, func() (err error) {
 		s.refreshNames(ctx)
 		path, err = s.writeDatabase(ctx, fill)
 		return err
 	})
-	if err != nil {
-		return "", c, fmt.Errorf("snapshot: %w", err)
-	}
-	return path, c, nil
+	return path, err
 }
 
 // writeDatabase creates a database in [Store.ExportDir] and returns its path. fill gets a transaction of

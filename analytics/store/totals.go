@@ -27,8 +27,7 @@ func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
 	ctx, done := s.Disposable(ctx)
 	defer done()
 
-	s.refreshNames(ctx)
-	path, err = s.writeDatabase(ctx, func(conn *sql.Conn, to string) error {
+	fill := func(conn *sql.Conn, to string) error {
 		tables, err := dayTables(ctx, conn)
 		if err != nil {
 			return err
@@ -39,7 +38,9 @@ func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
 			statements = append(statements, "INSERT INTO "+to+"."+table+" BY NAME FROM "+table+" WHERE day IN ("+expiredDays+")")
 		}
 		return run(ctx, conn, statements...)
-	})
+	}
+
+	path, err = s.writeDatabaseInTurn(ctx, fill)
 	if err != nil {
 		return "", fmt.Errorf("copy the totals of expired days: %w", err)
 	}
