@@ -171,19 +171,6 @@ func (s *Store) background(ctx context.Context, conn *sql.Conn) (context.Context
 	}
 }
 
-// Heavy runs a statement that may need much memory. Where there is little, it first waits for
-// others of this kind, because they would fail together.
-func (s *Store) Heavy(ctx context.Context, statement func() error) error {
-	return s.heavy.with(ctx, statement)
-}
-
-// inBulk runs one of the store's own large jobs: writing a database or a Parquet file, or recounting a day. Rollups take
-// a slot too. With 256 MB, two of them can fail together, so they take turns. These slots aren't those of [Store.Heavy],
-// so that queries needn't wait for a snapshot.
-func (s *Store) inBulk(ctx context.Context, work func() error) error {
-	return s.bulk.with(ctx, work)
-}
-
 // isFatal reports whether an error leaves the instance unusable.
 func isFatal(err error) bool {
 	if err == nil {

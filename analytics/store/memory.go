@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -21,3 +22,43 @@ var _ report.MemoryLimited = (*Store)(nil)
 
 // MemoryError implements [report.MemoryLimited].
 func (*Store) MemoryError(err error) error { return MemoryError(err) }
+
+// heavySlots is the number of statements that [Store.Heavy] runs at once.
+func (o Options) heavySlots() int64 { return max(1, o.MemoryLimit/100_000_000) }
+
+// Heavy runs a statement that may need much memory. Where there is little, it first waits for
+// others of this kind, because they would fail together.
+func (s *Store) Heavy(ctx context.Context, statement func() error) error {
+	return s.withHeavySlots(ctx, 1, statement)
+}
+
+func (s *Store) withHeavySlots(ctx context.Context, slots int64, work func() error) error {
+	if err := s.heavy.Acquire(ctx, slots); err != nil {
+		return err
+	}
+	defer s.heavy.Release(slots)
+	return work()
+}
+
+// inBulk runs one of the store's own large jobs: writing a database or a Parquet file, or recounting a day. Rollups take
+// a slot too. With 256 MB, two of them can fail together, so they take turns. These slots aren't those of [Store.Heavy],
+// so that queries needn't wait for a snapshot.
+func (s *Store) inBulk(ctx context.Context, work func() error) error {
+	if err := s.bulk.LockContext(ctx); err != nil {
+		return err
+	}
+	defer s.bulk.Unlock()
+	return work()
+}
+
+// repeatAlone runs work, and again without any statement of [Store.Heavy] beside it if it has run out of memory. When one
+// query takes all memory, DuckDB fails whichever statement asks for more next.
+func (s *Store) repeatAlone(ctx context.Context, work func() error) error {
+	err := work()
+	if !errors.Is(MemoryError(err), report.ErrMemory) {
+		return err
+	}
+
+	s.log.Info("a copy of the event database ran out of memory; repeating it while queries and exports wait")
+	return s.withHeavySlots(ctx, s.opts.heavySlots(), work)
+}

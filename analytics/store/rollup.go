@@ -94,10 +94,10 @@ func (s *Store) roll(ctx context.Context, now time.Time, quiet time.Duration) (r
 		return false, nil
 	}
 	defer s.bulk.Unlock()
-	if !s.heavy.TryLock() {
+	if !s.heavy.TryAcquire(1) {
 		return false, nil
 	}
-	defer s.heavy.Unlock()
+	defer s.heavy.Release(1)
 
 	b, conn, err := s.beginRoll(ctx, now, quiet)
 	if err != nil || conn == nil {

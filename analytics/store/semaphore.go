@@ -28,12 +28,3 @@ func (s semaphore) LockContext(ctx context.Context) error {
 		return ctx.Err()
 	}
 }
-
-// with runs work once it has a slot, unless ctx ends first.
-func (s semaphore) with(ctx context.Context, work func() error) error {
-	if err := s.LockContext(ctx); err != nil {
-		return err
-	}
-	defer s.Unlock()
-	return work()
-}

@@ -101,10 +101,14 @@ func (s *Store) snapshot(ctx context.Context, needsAllFiles bool) (path string, 
 
 // writeDatabaseInTurn is [Store.writeDatabase] once there is memory for it, with the names of that moment.
 func (s *Store) writeDatabaseInTurn(ctx context.Context, fill func(conn *sql.Conn, to string) error) (path string, err error) {
-	err = s.inBulk(ctx, func() (err error) {
-		s.refreshNames(ctx)
+	write := func() (err error) {
 		path, err = s.writeDatabase(ctx, fill)
 		return err
+	}
+
+	err = s.inBulk(ctx, func() error {
+		s.refreshNames(ctx)
+		return s.repeatAlone(ctx, write)
 	})
 	return path, err
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/duckdb/duckdb-go/v2"
 	"github.com/prometheus/client_golang/prometheus"
+	weighted "golang.org/x/sync/semaphore"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store/clock"
@@ -98,10 +99,10 @@ type Store struct {
 	started time.Time
 
 	// Locks, in the order in which they are taken.
-	rewriting sync.Mutex // one move, pass of Rejudge, Scrub or RecountPulls at a time
-	bulk      semaphore  // one slot for each 500 MB of MemoryLimit; see inBulk
-	heavy     semaphore  // one slot for each 100 MB of MemoryLimit; see Heavy
-	mu        semaphore  // one writer. See background for work that holds a connection and needs it
+	rewriting sync.Mutex         // one move, pass of Rejudge, Scrub or RecountPulls at a time
+	bulk      semaphore          // one slot for each 500 MB of MemoryLimit; see inBulk
+	heavy     *weighted.Weighted // one slot for each 100 MB of MemoryLimit; see Heavy
+	mu        semaphore          // one writer. See background for work that holds a connection and needs it
 
 	// Replaced under mu, and read without it.
 	db          atomic.Pointer[sql.DB]          // nil while not available
@@ -219,7 +220,7 @@ func newStore(o Options) *Store {
 		log:         o.Logger.With("component", "store"),
 		started:     now,
 		bulk:        make(semaphore, max(1, o.MemoryLimit/500_000_000)),
-		heavy:       make(semaphore, max(1, o.MemoryLimit/100_000_000)),
+		heavy:       weighted.NewWeighted(o.heavySlots()),
 		mu:          make(semaphore, 1),
 		checkpoints: checkpoints{last: now},
 		pace:        pace{attempts: map[int64]attempt{}, rows: o.RollRows},

@@ -1,0 +1,58 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"os"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+)
+
+// The bubble's clock advances only while the query waits.
+func TestACopyThatRanOutOfMemoryIsRepeatedWhileQueriesWait(t *testing.T) {
+	const (
+		tooLarge = `SELECT len(list(i)) FROM range(100_000_000) t(i)`
+		invalid  = `SELECT nothing`
+		small    = `SELECT 1`
+	)
+	for name, c := range map[string]struct {
+		attempts           []string
+		queryWaits         []bool
+		fails, lacksMemory bool
+	}{
+		"enough memory alone": {attempts: []string{tooLarge, small}, queryWaits: []bool{false, true}},
+		"too little even so":  {attempts: []string{tooLarge, tooLarge, small}, queryWaits: []bool{false, true}, fails: true, lacksMemory: true},
+		"another error":       {attempts: []string{invalid, small}, queryWaits: []bool{false}, fails: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := open(t, Options{MemoryLimit: 200_000_000})
+			queryWaits := func() bool {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				return s.Heavy(ctx, func() error { return nil }) != nil
+			}
+
+			var waits []bool
+			_, err := s.writeDatabaseInTurn(t.Context(), func(conn *sql.Conn, _ string) error {
+				statement := c.attempts[len(waits)]
+				waits = append(waits, queryWaits())
+				return run(t.Context(), conn, statement)
+			})
+
+			if (err != nil) != c.fails || errors.Is(MemoryError(err), report.ErrMemory) != c.lacksMemory {
+				t.Errorf("%s: %v", name, err)
+			}
+			if !slices.Equal(waits, c.queryWaits) || queryWaits() {
+				t.Errorf("%s: queries waited: %v, and afterwards: %v", name, waits, queryWaits())
+			}
+			if files, _ := os.ReadDir(s.ExportDir()); len(files) > 1 || c.fails && len(files) > 0 {
+				t.Errorf("%s: files are left: %v", name, files)
+			}
+		})
+	}
+}
