@@ -83,8 +83,7 @@ func (b *bench) startWithHistory(events int) (*meter, error) {
 
 // fillYear gives a stopped node a year of events, and starts it once it has no work left with them.
 func (m *meter) fillYear(events int) error {
-	fill := exec.Command("go", "run", "./scripts/synthetic", "-data-dir", m.dir, "-events", strconv.Itoa(events), "-days", "365", "-packages", "50")
-	if err := runCommand(fill); err != nil {
+	if err := m.addSynthetic("-events", strconv.Itoa(events), "-days", "365", "-packages", "50"); err != nil {
 		return err
 	}
 	if err := errors.Join(m.start(2), m.awaitIdle()); err != nil {

@@ -64,8 +64,7 @@ func (b *bench) prepareSynthetic(binary, catalog string, flags ...string) (*proc
 	}
 	node.halt()
 
-	fill := exec.Command("go", append([]string{"run", "./scripts/synthetic", "-data-dir", node.dir}, flags...)...)
-	if err := runCommand(fill); err != nil {
+	if err := node.addSynthetic(flags...); err != nil {
 		return nil, err
 	}
 
@@ -75,6 +74,12 @@ func (b *bench) prepareSynthetic(binary, catalog string, flags ...string) (*proc
 	defer node.halt()
 	m := &meter{process: node}
 	return node, errors.Join(m.signIn(), m.awaitTotals())
+}
+
+// addSynthetic gives a stopped node the events that scripts/synthetic makes with some flags.
+func (p *process) addSynthetic(flags ...string) error {
+	args := append([]string{"run", "./scripts/synthetic", "-data-dir", p.dir}, flags...)
+	return runCommand(exec.Command("go", args...))
 }
 
 // startTemplate starts a node whose directory is kept until the bench ends.
