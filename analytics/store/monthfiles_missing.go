@@ -26,8 +26,11 @@ func (s *Store) missingFiles() (list []file) {
 
 // MissingMonths returns the calendar months of which a file is missing, in order. It looks at every file, and doesn't
 // wait for writes.
-func (s *Store) MissingMonths() (months []Period) {
-	for _, f := range s.missingFiles() {
+func (s *Store) MissingMonths() []Period { return monthsOf(s.missingFiles()) }
+
+// monthsOf returns the calendar months of files, in order.
+func monthsOf(files []file) (months []Period) {
+	for _, f := range files {
 		year, month, _ := time.UnixMicro(f.oldest).UTC().Date()
 		first := time.Date(year, month, 1, 0, 0, 0, 0, time.UTC)
 		months = append(months, Period{From: first, To: first.AddDate(0, 1, 0)})
@@ -46,12 +49,11 @@ func (s *Store) expectedRows(ctx context.Context) (map[ownerMonth]int64, error) 
 			continue
 		}
 
-		var gone int64
-		err := s.instance().QueryRowContext(ctx, `SELECT count(*) FROM archive_gone WHERE file = ? AND row >= 0`, f.path).Scan(&gone)
+		rows, err := currentRows(ctx, s.instance(), f)
 		if err != nil {
 			return nil, err
 		}
-		expected[ownerMonth{f.owner, f.month}] += f.rows - gone
+		expected[ownerMonth{f.owner, f.month}] += rows
 	}
 
 	for p := range expected {

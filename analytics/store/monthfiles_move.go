@@ -406,8 +406,7 @@ func (s *Store) commitMove(ctx context.Context, p ownerMonth, epoch int, old, wr
 	}
 
 	// Rows of expired days are removed with the old files, so the numbers of rows may differ then.
-	lo, hi := monthBounds(p.month)
-	dropsExpiredRows := len(old) > 0 && len(next.expired.within(lo, hi)) > 0
+	dropsExpiredRows := len(old) > 0 && s.hasExpiredDays(p.month)
 
 	err = s.transact(ctx, func(tx *sql.Tx) error {
 		for _, f := range written {
@@ -455,11 +454,11 @@ func (s *Store) commitMove(ctx context.Context, p ownerMonth, epoch int, old, wr
 // unrecordFiles deletes the records of files. It returns the number of their rows that weren't in archive_gone.
 func unrecordFiles(ctx context.Context, tx *sql.Tx, files []file) (rows int64, err error) {
 	for _, f := range files {
-		var gone int64
-		if err := tx.QueryRowContext(ctx, `SELECT count(*) FROM archive_gone WHERE file = ?`, f.path).Scan(&gone); err != nil {
+		current, err := currentRows(ctx, tx, f)
+		if err != nil {
 			return 0, err
 		}
-		rows += f.rows - gone
+		rows += current
 
 		for _, table := range []string{"archive_files", "archive_gone"} {
 			if _, err := tx.ExecContext(ctx, "DELETE FROM "+table+" WHERE file = ?", f.path); err != nil {
@@ -468,6 +467,13 @@ func unrecordFiles(ctx context.Context, tx *sql.Tx, files []file) (rows int64, e
 		}
 	}
 	return rows, nil
+}
+
+// currentRows returns the number of a file's rows that aren't in archive_gone. For the row -1, see [noteErasure].
+func currentRows(ctx context.Context, db database, f file) (int64, error) {
+	var gone int64
+	err := db.QueryRowContext(ctx, `SELECT count(*) FROM archive_gone WHERE file = ? AND row >= 0`, f.path).Scan(&gone)
+	return f.rows - gone, err
 }
 
 // deleteChunks deletes the rows of chunks from the table, and returns their number.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/timex"
@@ -31,6 +30,12 @@ func (s *Store) Status(ctx context.Context) (Status, error) {
 	st := Status{Bytes: s.bytes()}
 	for _, f := range s.MonthFiles() {
 		st.addFile(f)
+	}
+
+	missing := s.missingFiles()
+	st.MonthFiles.Missing = len(missing)
+	for _, month := range monthsOf(missing) {
+		st.MonthFiles.MissingMonths = append(st.MonthFiles.MissingMonths, month.From.Format("2006-01"))
 	}
 
 	db := s.instance()
@@ -61,10 +66,6 @@ func (st *Status) addFile(f MonthFile) {
 	st.MonthFiles.Rows += f.Rows
 	st.MonthFiles.Bytes += f.Bytes
 	if f.Missing {
-		st.MonthFiles.Missing++
-		months := append(st.MonthFiles.MissingMonths, monthName(monthOf(f.Oldest.UnixMicro())))
-		slices.Sort(months)
-		st.MonthFiles.MissingMonths = slices.Compact(months)
 		return
 	}
 
