@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,11 +34,33 @@ func (s *Store) Heavy(ctx context.Context, statement func() error) error {
 }
 
 func (s *Store) withHeavySlots(ctx context.Context, slots int64, work func() error) error {
-	if err := s.heavy.Acquire(ctx, slots); err != nil {
+	if err := s.awaitHeavySlots(ctx, slots); err != nil {
 		return err
 	}
 	defer s.heavy.Release(slots)
 	return work()
+}
+
+// awaitHeavySlots takes slots. It doesn't wait for them while the database is closing: that holds mu and waits for the
+// caller's connection, and the holder of a slot may be waiting for mu.
+func (s *Store) awaitHeavySlots(ctx context.Context, slots int64) error {
+	if s.heavy.TryAcquire(slots) {
+		return nil
+	}
+
+	instanceCtx := s.instanceCtx.Load()
+	if instanceCtx == nil {
+		return ErrUnavailable
+	}
+	waiting, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stop := context.AfterFunc(*instanceCtx, func() { cancel(ErrUnavailable) })
+	defer stop()
+
+	if err := s.heavy.Acquire(waiting, slots); err != nil {
+		return cmp.Or(ctx.Err(), context.Cause(waiting))
+	}
+	return nil
 }
 
 // inBulk runs one of the store's own large jobs: writing a database or a Parquet file, or recounting a day. Rollups take

@@ -56,3 +56,26 @@ func TestACopyThatRanOutOfMemoryIsRepeatedWhileQueriesWait(t *testing.T) {
 		})
 	}
 }
+
+// Closing waits for the connection of an export, which waits for a slot, whose holder waits for closing to end.
+func TestAWaitForMemoryEndsWithTheDatabase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, Options{MemoryLimit: 128_000_000})
+		statement := func() error { return nil }
+		succeed(t, s.heavy.Acquire(t.Context(), 1))
+
+		ended := make(chan error)
+		go func() { ended <- s.Heavy(t.Context(), statement) }()
+		synctest.Wait()
+
+		s.cancelInstance() // as closing does first
+		if err := <-ended; !errors.Is(err, ErrUnavailable) {
+			t.Errorf("the statement that waited: %v", err)
+		}
+
+		s.heavy.Release(1)
+		if err := s.Heavy(t.Context(), statement); err != nil {
+			t.Errorf("a running export can't finish, although a slot is free: %v", err)
+		}
+	})
+}
