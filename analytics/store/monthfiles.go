@@ -258,9 +258,7 @@ func (s *Store) MonthFiles() []MonthFile {
 }
 
 // Partial reports whether recorded files are missing, so that some events can't be read.
-func (s *Store) Partial() bool {
-	return slices.ContainsFunc(s.MonthFiles(), func(f MonthFile) bool { return f.Missing })
-}
+func (s *Store) Partial() bool { return len(s.skippedFiles()) > 0 }
 
 // escape encodes a value for a path like Hive does, but escapes more characters.
 func escape(s string) string {

@@ -9,15 +9,24 @@ import (
 // While a month file is missing, its rows can't be judged again, or compared with new ones. So its days
 // don't expire, which would make their totals final, and imports must leave them out.
 
-// missingFiles returns the files that were missing when the database was opened, or have disappeared since.
-func (s *Store) missingFiles() (list []file) {
+// skippedFiles returns the files that were missing when the database was opened. The views leave them out.
+func (s *Store) skippedFiles() []file {
+	return s.filesWhere(func(f file) bool { return f.missing })
+}
+
+// missingFiles returns [Store.skippedFiles], and the files that have disappeared since.
+func (s *Store) missingFiles() []file {
+	return s.filesWhere(func(f file) bool { return f.missing || fileSize(s.fileName(f.path)) != f.bytes })
+}
+
+func (s *Store) filesWhere(matches func(file) bool) (list []file) {
 	set := s.monthFiles.Load()
 	if set == nil {
 		return nil
 	}
 
 	for _, f := range set.files {
-		if f.missing || fileSize(s.fileName(f.path)) != f.bytes {
+		if matches(f) {
 			list = append(list, f)
 		}
 	}

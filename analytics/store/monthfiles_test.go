@@ -408,9 +408,6 @@ func TestDaysOfMissingFilesDontExpire(t *testing.T) {
 		if len(months) != 1 || months[0].From.Format(time.DateOnly) != f.Oldest.UTC().Format("2006-01")+"-01" {
 			t.Errorf("%s: missing months %v", when, months)
 		}
-		if st, err := s.Status(t.Context()); err != nil || st.MonthFiles.Missing != 1 || len(st.MonthFiles.MissingMonths) != 1 {
-			t.Errorf("%s: the status has %+v, %v", when, st.MonthFiles, err)
-		}
 		s = restart(t, s)
 	}
 

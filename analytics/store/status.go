@@ -16,8 +16,8 @@ type Status struct {
 	Bytes          int64     // of the file and its log
 	FirstDay       time.Time // with totals or events; zero without both
 
-	// MonthFiles describes the month files. Missing counts those that are recorded but missing
-	// or incomplete.
+	// MonthFiles describes the month files. Missing counts those that were missing or incomplete when the
+	// database was opened, whose events are left out.
 	MonthFiles struct {
 		Files, Missing int
 		Rows, Bytes    int64
@@ -32,7 +32,7 @@ func (s *Store) Status(ctx context.Context) (Status, error) {
 		st.addFile(f)
 	}
 
-	missing := s.missingFiles()
+	missing := s.skippedFiles()
 	st.MonthFiles.Missing = len(missing)
 	for _, month := range monthsOf(missing) {
 		st.MonthFiles.MissingMonths = append(st.MonthFiles.MissingMonths, month.From.Format("2006-01"))
