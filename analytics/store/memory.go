@@ -74,7 +74,7 @@ func (s *Store) inBulk(ctx context.Context, work func() error) error {
 	return work()
 }
 
-// repeatAlone runs work, and again without any statement of [Store.Heavy] beside it if it has run out of memory. When one
+// repeatAlone runs work. If it runs out of memory, it is retried with all slots of [Store.Heavy] held. When one
 // query takes all memory, DuckDB fails whichever statement asks for more next.
 func (s *Store) repeatAlone(ctx context.Context, work func() error) error {
 	err := work()

@@ -17,7 +17,8 @@ import (
 // has changed the month since, and invalidated by a later write that does.
 
 // RollMonth merges the unique counts of one month that ended at least an hour before now and
-// whose days are all rolled up. It returns false if there is none, or if no bulk slot is free. [Store.Serve] calls it.
+// whose days are all rolled up. It returns false if no month is due or all bulk slots are taken.
+// [Store.Serve] calls it.
 func (s *Store) RollMonth(ctx context.Context, now time.Time) (rolled bool, err error) {
 	if !s.bulk.TryLock() {
 		return false, nil
