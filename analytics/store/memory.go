@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/duckdb/duckdb-go/v2"
 
@@ -13,10 +14,21 @@ import (
 
 // MemoryError returns err, marked as [report.ErrMemory] if DuckDB ran out of memory.
 func MemoryError(err error) error {
-	if fault, ok := errors.AsType[*duckdb.Error](err); ok && fault.Type == duckdb.ErrorTypeOutOfMemory {
+	if fault, ok := errors.AsType[*duckdb.Error](err); ok && lacksMemory(fault) {
 		return fmt.Errorf("%w (%w)", report.ErrMemory, err)
 	}
 	return err
+}
+
+// failedAllocation matches the messages of DuckDB's buffer manager.
+var failedAllocation = regexp.MustCompile(`(failed to|could not) (pin|allocate) (block|data) of size`)
+
+// lacksMemory reports whether DuckDB ran out of memory. A failed commit keeps only the text of its cause, not the type.
+func lacksMemory(fault *duckdb.Error) bool {
+	if fault.Type == duckdb.ErrorTypeTransaction {
+		return failedAllocation.MatchString(fault.Msg)
+	}
+	return fault.Type == duckdb.ErrorTypeOutOfMemory
 }
 
 var _ report.MemoryLimited = (*Store)(nil)
@@ -41,8 +53,8 @@ func (s *Store) withHeavySlots(ctx context.Context, slots int64, work func() err
 	return work()
 }
 
-// awaitHeavySlots takes slots. It doesn't wait for them while the database is closing: that holds mu and waits for the
-// caller's connection, and the holder of a slot may be waiting for mu.
+// awaitHeavySlots takes slots. It doesn't wait for them while the database is closing. Closing holds mu and waits for
+// the caller's connection, and the holder of a slot may be waiting for mu.
 func (s *Store) awaitHeavySlots(ctx context.Context, slots int64) error {
 	if s.heavy.TryAcquire(slots) {
 		return nil

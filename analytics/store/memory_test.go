@@ -13,6 +13,26 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
+// A commit copies the new rows into the table, so they need twice their memory.
+func TestACommitThatRanOutOfMemoryIsRecognized(t *testing.T) {
+	db, err := sql.Open("duckdb", "?memory_limit=32MB&threads=1")
+	succeed(t, err)
+	defer db.Close()
+	conn, err := db.Conn(t.Context())
+	succeed(t, err)
+	defer conn.Close()
+
+	succeed(t, run(t.Context(), conn, `SET temp_directory = ''`, `CREATE TABLE t AS SELECT 'first' AS s`,
+		`BEGIN`, `INSERT INTO t SELECT repeat('x', 200) || i FROM range(100_000) r(i)`))
+	if err := run(t.Context(), conn, `COMMIT`); !errors.Is(MemoryError(err), report.ErrMemory) {
+		t.Errorf("the commit returned %v, want a lack of memory", err)
+	}
+
+	if err := run(t.Context(), conn, `COMMIT`); err == nil || errors.Is(MemoryError(err), report.ErrMemory) {
+		t.Errorf("a commit without a transaction returned %v, want another error", err)
+	}
+}
+
 // The bubble's clock advances only while the query waits.
 func TestACopyThatRanOutOfMemoryIsRepeatedWhileQueriesWait(t *testing.T) {
 	const (
