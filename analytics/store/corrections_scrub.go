@@ -74,6 +74,7 @@ func (s *Store) Scrub(ctx context.Context, now time.Time) (scrubbed bool, err er
 		return false, nil
 	}
 
+	// This copy takes no bulk slot, because the holder of one may be waiting for mu.
 	copying, done := s.Disposable(ctx)
 	defer done()
 	path, err := s.writeDatabase(copying, func(conn *sql.Conn, to string) error {
