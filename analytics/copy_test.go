@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -145,6 +146,28 @@ func TestStoresWithMissingFilesAreCopied(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.whole([]*node{c.restart(b)}, "/old")
+}
+
+func TestAStoreWithoutPeersNamesTheMonthsOfMissingFiles(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a := c.start("a", true)
+	a.mustPut("/old")
+	c.settled(a)
+	if moved, err := a.store.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0)); err != nil || !moved {
+		t.Fatal(moved, err)
+	}
+
+	a.stop()
+	file := a.store.MonthFiles()[0]
+	if err := os.Remove(filepath.Join(a.store.MonthFilesDir(), file.Path)); err != nil {
+		t.Fatal(err)
+	}
+
+	got := c.restart(a).Status(t.Context()).Store.MissingMonths
+	if want := []string{file.Oldest.UTC().Format("2006-01")}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 // A power failure, or a lost disk, takes events from a stream that only one of two stores has read.

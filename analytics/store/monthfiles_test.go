@@ -370,6 +370,25 @@ func TestOwnersAreEscapedInPaths(t *testing.T) {
 	}
 }
 
+func TestRowsOfAllMissingFilesOfAMonthAreGivenUp(t *testing.T) {
+	damaged, emptyBackup := open(t, Options{FileRows: 1}), open(t, Options{})
+	at := dayOf2024(3, 5)
+	mustWrite(t, damaged, message(1, pullOf("a", 1, at), pullOf("b", 2, at), pullOf("c", 3, at)))
+	repeat(t, damaged.MoveMonth, time.Now().Add(48*time.Hour))
+	if files := damaged.MonthFiles(); len(files) != 3 {
+		t.Fatalf("got %d files, want 3", len(files))
+	}
+
+	mustClose(t, damaged)
+	mustClose(t, emptyBackup)
+	succeed(t, os.RemoveAll(damaged.MonthFilesDir()))
+
+	events, err := GivenUp(t.Context(), damaged.opts, emptyBackup.opts.Dir)
+	if events["2024-03"] != 3 || err != nil {
+		t.Errorf("got %v, %v; want 3 events of 2024-03", events, err)
+	}
+}
+
 func TestExpiredRowsOfAMissingFileAreNotGivenUp(t *testing.T) {
 	march, now := time.Date(2024, 3, 1, 0, 0, 0, 0, time.UTC), time.Now().Add(48*time.Hour)
 	storeWithOneExpiredDay := func() *Store {

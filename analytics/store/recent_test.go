@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -117,6 +118,12 @@ func TestOnlyDaysThatFitInMemoryAreSorted(t *testing.T) {
 		succeed(t, err)
 
 		expectRows(t, s, "SELECT string_agg(package_id, ' ') FROM read_parquet("+literal(file)+")", want)
+
+		// Keeping the order takes as much memory, but a small file doesn't show it.
+		statement, isLarge := s.copyOfDay(days[0], file), fileRows < 3
+		if strings.Contains(statement, "PRESERVE_ORDER false") != isLarge {
+			t.Errorf("with room for %d of 3 rows, the statement is %s", fileRows, statement)
+		}
 	}
 }
 
