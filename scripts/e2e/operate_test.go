@@ -59,8 +59,12 @@ func watchErrors(t *testing.T, ctx context.Context) func() []string {
 		case *runtime.EventExceptionThrown:
 			report("exception: " + ev.ExceptionDetails.Text)
 		case *runtime.EventConsoleAPICalled:
-			if ev.Type == "error" {
-				report(fmt.Sprintf("console: %s", ev.Args[0].Value))
+			if ev.Type != "error" {
+				return
+			}
+			message := strings.Trim(string(ev.Args[0].Value), `"`)
+			if !browser.IsCanceledRequest(message) {
+				report("console: " + message)
 			}
 		case *log.EventEntryAdded:
 			if ev.Entry.Level == "error" {

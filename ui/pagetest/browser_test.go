@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 
@@ -99,7 +100,9 @@ func (b *tab) leave() {
 		return
 	}
 	for _, problem := range eval[[]string](b, `problems`) {
-		b.t.Error(problem)
+		if !browser.IsCanceledRequest(strings.TrimPrefix(problem, "console: ")) {
+			b.t.Error(problem)
+		}
 	}
 	b.do(chromedp.Navigate("about:blank"))
 }

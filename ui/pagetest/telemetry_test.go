@@ -117,7 +117,6 @@ func TestBrowserLoadsTheVariablesOfTheLastFilter(t *testing.T) {
 
 	b.run(`history.back()`)
 	b.until(loaded)
-	b.run(`window.problems = problems.filter((text) => !/htmx:(afterRequest|sendAbort)/.test(text))`) // htmx logs the canceled request
 }
 
 func TestSharedLinksShowNoShares(t *testing.T) {
