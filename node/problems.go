@@ -147,7 +147,7 @@ func (n *clusterLayer) eventFaults(recording *status.Recording) (faults faultLis
 	missing, catchUp := n.analytics.ReportsLack(), recording.CatchUp
 	switch {
 	case missing == peers.LacksFiles: // no running node has them, so waiting doesn't help
-		faults.add(problems.ReportsLack, "missing: "+missing, "Put the files back, or start an analytics node that has them.")
+		faults.add(problems.ReportsLack, "missing: "+missing, "Put the files back and restart the node, or start an analytics node that has them.")
 	case missing != "":
 		faults.add(problems.ReportsLack, "missing: "+missing, "")
 	case catchUp != nil && catchUp.Problem+catchUp.Lacks != "":
