@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -387,6 +388,37 @@ func TestRowsOfAllMissingFilesOfAMonthAreGivenUp(t *testing.T) {
 	if events["2024-03"] != 3 || err != nil {
 		t.Errorf("got %v, %v; want 3 events of 2024-03", events, err)
 	}
+}
+
+func TestADayWhoseRowsWereGivenUpKeepsItsTotalsUntilItChanges(t *testing.T) {
+	changed, unchanged, now := dayOf2024(3, 5), dayOf2024(3, 6), time.Now().Add(48*time.Hour)
+	const totals = `SELECT string_agg(n, ' ' ORDER BY day) FROM (SELECT day, sum(downloads) AS n FROM rollup_hours GROUP BY day)`
+
+	s := open(t, Options{})
+	mustWrite(t, s, message(1, pullOf("a", 1, changed), pullOf("b", 2, changed), pullOf("a", 3, unchanged), pullOf("b", 4, unchanged)))
+	repeat(t, s.MoveMonth, now)
+	repeat(t, s.Roll, now)
+	succeed(t, os.RemoveAll(s.MonthFilesDir()))
+	s = restart(t, s)
+
+	path, contents, err := s.SnapshotOfReadable(t.Context())
+	succeed(t, err)
+	backup, err := os.ReadFile(path)
+	succeed(t, err)
+	mustClose(t, s)
+
+	restored := s.opts
+	restored.Dir = t.TempDir()
+	succeed(t, Unpack(t.Context(), restored, bytes.NewReader(backup), contents))
+	succeed(t, AddTo(t.Context(), s.opts, restored.Dir))
+
+	s = open(t, restored)
+	repeat(t, s.Roll, now)
+	expectRows(t, s, totals, "2 2")
+
+	mustWrite(t, s, message(2, pullOf("c", 5, changed)))
+	repeat(t, s.Roll, now)
+	expectRows(t, s, totals, "1 2")
 }
 
 func TestExpiredRowsOfAMissingFileAreNotGivenUp(t *testing.T) {
