@@ -75,6 +75,9 @@ func (s *Store) awaitHeavySlots(ctx context.Context, slots int64) error {
 	return nil
 }
 
+// bulkSlots is the number of jobs that [Store.inBulk] runs at once.
+func (o Options) bulkSlots() int64 { return max(1, o.MemoryLimit/500_000_000) }
+
 // inBulk runs one of the store's own large jobs: writing a database or a Parquet file, or recounting a day. Rollups take
 // a slot too. With 256 MB, two of them can fail together, so they take turns. These slots aren't those of [Store.Heavy],
 // so that queries needn't wait for a snapshot.

@@ -85,7 +85,7 @@ func AddTo(ctx context.Context, o Options, other string) error {
 }
 
 // GivenUp returns how many events of the missing files in o.Dir the other store lacks after [AddTo], by months such as
-// 2026-03. That is a minimum: it compares numbers of rows, and no month of which a day has expired in either store.
+// 2026-03. That is a minimum: it compares numbers of rows, and skips months with expired days in either store.
 func GivenUp(ctx context.Context, o Options, other string) (events map[string]int64, err error) {
 	var expected map[ownerMonth]int64
 	err = withStore(ctx, o, func(s *Store) (err error) {

@@ -219,7 +219,7 @@ func newStore(o Options) *Store {
 		opts:        o,
 		log:         o.Logger.With("component", "store"),
 		started:     now,
-		bulk:        make(semaphore, max(1, o.MemoryLimit/500_000_000)),
+		bulk:        make(semaphore, o.bulkSlots()),
 		heavy:       weighted.NewWeighted(o.heavySlots()),
 		mu:          make(semaphore, 1),
 		checkpoints: checkpoints{last: now},
