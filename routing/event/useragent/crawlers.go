@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
+	"sync"
 )
 
 //go:generate ./crawlers.sh
@@ -52,14 +53,14 @@ type crawlerPattern struct {
 	Kind    string `json:"kind"`
 }
 
-// newCrawlers compiles the embedded patterns.
-func newCrawlers() *crawlers {
+// knownCrawlers returns the embedded patterns. They never change, so all recognizers share them.
+var knownCrawlers = sync.OnceValue(func() *crawlers {
 	c, err := parseCrawlers(crawlersJSON)
 	if err != nil {
 		panic("client: embedded crawlers.json: " + err.Error()) // a test parses it
 	}
 	return c
-}
+})
 
 func parseCrawlers(data []byte) (*crawlers, error) {
 	var d crawlerData

@@ -377,7 +377,7 @@ func TestCacheHitsDoNotAllocate(t *testing.T) {
 }
 
 func TestCrawlerIndexMatchesPatterns(t *testing.T) {
-	c := newCrawlers()
+	c := knownCrawlers()
 	if len(c.patterns) < 1000 {
 		t.Fatalf("got %d patterns, want at least 1000", len(c.patterns))
 	}
