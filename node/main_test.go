@@ -9,10 +9,14 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/tallygate/tallygate/cluster/keys"
 )
 
 // TestMain makes the certificate of package httptest one of the system's authorities. They are read only once.
 func TestMain(m *testing.M) {
+	keys.UseCheapPassphrases()
+
 	server := httptest.NewTLSServer(nil)
 	server.Close()
 	f, err := os.CreateTemp("", "authorities")

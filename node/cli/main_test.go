@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/tallygate/tallygate/cluster/keys"
 )
 
 // settingsVariables decide where os.UserConfigDir is on Linux, macOS and Windows.
@@ -14,6 +16,8 @@ var settingsVariables = []string{"XDG_CONFIG_HOME", "HOME", "AppData"}
 
 // TestMain keeps tests away from the logins of the user, and from a node of this machine.
 func TestMain(m *testing.M) {
+	keys.UseCheapPassphrases()
+
 	dir, err := os.MkdirTemp("", "tallygate-cli-")
 	if err != nil {
 		log.Fatal(err)

@@ -19,9 +19,13 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/cluster/keys"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	keys.UseCheapPassphrases()
+	goleak.VerifyTestMain(m)
+}
 
 // fakeExports writes rows[owner] rows for each owner and day, and records the queries.
 type fakeExports struct {
