@@ -9,10 +9,11 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { deflateRawSync } from "node:zlib";
+import { deflateRaw } from "pako";
 import * as icons from "simple-icons";
 
-const level = { level: 9 };
+// Not node:zlib, whose bytes depend on the zlib that Node.js was built with.
+const deflate = (text) => deflateRaw(Buffer.from(text), { level: 9 });
 
 export async function buildLogos() {
   const all = Object.values(icons).sort((a, b) => (a.slug < b.slug ? -1 : 1));
@@ -32,12 +33,12 @@ export async function buildLogos() {
     if (path === undefined || !/^[\da-f]{6}$/i.test(hex)) throw new Error(`${slug} is not as expected`);
     let alias = title.toLowerCase().replaceAll(" ", "-");
     if (slugs.has(alias) || aliases.get(alias) > 1 || /[\t\n]/.test(alias)) alias = "";
-    const deflated = deflateRawSync(path, level);
+    const deflated = deflate(path);
     lines.push([slug, alias, hex, name, deflated.length].join("\t"));
     paths.push(deflated);
   }
 
-  const index = deflateRawSync(lines.join("\n"), level);
+  const index = deflate(lines.join("\n"));
   const length = Buffer.alloc(4);
   length.writeUInt32BE(index.length);
   const file = Buffer.concat([length, index, ...paths]);
