@@ -93,10 +93,14 @@ func run(t testing.TB, o Options) *node {
 
 func until(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
+	begun := time.Now()
+	for !condition() {
+		waited := time.Since(begun)
+		if waited > patience {
 			t.Fatalf("not reached: %s", what)
 		}
+		// Many conditions query a store, which would take the processor from the nodes during a long wait.
+		time.Sleep(min(max(waited/4, 5*time.Millisecond), 250*time.Millisecond))
 	}
 }
 

@@ -33,7 +33,10 @@ func TestAFilterMeansTheSameAtEveryEntrance(t *testing.T) {
 		"exclusion by API": n.excludedByAPI, "exclusion by form": n.excludedByForm, "exclusion by file": n.excludedByFile,
 	}
 
-	for _, c := range []struct {
+	// Exclusions take longest, because the store applies each. In short tests, their entrances take turns.
+	exclusions := []string{"exclusion by API", "exclusion by form", "exclusion by file"}
+
+	for i, c := range []struct {
 		query     string
 		downloads int64
 		refusal   string
@@ -62,6 +65,11 @@ func TestAFilterMeansTheSameAtEveryEntrance(t *testing.T) {
 		{query: "package!=kyte", refusal: "has no package"},
 	} {
 		for name, enter := range entrances {
+			awaitsItsTurn := c.refusal == "" && slices.Contains(exclusions, name) && name != exclusions[i%len(exclusions)]
+			if testing.Short() && awaitsItsTurn {
+				continue
+			}
+
 			got, err := enter(c.query)
 			switch {
 			case c.refusal == "" && (err != nil || got != c.downloads):

@@ -51,14 +51,19 @@ func noError(t testing.TB, err error) {
 
 func eventually(t testing.TB, what string, ok func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+	begun := time.Now()
+	for {
 		err := ok()
 		if err == nil {
 			return
 		}
-		if time.Now().After(deadline) {
+
+		waited := time.Since(begun)
+		if waited > patience {
 			t.Fatalf("waited %s for %s: %v", patience, what, err)
 		}
+		// Many conditions query a store, which would take the processor from the nodes during a long wait.
+		time.Sleep(min(max(waited/4, 20*time.Millisecond), 250*time.Millisecond))
 	}
 }
 

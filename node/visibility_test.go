@@ -53,6 +53,31 @@ func pageRoutes(t *testing.T) (patterns []string) {
 		"GET /download/series", "GET /download/top/{dimension}", "GET /download/over/{dimension}", "GET /download/companies")
 }
 
+// pageRoute is a page or a form. Its path can have a [wildcard] for an ID.
+type pageRoute struct{ method, path string }
+
+var (
+	wildcard = regexp.MustCompile(`\{[^}]*\}`)
+
+	// computesReports matches the paths that take longest.
+	computesReports = regexp.MustCompile(`^/($|panel/|download/|top/|companies|events$|packages/orbit/file/|notifications$|notifications/test$)`)
+)
+
+// pagesOfOrbit returns the routes that could show or change an organization, with orbit as the owner in their paths.
+func pagesOfOrbit(t *testing.T) (pages []pageRoute) {
+	fill := strings.NewReplacer("{$}", "", "{dimension}", "package", "{organization}", "orbit", "{owner}", "orbit", "{type}", "file")
+	for _, pattern := range pageRoutes(t) {
+		method, path, _ := strings.Cut(pattern, " ")
+
+		isStream := path == "/live"
+		changesOnlyTheUser := method == http.MethodPost && (strings.HasPrefix(path, "/sign-") || strings.HasPrefix(path, "/people") || path == "/theme")
+		if !isStream && !changesOnlyTheUser {
+			pages = append(pages, pageRoute{method, fill.Replace(path)})
+		}
+	}
+	return pages
+}
+
 // An organization's owner requests every page and submits every form with the IDs and the name of another
 // organization in every parameter. Being an admin of one of its packages reveals nothing else.
 func TestPagesHideOtherOrganizations(t *testing.T) {
@@ -95,57 +120,80 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 	places := []url.Values{{}, {"owner": {"orbit"}}, {"organization": {"orbit"}}, {"in": {"p-orbit"}}, {"package": {"p-orbit"}}, {"package!": {"p-orbit"}}, {"from": {"orbit"}}, {"url": {"http://air.example/air/1.tgz"}, "sample": {"http://air.example/air/1.tgz"}, "type": {"file"}, "owner": {"acme"}}}
 	places = append(places, url.Values{"package": {"p-kite"}}, url.Values{"in": {"p-kite"}}, url.Values{"in": {"p-kite"}, "package": {"p-orbit"}}, url.Values{"owner": {"orbit"}, "q": {"e"}, "person": {"kim"}},
 		url.Values{"q": {"air.example/air/1.tgz"}}, url.Values{"q": {"air.example/air/1"}, "url": {"air.example/air/1"}}, url.Values{"owner": {"kim"}})
+	edges := []url.Values{ // of places and IDs: the ways to select statistics
+		{"owner": {"orbit"}},
+		{"in": {"p-orbit"}},
+		{"package": {"p-orbit"}},
+		{"owner": {"acme"}, "package": {"p-orbit"}},
+		{"package": {"p-kite"}},
+		{"in": {"p-kite"}, "package": {"p-orbit"}},
+	}
 	var byID []url.Values
 	for _, id := range ids {
 		byID = append(byID, url.Values{"id": {id}, "domain": {id}}, url.Values{"id": {id}, "owner": {"acme"}, "package": {id}})
 	}
-	wild := regexp.MustCompile(`\{[^}]*\}`)
 	b := n.signIn("kim")
 	before := view.Version()
+
 	var seen int
-	for _, pattern := range pageRoutes(t) {
-		method, path, _ := strings.Cut(pattern, " ")
-		if path == "/live" || method == http.MethodPost && (strings.HasPrefix(path, "/sign-") || strings.HasPrefix(path, "/people") || path == "/theme") {
-			continue // a stream, or only about the user
+	try := func(t *testing.T, method, path string, values url.Values) {
+		var got response
+		if method == http.MethodGet {
+			got = b.ask(n, method, path+"?"+values.Encode(), nil)
+		} else {
+			form := maps.Clone(values)
+			form["name"], form["version"], form["role"], form["confirm"] = []string{"x"}, []string{"1"}, []string{"admin"}, []string{"orbit"}
+			got = b.ask(n, method, path, form)
 		}
-		path = strings.ReplaceAll(path, "{$}", "")
-		path = strings.NewReplacer("{dimension}", "package", "{organization}", "orbit", "{owner}", "orbit", "{type}", "file").Replace(path)
-		paths := []string{path}
-		if wild.MatchString(path) {
-			paths = nil
-			for _, id := range append(ids, "orbit", "kite") {
-				paths = append(paths, wild.ReplaceAllString(path, id))
-			}
+
+		if got.StatusCode == http.StatusOK {
+			seen++
 		}
-		for _, path := range paths {
-			tried := slices.Concat(places, byID)
-			// Most pages show statistics, which take long. Only make e2e-full tries everything with everything.
-			switch {
-			case !testing.Short():
-			case len(paths) > 1 && !strings.Contains(path, "kite"):
-				tried = []url.Values{{}, {"owner": {"acme"}}, {"owner": {"orbit"}}}
-			case method == http.MethodGet && b.ask(n, method, path+"?id=none&domain=none", nil).StatusCode == http.StatusOK:
-				tried = places // it isn't about one object
-			}
-			for _, v := range tried {
-				var got response
-				if method == http.MethodGet {
-					got = b.ask(n, method, path+"?"+v.Encode(), nil)
-				} else {
-					form := maps.Clone(v)
-					form["name"], form["version"], form["role"], form["confirm"] = []string{"x"}, []string{"1"}, []string{"admin"}, []string{"orbit"}
-					got = b.ask(n, method, path, form)
-				}
-				if got.StatusCode == http.StatusOK {
-					seen++
-				}
-				if got.StatusCode >= 500 || strings.Contains(strings.ToLower(got.text+got.Header.Get("Location")), "zeppelin") {
-					at := strings.Index(strings.ToLower(got.text), "zeppelin")
-					t.Errorf("%s %s %s: %s ...%.200s", method, path, v.Encode(), got.Status, got.text[max(0, at-100):])
-				}
-			}
+		if got.StatusCode >= 500 || strings.Contains(strings.ToLower(got.text+got.Header.Get("Location")), "zeppelin") {
+			at := strings.Index(strings.ToLower(got.text), "zeppelin")
+			t.Errorf("%s %s %s: %s ...%.200s", method, path, values.Encode(), got.Status, got.text[max(0, at-100):])
 		}
 	}
+	pages := pagesOfOrbit(t)
+
+	t.Run("one visit to each page", func(t *testing.T) {
+		for _, p := range pages {
+			try(t, p.method, wildcard.ReplaceAllString(p.path, "kite"), url.Values{})
+		}
+	})
+
+	t.Run("sweep", func(t *testing.T) {
+		for _, p := range pages {
+			paths := []string{p.path}
+			if wildcard.MatchString(p.path) {
+				paths = nil
+				for _, id := range append(ids, "orbit", "kite") {
+					paths = append(paths, wildcard.ReplaceAllString(p.path, id))
+				}
+			}
+
+			for _, path := range paths {
+				tried := slices.Concat(places, byID)
+				// Only make e2e-full tries everything with everything.
+				switch {
+				case !testing.Short():
+				case len(paths) > 1 && !strings.Contains(path, "kite"):
+					tried = []url.Values{{}, {"owner": {"acme"}}, {"owner": {"orbit"}}}
+				case computesReports.MatchString(path):
+					tried = edges
+				case p.method == http.MethodGet && b.ask(n, p.method, path+"?id=none&domain=none", nil).StatusCode == http.StatusOK:
+					tried = places // it isn't about one object
+				}
+				for _, values := range tried {
+					try(t, p.method, path, values)
+				}
+			}
+		}
+		if seen < 200 {
+			t.Errorf("only %d requests were successful, want at least 200", seen)
+		}
+	})
+
 	today := time.Now().UTC().Format(time.DateOnly)
 	for _, path := range []string{
 		"/packages/orbit/file/kite", "/v2/packages/orbit", "/v2/packages/orbit/overview", "/v2/packages/orbit/events?start_date=" + today + "&end_date=" + today, "/v2/packages/orbit/p-kite/permissions",
@@ -154,9 +202,6 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 		if got := b.ask(n, http.MethodGet, path, nil); got.StatusCode != http.StatusOK || strings.Contains(got.text, "zeppelin") {
 			t.Errorf("%s: %s %.500s", path, got.Status, got.text)
 		}
-	}
-	if seen < 200 {
-		t.Errorf("only %d requests were successful, want at least 200", seen)
 	}
 	for e := range n.cluster.View().Audit(catalog.AuditQuery{Owner: "orbit"}) {
 		if e.Version > before && !strings.Contains(e.ID+e.After, "p-kite") {

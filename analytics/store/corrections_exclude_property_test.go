@@ -16,8 +16,9 @@ import (
 // The store has rows in the table, in files, in a file of the first release, and in a file's expired day. Rules and rows
 // change between passes and during them. After each pass, the judge in Go must agree with every row.
 func FuzzExclusionsInSQLAgreeWithTheJudge(f *testing.F) {
-	for seed := range uint64(2) {
-		f.Add(seed)
+	f.Add(uint64(0))
+	if !testing.Short() {
+		f.Add(uint64(1))
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		h := newRandomHistory(t, seed)

@@ -44,6 +44,8 @@ func changeFile(t *testing.T, path string, change func([]byte) []byte) []byte {
 }
 
 func TestDamagedLogCostsOnlyWhatTheSpoolRepeats(t *testing.T) {
+	original, messages := crashed(t)
+
 	for name, c := range map[string]struct {
 		damage    func(log []byte) []byte
 		leastRows int
@@ -58,7 +60,10 @@ func TestDamagedLogCostsOnlyWhatTheSpoolRepeats(t *testing.T) {
 		"other data":                  {func(log []byte) []byte { return bytes.Repeat([]byte("text"), 2000) }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, messages := crashed(t)
+			dir := t.TempDir()
+			if err := os.CopyFS(dir, os.DirFS(original)); err != nil {
+				t.Fatal(err)
+			}
 			changeFile(t, filepath.Join(dir, DatabaseFile+".wal"), c.damage)
 
 			s := open(t, Options{Dir: dir})

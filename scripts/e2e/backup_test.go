@@ -110,7 +110,7 @@ const (
 )
 
 // startYearNode returns a node with the demo's year: expired days, months in files, and days in the database. In
-// short tests, it has a tenth of the events of two days in each month, and of the last days.
+// short tests, it has a tenth of the events of two days in each month, and of the first and last days.
 func startYearNode(t *testing.T) *harness.Node {
 	n := harness.StartNodeWith(t, harness.NodeOptions{Env: []string{"TALLYGATE_ADMIN_TOKEN=" + backupToken}})
 	n.Apply(yearCatalog)
@@ -123,12 +123,15 @@ func startYearNode(t *testing.T) *harness.Node {
 		t.Fatal(err)
 	}
 	if testing.Short() {
-		changeDatabase(t, n, `DELETE FROM events_raw WHERE hash(sequence) % 10 > 0 OR day(time) % 14 > 0 AND time < now()::TIMESTAMP - INTERVAL 3 DAYS`)
+		changeDatabase(t, n, `
+			DELETE FROM events_raw WHERE hash(sequence) % 10 > 0 OR day(time) % 14 > 0 AND current_date - time::DATE BETWEEN 4 AND 360;
+			DELETE FROM unrolled_days WHERE day NOT IN (SELECT time::DATE FROM events_raw)`)
 	}
 
 	// A day expires one day after its totals were computed.
 	restartWith(n, "--archive-after=-1")
-	awaitMetric(t, n, "tallygate_store_rollup_duration_seconds_count", 363)
+	pastDays := n.Count(`SELECT count(DISTINCT time::DATE)::INTEGER FROM events WHERE time::DATE < current_date - 1`)
+	awaitMetric(t, n, "tallygate_store_rollup_duration_seconds_count", pastDays)
 	n.Stop()
 	changeDatabase(t, n, `UPDATE rolled_days SET built = built - INTERVAL 2 DAYS`)
 

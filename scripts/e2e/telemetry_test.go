@@ -36,10 +36,15 @@ packages:
   - {id: open, name: open, type: event, domains: [get.acme.test], incoming_path: /open}
 `
 
-const (
-	fleetSize = 300
-	fleetDays = 14
-)
+const fleetDays = 14
+
+// fleetSize returns the number of installations that are counted.
+func fleetSize() int {
+	if testing.Short() {
+		return 60
+	}
+	return 300
+}
 
 // run is one run of an installation, which it reports with an event and an update check.
 type run struct {
@@ -55,9 +60,9 @@ type run struct {
 // day. They skip days, update at different times, and fail most often with version 1.2. Ten more opt out.
 func simulateFleet() (days [fleetDays][]run) {
 	dice := rand.New(rand.NewPCG(5, 7))
-	for i := range fleetSize + 10 {
+	for i := range fleetSize() + 10 {
 		r := run{installation: i, id: fmt.Sprintf("%016x%016x", dice.Uint64(), dice.Uint64()), email: fmt.Sprintf("%x@example.org", dice.Uint64())}
-		if i >= fleetSize {
+		if i >= fleetSize() {
 			r.optOut = []string{"DNT", "Sec-GPC"}[i%2]
 		}
 		updated, certain := dice.IntN(2*fleetDays), dice.IntN(fleetDays)
@@ -234,9 +239,9 @@ type fleetPages struct {
 }
 
 func (f fleetPages) checkInstallations(first time.Time) {
-	want := []string{fmt.Sprintf(" %d Installations per day", fleetSize)} // the unique ones stand before the chart
+	want := []string{fmt.Sprintf(" %d Installations per day", fleetSize())} // the unique ones stand before the chart
 	for version, n := range countVersions(lastRuns(f.runs)) {
-		want = append(want, fmt.Sprintf("%s %d %.0f%%", version, n, 100*float64(n)/fleetSize))
+		want = append(want, fmt.Sprintf("%s %d %.0f%%", version, n, 100*float64(n)/float64(fleetSize())))
 	}
 	f.expect("/panel/installations?"+f.query, want...)
 
@@ -312,7 +317,7 @@ func checkFleetReports(t *testing.T, n *harness.Node, period string, runs []run)
 	sum, median, _ := nodesOf(runs)
 	worst, failed, all := got.Results[0], countVersions(failedRuns(runs))["1.2"], countVersions(runs)["1.2"]
 	isWorst := worst.Key == "1.2" && worst.Count == failed && worst.Total == all && worst.Share == float64(failed)/float64(all)
-	if got.Count != fleetSize || got.Numbers.Sum != sum || got.Numbers.Median != median || !isWorst {
+	if got.Count != fleetSize() || got.Numbers.Sum != sum || got.Numbers.Median != median || !isWorst {
 		text, _ := json.Marshal(got)
 		t.Errorf("got %s, want the sum %v, the median %v, and %d of %d failures of 1.2", text, sum, median, failed, all)
 	}

@@ -121,11 +121,16 @@ func TestSealedFilesStayWhenAnOldBackupHasTheirMonths(t *testing.T) {
 }
 
 func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
+	original := oldHistory(t)
+	want, _, _ := strings.Cut(figures(t, original.Store), ";")
+	originalArchive, originalDir := newDirectory(t)
+	syncAt(t, keeping(newArchive(t, originalArchive, "n1", original, nodeRetention), 0), 0)
+	must(t, original.Close(t.Context()))
+
 	for last, ended := 0, false; !ended; last++ {
-		h := oldHistory(t)
-		want, _, _ := strings.Cut(figures(t, h.Store), ";")
-		to, dir := newDirectory(t)
-		syncAt(t, keeping(newArchive(t, to, "n1", h, nodeRetention), 0), 0)
+		h := newHistory(t, "n1", store.Options{Dir: copyOfDir(t, filepath.Dir(original.Path())), Retention: nodeRetention, HasArchive: true})
+		dir := copyOfDir(t, originalDir)
+		to := directory(dir)
 
 		stopping := &stoppingDestination{Destination: to, last: last}
 		a := newArchive(t, stopping, "n1", h, nodeRetention)
@@ -133,12 +138,16 @@ func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 		_ = a.Sync(t.Context())
 		ended = stopping.steps <= last
 
+		// A change of the archive is two steps: it is made, and the node learns of it. Both leave the same files.
 		what := fmt.Sprint("stopped after step ", last)
-		back, _ := restored(t, dir)
-		if got, _, _ := strings.Cut(figures(t, back), ";"); got != want {
-			t.Errorf("%s: restored totals:\ngot  %s\nwant %s", what, got, want)
+		hasNewFiles := last%2 == 1 || last == 0
+		if hasNewFiles || !testing.Short() {
+			back, _ := restored(t, dir)
+			if got, _, _ := strings.Cut(figures(t, back), ";"); got != want {
+				t.Errorf("%s: restored totals:\ngot  %s\nwant %s", what, got, want)
+			}
+			must(t, back.Close(t.Context()))
 		}
-		must(t, back.Close(t.Context()))
 
 		for _, later := range []time.Duration{3 * oneDay, 4 * oneDay} {
 			syncAt(t, newArchive(t, to, "n1", h, nodeRetention), later)

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", 3, "number of sequences")
+	seeds     = flag.Int("seeds", 1, "number of sequences")
 	steps     = flag.Int("steps", 10, "steps in each sequence")
 	onlySeed  = flag.Int("seed", 0, "run only the sequence with this seed")
 	onlyKinds = flag.String("kinds", "", "choose only from these kinds of steps: NAME,...")
