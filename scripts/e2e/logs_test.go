@@ -45,7 +45,7 @@ packages:
 		for _, args := range [][]string{{}, {}, {"--head"}, {"--range", "100-"}, {"--header", "DNT: 1"}} {
 			harness.Command(t, "curl", append(args, "-fsSL", "-o", filepath.Join(dir, "file"), "http://"+host+"/dl/1.2/linux.tgz")...)
 		}
-		harness.Command(t, "aria2c", "--quiet", "--split=4", "--max-connection-per-server=4", "--min-split-size=1M", "--dir", dir, "http://"+host+"/dl/1.3/darwin.tgz")
+		harness.Command(t, "aria2c", ariaResolvesLocalhost, "--quiet", "--split=4", "--max-connection-per-server=4", "--min-split-size=1M", "--dir", dir, "http://"+host+"/dl/1.3/darwin.tgz")
 		harness.Command(t, "python3", "-m", "pip", "install", "--quiet", "--no-cache-dir", "--disable-pip-version-check", "--target", dir,
 			"--index-url", "http://"+host+"/simple/", "--trusted-host", "localhost", "--trusted-host", "127.0.0.1", "rocket")
 		for _, tag := range []string{"1.2", "1.3"} {

@@ -10,6 +10,9 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
+// ariaResolvesLocalhost makes aria2c use the system's resolver. Its own resolves no name on a machine that has only loopback addresses.
+const ariaResolvesLocalhost = "--async-dns=false"
+
 // startRegistry starts a docker-registry that gives pull tokens to anyone.
 func startRegistry(t *testing.T) *harness.Registry {
 	t.Helper()

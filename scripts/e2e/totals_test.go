@@ -175,7 +175,7 @@ func TestAllTotalsAgree(t *testing.T) {
 			c.curl("-d", `{"$version":"1.0"}`, "http://"+s.host+"/events")
 		}, map[string]int{"rocket": 1, "rocket range": 3, "rocket head": 1, "rocket companion": 1, "telemetry": 1}},
 		{"aria2", func(c client) {
-			c.run("aria2c", "--no-conf", "--no-proxy=*", "-x4", "-s4", "-k1M", "--file-allocation=none", file)
+			c.run("aria2c", ariaResolvesLocalhost, "--no-conf", "--no-proxy=*", "-x4", "-s4", "-k1M", "--file-allocation=none", file)
 		}, map[string]int{"rocket": 1, "rocket range": anyNumber}},
 		{"wget", func(c client) {
 			c.wget(file)
