@@ -13,7 +13,7 @@ import (
 func TestFullDiskRefusesEventsUntilFreed(t *testing.T) {
 	dir := t.TempDir()
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", dir).CombinedOutput(); err != nil {
-		t.Skipf("mounting a small disk: %s", out)
+		t.Skipf("needs root to mount a small disk: %s", out)
 	}
 	t.Cleanup(func() {
 		if out, err := exec.Command("umount", "-l", dir).CombinedOutput(); err != nil {

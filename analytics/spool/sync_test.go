@@ -18,7 +18,7 @@ func freezableDisk(t *testing.T) (dir string, freeze func() (thaw func())) {
 	dir, image := t.TempDir(), filepath.Join(t.TempDir(), "disk")
 	for _, argv := range [][]string{{"truncate", "-s", "64M", image}, {"mkfs.ext4", "-q", image}, {"mount", "-o", "loop", image, dir}} {
 		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
-			t.Skipf("mounting a disk: %v: %s", err, out)
+			t.Skipf("needs root to mount a disk: %v: %s", err, out)
 		}
 	}
 	t.Cleanup(func() {
@@ -29,7 +29,7 @@ func freezableDisk(t *testing.T) (dir string, freeze func() (thaw func())) {
 
 	return dir, func() func() {
 		if out, err := exec.Command("fsfreeze", "--freeze", dir).CombinedOutput(); err != nil {
-			t.Skipf("freezing a disk: %v: %s", err, out)
+			t.Skipf("needs root to freeze a disk: %v: %s", err, out)
 		}
 		return func() {
 			if out, err := exec.Command("fsfreeze", "--unfreeze", dir).CombinedOutput(); err != nil {

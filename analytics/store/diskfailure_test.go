@@ -36,7 +36,7 @@ func loseDatabase(t *testing.T, dir string) {
 	mustWrite(t, s, one(1)...)
 	log := s.Path() + ".wal"
 	if out, err := exec.Command("chattr", "+a", log).CombinedOutput(); err != nil {
-		t.Skipf("making the log append-only: %s", out)
+		t.Skipf("needs root to make the log append-only: %s", out)
 	}
 	defer func() { _ = exec.Command("chattr", "-a", log).Run() }()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -125,7 +125,7 @@ func TestDocumentedLineAllowsUnattendedUpgrades(t *testing.T) {
 	t.Parallel()
 	program, err := harness.LookPath("unattended-upgrade")
 	if err != nil {
-		t.Skip("unattended-upgrades is not installed; no make target installs it, because it would start to upgrade this machine")
+		t.Skip("unattended-upgrade is not installed; no make target installs it, because it would start to upgrade this machine")
 	}
 
 	manual, err := os.ReadFile(filepath.Join(harness.Root(), "docs/reference/releases.md"))

@@ -25,7 +25,7 @@ func TestConformanceSuite(t *testing.T) {
 	harness.Needs(t, "docker-registry")
 	suite, err := harness.LookPath("conformance")
 	if err != nil {
-		t.Skip("the conformance suite isn't built; run make conformance")
+		t.Skip("runs in make e2e-full: it needs the suite, which make conformance builds")
 	}
 	for name, reg := range map[string]*harness.Registry{
 		"without authentication": harness.StartRegistry(t, harness.RegistryOptions{}),

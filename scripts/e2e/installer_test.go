@@ -94,9 +94,6 @@ func TestOneLineInstalls(t *testing.T) {
 		{"sh", "curl -sSL URL/install/anvil.sh | sh", `^exit status 1, 0 files: Nothing is published`},
 	} {
 		t.Run(tt.shell, func(t *testing.T) {
-			if _, err := exec.LookPath(tt.shell); tt.shell == "pwsh" && err != nil {
-				t.Skip("Debian has no package of PowerShell")
-			}
 			harness.Needs(t, tt.shell)
 			if got := install(t, tt.command); !regexp.MustCompile(tt.want).MatchString(got) {
 				t.Errorf("%s: got %q, want %s", tt.command, got, tt.want)

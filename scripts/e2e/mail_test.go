@@ -32,7 +32,7 @@ func TestMailServers(t *testing.T) {
 	t.Run("Postfix", func(t *testing.T) {
 		harness.Needs(t, "postfix")
 		if os.Geteuid() != 0 {
-			t.Skip("Postfix must be started as root")
+			t.Skip("needs root to start Postfix")
 		}
 		server := startMailpit(t)
 		n := startMailingNode(t, "--smtp-url", "smtp://"+startPostfix(t, cert, key, server.smtp))

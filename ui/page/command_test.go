@@ -133,7 +133,7 @@ func TestCommands(t *testing.T) {
 // TestCommandsRunAsShown runs commands in a shell, and matches their requests with the routes.
 func TestCommandsRunAsShown(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("needs curl")
+		t.Skip("curl is not installed")
 	}
 
 	requests := make(chan *url.URL, 8)

@@ -53,7 +53,7 @@ func need(t *testing.T, command string) string {
 	t.Helper()
 	file, err := exec.LookPath(command)
 	if err != nil {
-		t.Skipf("%s is not in PATH", command)
+		t.Skipf("%s is not installed", command)
 	}
 	return file
 }

@@ -19,7 +19,7 @@ func TestClientsDownloadOverHTTPS(t *testing.T) {
 	harness.Long(t, "needs container clients")
 	harness.Needs(t, "skopeo", "podman", "curl", "python3", "pip3", "unshare")
 	if os.Geteuid() != 0 {
-		t.Skip("only root can replace the trust store and the hosts file")
+		t.Skip("needs root to replace the trust store and the hosts file")
 	}
 	const domain = "get.example.com"
 	c := startCluster(t, defaultValidity, true, false)

@@ -14,7 +14,7 @@ const beforeExclusions = "e35abb70"
 
 func TestExclusionsWaitForAnUpgradeAndReachLaterNodes(t *testing.T) {
 	if !*long {
-		t.Skip("builds a released version; run with -long")
+		t.Skip("runs in make chaos: it builds a released version")
 	}
 	harness.NeedsSandbox(t)
 	specs := []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}}

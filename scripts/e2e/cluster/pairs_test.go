@@ -82,7 +82,7 @@ var upgrade = action{"upgrade", false, (*chaos).upgrade, (*chaos).start}
 // be healed as documented, and every acknowledged change and event is there exactly once.
 func TestPairsOfOperations(t *testing.T) {
 	if !*long {
-		t.Skip("takes minutes; run make chaos")
+		t.Skip("runs in make chaos: it takes minutes")
 	}
 	number := randomSeed(t)
 	t.Setenv("TALLYGATE_PASSPHRASE", "correct horse battery")

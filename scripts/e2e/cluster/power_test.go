@@ -154,7 +154,7 @@ const keptEntries = 16384
 // power fails again after the compaction, and when the snapshot arrives.
 func TestPowerCutsAroundSnapshotsLoseNothing(t *testing.T) {
 	if !*long {
-		t.Skip("takes minutes; run with -long")
+		t.Skip("runs in make chaos: it takes minutes")
 	}
 	c := startPoweredCluster(t, threeVoters...)
 	c.witness.awaitProgress(10)

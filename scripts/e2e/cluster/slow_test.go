@@ -30,7 +30,7 @@ func (m *member) setDescriptions(t *testing.T, count int, word string) {
 // outage, it receives another 30 MB of changes.
 func TestMemberOnASlowLinkCatchesUp(t *testing.T) {
 	if !*long {
-		t.Skip("takes minutes; run with -long")
+		t.Skip("runs in make chaos: it takes minutes")
 	}
 	const organizations = 600
 	specs := []nodeSpec{{"eu1", "eu"}, {"eu2", "eu"}, {"us1", "us"}}

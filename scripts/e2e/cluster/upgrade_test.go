@@ -106,7 +106,7 @@ func buildNextFormat(t *testing.T) (binary, format string) {
 // operation.
 func TestRollingUpgradeToANewCatalogFormat(t *testing.T) {
 	if !*long {
-		t.Skip("builds the product again; run with -long. Package cluster has a short test")
+		t.Skip("runs in make chaos: it builds the product again. Package cluster has a short test")
 	}
 	next, format := buildNextFormat(t)
 	c := startCluster(t, []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}})

@@ -190,15 +190,16 @@ func TestDocumentedCommandsWork(t *testing.T) {
 		pages = append(pages, found...)
 	}
 	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		commands := extractCommands(t, string(text))
+		if strings.TrimSpace(commands) == "" {
+			continue
+		}
+
 		t.Run(strings.ReplaceAll(strings.TrimPrefix(page, harness.Root()+"/"), "/", "-"), func(t *testing.T) {
-			text, err := os.ReadFile(page)
-			if err != nil {
-				t.Fatal(err)
-			}
-			commands := extractCommands(t, string(text))
-			if strings.TrimSpace(commands) == "" {
-				t.Skip("no commands")
-			}
 			file := filepath.Join(dir, filepath.Base(page))
 			switch name := filepath.Base(page); {
 			case name == "operations.md":

@@ -55,18 +55,12 @@ func Binary() string {
 // clientVariable is the path of a build without cgo. If it is set, that build sends the commands of all tests.
 const clientVariable = "TALLYGATE_E2E_CLIENT"
 
-// Client returns the path of a build without cgo. It builds one unless TALLYGATE_E2E_CLIENT is set.
+// Client returns the path of a build without cgo. It skips the test unless TALLYGATE_E2E_CLIENT names one.
 func Client(t *testing.T) string {
 	t.Helper()
-	if client := os.Getenv(clientVariable); client != "" {
-		return client
-	}
-
-	client := filepath.Join(t.TempDir(), "tallygate")
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", client, "./node/tallygate")
-	build.Dir, build.Env = Root(), append(os.Environ(), "CGO_ENABLED=0")
-	if _, err := output(build); err != nil {
-		t.Fatal(err)
+	client := os.Getenv(clientVariable)
+	if client == "" {
+		t.Skip("runs in make check: it needs the client, which takes minutes to build")
 	}
 	return client
 }

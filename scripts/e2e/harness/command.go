@@ -35,7 +35,7 @@ func WaitUpTo(t *testing.T, limit time.Duration, what string, ok func() error) {
 			t.Fatalf("waited %v for %s: %v", limit, what, err)
 		}
 		// Frequent checks would take the processor from the nodes during a long wait.
-		time.Sleep(min(max(waited/20, 20*time.Millisecond), 500*time.Millisecond))
+		time.Sleep(min(max(waited/5, 20*time.Millisecond), 500*time.Millisecond))
 	}
 }
 
@@ -66,7 +66,7 @@ func Needs(t *testing.T, commands ...string) {
 	t.Helper()
 	for _, c := range commands {
 		if _, err := LookPath(c); err != nil {
-			t.Skipf("%s is not installed; `make e2e-full` installs it and runs this test", c)
+			t.Skipf("%s is not installed", c)
 		}
 	}
 }

@@ -19,7 +19,7 @@ func SmallDisk(t *testing.T, size string) (dir string) {
 	dir = t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
 		if errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.EACCES) {
-			t.Skip("only root can mount file systems")
+			t.Skip("needs root to mount file systems")
 		}
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func NewDisk(t *testing.T) *Disk {
 	t.Helper()
 	Needs(t, "mount", "mkfs.ext4", "e2fsck")
 	if os.Geteuid() != 0 {
-		t.Skip("only root can mount file systems")
+		t.Skip("needs root to mount file systems")
 	}
 	d := &Disk{Dir: t.TempDir(), t: t, image: filepath.Join(t.TempDir(), "disk")}
 	if err := os.WriteFile(d.image, nil, 0o600); err != nil {

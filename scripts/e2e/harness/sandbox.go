@@ -30,9 +30,13 @@ func MainInSandbox(m *testing.M) int {
 			}
 			return m.Run()
 		}
+		if _, err := exec.LookPath("ip"); err != nil {
+			errNoSandbox = errors.New("ip is not installed")
+			return m.Run()
+		}
 		probe := exec.Command("unshare", append(sandboxFlags(), "true")...)
 		if out, err := probe.CombinedOutput(); err != nil {
-			errNoSandbox = fmt.Errorf("only root can create network, mount and PID namespaces: %w: %s", err, bytes.TrimSpace(out))
+			errNoSandbox = fmt.Errorf("needs root to create network, mount and PID namespaces: %w: %s", err, bytes.TrimSpace(out))
 			return m.Run()
 		}
 		// Pdeathsig applies to the thread that started the child.

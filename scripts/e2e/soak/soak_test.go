@@ -110,7 +110,7 @@ func (c *testCluster) awaitHealthy() {
 // clients can retry with another address.
 func TestSoak(t *testing.T) {
 	if *duration == 0 {
-		t.Skip("takes 30 minutes; run make soak")
+		t.Skip("runs in make soak: it takes 30 minutes")
 	}
 	if *seed == 0 {
 		*seed = rand.Uint64()
