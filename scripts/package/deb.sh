@@ -6,10 +6,10 @@ nfpm=${1:?usage: deb.sh NFPM ARCH DIRECTORY} directory=${3:?usage: deb.sh NFPM A
 export ARCH=$2 VERSION STAGE
 tool=bin/linux-$(go env GOARCH)/tallygate
 # v1.2.0 becomes 1.2.0. A build between releases, v1.2.1-0.DATE-COMMIT, becomes
-# 1.2.1~0.DATE.COMMIT, which sorts before 1.2.1 and by date (deb-version(7)). Builds before the first
-# release start with 0.0.1, to sort after older ones named 0.0.0+COMMIT.
+# 1.2.1~0.DATE.COMMIT, which sorts before 1.2.1 and by date (deb-version(7)). A build without git is
+# called dev, and Debian's versions must begin with a digit.
 VERSION=$("$tool" version)
-VERSION=${VERSION#v} VERSION=${VERSION/#0.0.0-/0.0.1-} VERSION=${VERSION/#dev/0.0.1-dev}
+VERSION=${VERSION#v} VERSION=${VERSION/#dev/0.0.1-dev}
 VERSION=${VERSION/-/\~} VERSION=${VERSION//-/.}
 STAGE=$(mktemp -d)
 trap 'rm -r "$STAGE"' EXIT
