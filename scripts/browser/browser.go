@@ -1,4 +1,4 @@
-// Package browser controls the installed Chromium, in headless mode, for tests and screenshots.
+// Package browser controls the installed Chrome or Chromium, in headless mode, for tests and screenshots.
 //
 // The wait functions of chromedp use its own copy of the DOM, which can miss a new page permanently
 // (chromedp issue 1593). The actions here query the page itself.
@@ -6,17 +6,25 @@ package browser
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"os/exec"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/chromedp/chromedp"
 )
 
-// ErrMissing is returned by Start if Chromium isn't installed.
-var ErrMissing = errors.New("can't find Chromium")
+// ErrMissing is returned by Start if neither Chrome nor Chromium is installed.
+var ErrMissing = errors.New("chromium is not installed")
+
+// programs has the names and paths of browsers, one per line; the setup reads it too. The headless shells are first,
+// because they need a third less CPU time. Chrome is next, because Ubuntu's Chromium is a snap, which is confined.
+//
+//go:embed programs.txt
+var programs string
 
 // Patience limits the start of the browser, and is meant as the limit of each step. It only ends what
 // would hang, so it is long enough for a very busy machine.
@@ -26,19 +34,26 @@ const Patience = 5 * time.Minute
 // the node recognizes as a bot.
 const userAgent = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/148.0.0.0 Safari/537.36"
 
+// find returns the first of the programs that runs. It isn't enough that one exists: without its snap, Ubuntu's
+// chromium-browser only prints how to install that.
+func find(ctx context.Context) (string, error) {
+	for line := range strings.Lines(programs) {
+		program := strings.TrimSpace(line)
+		if err := exec.CommandContext(ctx, program, "--version").Run(); err == nil {
+			return program, nil
+		}
+	}
+	return "", ErrMissing
+}
+
 // Start starts a browser with its profile in dir, and opens a tab. Use the returned context for
 // chromedp's actions. stop ends the browser.
 func Start(ctx context.Context, dir string) (tab context.Context, stop func(), err error) {
-	path := ""
-	// chromium-headless-shell needs a third less CPU time.
-	for _, name := range []string{"chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"} {
-		if path, err = exec.LookPath(name); err == nil {
-			break
-		}
-	}
+	path, err := find(ctx)
 	if err != nil {
-		return nil, nil, ErrMissing
+		return nil, nil, err
 	}
+
 	ctx, cancelAllocator := chromedp.NewExecAllocator(ctx,
 		chromedp.ExecPath(path),
 		chromedp.UserDataDir(dir),

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that a make target needs, unless their commands exist. It starts and
+# Installs the Debian packages that a make target needs, unless their programs exist. It starts and
 # enables no service: tests and benchmarks run their own servers.
+#
+# usage: packages.sh [--advise] GROUP
 #   build         for `make run`, in addition to Go
 #   amd64, arm64  to build a static binary for this architecture
 #   ui            Node.js, to build the styles and scripts of the admin pages
@@ -12,69 +14,114 @@
 #   pictures      the browser, a font and pngquant, for screenshots
 #   package       to install the Debian package in a clean system
 #   release       to build images, pack clients and sign files
+#
+# Tests skip themselves if a program is missing. So the groups test and clients succeed with what can be
+# installed, unless REQUIRE_PACKAGES is set. --advise installs nothing, and only prints what is missing.
+#
+# This script also runs on macOS, whose bash is version 3.2.
 set -euo pipefail
+cd "$(dirname "$0")/../.."
+PATH=$PATH:/usr/sbin:/sbin
 
-declare -A package_of
-case "${1:?usage: packages.sh build|amd64|arm64|ui|test|clients|load|bench|logs|pictures|package|release}" in
-build) package_of=([gcc]=gcc [g++]=g++ [git]=git) ;;
-amd64) package_of=([x86_64-linux-gnu-g++]=g++-x86-64-linux-gnu) ;;
-arm64) package_of=([aarch64-linux-gnu-g++]=g++-aarch64-linux-gnu [mold]=mold) ;;
-ui) package_of=([node]=nodejs [npm]=npm) ;;
-test) package_of=([curl]=curl [skopeo]=skopeo [docker-registry]=docker-registry [chromium-headless-shell]=chromium-headless-shell [wget]=wget [aria2c]=aria2 [python3]=python3 [pip]=python3-pip [podman]=podman [ip]=iproute2 [dig]=bind9-dnsutils [mold]=mold
-	[busybox]=busybox [zsh]=zsh [zip]=zip [unzip]=unzip [xz]=xz-utils [bzip2]=bzip2 [zstd]=zstd [nginx]=nginx) ;;
-clients) package_of=([dockerd]=docker.io [containerd]=containerd [ctr]=containerd [runc]=runc [podman]=podman [buildah]=buildah [skopeo]=skopeo
-	[docker-registry]=docker-registry [ip]=iproute2 [iptables]=iptables [sendmail]=postfix) ;;
-load) package_of=([wrk]=wrk [taskset]=util-linux) ;;
-bench) package_of=([wrk]=wrk [h2load]=nghttp2-client [taskset]=util-linux [etcd]=etcd-server [strace]=strace [dnsperf]=dnsperf [nginx]=nginx) ;;
-logs) package_of=([goaccess]=goaccess) ;;
-pictures) package_of=([chromium-headless-shell]=chromium-headless-shell [pngquant]=pngquant [/usr/share/fonts/opentype/inter]=fonts-inter) ;;
-package) package_of=([debootstrap]=debootstrap [nsenter]=util-linux) ;;
-release) package_of=([podman]=podman [gpg]=gpg [zip]=zip [update-ca-certificates]=ca-certificates) ;;
-*) echo "packages.sh: unknown group $1: use build, amd64, arm64, ui, test, clients, load, bench, logs, pictures, package or release" >&2; exit 2 ;;
+advise=
+if [[ ${1:-} == --advise ]]; then
+	advise=yes
+	shift
+fi
+
+# Each need is PACKAGE=PROGRAM, or one name for both. Instead of a program, it can name a folder or a function.
+optional=
+case ${1:-} in
+build) needs=("gcc=${CC:-gcc}" "g++=${CXX:-g++}") ;;
+amd64) needs=(g++-x86-64-linux-gnu=x86_64-linux-gnu-g++) ;;
+arm64) needs=(g++-aarch64-linux-gnu=aarch64-linux-gnu-g++ mold) ;;
+ui) needs=(nodejs=node npm) ;;
+test)
+	optional=yes
+	needs=(git curl wget aria2=aria2c skopeo podman docker-registry nginx chromium-headless-shell=has_browser nodejs=node npm
+		python3 python3-pip=pip ruby busybox zsh zip unzip xz-utils=xz bzip2 zstd
+		iproute2=ip bind9-dnsutils=dig libcap2-bin=setcap e2fsprogs=mkfs.ext4 mold)
+	;;
+clients)
+	optional=yes
+	needs=(docker.io=dockerd containerd containerd=ctr runc podman buildah skopeo docker-registry iproute2=ip iptables postfix=sendmail)
+	;;
+load) needs=(wrk util-linux=taskset) ;;
+bench) needs=(wrk nghttp2-client=h2load util-linux=taskset etcd-server=etcd strace dnsperf nginx) ;;
+logs) needs=(goaccess) ;;
+pictures) needs=(chromium-headless-shell=has_browser pngquant fonts-inter=/usr/share/fonts/opentype/inter) ;;
+package) needs=(debootstrap util-linux=nsenter) ;;
+release) needs=(podman gpg zip ca-certificates=update-ca-certificates) ;;
+*)
+	echo "usage: packages.sh [--advise] build|amd64|arm64|ui|test|clients|load|bench|logs|pictures|package|release" >&2
+	exit 2
+	;;
 esac
+[[ -z ${REQUIRE_PACKAGES:-} ]] || optional=
 
 if [[ $1 == build ]] && ! go version >/dev/null; then # prints its own error, for example if Go is too old to download a newer release
 	echo "Tallygate is built with Go $(sed -n 's/^go //p' go.mod) or newer: install it from https://go.dev/dl/" >&2
 	exit 1
 fi
 
-PATH=$PATH:/usr/sbin
-missing=()
-for command in "${!package_of[@]}"; do # or folder
-	command -v "$command" >/dev/null || [[ $command == /* && -d $command ]] || missing+=("${package_of[$command]}")
-done
-((${#missing[@]})) || exit 0
-
-if ! command -v apt-get >/dev/null; then
-	echo "missing: ${missing[*]}. Install them with your system's package manager and run this again." >&2
-	exit 1
-fi
-sudo=()
-[[ $(id -u) == 0 ]] || sudo=(sudo)
-cat >&2 <<-END
-	Installing these packages and their dependencies with ${sudo[*]:+sudo }apt-get. No service is started or enabled.
-	  $(printf '%s\n' "${missing[@]}" | sort -u | xargs)
-END
-"${sudo[@]}" apt-get update -qq
-
-# Packages start their services through two programs, which do nothing in this installation. A
-# policy-rc.d would apply to the whole machine, and stay if this script is killed.
-inert=$(mktemp -d)
-ln -s /bin/true "$inert"/invoke-rc.d
-ln -s /bin/true "$inert"/deb-systemd-invoke
-
-# Packages enable their services with links. Once those are removed, upgrades leave them disabled.
-enabled() { find /etc/systemd/{system,user}/*.wants /etc/rc[2-5].d/S* -type l 2>/dev/null | sort || true; }
-before=$(enabled)
-finish() {
-	rm -r "$inert"
-	for link in $(comm -13 <(echo "$before") <(enabled)); do
-		case $link in
-		/etc/rc?.d/*) "${sudo[@]}" mv "$link" "${link/.d\/S/.d/K}" ;; # as update-rc.d disable does
-		*) "${sudo[@]}" rm "$link" ;;
-		esac
-	done
+# has_browser finds a browser as the package scripts/browser does.
+has_browser() {
+	local program
+	while read -r program; do
+		if "$program" --version >/dev/null 2>&1 </dev/null; then
+			return 0
+		fi
+	done <scripts/browser/programs.txt
+	return 1
 }
-trap finish EXIT
-"${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
-	-o DPkg::Path="$inert:/usr/sbin:/usr/bin:/sbin:/bin" "${missing[@]}" >/dev/null
+
+is_met() {
+	case $1 in
+	has_*) "$1" ;;
+	/*) [[ -e ${1%% *} ]] ;;
+	*) command -v "${1%% *}" >/dev/null ;; # CC can have arguments
+	esac
+}
+
+# missing_packages prints the packages whose need isn't met, on one line.
+missing_packages() {
+	local need
+	for need in "${needs[@]}"; do
+		is_met "${need#*=}" || echo "${need%%=*}"
+	done | sort -u | xargs
+}
+
+print_advice() {
+	if command -v apt-get >/dev/null; then
+		echo "  sudo apt-get install $missing"
+	else
+		echo "  $missing (these are their names in Debian)"
+	fi
+	if [[ $missing == *chromium* ]]; then
+		echo "Any Chrome or Chromium can take the place of chromium-headless-shell, which only Debian has."
+	fi
+}
+
+missing=$(missing_packages)
+[[ -n $missing ]] || exit 0
+
+if [[ -n $advise ]]; then
+	echo "To run more tests, install these packages:"
+	print_advice
+	exit 0
+fi
+
+# What counts is whether the programs exist afterwards.
+if command -v apt-get >/dev/null; then
+	scripts/setup/apt.sh $missing || true
+	missing=$(missing_packages)
+	[[ -n $missing ]] || exit 0
+fi
+
+if [[ -n $optional ]]; then
+	echo "cannot install $missing; the tests that need them are skipped" >&2
+	exit 0
+fi
+echo "These packages are missing. Install them, and run this again:" >&2
+print_advice >&2
+exit 1
