@@ -1,11 +1,21 @@
 # Everything a developer or CI does with this repository. `make help` lists it.
 
-SHELL       := /bin/bash
-.SHELLFLAGS := -eu -o pipefail -c
+# macOS has GNU make 3.81, which ignores .SHELLFLAGS, and bash 3.2.
+SHELL := /bin/bash -eu -o pipefail
 .DEFAULT_GOAL := help
 
-# One set of flags for builds and tests, so that they share what is compiled.
-export GOFLAGS := $(GOFLAGS) -trimpath
+# One set of flags for builds and tests, so that they share what is compiled. Tables for debuggers take time, and no binary keeps them.
+export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+# The compiler needs a third less time if it collects less garbage. An exported GOGC would also reach tests and nodes.
+# `make build` and `make run` do without it, because they also run on machines with little memory.
+check test race race-quick e2e e2e-full: export GOFLAGS := $(GOFLAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=1500MiB'
+# On Linux, Go looks only for GCC.
+ifeq ($(shell command -v gcc),)
+ifneq ($(shell command -v clang++),)
+export CC  := clang
+export CXX := clang++
+endif
+endif
 # Property tests draw the same values each time; RAPID_SEED=0 draws others.
 export RAPID_SEED ?= 1
 
@@ -34,14 +44,30 @@ UV            := 0.12.21
 GITEA         := 1.25.5
 TRINO         := 434
 DELTALAKE     := 1.5.0
+POWERSHELL    := 7.6.6
 CONFORMANCE   := v0.0.0-20260831232431-97274622c111
 
-# The binary takes its version from the commit that it is built from, or from VERSION, for
-# sources without git.
-GO_LDFLAGS := -s -w $(if $(VERSION),-X github.com/tallygate/tallygate/node/version.Version=$(VERSION))
+# Tests run PowerShell as users do, by its name.
+export PATH := $(PATH):$(TOOLS)/powershell
+
+# The binary's version is VERSION, for sources without git. Otherwise Go takes it from a tag, or version.sh from the last release.
+BUILD_VERSION := $(or $(VERSION),$(shell scripts/version/version.sh))
+GO_LDFLAGS    := -s -w $(if $(BUILD_VERSION),-X github.com/tallygate/tallygate/node/version.Version=$(BUILD_VERSION))
+
+# For a test binary with DuckDB, mold takes half the time of GNU ld. GCC knows it from version 12 on. This is evaluated
+# in each recipe, after the setup has installed what it can. `make check` vets.
+MOLD       = $(shell $$(go env CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo -extldflags=-fuse-ld=mold)
+TEST_FLAGS = -vet=off -ldflags='-w $(MOLD)'
+# More packages run at once than there are processors, because many tests mostly wait. The time limit is for a very busy machine.
+QUICK_TESTS = -short $(TEST_FLAGS) -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
+TEST_EVENTS := bin/test.json
+
+# macOS has shasum, and older versions lack sha256sum.
+SHA256 := $(if $(shell command -v shasum),shasum -a 256,sha256sum)
 
 # Styles, scripts and logos are committed as built; UI_SUMS has the hashes of their sources.
-UI_SOURCES := $(shell find ui/page/assets/src -type f 2>/dev/null | sort) $(wildcard ui/*/*.css) ui/build.mjs ui/world.mjs ui/badge/logos.mjs ui/package.json ui/package-lock.json
+# The order of make's sort is the same in every locale.
+UI_SOURCES := $(sort $(wildcard ui/page/assets/src/* ui/*/*.css)) ui/build.mjs ui/world.mjs ui/badge/logos.mjs ui/package.json ui/package-lock.json
 UI_SUMS    := ui/page/assets/sources.sha256
 NODE_MODULES := ui/node_modules/.package-lock.json
 # Go decides whether a binary is up to date, because it also knows the tags, the flags and its own version.
@@ -51,6 +77,9 @@ SOURCES := FORCE $(UI_SUMS)
 DEMO_DATA := $(DATA)
 # A node would take PORT for the port of a hosting platform, and warn while the demonstration is prepared on another one.
 unexport PORT
+
+comma := ,
+space := $(subst ,, )
 
 FUZZTIME ?= 60s
 DATA     ?= data
@@ -100,12 +129,12 @@ $(NODE_MODULES): ui/package.json ui/package-lock.json | setup-ui
 # Builds them again only where a source has changed. Without a change, nobody needs Node.js.
 .PHONY: FORCE
 $(UI_SUMS): FORCE
-	@sha256sum --check --status $@ || $(MAKE) ui
+	@$(SHA256) -c $@ >/dev/null 2>&1 || $(MAKE) ui
 
 .PHONY: ui
 ui: $(NODE_MODULES) ## Build the styles, scripts and logos of the admin pages, to be committed
 	cd ui && node build.mjs
-	sha256sum $(UI_SOURCES) >$(UI_SUMS)
+	$(SHA256) $(UI_SOURCES) >$(UI_SUMS)
 
 SETUPS := $(addprefix setup-,build amd64 arm64 ui test clients load bench logs pictures package release)
 .PHONY: $(SETUPS)
@@ -113,20 +142,38 @@ $(SETUPS): setup-%:
 	@scripts/setup/packages.sh $*
 
 # End-to-end tests use the binary that was built, instead of linking one for each package.
-test e2e e2e-full chaos soak life conformance: export TALLYGATE_E2E_BINARY := $(CURDIR)/bin/tallygate
+check-client test e2e e2e-full chaos soak life conformance: export TALLYGATE_E2E_BINARY := $(CURDIR)/bin/tallygate
 
-# GNU ld takes twice as long as mold for a test binary with DuckDB, and -w omits the tables for
-# debuggers. `make check` vets. The slowest packages begin first, and more of them at once than
-# there are processors, because end-to-end tests mostly wait. The time limit is for a very busy
-# machine. Long tests, and those with helm or Caddy, which take minutes to build, are listed as skipped; e2e-full runs them.
+# Without npm, the tests that need axe-core are skipped.
+.PHONY: test-modules
+test-modules: setup-test
+	@if command -v npm >/dev/null; then $(MAKE) --no-print-directory --silent $(NODE_MODULES) || [ -z "$${REQUIRE_PACKAGES:-}" ]; fi
+
+# Tests mount disks, create namespaces and read /proc.
+.PHONY: on-linux
+on-linux:
+	@[ "$$(uname)" = Linux ] || { echo "The tests need Linux. Run them in a container or a virtual machine; make run works without one." >&2; exit 1; }
+
+TEST_TOOLS := setup-test test-modules $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv
+
+# The slowest packages begin first. Long tests, and those with helm or Caddy, which take minutes to build, are left to e2e-full.
 .PHONY: test
-test: setup-test build $(NODE_MODULES) $(TOOLS)/gotestsum $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Unit and end-to-end tests, with the real binary and real clients
-	@echo "The tests take 15 to 30 minutes on two cores."
-	TALLYGATE_E2E_BUILD=$$(sha256sum < bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- -short -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./ui/pagetest ./scripts/e2e/... ./...
+test: on-linux build $(TEST_TOOLS) $(TOOLS)/gotestsum ## Unit and end-to-end tests, with the real binary and real clients
+	@echo "The tests take 10 to 20 minutes on two cores."
+	@status=0; \
+	TALLYGATE_E2E_BUILD=$$($(SHA256) <bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg \
+		--hide-summary skipped --jsonfile $(TEST_EVENTS) -- $(QUICK_TESTS) ./ui/pagetest ./scripts/e2e/... ./... || status=$$?; \
+	go run ./scripts/testreport skipped $(TEST_EVENTS); \
+	scripts/setup/packages.sh --advise test; \
+	exit $$status
+
+.PHONY: slowest
+slowest: ## The ten slowest tests of the last make test
+	@go run ./scripts/testreport slowest $(TEST_EVENTS)
 
 .PHONY: e2e
 e2e: export TALLYGATE_E2E_CLIENT := $(CURDIR)/$(CLIENT)
-e2e: setup-test build $(CLIENT) $(NODE_MODULES) $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Only the end-to-end tests, also the long ones; the client sends their commands
+e2e: build $(CLIENT) $(TEST_TOOLS) ## Only the end-to-end tests, also the long ones; the client sends their commands
 	go test -count=1 -timeout 60m -v ./scripts/e2e/...
 
 .PHONY: screenshots
@@ -144,7 +191,7 @@ bin/released/%/tallygate: | setup-build
 ENGINES := $(TOOLS)/versitygw $(TOOLS)/trino-server $(TOOLS)/deltalake-python bin/released/9c62e965/tallygate
 
 .PHONY: e2e-full
-e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea $(ENGINES) e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
+e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea $(TOOLS)/powershell/pwsh $(ENGINES) e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, PowerShell, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
 	go test -count=1 -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/e2e)
 	go test -count=1 -timeout 20m -v -run 'TestOperators|TestEachType|TestMailServers' ./scripts/e2e -long
 	go test -count=1 -timeout 20m -v ./scripts/e2e/load -full
@@ -202,19 +249,24 @@ geo: build ## Download the free databases of countries and networks for the node
 	bin/tallygate geo update --data-dir '$(DATA)'
 
 .PHONY: race
-race: $(NODE_MODULES) setup-test ## Unit tests under the race detector
+race: test-modules ## Unit tests under the race detector
 	go test -race -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/)
 
 # Packages that start goroutines, with `go` or with a method Go. `make race` also has those whose actors others start.
 CONCURRENT = $(sort $(dir $(shell grep -lE '^\s+go [a-zA-Z]|\.Go\b' $(filter-out %_test.go scripts/%,$(shell git ls-files -co --exclude-standard '*.go')))))
 
+# These take long to try many inputs, one after the other, on code that other tests also run. `make race` has them.
+SWEEPS := TestPagesHideOtherOrganizations/sweep TestNoLinkIsLocalOnceTheAddressIsSet TestAFilterMeansTheSameAtEveryEntrance \
+	TestChangesOfAPackageAtEveryEntrance FuzzExclusionsInSQLAgreeWithTheJudge TestDamagedLogCostsOnlyWhatTheSpoolRepeats \
+	TestMergeKeepsTheFullerVersionOfAnExpiredDay
+
 .PHONY: race-quick
-race-quick: $(NODE_MODULES) setup-test ## The quick tests of the packages with goroutines of their own, under the race detector
-	go test -race -short -vet=off -ldflags='-w -extldflags=-fuse-ld=mold' -timeout 60m $(addprefix ./,$(CONCURRENT))
+race-quick: test-modules ## The quick tests of the packages with goroutines of their own, under the race detector
+	go test -race $(QUICK_TESTS) -skip '$(subst $(space),|,$(strip $(SWEEPS)))' $(addprefix ./,$(CONCURRENT))
 
 .PHONY: mutants
 mutants: setup-test $(TOOLS)/gremlins ## Small faults that no test catches, in the lines that differ from BASE (main). PACKAGE=routing/table/template takes a whole package
-	scripts/mutants.sh $(TOOLS)/gremlins $(BASE) $(PACKAGE)
+	LINKER_FLAGS=$(MOLD) scripts/mutants.sh $(TOOLS)/gremlins $(BASE) $(PACKAGE)
 
 .PHONY: fuzz
 fuzz: setup-build ## Every fuzz target for FUZZTIME each (60s)
@@ -236,7 +288,6 @@ BENCH_NEEDS_telemetry        := setup-build
 BENCH_NEEDS_companies        := setup-build
 BENCH_NEEDS_growth           := setup-build
 
-comma := ,
 BENCH_PARTS := $(or $(subst $(comma), ,$(PART)),usual)
 
 .PHONY: bench
@@ -258,18 +309,22 @@ bench-cluster: build setup-bench ## Writes of a cluster of three against etcd's,
 	go run ./scripts/bench/cluster -tallygate bin/tallygate -etcdload bin/etcdload
 
 .PHONY: verify
+verify: export REQUIRE_PACKAGES := 1
 verify: setup-build ## All that a release needs, with a line for each step; takes hours, as root. It continues where it stopped on the same commit
-	@go run ./scripts/verify -logs bin/verify check test race life chaos e2e-full package-test 'guard BASE=$(lastword $(RELEASES))'
+	@go run ./scripts/verify -logs bin/verify check other-clients test race life chaos e2e-full package-test 'guard BASE=$(lastword $(RELEASES))'
 
 .PHONY: check
-check: format-check vet lint workflows check-clients generated check-reference vulnerabilities ## Format, vet, lint, workflows, clients, generated files, known vulnerabilities
+check: format-check vet lint workflows check-client generated check-reference vulnerabilities ## Format, vet, lint, workflows, the client, generated files, known vulnerabilities
 
-# One client for each system: our code doesn't differ by architecture, and each further one compiles all dependencies again.
-.PHONY: check-clients
-check-clients: $(CLIENT) bin/client/darwin-arm64/tallygate bin/client/windows-amd64/tallygate.exe
+# Each client compiles all dependencies again. So `make test` builds none, `make check` one, and `make verify` one for each
+# other system: our code doesn't differ by architecture.
+.PHONY: check-client other-clients
+check-client: build $(CLIENT)
+	TALLYGATE_E2E_CLIENT=$(CURDIR)/$(CLIENT) go test -count=1 $(TEST_FLAGS) $(VERBOSE) ./scripts/e2e -run '^TestClientWithoutCgo'
+other-clients: bin/client/darwin-arm64/tallygate bin/client/windows-amd64/tallygate.exe
 
 # Tests write the generated pages. They take seconds, once the packages are compiled.
-REFERENCE := go test -count=1 -vet=off -ldflags=-w ./node ./node/cli -run '^TestReference'
+REFERENCE = go test -count=1 $(TEST_FLAGS) ./node ./node/cli -run '^TestReference'
 .PHONY: reference check-reference
 reference: | setup-build ## Write the pages of docs/reference that are generated from the code
 	$(REFERENCE) -update
@@ -330,22 +385,19 @@ $(TOOLS)/caddy: $(PINNED)/caddy@$(CADDY) | setup-build
 	GOBIN=$(TOOLS) go install github.com/caddyserver/caddy/v2/cmd/caddy@$(CADDY)
 $(TOOLS)/crane: $(PINNED)/crane@$(CRANE) | setup-build
 	GOBIN=$(TOOLS) go install github.com/google/go-containerregistry/cmd/crane@$(CRANE)
-# Debian has no uv. If neither PyPI nor conda-forge can be reached, its tests are skipped.
+# Debian has none of the next tools, and `go install` can't build them. If they can't be installed, their tests are skipped.
 $(TOOLS)/uv: $(PINNED)/uv@$(UV) | setup-test
-	python3 -m pip install --quiet --retries 0 --only-binary :all: --upgrade --target $(TOOLS)/uv-$(UV) uv==$(UV) || \
-	  micromamba create --quiet --yes --prefix $(TOOLS)/uv-$(UV) --channel conda-forge uv=$(UV) || true
-	if [ -x $(TOOLS)/uv-$(UV)/bin/uv ]; then ln -sf uv-$(UV)/bin/uv $@ && touch $@; else echo "cannot install uv; its tests are skipped" >&2; fi
-# Debian has no Gitea, and `go install` can't build its pages. Without conda-forge, its test is skipped.
-$(TOOLS)/gitea: $(PINNED)/gitea@$(GITEA) | setup-build
-	micromamba create --quiet --yes --prefix $(TOOLS)/gitea-$(GITEA) --override-channels --channel conda-forge gitea=$(GITEA) || true
-	if [ -x $(TOOLS)/gitea-$(GITEA)/bin/gitea ]; then ln -sf gitea-$(GITEA)/bin/gitea $@ && touch $@; else echo "cannot install Gitea with micromamba; its test is skipped. Install micromamba, or put gitea into PATH" >&2; fi
-# Trino and delta-rs read the archive. Without conda-forge, their test is skipped.
-$(TOOLS)/trino-server: $(PINNED)/trino-server@$(TRINO) | setup-build
-	micromamba create --quiet --yes --prefix $(TOOLS)/trino-$(TRINO) --override-channels --channel conda-forge trino-server=$(TRINO) || true
-	if [ -x $(TOOLS)/trino-$(TRINO)/bin/trino-server ]; then ln -sf trino-$(TRINO)/bin/trino-server $@ && touch $@; else echo "cannot install Trino with micromamba; its test is skipped" >&2; fi
-$(TOOLS)/deltalake-python: $(PINNED)/deltalake-python@$(DELTALAKE) | setup-build
-	micromamba create --quiet --yes --prefix $(TOOLS)/deltalake-$(DELTALAKE) --override-channels --channel conda-forge deltalake=$(DELTALAKE) pyarrow || true
-	if [ -x $(TOOLS)/deltalake-$(DELTALAKE)/bin/python ]; then ln -sf deltalake-$(DELTALAKE)/bin/python $@ && touch $@; else echo "cannot install delta-rs with micromamba; its test is skipped" >&2; fi
+	@if python3 -m pip install --quiet --retries 0 --only-binary :all: --upgrade --target $(TOOLS)/uv-$(UV) uv==$(UV) 2>/dev/null; \
+	then ln -sf uv-$(UV)/bin/uv $@ && touch $@; \
+	else scripts/setup/conda.sh $@ uv uv=$(UV); fi
+$(TOOLS)/gitea: $(PINNED)/gitea@$(GITEA)
+	scripts/setup/conda.sh $@ gitea gitea=$(GITEA)
+$(TOOLS)/powershell/pwsh: $(PINNED)/pwsh@$(POWERSHELL)
+	scripts/setup/conda.sh $@ pwsh powershell=$(POWERSHELL)
+$(TOOLS)/trino-server: $(PINNED)/trino-server@$(TRINO)
+	scripts/setup/conda.sh $@ trino-server trino-server=$(TRINO)
+$(TOOLS)/deltalake-python: $(PINNED)/deltalake-python@$(DELTALAKE)
+	scripts/setup/conda.sh $@ python deltalake=$(DELTALAKE) pyarrow
 $(TOOLS)/regctl: $(PINNED)/regctl@$(REGCTL) | setup-build
 	GOBIN=$(TOOLS) go install github.com/regclient/regclient/cmd/regctl@$(REGCTL)
 $(TOOLS)/oras: $(PINNED)/oras@$(ORAS) | setup-build

@@ -25,7 +25,7 @@ if [ $# -eq 0 ]; then
 fi
 
 # A mutant's time limit is a multiple of the first run's time, which a cached result would spoil.
-export GOFLAGS="${GOFLAGS:-} -buildvcs=false -short -count=1 -vet=off '-ldflags=-s -w -extldflags=-fuse-ld=mold'"
+export GOFLAGS="${GOFLAGS:-} -buildvcs=false -short -count=1 -vet=off '-ldflags=-s -w ${LINKER_FLAGS:-}'"
 # gremlins reads a diff correctly only without context, and with paths relative to the package.
 export GIT_CONFIG_COUNT=2 GIT_CONFIG_KEY_0=diff.context GIT_CONFIG_VALUE_0=0 GIT_CONFIG_KEY_1=diff.relative GIT_CONFIG_VALUE_1=true
 

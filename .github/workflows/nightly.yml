@@ -25,7 +25,7 @@ jobs:
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: apt-get update -qq && apt-get install -y -qq bzip2
-      - uses: mamba-org/setup-micromamba@v2 # for Trino, delta-rs and Gitea
+      - uses: mamba-org/setup-micromamba@v2 # for Trino, delta-rs, Gitea and PowerShell
         with:
           init-shell: none
       - run: make verify

@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	// testResult matches the line of a test in the output of `go test -v`, and in the summary of gotestsum.
-	testResult = regexp.MustCompile(`(?m)^\s*(?:--- (PASS|FAIL|SKIP):|=== (SKIP): \S+) (\S+) \(`)
+	// testResult matches the line of a test in the output of `go test -v`. `make e2e-full` lists every test in this way.
+	testResult = regexp.MustCompile(`(?m)^\s*--- (PASS|FAIL|SKIP): (\S+) \(`)
 
 	// skipNotice matches the lines in which scripts and the Makefile say what they leave out.
 	skipNotice = regexp.MustCompile(`(?m)^(govulncheck skipped|cannot install |guard: \S+ was not compared).*$`)
@@ -21,7 +21,7 @@ func skipped(outputs []string) []string {
 
 	ran := map[string]bool{}
 	for _, match := range testResult.FindAllStringSubmatch(all, -1) {
-		result, test := match[1]+match[2], match[3]
+		result, test := match[1], match[2]
 		ran[test] = ran[test] || result != "SKIP"
 	}
 	maps.DeleteFunc(ran, func(_ string, ran bool) bool { return ran })

@@ -93,7 +93,7 @@ func TestVerifyRefusesChangesToTheTree(t *testing.T) {
 func TestSkippedAreTheTestsThatNoStepRan(t *testing.T) {
 	got := skipped([]string{
 		"govulncheck skipped: can't reach the vulnerability database\n",
-		"=== SKIP: scripts/e2e TestLong (0.00s)\n=== SKIP: scripts/e2e TestHelm (0.00s)\n",
+		"--- SKIP: TestLong (0.00s)\n--- SKIP: TestHelm (0.00s)\n",
 		"--- PASS: TestLong (9.10s)\n--- PASS: TestClients (2.00s)\n    --- SKIP: TestClients/uv (0.00s)\n",
 		"--- SKIP: TestLong (0.00s)\n",
 	})

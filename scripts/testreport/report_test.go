@@ -1,0 +1,84 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const skippingTests = `package sample
+
+import "testing"
+
+func TestPasses(t *testing.T)  { t.Log("curl is not installed, but this test runs") }
+func TestLong(t *testing.T)    { t.Skip("runs in make e2e-full: it takes minutes") }
+func TestMount(t *testing.T)   { t.Skip("needs root to mount a disk: exit status 32\nmount: permission denied") }
+func TestOdd(t *testing.T)     { t.Log("an earlier message"); t.Skip("the disk is too large") }
+func TestSilent(t *testing.T)  { t.SkipNow() }
+
+func TestPrograms(t *testing.T) {
+	for _, program := range []string{"wget", "helm", "curl", "wget"} {
+		t.Run(program, func(t *testing.T) {
+			t.Parallel()
+			t.Skip(program + " is not installed")
+		})
+	}
+}
+`
+
+func TestSkippedTestsAreCountedByReason(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"go.mod": "module " + module + "sample\ngo 1.26\n", "sample_test.go": skippingTests} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	goTest := exec.CommandContext(t.Context(), "go", "test", "-json", "-vet=off")
+	goTest.Dir = dir
+	events, err := goTest.Output()
+	if err != nil {
+		t.Fatalf("%v: %s", err, events)
+	}
+
+	results, err := readResults(bytes.NewReader(events))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got strings.Builder
+	writeSkipped(&got, results)
+
+	const want = `Why tests were skipped:
+    3  not installed: curl, wget
+    1  left to make e2e-full
+    1  not installed: helm (make e2e-full builds what is missing)
+    1  only for root, with the right to mount file systems and to create namespaces
+    1  sample: TestSilent gives no reason
+    1  sample: the disk is too large
+`
+	if got.String() != want {
+		t.Errorf("got:\n%swant:\n%s", &got, want)
+	}
+}
+
+func TestSlowestAreTenTopLevelTests(t *testing.T) {
+	results := []result{
+		{testID: testID{"node", "TestParallel/slow"}, seconds: 30},
+		{testID: testID{"node", "TestParallel"}, seconds: 0},
+		{testID: testID{"ui", "TestSerial/half"}, seconds: 20},
+		{testID: testID{"ui", "TestSerial"}, seconds: 40},
+	}
+	for _, letter := range "ABCDEFGHIJ" {
+		results = append(results, result{testID: testID{"cluster", "Test" + string(letter)}, seconds: 1})
+	}
+
+	var got strings.Builder
+	writeSlowest(&got, results)
+
+	lines := strings.Split(strings.TrimSpace(got.String()), "\n")[1:]
+	if len(lines) != 10 || lines[0] != "   40 s  ui TestSerial" || lines[1] != "   30 s  node TestParallel" {
+		t.Errorf("got:\n%s", &got)
+	}
+}

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+)
+
+const slowestShown = 10
+
+// writeSlowest lists the top-level tests that took longest. Go's time of a test lacks that of its parallel subtests, so a test
+// counts with its slowest subtest, if that took longer.
+func writeSlowest(w io.Writer, results []result) {
+	seconds := map[testID]float64{}
+	for _, r := range results {
+		name, _, _ := strings.Cut(r.name, "/")
+		top := testID{folder: r.folder, name: name}
+		seconds[top] = max(seconds[top], r.seconds)
+	}
+
+	tests := slices.SortedFunc(maps.Keys(seconds), func(a, b testID) int {
+		return cmp.Or(cmp.Compare(seconds[b], seconds[a]), cmp.Compare(a.name, b.name))
+	})
+
+	fmt.Fprintln(w, "The slowest tests of make test, including the time that they waited:")
+	for _, test := range tests[:min(len(tests), slowestShown)] {
+		fmt.Fprintf(w, "%5.0f s  %s %s\n", seconds[test], test.folder, test.name)
+	}
+}
