@@ -4,13 +4,13 @@
 SHELL := /bin/bash -eu -o pipefail
 .DEFAULT_GOAL := help
 
-# One set of flags for builds and tests, so that they share what is compiled. Tables for debuggers take time, and no binary keeps them.
+# One set of flags for builds and tests, so that they share what is compiled. DWARF takes time to write, and no binary keeps it.
 export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 # The compiler needs a third less time if it collects less garbage. An exported GOGC would also reach tests and nodes.
 # `make build` and `make run` do without it, because they also run on machines with little memory.
 check test race race-quick e2e e2e-full: export GOFLAGS := $(GOFLAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=1500MiB'
 # On Linux, Go looks only for GCC.
-ifeq ($(shell command -v gcc),)
+ifeq ($(origin CC)$(shell command -v gcc),default)
 ifneq ($(shell command -v clang++),)
 export CC  := clang
 export CXX := clang++
@@ -21,7 +21,9 @@ export RAPID_SEED ?= 1
 
 # Tools are built into the checkout from pinned versions, each in a module of its
 # own, so that they never move the versions the product is built with.
-TOOLS         := $(CURDIR)/.tools
+# The name of a target can't have a space. In such a folder, make can still build and run, but refuses to install tools.
+HAS_SPACE     := $(word 2,$(CURDIR))
+TOOLS         := $(if $(HAS_SPACE),,$(CURDIR)/).tools
 GOLANGCI_LINT := v2.15.0
 ACTIONLINT    := v1.7.12
 GOTESTSUM     := v1.13.0
@@ -50,20 +52,21 @@ CONFORMANCE   := v0.0.0-20260831232431-97274622c111
 # Tests run PowerShell as users do, by its name.
 export PATH := $(PATH):$(TOOLS)/powershell
 
-# The binary's version is VERSION, for sources without git. Otherwise Go takes it from a tag, or version.sh from the last release.
+# The binary's version is VERSION, for sources without git. Otherwise it follows from a tag, or from the last release.
 BUILD_VERSION := $(or $(VERSION),$(shell scripts/version/version.sh))
 GO_LDFLAGS    := -s -w $(if $(BUILD_VERSION),-X github.com/tallygate/tallygate/node/version.Version=$(BUILD_VERSION))
 
 # For a test binary with DuckDB, mold takes half the time of GNU ld. GCC knows it from version 12 on. This is evaluated
 # in each recipe, after the setup has installed what it can. `make check` vets.
-MOLD       = $(shell $$(go env CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo -extldflags=-fuse-ld=mold)
+C_COMPILER = $(if $(filter default,$(origin CC)),$$(go env CC),$(CC))
+MOLD       = $(shell $(C_COMPILER) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo -extldflags=-fuse-ld=mold)
 TEST_FLAGS = -vet=off -ldflags='-w $(MOLD)'
 # More packages run at once than there are processors, because many tests mostly wait. The time limit is for a very busy machine.
 QUICK_TESTS = -short $(TEST_FLAGS) -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 TEST_EVENTS := bin/test.json
 
 # macOS has shasum, and older versions lack sha256sum.
-SHA256 := $(if $(shell command -v shasum),shasum -a 256,sha256sum)
+SHA256 := $(if $(shell command -v sha256sum),sha256sum,shasum -a 256)
 
 # Styles, scripts and logos are committed as built; UI_SUMS has the hashes of their sources.
 # The order of make's sort is the same in every locale.
@@ -156,7 +159,7 @@ on-linux:
 
 TEST_TOOLS := setup-test test-modules $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv
 
-# The slowest packages begin first. Long tests, and those with helm or Caddy, which take minutes to build, are left to e2e-full.
+# The slowest packages start first. Long tests, and those with helm or Caddy, which take minutes to build, are left to e2e-full.
 .PHONY: test
 test: on-linux build $(TEST_TOOLS) $(TOOLS)/gotestsum ## Unit and end-to-end tests, with the real binary and real clients
 	@echo "The tests take 10 to 20 minutes on two cores."
@@ -364,6 +367,7 @@ vulnerabilities: $(TOOLS)/govulncheck
 # A tool depends on an empty file NAME@VERSION, which replaces that of its other versions.
 PINNED := $(TOOLS)/pinned
 $(PINNED)/%:
+	$(if $(HAS_SPACE),$(error tools can't be installed in a path with a space; move the checkout to a folder without one))
 	@mkdir -p $(@D) && rm -f $(@D)/$(firstword $(subst @, ,$*))@* && touch $@
 
 # These read Go's own sources, so they must be built by the same version.

@@ -20,7 +20,7 @@
 #
 # This script also runs on macOS, whose bash is version 3.2.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+CDPATH= cd "$(dirname "$0")/../.."
 PATH=$PATH:/usr/sbin:/sbin
 
 advise=
@@ -83,26 +83,40 @@ is_met() {
 	esac
 }
 
-# missing_packages prints the packages whose need isn't met, on one line.
-missing_packages() {
-	local need
+# is_unknown reports whether apt has lists of packages, and a package isn't in them.
+is_unknown() {
+	[[ -n $(apt-get indextargets 2>/dev/null) ]] && ! LC_ALL=C apt-cache policy "$1" | grep 'Candidate: [0-9]' >/dev/null
+}
+
+# find_missing sets missing to the packages whose need isn't met, and installable to those of them that apt may have.
+find_missing() {
+	local need package
+	missing= installable=
 	for need in "${needs[@]}"; do
-		is_met "${need#*=}" || echo "${need%%=*}"
-	done | sort -u | xargs
+		package=${need%%=*}
+		if is_met "${need#*=}" || [[ "$missing " == *" $package "* ]]; then
+			continue
+		fi
+
+		missing="$missing $package"
+		if command -v apt-get >/dev/null && ! is_unknown "$package"; then
+			installable="$installable $package"
+		fi
+	done
 }
 
 print_advice() {
-	if command -v apt-get >/dev/null; then
-		echo "  sudo apt-get install $missing"
-	else
-		echo "  $missing (these are their names in Debian)"
-	fi
-	if [[ $missing == *chromium* ]]; then
-		echo "Any Chrome or Chromium can take the place of chromium-headless-shell, which only Debian has."
-	fi
+	local package others=
+	for package in $missing; do
+		[[ "$installable " == *" $package "* ]] || others="$others $package"
+	done
+
+	[[ -z $installable ]] || echo "  sudo apt-get install$installable"
+	[[ -z $others ]] || echo "  from your system or their makers, what Debian calls:$others"
+	[[ $others != *chromium* ]] || echo "  Any Chrome or Chromium will do instead of chromium-headless-shell."
 }
 
-missing=$(missing_packages)
+find_missing
 [[ -n $missing ]] || exit 0
 
 if [[ -n $advise ]]; then
@@ -111,15 +125,21 @@ if [[ -n $advise ]]; then
 	exit 0
 fi
 
-# What counts is whether the programs exist afterwards.
-if command -v apt-get >/dev/null; then
-	scripts/setup/apt.sh $missing || true
-	missing=$(missing_packages)
+# A package that this system doesn't have must not make each run of the tests ask for a password. Required ones are
+# tried anyway, because apt's lists may be out of date.
+attempted=$installable
+if [[ -z $optional ]] && command -v apt-get >/dev/null; then
+	attempted=$missing
+fi
+
+if [[ -n $attempted ]]; then
+	scripts/setup/apt.sh $attempted || true # the programs are checked again
+	find_missing
 	[[ -n $missing ]] || exit 0
 fi
 
 if [[ -n $optional ]]; then
-	echo "cannot install $missing; the tests that need them are skipped" >&2
+	echo "cannot install$missing; the tests that need them are skipped" >&2
 	exit 0
 fi
 echo "These packages are missing. Install them, and run this again:" >&2

@@ -11,7 +11,7 @@ import (
 // aptGet installs packages by creating programs of their names. Like the real one, it installs nothing if it lacks one of them.
 const aptGet = `#!/bin/sh
 case "$*" in
-update*) exit 0 ;;
+update* | indextargets) exit 0 ;;
 *wget*) echo 'E: Unable to locate package wget' >&2; exit 100 ;;
 esac
 for word; do
@@ -31,7 +31,7 @@ func newMachine(t *testing.T, userID string) machine {
 	}
 
 	m := machine{t, t.TempDir()}
-	for _, tool := range strings.Fields("bash cat comm dirname echo env find ln mktemp rm sed sort true xargs") {
+	for _, tool := range strings.Fields("bash cat comm dirname echo env find grep ln mktemp rm sed sort true") {
 		path, err := exec.LookPath(tool)
 		if err != nil {
 			t.Skipf("%s is not installed", tool)
@@ -64,7 +64,7 @@ func (m machine) run(line string) (output string, ok bool) {
 	return string(out), err == nil
 }
 
-func TestOneUnknownPackageKeepsNoOtherFromBeingInstalled(t *testing.T) {
+func TestUnknownPackageDoesNotBlockOthers(t *testing.T) {
 	m := newMachine(t, "0")
 
 	out, ok := m.run("./packages.sh test")
@@ -103,5 +103,18 @@ func TestAnyBrowserThatRunsWillDo(t *testing.T) {
 
 	if advice, _ := m.run("./packages.sh --advise test"); strings.Contains(advice, "chromium") {
 		t.Errorf("with Chrome, the advice is:\n%s", advice)
+	}
+}
+
+// As on Ubuntu without Chrome, once the other packages are installed.
+func TestPackageThatAptLacksIsNeitherAttemptedNorAdvised(t *testing.T) {
+	m := newMachine(t, "1000")
+	m.add("apt-get", "#!/bin/sh\necho 'MetaKey: main/binary-amd64/Packages'")
+	m.add("apt-cache", "#!/bin/sh\n")
+	m.add("sudo", "#!/bin/sh\necho 'sudo asks for a password'")
+
+	out, ok := m.run("./packages.sh test && ./packages.sh --advise test")
+	if !ok || strings.Contains(out, "sudo") || !strings.Contains(out, "wget") {
+		t.Errorf("the setup succeeded: %t\n%s", ok, out)
 	}
 }

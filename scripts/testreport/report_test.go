@@ -52,9 +52,9 @@ func TestSkippedTestsAreCountedByReason(t *testing.T) {
 
 	const want = `Why tests were skipped:
     3  not installed: curl, wget
-    1  left to make e2e-full
+    1  need root, with the right to mount file systems and create namespaces
     1  not installed: helm (make e2e-full builds what is missing)
-    1  only for root, with the right to mount file systems and to create namespaces
+    1  run by make e2e-full
     1  sample: TestSilent gives no reason
     1  sample: the disk is too large
 `

@@ -85,13 +85,13 @@ func groupSkipped(results []result) []skipGroup {
 // classify returns why a test was skipped, in the words that all such tests share, and the program that it lacked, if any.
 func classify(r result) (reason, program string) {
 	if match := otherTarget.FindStringSubmatch(r.message); match != nil {
-		return "left to " + match[1], ""
+		return "run by " + match[1], ""
 	}
 	if match := missingProgram.FindStringSubmatch(r.message); match != nil {
 		return "not installed", match[1]
 	}
 	if missingRights.MatchString(r.message) {
-		return "only for root, with the right to mount file systems and to create namespaces", ""
+		return "need root, with the right to mount file systems and create namespaces", ""
 	}
 	return r.folder + ": " + cmp.Or(r.message, r.name+" gives no reason"), ""
 }

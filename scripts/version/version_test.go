@@ -29,12 +29,12 @@ func TestBuildsAreNamedAfterTheLastRelease(t *testing.T) {
 		{"without tags", "", untagged},
 		{"with changed files", "touch new", untagged + "+dirty"},
 		{"with a tag before the last release", "git tag v0.1.0 HEAD~3", untagged},
-		{"with a tag that is no version", "git tag very-good", untagged},
-		{"in a shallow clone", "git clone --quiet --depth 1 file://$PWD shallow && cd shallow", untagged},
-		{"a tag of the commit wins", "git tag v1.0.0-rc.1", ""},
+		{"with a tag that is no version", "git tag very-good && git tag v0.6.1_test", untagged},
+		{"in a shallow clone", "git clone --quiet --depth 1 file://$PWD shallow && cd ./shallow", untagged},
+		{"a tag of the commit wins", "git tag v2.0.0-rc.1 && git tag v2.0.0", "v2.0.0"},
 		{"a tag after the last release wins", "git tag v1.0.0 HEAD~1", ""},
 		{"without a repository", "rm -rf .git", ""},
-		{"inside of another repository", "mkdir vendor && cp -R scripts vendor && cd vendor", ""},
+		{"inside of another repository", "mkdir vendor && cp -R scripts vendor && cd ./vendor", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -46,7 +46,7 @@ func TestBuildsAreNamedAfterTheLastRelease(t *testing.T) {
 				scripts/version/version.sh | sed "s/$(echo $commit | cut -c 1-12)/COMMIT/"`)
 			shell.Dir = dir
 			shell.Env = []string{
-				"PATH=" + os.Getenv("PATH"), "TZ=Asia/Tokyo", "GIT_CONFIG_NOSYSTEM=1", "GIT_COMMITTER_DATE=2026-02-28T21:00:00-05:00",
+				"PATH=" + os.Getenv("PATH"), "CDPATH=.", "TZ=Asia/Tokyo", "GIT_CONFIG_NOSYSTEM=1", "GIT_COMMITTER_DATE=2026-02-28T21:00:00-05:00",
 				"GIT_AUTHOR_NAME=Kim", "GIT_COMMITTER_NAME=Kim", "EMAIL=kim@example.org",
 			}
 			out, err := shell.CombinedOutput()
