@@ -45,6 +45,10 @@ func (p *Parser) convert() (err error) {
 	r.identity = identityOf(r, v.text[userAgent], logged)
 
 	// Only what follows may change without changing the IDs of lines.
+	if v.isEncoded {
+		decodeCloudFront(v)
+		_, _, r.Target = requestLine(v)
+	}
 	if p.format.template != nil {
 		p.format.template.decode(v, r)
 	}

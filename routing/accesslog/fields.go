@@ -142,6 +142,8 @@ func normalName(name string) string { return strings.ReplaceAll(strings.ToLower(
 type values struct {
 	text [fields]string
 	rank [fields]uint8 // zero: the line's format lacks the field
+
+	isEncoded bool // as CloudFront does it. The line's ID is made of the encoded values.
 }
 
 // has reports whether the format of the line has a field, even if it is empty.

@@ -77,8 +77,11 @@ func (f *Format) splitJSON(line string, v *values) error {
 		v.set(location, w.likelyLocation)
 	}
 
-	if v.has(requestID) && w.isCloudFront {
+	switch {
+	case v.has(requestID) && w.isCloudFront:
 		decodeCloudFront(v)
+	case w.hasW3CAgent:
+		v.isEncoded = true
 	}
 	return nil
 }
@@ -97,6 +100,7 @@ type walk struct {
 
 	isEvent      bool // it has a field such as $time
 	isCloudFront bool
+	hasW3CAgent  bool // as CloudFront names the field, also if the owner has chosen only some fields
 	hasLevel     bool // as all messages of Caddy and Traefik have
 
 	likelyLocation string // the value of one of likelyLocations
@@ -136,6 +140,8 @@ func (w *walk) note(name string) {
 		w.hasLevel = true
 	case name == "x_edge_request_id":
 		w.isCloudFront = true
+	case name == "cs(user_agent)":
+		w.hasW3CAgent = true
 	case name == "request.headers": // Caddy logs all that the client has sent
 		w.values.set(byteRange, "")
 	}

@@ -22,6 +22,10 @@ var suggestions = []struct{ server, logFormat string }{
 		`$remote_addr:$remote_port [$time_local] $frontend $backend $timers $status $bytes_sent $state "$request"`,
 	},
 	{
+		"Nginx Proxy Manager",
+		`[$time_local] $upstream_cache_status $upstream_status $status - $request_method $scheme $host "$request_uri" [Client $remote_addr] [Length $body_bytes_sent] [Gzip $gzip_ratio] [Sent-to $server] "$http_user_agent" "$http_referer"`,
+	},
+	{
 		"Google Cloud Storage",
 		`"$msec","$remote_addr","$type","$region","$request_method","$request_uri","$status","$received","$bytes_sent","$t1","$host","$http_referer","$http_user_agent","$request_id","$operation","$gcs_bucket"`,
 	},

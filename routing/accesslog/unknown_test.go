@@ -44,6 +44,10 @@ func TestFormatsOfTheReference(t *testing.T) {
 		},
 		{"Envoy", `[2026-11-02T09:30:00.000Z] ` + request + ` 200 - 0 4000 9 8 "198.51.100.4,172.70.3.4" "curl/8" "r1" "get.acme.test" "10.0.0.3:80"`, withHost},
 		{"HAProxy", "2001:db8::4" + haproxy + request, "2026-11-02T09:30:00Z 2001:db8::4 GET  /dl/1.2.tgz 200 4000"},
+		{
+			"Nginx Proxy Manager", `[02/Nov/2026:09:30:00 +0000] - 200 200 - GET https get.acme.test "/dl/1.2.tgz" [Client 198.51.100.4] [Length 4000] ` +
+				`[Gzip -] [Sent-to files] "curl/8" "-"`, withHost,
+		},
 		{captured, "172.70.3.4" + haproxy + "{get.acme.test|198.51.100.4|curl/8} " + request, withHost},
 		{captured, "198.51.100.4" + haproxy + "{get.acme.test||pip #7B#22a#22:#22#22,#22b#22:#22#7C#23#22#7D} " + request, byPip},
 		{google, usageLine("get.acme.test", "/dl/1.2.tgz", `pip {""a"":"""",""b"":""|#""}`), byPip},
@@ -82,5 +86,22 @@ func TestNamesOfColumnsAreNoRequest(t *testing.T) {
 	f, _ := NewFormat(`"$msec","$request_uri","$status"`, "")
 	if got := parseLast(f, `"time_micros","cs_uri","sc_status"`); got != ErrNoRequest.Error() {
 		t.Errorf("got %s, want %v", got, ErrNoRequest)
+	}
+}
+
+func TestCloudFrontsJSONIsDecodedWithoutChangingItsID(t *testing.T) {
+	const line = `{"date":"2026-11-02","time":"09:30:00","c-ip":"198.51.100.4","cs-method":"GET","cs-uri-stem":"/a%252Bb.tgz","sc-status":"200",` +
+		`"cs(User-Agent)":"Debian%20APT-HTTP/1.3%20(2.6.1)"}`
+	format, _ := NewFormat("", "")
+
+	r, err := NewParser(format).Parse(line, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.UserAgent() != "Debian APT-HTTP/1.3 (2.6.1)" || r.Target != "/a%2Bb.tgz" {
+		t.Errorf("got %q for %s", r.UserAgent(), r.Target)
+	}
+	if r.identity.agent != "Debian%20APT-HTTP/1.3%20(2.6.1)" || r.identity.path != "/a%252Bb.tgz" {
+		t.Errorf("the ID is made of %+v, so lines that version 0.5.0 has imported would count again", r.identity)
 	}
 }
