@@ -235,7 +235,7 @@ func yum(a *agent, c *Client) {
 }
 
 // homebrew reads "Homebrew/V (Macintosh; arm64 Mac OS X 13.6) curl/V" and
-// "Homebrew/V (Linux; x86_64 Ubuntu 22.04) curl/V".
+// "Linuxbrew/V (Linux; x86_64 Ubuntu 22.04) curl/V".
 func homebrew(a *agent, c *Client) {
 	scan(c, a.comment(0))
 	// Unlike in browsers, "Intel Mac OS X" is the real processor.

@@ -145,6 +145,7 @@ var aliases = []rule{
 	{token: "F-Droid", name: "F-Droid", class: Tool, detail: onAndroid},
 	{token: "pkg", name: "pkg", class: Tool, detail: onFreeBSD},
 	{token: "Homebrew", name: "Homebrew", class: Tool, detail: homebrew},
+	{token: "Linuxbrew", name: "Homebrew", class: Tool, detail: homebrew},
 	{token: "MacPorts", name: "MacPorts", class: Tool, detail: onMac},
 	{token: "Scoop", name: "Scoop", class: Tool, detail: onWindows},
 

@@ -139,7 +139,7 @@ var agents = []struct {
 	{`snapd/2.60.4 (series 16; classic) ubuntu/22.04 (arm64) linux/5.15.0`, Client{Name: "snapd", Version: "2.60.4", Platform: "linux", Arch: "arm64", Class: Tool}},
 	{`Homebrew/4.1.20 (Macintosh; arm64 Mac OS X 13.6) curl/8.1.2`, Client{Name: "Homebrew", Version: "4.1.20", Platform: "macos", Arch: "arm64", Class: Tool}},
 	{`Homebrew/3.6.0 (Macintosh; Intel Mac OS X 12.6) curl/7.79.1`, Client{Name: "Homebrew", Version: "3.6.0", Platform: "macos", Arch: "amd64", Class: Tool}},
-	{`Homebrew/4.2.0 (Linux; x86_64 Ubuntu 22.04.3 LTS) curl/7.81.0`, Client{Name: "Homebrew", Version: "4.2.0", Platform: "linux", Arch: "amd64", Class: Tool}},
+	{`Linuxbrew/4.2.0 (Linux; x86_64 Ubuntu 22.04.3 LTS) curl/7.81.0`, Client{Name: "Homebrew", Version: "4.2.0", Platform: "linux", Arch: "amd64", Class: Tool}},
 	{`curl/8.4.0 Nix/2.18.1`, Client{Name: "nix", Version: "2.18.1", Class: Tool}},
 	{`Scoop/1.0 (+http://scoop.sh/) PowerShell/5.1 (Windows NT 10.0; Win64; x64; Desktop)`, Client{
 		Name: "Scoop", Version: "1.0", Platform: "windows", Arch: "amd64", Class: Tool,
