@@ -70,7 +70,7 @@ func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (drop
 	set.Grow(len(in.PathVariables) + len(o.Variables) + len(in.QueryVariables))
 	set.AddAll(in.PathVariables)
 	set.AddAll(o.Variables)
-	set.AddAll(in.QueryVariables)
+	addQuery(&set, in.QueryVariables, in.Package, in.Overrides)
 	dropped = set.Dropped()
 
 	e.Variables = set.List()

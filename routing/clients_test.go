@@ -226,7 +226,8 @@ Mozilla/5.0 (X11; Linux x86_64; rv:121.0) Gecko/20100101 Firefox/121.0
 	/docs/1.2/search.js | Sec-Fetch-Dest: worker
 	/docs/1.2/logo.png | Sec-Fetch-Dest: image
 	/docs/1.2/font.woff2 | Sec-Fetch-Dest: font
-	/docs/1.2/guide.html | Sec-Fetch-Dest: empty => 1.2 linux amd64
+	/docs/1.2/guide.html | Sec-Fetch-Dest: empty
+	/docs/1.2/index-of-words.json | Sec-Fetch-Dest: empty => 1.2 linux amd64
 	/docs/1.2/guide.pdf | Sec-Fetch-Dest: document => 1.2 linux amd64
 	/docs/1.2/tour.mp4 | Sec-Fetch-Dest: video => 1.2 linux amd64
 	/docs/1.2/talk.mp3 | Sec-Fetch-Dest: audio => 1.2 linux amd64

@@ -1,12 +1,9 @@
 package routing
 
 import (
-	"net/http"
-	"path"
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -46,6 +43,8 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 		countDespiteRequest(e, reasonOfPath, m.Rule)
 	}
 
+	rq.unmaskFalseBrowser(e) // after the fold, which knows the download managers that use a browser's name
+
 	// Several files may be one update.
 	replaced := g.repeats.foldUpdate(e, file.Path)
 	if replaced != nil {
@@ -73,6 +72,7 @@ func (rq *clientRequest) foldAndRecord(e *event.Event, rule *table.Rule) {
 		}
 	}
 
+	rq.unmaskFalseBrowser(e)
 	g.opts.Recorder.Record(e)
 }
 
@@ -87,50 +87,9 @@ func (rq *request) setFile(e *event.Event, file table.File) {
 	e.Type = event.BinaryDownload
 	rq.setCaptures(e, &rq.match, file)
 
-	if e.Uncounted == "" && file.Path != rq.path {
-		e.Uncounted = event.FileReason(file.Path, e.Client)
+	if e.Uncounted == "" {
+		e.Uncounted = rq.reasonOfFile(e, file)
 	}
-	if e.Uncounted == "" && file.Target != "" && !file.Chosen && !variables.HasExtension(rq.path) {
-		e.Uncounted = event.FileReason(file.Target, e.Client) // a short link, such as /key
-	}
-	if e.Uncounted == "" && file.Chosen && !rq.asksForArtifact(e, file.Path) {
-		e.Uncounted = event.Index
-	}
-}
-
-// asksForArtifact reports whether the path that a client chose is that of a download.
-func (rq *clientRequest) asksForArtifact(e *event.Event, file string) bool {
-	if isOSTree(e, rq.r.Header) {
-		return installsCommit(file, first(rq.r.Header[flatpakRef]))
-	}
-	return !loadsPage(rq.r.Header, file) && variables.IsArtifact(file, e.Version, e.Package, rq.asksForData())
-}
-
-// loadsPage reports whether a browser shows a file as a page, or loads it as part of one. Audio and video
-// are downloads also if a page plays them.
-func loadsPage(h http.Header, file string) bool {
-	switch first(h["Sec-Fetch-Dest"]) {
-	case "", "empty", "audio", "video":
-		return false
-	case "document", "frame", "iframe", "embed", "object": // these also start downloads
-		return strings.Contains(path.Ext(file), "htm")
-	}
-	return true
-}
-
-// asksForData reports whether the client looks something up instead of downloading it: its preferred
-// type is JSON or that of a registry's API, or it is the go command. HTTP libraries that list JSON
-// first, but accept any type with the same weight, send that with every request.
-func (rq *clientRequest) asksForData() bool {
-	accept := first(rq.r.Header["Accept"])
-	preferred, _, _ := strings.Cut(accept, ",")
-
-	listsJSONFirst := strings.HasPrefix(preferred, "application/") && strings.Contains(preferred, "json")
-	acceptsAny := strings.Contains(accept, "*/*") && !strings.Contains(accept, "q=")
-	prefersJSON := listsJSONFirst && !acceptsAny
-	prefersAPI := strings.HasPrefix(preferred, "application/vnd.")
-	isGoCommand := rq.query == "go-get=1"
-	return prefersJSON || prefersAPI || isGoCommand
 }
 
 // leadsBack reports whether a redirect to a host leads to another route of this cluster, which then

@@ -57,12 +57,12 @@ func (g *Gateway) recordPixelView(rq *request) {
 	defer rq.recoverPanic()
 
 	id := ""
-	var set variables.Set
+	var others []event.Variable
 	params(rq.query, func(name, value string) {
 		if name == pixel.Param {
 			id = cmp.Or(id, value)
 		} else {
-			set.Add(name, value)
+			others = append(others, event.Variable{Name: name, Value: value})
 		}
 	})
 
@@ -81,7 +81,12 @@ func (g *Gateway) recordPixelView(rq *request) {
 		}
 	}
 
-	rq.setVariables(e, &set, rq.table.Overrides(px.Owner))
+	var set variables.Set
+	overrides := rq.table.Overrides(px.Owner)
+	addQuery(&set, others, nil, overrides)
+	rq.setVariables(e, &set, overrides)
+
 	rq.enrich(e, nil, nil)
+	rq.unmaskFalseBrowser(e)
 	g.opts.Recorder.Record(e)
 }

@@ -47,6 +47,8 @@ const FrontPage = "front page"
 type Served struct {
 	Package string // of a route
 	Route   string // its incoming path, or a name such as "install script"
+
+	Counting string // see [table.Rule.Counting]
 }
 
 // Hosts returns the hosts that owners have at a name, like [table.Table.Claims].
@@ -94,7 +96,7 @@ func (rq *request) servedBy(h *handler) Served {
 		return Served{}
 	case kindFile, kindCatchAll, kindCheck, kindEvent:
 		if rule := rq.match.Rule; rule != nil {
-			return Served{Package: rule.Package.Name, Route: rule.Route.IncomingPath}
+			return Served{Package: rule.Package.Name, Route: rule.Route.IncomingPath, Counting: rule.Counting()}
 		}
 	case kindBase:
 		if rq.path == "/" {

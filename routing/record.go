@@ -2,6 +2,7 @@ package routing
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/stacktrace"
@@ -68,7 +69,7 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 	if n := len(m.Vars) + len(m.Extra); n > 0 {
 		set.Grow(n)
 		set.AddAll(m.Vars)
-		set.AddAll(m.Extra)
+		addQuery(&set, m.Extra, m.Rule.Package, m.Rule.Overrides)
 	}
 
 	// The first of these gives the version: the route's variables, the requested file's name, the served file's name or path,
@@ -93,6 +94,24 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 	}
 
 	rq.setVariables(e, &set, m.Rule.Overrides)
+}
+
+// addQuery adds the parameters of a query that the route doesn't name. One with the name of a credential is added only if the
+// owner has asked for it. p may be nil.
+func addQuery(set *variables.Set, parameters []event.Variable, p *catalog.Package, overrides map[string]string) {
+	var t *catalog.Telemetry
+	if p != nil {
+		t = p.Telemetry
+	}
+
+	for _, v := range parameters {
+		isDeclared := t != nil && (v.Name == t.InstallationID || slices.Contains(t.Variables, v.Name))
+		if isDeclared || overrides[v.Name] != "" {
+			set.Add(v.Name, v.Value)
+		} else {
+			set.AddParameter(v.Name, v.Value)
+		}
+	}
 }
 
 // namesVersionAndPlatform reports whether a route's variables leave nothing to read from its outgoing URL.

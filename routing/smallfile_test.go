@@ -62,7 +62,7 @@ func TestRoutesSendSmallFiles(t *testing.T) {
 
 		const download = "binary-download package=rocket "
 		g.expect(t, []exchange{
-			{target: "/", want: "200 https://o.test/install.sh", events: download + "origin=o.test counted 200"},
+			{target: "/", headers: []string{byCurl}, want: "200 https://o.test/install.sh", events: download + "platform=linux arch=amd64 client=curl origin=o.test counted 200"},
 			{method: "HEAD", target: "/", want: "200 ", events: download + "origin=o.test 200"},
 			{target: "/", headers: []string{"Range: bytes=8-13"}, want: "206 o.test"},
 			{target: "/f/index.yaml", want: "200 https://o.test/index.yaml"},

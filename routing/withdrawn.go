@@ -42,7 +42,7 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 		file.Target = "" // it may be another program, with versions of its own
 	}
 	rq.setCaptures(e, m, file)
-	if m.Rule.Kind == table.CatchAllRule && !rq.asksForArtifact(e, file.Path) {
+	if m.Rule.Kind == table.CatchAllRule && !rq.asksForArtifact(e, file) {
 		return w // the manual at /docs/1.4.2/index.html stays available
 	}
 	w = cmp.Or(w, p.Withdrawal(e.Version), p.Withdrawal(packageRevision.ReplaceAllString(e.Version, "")))

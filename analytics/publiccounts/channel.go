@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/timex"
-	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -133,8 +132,9 @@ func countGitHub(ctx context.Context, c *client, of string, h *History, now time
 // isDownload reports whether the gateway would count a file of a release. GitHub also counts the checks for
 // updates that read a .zsync file, and the parts of the file that it describes.
 func isDownload(name string) bool {
-	path := "/1.0/" + url.PathEscape(name) // a release is a version, whatever its tag
-	return name == "" || event.FileReason(path, "") == "" && variables.IsArtifact(path, "", "", false) && !strings.HasSuffix(name, ".zsync")
+	// A release is a version, whatever its tag.
+	_, audience := variables.Classify(variables.File{Path: "/releases/download/1.0/" + url.PathEscape(name), Chosen: true})
+	return name == "" || audience != variables.Nobody && !strings.HasSuffix(name, ".zsync")
 }
 
 // readDockerHub reads the total of a repository.

@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/privacy"
 )
 
 // rowSearch is one way in which a row can be the same line as an event.
@@ -151,7 +152,8 @@ func inSecondsOf(_ context.Context, _ database, wanted []*Row) (string, error) {
 
 // compare describes a stored row for the import of a wanted one.
 func (s *Store) compare(wanted, stored *Row) lookup.Row {
-	// An erasure or a renamed company must not make a line look corrected.
+	// Neither an erasure, nor a renamed company, nor a parameter that an earlier version kept may make a line look corrected.
+	privacy.CleanURLs(stored.Event)
 	rules := s.judging.wanted.Load()
 	if rules != nil {
 		wanted.recorded = rules.Judge(wanted.Event, wanted.Owner, wanted.recorded)

@@ -32,12 +32,13 @@ var findTwinLines = `CREATE TABLE merged.twin_lines AS
 	QUALIFY bool_or(o.time <> date_trunc('hour', o.time)) OVER pair
 		AND 2 * count(*) OVER pair > least(a.high, b.high) - greatest(a.low, b.low) + 1`
 
-// linesIn returns a query for the rows of a table whose unique ID is an [event.LineID].
+// linesIn returns a query for the rows of a table whose unique ID is an [event.LineID]. It ignores the parameters of
+// referrers, because earlier versions kept more of them.
 func linesIn(table string) string {
 	return `SELECT time, incarnation, sequence, position, struct_pack(id, incarnation, sequence, position) AS place,
 			split_part(unique_id, ':', 1) AS series, try_cast(split_part(unique_id, ':', 2) AS BIGINT) AS line,
 			coalesce([hash(v) FOR v IN map_entries(variables)], []) AS hashes,
-			hash(package_id, pixel_id, type, domain, version, platform, arch, user_agent, referer) AS request
+			hash(package_id, pixel_id, type, domain, version, platform, arch, user_agent, regexp_replace(referer, '[?#].*', '')) AS request
 		FROM ` + table + ` WHERE regexp_full_match(unique_id, '[0-9a-f-]{36}:[0-9]+')`
 }
 

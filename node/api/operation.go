@@ -141,6 +141,8 @@ type Call struct {
 	// These are nil until they are needed.
 	orphanSearch *OrphanSearch
 	former       []*catalog.Package
+	countingFor  *catalog.Package
+	counting     map[string]string // of the routes of countingFor
 
 	role         catalog.Role // of the caller with the subject
 	owner        string       // its name

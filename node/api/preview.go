@@ -39,10 +39,11 @@ type Previews struct {
 
 // Preview is how the gateway would answer a request.
 type Preview struct {
-	Owner   string        `json:"owner,omitempty" doc:"Absent if no owner whose routes you may see has the domain"`
-	Package string        `json:"package,omitempty"`
-	Route   string        `json:"route,omitempty" doc:"Incoming path of the route, or a name such as install script. Absent if nothing serves the URL"`
-	Answer  PreviewAnswer `json:"answer"`
+	Owner    string        `json:"owner,omitempty" doc:"Absent if no owner whose routes you may see has the domain"`
+	Package  string        `json:"package,omitempty"`
+	Route    string        `json:"route,omitempty" doc:"Incoming path of the route, or a name such as install script. Absent if nothing serves the URL"`
+	Counting string        `json:"counting,omitempty" doc:"Which requests of the route count as downloads, in words"`
+	Answer   PreviewAnswer `json:"answer"`
 }
 
 // PreviewAnswer is the response at the end of the redirects within a domain.
@@ -142,7 +143,7 @@ func (p *previewCall) preview(request PreviewRequest) (Preview, error) {
 	answer.FrontPage = last.Route == routing.FrontPage
 	answer.LacksFile = answer.Status == http.StatusNotFound && last.Package != ""
 
-	return Preview{Owner: host.Owner(), Package: hops[0].Package, Route: hops[0].Route, Answer: PreviewAnswer(answer)}, err
+	return Preview{Owner: host.Owner(), Package: hops[0].Package, Route: hops[0].Route, Counting: hops[0].Counting, Answer: PreviewAnswer(answer)}, err
 }
 
 // hostAt returns the host whose routes apply at a name, or nil. Hosts of owners that the caller doesn't belong to look missing.

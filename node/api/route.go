@@ -28,7 +28,8 @@ type Route struct {
 	PlatformURLs    map[string]string `json:"platform_urls,omitempty" doc:"Outgoing URLs for clients on linux, macos or windows"`
 	Version         string            `json:"version,omitempty" doc:"What fills {version} in the outgoing URL: latest, or a series"`
 	AlwaysProxy     bool              `json:"always_proxy,omitempty" doc:"Whether the gateway sends small files itself"`
-	Counts          *bool             `json:"counts,omitempty" doc:"Whether requests count as downloads. Absent: all do, except signatures, checksums and indexes, which are recognized by file name"`
+	Counts          *bool             `json:"counts,omitempty" doc:"Whether requests count as downloads. Absent: the name of the file decides"`
+	Counting        string            `json:"counting,omitempty" doc:"Which requests count as downloads, in words. Only for file packages"`
 	LatestVersion   string            `json:"latest_version,omitempty" doc:"With kind check: the newest version. Absent: that of the package's files"`
 	Domain          string            `json:"domain,omitempty" doc:"Domain that the route is limited to"`
 }
@@ -60,7 +61,7 @@ type NewRoute struct {
 	RedirectStatus  int      `json:"redirect_status,omitempty" doc:"301, 302, 307 or 308. Default: 302 for GET, 307 for other methods"`
 	FailoverOrigins []string `json:"failover_origins,omitempty" doc:"Further outgoing URLs, tried in order while the previous ones are down"`
 	Mirrors         []Mirror `json:"mirrors,omitempty" doc:"Outgoing URLs that certain clients use before the others"`
-	Counts          *bool    `json:"counts,omitempty" nullable:"true" doc:"Whether requests count as downloads. Absent or null: all do, except signatures, checksums and indexes, which are recognized by file name"`
+	Counts          *bool    `json:"counts,omitempty" nullable:"true" doc:"Whether requests count as downloads. Absent or null: the name of the file decides"`
 	LatestVersion   string   `json:"latest_version,omitempty" doc:"With kind check: the newest version. Default: that of the package's files"`
 	Domain          string   `json:"domain,omitempty" doc:"Limit the route to this domain of the package. Default: all its domains"`
 
@@ -157,9 +158,17 @@ func (c *Call) showRoute(p *catalog.Package, r *catalog.Route) Route {
 		ID: r.ID, IncomingPath: r.IncomingPath, OutgoingURL: r.OutgoingURL, Owner: p.Owner, PackageID: p.ID, CreatedAt: Time(r.CreatedAt),
 		Links: RouteLinks{Self: c.url("/v2/packages", p.Owner, p.ID, "routes", r.ID)},
 		Kind:  cmp.Or(r.Kind, catalog.TemplateRoute), RedirectStatus: r.RedirectStatus, FailoverOrigins: r.FailoverOrigins, Mirrors: showMirrors(r.Mirrors),
-		Counts: r.Counts, LatestVersion: r.LatestVersion, Domain: r.Domain,
+		Counts: r.Counts, Counting: c.countingOf(p)[r.ID], LatestVersion: r.LatestVersion, Domain: r.Domain,
 		PlatformURLs: r.PlatformURLs, Version: r.Version, AlwaysProxy: r.AlwaysProxy,
 	}
+}
+
+// countingOf returns [table.CountingOfRoutes]. It keeps the result for the other routes of a list.
+func (c *Call) countingOf(p *catalog.Package) map[string]string {
+	if c.countingFor != p {
+		c.countingFor, c.counting = p, table.CountingOfRoutes(p)
+	}
+	return c.counting
 }
 
 func hasRoutes(p *catalog.Package) error {
@@ -175,6 +184,7 @@ type Explanation struct {
 	Summary string `json:"summary"`
 
 	Location   string      `json:"location,omitempty"`
+	Counting   string      `json:"counting,omitempty" doc:"Whether a route of a file package counts the request as a download, in words"`
 	Candidates []Candidate `json:"candidates" nullable:"false"`
 }
 
@@ -224,9 +234,9 @@ func (a *API) explain() {
 // ownRules returns an explanation without other owners' rules. If one of them is selected, it says
 // so without naming the owner.
 func ownRules(e table.Explanation, owner string) Explanation {
-	out := Explanation{Owner: e.Owner, Summary: e.Summary, Location: e.Location, Candidates: []Candidate{}}
+	out := Explanation{Owner: e.Owner, Summary: e.Summary, Location: e.Location, Counting: e.Counting, Candidates: []Candidate{}}
 	if e.Owner != owner || slices.ContainsFunc(e.Candidates, func(c table.Candidate) bool { return c.Owner != owner && c.Wins }) {
-		out.Owner, out.Location, out.Summary = "", "", "no route of "+owner+" serves this URL"
+		out = Explanation{Summary: "no route of " + owner + " serves this URL", Candidates: []Candidate{}}
 	}
 	for _, c := range e.Candidates {
 		if c.Owner == owner {

@@ -189,7 +189,7 @@ func (c *explainCommand) preview(ctx context.Context, requests []compare.Request
 	}
 
 	return slicesx.Map(out.Previews, func(p api.Preview) compare.Preview {
-		return compare.Preview{Owner: p.Owner, Package: p.Package, Route: p.Route, Answer: compare.Answer(p.Answer)}
+		return compare.Preview{Owner: p.Owner, Package: p.Package, Route: p.Route, Counting: p.Counting, Answer: compare.Answer(p.Answer)}
 	}), err
 }
 

@@ -21,7 +21,12 @@ func printComparison(w io.Writer, report *compare.Report) error {
 		if route.Owner == "" {
 			title = route.Domain + ", which is not one of your domains"
 		}
-		printResults(&b, title+": "+text.Count(route.Requests, "request", "requests"), route.Results)
+
+		title += ": " + text.Count(route.Requests, "request", "requests")
+		if route.Counting != "" {
+			title += "; counted: " + route.Counting
+		}
+		printResults(&b, title, route.Results)
 	}
 	if len(report.LeftOut) > 0 {
 		printResults(&b, "Other requests", report.LeftOut)

@@ -82,6 +82,9 @@ func (c *explainCommand) explainOwn(ctx context.Context, w io.Writer) error {
 	}
 
 	lines := []string{found.Summary}
+	if found.Counting != "" {
+		lines = append(lines, "Counted as a download: "+found.Counting)
+	}
 	for _, route := range found.Candidates {
 		lines = append(lines, fmt.Sprintf("  %s %s: %s", route.Kind, route.Pattern, route.Why))
 	}

@@ -25,7 +25,7 @@ const (
 	Route       = "route"        // the catalog excludes the route from counts
 	Check       = "check"        // a [FileCheck]
 	Update      = "update-check" // an [UpdateCheck], which counts as an active installation
-	Visit       = "visit"        // a person opened the address of an [UpdateCheck] in a browser
+	Visit       = "visit"        // a browser opened the address of an [UpdateCheck], or the install script at a domain's root
 	Inspection  = "inspection"   // a verifier of signatures or an update watcher read a manifest
 
 	// SamePull is set by the store if an earlier request of the same pull counts.
@@ -45,7 +45,7 @@ const (
 //
 // It needs the event's type, path, reference and Bot. Uncounted must already be [Failed] or [Withdrawn] if the request was refused,
 // [Route] if another route will count it, [Companion] if a manifest is known to be attached to an image, and
-// [Index] if a path that the client chose isn't that of an artifact. If the query selects the file, it must be the [FileReason] of that.
+// [Index] or [Visit] if the file is no download for this client. If the query selects the file, it must be the [FileReason] of that.
 // r is the request of the event, or nil if that is unknown. counts is the route's setting in the catalog;
 // if nil, the file name decides.
 func (e *Event) SetCountable(r *http.Request, counts *bool) {

@@ -377,5 +377,7 @@ func compilePackage(p *catalog.Package, overrides map[string]string) []*Rule {
 			}
 		}
 	}
+
+	markPolled(rules)
 	return rules
 }

@@ -27,6 +27,8 @@ type Explanation struct {
 	// Location is the URL to which the request is redirected. It is empty if no rule matches or
 	// the gateway answers itself.
 	Location string `json:"location,omitempty"`
+	// Counting says whether a route of a file package counts the request as a download; see [Rule.Counting].
+	Counting string `json:"counting,omitempty"`
 
 	// What serves the request, if it belongs to a package or a collection.
 	Package    *catalog.Package    `json:"-"`
@@ -87,6 +89,7 @@ var urlParts = regexp.MustCompile(`(?s)^([a-zA-Z]+://)?([^:/?#]*)(.*)$`)
 func (e *explainer) fail(summary string) {
 	e.out.Summary, e.out.Failure = summary, summary
 	e.out.Fails = true
+	e.out.Counting = ""
 }
 
 func (e *explainer) explain(t *Table) {
@@ -191,7 +194,7 @@ func (e *explainer) servedWithoutRule(p *catalog.Package, summary, what string) 
 	e.out.Summary = summary
 	e.out.Package = p
 	e.out.Fails, e.out.Failure = false, ""
-	e.out.Location = ""
+	e.out.Location, e.out.Counting = "", ""
 
 	for i := range e.out.Candidates {
 		c := &e.out.Candidates[i]
@@ -378,12 +381,16 @@ func (e *explainer) finish(wins *Rule, m *Match) {
 
 	redirectsByRoute := m != nil && wins == m.Rule && m.Origins() > 0
 	if !redirectsByRoute {
+		e.out.Counting = wins.Counting()
 		e.chooseOrigin(wins, nil)
 		return
 	}
 	e.resolveLatest(m)
 	e.out.Summary += deliveryOf(wins.Route)
 	e.chooseOrigin(wins, m)
+	if !e.out.Fails {
+		e.out.Counting = m.countingOfFile(e.path, e.out.Location)
+	}
 }
 
 // verdict returns why a candidate is selected or not. wins may be nil, and m is nil for images.

@@ -122,6 +122,7 @@ type restRule struct {
 
 	earlier    []*Rule          // the package's rules before this one, if it has first_match
 	byPlatform map[string]*Rule // see [catalog.Route.ForPlatform]
+	polled     bool             // see [Rule.IsPolled]
 }
 
 // more returns the rest of a rule that is being compiled.

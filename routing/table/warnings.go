@@ -12,7 +12,8 @@ import (
 const maxRouteWarnings = 20
 
 // RouteWarnings describes the routes of packages that don't do what they seem to say: those in another server's spelling,
-// those without HTTPS, those that get no request, and those that lose requests to a later one of their package.
+// those without HTTPS, those that may count what is no download, those that get no request, and those that lose requests to a
+// later one of their package.
 func RouteWarnings(pkgs ...*catalog.Package) (texts []string) {
 	until := time.Now().Add(maxOverlapTime)
 	complete := true
@@ -35,12 +36,16 @@ func warningsOf(p *catalog.Package, losses []loss) (texts []string) {
 		texts = append(texts, fmt.Sprintf("%s of %s/%s %s", r.IncomingPath, p.Owner, p.Name, text))
 	}
 
+	doubtful := doubtfulCounts(p)
 	for i := range p.Routes {
 		for _, text := range misspellings(&p.Routes[i]) {
 			warn(&p.Routes[i], text)
 		}
 		if onlyPlainHTTP(&p.Routes[i]) {
 			warn(&p.Routes[i], plainHTTPWarning)
+		}
+		if text := doubtful[&p.Routes[i]]; text != "" {
+			warn(&p.Routes[i], text)
 		}
 	}
 	for _, l := range losses {

@@ -23,6 +23,9 @@ func written(lines ...string) *catalog.Package {
 		}
 
 		r := catalog.Route{ID: fmt.Sprintf("r%03d", i), IncomingPath: path, OutgoingURL: new("https://o.test" + target), CreatedAt: day(1)}
+		if !ok {
+			r.Counts = new(true) // its target looks like a page
+		}
 		r.Kind = r.Kind.For(path)
 		if strings.Contains(path, "^") {
 			r.Kind = catalog.RegexpRoute

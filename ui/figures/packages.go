@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
+	routes "github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -31,7 +32,8 @@ type packagePage struct {
 	Package  *catalog.Package
 	Commands []page.Command
 	Domains  []domainRow
-	OwnHost  string // default host; empty: the package has domains
+	Counting map[string]string // which requests of each route count, by its ID
+	OwnHost  string            // default host; empty: the package has domains
 	Where    string
 
 	// These are only in the settings.
@@ -208,6 +210,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 		}
 		data.Domains = append(data.Domains, row)
 	}
+	data.Counting = routes.CountingOfRoutes(p)
 	if len(p.Domains) == 0 {
 		data.OwnHost = s.Gateway.Host(p)
 	}

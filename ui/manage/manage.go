@@ -161,7 +161,9 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 			}
 		}
 		if len(warnings) > 0 {
-			sentence := func(text string) string { return page.Sentence("", text) }
+			sentence := func(text string) string {
+				return page.Sentence("", strings.Replace(text, table.CountsRemedy, "set the route’s “Count as download” to Never or Always", 1))
+			}
 			links.Hidden = true
 			links.Saved = "Package saved, but check its routes. " + slicesx.Join(warnings[:min(len(warnings), maxWarnings)], " ", sentence)
 		}

@@ -76,6 +76,9 @@ func writeExplanation(w io.Writer, e *explanation) {
 	if e.Location != "" {
 		fmt.Fprintf(w, "→ %s\n", e.Location)
 	}
+	if e.Counting != "" {
+		fmt.Fprintf(w, "Counted as a download: %s\n", e.Counting)
+	}
 	for _, p := range e.Problems {
 		fmt.Fprintf(w, "! %s\n", p)
 	}

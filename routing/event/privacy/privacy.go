@@ -8,6 +8,7 @@ package privacy
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -26,10 +27,10 @@ type Client struct {
 	Vetted bool
 }
 
-// Apply removes addresses, the installation's ID, undeclared variables and the IDs of clicks and visitors. t is nil unless
+// Apply removes private parameters of URLs, addresses, the installation's ID, undeclared variables and the IDs of clicks and visitors. t is nil unless
 // the event is telemetry.
 func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
-	e.Referer, e.Page = variables.Referer(e.Referer), variables.Referer(e.Page)
+	CleanURLs(e)
 
 	if t.Restricts() {
 		dropUndeclared(e, t)
@@ -47,7 +48,37 @@ func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
 	}
 }
 
-// dropUndeclared removes the ID and what isn't declared, also from the path, and from the URL of a web page that passed it on.
+// CleanURLs removes private parameters from the referrer and the page. A second call changes nothing.
+func CleanURLs(e *event.Event) {
+	e.Referer = variables.Referer(e.Referer)
+
+	// A client names a page with a variable. Otherwise, the page is the referrer.
+	page := e.Page
+	namesPage := func(v event.Variable) bool { return v.Value == page }
+	if page == "" || !slices.ContainsFunc(e.Variables, namesPage) && variables.Referer(page) == e.Referer {
+		e.Page = variables.Referer(page)
+		return
+	}
+	SetPage(e, variables.SentPage(page))
+}
+
+// SetPage replaces the page of an event, also in the variable that has named it.
+func SetPage(e *event.Event, page string) {
+	if page == e.Page {
+		return
+	}
+
+	e.Variables = slices.Clone(e.Variables) // copies of the event may share them
+	for i := range e.Variables {
+		if e.Variables[i].Value == e.Page {
+			e.Variables[i].Value = page
+		}
+	}
+	e.Page = page
+}
+
+// dropUndeclared removes the ID and what isn't declared, also from the path and the unique ID, and from the URL of a web page
+// that passed it on.
 func dropUndeclared(e *event.Event, t *catalog.Telemetry) {
 	path := normalized(e.Path)
 	kept := make([]event.Variable, 0, len(e.Variables))
@@ -64,6 +95,7 @@ func dropUndeclared(e *event.Event, t *catalog.Telemetry) {
 		if strings.Contains(path, normalized(v.Value)) {
 			e.Path = ""
 		}
+		hashIDWith(e, v.Value)
 	}
 	e.Variables = kept
 }
@@ -71,9 +103,13 @@ func dropUndeclared(e *event.Event, t *catalog.Telemetry) {
 // hideInstallation hides an ID where a program has repeated it, as in the User-Agent "rocket/1.2 (ID)".
 func hideInstallation(e *event.Event, name, id string) {
 	HideValue(e, name, id)
+	hashIDWith(e, id)
+}
 
-	// Hashing loses nothing, so it doesn't matter if a short ID is there by chance.
-	if strings.Contains(e.UniqueID, id) && !event.IsGeneratedID(e.UniqueID) {
+// hashIDWith replaces a unique ID that contains a value by its hash. That loses nothing, so it doesn't matter if a short
+// value is there by chance.
+func hashIDWith(e *event.Event, value string) {
+	if strings.Contains(normalized(e.UniqueID), normalized(value)) && !event.IsGeneratedID(e.UniqueID) {
 		e.UniqueID = event.HashedID(e.UniqueID)
 	}
 }

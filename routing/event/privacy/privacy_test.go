@@ -71,10 +71,12 @@ func TestADeclaredVariableKeepsFourNumbersThatAreNotTheClients(t *testing.T) {
 }
 
 func TestVisitorIDsLeaveQueriesAndFragments(t *testing.T) {
-	e := event.Event{Referer: "https://kim:pw@a.example/?_ga=2.1&q=x&amp;_gid=3&next=%2F%3F_ga%3D2.1#pk_vid=ab", Page: "/#/docs?ampDeviceId=1&tab=2&_ga_X1=GS"}
+	e := event.Event{Page: "https://kim:pw@a.example/?_ga=2.1&q=x&amp;_gid=3&next=%2F%3F_ga%3D2.1#pk_vid=ab"}
+	routed := event.Event{Page: "/#/docs?ampDeviceId=1&tab=2&_ga_X1=GS"}
 	Apply(&e, nil, Client{})
-	if e.Referer != "https://a.example/?q=x" || e.Page != "/#/docs?tab=2" {
-		t.Errorf("got the referrer %s and the page %s", e.Referer, e.Page)
+	Apply(&routed, nil, Client{})
+	if e.Page != "https://a.example/?q=x" || routed.Page != "/#/docs?tab=2" {
+		t.Errorf("got the pages %s and %s", e.Page, routed.Page)
 	}
 }
 
@@ -88,4 +90,14 @@ func FuzzHideValue(f *testing.F) {
 			t.Errorf("%q is still in %q", value, e.Page)
 		}
 	})
+}
+
+func TestUniqueIDWithAnUndeclaredValueIsHashed(t *testing.T) {
+	for id, want := range map[string]string{"build-host-7:17": event.HashedID("build-host-7:17"), "run:17": "run:17"} {
+		e := event.Event{UniqueID: id, Variables: []event.Variable{{Name: "host", Value: "Build-Host-7"}}}
+		Apply(&e, &catalog.Telemetry{Declared: true}, Client{})
+		if e.UniqueID != want {
+			t.Errorf("%s is stored as %s, want %s", id, e.UniqueID, want)
+		}
+	}
 }

@@ -1,10 +1,6 @@
 package variables
 
-import (
-	"net/url"
-	"slices"
-	"strings"
-)
+import "strings"
 
 // clickIDs are query parameters by which advertisers, newsletters and trackers mark a
 // single click or reader. They identify people, and make one page look like many, so they
@@ -38,75 +34,4 @@ func isClickID(name string) bool {
 
 // WithoutClickIDs removes the identifiers of clicks from the query and the fragment of a URL, and leaves
 // the rest as it was written.
-func WithoutClickIDs(address string) string {
-	page, _, _ := strings.Cut(address, "#")
-	fragment := address[len(page):]
-
-	cleanPage := withoutClickIDsAfter("?", page)
-	cleanFragment := withoutClickIDsAfter("#", withoutClickIDsAfter("?", fragment))
-	if cleanPage == page && cleanFragment == fragment {
-		return address
-	}
-	return cleanPage + cleanFragment
-}
-
-// withoutClickIDsAfter removes them from the parameters that follow a separator.
-func withoutClickIDsAfter(separator, text string) string {
-	base, parameters, _ := strings.Cut(text, separator)
-	if !strings.Contains(parameters, "=") {
-		return text
-	}
-
-	kept, removed := make([]string, 0, 8), false
-	for part := range strings.SplitSeq(parameters, "&") {
-		name, value, _ := strings.Cut(part, "=")
-		if isClickID(name) || leadsOnWithClickID(value) {
-			removed = true
-		} else {
-			kept = append(kept, part)
-		}
-	}
-
-	switch {
-	case !removed:
-		return text
-	case len(kept) == 0:
-		return base
-	}
-	return base + separator + strings.Join(kept, "&")
-}
-
-// leadsOnWithClickID reports whether the value of a parameter is a URL with one, as in next=%2Fdocs%3F_ga%3D1.
-func leadsOnWithClickID(value string) bool {
-	if !strings.ContainsAny(value, "%?") {
-		return false
-	}
-
-	plain, _ := url.QueryUnescape(value)
-	_, query, _ := strings.Cut(plain, "?")
-	for part := range strings.SplitSeq(query, "&") {
-		if name, _, _ := strings.Cut(part, "="); isClickID(name) {
-			return true
-		}
-	}
-	return false
-}
-
-// WithoutParameter removes the parameters with a value from the query of a URL. A page that has an e-mail address in its own
-// URL often passes it on.
-func WithoutParameter(address, value string) string {
-	page, query, found := strings.Cut(address, "?")
-	if !found {
-		return address
-	}
-
-	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
-		_, written, _ := strings.Cut(parameter, "=")
-		plain, _ := url.QueryUnescape(written)
-		return written == value || plain == value
-	})
-	if len(kept) == 0 {
-		return page
-	}
-	return page + "?" + strings.Join(kept, "&")
-}
+func WithoutClickIDs(address string) string { return withoutParameters(address, isClickID) }

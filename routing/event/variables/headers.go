@@ -1,29 +1,9 @@
 package variables
 
-import (
-	"strings"
+import "github.com/tallygate/tallygate/routing/event"
 
-	"github.com/tallygate/tallygate/routing/event"
-)
-
-// The lengths of the longest recorded headers, in bytes.
-const (
-	maxReferer   = 2048
-	maxUserAgent = 1024
-)
-
-// Referer returns a referrer in the form in which it is recorded.
-func Referer(s string) string { return header(WithoutClickIDs(withoutUser(s)), maxReferer) }
-
-// withoutUser removes the name and the password from a URL. Browsers never send them, but scripts do.
-func withoutUser(address string) string {
-	scheme, rest, _ := strings.Cut(address, "://")
-	user, afterUser, found := strings.Cut(rest, "@")
-	if !found || strings.ContainsAny(user, "/?#") {
-		return address
-	}
-	return scheme + "://" + afterUser
-}
+// maxUserAgent is the length of the longest recorded User-Agent, in bytes.
+const maxUserAgent = 1024
 
 // UserAgent returns a User-Agent in the form in which it is recorded.
 func UserAgent(s string) string { return header(s, maxUserAgent) }

@@ -8,11 +8,35 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
+// pageExtensions are those of pages, and of their styles, images and fonts.
+const pageExtensions = "htm html xhtml shtml css xsl swf png jpg jpeg gif svg webp avif ico bmp woff woff2 ttf otf eot"
+
+// generatorExtensions are those of programs that make pages. Some also send files.
+const generatorExtensions = "php php5 asp aspx jsp cgi do"
+
+var (
+	pageParts      = setOf(pageExtensions)
+	pageGenerators = setOf(generatorExtensions)
+
+	// pageScripts are the extensions of the scripts of websites, which projects also publish.
+	pageScripts = setOf("js mjs pl action")
+
+	// feedFormats are the extensions of files that programs poll, unless they have a version.
+	feedFormats = setOf("json xml rss atom plist")
+
+	// polledWords are in the names of files that say which version is the newest.
+	polledWords = setOf("latest stable beta version versions appcast feed")
+
+	dataSets = setOf("csv tsv jsonl")
+
+	// programs are the extensions of programs that are neither packages nor archives.
+	programs = setOf("bin run js mjs py wasm " + compressedExtensions)
+)
+
 // notArtifacts are the extensions of pages and their parts, feeds and data files. On a path that the
 // client chooses, these are requested by browsers, updaters, package managers that refresh a repository,
 // and scanners.
-var notArtifacts = setOf("htm html xhtml shtml php php5 asp aspx jsp cgi do " + // pages
-	"css map png jpg jpeg gif svg webp avif ico woff woff2 ttf " + // their parts
+var notArtifacts = setOf(pageExtensions + " " + generatorExtensions + " map " +
 	"xml rss atom rdf " + // feeds
 	repositoryExtensions + " " +
 	"json jsonl ndjson yml yaml toml ini conf cfg properties env csv tsv txt md log lock jlap msgpack index idx adb application")
@@ -31,44 +55,85 @@ var lists = setOf("index entry content artifacts packages compositecontent compo
 var feeds = setOf("latest stable beta alpha nightly canary releases versions update updates updater appcast dist manifest " +
 	"index p2 content artifacts compositecontent compositeartifacts packages")
 
-// compressed are the extensions of compressed files.
-var compressed = setOf("gz xz zst bz2 br")
+const compressedExtensions = "gz xz zst bz2 br"
+
+var compressed = setOf(compressedExtensions)
 
 func setOf(words string) map[string]bool {
 	return slicesx.Set(strings.Fields(words))
 }
 
-// IsArtifact reports whether a path that the client chose, as with /* or {file}, is likely that of a
-// file to download: it is a package, it has a version and is no feed, or its name isn't that of a page, data file or dot-file.
-// A name without an extension must have a platform or be the package's. version is the event's; it
-// only matters if it is in the path. data is true if the client asked for data, such as JSON.
-func IsArtifact(escapedPath, version, packageName string, data bool) bool {
-	name := strings.ToLower(path.Base(escapedPath))
-	stem, extension := cutExtension(name)
-	if compressed[extension] {
-		if inner, what := cutExtension(stem); what != "" {
-			stem, extension = inner, what
+// fileName is the last segment of a path, in lower case.
+type fileName struct {
+	whole           string
+	stem, extension string // of rocket.csv.gz: rocket and csv
+	isCompressed    bool   // the extension is followed by another
+}
+
+func readName(escapedPath string) fileName {
+	n := fileName{whole: strings.ToLower(path.Base(escapedPath))}
+	n.stem, n.extension = cutExtension(n.whole)
+
+	if compressed[n.extension] {
+		if stem, extension := cutExtension(n.stem); extension != "" {
+			n.stem, n.extension, n.isCompressed = stem, extension, true
 		}
 	}
-	isData := notArtifacts[extension]
-	word, _, _ := strings.Cut(stem, "-")
+	return n
+}
+
+// kind returns what the extension suggests.
+func (n fileName) kind() FileKind {
+	isScript := n.extension == "sh" || n.extension == "ps1"
+	isBuild := HasVersion(n.whole) || hasPlatform(n.whole) // Rocket-1.2-Linux.sh unpacks itself
+
 	switch {
-	case strings.HasSuffix(escapedPath, "/"), data && (isData || extension == "" && !isReleasedBuild(escapedPath, name)):
-		return false
-	case lists[word] && (extension == "" || extension == "jar" || compressed[extension]) && !HasVersion(name), strings.HasPrefix(name, "rpm-gpg-key"):
-		return false
-	case event.IsPackage(name) && name[0] != '.':
-		return true
-	case repositoryFiles[extension], isChannel(escapedPath, stem, extension, packageName):
-		return false
-	case isHash(stem), isData && extension != "yaml" && isFeed(stem): // manifest.yaml is for Kubernetes
-		return false
-	case HasVersion(escapedPath), isVersion(version) && strings.Contains(escapedPath, "/"+version+"/"):
-		return true
-	case isData, strings.Contains(escapedPath, "/."):
-		return false
+	case pageParts[n.extension], pageGenerators[n.extension]:
+		return PageOrPart
+	case notArtifacts[n.extension]:
+		return Data
+	case isScript && (n.isInstaller() || !isBuild), n.isInstaller() && !isBuild && (n.extension == "" || n.extension == "py"):
+		return InstallScript
 	}
-	return extension != "" || isNamed(name, strings.ToLower(packageName)) || hasPlatform(strings.ToLower(escapedPath))
+	return Program
+}
+
+func (n fileName) isInstaller() bool { return strings.HasPrefix(n.whole, "install") }
+
+func (n fileName) isHTML() bool { return strings.Contains(n.extension, "htm") }
+
+func (n fileName) isDataSet() bool {
+	return dataSets[n.extension] || n.extension == "txt" && n.isCompressed
+}
+
+// isList reports whether a file lists what a repository has.
+func (n fileName) isList() bool {
+	word, _, _ := strings.Cut(n.stem, "-")
+	hasFormatOfList := n.extension == "" || n.extension == "jar" || compressed[n.extension]
+	return lists[word] && hasFormatOfList && !HasVersion(n.whole)
+}
+
+func (n fileName) hasPolledWord() bool {
+	for word := range strings.FieldsFuncSeq(n.whole, isSeparator) {
+		if polledWords[word] {
+			return true
+		}
+	}
+	return false
+}
+
+// MayBePolled reports whether the last segment of a URL or its template has no extension, and a word such as latest. It is
+// much quicker than [Classify].
+func MayBePolled(address string) bool {
+	address, _, _ = strings.Cut(address, "?")
+	n := readName(address)
+	return n.extension == "" && n.hasPolledWord()
+}
+
+// NamesBuild reports whether the query of a URL has a version or a platform.
+func NamesBuild(query string) bool {
+	words := strings.NewReplacer("=", " ", "&", " ").Replace(strings.ToLower(query))
+	return HasVersion(words) || hasPlatform(words)
 }
 
 // isChannel reports whether a file names the newest version of a line. /linux/stable is a build, and stable.yaml is for Kubernetes.

@@ -77,6 +77,14 @@ func (s *Set) AddAll(list []event.Variable) {
 	}
 }
 
+// AddParameter adds a parameter of a query that no route has asked for, unless it is a credential. The origin may need one,
+// but every member of the owner can read variables.
+func (s *Set) AddParameter(name, value string) {
+	if !IsCredential(name) {
+		s.Add(name, WithoutCredentials(value))
+	}
+}
+
 // Dropped returns the number of variables that exceeded the limits.
 func (s *Set) Dropped() int { return s.dropped }
 

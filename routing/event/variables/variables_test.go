@@ -242,9 +242,9 @@ func TestShape(t *testing.T) {
 	}
 }
 
-func TestRefererHasNoClickIDsAndIsCut(t *testing.T) {
-	const page = "https://a.test/?p="
-	if got := Referer("https://a.test/?gclid=1&p=" + strings.Repeat("x", maxReferer)); got != page+strings.Repeat("x", maxReferer-len(page)) {
+func TestLongRefererIsCut(t *testing.T) {
+	const page = "https://a.test/"
+	if got := Referer(page + strings.Repeat("x", maxURL)); got != page+strings.Repeat("x", maxURL-len(page)) {
 		t.Errorf("got %d bytes: %.50s", len(got), got)
 	}
 }

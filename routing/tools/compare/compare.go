@@ -41,10 +41,11 @@ type Options struct {
 
 // Preview is the gateway's answer to a request, and what has served it.
 type Preview struct {
-	Owner   string // empty if the domain is unknown
-	Package string
-	Route   string // empty if nothing serves the URL
-	Answer  Answer
+	Owner    string // empty if the domain is unknown
+	Package  string
+	Route    string // empty if nothing serves the URL
+	Counting string // which requests of the route count as downloads; may be empty
+	Answer   Answer
 }
 
 // Comparison compares the lines that it is given. Its memory doesn't grow with their number, unless it keeps all

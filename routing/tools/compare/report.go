@@ -40,7 +40,8 @@ func (t *Totals) add(v Verdict, requests int64) {
 type Route struct {
 	routeKey
 	Totals
-	Results []*Result `json:"results"` // differences first
+	Counting string    `json:"counting,omitempty"` // which of its requests count as downloads
+	Results  []*Result `json:"results"`            // differences first
 
 	sample []*entry // for the old server
 }
@@ -88,7 +89,7 @@ func (e *Example) key() exampleKey {
 func (c *Comparison) routeOf(e *entry) *Route {
 	key := routeKey{Domain: parseURL(e.URL).Host, Owner: e.ours.Owner, Package: e.ours.Package, Route: e.ours.Route}
 	if c.routes[key] == nil {
-		c.routes[key] = &Route{routeKey: key}
+		c.routes[key] = &Route{routeKey: key, Counting: e.ours.Counting}
 	}
 	return c.routes[key]
 }

@@ -1,0 +1,37 @@
+package variables
+
+import "testing"
+
+func TestReferrersKeepOnlyHarmlessParameters(t *testing.T) {
+	for address, want := range map[string]string{
+		"https://app.example/reset?resetKey=Zx81&email=kim%40example.org": "https://app.example/reset",
+		"https://news.example/item?id=41234567&auth=9f8e":                 "https://news.example/item?id=41234567",
+		"https://app.example/invite?id=9f8e7d6c":                          "https://app.example/invite",
+		"https://wiki.example/index.php?title=Help:Caf%C3%A9&oldid=7":     "https://wiki.example/index.php?title=Help:Caf%C3%A9",
+		"https://a.example/?q=kim&utm_source=mail&utm_campaign=May+news":  "https://a.example/?utm_source=mail&utm_campaign=May+news",
+		"https://a.example/?utm_term=kim%40example.org&ref=kim@b.example": "https://a.example/",
+		"https://a.example/?ref=https%3A%2F%2Fb.example%2F%3Ftoken%3Dx":   "https://a.example/",
+		"https://kim:secret@a.example/docs#access_token=x":                "https://a.example/docs",
+		"android-app://com.example.mail/":                                 "android-app://com.example.mail/",
+		"-":                                                               "",
+	} {
+		if got := Referer(address); got != want || Referer(got) != got {
+			t.Errorf("Referer(%s) = %s, want %s", address, got, want)
+		}
+	}
+}
+
+func TestSentPagesLoseOnlyCredentials(t *testing.T) {
+	for page, want := range map[string]string{
+		"https://a.example/reset?token=x&step=2":                "https://a.example/reset?step=2",
+		"https://a.example/?key=blue&code=de&tokens=7":          "https://a.example/?key=blue&code=de&tokens=7",
+		"https://a.example/back#accessToken=x&state=1":          "https://a.example/back#state=1",
+		"https://a.example/login?next=%2Freset%3Ftoken%3Dx&a=1": "https://a.example/login?a=1",
+		"https://a.example/f?X-Amz-Signature=x":                 "https://a.example/f",
+		"README":                                                "README",
+	} {
+		if got := SentPage(page); got != want {
+			t.Errorf("SentPage(%s) = %s, want %s", page, got, want)
+		}
+	}
+}

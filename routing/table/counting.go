@@ -1,0 +1,205 @@
+package table
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
+)
+
+// File packages are also link shorteners, so a route that names its file counts, whatever that is. That changes if another
+// route serves the project's builds: then pages, feeds and install scripts would be added to its downloads. Only the owner
+// knows whether that is wanted, so these routes get a warning. Only files with a name such as latest-version stop counting.
+
+// routeFile is what a route serves, as far as the route alone tells.
+type routeFile struct {
+	chosen   bool // clients choose the file, so the other fields mean nothing
+	kind     variables.FileKind
+	audience variables.Audience
+	isIndex  bool // its name keeps it from counting in any package
+}
+
+// isDownloadRoute reports whether a route leads to files.
+func isDownloadRoute(p *catalog.Package, r *Rule) bool {
+	return p.Type == catalog.File && r.Route != nil && r.Route.OutgoingURL != nil && r.Route.Kind != catalog.CheckRoute
+}
+
+// typicalValues stand for the variables that say something about a file.
+var typicalValues = map[string]string{
+	variables.Version: "1.0", variables.Platform: "linux", variables.OS: "linux", "arch": "amd64", "ext": "zip", "extension": "zip",
+}
+
+// sampleOf fills the variables of a template.
+func sampleOf(template string, overrides map[string]string) string {
+	return expression.ReplaceAllStringFunc(template, func(variable string) string {
+		name := strings.Trim(variable, "{}+*/.")
+		value := cmp.Or(typicalValues[cmp.Or(overrides[name], name)], "x")
+
+		switch operator := variable[1]; operator {
+		case '?', '&', '#':
+			return ""
+		case '/', '.':
+			return string(operator) + value
+		}
+		return value
+	})
+}
+
+// file classifies the file of a download route.
+func (r *Rule) file() routeFile {
+	outgoing := *r.Route.OutgoingURL
+	if r.ChosenFile || r.byQuery && choosesFile(wholeLastVariable(outgoing)) {
+		return routeFile{chosen: true}
+	}
+
+	address, query, _ := strings.Cut(sampleOf(outgoing, r.Overrides), "?")
+	address, _, _ = strings.Cut(address, "#")
+	f := variables.File{Target: "/" + afterSlashes(address, 3)}
+	if r.Kind != RegexpRule {
+		f.Path, _, _ = strings.Cut(sampleOf(r.Route.IncomingPath, r.Overrides), "?")
+	}
+	kind, audience := variables.Classify(f)
+
+	isIndex := event.FileReason(f.Path, "") != "" || !variables.HasExtension(f.Path) && event.FileReason(f.Target, "") != ""
+
+	// /latest?os=linux has no name of a build, but selects one.
+	selectsBuild := len(r.Route.PlatformURLs) > 0 || variables.NamesBuild(query)
+	if selectsBuild && !isIndex && !variables.HasExtension(f.Target) {
+		return routeFile{kind: variables.Program, audience: variables.Everyone}
+	}
+	return routeFile{kind: kind, audience: audience, isIndex: isIndex}
+}
+
+// servesBuilds reports whether any of a package's rules leads to programs, or to files that clients choose.
+func servesBuilds(rules []*Rule) bool {
+	return slices.ContainsFunc(rules, func(r *Rule) bool {
+		if !isDownloadRoute(r.Package, r) || r.Route.Counts != nil && !*r.Route.Counts {
+			return false
+		}
+		f := r.file()
+		return f.chosen || f.kind == variables.Program
+	})
+}
+
+// markPolled sets [Rule.IsPolled] of a package's rules.
+func markPolled(rules []*Rule) {
+	var polled []*Rule
+	for _, r := range rules {
+		// Most routes end with an extension or a variable, and a large catalog has no time to classify them.
+		if !isDownloadRoute(r.Package, r) || r.ChosenFile || !variables.MayBePolled(*r.Route.OutgoingURL) {
+			continue
+		}
+		if f := r.file(); !f.chosen && !f.isIndex && f.audience == variables.Nobody {
+			polled = append(polled, r)
+		}
+	}
+
+	if len(polled) > 0 && servesBuilds(rules) {
+		for _, r := range polled {
+			r.more().polled = true
+		}
+	}
+}
+
+// IsPolled reports whether a route leads to a file that installed programs poll, beside another one that serves downloads.
+func (r *Rule) IsPolled() bool { return r.rest != nil && r.rest.polled }
+
+// Counting says which requests of a route count as downloads, as in "no (polled file)". It is empty for other rules.
+func (r *Rule) Counting() string {
+	switch {
+	case r.Route == nil || r.Package.Type != catalog.File:
+		return ""
+	case r.Route.Kind == catalog.CheckRoute:
+		return "no (update check)"
+	case r.Route.Counts != nil && *r.Route.Counts:
+		return "always"
+	case r.Route.Counts != nil:
+		return "never"
+	case r.Route.OutgoingURL == nil:
+		return "yes"
+	}
+
+	f := r.file()
+	switch {
+	case f.chosen:
+		return "by file name"
+	case f.isIndex, r.IsPolled():
+		return "no (" + string(f.kind) + ")"
+	case r.isScriptAtRoot():
+		return "not for browsers and unknown clients (" + string(f.kind) + ")"
+	}
+	return "yes (" + string(f.kind) + ")"
+}
+
+func (r *Rule) isScriptAtRoot() bool {
+	address, _, _ := strings.Cut(*r.Route.OutgoingURL, "?")
+	return r.Route.IncomingPath == "/" && variables.IsShellScript(address)
+}
+
+// countingOfFile is [Rule.Counting] for one request, which the route redirects to location.
+func (m *Match) countingOfFile(escapedPath, location string) string {
+	file := m.File(escapedPath, location)
+	if !file.Chosen || !isDownloadRoute(m.Rule.Package, m.Rule) || m.Rule.Route.Counts != nil {
+		return m.Rule.Counting()
+	}
+
+	f := variables.File{Path: file.Path, Target: file.Target, Chosen: true, Package: m.Rule.Package.Name}
+	for _, v := range m.Vars {
+		if cmp.Or(m.Rule.Overrides[v.Name], v.Name) == variables.Version {
+			f.Version = v.Value
+		}
+	}
+	kind, audience := variables.Classify(f)
+	return audiences[audience] + " (" + string(kind) + ")"
+}
+
+var audiences = map[variables.Audience]string{
+	variables.Nobody:            "no",
+	variables.Tools:             "only for tools such as curl",
+	variables.ToolsAndLibraries: "only for tools and libraries",
+	variables.Everyone:          "yes",
+}
+
+// CountingOfRoutes returns [Rule.Counting] of each route of a package, by the route's ID.
+func CountingOfRoutes(p *catalog.Package) map[string]string {
+	counting := map[string]string{}
+	for _, r := range compilePackage(p, nil) {
+		if r.Route != nil {
+			counting[r.Route.ID] = r.Counting()
+		}
+	}
+	return counting
+}
+
+// doubts says why a kind of file may not belong among the downloads of builds.
+var doubts = map[variables.FileKind]string{
+	variables.PageOrPart:    "seems to lead to a page, and each visit counts as a download",
+	variables.Polled:        "leads to a file that programs may poll, and each request counts as a download",
+	variables.InstallScript: "leads to an install script, so an installation counts twice if the script downloads from this package",
+}
+
+// CountsRemedy ends the warning about a route that may count what is no download. Forms have other words for the key.
+const CountsRemedy = "set counts to false to leave it out, or to true to keep counting it"
+
+// doubtfulCounts returns a warning for each route whose owner should decide whether it counts.
+func doubtfulCounts(p *catalog.Package) map[*catalog.Route]string {
+	rules := compilePackage(p, nil)
+	if !servesBuilds(rules) {
+		return nil
+	}
+
+	warnings := map[*catalog.Route]string{}
+	for _, r := range rules {
+		if !isDownloadRoute(p, r) || r.Route.Counts != nil || r.IsPolled() {
+			continue
+		}
+		f := r.file()
+		if doubt := doubts[f.kind]; doubt != "" && !f.isIndex {
+			warnings[r.Route] = doubt + "; " + CountsRemedy
+		}
+	}
+	return warnings
+}

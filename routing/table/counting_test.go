@@ -1,0 +1,53 @@
+package table
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestWhatRoutesCountAndWhenTheOwnerIsAsked(t *testing.T) {
+	const builds = "/dl/{version}/{platform}.tgz /{version}/{platform}.tgz"
+
+	for _, tt := range []struct {
+		route, counting string
+		asks            bool // beside builds
+	}{
+		{"/mac /Rocket.dmg", "yes (program)", false},
+		{"/rocket.sh /Rocket-1.2-Linux.sh", "yes (program)", false},
+		{"/get?os={platform} /latest?os={platform}", "yes (program)", false},
+		{"/cities /cities.csv", "yes (data file)", false},
+		{"/{version}/schema.json /{version}/schema.json", "yes (data file)", false},
+		{"/files/* /*", "by file name", false},
+		{"/get?file={file} /{file}", "by file name", false},
+		{"/key /acme.gpg", "no (companion file)", false},
+		{"/newest /api/releases/latest", "no (polled file)", false},
+
+		{"/docs /manual", "yes (page)", true},
+		{"/notes /acme/rocket/releases/tag/v1.2", "yes (page)", true},
+		{"/guide /1.2/guide.html", "yes (page)", true},
+		{"/registry.json /registry.json", "yes (polled file)", true},
+		{"/install.ps1 /1.2/install.ps1", "yes (install script)", true},
+		{"/ /get.sh", "not for browsers and unknown clients (install script)", true},
+	} {
+		t.Run(tt.route, func(t *testing.T) {
+			p := written(tt.route, builds)
+			if got := CountingOfRoutes(p)[p.Routes[0].ID]; got != tt.counting {
+				t.Errorf("got %q, want %q", got, tt.counting)
+			}
+
+			asks := func() bool { return strings.Contains(strings.Join(RouteWarnings(p), "\n"), "set counts") }
+			if asks() != tt.asks {
+				t.Errorf("got the warnings %q", RouteWarnings(p))
+			}
+
+			p.Routes[0].Counts = new(true)
+			if asks() {
+				t.Error("the warning stays although the route has counts")
+			}
+
+			if p = written(tt.route); asks() {
+				t.Error("a package without builds gets the warning")
+			}
+		})
+	}
+}

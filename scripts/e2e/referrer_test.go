@@ -1,0 +1,60 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
+)
+
+func TestPrivateParametersOfAPageAreStoredNowhere(t *testing.T) {
+	t.Parallel()
+	const token, mailbox, campaign = "Jq4wT8zLm2Xc", "robin.okafor", "spring-k7Vd"
+	tab := openTab(t)
+
+	archive, passphrase := t.TempDir(), writeTemp(t, "passphrase", "correct horse battery\n")
+	n := harness.StartNode(t)
+	n.Apply(`{organizations: [{name: acme}], pixels: [{owner: acme, name: site, id: px-site}]}`)
+
+	_, port, _ := strings.Cut(n.Gateway, ":")
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `<!DOCTYPE html><img referrerpolicy="no-referrer-when-downgrade" src="http://static.gateway.localhost:%s/a.png?x-pxid=px-site">`, port)
+	}))
+	defer site.Close()
+
+	steps(t, tab, chromedp.Navigate(site.URL+"/reset?token="+token+"&mail="+mailbox+"%40example.org&utm_campaign="+campaign))
+	harness.WaitFor(t, "the view", func() error {
+		if views := n.Count("select count(*) from events"); views != 1 {
+			return fmt.Errorf("there are %d events", views)
+		}
+		return nil
+	})
+	if spool := readFiles(t, n.Dir); !strings.Contains(spool, campaign) || strings.Contains(spool, token) || strings.Contains(spool, mailbox) {
+		t.Error("the data directory should have the campaign, and neither the token nor the address")
+	}
+
+	// Backups and archives are compressed, so they are restored to be searched.
+	backup := filepath.Join(t.TempDir(), "backup")
+	n.Run("backup", backup, "--passphrase-file", passphrase)
+	restartWith(n, "--archive-url="+archive, "--archive-passphrase-file="+passphrase)
+	awaitRound(t, n)
+	n.Stop()
+
+	for _, source := range []string{backup, archive} {
+		empty := &harness.Node{Dir: t.TempDir()}
+		if out, err := empty.Try("restore", source, "--passphrase-file", passphrase); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+
+		rows := fmt.Sprint(harness.StartNodeWith(t, harness.NodeOptions{Dir: empty.Dir}).SQL("from events"))
+		if !strings.Contains(rows, "/reset?utm_campaign="+campaign) || strings.Contains(rows, token) || strings.Contains(rows, mailbox) {
+			t.Errorf("%s has %s", source, rows)
+		}
+	}
+}
