@@ -30,7 +30,39 @@ func newErasure(e *catalog.Erasure) erasure {
 	return parsed
 }
 
-// Erase removes the erased variables of an event's package, and their values from other fields. Nil rules erase nothing.
+func (r *Rules) addErasure(e *catalog.Erasure) {
+	if e.PixelID != "" {
+		r.pixelErasures[e.PixelID] = append(r.pixelErasures[e.PixelID], newErasure(e))
+	} else {
+		r.erasures[e.PackageID] = append(r.erasures[e.PackageID], newErasure(e))
+	}
+}
+
+// erasuresOf returns those of an event's package and pixel.
+func (r *Rules) erasuresOf(e *event.Event) []erasure {
+	return append(slices.Clip(r.erasures[e.PackageID]), r.pixelErasures[e.PixelID]...)
+}
+
+// scope selects the rows that may have the variable, or the parameter in a URL.
+func (x erasure) scope() Scope {
+	column, id := "package_id", x.PackageID
+	if x.PixelID != "" {
+		column, id = "pixel_id", x.PixelID
+	}
+
+	parameter := x.Variable + "="
+	if hasSeveralSpellings := url.QueryEscape(x.Variable) != x.Variable; hasSeveralSpellings {
+		parameter = "="
+	}
+	return Scope{
+		Condition: column + " = ? AND (map_contains(variables, ?) OR contains(referer, ?) OR contains(page, ?))",
+		Args:      []string{id, x.Variable, parameter, parameter},
+		Erases:    true,
+	}
+}
+
+// Erase removes the erased variables of an event's package and pixel, their values from other fields, and the parameters of
+// their names from its URLs. Nil rules erase nothing.
 func (r *Rules) Erase(e *event.Event) {
 	if r != nil {
 		r.erase(e, e.Owner)
@@ -39,20 +71,38 @@ func (r *Rules) Erase(e *event.Event) {
 
 // erase is [Rules.Erase] for an event that may have another owner today.
 func (r *Rules) erase(e *event.Event, owner string) {
-	for _, x := range r.erasures[e.PackageID] {
-		isErased := func(v event.Variable) bool { return v.Name == x.Variable }
-		if !slices.ContainsFunc(e.Variables, isErased) {
-			continue
-		}
-
-		value := e.Variable(x.Variable)
-		e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), isErased)
-		if value != "" {
-			e.Path = x.pathWithout(e, value)
-			x.clearColumns(e, value)
-			r.hide(e, owner, x.Variable, value)
-		}
+	for _, x := range r.erasuresOf(e) {
+		r.eraseVariable(e, owner, x)
+		r.eraseParameter(e, owner, x.Variable)
 	}
+}
+
+func (r *Rules) eraseVariable(e *event.Event, owner string, x erasure) {
+	isErased := func(v event.Variable) bool { return v.Name == x.Variable }
+	if !slices.ContainsFunc(e.Variables, isErased) {
+		return
+	}
+
+	value := e.Variable(x.Variable)
+	e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), isErased)
+	if value != "" {
+		e.Path = x.pathWithout(e, value)
+		x.clearColumns(e, value)
+		r.hide(e, owner, x.Variable, value)
+	}
+}
+
+// eraseParameter removes a parameter from the referrer and the page.
+func (r *Rules) eraseParameter(e *event.Event, owner, name string) {
+	referer, page := variables.WithoutParameterNamed(e.Referer, name), variables.WithoutParameterNamed(e.Page, name)
+	if referer == e.Referer && page == e.Page {
+		return
+	}
+
+	before := *e
+	e.Referer = referer
+	privacy.SetPage(e, page)
+	r.keepExclusions(e, &before, owner)
 }
 
 // HideErased hides the values of erased variables that a request had, but that its event doesn't record.
@@ -62,7 +112,7 @@ func (r *Rules) HideErased(e *event.Event, sent []event.Variable) {
 	}
 
 	for _, v := range sent {
-		isErased := slices.ContainsFunc(r.erasures[e.PackageID], func(x erasure) bool { return x.Variable == v.Name })
+		isErased := slices.ContainsFunc(r.erasuresOf(e), func(x erasure) bool { return x.Variable == v.Name })
 		if isErased && v.Value != "" && e.Variable(v.Name) == "" {
 			r.hide(e, e.Owner, v.Name, v.Value)
 		}
@@ -75,11 +125,15 @@ func (r *Rules) hide(e *event.Event, owner, name, value string) {
 	e.Referer, e.Page = variables.WithoutParameter(e.Referer, value), variables.WithoutParameter(e.Page, value)
 	privacy.HideValue(e, name, value)
 	keepCommonTexts(e, &before, value)
+	r.keepExclusions(e, &before, owner)
+}
 
-	// No count may change. The catalog has these values anyway.
+// keepExclusions restores the fields by which an exclusion filters, if the event would count differently without them. No count
+// may change, and the catalog has these values anyway.
+func (r *Rules) keepExclusions(e, before *event.Event, owner string) {
 	for _, x := range r.exclusions[owner] {
-		if x.events.Has(e) != x.events.Has(&before) {
-			x.events.RestoreFiltered(e, &before)
+		if x.events.Has(e) != x.events.Has(before) {
+			x.events.RestoreFiltered(e, before)
 		}
 	}
 }

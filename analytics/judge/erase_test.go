@@ -43,3 +43,25 @@ func TestAShortErasedValueOfALoggedQueryLeavesTheReferrer(t *testing.T) {
 		t.Errorf("got %s", e.Referer)
 	}
 }
+
+func TestAnErasureRemovesItsParameterFromURLs(t *testing.T) {
+	rules := rulesOf(t,
+		catalog.Op{Pixel: &catalog.Pixel{ID: "px", Owner: "acme", Name: "site"}},
+		catalog.Op{Erasure: &catalog.Erasure{ID: "e1", PackageID: "p", Variable: "user[mail]"}},
+		catalog.Op{Erasure: &catalog.Erasure{ID: "e2", PixelID: "px", Variable: "code"}},
+	)
+
+	const address = "https://a.example/?user%5Bmail%5D=kim&code=7&barcode=8"
+	for _, tt := range []struct{ packageID, pixelID, want string }{
+		{"p", "", "https://a.example/?code=7&barcode=8"},
+		{"", "px", "https://a.example/?user%5Bmail%5D=kim&barcode=8"},
+		{"p", "px", "https://a.example/?barcode=8"},
+		{"", "other", address},
+	} {
+		e := event.Event{PackageID: tt.packageID, PixelID: tt.pixelID, Referer: address, Page: address, Variables: variablesOf("page", address)}
+		rules.Judge(&e, "acme", "")
+		if e.Referer != tt.want || e.Page != tt.want || e.Variable("page") != tt.want {
+			t.Errorf("%+v: got %s, %s and %v", tt, e.Referer, e.Page, e.Variables)
+		}
+	}
+}

@@ -18,27 +18,29 @@ import (
 
 // Rules are the parts of a catalog by which events are judged. They are immutable.
 type Rules struct {
-	version    uint64
-	erasures   map[string][]erasure        // by package ID, the oldest first
-	networks   map[uint32]*catalog.Network // by ASN
-	versions   map[string][]string         // by owner: the variables that count as the version, sorted
-	exclusions map[string][]exclusion      // by owner
-	ranges     map[string][]addressRange   // by owner
+	version       uint64
+	erasures      map[string][]erasure        // by package ID, the oldest first
+	pixelErasures map[string][]erasure        // by pixel ID, the oldest first
+	networks      map[uint32]*catalog.Network // by ASN
+	versions      map[string][]string         // by owner: the variables that count as the version, sorted
+	exclusions    map[string][]exclusion      // by owner
+	ranges        map[string][]addressRange   // by owner
 }
 
 // New returns the rules of a catalog.
 func New(view *catalog.View) *Rules {
 	r := &Rules{
-		version:    view.Version(),
-		erasures:   map[string][]erasure{},
-		networks:   map[uint32]*catalog.Network{},
-		versions:   map[string][]string{},
-		exclusions: map[string][]exclusion{},
-		ranges:     map[string][]addressRange{},
+		version:       view.Version(),
+		erasures:      map[string][]erasure{},
+		pixelErasures: map[string][]erasure{},
+		networks:      map[uint32]*catalog.Network{},
+		versions:      map[string][]string{},
+		exclusions:    map[string][]exclusion{},
+		ranges:        map[string][]addressRange{},
 	}
 
 	for e := range view.Erasures() {
-		r.erasures[e.PackageID] = append(r.erasures[e.PackageID], newErasure(e))
+		r.addErasure(e)
 	}
 	for n := range view.Networks() {
 		if n.CIDR == "" {
@@ -125,11 +127,12 @@ type Outcome struct {
 	fields              judged
 	recorded, exclusion string
 	variables           int // an erasure reduces their number
+	referer, page       string
 }
 
 // OutcomeOf returns the outcome for an event and the result of its last judgement.
 func OutcomeOf(e *event.Event, recorded string) Outcome {
-	return Outcome{judgedOf(e), recorded, e.Exclusion, len(e.Variables)}
+	return Outcome{judgedOf(e), recorded, e.Exclusion, len(e.Variables), e.Referer, e.Page}
 }
 
 // fillVersion gives an event without a version that of a variable. Pulls keep theirs, because it decides which of

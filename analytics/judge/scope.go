@@ -44,13 +44,9 @@ func (r *Rules) Scopes(names *report.Names) []Scope {
 		{Condition: "company IS NOT NULL AND ? <> ''", Args: []string{company.Digest()}, OnlyExcludes: true},
 	}
 
-	for packageID, erasures := range r.erasures {
-		for _, x := range erasures {
-			scopes = append(scopes, Scope{
-				Condition: "package_id = ? AND map_contains(variables, ?)",
-				Args:      []string{packageID, x.Variable},
-				Erases:    true,
-			})
+	for _, byID := range []map[string][]erasure{r.erasures, r.pixelErasures} {
+		for _, erasures := range byID {
+			scopes = append(scopes, slicesx.Map(erasures, erasure.scope)...)
 		}
 	}
 

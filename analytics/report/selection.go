@@ -17,6 +17,7 @@ import (
 type Selection struct {
 	Owner     string    `json:"owner"`
 	PackageID string    `json:"package_id,omitempty"`
+	PixelID   string    `json:"pixel_id,omitempty"`
 	ImportID  string    `json:"import_id,omitempty"`
 	From      time.Time `json:"from,omitzero"` // zero: no limit
 	To        time.Time `json:"to,omitzero"`   // the first time that isn't included; zero: no limit
@@ -41,6 +42,7 @@ func (s Selection) unfiltered(owned string, args []any) Statement {
 	rows.Add("type IS DISTINCT FROM '" + event.FileCheck + "'") // checks of files aren't requests
 	rows.Add(owned, args...)
 	rows.equal("package_id", s.PackageID)
+	rows.equal("pixel_id", s.PixelID)
 	if s.ImportID != "" {
 		rows.Add(" AND "+OfImport, s.ImportID)
 	}
@@ -102,6 +104,7 @@ func (s *Selection) Has(e *event.Event) bool {
 	switch {
 	case e.Type == event.FileCheck,
 		s.PackageID != "" && s.PackageID != e.PackageID,
+		s.PixelID != "" && s.PixelID != e.PixelID,
 		s.ImportID != "" && !event.HasImport(e.ImportID, s.ImportID),
 		!s.From.IsZero() && at < CeilMicro(s.From),
 		!s.To.IsZero() && at >= CeilMicro(s.To):

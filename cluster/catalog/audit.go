@@ -233,8 +233,8 @@ func (v *View) auditLabel(o object) string {
 			return s.label()
 		}
 	case *Erasure:
-		if p := v.Package(o.PackageID); p != nil {
-			return o.Variable + " of " + p.label()
+		if object := v.objectOf(o); object != nil {
+			return o.Variable + " of " + object.label
 		}
 	case *Session:
 		return name(o.UserID)
@@ -292,8 +292,8 @@ func (v *View) auditOwner(o object) string {
 			return p.Owner
 		}
 	case *Erasure:
-		if p := v.Package(o.PackageID); p != nil {
-			return p.Owner
+		if object := v.objectOf(o); object != nil {
+			return object.owner
 		}
 		return o.LastOwner
 	}

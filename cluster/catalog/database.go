@@ -323,7 +323,7 @@ var schema = numbered(map[Kind][]index{
 	KindAddress:     {},
 	KindSegment:     {of(byOwner, func(s *Segment) string { return join(s.Owner, s.Name) })},
 	KindExclusion:   {of(byOwner, func(x *Exclusion) string { return join(x.Owner, x.ID) })},
-	KindErasure:     {of(byPackage, func(e *Erasure) string { return join(e.PackageID, e.ID) })},
+	KindErasure:     {of(byPackage, (*Erasure).objectKey)},
 	KindShare: {
 		of(byOwner, func(s *Share) string { return join(s.Owner, s.ID) }),
 		of(byHash, func(s *Share) string { return s.Hash }),

@@ -6,14 +6,19 @@ import (
 	"strings"
 )
 
-// Erasure removes a variable from all events of a package, stored and new ones. It is never changed or deleted, not even
-// with its package, because events may return from a spool, another node or a backup.
+// PixelErasureFormat is the format that introduced [Erasure.PixelID].
+const PixelErasureFormat = 9
+
+// Erasure removes a variable from all events of a package or a pixel, stored and new ones, and the parameter of that name from
+// their referrers and pages. It is never changed or deleted, not even with its package, because events may return from a
+// spool, another node or a backup.
 type Erasure struct {
 	ID        string `json:"id"`
-	PackageID string `json:"package_id"`
+	PackageID string `json:"package_id"`         // empty for a pixel
+	PixelID   string `json:"pixel_id,omitempty"` // empty for a package
 	Variable  string `json:"variable"`
 
-	// LastOwner is the owner of a package that was deleted before the erasure. Apply doesn't know such a package, so
+	// LastOwner is the owner of a package or pixel that was deleted before the erasure. Apply doesn't know such a package, so
 	// [View.NewErasure] sets this and Paths. Since format 8.
 	LastOwner string `json:"last_owner,omitempty"`
 
@@ -32,6 +37,32 @@ func (v *View) NewErasure(id string, p *Package, variable string) *Erasure {
 		e.Paths = p.pathsWith(variable)
 	}
 	return e
+}
+
+// NewPixelErasure returns the erasure of a variable from a pixel, which may be one of [IDs.DeletedPixel].
+func (v *View) NewPixelErasure(id string, px *Pixel, variable string) *Erasure {
+	e := &Erasure{ID: id, PixelID: px.ID, Variable: variable}
+	if v.Pixel(px.ID) == nil {
+		e.LastOwner = px.Owner
+	}
+	return e
+}
+
+// erasedObject is the package or pixel of an erasure.
+type erasedObject struct {
+	owner, label string
+	packageID    string // that its events have; may be empty for a pixel
+}
+
+// objectOf returns the package or pixel of an erasure, or nil if the catalog lacks it.
+func (v *View) objectOf(e *Erasure) *erasedObject {
+	if px := v.Pixel(e.PixelID); px != nil {
+		return &erasedObject{px.Owner, px.label(), px.PackageID}
+	}
+	if p := v.Package(e.PackageID); p != nil {
+		return &erasedObject{p.Owner, p.label(), p.ID}
+	}
+	return nil
 }
 
 // pathsWith returns [Erasure.Paths].
@@ -73,40 +104,48 @@ func (e *Erasure) check(c *checker, before object) {
 	}
 	c.required("variable", e.Variable, MaxNameBytes)
 
-	p := c.tx.Package(e.PackageID)
+	object := c.tx.objectOf(e)
 	switch {
-	case p != nil:
+	case e.PackageID != "" && e.PixelID != "":
+		c.fail("pixel_id", CodeOperationInvalid, "can't be set together with a package; erase from each separately")
+		return
+	case object != nil:
 		e.LastOwner = ""
-		e.Paths = p.pathsWith(e.Variable)
 	case e.LastOwner != "":
 		c.text("last_owner", e.LastOwner, MaxNameBytes)
-		p = &Package{ID: e.PackageID, Owner: e.LastOwner, Name: e.PackageID}
+		object = &erasedObject{e.LastOwner, e.PackageID + e.PixelID, e.PackageID}
+	case e.PixelID != "":
+		c.fail("pixel_id", CodeNotFound, "no pixel has the ID %s", quoted(e.PixelID))
+		return
 	default:
 		c.fail("package_id", CodePackageNotFound, "no package has the ID %s", quoted(e.PackageID))
 		return
 	}
 
+	if p := c.tx.Package(e.PackageID); p != nil {
+		e.Paths = p.pathsWith(e.Variable)
+	}
 	e.CountedAs = ""
-	if org := c.tx.Organization(p.Owner); org != nil {
+	if org := c.tx.Organization(object.owner); org != nil {
 		e.CountedAs = org.VariableOverrides[e.Variable]
 	}
 
-	e.checkOthers(c, p)
+	e.checkOthers(c, object)
 }
 
-// checkOthers compares a new erasure with the other corrections of its package.
-func (e *Erasure) checkOthers(c *checker, p *Package) {
+// checkOthers compares a new erasure with the other corrections of its package or pixel.
+func (e *Erasure) checkOthers(c *checker, object *erasedObject) {
 	count := 1
-	for other := range c.tx.ErasuresOf(p.ID) {
+	for other := range c.tx.erasuresBeside(e) {
 		count++
 		if other.Variable == e.Variable && other.ID != e.ID {
-			c.fail("variable", CodeDuplicate, "is already erased from %s", quoted(p.label()))
+			c.fail("variable", CodeDuplicate, "is already erased from %s", quoted(object.label))
 		}
 	}
 	c.count("", count, MaxErasures, "erased variables", "stop sending such variables, or use a new package")
 
-	for x := range c.tx.ExclusionsOf(p.Owner) {
-		if e.breaks(x, p) {
+	for x := range c.tx.ExclusionsOf(object.owner) {
+		if e.breaks(x, object) {
 			c.fail("variable", CodeOperationInvalid, "exclusion %s filters by this variable or by what it fills, and would exclude other events without it; delete that exclusion first", quoted(x.ID))
 		}
 	}
@@ -115,10 +154,31 @@ func (e *Erasure) checkOthers(c *checker, p *Package) {
 // Erasure returns the erasure with an ID, or nil.
 func (v *View) Erasure(id string) *Erasure { return get[Erasure](v, byID, id) }
 
-// Erasures returns those of all packages, ordered by ID.
+// Erasures returns those of all packages and pixels, ordered by ID.
 func (v *View) Erasures() iter.Seq[*Erasure] { return list[Erasure](v, byID, "") }
 
 // ErasuresOf returns the erasures of a package, ordered by ID.
 func (v *View) ErasuresOf(packageID string) iter.Seq[*Erasure] {
 	return list[Erasure](v, byPackage, join(packageID, ""))
+}
+
+// ErasuresOfPixel returns the erasures that name a pixel, ordered by ID. Those of its package apply to it too.
+func (v *View) ErasuresOfPixel(pixelID string) iter.Seq[*Erasure] {
+	return list[Erasure](v, byPackage, join("", pixelID, ""))
+}
+
+// erasuresBeside returns the erasures of the same package or pixel as e.
+func (v *View) erasuresBeside(e *Erasure) iter.Seq[*Erasure] {
+	if e.PixelID != "" {
+		return v.ErasuresOfPixel(e.PixelID)
+	}
+	return v.ErasuresOf(e.PackageID)
+}
+
+// objectKey orders erasures by their package or pixel.
+func (e *Erasure) objectKey() string {
+	if e.PixelID != "" {
+		return join("", e.PixelID, e.ID)
+	}
+	return join(e.PackageID, e.ID)
 }

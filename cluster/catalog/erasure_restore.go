@@ -9,7 +9,7 @@ import (
 func (v *View) ErasuresMissingIn(other *View) (missing []*Erasure) {
 	for e := range v.Erasures() {
 		sameVariable := func(o *Erasure) bool { return o.Variable == e.Variable }
-		known := other.Erasure(e.ID) != nil || slices.ContainsFunc(slices.Collect(other.ErasuresOf(e.PackageID)), sameVariable)
+		known := other.Erasure(e.ID) != nil || slices.ContainsFunc(slices.Collect(other.erasuresBeside(e)), sameVariable)
 		if !known {
 			missing = append(missing, e)
 		}
@@ -30,8 +30,7 @@ func (v *View) WithErasuresOf(replaced *View) (_ *View, dropped []*Exclusion) {
 
 	isBroken := func(x *Exclusion) bool {
 		return slices.ContainsFunc(erasures, func(e *Erasure) bool {
-			p := cmp.Or(v.Package(e.PackageID), replaced.Package(e.PackageID))
-			return e.breaks(x, p)
+			return e.breaks(x, cmp.Or(v.objectOf(e), replaced.objectOf(e), &erasedObject{packageID: e.PackageID}))
 		})
 	}
 
@@ -45,11 +44,12 @@ func (v *View) WithErasuresOf(replaced *View) (_ *View, dropped []*Exclusion) {
 	return next, dropped
 }
 
-// breaks reports whether an exclusion would select other events of p, the erasure's package, which may be nil. Without the
+// breaks reports whether an exclusion would select other events of the erasure's package or pixel. Without the
 // variable, "variable:env!=production" would match all events, and "variable:env=test" none.
-func (e *Erasure) breaks(x *Exclusion, p *Package) bool {
-	coversOwner := x.PackageID == "" && p != nil && x.Owner == p.Owner
-	if !coversOwner && x.PackageID != e.PackageID {
+func (e *Erasure) breaks(x *Exclusion, object *erasedObject) bool {
+	coversOwner := x.PackageID == "" && x.Owner == object.owner
+	coversPackage := x.PackageID != "" && x.PackageID == object.packageID
+	if !coversOwner && !coversPackage {
 		return false
 	}
 	return x.hasFilter(variableFilter+e.Variable) || slices.ContainsFunc(filledFilters[e.Column()], x.hasFilter)

@@ -57,6 +57,8 @@ var features = []feature{
 
 	{PackageCorrectionsFormat, "erasure from a deleted package", func(op *Op) bool { return op.Erasure != nil && op.Erasure.LastOwner != "" }},
 
+	{PixelErasureFormat, "erasure from a pixel", func(op *Op) bool { return op.Erasure != nil && op.Erasure.PixelID != "" }},
+
 	{ReadyFormat, "ready domain", func(op *Op) bool { return op.Domain != nil && op.Domain.State == Ready }},
 
 	{SharingFormat, "link to all packages", func(op *Op) bool { return op.Share != nil && op.Share.AllPackages }},

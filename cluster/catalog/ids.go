@@ -130,6 +130,16 @@ func (ids *IDs) DeletedPackage(id string) *Package {
 	return p
 }
 
+// DeletedPixel returns a deleted pixel with only its ID, and the owner and name of [IDs.Deleted], or nil.
+func (ids *IDs) DeletedPixel(id string) *Pixel {
+	if ids.deleted[id].kind != KindPixel || ids.view.Pixel(id) != nil {
+		return nil
+	}
+
+	owner, name := ids.Deleted(id)
+	return &Pixel{ID: id, Owner: owner, Name: name}
+}
+
 // DeletedPackages returns the deleted packages of an owner, or of all for "", ordered by name.
 func (ids *IDs) DeletedPackages(owner string) (list []*Package) {
 	for id := range ids.packages {

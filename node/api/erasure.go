@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"iter"
 	"net/http"
 	"slices"
@@ -9,11 +10,13 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Erasure permanently removes a variable from all events of a package.
+// Erasure permanently removes a variable from all events of a package or a pixel.
 type Erasure struct {
 	ID        string `json:"id"`
-	PackageID string `json:"package_id"`
+	PackageID string `json:"package_id" doc:"Empty for a pixel"`
 	Package   string `json:"package" doc:"Name of the package"`
+	PixelID   string `json:"pixel_id,omitempty"`
+	Pixel     string `json:"pixel,omitempty" doc:"Name of the pixel"`
 	Variable  string `json:"variable"`
 	Note      string `json:"note" doc:"When the variable leaves the nodes, and which copies keep it"`
 	CreatedAt Time   `json:"created_at"`
@@ -22,7 +25,8 @@ type Erasure struct {
 // ErasureBody is the request body to erase a variable.
 type ErasureBody struct {
 	Package  string `json:"package,omitempty" doc:"ID of the package, or its name if it is unique. It may be deleted"`
-	Variable string `json:"variable,omitempty" doc:"Name of the variable, such as email"`
+	Pixel    string `json:"pixel,omitempty" doc:"Instead of a package: ID or name of a pixel. It may be deleted"`
+	Variable string `json:"variable,omitempty" doc:"Name of the variable, such as email. Referrers and pages lose the parameter of this name"`
 }
 
 var erasures = resource[catalog.Erasure, Erasure]{
@@ -32,10 +36,10 @@ var erasures = resource[catalog.Erasure, Erasure]{
 
 func (a *API) erasures() {
 	const tag, path = "Corrections", "/v1/owners/{owner}/erasures"
-	list(a, erasures, operation{subject: ofOwner, path: path, id: "getErasures", summary: "List the variables that are erased from an owner's packages", tag: tag, ours: true}, erasuresOfOwner)
+	list(a, erasures, operation{subject: ofOwner, path: path, id: "getErasures", summary: "List the variables that are erased from an owner's packages and pixels", tag: tag, ours: true}, erasuresOfOwner)
 	register(a, operation{
 		method: http.MethodPost, status: http.StatusCreated, subject: ofOwner, path: path, id: "createErasure", tag: tag, ours: true, deletedOwners: true, check: needPerson,
-		summary: "Erase a variable from all events of a package. It can't be undone, so only a person can do it, on the package's page or on a node",
+		summary: "Erase a variable from all events of a package or pixel. It can't be undone, so only a person can do it, on the package's page or on a node",
 	}, createErasure)
 	register(a, operation{
 		method: http.MethodPost, scope: catalog.ScopeRead, subject: ofOwner, path: path + "/preview", id: "previewErasure", tag: tag, ours: true, deletedOwners: true,
@@ -44,22 +48,63 @@ func (a *API) erasures() {
 }
 
 func showErasure(c *Call, e *catalog.Erasure) Erasure {
-	shown := Erasure{ID: e.ID, PackageID: e.PackageID, Variable: e.Variable, Note: display.ErasureNote, CreatedAt: Time(e.CreatedAt)}
+	shown := Erasure{ID: e.ID, PackageID: e.PackageID, PixelID: e.PixelID, Variable: e.Variable, Note: display.ErasureNote, CreatedAt: Time(e.CreatedAt)}
 	if p := c.erasedPackage(e); p != nil {
 		shown.Package = p.Name
+	}
+	if px := c.ownPixel(e.PixelID); px != nil {
+		shown.Pixel = px.Name
 	}
 	return shown
 }
 
 func erasuresOfOwner(c *Call) iter.Seq[*catalog.Erasure] {
 	return only(c.view.Erasures(), func(e *catalog.Erasure) bool {
+		if e.PixelID != "" {
+			return c.ownPixel(e.PixelID) != nil
+		}
 		p := c.erasedPackage(e)
 		return p != nil && p.Owner == c.owner
 	})
 }
 
+// ownPixel returns the owner's pixel with an ID, or nil. It may have events, but no longer be in the catalog.
+func (c *Call) ownPixel(id string) *catalog.Pixel {
+	if id == "" {
+		return nil
+	}
+
+	px := c.view.Pixel(id)
+	if px == nil {
+		px = c.view.IDs().DeletedPixel(id)
+	}
+	if px == nil || px.Owner != c.owner {
+		return nil
+	}
+	return px
+}
+
+// erasablePixel returns the owner's pixel with an ID or a name. If the catalog has none, it may be a deleted one.
+func erasablePixel(c *Call, named string) (*catalog.Pixel, error) {
+	px := cmp.Or(c.ownPixel(named), c.view.PixelByName(c.owner, named))
+	if px == nil {
+		px = c.ownPixel(c.view.IDs().Pixel(c.owner, named))
+	}
+
+	switch {
+	case px != nil:
+		return px, nil
+	case !c.view.HasOwner(c.owner):
+		return nil, notFound()
+	}
+	return nil, invalidParameter("pixel", "names no pixel of "+c.owner+"; `tallygate get pixels "+c.owner+"` lists them")
+}
+
 // erasedPackage returns the package of an erasure, or nil if it is gone and wasn't the owner's.
 func (c *Call) erasedPackage(e *catalog.Erasure) *catalog.Package {
+	if e.PackageID == "" {
+		return nil
+	}
 	if p := c.view.Package(e.PackageID); p != nil {
 		return p
 	}
@@ -114,26 +159,40 @@ func erasablePackage(c *Call, named string) (*catalog.Package, error) {
 	return nil, err
 }
 
-func createErasure(c *Call, in *struct{ Body ErasureBody }) (*output[Erasure], error) {
-	if in.Body.Package == "" {
-		return nil, missingPackageOfErasure()
+// newErasure returns the erasure that a request describes.
+func newErasure(c *Call, id string, body ErasureBody) (*catalog.Erasure, error) {
+	switch {
+	case body.Package == "" && body.Pixel == "":
+		return nil, invalid(catalog.CodeFieldIsMissing, "package",
+			"package is missing; set it to the name or ID of the package whose events have the variable, or set pixel")
+
+	case body.Package != "" && body.Pixel != "":
+		return nil, invalidParameter("pixel", "can't be set together with package; erase from each separately")
+
+	case body.Pixel != "":
+		px, err := erasablePixel(c, body.Pixel)
+		if err != nil {
+			return nil, err
+		}
+		return c.view.NewPixelErasure(id, px, body.Variable), nil
 	}
 
+	p, err := erasablePackage(c, body.Package)
+	if err != nil {
+		return nil, err
+	}
+	return c.view.NewErasure(id, p, body.Variable), nil
+}
+
+func createErasure(c *Call, in *struct{ Body ErasureBody }) (*output[Erasure], error) {
 	e, err := erasures.create(c, func(id string) (*catalog.Erasure, []catalog.Op, error) {
-		p, err := erasablePackage(c, in.Body.Package)
-		if err != nil {
-			return nil, nil, err
-		}
-		return c.view.NewErasure(id, p, in.Body.Variable), nil, nil
+		e, err := newErasure(c, id, in.Body)
+		return e, nil, err
 	})
 	if err != nil {
 		return nil, explainOldNodes(err, "Nothing was erased")
 	}
 	return erasures.respond(c, e)
-}
-
-func missingPackageOfErasure() error {
-	return invalid(catalog.CodeFieldIsMissing, "package", "package is missing; set it to the name or ID of the package whose events have the variable")
 }
 
 // needPerson admits only the node's socket. A token or a session's cookie may be stolen, so the package's page asks for

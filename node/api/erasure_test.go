@@ -32,3 +32,21 @@ func TestOnlyAPersonCanErase(t *testing.T) {
 		env.as("", "POST", acmeErasures, body).expect(t, 422, message)
 	}
 }
+
+func TestAnErasureCanNameAPixel(t *testing.T) {
+	env := newTestEnv(t)
+	env.as("ann", "POST", "/v2/tracking-pixels/acme", `{"name":"site"}`).expect(t, 201)
+	env.api.opts.Identify = func(*http.Request) access.Identity { return access.Local }
+
+	const body = `{"pixel":"site","variable":"token"}`
+	env.as("", "POST", "/v1/owners/globex/erasures", body).expect(t, 422, "no pixel of globex")
+	env.as("", "POST", acmeErasures, `{"pixel":"site","package":"rocket","variable":"token"}`).expect(t, 422, "separately")
+	env.as("", "POST", acmeErasures, body).expect(t, 201, `"pixel":"site","variable":"token"`)
+	env.as("", "POST", acmeErasures, body).expect(t, 422, "is already erased")
+
+	// A deleted pixel keeps its events.
+	env.as("", "DELETE", "/v2/tracking-pixels/acme/"+env.catalog.View().PixelByName("acme", "site").ID, "").expect(t, 204)
+	env.as("", "POST", acmeErasures, `{"pixel":"site","variable":"email"}`).expect(t, 201)
+	env.as("", "GET", acmeErasures, "").expect(t, 200, `"pixel":"site","variable":"token"`, `"pixel":"site","variable":"email"`)
+	env.as("", "GET", "/v1/owners/globex/erasures", "").expect(t, 200, "!token")
+}

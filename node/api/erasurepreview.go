@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +23,8 @@ const (
 
 // ErasurePreview counts the stored events that have a variable.
 type ErasurePreview struct {
-	Events  int64         `json:"events" doc:"Stored events of the package that have the variable, apart from excluded ones"`
+	Events  int64         `json:"events" doc:"Stored events of the package or pixel that have the variable, apart from excluded ones"`
+	InPages int64         `json:"in_pages" doc:"Those whose page, which is usually the referrer, has a parameter of this name"`
 	Similar []VariableUse `json:"similar" nullable:"false" doc:"Variables with similar names, which the erasure leaves. The most frequent is first"`
 	Notes   []string      `json:"notes" nullable:"false" doc:"The same as sentences"`
 }
@@ -35,15 +37,12 @@ type VariableUse struct {
 
 func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePreview], error) {
 	variable := in.Body.Variable
-	if in.Body.Package == "" {
-		return nil, missingPackageOfErasure()
+	e, err := newErasure(c, "", in.Body)
+	if err != nil {
+		return nil, err
 	}
 	if variable == "" {
 		return nil, invalid(catalog.CodeFieldIsMissing, "variable", "variable is missing; set it to the name of a variable, such as email")
-	}
-	pkg, err := erasablePackage(c, in.Body.Package)
-	if err != nil {
-		return nil, err
 	}
 	if c.api.opts.Reports == nil {
 		return nil, noFigures()
@@ -53,19 +52,34 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 	defer cancel()
 
 	// Unlike the lists of variables, this includes requests that don't count.
-	hasValue := report.Filter{Dimension: report.Dimension("variable:" + variable), Values: []string{""}, Exclude: true}
-	stored, err := c.api.opts.Reports.Preview(ctx, report.Selection{Owner: c.owner, PackageID: pkg.ID, Filters: []report.Filter{hasValue}})
+	find := func(f report.Filter) (report.Preview, error) {
+		return c.api.opts.Reports.Preview(ctx, report.Selection{Owner: c.owner, PackageID: e.PackageID, PixelID: e.PixelID, Filters: []report.Filter{f}})
+	}
+	stored, err := find(report.Filter{Dimension: report.Dimension("variable:" + variable), Values: []string{""}, Exclude: true})
 	if err != nil {
 		return nil, c.reportError(err)
 	}
-	counts, err := countVariables(ctx, c.api.opts.Reports, report.Query{Owner: c.owner, PackageID: pkg.ID, From: stored.KeptFrom, Bots: true})
+	counts, err := countVariables(ctx, c.api.opts.Reports, report.Query{Owner: c.owner, PackageID: e.PackageID, PixelID: e.PixelID, From: stored.KeptFrom, Bots: true})
 	if err != nil {
 		return nil, c.reportError(err)
 	}
 
 	// Only counts includes events in which the variable is empty.
 	out := ErasurePreview{Events: max(stored.Total().Requests, counts[variable]), Similar: similarVariables(variable, counts)}
-	out.Notes = append(out.sentences(variable), c.sealedNotes(time.Time{}, time.Time{})...)
+
+	for _, separator := range []string{"?", "&"} {
+		inPages, err := find(report.Filter{Dimension: report.ByPage, Contains: separator + url.QueryEscape(variable) + "="})
+		if err != nil {
+			return nil, c.reportError(err)
+		}
+		out.InPages += inPages.Total().Requests
+	}
+
+	object := "package"
+	if e.PixelID != "" {
+		object = "pixel"
+	}
+	out.Notes = append(out.sentences(variable, object), c.sealedNotes(time.Time{}, time.Time{})...)
 	return &output[ErasurePreview]{Body: out}, nil
 }
 
@@ -106,19 +120,26 @@ func namesResemble(typed, name string) bool {
 	return contains(name, typed) || contains(typed, name) || syntax.Nearest(typed, append(words, name)) != ""
 }
 
-func (p ErasurePreview) sentences(variable string) []string {
-	first := fmt.Sprintf("The variable %q is in %s of this package.", variable, display.Plural(p.Events, "stored event", "stored events"))
-	if p.Events == 0 {
-		first = fmt.Sprintf("No stored event of this package has the variable %q, unless it is excluded. Check the spelling. "+
-			"Erasing it anyway removes it from new events.", variable)
+// sentences describes a preview. object is "package" or "pixel".
+func (p ErasurePreview) sentences(variable, object string) (list []string) {
+	stored := func(n int64) string { return display.Plural(n, "stored event", "stored events") }
+	if p.Events > 0 {
+		list = append(list, fmt.Sprintf("The variable %q is in %s of this %s.", variable, stored(p.Events), object))
+	}
+	if p.InPages > 0 {
+		list = append(list, fmt.Sprintf("The parameter %q is in the page of %s of this %s.", variable, stored(p.InPages), object))
+	}
+	if len(list) == 0 {
+		list = append(list, fmt.Sprintf("No stored event of this %s has the variable %q, unless it is excluded. Check the spelling. "+
+			"Erasing it anyway removes it from new events.", object, variable))
 	}
 	if len(p.Similar) == 0 {
-		return []string{first}
+		return list
 	}
 
 	var names []string
 	for _, use := range p.Similar {
 		names = append(names, fmt.Sprintf("%q (%s)", use.Variable, display.Plural(use.Events, "event", "events")))
 	}
-	return []string{first, "Variables with similar names are not erased: " + strings.Join(names, ", ") + "."}
+	return append(list, "Variables with similar names are not erased: "+strings.Join(names, ", ")+".")
 }

@@ -99,9 +99,10 @@ func excludedText(total api.ExcludedCounts) string {
 func (c *createCommand) announceErasure(ctx context.Context, env *environment, t target, fields map[string]any) error {
 	variable, _ := fields["variable"].(string)
 	pkg, _ := fields["package"].(string)
+	pixel, _ := fields["pixel"].(string)
 	switch {
-	case variable == "" || pkg == "":
-		return usage("an erasure needs package and variable; for example: tallygate create erasure acme package=rocket variable=email")
+	case variable == "" || pkg == "" && pixel == "":
+		return usage("an erasure needs package and variable, or pixel and variable; for example: tallygate create erasure acme package=rocket variable=email")
 	case c.Addr != "":
 		return errNeedsPerson
 	}
@@ -119,7 +120,7 @@ func (c *createCommand) announceErasure(ctx context.Context, env *environment, t
 		fmt.Fprintln(env.stderr, note)
 	}
 
-	return c.confirmErasure(ctx, env, isTerminal(env.stdin), pkg, variable)
+	return c.confirmErasure(ctx, env, isTerminal(env.stdin), cmp.Or(pkg, pixel), variable)
 }
 
 // confirmErasure says that an erasure is final. It returns an error unless --yes is given or the user agrees at a terminal.

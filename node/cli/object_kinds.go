@@ -31,7 +31,7 @@ type objectKind struct {
 var objectKinds = []objectKind{
 	{names: []string{"package", "packages"}, within: []string{"OWNER"}, path: "/v2/packages/%s", item: "PACKAGE", section: "packages", columns: []string{"id", "type", "name", "website", "updated_at"}},
 	{names: []string{"domain", "domains"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/domains", item: "ID", name: "name", columns: []string{"id", "name", "state", "verification_code"}, namedByDomain: true, noUpdate: true},
-	{names: []string{"route", "routes"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/routes", item: "ID", name: "incoming_path", columns: []string{"id", "kind", "incoming_path", "outgoing_url"}},
+	{names: []string{"route", "routes"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/routes", item: "ID", name: "incoming_path", columns: []string{"id", "kind", "incoming_path", "outgoing_url", "counting"}},
 	{names: []string{"permission", "permissions"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/permissions", item: "USER", columns: []string{"username", "permission_level"}, noUpdate: true},
 	{names: []string{"pixel", "pixels"}, within: []string{"OWNER"}, path: "/v2/tracking-pixels/%s", item: "ID", section: "pixels", name: "name", columns: []string{"id", "name", "package.name", "updated_at"}},
 	{names: []string{"collection", "collections"}, within: []string{"OWNER"}, path: "/v2/collections/%s", item: "ID", section: "collections", name: "pattern", columns: []string{"id", "pattern", "public_domain", "backend_domain"}},
@@ -44,7 +44,7 @@ var objectKinds = []objectKind{
 	{names: []string{"package-invitation", "package-invitations"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/invitations", item: "ID", name: "email", columns: []string{"id", "role", "email", "expires_at", "secret"}, noUpdate: true},
 	{names: []string{"network", "networks"}, path: "/v1/networks", item: "ID", columns: []string{"id", "asn", "cidr", "network_type", "company", "company_domain", "confidence"}},
 	{names: []string{"exclusion", "exclusions"}, within: []string{"OWNER"}, path: "/v1/owners/%s/exclusions", item: "ID", columns: []string{"id", "query", "import", "cidr", "package", "from", "to", "reason"}, noUpdate: true},
-	{names: []string{"erasure", "erasures"}, within: []string{"OWNER"}, path: "/v1/owners/%s/erasures", columns: []string{"id", "package", "variable", "created_at"}, final: true},
+	{names: []string{"erasure", "erasures"}, within: []string{"OWNER"}, path: "/v1/owners/%s/erasures", columns: []string{"id", "package", "variable", "created_at", "pixel"}, final: true},
 	{names: []string{"import", "imports"}, within: []string{"OWNER"}, path: "/v2/imports/%s", item: "ID", columns: []string{"id", "status", "events_successfully_imported", "events_failed_to_import", "updated_at"}, noCreate: true, noUpdate: true, noDelete: true},
 	{names: []string{"audit"}, path: "/v1/audit", columns: []string{"number", "time", "by", "action", "kind", "owner", "name"}, noCreate: true, noUpdate: true, noDelete: true},
 }

@@ -1,13 +1,16 @@
 package figures
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -15,8 +18,11 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// erasePath is the page that erases a variable from the events of a package.
+// erasePath is the page that erases a variable from the events of a package or a pixel.
 const erasePath = "/erasures/new"
+
+// pixelPrefix begins the page's parameter in if it has the ID of a pixel.
+const pixelPrefix = "pixel:"
 
 func (s *handler) mountErasures(mux *http.ServeMux) {
 	mux.Handle("GET "+erasePath, s.Show(s.eraseForm))
@@ -41,9 +47,8 @@ func (st state) eraseURL(d dimension) string {
 type erasePage struct {
 	page.Layout
 	Variable string
-	Package  *catalog.Package // nil: the user chooses one first
-	Packages []page.Choice
-	Deleted  bool   // the package is, so it has no pages
+	From     *erasable // nil: the user chooses first
+	Choices  []page.Choice
 	Erased   bool   // it is already
 	Values   string // URL of the list of the variable's values
 	Back     string
@@ -53,17 +58,66 @@ type erasePage struct {
 	No       *page.Refused
 }
 
-// erasablePackage returns a package whose variables the user may erase. Access to the package alone isn't enough.
-func (s *handler) erasablePackage(user *catalog.User, id string) (*catalog.Package, error) {
-	if p := s.Catalog().IDs().DeletedPackage(id); p != nil && s.MayEdit(user, p.Owner) {
-		return p, nil
+// erasable is a package or a pixel whose variables the user may erase.
+type erasable struct {
+	In          string // the parameter that names it
+	Owner, Name string
+	Path        string // of its page; empty for a pixel, and for a deleted package
+	Deleted     bool
+
+	pkg   *catalog.Package // one of these is nil
+	pixel *catalog.Pixel
+}
+
+// erasable returns what the parameter in names. Access to a package alone isn't enough.
+func (s *handler) erasable(user *catalog.User, in string) (*erasable, error) {
+	cat := s.Catalog()
+	id, hasPrefix := strings.CutPrefix(in, pixelPrefix)
+	if hasPrefix && cat.Package(in) == nil {
+		px := cmp.Or(cat.Pixel(id), cat.IDs().DeletedPixel(id))
+		if px == nil || !s.MayEdit(user, px.Owner) {
+			return nil, page.ErrNotFound
+		}
+		return &erasable{In: in, Owner: px.Owner, Name: "the pixel " + px.Name, Deleted: cat.Pixel(id) == nil, pixel: px}, nil
 	}
 
-	p, err := page.VisiblePackage(s.Catalog(), user, id)
-	if err == nil && !s.MayEdit(user, p.Owner) {
+	if p := cat.IDs().DeletedPackage(in); p != nil && cat.Package(in) == nil && s.MayEdit(user, p.Owner) {
+		return &erasable{In: in, Owner: p.Owner, Name: display.PackageName(p), Deleted: true, pkg: p}, nil
+	}
+
+	p, err := page.VisiblePackage(cat, user, in)
+	if err != nil {
+		return nil, err
+	}
+	if !s.MayEdit(user, p.Owner) {
 		return nil, page.ErrReadOnly
 	}
-	return p, err
+	return &erasable{In: in, Owner: p.Owner, Name: display.PackageName(p), Path: display.PackagePath(p), pkg: p}, nil
+}
+
+func (e *erasable) erasures(cat *catalog.View) iter.Seq[*catalog.Erasure] {
+	if e.pixel != nil {
+		return cat.ErasuresOfPixel(e.pixel.ID)
+	}
+	return cat.ErasuresOf(e.pkg.ID)
+}
+
+func (e *erasable) newErasure(cat *catalog.View, variable string) *catalog.Erasure {
+	if e.pixel != nil {
+		return cat.NewPixelErasure(catalog.NewID(), e.pixel, variable)
+	}
+	return cat.NewErasure(catalog.NewID(), e.pkg, variable)
+}
+
+// statistics returns the parameters of a page with its events of all time. For a pixel, that page has all views of the owner.
+func (e *erasable) statistics() [][2]string {
+	switch {
+	case e.pixel != nil:
+		return [][2]string{{"owner", e.Owner}, {"show", string(report.Views)}, {"period", allTime}}
+	case e.Deleted:
+		return [][2]string{{"owner", e.Owner}, {"package", e.pkg.ID}, {"period", allTime}}
+	}
+	return [][2]string{{"in", e.pkg.ID}, {"period", allTime}}
 }
 
 func (s *handler) eraseForm(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
@@ -78,49 +132,51 @@ func (s *handler) eraseForm(w http.ResponseWriter, r *http.Request, user *catalo
 		if !s.MayEdit(user, owner) {
 			return page.ErrReadOnly
 		}
-		data.Packages, data.Back = s.erasablePackages(user, owner), display.URL(values, [][2]string{{"owner", owner}})
+		data.Choices, data.Back = s.erasableChoices(user, owner), display.URL(values, [][2]string{{"owner", owner}})
 		return s.Render(w, r, page.StatusOf(no), "erase.gohtml", data)
 	}
 
-	p, err := s.erasablePackage(user, r.FormValue("in"))
+	from, err := s.erasable(user, r.FormValue("in"))
 	if err != nil {
 		return err
 	}
-	data.Package, data.Back = p, display.PackagePath(p)+"?tab=settings"
-	data.Presence = s.Presence(r)
-	data.Values = display.URL(values, [][2]string{{"in", p.ID}, {"period", allTime}})
-	if s.Catalog().Package(p.ID) == nil {
-		data.Values = display.URL(values, [][2]string{{"owner", p.Owner}, {"package", p.ID}, {"period", allTime}})
-		data.Deleted, data.Back = true, data.Values
+	data.From, data.Presence = from, s.Presence(r)
+	data.Values = display.URL(values, from.statistics())
+	data.Back = data.Values
+	if from.Path != "" {
+		data.Back = from.Path + "?tab=settings"
 	}
 
-	for e := range s.Catalog().ErasuresOf(p.ID) {
+	for e := range from.erasures(s.Catalog()) {
 		data.Erased = data.Erased || e.Variable == data.Variable
 	}
 	if !data.Erased {
-		data.Found = s.previewErasure(r, p, data.Variable)
+		data.Found = s.previewErasure(r, from, data.Variable)
 	}
 	return s.Render(w, r, page.StatusOf(no), "erase.gohtml", data)
 }
 
 // previewErasure returns sentences with the number of stored events that have a variable, and with similar variable names.
-func (s *handler) previewErasure(r *http.Request, p *catalog.Package, variable string) []string {
+func (s *handler) previewErasure(r *http.Request, from *erasable, variable string) []string {
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 
 	var preview struct {
 		Notes []string `json:"notes"`
 	}
-	path := "/v1/owners/" + url.PathEscape(p.Owner) + "/erasures/preview"
-	if err := s.Ask(r.WithContext(ctx), http.MethodPost, path, map[string]string{"package": p.ID, "variable": variable}, &preview); err != nil {
+	e := from.newErasure(s.Catalog(), variable)
+	body := map[string]string{"package": e.PackageID, "pixel": e.PixelID, "variable": variable}
+
+	path := "/v1/owners/" + url.PathEscape(from.Owner) + "/erasures/preview"
+	if err := s.Ask(r.WithContext(ctx), http.MethodPost, path, body, &preview); err != nil {
 		s.Logger.Warn("cannot count the events that have a variable", "err", err)
 		return []string{"The events that have this variable could not be counted. Check its spelling before you erase it."}
 	}
 	return preview.Notes
 }
 
-// erasablePackages returns the first packages of an owner, or of all for "", whose variables the user may erase.
-func (s *handler) erasablePackages(user *catalog.User, owner string) (choices []page.Choice) {
+// erasableChoices returns the first packages and pixels of an owner, or of all for "", whose variables the user may erase.
+func (s *handler) erasableChoices(user *catalog.User, owner string) (choices []page.Choice) {
 	for p := range s.visible(user, owner) {
 		if s.MayEdit(user, p.Owner) {
 			choices = append(choices, page.Choice{Value: p.ID, Text: display.PackageName(p) + " (" + display.TypeName(p.Type) + ")"})
@@ -135,11 +191,17 @@ func (s *handler) erasablePackages(user *catalog.User, owner string) (choices []
 			choices = append(choices, page.Choice{Value: p.ID, Text: display.PackageName(p) + " (" + display.TypeName(p.Type) + ", deleted)"})
 		}
 	}
+
+	for px := range s.Catalog().Pixels() {
+		if (owner == "" || px.Owner == owner) && s.MayEdit(user, px.Owner) && len(choices) < 3*page.MaxListed {
+			choices = append(choices, page.Choice{Value: pixelPrefix + px.ID, Text: px.Owner + "/" + px.Name + " (pixel)"})
+		}
+	}
 	return choices
 }
 
 func (s *handler) erase(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
-	p, err := s.erasablePackage(user, r.PostFormValue("in"))
+	from, err := s.erasable(user, r.PostFormValue("in"))
 	if err != nil {
 		return "", err
 	}
@@ -149,16 +211,16 @@ func (s *handler) erase(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	}
 
 	// The API refuses this, because a session may be stolen. Approve checks the password.
-	op := catalog.Op{Erasure: s.Catalog().NewErasure(catalog.NewID(), p, variable)}
+	op := catalog.Op{Erasure: from.newErasure(s.Catalog(), variable)}
 	err = s.Access.Approve(r.Context(), access.Visit{Source: s.opts.Address(r)}, s.Session(r), r.PostFormValue("current"), op)
 	if err != nil {
 		return "", erasureRefused(w, err)
 	}
 
-	if s.Catalog().Package(p.ID) == nil {
-		return display.URL(erasePath, [][2]string{{"in", p.ID}, {"variable", variable}}), nil
+	if from.Path == "" {
+		return display.URL(erasePath, [][2]string{{"in", from.In}, {"variable", variable}}), nil
 	}
-	return display.PackagePath(p) + "?tab=settings&done=erased#corrections", nil
+	return from.Path + "?tab=settings&done=erased#corrections", nil
 }
 
 // erasureRefused converts an error of [access.Control.Approve] for the form.

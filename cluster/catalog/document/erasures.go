@@ -28,25 +28,39 @@ func ErasureWarnings(view *catalog.View, owners ...string) (warnings []string) {
 	return warnings
 }
 
-// erasedVariables describes the erasures of the owners' packages, also of deleted ones.
+// erasedVariables describes the erasures of the owners' packages and pixels, also of deleted ones.
 func erasedVariables(view *catalog.View, owners []string) (lines []string) {
 	ofAllOwners := len(owners) == 0
 	ids := sync.OnceValue(view.IDs)
 
 	for e := range view.Erasures() {
-		p := view.Package(e.PackageID)
-		if p == nil {
-			p = ids().DeletedPackage(e.PackageID)
-		}
-
-		switch {
-		case p == nil && ofAllOwners:
-			lines = append(lines, fmt.Sprintf("variable %q of the package with the ID %q", e.Variable, e.PackageID))
-		case p == nil:
-			// Its owner is unknown.
-		case ofAllOwners || slices.Contains(owners, p.Owner):
-			lines = append(lines, fmt.Sprintf("variable %q of %s package %q", e.Variable, p.Type, p.Owner+"/"+p.Name))
+		owner, object := describeErased(view, ids, e)
+		if ofAllOwners || slices.Contains(owners, owner) {
+			lines = append(lines, fmt.Sprintf("variable %q of %s", e.Variable, object))
 		}
 	}
 	return lines
+}
+
+// describeErased names the package or pixel of an erasure. Its owner is empty if it is unknown.
+func describeErased(view *catalog.View, ids func() *catalog.IDs, e *catalog.Erasure) (owner, object string) {
+	if e.PixelID != "" {
+		px := view.Pixel(e.PixelID)
+		if px == nil {
+			px = ids().DeletedPixel(e.PixelID)
+		}
+		if px == nil {
+			return "", fmt.Sprintf("the pixel with the ID %q", e.PixelID)
+		}
+		return px.Owner, fmt.Sprintf("pixel %q", px.Owner+"/"+px.Name)
+	}
+
+	p := view.Package(e.PackageID)
+	if p == nil {
+		p = ids().DeletedPackage(e.PackageID)
+	}
+	if p == nil {
+		return "", fmt.Sprintf("the package with the ID %q", e.PackageID)
+	}
+	return p.Owner, fmt.Sprintf("%s package %q", p.Type, p.Owner+"/"+p.Name)
 }

@@ -33,11 +33,7 @@ func (r *run) findErasures(withCatalog bool) *catalog.View {
 	}
 
 	for _, e := range later {
-		name := "the deleted package " + e.PackageID
-		if p := r.former.Package(e.PackageID); p != nil {
-			name = p.Owner + "/" + p.Name
-		}
-		r.note("the variable %s stays erased from %s", e.Variable, name)
+		r.note("the variable %s stays erased from %s", e.Variable, nameOfErased(r.former, e))
 	}
 	if !withCatalog {
 		return r.former
@@ -92,4 +88,18 @@ func (r *run) restoredCatalog() *catalog.View {
 
 func (r *run) note(format string, args ...any) {
 	r.result.Corrections = append(r.result.Corrections, fmt.Sprintf(format, args...))
+}
+
+// nameOfErased names the package or pixel of an erasure.
+func nameOfErased(view *catalog.View, e *catalog.Erasure) string {
+	p, px := view.Package(e.PackageID), view.Pixel(e.PixelID)
+	switch {
+	case p != nil:
+		return p.Owner + "/" + p.Name
+	case px != nil:
+		return "the pixel " + px.Owner + "/" + px.Name
+	case e.PixelID != "":
+		return "the deleted pixel " + e.PixelID
+	}
+	return "the deleted package " + e.PackageID
 }
