@@ -18,6 +18,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
 // makeWheel returns a wheel (PEP 427) with one module.
@@ -151,8 +152,12 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 		for _, e := range n.all() {
 			types = append(types, e.Type+" "+e.Version)
 		}
-		// pip requests the page, the metadata of the chosen file, and the file.
-		if got := strings.Join(types, ", "); got != "index-fetch , index-fetch 1.0, binary-download 1.0" {
+		// pip requests the page, from version 23.2 on the metadata of the chosen file, and the file.
+		want := "index-fetch , index-fetch 1.0, binary-download 1.0"
+		if variables.CompareVersions(strings.Fields(pip(t, "--version"))[1], "23.2") < 0 {
+			want = "index-fetch , binary-download 1.0"
+		}
+		if got := strings.Join(types, ", "); got != want {
 			t.Errorf("got events %q", got)
 		}
 	})

@@ -168,7 +168,7 @@ func TestJSONPage(t *testing.T) {
    "requires-python": ">=3.8", "yanked": "brakes <fail>", "gpg-sig": true, "size": 1024, "upload-time": "2026-01-02T03:04:05.000006Z"},
   {"filename": "` + wheelName + `", "url": "/simple/rocket-skates/` + wheelName + `",
    "hashes": {"md5": "0123456789abcdef0123456789abcdef", "sha256": "` + sum2 + `"},
-   "core-metadata": {"sha256": "` + sum + `"}, "dist-info-metadata": {"sha256": "` + sum + `"},
+   "core-metadata": {"sha256": "` + sum + `"},
    "size": 2048, "provenance": "https://index.example/integrity/1"}
  ]
 }`

@@ -43,7 +43,7 @@ type file struct {
 	Hashes         hashes          `json:"hashes"`
 	RequiresPython string          `json:"requires-python,omitempty"`
 	Metadata       *flagOr[hashes] `json:"core-metadata,omitempty"`      // nil unless URL + ".metadata" exists (PEP 658)
-	OldMetadata    *flagOr[hashes] `json:"dist-info-metadata,omitempty"` // the same, by its name before PEP 714
+	OldMetadata    *flagOr[hashes] `json:"dist-info-metadata,omitempty"` // the same in an origin's page, by its name before PEP 714
 	GPGSig         *bool           `json:"gpg-sig,omitempty"`
 	Yanked         flagOr[string]  `json:"yanked,omitzero"` // with the reason (PEP 592)
 	Size           *int64          `json:"size,omitempty"`  // in bytes
@@ -156,7 +156,7 @@ func (f *file) clean(base *url.URL, project string) bool {
 	if f.Metadata = cmp.Or(f.Metadata, f.OldMetadata); f.Metadata != nil && !f.Metadata.set {
 		f.Metadata = nil
 	}
-	f.OldMetadata = f.Metadata
+	f.OldMetadata = nil // pip 22.3 to 23.1, which Debian 12 has, crashes if JSON has that name (pypa/pip#12042)
 	f.RequiresPython = cleanText(f.RequiresPython)
 	f.Yanked.detail = cleanText(f.Yanked.detail)
 	f.UploadTime = cleanText(f.UploadTime)

@@ -154,7 +154,7 @@ func TestParseHTML(t *testing.T) {
 	metadata := &flagOr[hashes]{true, hashes{"sha256=" + sum2}}
 	want := []*file{
 		{Name: "x-1.0.tar.gz", URL: "https://index.example/pool/x-1.0.tar.gz", host: "index.example", Hashes: hashes{"sha256=" + sum}, RequiresPython: ">=3.8", dist: distribution{kind: sdist, version: "1.0"}},
-		{Name: "x-1.1-py3-none-any.whl", URL: "https://files.example/x-1.1-py3-none-any.whl", host: "files.example", Yanked: flagOr[string]{set: true}, GPGSig: new(true), Metadata: metadata, OldMetadata: metadata, dist: distribution{kind: wheel, version: "1.1", python: "py3", abi: "none", platform: "any"}},
+		{Name: "x-1.1-py3-none-any.whl", URL: "https://files.example/x-1.1-py3-none-any.whl", host: "files.example", Yanked: flagOr[string]{set: true}, GPGSig: new(true), Metadata: metadata, dist: distribution{kind: wheel, version: "1.1", python: "py3", abi: "none", platform: "any"}},
 		{Name: "x-1.2+b.zip", URL: "https://index.example/pool/x-1.2%2Bb.zip", host: "index.example", Yanked: flagOr[string]{true, "broken"}, dist: distribution{kind: sdist, version: "1.2+b"}},
 		{Name: "x-1.3.tar.gz", URL: "https://index.example/download?id=7", host: "index.example", dist: distribution{kind: sdist, version: "1.3"}},
 	}
