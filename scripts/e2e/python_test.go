@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
 func TestPipInstallCountsOnce(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "python3", "pip3")
+	pipVersion := strings.Fields(harness.Command(t, "python3", "-m", "pip", "--version"))[1]
 	index := harness.StartPackageIndex(t, "rocket", "1.0", "1.1")
 	empty := harness.StartPackageIndex(t, "nothing")
 	n := harness.StartNode(t)
@@ -45,6 +47,10 @@ packages:
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
+			if name == "fast-deps" && variables.CompareVersions(pipVersion, "23.2") < 0 {
+				t.Skip("needs pip 23.2: with fast-deps, older ones fetch a whole wheel twice (pypa/pip#11847)")
+			}
+
 			before := n.Count("select count(*) from events where counted")
 			target := t.TempDir()
 			harness.Command(t, "python3", append([]string{"-m", "pip", "install", "--quiet", "--no-cache-dir", "--disable-pip-version-check", "--target", target}, tt.args...)...)

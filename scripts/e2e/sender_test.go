@@ -48,7 +48,8 @@ func TestAutomatedDownloadsAreRecognized(t *testing.T) {
 					// pip and npm fail after the download, because the file isn't a package.
 					out, err := cmd.CombinedOutput()
 					n.AwaitEvents()
-					rows := n.SQL("select sender from events where client = '%s' and variables['by'] = '%s'", tt.name, sender)
+					// The fetch of Node.js 18 calls itself undici.
+					rows := n.SQL("select sender from events where replace(client, 'undici', 'node') = '%s' and variables['by'] = '%s'", tt.name, sender)
 					if len(rows) == 0 {
 						t.Fatalf("no event of %s: %v\n%s", cmd, err, out)
 					}
