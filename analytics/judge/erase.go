@@ -50,7 +50,8 @@ func (x erasure) scope() Scope {
 		column, id = "pixel_id", x.PixelID
 	}
 
-	parameter := x.Variable + "="
+	// Without its =, which is escaped in a URL within a URL.
+	parameter := x.Variable
 	if hasSeveralSpellings := url.QueryEscape(x.Variable) != x.Variable; hasSeveralSpellings {
 		parameter = "="
 	}
@@ -102,7 +103,36 @@ func (r *Rules) eraseParameter(e *event.Event, owner, name string) {
 	before := *e
 	e.Referer = referer
 	privacy.SetPage(e, page)
+
+	// An exclusion of /welcome must not begin to match what was /welcome?email=kim. A placeholder keeps the two apart.
+	if r.excludesDifferently(e, &before, owner) {
+		e.Referer = withPlaceholder(referer, before.Referer, name)
+		privacy.SetPage(e, withPlaceholder(page, before.Page, name))
+	}
 	r.keepExclusions(e, &before, owner)
+}
+
+// withPlaceholder appends name={name} to a URL, if it has lost that parameter.
+func withPlaceholder(address, before, name string) string {
+	if address == before {
+		return address
+	}
+
+	separator := "?"
+	if strings.Contains(address, "?") {
+		separator = "&"
+	}
+	return address + separator + url.QueryEscape(name) + "={" + url.QueryEscape(name) + "}"
+}
+
+// excludesDifferently reports whether an exclusion matches only one of two forms of an event.
+func (r *Rules) excludesDifferently(e, before *event.Event, owner string) bool {
+	for _, x := range r.exclusions[owner] {
+		if x.events.Has(e) != x.events.Has(before) {
+			return true
+		}
+	}
+	return false
 }
 
 // HideErased hides the values of erased variables that a request had, but that its event doesn't record.

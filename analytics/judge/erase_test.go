@@ -65,3 +65,19 @@ func TestAnErasureRemovesItsParameterFromURLs(t *testing.T) {
 		}
 	}
 }
+
+func TestAnErasedParameterLeavesAPlaceholderIfItsPageIsExcluded(t *testing.T) {
+	rules := rulesOf(t,
+		catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Query: "page=https://a.example/welcome"}},
+		catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "p", Variable: "email"}},
+	)
+
+	const address, want = "https://a.example/welcome?email=kim@b.example", "https://a.example/welcome?email={email}"
+	e := event.Event{PackageID: "p", Referer: address, Page: address}
+	for range 2 {
+		rules.Judge(&e, "acme", "")
+		if e.Referer != want || e.Page != want || e.Exclusion != "" {
+			t.Errorf("got %s and %s, excluded by %q", e.Referer, e.Page, e.Exclusion)
+		}
+	}
+}

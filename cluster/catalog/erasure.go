@@ -51,7 +51,7 @@ func (v *View) NewPixelErasure(id string, px *Pixel, variable string) *Erasure {
 // erasedObject is the package or pixel of an erasure.
 type erasedObject struct {
 	owner, label string
-	packageID    string // that its events have; may be empty for a pixel
+	packageID    string // may be empty for a pixel
 }
 
 // objectOf returns the package or pixel of an erasure, or nil if the catalog lacks it.
@@ -136,7 +136,7 @@ func (e *Erasure) check(c *checker, before object) {
 // checkOthers compares a new erasure with the other corrections of its package or pixel.
 func (e *Erasure) checkOthers(c *checker, object *erasedObject) {
 	count := 1
-	for other := range c.tx.erasuresBeside(e) {
+	for other := range c.tx.erasuresOfSameObject(e) {
 		count++
 		if other.Variable == e.Variable && other.ID != e.ID {
 			c.fail("variable", CodeDuplicate, "is already erased from %s", quoted(object.label))
@@ -167,8 +167,8 @@ func (v *View) ErasuresOfPixel(pixelID string) iter.Seq[*Erasure] {
 	return list[Erasure](v, byPackage, join("", pixelID, ""))
 }
 
-// erasuresBeside returns the erasures of the same package or pixel as e.
-func (v *View) erasuresBeside(e *Erasure) iter.Seq[*Erasure] {
+// erasuresOfSameObject returns the erasures of the same package or pixel as e.
+func (v *View) erasuresOfSameObject(e *Erasure) iter.Seq[*Erasure] {
 	if e.PixelID != "" {
 		return v.ErasuresOfPixel(e.PixelID)
 	}

@@ -9,7 +9,7 @@ import (
 func (v *View) ErasuresMissingIn(other *View) (missing []*Erasure) {
 	for e := range v.Erasures() {
 		sameVariable := func(o *Erasure) bool { return o.Variable == e.Variable }
-		known := other.Erasure(e.ID) != nil || slices.ContainsFunc(slices.Collect(other.erasuresBeside(e)), sameVariable)
+		known := other.Erasure(e.ID) != nil || slices.ContainsFunc(slices.Collect(other.erasuresOfSameObject(e)), sameVariable)
 		if !known {
 			missing = append(missing, e)
 		}
@@ -47,7 +47,8 @@ func (v *View) WithErasuresOf(replaced *View) (_ *View, dropped []*Exclusion) {
 // breaks reports whether an exclusion would select other events of the erasure's package or pixel. Without the
 // variable, "variable:env!=production" would match all events, and "variable:env=test" none.
 func (e *Erasure) breaks(x *Exclusion, object *erasedObject) bool {
-	coversOwner := x.PackageID == "" && x.Owner == object.owner
+	// The events of a pixel keep the package that it had at their time, which may be any.
+	coversOwner := (x.PackageID == "" || e.PixelID != "") && x.Owner == object.owner
 	coversPackage := x.PackageID != "" && x.PackageID == object.packageID
 	if !coversOwner && !coversPackage {
 		return false

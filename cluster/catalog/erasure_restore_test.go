@@ -42,3 +42,12 @@ func TestRestoredCatalogKeepsLaterErasures(t *testing.T) {
 		t.Errorf("dropped %+v", dropped)
 	}
 }
+
+func TestAnyExclusionOfItsOwnerMayMatchTheEventsOfAPixel(t *testing.T) {
+	x := &Exclusion{Owner: "acme", PackageID: "former", Query: "variable:env=test"}
+	e := &Erasure{PixelID: "px", Variable: "env"}
+
+	if !e.breaks(x, &erasedObject{owner: "acme"}) || e.breaks(x, &erasedObject{owner: "other"}) {
+		t.Error("want a conflict with exactly the exclusions of the pixel's owner")
+	}
+}

@@ -24,7 +24,7 @@ const (
 // ErasurePreview counts the stored events that have a variable.
 type ErasurePreview struct {
 	Events  int64         `json:"events" doc:"Stored events of the package or pixel that have the variable, apart from excluded ones"`
-	InPages int64         `json:"in_pages" doc:"Those whose page, which is usually the referrer, has a parameter of this name"`
+	InPages int64         `json:"in_pages" doc:"Stored events whose page, which is usually the referrer, has a parameter of this name"`
 	Similar []VariableUse `json:"similar" nullable:"false" doc:"Variables with similar names, which the erasure leaves. The most frequent is first"`
 	Notes   []string      `json:"notes" nullable:"false" doc:"The same as sentences"`
 }
