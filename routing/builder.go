@@ -69,7 +69,7 @@ func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (drop
 	var set variables.Set
 	set.Grow(len(in.PathVariables) + len(o.Variables) + len(in.QueryVariables))
 	set.AddAll(in.PathVariables)
-	set.AddAll(o.Variables)
+	addStated(&set, o.Variables, in.Package)
 	addQuery(&set, in.QueryVariables, in.Package, in.Overrides)
 	dropped = set.Dropped()
 
@@ -84,6 +84,16 @@ func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (drop
 	e.SetCountable(&http.Request{Method: http.MethodGet, Header: o.Headers}, in.Counts)
 	e.Status = receipt
 	return dropped
+}
+
+// addStated adds the variables of an object. It names them on purpose, so all stay, but a URL among them loses its credentials.
+func addStated(set *variables.Set, stated []event.Variable, p *catalog.Package) {
+	for _, v := range stated {
+		if !isDeclared(p, v.Name) {
+			v.Value = variables.WithoutCredentials(v.Value)
+		}
+		set.Add(v.Name, v.Value)
+	}
 }
 
 // setProperties copies what an object says about the event itself.

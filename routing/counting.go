@@ -67,7 +67,7 @@ func isBrowserOrUnknown(e *event.Event) bool {
 }
 
 // unmaskFalseBrowser makes a client unknown if it has the name of a browser, but lacks a header that browsers send with every
-// request over HTTPS. Crawlers and download managers do that. Logs lack the header anyway, and their requests aren't secure here.
+// request over HTTPS. Crawlers and download managers do that. Logs lack the header, but their requests are never marked as HTTPS.
 func (rq *clientRequest) unmaskFalseBrowser(e *event.Event) {
 	claimsToBeOne := e.ClientClass == string(useragent.Browser)
 	if claimsToBeOne && rq.client.Secure && len(rq.r.Header["Sec-Fetch-Mode"]) == 0 {

@@ -99,19 +99,21 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 // addQuery adds the parameters of a query that the route doesn't name. One with the name of a credential is added only if the
 // owner has asked for it. p may be nil.
 func addQuery(set *variables.Set, parameters []event.Variable, p *catalog.Package, overrides map[string]string) {
-	var t *catalog.Telemetry
-	if p != nil {
-		t = p.Telemetry
-	}
-
 	for _, v := range parameters {
-		isDeclared := t != nil && (v.Name == t.InstallationID || slices.Contains(t.Variables, v.Name))
-		if isDeclared || overrides[v.Name] != "" {
+		if isDeclared(p, v.Name) || overrides[v.Name] != "" {
 			set.Add(v.Name, v.Value)
 		} else {
 			set.AddParameter(v.Name, v.Value)
 		}
 	}
+}
+
+// isDeclared reports whether a package, which may be nil, asks for a variable.
+func isDeclared(p *catalog.Package, name string) bool {
+	if p == nil || p.Telemetry == nil {
+		return false
+	}
+	return name == p.Telemetry.InstallationID || slices.Contains(p.Telemetry.Variables, name)
 }
 
 // namesVersionAndPlatform reports whether a route's variables leave nothing to read from its outgoing URL.

@@ -12,7 +12,7 @@ import (
 
 // File packages are also link shorteners, so a route that names its file counts, whatever that is. That changes if another
 // route serves the project's builds: then pages, feeds and install scripts would be added to its downloads. Only the owner
-// knows whether that is wanted, so these routes get a warning. Only files with a name such as latest-version stop counting.
+// knows whether that is wanted, so these routes get a warning. So do files with a name such as latest-version, which stop counting.
 
 // routeFile is what a route serves, as far as the route alone tells.
 type routeFile struct {
@@ -65,7 +65,7 @@ func (r *Rule) file() routeFile {
 
 	isIndex := event.FileReason(f.Path, "") != "" || !variables.HasExtension(f.Path) && event.FileReason(f.Target, "") != ""
 
-	// /latest?os=linux has no name of a build, but selects one.
+	// /latest?os=linux doesn't name a build, but selects one.
 	selectsBuild := len(r.Route.PlatformURLs) > 0 || variables.NamesBuild(query)
 	if selectsBuild && !isIndex && !variables.HasExtension(f.Target) {
 		return routeFile{kind: variables.Program, audience: variables.Everyone}
@@ -182,7 +182,7 @@ var doubts = map[variables.FileKind]string{
 }
 
 // CountsRemedy ends the warning about a route that may count what is no download. Forms have other words for the key.
-const CountsRemedy = "set counts to false to leave it out, or to true to keep counting it"
+const CountsRemedy = "set counts to false to leave it out, or to true to count it"
 
 // doubtfulCounts returns a warning for each route whose owner should decide whether it counts.
 func doubtfulCounts(p *catalog.Package) map[*catalog.Route]string {
@@ -193,11 +193,16 @@ func doubtfulCounts(p *catalog.Package) map[*catalog.Route]string {
 
 	warnings := map[*catalog.Route]string{}
 	for _, r := range rules {
-		if !isDownloadRoute(p, r) || r.Route.Counts != nil || r.IsPolled() {
+		if !isDownloadRoute(p, r) || r.Route.Counts != nil {
 			continue
 		}
+
 		f := r.file()
-		if doubt := doubts[f.kind]; doubt != "" && !f.isIndex {
+		doubt := doubts[f.kind]
+		if r.IsPolled() {
+			doubt = "doesn't count, because the name of its file suggests that programs poll it"
+		}
+		if doubt != "" && !f.isIndex {
 			warnings[r.Route] = doubt + "; " + CountsRemedy
 		}
 	}

@@ -20,8 +20,10 @@ func TestWhatRoutesCountAndWhenTheOwnerIsAsked(t *testing.T) {
 		{"/files/* /*", "by file name", false},
 		{"/get?file={file} /{file}", "by file name", false},
 		{"/key /acme.gpg", "no (companion file)", false},
-		{"/newest /api/releases/latest", "no (polled file)", false},
+		{"/tag/{tag}/cli /acme/rocket/releases/download/{tag}/rocket-beta", "yes (program)", false},
 
+		{"/newest /api/releases/latest", "no (polled file)", true},
+		{"/manual /en/stable/", "yes (page)", true},
 		{"/docs /manual", "yes (page)", true},
 		{"/notes /acme/rocket/releases/tag/v1.2", "yes (page)", true},
 		{"/guide /1.2/guide.html", "yes (page)", true},

@@ -67,7 +67,7 @@ func TestRouteWarnings(t *testing.T) {
 		{written("/*", "/dl/{version}/{file}", "/dl/latest/{file}"), ""},
 		{written("^/(a|b|c|d|e|f)/x$", "/a/x", "/b/x"), ""},
 		{written("/{a}/{a}", "/{a}/{b}"), ""},
-		{written("/{name}/latest /{name}/latest", "/rocket/{v} /rocket/{v}"), ""},
+		{written("/{name}/all.zip /{name}/all.zip", "/rocket/{v} /rocket/{v}"), ""},
 		{inOrderOfFile(written("^/dl/(?<v>[a-z0-9.-]+)$", "/dl/{v}")), ""},
 
 		{written("^/dl/(?<v>[12][.][^/]+)/r$", "/dl/{v}/r"), "is never used: /dl/{v}/r serves /dl/1.1.0.0/r, because template routes are tried before regexp routes; to try"},

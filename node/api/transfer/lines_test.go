@@ -248,3 +248,14 @@ func TestImportedTelemetryKeepsOnlyWhatIsDeclared(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestImportsStoreNoCredentialsOfURLs(t *testing.T) {
+	env := newTestEnv(t)
+	env.importBody("/v2/acme/import", `id;time;package;variables
+r1;2026-11-02 09:30:00;rocket;{"private_token":"x","url":"https://kim:x@a.example/?token=x&step=2"}
+`, nil)
+
+	if got, want := env.query(`SELECT concat_ws('|', cardinality(variables), variables['url']) FROM events`), "1|https://a.example/?step=2"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing"
@@ -277,6 +278,20 @@ func (r *rows) belongs(pkg, px string) (artifact, *imports.Log) {
 	return to, problem
 }
 
+// isStrayCredential reports whether a variable of a row is a secret that came with a query. Events and routes name theirs on purpose.
+func (a artifact) isStrayCredential(v event.Variable) bool {
+	if !variables.IsCredential(v.Name) {
+		return false
+	}
+	if a.pkg == nil {
+		return true
+	}
+
+	isOfRoute := slices.ContainsFunc(a.pkg.Routes, func(r catalog.Route) bool { return strings.Contains(r.IncomingPath, v.Name) })
+	isDeclared := a.pkg.Telemetry != nil && slices.Contains(a.pkg.Telemetry.Variables, v.Name)
+	return !isOfRoute && !isDeclared && a.pkg.Type != catalog.Event
+}
+
 // row returns a new event for a row.
 func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 	e := r.lines.event(to, r.lines.h.opts.Now())
@@ -291,7 +306,7 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 		Version:   r.get("version"),
 		Referrer:  r.get("referer"),
 		UserAgent: r.get("user_agent"),
-		Variables: set.List(),
+		Variables: slices.DeleteFunc(set.List(), to.isStrayCredential),
 	}
 	if decimalComma.MatchString(o.Version) {
 		o.Version = decimalPoint(o.Version)

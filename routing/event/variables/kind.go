@@ -48,7 +48,7 @@ type File struct {
 // Classify returns what a file is, and for whom its name suggests a download.
 //
 // A chosen name can be anything that a website or a scanner has, so it must show that it is a download. A name that the owner
-// wrote is meant to be requested. Package table decides which of those count, because that depends on the other routes.
+// wrote is meant to be requested. The routing table decides which of those count, because that depends on the other routes.
 func Classify(f File) (FileKind, Audience) {
 	reason := event.FileReason(f.Path, "")
 	if reason == "" && !f.Chosen && !HasExtension(f.Path) {
@@ -66,7 +66,7 @@ func Classify(f File) (FileKind, Audience) {
 	return classifyWritten(f)
 }
 
-// ClassifyChosen is [Classify] for a chosen name to which [event.FileReason] has no objection.
+// ClassifyChosen is [Classify] for a chosen name for which [event.FileReason] returns no reason.
 func ClassifyChosen(f File) (FileKind, Audience) {
 	n := readName(f.Path)
 	isData := notArtifacts[n.extension]
@@ -113,25 +113,24 @@ func ClassifyChosen(f File) (FileKind, Audience) {
 	return PageOrPart, Nobody
 }
 
-// classifyWritten is [Classify] for a route that names its file. Only a polled file that is known by a word of its name
-// is for nobody.
+// classifyWritten is [Classify] for a route that names its file. It returns [Nobody] only for names such as latest-version.
 func classifyWritten(f File) (FileKind, Audience) {
 	target := cmp.Or(f.Target, f.Path)
 	n := readName(target)
 
 	both := strings.ToLower(f.Path + "/" + target)
-	isBuild := HasVersion(both) || hasPlatform(both)
+	isBuild := HasVersion(both) || hasPlatform(both) || isOfRelease(target)
 
 	switch {
 	case event.IsPackage(n.whole), event.IsPackage(strings.ToLower(f.Path)) && !n.isHTML():
 		return Program, Everyone
-	case n.isHTML(), isReleasePage(target):
+	case n.isHTML(), isReleasePage(target), strings.HasSuffix(target, "/") && n.extension == "":
 		return PageOrPart, Everyone
 	case n.kind() == InstallScript:
 		return InstallScript, Everyone
 	case feedFormats[n.extension] && !HasVersion(f.Path):
 		return Polled, Everyone
-	case isBuild && n.extension == "" && !strings.HasSuffix(target, "/"):
+	case isBuild && n.extension == "":
 		return Program, Everyone
 	case !isBuild && n.extension == "" && n.hasPolledWord():
 		return Polled, Nobody

@@ -18,10 +18,8 @@ const maxURL = 2048
 func Referer(address string) string {
 	address, _, _ = strings.Cut(withoutUser(address), "#")
 
-	page, query, hasQuery := strings.Cut(address, "?")
-	if !hasQuery {
-		return header(address, maxURL)
-	}
+	page, query, _ := strings.Cut(address, "?")
+	page = withoutParametersAfter(";", page, IsCredential)
 
 	separator := "?"
 	for parameter := range strings.SplitSeq(query, "&") {
@@ -36,7 +34,7 @@ func Referer(address string) string {
 
 // The values of harmless parameters, as they are written in a URL. None can be an e-mail address or a URL with a query.
 var (
-	label      = regexp.MustCompile(`^(?:[\w.~+:/(),!-]|%(?:2[0BCFbcf]|3[Aa]|7[Cc]|[89A-Fa-f][[:xdigit:]])){1,100}$`)
+	label      = regexp.MustCompile(`^(?:[\w.~+:/(),!'*$-]|%(?:2[0-46-9A-Fa-f]|3[ABab]|[5-9A-Fa-f][[:xdigit:]])){1,100}$`)
 	pageNumber = regexp.MustCompile(`^[0-9]{1,10}$`)
 	language   = regexp.MustCompile(`^[a-zA-Z]{2,3}(?:[-_][a-zA-Z]{2,4})?$`)
 	videoID    = regexp.MustCompile(`^[\w-]{11}$`)
@@ -62,7 +60,7 @@ func isPrivate(name string) bool { return isClickID(name) || IsCredential(name) 
 
 // credentials are the names of parameters that are secret wherever they occur, in lower case and without separators. Names such as
 // key and code aren't, because programs also report harmless values under them.
-var credentials = setOf("token accesstoken refreshtoken idtoken authtoken apitoken oauthtoken privatetoken jobtoken sessiontoken " +
+var credentials = setOf("token accesstoken refreshtoken idtoken authtoken apitoken oauthtoken privatetoken jobtoken sessiontoken tokenauth " +
 	"resettoken resetpasswordtoken resetkey unlocktoken confirmationtoken invitationtoken csrftoken authenticitytoken " +
 	"apikey accesskey secretkey licensekey secret clientsecret password passwd passphrase authorization jwt phpsessid jsessionid " +
 	"sig signature awsaccesskeyid xamzcredential xamzsignature xamzsecuritytoken xgoogcredential xgoogsignature")
@@ -87,7 +85,9 @@ func IsCredential(name string) bool {
 }
 
 // WithoutCredentials removes credentials from a value that may be a URL, and leaves the rest as it was written.
-func WithoutCredentials(value string) string { return withoutParameters(value, IsCredential) }
+func WithoutCredentials(value string) string {
+	return withoutParameters(withoutUser(value), IsCredential)
+}
 
 // WithoutParameterNamed removes the parameters of a name from a URL.
 func WithoutParameterNamed(address, name string) string {
@@ -123,17 +123,24 @@ func withoutUser(address string) string {
 	return scheme + "://" + afterUser
 }
 
-// withoutParameters removes parameters by their names from the query and the fragment of a URL.
+// withoutParameters removes parameters by their names from the query and the fragment of a URL, and from the end of its path, where
+// Java's servers write ;jsessionid=.
 func withoutParameters(address string, unwanted func(name string) bool) string {
-	page, _, _ := strings.Cut(address, "#")
-	fragment := address[len(page):]
-
-	cleanPage := withoutParametersAfter("?", page, unwanted)
-	cleanFragment := withoutParametersAfter("#", withoutParametersAfter("?", fragment, unwanted), unwanted)
-	if cleanPage == page && cleanFragment == fragment {
+	if !strings.Contains(address, "=") {
 		return address
 	}
-	return cleanPage + cleanFragment
+
+	page, _, _ := strings.Cut(address, "#")
+	base, _, _ := strings.Cut(page, "?")
+	query, fragment := page[len(base):], address[len(page):]
+
+	base = withoutParametersAfter(";", base, unwanted)
+	query = withoutParametersAfter("?", query, unwanted)
+	fragment = withoutParametersAfter("#", withoutParametersAfter("?", fragment, unwanted), unwanted)
+	if isUnchanged := len(base)+len(query)+len(fragment) == len(address); isUnchanged {
+		return address
+	}
+	return base + query + fragment
 }
 
 // withoutParametersAfter removes them from the parameters that follow a separator.
@@ -146,7 +153,7 @@ func withoutParametersAfter(separator, text string, unwanted func(name string) b
 	kept, removed := make([]string, 0, 8), false
 	for part := range strings.SplitSeq(parameters, "&") {
 		name, value, _ := strings.Cut(part, "=")
-		if unwanted(unescaped(name)) || leadsOnWith(value, unwanted) {
+		if unwanted(unescaped(name)) || hasNestedParameter(value, unwanted) {
 			removed = true
 		} else {
 			kept = append(kept, part)
@@ -162,8 +169,8 @@ func withoutParametersAfter(separator, text string, unwanted func(name string) b
 	return base + separator + strings.Join(kept, "&")
 }
 
-// leadsOnWith reports whether the value of a parameter is a URL with an unwanted one, as in next=%2Fdocs%3F_ga%3D1.
-func leadsOnWith(value string, unwanted func(name string) bool) bool {
+// hasNestedParameter reports whether the value of a parameter is a URL with an unwanted one, as in next=%2Fdocs%3F_ga%3D1.
+func hasNestedParameter(value string, unwanted func(name string) bool) bool {
 	if !strings.ContainsAny(value, "%?") {
 		return false
 	}

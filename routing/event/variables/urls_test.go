@@ -12,6 +12,8 @@ func TestReferrersKeepOnlyHarmlessParameters(t *testing.T) {
 		"https://a.example/?utm_term=kim%40example.org&ref=kim@b.example": "https://a.example/",
 		"https://a.example/?ref=https%3A%2F%2Fb.example%2F%3Ftoken%3Dx":   "https://a.example/",
 		"https://kim:secret@a.example/docs#access_token=x":                "https://a.example/docs",
+		"https://a.example/cart;jsessionid=9F8E?p=2":                      "https://a.example/cart?p=2",
+		"https://wiki.example/?title=Moore%27s_law":                       "https://wiki.example/?title=Moore%27s_law",
 		"android-app://com.example.mail/":                                 "android-app://com.example.mail/",
 		"-":                                                               "",
 	} {
@@ -28,7 +30,8 @@ func TestSentPagesLoseOnlyCredentials(t *testing.T) {
 		"https://a.example/back#accessToken=x&state=1":          "https://a.example/back#state=1",
 		"https://a.example/login?next=%2Freset%3Ftoken%3Dx&a=1": "https://a.example/login?a=1",
 		"https://a.example/f?X-Amz-Signature=x":                 "https://a.example/f",
-		"README":                                                "README",
+		"https://a.example/cart;jsessionid=9F8E?a=1":            "https://a.example/cart?a=1",
+		"README": "README",
 	} {
 		if got := SentPage(page); got != want {
 			t.Errorf("SentPage(%s) = %s, want %s", page, got, want)
