@@ -129,9 +129,11 @@ func urllib(a *agent, c *Client) {
 }
 
 // npm reads "npm/V node/vV linux x64 workspaces/false ci/github-actions". Other package managers
-// send "npm/?" in it.
+// send "npm/?" in it. Newer versions add the kind of runner, as in "ci/github-actions/dotcom-hosted".
+// It is dropped, so that a service has one name in reports.
 func npm(a *agent, c *Client) {
-	if ci := a.product("ci"); ci != "" && ci != "false" {
+	ci, _, _ := strings.Cut(a.product("ci"), "/")
+	if ci != "" && ci != "false" {
 		extra(c, "ci", ci)
 	}
 	extra(c, "node_version", versionOf(a.product("node")))
@@ -198,12 +200,12 @@ func composer(a *agent, c *Client) {
 func goHTTP(_ *agent, c *Client) { c.Version = "" }
 
 // apt reads "Debian APT-HTTP/1.3 (2.6.1)". The version of apt is in the comment; 1.3 is that of its
-// HTTP method's protocol.
+// HTTP method's protocol. "Debian" isn't the distribution, because Ubuntu's apt sends it too.
 func apt(a *agent, c *Client) {
 	c.Version = cmp.Or(versionOf(a.comment(0)), c.Version)
 	c.Platform = "linux"
 	switch distro := strings.ToLower(firstWord(a.raw)); distro {
-	case "debian", "ubuntu", "raspbian":
+	case "ubuntu", "raspbian":
 		extra(c, "distro", distro)
 	case "telesphoreo":
 		c.Platform = "ios"

@@ -29,7 +29,7 @@ func TestSender(t *testing.T) {
 		{`Ruby, RubyGems/3.3.15 x86_64-linux Ruby/3.1.2 (2022-04-12 patchlevel 20)`, "", ""},
 		{`Composer/2.5.5 (Linux; 6.18.44; PHP 8.2.37; streams; CI)`, "", event.Automation},
 		{`Composer/2.5.5 (Linux; 6.18.44; PHP 8.2.37; streams)`, "", event.Person},
-		{`Ubuntu APT-HTTP/1.3 (2.4.10) non-interactive`, "", event.Automation}, // run by a systemd unit
+		{`Debian APT-HTTP/1.3 (3.2.0) non-interactive`, "", event.Automation}, // run by a systemd unit
 		{`Debian APT-HTTP/1.3 (2.6.1)`, "", ""},
 		{`cargo/1.95.0 (f2d3ce0bd 2026-03-21)`, "", ""},
 		{`git/2.39.5`, "", ""},

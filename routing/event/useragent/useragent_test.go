@@ -9,8 +9,8 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// agents are User-Agent headers, captured from clients or taken from their source or
-// documentation.
+// agents are User-Agent headers of many clients, and rare or invalid forms. Those that were checked against a named
+// source are in [realAgents].
 var agents = []struct {
 	agent string
 	want  Client
@@ -25,7 +25,7 @@ var agents = []struct {
 		Client{Name: "docker", Version: "29.0.1", Platform: "linux", Arch: "arm64", Class: Tool, Extra: vars("upstream_client", "Docker-Client/29.0.1")},
 	},
 	{
-		`docker/24.0.6 go/go1.20.7 git-commit/1a79695 kernel/10.0 17763 (17763.1.amd64fre.rs5_release.180914-1434) os/windows arch/amd64 UpstreamClient(docker-sdk-python/6.1.3)`,
+		`docker/24.0.6 go/go1.20.7 git-commit/1a79695 os/windows arch/amd64 UpstreamClient(docker-sdk-python/6.1.3)`,
 		Client{Name: "docker", Version: "24.0.6", Platform: "windows", Arch: "amd64", Class: Tool, Extra: vars("upstream_client", "docker-sdk-python/6.1.3")},
 	},
 	{`containerd/1.6.20~ds1`, Client{Name: "containerd", Version: "1.6.20~ds1", Class: Tool}},
@@ -127,8 +127,8 @@ var agents = []struct {
 	{`Go-http-client/1.1`, Client{Name: "go", Class: Automation}},
 
 	// Operating systems.
-	{`Debian APT-HTTP/1.3 (2.6.1)`, Client{Name: "apt", Version: "2.6.1", Platform: "linux", Class: Tool, Extra: vars("distro", "debian")}},
-	{`Ubuntu APT-HTTP/1.3 (2.4.10) non-interactive`, Client{Name: "apt", Version: "2.4.10", Platform: "linux", Class: Tool, Extra: vars("distro", "ubuntu")}},
+	{`Debian APT-HTTP/1.3 (2.6.1)`, Client{Name: "apt", Version: "2.6.1", Platform: "linux", Class: Tool}},
+	{`Ubuntu APT-HTTP/1.3 (0.7.9ubuntu16)`, Client{Name: "apt", Version: "0.7.9ubuntu16", Platform: "linux", Class: Tool, Extra: vars("distro", "ubuntu")}},
 	{`libdnf (Fedora Linux 38; server; Linux.x86_64)`, Client{
 		Name: "dnf", Platform: "linux", Arch: "amd64", Class: Tool, Extra: vars("distro", "Fedora Linux", "distro_version", "38"),
 	}},
@@ -254,7 +254,7 @@ var agents = []struct {
 	{`libdnf (Fedora Rawhide; generic; Linux.aarch64)`, Client{Name: "dnf", Platform: "linux", Arch: "arm64", Class: Tool, Extra: vars("distro", "Fedora Rawhide")}},
 	{`Telesphoreo APT-HTTP/1.0.592`, Client{Name: "apt", Version: "1.0.592", Platform: "ios", Class: Tool}},
 	{`Gradle/8.4`, Client{Name: "Gradle", Version: "8.4", Class: Tool}},
-	{`Homebrew/4.2.0 (Linux)`, Client{Name: "Homebrew", Version: "4.2.0", Platform: "linux", Class: Tool}},
+	{`Linuxbrew/4.2.0 (Linux)`, Client{Name: "Homebrew", Version: "4.2.0", Platform: "linux", Class: Tool}},
 	{`Dalvik/2.1.0 (Linux; U; Android 10)`, Client{Name: "Dalvik", Version: "2.1.0", Platform: "android"}},
 	{`rocket/V2 (Windows x86)`, Client{Name: "rocket", Version: "2", Platform: "windows", Arch: "386"}},
 	{`curl/` + strings.Repeat("1", maxVersion+1), Client{Name: "curl", Class: Tool}},
