@@ -4,17 +4,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
 func TestPipInstallCountsOnce(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "python3", "pip3")
-	pipVersion := strings.Fields(harness.Command(t, "python3", "-m", "pip", "--version"))[1]
+	isOldPip := regexp.MustCompile(`^pip (2[0-2]|23\.[01])\b`).MatchString(harness.Command(t, "python3", "-m", "pip", "--version"))
 	index := harness.StartPackageIndex(t, "rocket", "1.0", "1.1")
 	empty := harness.StartPackageIndex(t, "nothing")
 	n := harness.StartNode(t)
@@ -47,7 +47,7 @@ packages:
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if name == "fast-deps" && variables.CompareVersions(pipVersion, "23.2") < 0 {
+			if name == "fast-deps" && isOldPip {
 				t.Skip("needs pip 23.2: with fast-deps, older ones fetch a whole wheel twice (pypa/pip#11847)")
 			}
 
