@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -57,4 +58,26 @@ func TestPrivateParametersOfAPageAreStoredNowhere(t *testing.T) {
 			t.Errorf("%s has %s", source, rows)
 		}
 	}
+}
+
+func TestAParameterIsErasedFromThePagesOfAPixel(t *testing.T) {
+	t.Parallel()
+	n := harness.StartNode(t)
+	n.Apply(`{organizations: [{name: acme}], pixels: [{owner: acme, name: site, id: px-site}]}`)
+
+	n.Get(http.MethodGet, "static.gateway.localhost", "/a.png?x-pxid=px-site&page="+url.QueryEscape("https://a.example/?mail=kim&step=2"))
+	n.AwaitEvents()
+
+	erase := []string{"create", "erasure", "acme", "pixel=site", "variable=mail"}
+	if _, err := n.Try(erase...); err == nil || !strings.Contains(err.Error(), "in the page of 1 stored event of this pixel") {
+		t.Fatalf("got %v, want a refusal that counts the event", err)
+	}
+
+	n.Run(append(erase, "--yes")...)
+	harness.WaitFor(t, "the erasure", func() error {
+		if n.Count("select count(*) from events where page = 'https://a.example/?step=2' and variables['page'] = page") != 1 {
+			return fmt.Errorf("got %v", n.SQL("select page, variables from events"))
+		}
+		return nil
+	})
 }

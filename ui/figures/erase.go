@@ -78,7 +78,7 @@ func (s *handler) erasable(user *catalog.User, in string) (*erasable, error) {
 		if px == nil || !s.MayEdit(user, px.Owner) {
 			return nil, page.ErrNotFound
 		}
-		return &erasable{In: in, Owner: px.Owner, Name: "the pixel " + px.Name, Deleted: cat.Pixel(id) == nil, pixel: px}, nil
+		return &erasable{In: in, Owner: px.Owner, Name: px.Name + " (pixel)", Deleted: cat.Pixel(id) == nil, pixel: px}, nil
 	}
 
 	if p := cat.IDs().DeletedPackage(in); p != nil && cat.Package(in) == nil && s.MayEdit(user, p.Owner) {
