@@ -28,8 +28,13 @@ func (s *Server) Drain(ctx context.Context) error {
 	s.mu.Lock()
 	open := s.listener
 	s.mu.Unlock()
-	if open != nil && s.opts.Patience > 0 && quiesce(open) {
-		s.awaitSettled(ctx, handshakeTime, func() bool { return unaccepted(open) > 0 || s.open.fresh.Load() > 0 })
+	if open != nil && s.opts.Patience > 0 {
+		// If new connections can't be held off, a moment without a waiting one is the best time to close.
+		var pause time.Duration
+		if quiesce(open) {
+			pause = handshakeTime
+		}
+		s.awaitSettled(ctx, pause, func() bool { return unaccepted(open) > 0 || s.open.fresh.Load() > 0 })
 	}
 
 	servers, l, udp := s.markDrained()

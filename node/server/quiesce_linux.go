@@ -20,7 +20,7 @@ var noMoreSYN = []unix.SockFilter{
 // quiesce stops a listener from starting new connections. Handshakes in progress are completed
 // and accepted, because closing a listener resets connections that clients already consider
 // open. Later clients retry after a second, when the listener is closed, and are rejected. It
-// reports whether this is supported.
+// reports whether this is supported: some kernels allow the filter only with CAP_NET_ADMIN.
 func quiesce(l net.Listener) bool {
 	s, ok := l.(syscall.Conn)
 	if !ok {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"runtime"
 	"strings"
@@ -18,6 +19,14 @@ func TestDrainAnswersOrRefusesEveryConnection(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("a drain waits for connections in the accept queue only on Linux")
 	}
+
+	probe, err := net.Listen("tcp", "127.0.0.1:0")
+	noError(t, err)
+	defer probe.Close()
+	if !quiesce(probe) {
+		t.Skip("needs root: this kernel lets nobody else filter a listener")
+	}
+
 	rounds := 5
 	if testing.Short() {
 		rounds = 1
