@@ -44,6 +44,10 @@ func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
 	for _, p := range guidePrograms {
 		t.Run(p.language, func(t *testing.T) {
 			harness.Needs(t, p.command[0])
+			if p.language == "sh" {
+				harness.Needs(t, "curl")
+			}
+
 			function := regexp.MustCompile("(?s)```" + p.language + "\n(.*?)```").FindStringSubmatch(functions)[1]
 			dir := t.TempDir()
 

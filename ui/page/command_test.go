@@ -245,11 +245,11 @@ func TestUpdateCheckExamplesRun(t *testing.T) {
 	defer server.Close()
 	_, port, _ := strings.Cut(server.Listener.Addr().String(), ":")
 	checks := Gateway{Port: port}.UpdateChecks(&catalog.Package{Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: "/check", Domain: "127.0.0.1"}}})
-	for i, run := range []struct{ program, option, before, after string }{
-		{"sh", "-c", "version=1.1\n", "\necho $newest"},
-		{"python3", "-c", "", "\nprint(newest_version('1.1'))"},
+	for i, run := range []struct{ needs, program, option, before, after string }{
+		{"curl", "sh", "-c", "version=1.1\n", "\necho $newest"},
+		{"python3", "python3", "-c", "", "\nprint(newest_version('1.1'))"},
 		{},
-		{"node", "-e", "", "\nnewestVersion('1.1').then((version) => console.log(version))"},
+		{"node", "node", "-e", "", "\nnewestVersion('1.1').then((version) => console.log(version))"},
 	} {
 		if run.program == "" {
 			if _, err := parser.ParseFile(token.NewFileSet(), "", "package p\n"+checks[i].Text, 0); err != nil {
@@ -257,7 +257,7 @@ func TestUpdateCheckExamplesRun(t *testing.T) {
 			}
 			continue
 		}
-		if _, err := exec.LookPath(run.program); err != nil {
+		if _, err := exec.LookPath(run.needs); err != nil {
 			continue
 		}
 		patient := strings.NewReplacer("-m 5 ", "-m 120 ", "timeout=5)", "timeout=120)", "timeout(5000)", "timeout(120000)") // the machine may be busy

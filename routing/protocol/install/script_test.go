@@ -77,6 +77,7 @@ func inShells(t *testing.T, shells []string, test func(*fixture)) {
 			t.Parallel()
 			f := &fixture{T: t, shell: strings.Fields(shell), home: filepath.Join(t.TempDir(), "Ann O'Neil [1]")}
 			f.shell[0] = need(t, f.shell[0])
+			need(t, "curl")
 			must(t, os.Mkdir(f.home, 0o755))
 			f.target = filepath.Join(f.home, ".local/bin/rocket")
 			f.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + f.home}
