@@ -17,9 +17,7 @@ import (
 // change between passes and during them. After each pass, the judge in Go must agree with every row.
 func FuzzExclusionsInSQLAgreeWithTheJudge(f *testing.F) {
 	f.Add(uint64(0))
-	if !testing.Short() {
-		f.Add(uint64(1))
-	}
+	f.Add(uint64(1)) // has an expired day in a month file, and rows that leave their file during a pass
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		h := newRandomHistory(t, seed)
 		const expiredTotals = `SELECT sum(downloads) FROM daily SEMI JOIN (FROM rolled_days WHERE expired) USING (day)`
