@@ -396,8 +396,9 @@ $(TOOLS)/uv: $(PINNED)/uv@$(UV) | setup-test
 	else scripts/setup/conda.sh $@ uv uv=$(UV); fi
 $(TOOLS)/gitea: $(PINNED)/gitea@$(GITEA)
 	scripts/setup/conda.sh $@ gitea gitea=$(GITEA)
+# The pwsh in bin is a script that doesn't work through a link.
 $(TOOLS)/powershell/pwsh: $(PINNED)/pwsh@$(POWERSHELL)
-	scripts/setup/conda.sh $@ pwsh powershell=$(POWERSHELL)
+	scripts/setup/conda.sh $@ ../powershell/pwsh powershell=$(POWERSHELL)
 $(TOOLS)/trino-server: $(PINNED)/trino-server@$(TRINO)
 	scripts/setup/conda.sh $@ trino-server trino-server=$(TRINO)
 $(TOOLS)/deltalake-python: $(PINNED)/deltalake-python@$(DELTALAKE)
