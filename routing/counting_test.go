@@ -70,12 +70,12 @@ func TestWhichFilesCount(t *testing.T) {
 		{"a scanner finds it", []catalog.Route{script}, "/", byUnknown, event.Visit},
 		{"its owner counts everyone", []catalog.Route{counting(script)}, "/", byFirefox, counts},
 
-		{"a polled file beside downloads", []catalog.Route{newest, website}, "/heron-stable", byCurl, event.Index},
+		{"a polled file in a package with downloads", []catalog.Route{newest, website}, "/heron-stable", byCurl, event.Index},
 		{"a polled file alone", []catalog.Route{newest}, "/heron-stable", byCurl, counts},
 		{"its owner counts it", []catalog.Route{counting(newest), website}, "/heron-stable", byCurl, counts},
 		{"a build of a channel", []catalog.Route{leading("/mac", "https://files.example/darwin/stable"), website}, "/mac", byCurl, counts},
 		{"a build by the origin's query", []catalog.Route{leading("/get", "https://files.example/latest?os=linux"), website}, "/get", byCurl, counts},
-		{"a link beside downloads", []catalog.Route{leading("/docs", "https://www.example/manual"), website}, "/docs", byFirefox, counts},
+		{"a link in a package with downloads", []catalog.Route{leading("/docs", "https://www.example/manual"), website}, "/docs", byFirefox, counts},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			g := newTestGateway(t, withRoutes(t, tt.routes...), oneMachine(new(time.Now())))

@@ -24,7 +24,7 @@ func TestDrainAnswersOrRefusesEveryConnection(t *testing.T) {
 	noError(t, err)
 	defer probe.Close()
 	if !quiesce(probe) {
-		t.Skip("needs root: this kernel lets nobody else filter a listener")
+		t.Skip("needs root: this kernel requires CAP_NET_ADMIN for socket filters")
 	}
 
 	rounds := 5

@@ -28,7 +28,7 @@ const (
 //
 //   - "written by" is real output. Only times, the client's address and the machine's name are replaced.
 //   - Any other source has a sample or a format, which the line follows field by field, with our values.
-//   - "no source" says what was used instead.
+//   - "no source" marks a fixture without an authoritative source, and names the substitute.
 var realLines = []struct {
 	source    string
 	described string // the comment above the --log-format in the reference; empty if the format is recognized

@@ -104,10 +104,10 @@ func markPolled(rules []*Rule) {
 	}
 }
 
-// IsPolled reports whether a route leads to a file that installed programs poll, beside another one that serves downloads.
+// IsPolled reports whether a route serves a file that clients poll, in a package that also serves builds.
 func (r *Rule) IsPolled() bool { return r.rest != nil && r.rest.polled }
 
-// Counting says which requests of a route count as downloads, as in "no (polled file)". It is empty for other rules.
+// Counting describes which requests of a route count as downloads, as in "no (polled file)". It is empty for other rules.
 func (r *Rule) Counting() string {
 	switch {
 	case r.Route == nil || r.Package.Type != catalog.File:
@@ -174,7 +174,7 @@ func CountingOfRoutes(p *catalog.Package) map[string]string {
 	return counting
 }
 
-// doubts says why a kind of file may not belong among the downloads of builds.
+// doubts holds the warning for each kind of file that may inflate the download count.
 var doubts = map[variables.FileKind]string{
 	variables.PageOrPart:    "seems to lead to a page, and each visit counts as a download",
 	variables.Polled:        "leads to a file that programs may poll, and each request counts as a download",

@@ -10,7 +10,7 @@ func TestWhatRoutesCountAndWhenTheOwnerIsAsked(t *testing.T) {
 
 	for _, tt := range []struct {
 		route, counting string
-		asks            bool // beside builds
+		asks            bool // if the package also serves builds
 	}{
 		{"/mac /Rocket.dmg", "yes (program)", false},
 		{"/rocket.sh /Rocket-1.2-Linux.sh", "yes (program)", false},

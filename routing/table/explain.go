@@ -27,7 +27,7 @@ type Explanation struct {
 	// Location is the URL to which the request is redirected. It is empty if no rule matches or
 	// the gateway answers itself.
 	Location string `json:"location,omitempty"`
-	// Counting says whether a route of a file package counts the request as a download; see [Rule.Counting].
+	// Counting describes whether the request counts as a download. It is set only for file packages; see [Rule.Counting].
 	Counting string `json:"counting,omitempty"`
 
 	// What serves the request, if it belongs to a package or a collection.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs packages of conda-forge into a folder beside LINK, and makes LINK a link to one of their programs.
+# Installs conda-forge packages into a directory next to LINK, and symlinks LINK to one of their programs.
 # It succeeds without micromamba or conda-forge, because tests skip themselves if their program is missing.
 # usage: conda.sh LINK PROGRAM NAME=VERSION [PACKAGE...]
 set -euo pipefail

@@ -22,7 +22,7 @@ const (
 	fromConda   = "make e2e-full installs what is missing, if you have micromamba"
 )
 
-// remedies says how to get the programs that the setup of `make test` doesn't install from Debian. That setup gives its own advice.
+// remedies holds installation hints for tools that don't come from Debian. packages.sh prints the hints for Debian packages.
 var remedies = map[string]string{
 	"caddy":     fromE2EFull,
 	"helm":      fromE2EFull,

@@ -11,7 +11,7 @@ import (
 //
 //   - "sent by" is the header as it was received. Only the kernel's release is replaced.
 //   - "PROJECT: FILE" is the form in that file, filled in with example values.
-//   - "no source" says what was used instead.
+//   - "no source" marks a fixture without an authoritative source, and names the substitute.
 var realAgents = []struct {
 	source string
 	agent  string

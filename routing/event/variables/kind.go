@@ -32,7 +32,7 @@ const (
 	Everyone                   // also browsers and unknown clients
 )
 
-// File is what is known about the file of a request, or of all requests of a route.
+// File describes a requested file, or the file that a route always serves.
 type File struct {
 	Path   string // as requested, and escaped
 	Target string // the escaped path at the origin; may be empty
@@ -113,7 +113,7 @@ func ClassifyChosen(f File) (FileKind, Audience) {
 	return PageOrPart, Nobody
 }
 
-// classifyWritten is [Classify] for a route that names its file. It returns [Nobody] only for names such as latest-version.
+// classifyWritten classifies a file whose name is fixed by the route. It returns [Nobody] only for names such as latest-version.
 func classifyWritten(f File) (FileKind, Audience) {
 	target := cmp.Or(f.Target, f.Path)
 	n := readName(target)

@@ -24,7 +24,7 @@ var (
 	// feedFormats are the extensions of files that programs poll, unless they have a version.
 	feedFormats = setOf("json xml rss atom plist")
 
-	// polledWords are in the names of files that say which version is the newest.
+	// polledWords mark the names of files that clients poll for the latest version.
 	polledWords = setOf("latest stable beta version versions appcast feed")
 
 	dataSets = setOf("csv tsv jsonl")

@@ -8,7 +8,7 @@ import (
 )
 
 // A referrer is the URL of any page on the web, which may have anything in its query: a token, an e-mail address, a search. So it
-// keeps only the parameters that are known to be harmless. What a client sends on purpose loses only what is known to be secret.
+// keeps only the parameters that are known to be harmless. From values that a client sends explicitly, only known secrets are removed.
 
 // maxURL is the length of the longest recorded referrer or page, in bytes.
 const maxURL = 2048
