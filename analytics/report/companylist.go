@@ -119,11 +119,19 @@ type Company struct {
 	Events    int64 `json:"events"`
 	Packages  int64 `json:"packages" doc:"Different packages in this period"`
 
-	SourcesPerDay float64 `json:"origins_per_day" doc:"Sources on an average day (UTC). -1: not counted, because there are too many events or they have expired"`
-	Unique        int64   `json:"unique_origins" doc:"Different sources, each counted once in each calendar month. -1: not counted"`
+	SourcesPerDay float64 `json:"origins_per_day" doc:"All sources on an average day (UTC). -1: not counted, because there are too many events or they have expired"`
+	Unique        int64   `json:"unique_origins" doc:"All different sources, each counted once in each calendar month. -1: not counted"`
+
+	MeasureSources *CompanySources `json:"measure_origins,omitempty" doc:"Only the sources of the measure, such as those that downloaded. Absent: not counted"`
 
 	First time.Time `json:"first" doc:"Day (UTC) on which it was first seen, in any period. Only filters on packages apply"`
 	Last  time.Time `json:"last" doc:"Day (UTC) on which it was last seen, likewise"`
+}
+
+// CompanySources has the sources of one measure of a company.
+type CompanySources struct {
+	PerDay float64 `json:"per_day" doc:"On an average day (UTC)"`
+	Unique int64   `json:"unique" doc:"Each counted once in each calendar month"`
 }
 
 // companyOrder is an order of the list.
@@ -366,27 +374,32 @@ func (p *plan) addCompanySources(ctx context.Context, list []Company, days Span)
 	var s Statement
 	s.Add("SELECT ")
 	s.dimension(ByCompany)
-	s.Add(" AS name, " + uniqueSources + " FILTER (true")
-	s.Between(p.query.From, p.query.To)
-	s.Add("), " + sourceDays + " FILTER (true")
-	s.Between(days.From, days.To)
-	s.Add(")")
+	s.Add(" AS name")
+	for _, condition := range []string{"true", measures[q.Measure].condition} {
+		s.Add(", " + uniqueSources + " FILTER (" + condition)
+		s.Between(p.query.From, p.query.To)
+		s.Add("), " + sourceDays + " FILTER (" + condition)
+		s.Between(days.From, days.To)
+		s.Add(")")
+	}
 	s.from(p, q)
 	s.Add(" AND counted AND company IS NOT NULL GROUP BY name")
 
 	byName := make(map[string]*Company, len(list))
 	for i := range list {
 		list[i].Unique, list[i].SourcesPerDay = 0, 0
+		list[i].MeasureSources = &CompanySources{}
 		byName[list[i].Name] = &list[i]
 	}
 
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var name string
-		var unique, daily int64
-		err := rows.Scan(&name, &unique, &daily)
+		var unique, daily, uniqueOfMeasure, dailyOfMeasure int64
+		err := rows.Scan(&name, &unique, &daily, &uniqueOfMeasure, &dailyOfMeasure)
 		if c, ok := byName[name]; ok {
 			c.Unique = unique
 			c.SourcesPerDay = float64(daily) / float64(length)
+			c.MeasureSources = &CompanySources{Unique: uniqueOfMeasure, PerDay: float64(dailyOfMeasure) / float64(length)}
 		}
 		return err
 	})

@@ -63,6 +63,9 @@ var measures = map[Measure]measure{
 	Events:        {isCollected, "count(*)", "events"},
 	UniqueSources: {"counted", uniqueSources, ""},
 	SourceDays:    {"counted", sourceDays, ""},
+
+	DownloadSources:    {isDownload, uniqueSources, ""},
+	DownloadSourceDays: {isDownload, sourceDays, ""},
 }
 
 // ErrQuery is returned for an invalid query, for example with an unknown dimension or measure, or

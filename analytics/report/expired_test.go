@@ -49,7 +49,7 @@ func compareExpired(t *testing.T, inFiles bool, steps int) {
 		q := report.Query{
 			Owner: []string{"", "acme", "nobody"}[dice.IntN(3)], PackageID: []string{"", "", "p1"}[dice.IntN(3)],
 			From: time.Date(2026, 11, 7+dice.IntN(5), 0, 0, 0, 0, zone), To: time.Date(2026, 11, 12+dice.IntN(3), 0, 0, 0, 0, zone), Zone: zone,
-			Measure: []report.Measure{report.Downloads, report.Views, report.UniqueSources}[dice.IntN(3)],
+			Measure: []report.Measure{report.Downloads, report.Views, report.UniqueSources, report.DownloadSources}[dice.IntN(4)],
 		}
 		if dice.IntN(4) == 0 {
 			q.From = time.Time{}
@@ -67,7 +67,7 @@ func compareExpired(t *testing.T, inFiles bool, steps int) {
 		add("totals", func() (any, error) { return r.Totals(t.Context(), q) })
 		add("series", func() (any, error) { return r.Series(t.Context(), q, step) })
 		add("top", func() (any, error) { return r.Top(t.Context(), q, by, 100) })
-		if q.Measure == report.UniqueSources {
+		if q.Measure.CountsSources() {
 			continue
 		}
 		add("breakdown", func() (any, error) { return r.Breakdown(t.Context(), q, by, 100) })

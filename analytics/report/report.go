@@ -59,7 +59,30 @@ const (
 	// SourceDays counts each source once on each day (UTC), and is only for lists. Unlike unique sources, it doesn't
 	// depend on the ends of months.
 	SourceDays Measure = "origin_days"
+
+	// DownloadSources and DownloadSourceDays leave out the sources that only view pages or send events. [Totals] lacks them.
+	DownloadSources    Measure = "download_origins"
+	DownloadSourceDays Measure = "download_origin_days"
 )
+
+// CountsSources reports whether the measure is a number of unique sources.
+func (m Measure) CountsSources() bool { return m == UniqueSources || m == DownloadSources }
+
+// Sources returns the unique sources to show beside a measure: those of downloads beside downloads, and otherwise all.
+func (m Measure) Sources() Measure {
+	if m == "" || m == Downloads || m == DownloadSources {
+		return DownloadSources
+	}
+	return UniqueSources
+}
+
+// SourceDays returns the measure that counts [Measure.Sources] once on each day.
+func (m Measure) SourceDays() Measure {
+	if m.Sources() == DownloadSources {
+		return DownloadSourceDays
+	}
+	return SourceDays
+}
 
 // Filter includes or excludes rows with one of the values. The value "" means unknown.
 type Filter struct {

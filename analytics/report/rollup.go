@@ -131,9 +131,10 @@ func RollupTables() string {
 		hour    = " (day DATE NOT NULL, hour TIMESTAMP NOT NULL"
 
 		// The numbers and the IDs (see Uniques) of unique sources and endpoints, without bots. The scope
-		// is everything, an owner or a package.
+		// is everything, an owner or a package. download_origins is NULL if it is unknown; see also DownloadSourceIDs.
 		uniques = "scope VARCHAR NOT NULL, owner VARCHAR, package_id VARCHAR, " +
-			"origins BIGINT NOT NULL, endpoints BIGINT NOT NULL, origin_ids BLOB NOT NULL, endpoint_ids BLOB NOT NULL);\n"
+			"origins BIGINT NOT NULL, endpoints BIGINT NOT NULL, origin_ids BLOB NOT NULL, endpoint_ids BLOB NOT NULL, " +
+			"download_origins BIGINT, download_origin_ids BLOB);\n"
 	)
 
 	var b strings.Builder
@@ -179,6 +180,24 @@ const ownTypes = `'manifest-fetch', 'binary-download', 'package-install', 'pixel
 // again.
 const RerollUniques = `DELETE FROM rolled_months WHERE month IN (SELECT date_trunc('month', day) FROM rollup_type WHERE package_id IS NULL);
 	DELETE FROM rolled_days WHERE NOT expired AND day IN (SELECT day FROM rollup_type WHERE package_id IS NULL);
+`
+
+// AddDownloadSources upgrades the tables of version 12 of the schema, which lack the sources of downloads.
+const AddDownloadSources = `ALTER TABLE rollup_uniques ADD COLUMN download_origins BIGINT;
+	ALTER TABLE rollup_uniques ADD COLUMN download_origin_ids BLOB;
+	ALTER TABLE rollup_month_uniques ADD COLUMN download_origins BIGINT;
+	ALTER TABLE rollup_month_uniques ADD COLUMN download_origin_ids BLOB;
+`
+
+// DeriveDownloadSources follows [AddDownloadSources]. Where a day has neither views nor events, all its sources are those of
+// downloads, even if it has expired. The store fills in the others from their rows, and merges the months again.
+const DeriveDownloadSources = `WITH mixed AS (SELECT DISTINCT day, owner, package_id FROM rollup_type WHERE views + events > 0 AND NOT bot),
+	scopes AS (SELECT day, 'package' AS scope, owner, package_id FROM mixed
+		UNION SELECT day, 'owner', owner, NULL FROM mixed
+		UNION SELECT day, 'all', NULL, NULL FROM mixed)
+	UPDATE rollup_uniques u SET download_origins = origins WHERE NOT EXISTS (FROM scopes s
+		WHERE s.day = u.day AND s.scope = u.scope AND s.owner IS NOT DISTINCT FROM u.owner AND s.package_id IS NOT DISTINCT FROM u.package_id);
+	DELETE FROM rolled_months;
 `
 
 // UnrollStatements delete the remaining rollups of the days [first, end), given as days since 1970.
@@ -266,11 +285,11 @@ func insertRollups() (list []string) {
 // dayOf is the expression for a date. Its parameter is the number of days since 1970.
 const dayOf = "(DATE '1970-01-01' + ?::INTEGER)"
 
-// UniquesStatement selects (day since 1970, owner, package_id, origin_id, endpoint_id) of the rows
+// UniquesStatement selects (day since 1970, owner, package_id, origin_id, endpoint_id, is a download) of the rows
 // that the uniques of the days [first, end) are made of.
 func UniquesStatement(first, end int64) Statement {
 	return Statement{
-		"SELECT DISTINCT (time::DATE - DATE '1970-01-01')::BIGINT, owner, package_id, origin_id, endpoint_id FROM events_all" +
+		"SELECT DISTINCT (time::DATE - DATE '1970-01-01')::BIGINT, owner, package_id, origin_id, endpoint_id, " + isDownload + " IS TRUE FROM events_all" +
 			" WHERE counted AND " + included + " AND NOT bot AND (origin_id IS NOT NULL OR endpoint_id IS NOT NULL)" +
 			" AND time >= make_timestamp(?::BIGINT) AND time < make_timestamp(?::BIGINT)", []any{first * microDay, end * microDay},
 	}

@@ -227,7 +227,7 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 			Owner: []string{"", "acme", "apex", "other", "nobody"}[dice.IntN(5)], PackageID: []string{"", "", "p1", "p2"}[dice.IntN(4)],
 			From: rollNow.Add(-time.Duration(dice.Int64N(int64(8 * 24 * time.Hour)))), To: rollNow.Add(-time.Duration(dice.Int64N(int64(48 * time.Hour)))),
 			Zone: []*time.Location{nil, time.UTC, berlin, kolkata}[dice.IntN(4)], Bots: dice.IntN(3) == 0,
-			Measure: []report.Measure{"", report.Downloads, report.Views, report.Events, report.UniqueSources}[dice.IntN(5)],
+			Measure: []report.Measure{"", report.Downloads, report.Views, report.Events, report.UniqueSources, report.DownloadSources}[dice.IntN(6)],
 		}
 		switch dice.IntN(8) {
 		case 0:
@@ -239,7 +239,7 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 		case 3: // whole days
 			q.From, q.To = november(9), november(12)
 		}
-		if q.Owner == "" && q.Measure == report.UniqueSources && q.PackageID+q.PixelID != "" {
+		if q.Owner == "" && q.Measure.CountsSources() && q.PackageID+q.PixelID != "" {
 			q.Owner = "other" // only here do they have two owners without a transfer
 		}
 		for range dice.IntN(3) {
@@ -260,7 +260,7 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 		if !q.To.IsZero() { // without an end, it would depend on the current time
 			reports = append(reports, func(r *report.Reader) (any, error) { return r.Series(t.Context(), q, step) })
 		}
-		if q.Measure != report.UniqueSources {
+		if !q.Measure.CountsSources() {
 			reports = append(reports,
 				func(r *report.Reader) (any, error) { return r.Breakdown(t.Context(), q, by, 3) },
 				func(r *report.Reader) (any, error) { return r.Coverage(t.Context(), q) })

@@ -18,8 +18,8 @@ func (r *Reader) Series(ctx context.Context, q Query, step Bucket) ([]Point, err
 	if !ok {
 		return nil, fmt.Errorf("%w: measure %q", ErrQuery, q.Measure)
 	}
-	if q.Measure == SourceDays {
-		return nil, fmt.Errorf("%w: measure %q is only for lists; use a daily series of %q", ErrQuery, SourceDays, UniqueSources)
+	if q.Measure == SourceDays || q.Measure == DownloadSourceDays {
+		return nil, fmt.Errorf("%w: measure %q is only for lists; use a daily series of %q", ErrQuery, q.Measure, UniqueSources)
 	}
 
 	if q.To.IsZero() {
@@ -157,6 +157,11 @@ func (r *Reader) uniqueSeries(ctx context.Context, q Query, b *buckets) (points 
 	}
 
 	err = r.planned(ctx, q, kind, func(p *plan) error {
+		p, err := p.withKnownSources(ctx)
+		if err != nil {
+			return err
+		}
+
 		// Stored counts can't be added up, so a bucket with several of them needs their IDs.
 		severalPerBucket := b.step != Day || q.names.hasSeveralOwners(&q)
 		if len(p.days) > 0 && severalPerBucket {
@@ -168,7 +173,7 @@ func (r *Reader) uniqueSeries(ctx context.Context, q Query, b *buckets) (points 
 		scan := b.scanInto(counts)
 		if len(p.days) > 0 {
 			var s Statement
-			s.Add("SELECT (day - DATE '1970-01-01')::BIGINT, origins FROM rollup_uniques WHERE ")
+			s.Add("SELECT (day - DATE '1970-01-01')::BIGINT, " + storedSources[q.Measure].count + " FROM rollup_uniques WHERE ")
 			s.within("day", p.days)
 			p.uniquesScope(&s)
 			if err := p.each(ctx, &s, scan); err != nil {
@@ -195,7 +200,7 @@ func (p *plan) sourcesByRows(ctx context.Context, b *buckets, sp span, scan func
 	b.expression(&s, "time")
 	s.Add(" AS bucket, " + uniqueSources)
 	s.from(p, p.spanQuery(sp))
-	s.Add(" AND counted GROUP BY bucket")
+	s.Add(" AND " + measures[p.query.Measure].condition + " GROUP BY bucket")
 	return p.each(ctx, &s, scan)
 }
 
@@ -252,7 +257,7 @@ func (p *plan) sourcesByBucket(ctx context.Context, b *buckets) (map[time.Time]*
 	p.storedUniques(&s, func(date string) {
 		s.Add("SELECT ")
 		b.expression(&s, date+"::TIMESTAMP")
-		s.Add(", origin_ids")
+		s.Add(", " + storedSources[p.query.Measure].ids)
 	})
 
 	err := p.each(ctx, &s, func(rows *sql.Rows) error {
@@ -273,7 +278,7 @@ func (p *plan) sourcesByBucket(ctx context.Context, b *buckets) (map[time.Time]*
 		b.expression(&s, "time")
 		s.Add(", origin_id")
 		s.from(p, p.spanQuery(sp))
-		s.Add(" AND counted AND origin_id IS NOT NULL")
+		s.Add(" AND " + measures[p.query.Measure].condition + " AND origin_id IS NOT NULL")
 
 		err := p.each(ctx, &s, func(rows *sql.Rows) error {
 			var bucket int64

@@ -122,11 +122,13 @@ func label(by Dimension) string {
 	return "arg_max(" + column + ", time) AS label, max(time) FILTER (" + column + " IS NOT NULL) AS labelled"
 }
 
-// topSources ranks the values of a dimension by [UniqueSources] or [SourceDays].
+// topSources ranks the values of a dimension by a measure of sources.
 func (p *plan) topSources(ctx context.Context, by Dimension, limit int, list *[]Row) error {
+	measure := measures[p.query.Measure]
+
 	var s Statement
 	s.Add("SELECT coalesce(key, '') AS k, label, origins FROM (")
-	p.groupingSets(&s, p.query, []Dimension{by}, label(by)+", "+measures[p.query.Measure].aggregate+" AS origins", "counted")
+	p.groupingSets(&s, p.query, []Dimension{by}, label(by)+", "+measure.aggregate+" AS origins", measure.condition)
 	s.Add(") ORDER BY origins DESC, k LIMIT ?", limit)
 
 	return p.each(ctx, &s, func(rows *sql.Rows) error {

@@ -252,3 +252,36 @@ func (p *plan) storedUniques(s *Statement, columns func(date string)) {
 	s.within("month", p.months)
 	p.uniquesScope(s)
 }
+
+// DownloadSourceIDs is the expression for the stored IDs of the sources of downloads. They aren't stored a second time
+// if all sources have downloaded something.
+const DownloadSourceIDs = "coalesce(download_origin_ids, origin_ids)"
+
+// storedSources has the expressions for the number and the IDs of sources in the tables of uniques.
+var storedSources = map[Measure]struct{ count, ids string }{
+	UniqueSources:   {"origins", "origin_ids"},
+	DownloadSources: {"download_origins", DownloadSourceIDs},
+}
+
+// withKnownSources returns a plan that can count the query's sources. Totals from before version 13 of the schema may lack
+// those of downloads. The plan then reads rows, and the error is [ErrExpired] if they are gone.
+func (p *plan) withKnownSources(ctx context.Context) (*plan, error) {
+	if p.query.Measure != DownloadSources || len(p.days) == 0 {
+		return p, nil
+	}
+
+	var s Statement
+	s.Add("SELECT EXISTS (FROM rollup_uniques WHERE download_origins IS NULL AND ")
+	s.within("day", p.days)
+	p.uniquesScope(&s)
+	s.Add(")")
+
+	var lacksSources bool
+	if err := p.scanRow(ctx, &s, &lacksSources); err != nil || !lacksSources {
+		return p, err
+	}
+	if p.expired {
+		return nil, fmt.Errorf("%w, and the totals of some days don't say which sources downloaded; use the measure %s, or a later period", ErrExpired, UniqueSources)
+	}
+	return p.withoutRollups(p.query), nil
+}

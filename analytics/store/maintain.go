@@ -140,7 +140,18 @@ const oldRowsInterval = time.Minute
 // of Serve, because a move takes a while.
 func (s *Store) maintainOldRows(ctx context.Context) {
 	var pause time.Duration
+	var filled *sql.DB // the instance whose days have their sources of downloads
 	for loop.Sleep(ctx, pause) == nil {
+		// This needs the rows, so it comes before they expire.
+		db := s.instance()
+		if db != filled {
+			if err := s.fillDownloadSources(ctx); err == nil {
+				filled = db
+			} else if ctx.Err() == nil {
+				s.log.Warn("cannot add the sources of downloads to older totals; retrying", "err", err)
+			}
+		}
+
 		now := time.Now()
 		if _, err := s.Expire(ctx, now); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot delete events older than --retention; retrying", "err", err)

@@ -100,7 +100,8 @@ func (d *days) monthToRoll(now time.Time) int64 {
 	return newest
 }
 
-// mergeMonth writes the unique counts of a month, and lists it as rolled.
+// mergeMonth writes the unique counts of a month, and lists it as rolled. Reports don't use its sources of
+// downloads if one of its days lacks them.
 func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 	within := fmt.Sprintf("day >= %[1]s AND day < %[1]s + INTERVAL 1 MONTH", monthDate(month))
 	statements := append(sortUniques(within),
@@ -113,23 +114,23 @@ func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 	start, _ := monthBounds(month)
 	var list [][]driver.Value
 	var current group
-	var sources, endpoints *report.Uniques // of current; nil before the first group
+	var sources, endpoints, downloadSources *report.Uniques // of current; nil before the first group
 	finishGroup := func() error {
 		if sources == nil {
 			return nil
 		}
-		row, err := current.row(start, sources, endpoints)
+		row, err := current.row(start, sources, endpoints, downloadSources)
 		list = append(list, row)
 		return err
 	}
 
 	// Read one group after the other to have only one in memory.
-	query := `SELECT scope, coalesce(owner, ''), coalesce(package_id, ''), origin_ids, endpoint_ids FROM rollup_uniques
-		WHERE ` + within + ` ORDER BY ALL`
+	query := `SELECT scope, coalesce(owner, ''), coalesce(package_id, ''), origin_ids, endpoint_ids, ` + report.DownloadSourceIDs + `
+		FROM rollup_uniques WHERE ` + within + ` ORDER BY 1, 2, 3`
 	err := each(ctx, conn, query, func(rows *sql.Rows) error {
 		var next group
-		var sourceIDs, endpointIDs []byte
-		if err := rows.Scan(&next.name, &next.owner, &next.packageID, &sourceIDs, &endpointIDs); err != nil {
+		var sourceIDs, endpointIDs, downloadIDs []byte
+		if err := rows.Scan(&next.name, &next.owner, &next.packageID, &sourceIDs, &endpointIDs, &downloadIDs); err != nil {
 			return err
 		}
 
@@ -138,13 +139,13 @@ func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 				return err
 			}
 			current = next
-			sources, endpoints = report.NewMerged(), report.NewMerged()
+			sources, endpoints, downloadSources = report.NewMerged(), report.NewMerged(), report.NewMerged()
 		}
-		return errors.Join(sources.Merge(sourceIDs), endpoints.Merge(endpointIDs))
+		return errors.Join(sources.Merge(sourceIDs), endpoints.Merge(endpointIDs), downloadSources.Merge(downloadIDs))
 	})
 	if err := errors.Join(err, finishGroup()); err != nil {
 		return err
 	}
 
-	return appendTo(conn, "", "rollup_month_uniques", len(list), func(i int, _ []driver.Value) []driver.Value { return list[i] })
+	return appendUniques(conn, "rollup_month_uniques", list)
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"database/sql"
@@ -26,7 +27,7 @@ type dayGroup struct {
 }
 
 // groupUniques has the sources and endpoints of a [dayGroup].
-type groupUniques struct{ sources, endpoints report.DayUniques }
+type groupUniques struct{ sources, endpoints, downloadSources report.DayUniques }
 
 type uniquesByGroup map[dayGroup]*groupUniques
 
@@ -43,9 +44,22 @@ func (groups uniquesByGroup) of(key dayGroup) *groupUniques {
 // rollUniques counts the unique sources and endpoints of each day in [first, end), and creates their
 // sketches.
 func rollUniques(ctx context.Context, conn *sql.Conn, first, end int64) error {
-	groups, err := readPackageUniques(ctx, conn, first, end)
+	list, err := uniquesOfDays(ctx, conn, first, end)
 	if err != nil {
 		return err
+	}
+	return appendUniques(conn, "rollup_uniques", list)
+}
+
+func appendUniques(conn *sql.Conn, table string, list [][]driver.Value) error {
+	return appendTo(conn, "", table, len(list), func(i int, _ []driver.Value) []driver.Value { return list[i] })
+}
+
+// uniquesOfDays returns the rows of the table rollup_uniques for the days [first, end).
+func uniquesOfDays(ctx context.Context, conn *sql.Conn, first, end int64) ([][]driver.Value, error) {
+	groups, err := readPackageUniques(ctx, conn, first, end)
+	if err != nil {
+		return nil, err
 	}
 
 	// Each package also counts for its owner and for all events.
@@ -54,6 +68,7 @@ func rollUniques(ctx context.Context, conn *sql.Conn, first, end int64) error {
 			sum := groups.of(dayGroup{key.day, wider})
 			sum.sources.Include(&u.sources)
 			sum.endpoints.Include(&u.endpoints)
+			sum.downloadSources.Include(&u.downloadSources)
 		}
 	}
 
@@ -62,15 +77,14 @@ func rollUniques(ctx context.Context, conn *sql.Conn, first, end int64) error {
 	var list [][]driver.Value
 	for _, key := range keys {
 		u := groups[key]
-		row, err := key.row(key.day*microDay, &u.sources, &u.endpoints)
+		row, err := key.row(key.day*microDay, &u.sources, &u.endpoints, &u.downloadSources)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		list = append(list, row)
 		delete(groups, key) // to free its memory
 	}
-
-	return appendTo(conn, "", "rollup_uniques", len(list), func(i int, _ []driver.Value) []driver.Value { return list[i] })
+	return list, nil
 }
 
 // readPackageUniques returns the sources and endpoints of each package on each day in [first, end).
@@ -80,14 +94,18 @@ func readPackageUniques(ctx context.Context, conn *sql.Conn, first, end int64) (
 	var day int64
 	var owner, packageID sql.NullString
 	var source, endpoint sql.Null[duckdb.UUID]
+	var isDownload bool
 	add := func(rows *sql.Rows) error {
-		if err := rows.Scan(&day, &owner, &packageID, &source, &endpoint); err != nil {
+		if err := rows.Scan(&day, &owner, &packageID, &source, &endpoint, &isDownload); err != nil {
 			return err
 		}
 
 		u := groups.of(dayGroup{day, group{name: "package", owner: owner.String, packageID: packageID.String}})
 		if source.Valid {
 			u.sources.Add(source.V)
+		}
+		if source.Valid && isDownload {
+			u.downloadSources.Add(source.V)
 		}
 		if endpoint.Valid {
 			u.endpoints.Add(endpoint.V)
@@ -108,12 +126,23 @@ type uniques interface {
 
 // row returns a row of the tables with unique counts, for the day or month that starts at a time
 // in microseconds.
-func (g group) row(start int64, sources, endpoints uniques) ([]driver.Value, error) {
+func (g group) row(start int64, sources, endpoints, downloadSources uniques) ([]driver.Value, error) {
 	sourceIDs, sourcesErr := sources.Encode()
 	endpointIDs, endpointsErr := endpoints.Encode()
+	downloadIDs, downloadsErr := downloadSources.Encode()
 	nSources, _ := sources.Count()
 	nEndpoints, _ := endpoints.Count()
+	nDownloadSources, isExact := downloadSources.Count()
 
-	row := []driver.Value{time.UnixMicro(start).UTC(), g.name, text(g.owner), text(g.packageID), nSources, nEndpoints, sourceIDs, endpointIDs}
-	return row, errors.Join(sourcesErr, endpointsErr)
+	var ownDownloadIDs driver.Value // see report.DownloadSourceIDs
+	allHaveDownloaded := nDownloadSources == nSources && (isExact || bytes.Equal(downloadIDs, sourceIDs))
+	if !allHaveDownloaded {
+		ownDownloadIDs = downloadIDs
+	}
+
+	row := []driver.Value{
+		time.UnixMicro(start).UTC(), g.name, text(g.owner), text(g.packageID),
+		nSources, nEndpoints, sourceIDs, endpointIDs, nDownloadSources, ownDownloadIDs,
+	}
+	return row, errors.Join(sourcesErr, endpointsErr, downloadsErr)
 }

@@ -12,7 +12,7 @@ import (
 
 // schemaVersion is the version of the schema below. To change the schema, increase it and add a
 // step to [upgradeFrom], because existing databases are never recreated.
-const schemaVersion = 12
+const schemaVersion = 13
 
 // eventsTable returns the statement that creates the table of events.
 func eventsTable() string {
@@ -123,6 +123,9 @@ func upgradeFrom(version int) (statements string) {
 		fallthrough
 	case 11: // completeUniques makes the table unique_ids
 		statements += importsTable
+		fallthrough
+	case 12:
+		statements = report.AddDownloadSources + statements + report.DeriveDownloadSources
 	}
 	return statements
 }

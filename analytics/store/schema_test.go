@@ -95,6 +95,7 @@ func TestUpgradeFromVersion9(t *testing.T) {
 		}
 	}
 	mustExec(t, s, `ALTER TABLE rolled_days DROP COLUMN excluded; ALTER TABLE rolled_days DROP COLUMN judged`)
+	downgradeTo12(t, s)
 	mustExec(t, s, `DROP TABLE unique_ids; DROP TABLE unrolled_days; UPDATE schema_migrations SET version = 9`)
 	s = restart(t, s)
 	repeat(t, s.Roll, time.Now())

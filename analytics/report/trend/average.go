@@ -2,6 +2,7 @@ package trend
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -90,7 +91,26 @@ func (r Reader) SourceDays(ctx context.Context, q report.Query) (report.Span, er
 	return r.finishedDays(q.Period(), began), report.UnlessExpired(err)
 }
 
-// Sources returns the sources of a query on an average day.
+// KnownSources returns the query for the sources to show beside its measure: those of [report.Measure.Sources], or all
+// sources if the store can't tell which have downloaded. That is so for days that expired in version 0.5.0 or earlier, and
+// if a node of such a version answers.
+func (r Reader) KnownSources(ctx context.Context, q report.Query) (report.Query, error) {
+	q.Measure = q.Measure.Sources()
+	if q.Measure == report.UniqueSources {
+		return q, nil
+	}
+
+	probe := r.InUTC(q)
+	probe.Filters, probe.Bots = nil, false // so that daily totals answer
+	_, err := r.Reports.Series(ctx, probe, report.Day)
+	if errors.Is(err, report.ErrExpired) || errors.Is(err, report.ErrQuery) {
+		q.Measure = report.UniqueSources
+		return q, nil
+	}
+	return q, err
+}
+
+// Sources returns the sources of a query's measure on an average day.
 func (r Reader) Sources(ctx context.Context, q report.Query, c Comparison) (a Average, err error) {
 	a.Days, err = r.SourceDays(ctx, q)
 	if err != nil {
@@ -98,7 +118,7 @@ func (r Reader) Sources(ctx context.Context, q report.Query, c Comparison) (a Av
 	}
 
 	daily := r.InUTC(q)
-	daily.Measure = report.UniqueSources
+	daily.Measure = q.Measure.Sources()
 	points, err := r.Reports.Series(ctx, daily, report.Day)
 	if err != nil {
 		return a, err
@@ -131,7 +151,7 @@ func (r Reader) SourcesByMonth(ctx context.Context, q report.Query) (months []Mo
 	q = r.InUTC(q)
 	q.From = report.Month.Start(q.From)
 	q.To = timex.Earliest(q.To, report.DaysAfter(r.Now.UTC(), 1))
-	q.Measure = report.UniqueSources
+	q.Measure = q.Measure.Sources()
 
 	points, err := r.Reports.Series(ctx, q, report.Month)
 	for _, p := range points {

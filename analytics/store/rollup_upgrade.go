@@ -1,0 +1,87 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"fmt"
+)
+
+// Totals from before version 13 of the schema lack the sources of downloads. Only the unique counts of such days are
+// computed again. A whole rollup would take their totals out of use meanwhile, and lower those of a lost month file.
+
+// lacksDownloadSources selects such days, unless they have expired.
+const lacksDownloadSources = `FROM rollup_uniques JOIN rolled_days USING (day) WHERE download_origins IS NULL AND NOT expired`
+
+// fillDownloadSources adds the sources of downloads to the days that lack them and have all their rows, newest first.
+func (s *Store) fillDownloadSources(ctx context.Context) error {
+	db := s.instance()
+	if db == nil {
+		return ErrUnavailable
+	}
+
+	days, err := column[int64](ctx, db, `SELECT DISTINCT (day - DATE '1970-01-01')::BIGINT AS n `+lacksDownloadSources+` ORDER BY n DESC`)
+	if err != nil {
+		return err
+	}
+
+	for _, day := range days {
+		var list [][]driver.Value
+		err := s.read(ctx, func(conn *sql.Conn) (err error) {
+			list, err = uniquesOfCompleteDay(ctx, conn, day)
+			return err
+		})
+		if err == nil && len(list) > 0 {
+			err = s.replaceUniques(ctx, db, day, list)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// uniquesOfCompleteDay is [uniquesOfDays] for one day. It returns nothing if the day's rows don't add up to its totals.
+func uniquesOfCompleteDay(ctx context.Context, conn *sql.Conn, day int64) ([][]driver.Value, error) {
+	query := fmt.Sprintf(`SELECT count(*) IS NOT DISTINCT FROM (SELECT sum(downloads + views + events) FROM rollup_owner_hours WHERE day = %s)
+		FROM events_all WHERE counted AND exclusion IS NULL AND time >= %s AND time < %s`,
+		dayDate(day), timestamp(day*microDay), timestamp((day+1)*microDay))
+
+	var isComplete bool
+	if err := conn.QueryRowContext(ctx, query).Scan(&isComplete); err != nil || !isComplete {
+		return nil, err
+	}
+	return uniquesOfDays(ctx, conn, day, day+1)
+}
+
+// replaceUniques replaces the unique counts of a day by those that were read from db. It leaves a day alone that
+// has changed since, because its next rollup has everything.
+func (s *Store) replaceUniques(ctx context.Context, db *sql.DB, day int64, list [][]driver.Value) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.writerIsReady() || s.instance() != db {
+		return ErrUnavailable
+	}
+
+	unchanged, err := column[int](ctx, s.writer, "SELECT 1 "+lacksDownloadSources+" AND day = "+dayDate(day))
+	if err != nil || len(unchanged) == 0 {
+		return err
+	}
+
+	month := monthOf(day * microDay)
+	err = s.transact(ctx, func(tx *sql.Tx) error {
+		err := run(ctx, tx, "DELETE FROM rollup_uniques WHERE day = "+dayDate(day), "DELETE FROM rolled_months WHERE month = "+monthDate(month))
+		if err != nil {
+			return err
+		}
+		return appendUniques(s.writer, "rollup_uniques", list)
+	})
+	if err != nil {
+		return err
+	}
+
+	s.days.noteWrite(day, month)
+	delete(s.days.months, month)
+	s.dirty = false
+	return nil
+}
