@@ -24,7 +24,7 @@ type ReportQuery struct {
 	Pixel   string         `query:"pixel" doc:"Count only the tracking pixel with this ID"`
 	Filters []string       `query:"filter,explode" doc:"DIMENSION=VALUE to include, DIMENSION!=VALUE to exclude. Several values of one dimension are combined with or. An empty value means unknown. Dimensions are listed under by"`
 	Bots    bool           `query:"bots" doc:"Include bots"`
-	Measure report.Measure `query:"measure" enum:"downloads,views,events,unique_origins" default:"downloads" doc:"Measure to count and to sort by"`
+	Measure report.Measure `query:"measure" enum:"downloads,views,events,unique_origins,download_origins" default:"downloads" doc:"Measure to count and to sort by. unique_origins counts all sources, and download_origins those of downloads"`
 	Compare bool           `query:"compare" doc:"Also return the previous period of the same length"`
 }
 

@@ -162,7 +162,7 @@ func (a *API) reports() {
 
 // coverage is added to every list of companies. It isn't available for unique sources.
 func coverage(ctx context.Context, r Reports, q report.Query, by report.Dimension) (*report.Coverage, error) {
-	if by != report.ByCompany || q.Measure == report.UniqueSources {
+	if by != report.ByCompany || q.Measure.CountsSources() {
 		return nil, nil
 	}
 	c, err := r.Coverage(ctx, q)

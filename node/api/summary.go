@@ -65,9 +65,13 @@ type SummaryReport struct {
 	Today   *int64         `json:"today,omitempty" doc:"Today's count so far, if the period ends with yesterday"`
 	Days    []report.Point `json:"days" nullable:"false" doc:"One point for each day of the period"`
 
-	Sources        *trend.Average         `json:"daily_origins,omitempty" doc:"Sources on an average day. Unlike unique_origins, it can be compared across the end of a month. Absent: the events have expired"`
-	MonthlySources []trend.MonthlySources `json:"monthly_origins,omitempty" doc:"Unique sources of each calendar month (UTC) that the period touches, from its first day"`
-	Installations  *InstallationsSummary  `json:"installations,omitempty" doc:"Absent: none were counted"`
+	Sources        *trend.Average         `json:"daily_origins,omitempty" doc:"All sources on an average day. Unlike unique_origins, it can be compared across the end of a month. Absent: the events have expired"`
+	MonthlySources []trend.MonthlySources `json:"monthly_origins,omitempty" doc:"All unique sources of each calendar month (UTC) that the period touches, from its first day"`
+
+	DownloadSources        *trend.Average         `json:"daily_download_origins,omitempty" doc:"Like daily_origins, but only the sources of downloads. Absent: the measure is another, or they aren't known for the period"`
+	MonthlyDownloadSources []trend.MonthlySources `json:"monthly_download_origins,omitempty" doc:"Like monthly_origins, but only the sources of downloads"`
+
+	Installations *InstallationsSummary `json:"installations,omitempty" doc:"Absent: none were counted"`
 
 	Packages     []report.Row     `json:"packages,omitempty" doc:"Absent in the summary of one package"`
 	Versions     []report.Row     `json:"versions" nullable:"false"`
@@ -159,15 +163,31 @@ func (a *API) addLists(ctx context.Context, q report.Query, out *SummaryReport) 
 	return err
 }
 
-func (a *API) addSources(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) error {
-	average, err := a.trends().Sources(ctx, q, c)
+func (a *API) addSources(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) (err error) {
+	all := q
+	all.Measure = report.UniqueSources
+	out.Sources, out.MonthlySources, err = a.sources(ctx, all, c)
 	if err != nil {
-		return report.UnlessExpired(err)
+		return err
 	}
 
-	out.Sources = &average
-	out.MonthlySources, err = a.trends().SourcesByMonth(ctx, q)
+	q, err = a.trends().KnownSources(ctx, q)
+	if err != nil || q.Measure != report.DownloadSources {
+		return err
+	}
+	out.DownloadSources, out.MonthlyDownloadSources, err = a.sources(ctx, q, c)
 	return err
+}
+
+// sources returns the sources of an average day and of each month, or nil if their events have expired.
+func (a *API) sources(ctx context.Context, q report.Query, c trend.Comparison) (*trend.Average, []trend.MonthlySources, error) {
+	average, err := a.trends().Sources(ctx, q, c)
+	if err != nil {
+		return nil, nil, report.UnlessExpired(err)
+	}
+
+	months, err := a.trends().SourcesByMonth(ctx, q)
+	return &average, months, err
 }
 
 func (a *API) addInstallations(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) error {

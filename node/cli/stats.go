@@ -162,7 +162,11 @@ func writeSummary(out io.Writer, name string, s *statistics) error {
 	writeRows(w, "CLIENTS", analytics.ByClient, s.Clients, s.Count())
 	writeRows(w, "COUNTRIES", analytics.ByCountry, s.Countries, s.Count())
 	writeRows(w, "COMPANIES", analytics.ByCompany, s.TopCompanies, s.Count())
-	writeMonths(w, s.MonthlySources)
+	if len(s.MonthlyDownloadSources) > 0 {
+		writeMonths(w, "UNIQUE SOURCES", s.MonthlyDownloadSources)
+	} else {
+		writeMonths(w, "ALL UNIQUE SOURCES", s.MonthlySources)
+	}
 
 	fmt.Fprint(w, "\nSources and installations are counted in UTC days.\n")
 	if s.Coverage != nil {
@@ -188,8 +192,11 @@ func writeTotals(w io.Writer, s *api.SummaryReport) {
 		}
 	}
 
-	if s.Sources != nil {
-		writeAverage(w, "Sources per day", *s.Sources)
+	switch {
+	case s.DownloadSources != nil:
+		writeAverage(w, "Sources per day", *s.DownloadSources)
+	case s.Sources != nil:
+		writeAverage(w, "All sources per day", *s.Sources)
 	}
 	if s.Installations != nil {
 		writeAverage(w, "Active installations per day", s.Installations.Average)
@@ -209,12 +216,12 @@ func writeAverage(w io.Writer, label string, a trend.Average) {
 }
 
 // writeMonths lists the unique sources of calendar months. They can't be added up, because pseudonyms change with the month.
-func writeMonths(w io.Writer, months []trend.MonthlySources) {
+func writeMonths(w io.Writer, title string, months []trend.MonthlySources) {
 	if len(months) == 0 {
 		return
 	}
 
-	fmt.Fprint(w, "\nUNIQUE SOURCES\n")
+	fmt.Fprintf(w, "\n%s\n", title)
 	for _, m := range months {
 		estimated := ""
 		if m.Approximate {

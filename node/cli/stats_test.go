@@ -28,7 +28,8 @@ func TestSummaryAsText(t *testing.T) {
 	s.Previous = &api.TotalsReport{Totals: analytics.Totals{Downloads: 1000}}
 
 	period := analytics.Span{From: s.Days[0].Time, To: s.Days[0].Time.AddDate(0, 0, 4)}
-	s.Sources, s.MonthlySources = &trend.Average{PerDay: 12.2, Previous: new(9.5)}, []trend.MonthlySources{{Span: period, Count: 30}}
+	s.Sources = &trend.Average{PerDay: 99}
+	s.DownloadSources, s.MonthlyDownloadSources = &trend.Average{PerDay: 12.2, Previous: new(9.5)}, []trend.MonthlySources{{Span: period, Count: 30}}
 	s.Installations = &api.InstallationsSummary{
 		Average: trend.Average{PerDay: 40}, End: analytics.PeriodEnd{From: period.From, To: period.To, Days: 4},
 		Count: 50, Versions: []analytics.Row{{Key: "1.2", Count: 45}},

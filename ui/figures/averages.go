@@ -57,6 +57,28 @@ func (p period) means(daily []report.Point, whole report.Span, now time.Time) []
 	return means
 }
 
+// withSources returns the state that shows the sources of the page's measure.
+func (s *handler) withSources(ctx context.Context, st state) (state, error) {
+	q := st.query()
+	if defaultMeasure(st.pkg).Key == report.Events { // such a package has no downloads
+		q.Measure = report.Events
+	}
+
+	q, err := s.trends(st).KnownSources(ctx, q)
+	return st.withMeasure(measureOf(string(q.Measure), st.pkg)), err
+}
+
+// checkSources makes a page show all sources if it asks for those of downloads, and they aren't known.
+func (s *handler) checkSources(ctx context.Context, st *state) {
+	if st.measure.Key != report.DownloadSources {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, s.opts.Budget)
+	defer cancel()
+	*st, _ = s.withSources(ctx, *st) // the panels report failures
+}
+
 // sourcesByBucket returns the sources of each bucket: unique ones of an hour or a calendar month, or else those of an average day.
 func (s *handler) sourcesByBucket(ctx context.Context, st state) ([]int64, error) {
 	trends := s.trends(st)
@@ -79,13 +101,18 @@ func (s *handler) sourcesByBucket(ctx context.Context, st state) ([]int64, error
 }
 
 // sourcesHeading returns the heading of the chart of [handler.sourcesByBucket].
-func sourcesHeading(step report.Bucket) string {
-	return map[report.Bucket]string{
-		report.Hour:  "Sources per hour",
-		report.Day:   "Sources per day (UTC)",
-		report.Week:  "Sources per day (UTC), averaged by week",
-		report.Month: "Unique sources per month (UTC)",
+func sourcesHeading(m report.Measure, step report.Bucket) string {
+	heading := map[report.Bucket]string{
+		report.Hour:  "sources per hour",
+		report.Day:   "sources per day (UTC)",
+		report.Week:  "sources per day (UTC), averaged by week",
+		report.Month: "unique sources per month (UTC)",
 	}[step]
+
+	if m == report.UniqueSources {
+		return "All " + heading
+	}
+	return display.Capital(heading)
 }
 
 // maxListedMonths is the number of months that fit below a chart.
@@ -112,7 +139,7 @@ func (s *handler) topSources(ctx context.Context, st state, q report.Query, d re
 	}
 
 	q = q.During(days)
-	q.Measure, q.Zone = report.SourceDays, time.UTC
+	q.Measure, q.Zone = q.Measure.SourceDays(), time.UTC
 	rows, err := report.TopWithShares(ctx, s.opts.Reports, q, d, st.shareIn(d), limit)
 	return rows, days.Days(), err
 }

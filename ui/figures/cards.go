@@ -13,7 +13,7 @@ import (
 type cards struct {
 	frame
 	Cards   []card
-	Senders []senderPart // divide the first card; none: no sender is known, or a filter selects one
+	Senders []senderPart // divide the selected measure, or the first card if sources are selected; none: no sender is known, or a filter selects one
 }
 
 type card struct {
@@ -54,31 +54,34 @@ type cardFigures struct {
 	now, before report.Totals
 	lost        bool           // the events of the earlier period have expired
 	sources     *trend.Average // nil: the events have expired
+	sourcesKey  report.Measure // which sources these are
 	senders     topList
 }
 
 func (s *handler) cards(ctx context.Context, st state) *cards {
 	p := &cards{frame: frame{ID: "cards", URL: st.at("/panel/cards"), Refresh: st.period.current(st.now)}}
-	main := st.withMeasure(defaultMeasure(st.pkg))
+	main := defaultMeasure(st.pkg)
 
-	f, err := s.cardFigures(ctx, main)
+	f, err := s.cardFigures(ctx, st)
 	s.settle(ctx, &p.frame, err)
 
-	others := slices.DeleteFunc(slices.Clone(measures), func(m measure) bool { return m == main.measure })
-	for _, m := range append([]measure{main.measure}, others...) {
+	others := slices.DeleteFunc(slices.Clone(measures), func(m measure) bool { return m == main })
+	for _, m := range append([]measure{main}, others...) {
 		c := f.card(m, st.than())
 		c.Href, c.Current = st.withMeasure(m).href(), m == st.measure
 
-		if isUsual := m == main.measure || m.Key == report.UniqueSources; isUsual || c.Current || c.counted {
+		isUsual := m == main || m.Key == f.sourcesKey
+		if isUsual || c.Current || c.counted {
 			p.Cards = append(p.Cards, c)
 		}
 	}
 
-	p.Senders = f.senderParts(main, s.namer(st))
+	p.Senders = f.senderParts(st.additive(), s.namer(st))
 	return p
 }
 
 func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err error) {
+	f.sourcesKey = st.measure.Key.Sources()
 	if f.comparison, err = s.comparison(ctx, st); err != nil {
 		return f, err
 	}
@@ -95,6 +98,12 @@ func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err
 		return err
 	}
 	sources := func(ctx context.Context) error {
+		st, err := s.withSources(ctx, st)
+		if err != nil {
+			return err
+		}
+		f.sourcesKey = st.measure.Key
+
 		average, err := s.trends(st).Sources(ctx, st.query(), f.comparison)
 		if err == nil {
 			f.sources = &average
@@ -104,7 +113,7 @@ func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err
 	senders := func(ctx context.Context) (err error) {
 		if _, chosen := st.chosenSender(); !chosen {
 			st.share = ""
-			f.senders, err = s.list(ctx, st, report.BySender, shortList)
+			f.senders, err = s.list(ctx, st.additive(), report.BySender, shortList)
 		}
 		return report.UnlessExpired(err)
 	}
@@ -121,7 +130,7 @@ func (f *cardFigures) card(m measure, than string) card {
 	earlier := "" // the short form of the earlier figure; empty: unknown
 
 	switch {
-	case m.Key != report.UniqueSources:
+	case !m.Key.CountsSources():
 		now, before := f.now.Of(m.Key), f.before.Of(m.Key)
 		c.Figure, c.Exact, c.counted = display.Compact(now), display.Number(now), now+before > 0
 		if f.comparison.OK() && !f.lost {

@@ -19,6 +19,8 @@ import (
 
 // coverage describes the share of counts that come from identified companies.
 type coverage struct {
+	Measure report.Measure // what the shares are of; never sources
+
 	Known string // share from identified companies
 	Rest  string // other networks: "44% clouds and data centers, 20% internet providers"
 	Blank bool   // no network has a type that says who uses it, so the network database may be missing
@@ -26,7 +28,8 @@ type coverage struct {
 
 // coverage returns nil if nothing was counted.
 func (s *handler) coverage(ctx context.Context, st state) (*coverage, error) {
-	c, err := s.opts.Reports.Coverage(ctx, st.additive().query())
+	q := st.additive().query()
+	c, err := s.opts.Reports.Coverage(ctx, q)
 	all := c.Company + c.Hosting + c.ISP + c.Unknown
 	if err != nil || all == 0 {
 		return nil, err
@@ -40,7 +43,7 @@ func (s *handler) coverage(ctx context.Context, st state) (*coverage, error) {
 			rest = append(rest, display.Percent(part.n, all)+" "+part.name)
 		}
 	}
-	return &coverage{Known: display.Percent(c.Company, all), Rest: strings.Join(rest, ", "), Blank: c.Unknown == all}, nil
+	return &coverage{Measure: q.Measure, Known: display.Percent(c.Company, all), Rest: strings.Join(rest, ", "), Blank: c.Unknown == all}, nil
 }
 
 // companyListing is the part of the list of companies that a page shows.
@@ -111,8 +114,16 @@ type companyRow struct {
 	Change  trend.Change
 }
 
-// Sources returns the sources on an average day.
-func (r companyRow) Sources() string { return display.Mean(r.SourcesPerDay) }
+// Sources returns the sources of the page's measure on an average day.
+func (r companyRow) Sources() string { return display.Mean(measureSources(r.Company).PerDay) }
+
+// measureSources returns the sources of a company's measure, which may be [report.Unknown].
+func measureSources(c report.Company) report.CompanySources {
+	if c.MeasureSources == nil {
+		return report.CompanySources{PerDay: report.Unknown, Unique: report.Unknown}
+	}
+	return *c.MeasureSources
+}
 
 func (s *handler) companies(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	v := r.URL.Query()
@@ -175,7 +186,7 @@ func (p *companiesPage) addRows(st state, found report.Companies, c trend.Compar
 		if company.Count > 0 {
 			row.Exclude = st.excludeRowURL(report.ByCompany, company.Name)
 		}
-		p.Rows, p.Sources = append(p.Rows, row), p.Sources || company.SourcesPerDay > 0
+		p.Rows, p.Sources = append(p.Rows, row), p.Sources || measureSources(company).PerDay > 0
 	}
 
 	p.Definition = p.Stage.Definition(st.query(), "the "+st.than(), c.PerDay())
@@ -298,7 +309,8 @@ func (s *handler) companiesTable(r *http.Request, st state) (*table, error) {
 		columns("DATE", "first_seen", "last_seen"),
 		columns("BIGINT", "downloads", "views", "events", "unique_origins", "packages", "previous_"+string(st.measure.Key)),
 		columns("VARCHAR", "change", "tab"),
-		columns("DOUBLE", "origins_per_day"),
+		columns("DOUBLE", "origins_per_day", "all_origins_per_day"),
+		columns("BIGINT", "all_origins"),
 	)}
 
 	l := readCompanyListing(r.URL.Query())
@@ -309,16 +321,21 @@ func (s *handler) companiesTable(r *http.Request, st state) (*table, error) {
 		}
 
 		for _, row := range found.Results {
-			sources := ""
-			if row.SourcesPerDay >= 0 {
-				sources = strconv.FormatFloat(row.SourcesPerDay, 'f', 2, 64)
-			}
+			sources := measureSources(row)
 			t.rows = append(t.rows, []string{
 				row.Name, row.Domain, recency(row, st.now), row.First.Format(time.DateOnly), row.Last.Format(time.DateOnly),
-				countCell(row.Downloads), countCell(row.Views), countCell(row.Events), countCell(row.Unique), countCell(row.Packages), countCell(row.Previous),
-				c.Change(row.Count, row.Previous).String(), string(row.Stage), sources,
+				countCell(row.Downloads), countCell(row.Views), countCell(row.Events), countCell(sources.Unique), countCell(row.Packages), countCell(row.Previous),
+				c.Change(row.Count, row.Previous).String(), string(row.Stage), meanCell(sources.PerDay), meanCell(row.SourcesPerDay), countCell(row.Unique),
 			})
 		}
 	}
 	return t, nil
+}
+
+// meanCell returns a mean for a file, or "" if it is unknown.
+func meanCell(mean float64) string {
+	if mean < 0 {
+		return ""
+	}
+	return strconv.FormatFloat(mean, 'f', 2, 64)
 }

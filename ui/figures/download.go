@@ -253,7 +253,7 @@ func columnOf(d dimension) string {
 
 // seriesTable has the total of each bucket and, if the chart has lines for senders, their counts.
 func (s *handler) seriesTable(r *http.Request, st state) (*table, error) {
-	if st.measure.Key == report.UniqueSources {
+	if st.measure.Key.CountsSources() {
 		return s.sourcesTable(r.Context(), st)
 	}
 
@@ -322,7 +322,7 @@ func (s *handler) topTable(r *http.Request, st state) (*table, error) {
 		return nil, err
 	}
 	t := &table{name: st.fileName(columnOf(d)), columns: append(valueColumns(d), columns("BIGINT", string(st.measure.Key))...)}
-	sources := st.measure.Key != report.UniqueSources // in a second column
+	sources := !st.measure.Key.CountsSources() // in a second column
 	if sources {
 		t.columns = append(t.columns, columns("BIGINT", string(report.UniqueSources))...)
 	}
@@ -400,7 +400,7 @@ func (s *handler) picture(st state, heading string, total int64, change explain.
 	}
 
 	counted := ""
-	if st.measure.Key != report.UniqueSources { // they can't be added up
+	if !st.measure.Key.CountsSources() { // they can't be added up
 		counted = display.Number(total) + " " + st.measure.Noun(total)
 	}
 	headline := change.Headline

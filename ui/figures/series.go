@@ -36,8 +36,8 @@ type series struct {
 
 // Heading returns the heading of the chart.
 func (p *series) Heading() string {
-	if p.Measure.Key == report.UniqueSources {
-		return sourcesHeading(report.Bucket(p.Step))
+	if p.Measure.Key.CountsSources() {
+		return sourcesHeading(p.Measure.Key, report.Bucket(p.Step))
 	}
 
 	heading := p.Measure.Label + " per " + p.Step
@@ -60,7 +60,7 @@ func (s *handler) series(ctx context.Context, st state) *series {
 		frame: frame{ID: "series", URL: st.at("/panel/series"), Refresh: st.period.current(st.now)},
 		Step:  string(st.period.Step), Steps: st.stepLinks(),
 	}
-	if st.split.By != "" && st.measure.Key == report.UniqueSources {
+	if st.split.By != "" && st.measure.Key.CountsSources() {
 		st = st.additive()
 		p.Hint = "Sources can’t be split, so the chart shows " + strings.ToLower(st.measure.Label) + "."
 	}
@@ -83,7 +83,7 @@ func (s *handler) series(ctx context.Context, st state) *series {
 			total = sum(all)
 			all = nil
 		}
-		if err == nil && st.measure.Key == report.UniqueSources {
+		if err == nil && st.measure.Key.CountsSources() {
 			err = s.describeSources(ctx, st, p, lines)
 		}
 		return err
@@ -96,7 +96,7 @@ func (s *handler) series(ctx context.Context, st state) *series {
 		var said []string
 		for i, l := range lines {
 			lines[i].Began = began
-			if st.measure.Key == report.UniqueSources { // they can't be added up
+			if st.measure.Key.CountsSources() { // they can't be added up
 				said = append(said, l.Label+" up to "+display.Number(highest(l.Counts)))
 			} else {
 				said = append(said, l.Label+" "+display.Number(sum(l.Counts)))
@@ -145,7 +145,7 @@ var senderSlots = map[string]int{report.Person: peopleSlot, report.Automation: a
 // the total or one sender, or if no sender is known.
 func (s *handler) bySender(ctx context.Context, st state) (lines []line, all []int64, err error) {
 	starts := st.period.buckets()
-	if all, err = s.counts(ctx, st); err != nil || st.split.Total || st.sender() != "" || st.measure.Key == report.UniqueSources {
+	if all, err = s.counts(ctx, st); err != nil || st.split.Total || st.sender() != "" || st.measure.Key.CountsSources() {
 		return nil, all, err
 	}
 	unknown := slices.Clone(all)
@@ -193,7 +193,7 @@ func (s *handler) undivided(ctx context.Context, st state, counts []int64, p *se
 	}
 	if before = st.period.byDate(earlier, before); sum(before) > 0 {
 		lines = append(lines, line{Slot: greySlot, Label: "Before", Dashed: true, Counts: before[:min(len(before), len(counts))]})
-		if st.measure.Key != report.UniqueSources { // the chart may have no room for its last days
+		if !st.measure.Key.CountsSources() { // the chart may have no room for its last days
 			lines[1].Mean = display.Mean(mean(before)) + "/" + string(st.period.Step)
 		}
 	}
@@ -230,7 +230,7 @@ func (s *handler) points(ctx context.Context, st state) ([]report.Point, error) 
 
 // counts returns the page's measure in each bucket.
 func (s *handler) counts(ctx context.Context, st state) ([]int64, error) {
-	if st.measure.Key == report.UniqueSources {
+	if st.measure.Key.CountsSources() {
 		return s.sourcesByBucket(ctx, st)
 	}
 	points, err := s.points(ctx, st)

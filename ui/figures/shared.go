@@ -166,6 +166,7 @@ func (s *handler) sharedState(r *http.Request, link *sharedLink) (st state, ok b
 	v := r.URL.Query()
 	st.measure = measureOf(v.Get("show"), st.pkg)
 	s.readPeriod(r.Context(), &st, v)
+	s.checkSources(r.Context(), &st)
 	s.readSplit(r.Context(), &st, v)
 	return st, true
 }

@@ -28,7 +28,10 @@ type measure struct {
 
 // Noun returns what a count of the measure is called: "download" for 1, otherwise "downloads".
 func (m measure) Noun(count int64) string {
-	if count == 1 {
+	switch {
+	case m.Key == report.UniqueSources:
+		return "sources per day in all"
+	case count == 1:
 		return strings.TrimSuffix(strings.ToLower(m.Label), "s")
 	}
 	return strings.ToLower(m.Label)
@@ -36,7 +39,8 @@ func (m measure) Noun(count int64) string {
 
 var measures = []measure{
 	{report.Downloads, "Downloads", "Pulls, file downloads and installs. A pull counts once, however many requests it takes"},
-	{report.UniqueSources, "Sources per day", "Distinct combinations of IP address and client on an average day (UTC)"},
+	{report.DownloadSources, "Sources per day", "Distinct combinations of IP address and client that download on an average day (UTC)"},
+	{report.UniqueSources, "All sources per day", "Distinct combinations of IP address and client that download, view pages or send events on an average day (UTC)"},
 	{report.Views, "Views", "Views of pages with a tracking pixel"},
 	{report.Events, "Events", "Events sent to event packages"},
 }
@@ -105,6 +109,7 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 	st.home, st.admin = page.ImpliedOwner(cat, user), s.MayEdit(user, st.owner)
 	st.readFilters(cat, v)
 	s.readPeriod(ctx, &st, v)
+	s.checkSources(ctx, &st)
 	s.readSplit(ctx, &st, v)
 	return st
 }
@@ -162,7 +167,7 @@ func (st state) query() report.Query {
 // additive returns the state with a measure whose counts can be added up and divided. A source can have
 // several versions, so unique sources can't.
 func (st state) additive() state {
-	if st.measure.Key == report.UniqueSources {
+	if st.measure.Key.CountsSources() {
 		st.measure = defaultMeasure(st.pkg)
 	}
 	return st

@@ -56,7 +56,7 @@ func (s *handler) explained(ctx context.Context, st state) (explain.Result, erro
 		if err != nil {
 			return r, err
 		}
-		if st.measure.Key != report.UniqueSources {
+		if !st.measure.Key.CountsSources() {
 			return s.explainer(st).Explain(ctx, st.query(), c, "the "+st.than())
 		}
 

@@ -196,7 +196,7 @@ func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit 
 		q = q.Where(report.Filter{Dimension: d, Values: []string{""}, Exclude: true})
 	}
 
-	if canCompare := st.measure.Key != report.UniqueSources && d != report.ByVariable && st.shareIn(d) == ""; canCompare {
+	if canCompare := !st.measure.Key.CountsSources() && d != report.ByVariable && st.shareIn(d) == ""; canCompare {
 		if list.comparison, err = s.comparison(ctx, st); err != nil {
 			return list, err
 		}
@@ -213,7 +213,7 @@ func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit 
 			*list.packages, err = c.Packages(ctx, s.opts.Reports, q)
 		}
 		return list, err
-	case st.measure.Key == report.UniqueSources:
+	case st.measure.Key.CountsSources():
 		rows, list.days, err = s.topSources(ctx, st, q, d, length)
 	default:
 		rows, err = report.TopWithShares(ctx, s.opts.Reports, q, d, st.shareIn(d), length)

@@ -132,7 +132,7 @@ func TestEmptyCardsAreOmitted(t *testing.T) {
 		}
 	}))
 	equal(t, "shared page", s.see("/shared/"+fake.PackageLink).texts(".card-label"), []string{"Downloads", "Sources per day"})
-	equal(t, "with a selected one", s.as(fake.Operator).see("/?show=views").texts(".card-label"), []string{"Downloads", "Sources per day", "Views"})
+	equal(t, "with a selected one", s.as(fake.Operator).see("/?show=views").texts(".card-label"), []string{"Downloads", "All sources per day", "Views"})
 }
 
 func TestMissingAnalyticsAreReportedOnce(t *testing.T) {
@@ -242,7 +242,7 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 				return report.Totals{Downloads: 12, UniqueSources: report.Unknown}, nil
 			},
 			OnSeries: func(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
-				if q.From.Before(begins) || q.Measure == report.UniqueSources {
+				if q.From.Before(begins) || q.Measure.CountsSources() {
 					return nil, gone
 				}
 				return sample.OnSeries(ctx, q, step)

@@ -23,8 +23,10 @@ type Summary struct {
 	Days     []Count `json:"days,omitempty"` // each day, oldest first; the name is the date
 
 	Change        string  `json:"change,omitempty"`                // as on the pages: "up 12%"; empty: not compared
-	Sources       float64 `json:"sources_per_day,omitempty"`       // on an average day
-	Installations float64 `json:"installations_per_day,omitempty"` // likewise
+	Sources       float64 `json:"sources_per_day,omitempty"`       // all sources, on an average day
+	Installations float64 `json:"installations_per_day,omitempty"` // on an average day
+
+	DownloadSources *float64 `json:"download_sources_per_day,omitempty"` // nil: the measure is another, or they aren't known
 
 	Companies []StageOfCompanies `json:"companies,omitempty"` // the stages that have any
 }
@@ -146,7 +148,7 @@ func (s *Service) addCounts(ctx context.Context, sum *Summary, q report.Query, c
 
 // addAverages adds sources and installations, and returns their sentence or "".
 func (s *Service) addAverages(ctx context.Context, sum *Summary, q report.Query, c trend.Comparison) (string, error) {
-	sources, err := s.trends().Sources(ctx, q, c)
+	sources, err := s.addSources(ctx, sum, q, c)
 	if report.UnlessExpired(err) != nil {
 		return "", err
 	}
@@ -158,13 +160,18 @@ func (s *Service) addAverages(ctx context.Context, sum *Summary, q report.Query,
 			return "", err
 		}
 	}
-	sum.Sources, sum.Installations = sources.PerDay, installations.PerDay
+	sum.Installations = installations.PerDay
+
+	scope := ""
+	if sum.DownloadSources == nil {
+		scope = " in all"
+	}
 
 	var parts []string
 	for _, figure := range []struct {
-		noun string
+		noun, scope string
 		trend.Average
-	}{{"source", sources}, {"active installation", installations}} {
+	}{{"source", scope, sources}, {"active installation", "", installations}} {
 		if figure.PerDay == 0 {
 			continue
 		}
@@ -173,6 +180,7 @@ func (s *Service) addAverages(ctx context.Context, sum *Summary, q report.Query,
 		if display.Mean(figure.PerDay) != "1" {
 			text += "s"
 		}
+		text += figure.scope
 
 		change := figure.Change().String()
 		if change != "" {
@@ -185,6 +193,27 @@ func (s *Service) addAverages(ctx context.Context, sum *Summary, q report.Query,
 		return "", nil
 	}
 	return " An average day (UTC) had " + display.Enumerate(parts, "and") + ".", nil
+}
+
+// addSources adds the sources of an average day, and returns those that belong beside the measure.
+func (s *Service) addSources(ctx context.Context, sum *Summary, q report.Query, c trend.Comparison) (trend.Average, error) {
+	beside, err := s.trends().KnownSources(ctx, q)
+	if err != nil {
+		return trend.Average{}, err
+	}
+
+	q.Measure = report.UniqueSources
+	all, err := s.trends().Sources(ctx, q, c)
+	sum.Sources = all.PerDay
+	if err != nil || beside.Measure != report.DownloadSources {
+		return all, err
+	}
+
+	ofDownloads, err := s.trends().Sources(ctx, beside, c)
+	if err == nil {
+		sum.DownloadSources = &ofDownloads.PerDay
+	}
+	return ofDownloads, err
 }
 
 // addTop adds the top versions of a package, or the top packages of an owner, and returns their paragraph.

@@ -28,7 +28,7 @@ func TestTheWeeklySummary(t *testing.T) {
 		"path":       nil,
 	})
 	wantJSON(t, m["summary"], `{
-		"from": "2026-12-14", "to": "2026-12-20", "measure": "downloads",
+		"from": "2026-12-14", "to": "2026-12-20", "measure": "downloads", "download_sources_per_day": 100,
 		"count": 1140, "previous": 1070, "change": "up 7%", "sources_per_day": 100,
 		"top": [{"name": "package 1", "count": 900}, {"name": "unknown", "count": 100}],
 		"days": [

@@ -17,6 +17,7 @@ func (r *Reports) Companies(ctx context.Context, q report.Query, list report.Com
 		c := report.Company{
 			Name: part.Key, Domain: part.Domain, Count: part.Downloads, Previous: part.Downloads, Downloads: part.Downloads, Views: part.Views,
 			Packages: part.Packages, Unique: part.Unique, SourcesPerDay: float64(part.Unique) / 20, First: part.First, Last: part.Last,
+			MeasureSources: &report.CompanySources{Unique: part.Unique, PerDay: float64(part.Unique) / 20},
 		}
 		switch {
 		case !strings.Contains(strings.ToLower(c.Name+" "+c.Domain), strings.ToLower(list.Search)):

@@ -351,6 +351,7 @@ func share(q report.Query) float64 {
 // measureShares scale the measures against downloads.
 var measureShares = map[report.Measure]float64{
 	report.Downloads: 1, report.Views: .043, report.Events: .31, report.UniqueSources: .083, report.SourceDays: .083,
+	report.DownloadSources: .083, report.DownloadSourceDays: .083,
 }
 
 // perHour returns the traffic of an hour. It depends on the time of day and the weekday, and grows
