@@ -67,6 +67,8 @@ func TestSourcesBelongToTheirMeasure(t *testing.T) {
 		expect(path, n.must("GET", "/v1/reports/acme/"+path, ""), pattern)
 	}
 
+	expect("totals", n.shows("/v1/reports/acme/totals?measure=download_origins")(), "must not be download_origins")
+
 	messages, err := n.notify.Preview(t.Context(), &notify.Subscription{UserID: n.cluster.View().OwnerID("operator"), PackageID: "p-kite"})
 	noError(t, err)
 	weekly := messages[len(messages)-2]

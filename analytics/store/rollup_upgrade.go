@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -25,6 +26,7 @@ func (s *Store) fillDownloadSources(ctx context.Context) error {
 		return err
 	}
 
+	var first error // a day that fails doesn't hold up the others
 	for _, day := range days {
 		var list [][]driver.Value
 		err := s.read(ctx, func(conn *sql.Conn) (err error) {
@@ -34,11 +36,9 @@ func (s *Store) fillDownloadSources(ctx context.Context) error {
 		if err == nil && len(list) > 0 {
 			err = s.replaceUniques(ctx, db, day, list)
 		}
-		if err != nil {
-			return err
-		}
+		first = cmp.Or(first, err)
 	}
-	return nil
+	return first
 }
 
 // uniquesOfCompleteDay is [uniquesOfDays] for one day. It returns nothing if the day's rows don't add up to its totals.

@@ -112,6 +112,10 @@ func (a *API) reports() {
 		return
 	}
 	mountReport(a, "totals", "getReportTotals", "Count downloads, views, events, unique sources and companies", func(ctx context.Context, in *ReportQuery, q report.Query) (out TotalsReport, err error) {
+		if q.Measure == report.DownloadSources { // unique_origins would be taken for it
+			return out, report.ErrQuery
+		}
+
 		out.Period = periodOf(q)
 		if out.Totals, err = a.opts.Reports.Totals(ctx, q); err == nil && in.Compare {
 			q = previous(q, a.opts.Now())

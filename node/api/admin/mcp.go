@@ -84,7 +84,7 @@ func (a *API) mountMCP() {
 			"installations: active installations by version. variables: what programs send in events and update checks. " +
 			"values: the most frequent values of one (by=variable:NAME) and, for numbers, sum, median, 95th percentile and distribution",
 	}
-	add("report", "Count downloads, views, events or unique sources (download_origins for those of downloads, unique_origins for all) of an owner or package. To explain a change, call top with compare for several dimensions. "+
+	add("report", "Count downloads, views, events or unique sources (unique_origins; in series and top, download_origins has only those of downloads) of an owner or package. To explain a change, call top with compare for several dimensions. "+
 		"For event packages, set measure to events.",
 		properties, []string{"owner", "report"}, root,
 		func(in arguments) (string, string, any) {
