@@ -180,7 +180,7 @@ e2e: build $(CLIENT) $(TEST_TOOLS) ## Only the end-to-end tests, also the long o
 	go test -count=1 -timeout 60m -v ./scripts/e2e/...
 
 .PHONY: screenshots
-screenshots: build setup-pictures ## The pictures that the docs use, of a real node with made-up events. ALL=1 takes every page, into bin/screenshots
+screenshots: build setup-pictures ## The pictures that the docs use, of a real node with made-up requests. ALL=1 takes every page, into bin/screenshots
 	go run ./scripts/screenshots $(if $(ALL),-all)
 
 # The binary of a released commit. Tests can't download its modules, because their network is closed.

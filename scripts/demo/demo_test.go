@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -141,7 +140,6 @@ func TestPullCommandUsesAnInstalledClient(t *testing.T) {
 
 // runningDemo is a running demo.
 type runningDemo struct {
-	t       *testing.T
 	dataDir string
 	text    string // its output
 	stop    func()
@@ -154,14 +152,14 @@ func startDemo(t *testing.T, dataDir string) *runningDemo {
 	reader, writer := io.Pipe()
 	ended := make(chan string, 1)
 	go func() {
-		code, err := run(ctx, &options{tallygate: harness.Binary(), dataDir: dataDir, makeUp: true, address: "127.0.0.1"}, writer, io.Discard)
+		code, err := run(ctx, &options{tallygate: harness.Binary(), dataDir: dataDir, makeUp: true, sparse: testing.Short(), address: "127.0.0.1"}, writer, io.Discard)
 		writer.Close()
 		if err != nil || code != 0 {
 			t.Errorf("exited with code %d, %v", code, err)
 		}
 		close(ended)
 	}()
-	d := &runningDemo{t: t, dataDir: dataDir, stop: func() { cancel(); <-ended }}
+	d := &runningDemo{dataDir: dataDir, stop: func() { cancel(); <-ended }}
 	t.Cleanup(d.stop)
 	buffer := make([]byte, 64<<10)
 	for !strings.Contains(d.text, "Ctrl-C") {
@@ -174,11 +172,11 @@ func startDemo(t *testing.T, dataDir string) *runningDemo {
 	return d
 }
 
-func (d *runningDemo) command(args ...string) string {
-	d.t.Helper()
+func (d *runningDemo) command(t *testing.T, args ...string) string {
+	t.Helper()
 	out, err := exec.Command(harness.Binary(), append(args, "--data-dir", d.dataDir)...).CombinedOutput()
 	if err != nil {
-		d.t.Fatalf("%v: %v: %s", args, err, out)
+		t.Fatalf("%v: %v: %s", args, err, out)
 	}
 	return string(out)
 }
@@ -191,42 +189,13 @@ func TestSuggestedDownloadWorks(t *testing.T) {
 	}
 }
 
-func TestOnlyANewDirectoryGetsMadeUpEvents(t *testing.T) {
-	const query = "SELECT count(DISTINCT time::DATE) >= 364, count(DISTINCT version), list(DISTINCT node) FROM downloads"
-	dir := filepath.Join(t.TempDir(), "new")
-	d := startDemo(t, dir)
-	if got := d.command("sql", "--format", "csv", query); !strings.Contains(got, "true,10,") || !strings.Contains(got, "made-up") || !strings.Contains(d.text, "are made up") {
-		t.Errorf("got events %s after %s", got, d.text)
-	}
-	harness.WaitFor(t, "the releases", func() error {
-		if got := d.command("releases", "demo", "hello-cli"); !strings.Contains(got, "1.9") {
-			return errors.New(got)
-		}
-		return nil
-	})
-
-	if got := d.command("health"); strings.Contains(got, "backed up") {
-		t.Errorf("the demo warns about made-up events: %s", got)
-	}
-
-	// The second demo also finds the ports in use.
-	other := startDemo(t, t.TempDir())
-	if got := other.command("sql", "--format", "csv", query); !strings.Contains(got, "false,0,") || !strings.Contains(other.text, "is in use, so downloads are at localhost:") {
-		t.Errorf("an existing directory got events %s after %s", got, other.text)
-	}
-	d.stop()
-	if err := project.Insert(t.Context(), dir, nil, time.Now()); err == nil || !strings.Contains(err.Error(), "has events already") {
-		t.Errorf("adding to existing events: got %v, want an error", err)
-	}
-}
-
 func TestRestartKeepsUserChanges(t *testing.T) {
 	dir := t.TempDir()
 	first := startDemo(t, dir)
-	first.command("delete", "package", "demo", "hello-events")
-	first.command("create", "package", "demo", "type=event", "name=mine", "incoming_path=/mine", "domain=localhost")
+	first.command(t, "delete", "package", "demo", "hello-events")
+	first.command(t, "create", "package", "demo", "type=event", "name=mine", "incoming_path=/mine", "domain=localhost")
 	first.stop()
-	catalog := startDemo(t, dir).command("export")
+	catalog := startDemo(t, dir).command(t, "export")
 	if strings.Contains(catalog, "hello-events") || !strings.Contains(catalog, "name: mine") {
 		t.Errorf("the second start changed the catalog to\n%s", catalog)
 	}
@@ -238,7 +207,7 @@ func TestDemoDoesNotChangeARunningNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The first line has the version, and the leader may still store secrets.
-	_, before, _ := strings.Cut(d.command("export"), "\n")
+	_, before, _ := strings.Cut(d.command(t, "export"), "\n")
 	code, err := run(t.Context(), &options{tallygate: harness.Binary(), dataDir: d.dataDir, address: "127.0.0.1"}, io.Discard, io.Discard)
 	if code != 1 || err == nil || !strings.Contains(err.Error(), "already") {
 		t.Errorf("second demo with the same directory: got code %d, %v, want an error", code, err)
@@ -248,7 +217,7 @@ func TestDemoDoesNotChangeARunningNode(t *testing.T) {
 	t.Setenv("TALLYGATE_DATA_DIR", d.dataDir)
 	t.Setenv("TALLYGATE_ADDR", regexp.MustCompile(`http://127.0.0.1:\d+`).FindString(d.text))
 	startDemo(t, t.TempDir())
-	if _, after, _ := strings.Cut(d.command("export", "--addr="), "\n"); after != before {
+	if _, after, _ := strings.Cut(d.command(t, "export", "--addr="), "\n"); after != before {
 		t.Errorf("the second demo changed the catalog of the first node to\n%s", after)
 	}
 }

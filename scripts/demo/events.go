@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,7 +12,7 @@ import (
 )
 
 // project has the packages of the demo's catalog.
-var project = sample.Project{Owner: "demo", Image: "hello", File: "hello-cli", Python: "demo-hello", Events: "hello-events"}
+var project = sample.Project{Owner: "demo", Domain: demoHost, Image: "hello", File: "hello-cli", Python: "demo-hello", Events: "hello-events"}
 
 // madeUpFile marks a data directory with made-up events. It has the time at which they end.
 const madeUpFile = "MADE-UP-EVENTS"
@@ -31,9 +30,8 @@ func isNew(dir string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// createWithEvents creates a data directory with the demo's catalog and made-up events. The node creates
-// the database, and must be stopped while that is filled. If this fails or is interrupted, the directory is
-// removed, so that the next start begins again.
+// createWithEvents creates a data directory with the demo's catalog and made-up events. If this fails or is
+// interrupted, the directory is removed, so that the next start begins again.
 func createWithEvents(ctx context.Context, n *node, origin string, until time.Time) (err error) {
 	if err := os.Mkdir(n.dataDir, 0o700); err != nil {
 		return err
@@ -43,37 +41,53 @@ func createWithEvents(ctx context.Context, n *node, origin string, until time.Ti
 			err = errors.Join(err, os.RemoveAll(n.dataDir))
 		}
 	}()
-	// Other ports than the demo's, so that no real download is recorded meanwhile.
-	if err := n.start("127.0.0.1:0", "127.0.0.1:0"); err != nil {
+
+	if err := importYear(ctx, n, origin, until); err != nil {
 		return err
-	}
-	ids, err := createPackages(ctx, n, origin, until)
-	n.stop()
-	if err != nil {
-		return err
-	}
-	if err := project.Insert(ctx, n.dataDir, ids, until); err != nil {
-		return fmt.Errorf("make up events: %w", err)
 	}
 	return os.WriteFile(filepath.Join(n.dataDir, madeUpFile), []byte(until.Format(time.RFC3339)+"\nAll events before this time are made up.\n"), 0o600)
 }
 
-// createPackages applies the catalog, marks its charts as made up, and returns the IDs of the packages.
-func createPackages(ctx context.Context, n *node, origin string, until time.Time) (map[string]string, error) {
+// importYear starts the node, imports the made-up requests, and stops it.
+//
+// The node has the made-up networks only for this time. They know no real client, and they would keep
+// `tallygate geo update` from installing the real ones.
+func importYear(ctx context.Context, n *node, origin string, until time.Time) error {
+	files, err := os.MkdirTemp(n.dataDir, "made-up-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(files)
+
+	networks, err := sample.WriteNetworks(files)
+	if err != nil {
+		return err
+	}
+
+	// Other ports than the demo's, so that no real download is recorded meanwhile.
+	if err := n.start("127.0.0.1:0", "127.0.0.1:0", networks...); err != nil {
+		return err
+	}
+	defer n.stop()
+
+	if err := createPackages(ctx, n, origin, until); err != nil {
+		return err
+	}
+	return sample.Year{Project: project, End: until, Sparse: n.sparse}.Import(ctx, files, n.command)
+}
+
+// createPackages applies the catalog, and marks its charts as made up.
+func createPackages(ctx context.Context, n *node, origin string, until time.Time) error {
 	if _, err := n.waitReady(ctx); err != nil {
-		return nil, err
+		return err
 	}
 	if err := n.applyCatalog(ctx, origin, true); err != nil {
-		return nil, err
+		return err
 	}
+
 	// Charts end with the last whole day.
-	if _, err := n.command(ctx, "create", "organization-note", project.Owner, "date="+until.UTC().AddDate(0, 0, -1).Format(time.DateOnly), "shared=true",
-		"text=These downloads and companies are made up"); err != nil {
-		return nil, err
-	}
-	packages, err := n.command(ctx, "get", "package", project.Owner, "--output", "json")
-	if err != nil {
-		return nil, err
-	}
-	return sample.IDs(packages)
+	yesterday := until.UTC().AddDate(0, 0, -1).Format(time.DateOnly)
+	_, err := n.command(ctx, "create", "organization-note", project.Owner, "date="+yesterday, "shared=true",
+		"text=These downloads and companies are made up")
+	return err
 }

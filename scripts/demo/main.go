@@ -1,6 +1,6 @@
 // Command demo starts a node with a small example catalog, for `make run`. It also serves the files
 // in that catalog, so that every command that it prints works without a network. Its own
-// directory, .demo, also gets a year of made-up events.
+// directory, .demo, also gets a year of made-up requests, through `tallygate import`.
 //
 //	demo [--tallygate FILE] [--data-dir DIR] [--address ADDR] [--port PORT]
 package main
@@ -23,6 +23,7 @@ type options struct {
 	tallygate string
 	dataDir   string
 	makeUp    bool // events, if dataDir doesn't exist yet
+	sparse    bool // only a few of them, for quick tests
 	address   string
 	port      int // 0: the default ports, or free ones if those are in use
 }

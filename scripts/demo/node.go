@@ -39,13 +39,17 @@ type status struct {
 	Listeners  []welcome.Listener
 }
 
-// start starts the node with these listeners. At the log level warn, it prints no welcome text itself.
-func (n *node) start(gateway, admin string) error {
-	n.cmd = n.tool(context.Background(), "run", "--allow-private-origins", "--log-level", "warn",
+// start starts the node with these listeners and further flags. At the log level warn, it prints no welcome text itself.
+func (n *node) start(gateway, admin string, flags ...string) error {
+	args := []string{
+		"run", "--allow-private-origins", "--log-level", "warn",
 		"--archive-after=-1", // moving the made-up year to files would delay its totals
 
 		"--gateway-listen", gateway, "--admin-listen", admin,
-		"--gossip-listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0")
+		"--gossip-listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0",
+	}
+
+	n.cmd = n.tool(context.Background(), append(args, flags...)...)
 	n.cmd.Stdout, n.cmd.Stderr = n.log, n.log
 	// Use a new process group. Otherwise Ctrl-C in the terminal reaches the node twice, and the
 	// second one stops it immediately.

@@ -67,6 +67,7 @@ packages:
 pixels:
   - name: readme
     id: demo-pixel
+    domains: [HOST]
     package: hello-cli
 `))
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"database/sql"
 	"fmt"
 	"io"
@@ -15,17 +16,19 @@ import (
 	"testing"
 	"time"
 
+	_ "github.com/duckdb/duckdb-go/v2" // the driver of the node's database
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 	"github.com/tallygate/tallygate/scripts/sample"
 )
 
 const backupToken = "tgt_a-token-of-the-backup-tests"
 
-var yearProject = sample.Project{Owner: "acme", Image: "skates", File: "rocket", Python: "launcher", Events: "beat"}
+var yearProject = sample.Project{Owner: "acme", Domain: "get.acme.test", Image: "skates", File: "rocket", Python: "launcher", Events: "beat"}
 
 const yearCatalog = `
 organizations: [{name: acme}]
-pixels: [{owner: acme, name: readme, id: demo-pixel}]
+pixels: [{owner: acme, name: readme, id: demo-pixel, domains: [get.acme.test]}]
 packages:
   - {owner: acme, name: rocket, type: file, domains: [get.acme.test], incoming_path: "/dl/{version}/{file}", outgoing_url: "https://origin.example/{version}/{file}"}
   - {owner: acme, name: skates, type: docker, domains: [get.acme.test], backend_registry: registry.example, repository_name: acme/skates}
@@ -110,25 +113,25 @@ const (
 )
 
 // startYearNode returns a node with the demo's year: expired days, months in files, and days in the database. In
-// short tests, it has a tenth of the events of two days in each month, and of the first and last days.
+// short tests, the year is sparse.
 func startYearNode(t *testing.T) *harness.Node {
-	n := harness.StartNodeWith(t, harness.NodeOptions{Env: []string{"TALLYGATE_ADMIN_TOKEN=" + backupToken}})
-	n.Apply(yearCatalog)
-	ids, err := sample.IDs(n.Run("get", "package", "acme", "--output", "json"))
-	n.Stop()
-	if err == nil {
-		err = yearProject.Insert(t.Context(), n.Dir, ids, time.Now())
-	}
+	networks, err := sample.WriteNetworks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if testing.Short() {
-		changeDatabase(t, n, `
-			DELETE FROM events_raw WHERE hash(sequence) % 10 > 0 OR day(time) % 14 > 0 AND current_date - time::DATE BETWEEN 4 AND 360;
-			DELETE FROM unrolled_days WHERE day NOT IN (SELECT time::DATE FROM events_raw)`)
+	n := harness.StartNodeWith(t, harness.NodeOptions{Args: append(networks, "--archive-after=-1"), Env: []string{"TALLYGATE_ADMIN_TOKEN=" + backupToken}})
+	n.Apply(yearCatalog)
+
+	year := sample.Year{Project: yearProject, End: time.Now(), Sparse: testing.Short()}
+	command := func(_ context.Context, args ...string) (string, error) { return n.Try(args...) }
+	if err := year.Import(t.Context(), t.TempDir(), command); err != nil {
+		t.Fatal(err)
 	}
 
-	// A day expires one day after its totals were computed.
+	// A day expires one day after its totals were computed. They are all computed after a restart, so that the metric
+	// counts each day once.
+	n.Stop()
+	changeDatabase(t, n, `INSERT INTO unrolled_days SELECT day FROM rolled_days; DELETE FROM rolled_days`)
 	restartWith(n, "--archive-after=-1")
 	pastDays := n.Count(`SELECT count(DISTINCT time::DATE)::INTEGER FROM events WHERE time::DATE < current_date - 1`)
 	awaitMetric(t, n, "tallygate_store_rollup_duration_seconds_count", pastDays)

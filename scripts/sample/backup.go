@@ -10,8 +10,8 @@ import (
 )
 
 // BackUp writes a backup of a running node into its data directory, in place of the previous one. Without a recent backup,
-// the overview would open with a warning about made-up events. command runs the binary for that node.
-func BackUp(ctx context.Context, dataDir string, command func(ctx context.Context, args ...string) (string, error)) error {
+// the overview would open with a warning about made-up events.
+func BackUp(ctx context.Context, dataDir string, command Command) error {
 	file := filepath.Join(dataDir, "made-up.backup")
 	if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

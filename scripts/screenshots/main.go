@@ -1,6 +1,6 @@
 // Command screenshots takes the pictures of the admin UI that the docs and the README use, and removes
 // all others from docs/screenshots, because nodes embed that folder. It starts a node with a small catalog,
-// and adds generated events to its database. Run it in the root of the repository.
+// and imports a year of made-up requests. Run it in the root of the repository.
 //
 // With -all, it takes every page in light mode, dark mode and at the width of a phone, to look at them.
 //
@@ -67,31 +67,27 @@ func run(ctx context.Context, o options) error {
 	defer stop()
 	n := &node{options: o, pictures: pictures, dir: filepath.Join(work, "data")}
 
-	// The first start creates the database. The node must be stopped while it is filled.
-	if err := n.start(ctx); err != nil {
-		return err
-	}
-	if err := n.apply(ctx, packagesCatalog); err != nil {
-		return err
-	}
-	packages, err := n.command(ctx, "get", "package", project.Owner, "--output", "json")
+	networks, err := sample.WriteNetworks(work)
 	if err != nil {
 		return err
 	}
-	ids, err := sample.IDs(packages)
-	if err != nil {
-		return err
-	}
-	if err := n.stop(); err != nil {
-		return err
-	}
-	if err := project.Insert(ctx, n.dir, ids, time.Now()); err != nil {
-		return fmt.Errorf("fill the database: %w", err)
-	}
-	if err := n.start(ctx); err != nil {
+	if err := n.start(ctx, networks); err != nil {
 		return err
 	}
 	defer n.stop() //nolint:errcheck // the screenshots are complete
+
+	if err := n.apply(ctx, packagesCatalog); err != nil {
+		return err
+	}
+	ids, err := n.packageIDs(ctx)
+	if err != nil {
+		return err
+	}
+
+	year := sample.Year{Project: project, End: time.Now()}
+	if err := year.Import(ctx, work, n.command); err != nil {
+		return err
+	}
 	if err := n.applyMore(ctx); err != nil {
 		return fmt.Errorf("add to the catalog: %w", err)
 	}
@@ -112,9 +108,9 @@ func run(ctx context.Context, o options) error {
 	return removeOthers(o.out, pictures)
 }
 
-var project = sample.Project{Owner: "acme", Image: "rocket", File: "rocket-cli", Python: "acme-rocket", Events: "telemetry"}
+var project = sample.Project{Owner: "acme", Domain: "localhost", Image: "rocket", File: "rocket-cli", Python: "acme-rocket", Events: "telemetry"}
 
-// packagesCatalog has the packages of the generated events.
+// packagesCatalog has the packages of the made-up requests.
 const packagesCatalog = `
 owner: acme
 organizations: [{name: acme, description: "Makers of rockets", variable_overrides: {build: version}}]
@@ -128,7 +124,7 @@ packages:
   - {name: acme-rocket, type: python, short_description: "A Python project with one wheel", domains: [localhost], repository_url: "http://` + index + `/simple/", plain_http: true}
   - {name: telemetry, type: event, short_description: "Events that rockets send home", domains: [localhost], incoming_path: /events,
      installation_id: instance, variables: [status, runner, nodes, seconds], public_page: true}
-pixels: [{name: readme, id: demo-pixel, package: rocket-cli}]
+pixels: [{name: readme, id: demo-pixel, domains: [localhost], package: rocket-cli}]
 `
 
 // moreCatalog has the users and collections in the screenshots.
@@ -175,6 +171,25 @@ func (n *node) apply(ctx context.Context, catalog string) error {
 	return nil
 }
 
+// packageIDs returns the IDs of the project's packages by name.
+func (n *node) packageIDs(ctx context.Context) (map[string]string, error) {
+	out, err := n.command(ctx, "get", "package", project.Owner, "--output", "json")
+	if err != nil {
+		return nil, err
+	}
+
+	var packages []struct{ ID, Name string }
+	if err := json.Unmarshal([]byte(out), &packages); err != nil {
+		return nil, fmt.Errorf("read the list of packages: %w", err)
+	}
+
+	ids := map[string]string{}
+	for _, p := range packages {
+		ids[p.Name] = p.ID
+	}
+	return ids, nil
+}
+
 // node is the node in the screenshots.
 type node struct {
 	options
@@ -189,9 +204,10 @@ const (
 	admin   = "127.0.0.1:18490"
 )
 
-func (n *node) start(ctx context.Context) error {
+func (n *node) start(ctx context.Context, flags []string) error {
 	n.cmd = exec.Command(n.tallygate, "run", "--data-dir", n.dir, "--name", "eu1", "--region", "eu", "--gateway-listen", gateway, "--admin-listen", admin,
 		"--gossip-listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0", "--no-public-counts", "--no-check-files", "--allow-private-origins")
+	n.cmd.Args = append(n.cmd.Args, flags...)
 	n.cmd.Stderr = os.Stderr
 	if err := n.cmd.Start(); err != nil {
 		return err
