@@ -53,7 +53,7 @@ func operatorPages(ids map[string]string) []page {
 		{"exclusions", "/exclusions?owner=acme", ""},
 		{"erase", "/erasures/new?in=" + ids["telemetry"] + "&variable=email", ""},
 		{"telemetry", "/packages/acme/event/telemetry", ""},
-		{"telemetry-variables", "/packages/acme/event/telemetry", `document.getElementById("installations").hidden = true`},
+		{"telemetry-variables", "/packages/acme/event/telemetry", hide("#series, #installations")},
 		{"telemetry-shares", "/top/version?in=" + ids["telemetry"] + "&variable:status=failed&share=variable:status", ""},
 		{"telemetry-settings", "/telemetry?in=" + ids["telemetry"], ""},
 		{"package-new", "/packages/new?owner=acme&paste=" + url.QueryEscape(release), ""},
@@ -77,6 +77,11 @@ func operatorPages(ids map[string]string) []page {
 		{"manual-reference", "/manual/reference/settings", ""},
 		{"help", "/?owner=acme", `document.getElementById("help").showModal()`},
 	}
+}
+
+// hide returns a script that hides elements. It adds a style, because a panel that loads late replaces its element.
+func hide(selector string) string {
+	return fmt.Sprintf(`document.adoptedStyleSheets = [new CSSStyleSheet()]; document.adoptedStyleSheets[0].replaceSync(%q)`, selector+" { display: none }")
 }
 
 // otherPages are the names of the pages that takeAll adds to those for operators.
@@ -169,6 +174,12 @@ const settled = `document.readyState === "complete" && !document.querySelector("
 	[...document.querySelectorAll(".world use")].every((country) => country.getBBox().width > 0) &&
 	(!document.getElementById("live-state") || document.getElementById("live-state").textContent !== "Connecting…")`
 
+// Heights of the window, in pixels. Some panels load only once they are visible, so a page loads in a tall one.
+const (
+	usualHeight   = 900
+	loadingHeight = 4000
+)
+
 func (p page) capture(tab context.Context, width, height int64, scheme, file string) error {
 	tab, cancel := context.WithTimeout(tab, browser.Patience)
 	defer cancel()
@@ -181,7 +192,7 @@ func (p page) capture(tab context.Context, width, height int64, scheme, file str
 	if strings.HasPrefix(address, "/") {
 		address = "http://" + admin + address
 	}
-	if err := chromedp.Do(tab, chromedp.EmulateViewport(width, 900), chromedp.Navigate(address), browser.Visible("main h1")); err != nil {
+	if err := chromedp.Do(tab, chromedp.EmulateViewport(width, loadingHeight), chromedp.Navigate(address), browser.Visible("main h1")); err != nil {
 		return err
 	}
 	if p.do != "" {
@@ -189,7 +200,7 @@ func (p page) capture(tab context.Context, width, height int64, scheme, file str
 			return err
 		}
 	}
-	if err := chromedp.Do(tab, browser.Until(settled)); err != nil {
+	if err := chromedp.Do(tab, browser.Until(settled), chromedp.EmulateViewport(width, usualHeight)); err != nil {
 		return err
 	}
 	whole, err := chromedp.Run(tab, chromedp.Evaluate[int64]("document.documentElement.scrollHeight"))
