@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/privacy"
@@ -50,14 +51,9 @@ func (x erasure) scope() Scope {
 		column, id = "pixel_id", x.PixelID
 	}
 
-	// Without its =, which is escaped in a URL within a URL.
-	parameter := x.Variable
-	if hasSeveralSpellings := url.QueryEscape(x.Variable) != x.Variable; hasSeveralSpellings {
-		parameter = "="
-	}
 	return Scope{
-		Condition: column + " = ? AND (map_contains(variables, ?) OR contains(referer, ?) OR contains(page, ?))",
-		Args:      []string{id, x.Variable, parameter, parameter},
+		Condition: column + " = ? AND (map_contains(variables, ?) OR " + report.HasMatchingURL + ")",
+		Args:      []string{id, x.Variable, variables.ParameterPattern(x.Variable)},
 		Erases:    true,
 	}
 }
@@ -73,8 +69,8 @@ func (r *Rules) Erase(e *event.Event) {
 // erase is [Rules.Erase] for an event that may have another owner today.
 func (r *Rules) erase(e *event.Event, owner string) {
 	for _, x := range r.erasuresOf(e) {
+		r.eraseParameter(e, owner, x.Variable) // first, so that all URLs get a placeholder if one needs it
 		r.eraseVariable(e, owner, x)
-		r.eraseParameter(e, owner, x.Variable)
 	}
 }
 
@@ -93,21 +89,18 @@ func (r *Rules) eraseVariable(e *event.Event, owner string, x erasure) {
 	}
 }
 
-// eraseParameter removes a parameter from the referrer and the page.
+// eraseParameter removes a parameter from all URLs of an event.
 func (r *Rules) eraseParameter(e *event.Event, owner, name string) {
-	referer, page := variables.WithoutParameterNamed(e.Referer, name), variables.WithoutParameterNamed(e.Page, name)
-	if referer == e.Referer && page == e.Page {
+	before := *e
+	without := func(address string) string { return variables.WithoutParameterNamed(address, name) }
+	if !privacy.RewriteURLs(e, without) {
 		return
 	}
 
-	before := *e
-	e.Referer = referer
-	privacy.SetPage(e, page)
-
 	// An exclusion of /welcome must not begin to match what was /welcome?email=kim. A placeholder keeps the two apart.
 	if r.excludesDifferently(e, &before, owner) {
-		e.Referer = withPlaceholder(referer, before.Referer, name)
-		privacy.SetPage(e, withPlaceholder(page, before.Page, name))
+		*e = before
+		privacy.RewriteURLs(e, func(address string) string { return withPlaceholder(without(address), address, name) })
 	}
 	r.keepExclusions(e, &before, owner)
 }
@@ -152,7 +145,7 @@ func (r *Rules) HideErased(e *event.Event, sent []event.Variable) {
 // hide removes the value of an erased variable from the other texts of an event.
 func (r *Rules) hide(e *event.Event, owner, name, value string) {
 	before := *e
-	e.Referer, e.Page = variables.WithoutParameter(e.Referer, value), variables.WithoutParameter(e.Page, value)
+	privacy.DropParametersWith(e, value)
 	privacy.HideValue(e, name, value)
 	keepCommonTexts(e, &before, value)
 	r.keepExclusions(e, &before, owner)
@@ -199,7 +192,10 @@ func (x erasure) clearColumns(e *event.Event, value string) {
 	if e.Version == value && filled(variables.Version, e.Path+" "+e.UserAgent) && e.Type != event.ManifestFetch {
 		e.Version = e.Variable(variables.Version)
 	}
-	if e.Page == value && filled(variables.Page, e.Referer) {
+
+	// The page of a stored row may have fewer parameters than its variable.
+	isPage := e.Page == value || x.Column() == variables.Page && withoutQuery(e.Page) == withoutQuery(value)
+	if isPage && filled(variables.Page, e.Referer) {
 		e.Page = e.Variable(variables.Page)
 	}
 
@@ -217,6 +213,11 @@ func (x erasure) clearColumns(e *event.Event, value string) {
 	if e.Arch == arch {
 		e.Arch = ""
 	}
+}
+
+func withoutQuery(address string) string {
+	page, _, _ := strings.Cut(address, "?")
+	return page
 }
 
 // hasValue reports whether any variable of an event has a value.

@@ -81,3 +81,40 @@ func TestAnErasedParameterLeavesAPlaceholderIfItsPageIsExcluded(t *testing.T) {
 		}
 	}
 }
+
+func TestErasuresReachTheURLsOfAllVariables(t *testing.T) {
+	rules := rulesOf(t,
+		catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Query: "variable:url=/excluded"}},
+		catalog.Op{Erasure: &catalog.Erasure{ID: "e1", PackageID: "p", Variable: "email"}},
+		catalog.Op{Erasure: &catalog.Erasure{ID: "e2", PackageID: "p", Variable: "phone"}},
+	)
+
+	for name, tt := range map[string]struct {
+		page       string
+		sent, want []event.Variable
+	}{
+		"two erasures":       {"/a?email=kim&phone=1", variablesOf("email", "kim", "page", "/a?email=kim&phone=1"), variablesOf("page", "/a")},
+		"another name":       {"/a?u=kim", variablesOf("email", "kim", "page", "/a?u=kim"), variablesOf("page", "/a")},
+		"a row that differs": {"/a", variablesOf("page", "/a?email=kim"), variablesOf("page", "/a")},
+		"a nested URL":       {"/a", variablesOf("url", "/b?next=%2F%3Femail%3Dkim"), variablesOf("url", "/b")},
+		"an exclusion":       {"/a", variablesOf("email", "kim", "url", "/excluded?email=kim"), variablesOf("url", "/excluded?email={email}")},
+	} {
+		e := event.Event{PackageID: "p", Page: tt.page, Variables: tt.sent}
+		for range 2 {
+			rules.Judge(&e, "acme", "")
+			if e.Page != "/a" || !reflect.DeepEqual(e.Variables, tt.want) || e.Exclusion != "" {
+				t.Errorf("%s: got %s and %v, excluded by %q", name, e.Page, e.Variables, e.Exclusion)
+			}
+		}
+	}
+}
+
+func TestErasingThePageClearsAColumnWithFewerParameters(t *testing.T) {
+	rules := rulesOf(t, catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "p", Variable: "page"}})
+
+	e := event.Event{PackageID: "p", Page: "/a?tab=2", Variables: variablesOf("page", "/a?user=kim&tab=2")}
+	rules.Judge(&e, "acme", "")
+	if e.Page != "" || len(e.Variables) > 0 {
+		t.Errorf("got %s and %v", e.Page, e.Variables)
+	}
+}

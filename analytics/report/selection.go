@@ -22,7 +22,13 @@ type Selection struct {
 	From      time.Time `json:"from,omitzero"` // zero: no limit
 	To        time.Time `json:"to,omitzero"`   // the first time that isn't included; zero: no limit
 	Filters   []Filter  `json:"filters,omitempty"`
+
+	// URLPattern, if set, is the parameter of [HasMatchingURL]. It is only for previews: [Selection.Has] ignores it.
+	URLPattern string `json:"url_pattern,omitempty"`
 }
+
+// HasMatchingURL is the condition that the referrer, the page or a variable of a row matches its parameter, a regular expression.
+const HasMatchingURL = `regexp_matches(concat_ws(chr(10), referer, page, array_to_string(map_values(variables), chr(10))), ?)`
 
 // OfImport is [event.HasImport] for a row. Its parameter is the ID of the import.
 const OfImport = `list_contains(string_split(import_id, ' '), ?)`
@@ -45,6 +51,9 @@ func (s Selection) unfiltered(owned string, args []any) Statement {
 	rows.equal("pixel_id", s.PixelID)
 	if s.ImportID != "" {
 		rows.Add(" AND "+OfImport, s.ImportID)
+	}
+	if s.URLPattern != "" {
+		rows.Add(" AND "+HasMatchingURL, s.URLPattern)
 	}
 	rows.Between(s.From, s.To)
 	return rows

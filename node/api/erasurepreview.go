@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
+	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 // ErasurePreview counts the stored events that have a variable.
 type ErasurePreview struct {
 	Events  int64         `json:"events" doc:"Stored events of the package or pixel that have the variable, apart from excluded ones"`
-	InPages int64         `json:"in_pages" doc:"Stored events whose page, which is usually the referrer, has a parameter of this name"`
+	InPages int64         `json:"in_pages" doc:"Stored events with a parameter of this name in the page, the referrer or a URL in a variable"`
 	Similar []VariableUse `json:"similar" nullable:"false" doc:"Variables with similar names, which the erasure leaves. The most frequent is first"`
 	Notes   []string      `json:"notes" nullable:"false" doc:"The same as sentences"`
 }
@@ -52,10 +52,12 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 	defer cancel()
 
 	// Unlike the lists of variables, this includes requests that don't count.
-	find := func(f report.Filter) (report.Preview, error) {
-		return c.api.opts.Reports.Preview(ctx, report.Selection{Owner: c.owner, PackageID: e.PackageID, PixelID: e.PixelID, Filters: []report.Filter{f}})
+	find := func(s report.Selection) (report.Preview, error) {
+		s.Owner, s.PackageID, s.PixelID = c.owner, e.PackageID, e.PixelID
+		return c.api.opts.Reports.Preview(ctx, s)
 	}
-	stored, err := find(report.Filter{Dimension: report.Dimension("variable:" + variable), Values: []string{""}, Exclude: true})
+	hasVariable := report.Filter{Dimension: report.Dimension("variable:" + variable), Values: []string{""}, Exclude: true}
+	stored, err := find(report.Selection{Filters: []report.Filter{hasVariable}})
 	if err != nil {
 		return nil, c.reportError(err)
 	}
@@ -67,13 +69,11 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 	// Only counts includes events in which the variable is empty.
 	out := ErasurePreview{Events: max(stored.Total().Requests, counts[variable]), Similar: similarVariables(variable, counts)}
 
-	for _, separator := range []string{"?", "&"} {
-		inPages, err := find(report.Filter{Dimension: report.ByPage, Contains: separator + url.QueryEscape(variable) + "="})
-		if err != nil {
-			return nil, c.reportError(err)
-		}
-		out.InPages += inPages.Total().Requests
+	inURLs, err := find(report.Selection{URLPattern: variables.ParameterPattern(variable)})
+	if err != nil {
+		return nil, c.reportError(err)
 	}
+	out.InPages = inURLs.Total().Requests
 
 	object := "package"
 	if e.PixelID != "" {
@@ -127,7 +127,7 @@ func (p ErasurePreview) sentences(variable, object string) (list []string) {
 		list = append(list, fmt.Sprintf("The variable %q is in %s of this %s.", variable, stored(p.Events), object))
 	}
 	if p.InPages > 0 {
-		list = append(list, fmt.Sprintf("The parameter %q is in the page of %s of this %s.", variable, stored(p.InPages), object))
+		list = append(list, fmt.Sprintf("The parameter %q is in a URL of %s of this %s.", variable, stored(p.InPages), object))
 	}
 	if len(list) == 0 {
 		list = append(list, fmt.Sprintf("No stored event of this %s has the variable %q, unless it is excluded. Check the spelling. "+

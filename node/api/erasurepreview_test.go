@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"regexp"
 	"testing"
 	"time"
 
@@ -15,7 +16,9 @@ var variablesKeptFrom = time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
 
 func (variableReports) Preview(_ context.Context, s report.Selection) (report.Preview, error) {
 	preview := report.Preview{KeptFrom: variablesKeptFrom}
-	if s.Filters[0].Dimension == "variable:email" {
+	inURL := s.URLPattern != "" && regexp.MustCompile(s.URLPattern).MatchString("/login?next=%2F%3Fphone%3D1")
+	inVariable := len(s.Filters) > 0 && s.Filters[0].Dimension == "variable:email"
+	if inURL || inVariable {
 		preview.Days = []report.PreviewDay{{Requests: 9}}
 	}
 	return preview, nil
@@ -43,5 +46,6 @@ func TestPreviewsOfErasuresCountEventsAndNameSimilarVariables(t *testing.T) {
 	env.as("root", "POST", path, `{"package":"rocket","variable":"emial"}`).expect(t, 200, "No stored event", "(7 events)", "user.email", "Email", "!plan")
 	env.as("root", "POST", path, `{"package":"rocket","variable":"plan"}`).expect(t, 200, "is in 5 stored events", "!similar names")
 	env.as("root", "POST", path, `{"package":"rocket"}`).expect(t, 422, "variable is missing")
+	env.as("root", "POST", path, `{"package":"rocket","variable":"phone"}`).expect(t, 200, "in a URL of 9 stored events", "!spelling")
 	env.as("root", "GET", acmeErasures, "").expect(t, 200, "!email")
 }

@@ -69,7 +69,7 @@ func TestAParameterIsErasedFromThePagesOfAPixel(t *testing.T) {
 	n.AwaitEvents()
 
 	erase := []string{"create", "erasure", "acme", "pixel=site", "variable=mail"}
-	if _, err := n.Try(erase...); err == nil || !strings.Contains(err.Error(), "in the page of 1 stored event of this pixel") {
+	if _, err := n.Try(erase...); err == nil || !strings.Contains(err.Error(), "in a URL of 1 stored event of this pixel") {
 		t.Fatalf("got %v, want a refusal that counts the event", err)
 	}
 

@@ -2,7 +2,6 @@ package privacy
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -122,15 +121,7 @@ func writtenLength(text string, n int) (length int) {
 
 // nextByte returns the first byte of a text's normalized form, and how long it is written: "@", "%40" and "%2540" are the same.
 func nextByte(text string) (c byte, size int) {
-	c, size = text[0], 1
-	for c == '%' && size+2 <= len(text) {
-		n, err := strconv.ParseUint(text[size:size+2], 16, 8)
-		if err != nil {
-			break
-		}
-		c, size = byte(n), size+2
-	}
-
+	c, size = variables.UnescapeByte(text)
 	switch {
 	case c == '+':
 		return ' ', size

@@ -59,45 +59,76 @@ func CleanURLs(e *event.Event) {
 		e.Page = variables.Referer(page)
 		return
 	}
-	SetPage(e, variables.SentPage(page))
+
+	// Other variables have lost their credentials when they were added, unless the owner has asked for them.
+	cleaned := variables.SentPage(page)
+	RewriteURLs(e, func(address string) string {
+		if address == page {
+			return cleaned
+		}
+		return address
+	})
 }
 
-// SetPage replaces the page of an event, also in the variable that has named it.
-func SetPage(e *event.Event, page string) {
-	if page == e.Page {
-		return
+// RewriteURLs rewrites each text of an event that may be a URL: the referrer, the page and the values of variables. So a page
+// stays equal to its source. It reports whether any text has changed.
+func RewriteURLs(e *event.Event, rewrite func(address string) string) (changed bool) {
+	for i, v := range e.Variables {
+		value := rewrite(v.Value)
+		if value == v.Value {
+			continue
+		}
+
+		if !changed {
+			e.Variables = slices.Clone(e.Variables) // copies of the event may share them
+		}
+		e.Variables[i].Value, changed = value, true
 	}
 
-	e.Variables = slices.Clone(e.Variables) // copies of the event may share them
-	for i := range e.Variables {
-		if e.Variables[i].Value == e.Page {
-			e.Variables[i].Value = page
+	referer, page := e.Referer, e.Page
+	e.Referer, e.Page = rewrite(referer), rewrite(page)
+	return changed || e.Referer != referer || e.Page != page
+}
+
+// DropParametersWith removes the parameters with a value from all URLs of an event.
+func DropParametersWith(e *event.Event, value string) {
+	RewriteURLs(e, func(address string) string { return variables.WithoutParameter(address, value) })
+}
+
+// Comparable returns a copy of an event without the parts of URLs that only earlier versions have stored. It is for comparing an
+// imported line with a row, and must be applied to both.
+func Comparable(e *event.Event) *event.Event {
+	var set variables.Set
+	for _, v := range e.Variables {
+		if v.Name != variables.Page { // a row's column may have fewer parameters, and is compared instead
+			set.Add(v.Name, variables.WithoutCredentials(v.Value))
 		}
 	}
-	e.Page = page
+
+	c := *e
+	CleanURLs(&c)
+	c.Variables = set.List()
+	return &c
 }
 
-// dropUndeclared removes the ID and what isn't declared, also from the path and the unique ID, and from the URL of a web page
+// dropUndeclared removes the ID and what isn't declared, also from the path and the unique ID, and from the URLs
 // that passed it on.
 func dropUndeclared(e *event.Event, t *catalog.Telemetry) {
 	path := normalized(e.Path)
-	kept := make([]event.Variable, 0, len(e.Variables))
-	for _, v := range e.Variables {
-		if t.Keeps(v.Name) {
-			kept = append(kept, v)
-			continue
-		}
-		if v.Value == "" {
+	sent := e.Variables
+	dropVariables(e, func(v event.Variable) bool { return !t.Keeps(v.Name) })
+
+	for _, v := range sent {
+		if t.Keeps(v.Name) || v.Value == "" {
 			continue
 		}
 
-		e.Referer, e.Page = variables.WithoutParameter(e.Referer, v.Value), variables.WithoutParameter(e.Page, v.Value)
+		DropParametersWith(e, v.Value)
 		if strings.Contains(path, normalized(v.Value)) {
 			e.Path = ""
 		}
 		hashIDWith(e, v.Value)
 	}
-	e.Variables = kept
 }
 
 // hideInstallation hides an ID where a program has repeated it, as in the User-Agent "rocket/1.2 (ID)".

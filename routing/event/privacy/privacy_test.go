@@ -101,3 +101,32 @@ func TestUniqueIDWithAnUndeclaredValueIsHashed(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUndeclaredValueLeavesAllURLs(t *testing.T) {
+	const address = "/a?user=kim&token=x"
+	sent := []event.Variable{{Name: "page", Value: address}, {Name: "url", Value: "/b?u=kim&token=x"}, {Name: "user", Value: "kim"}}
+
+	e := event.Event{Page: address, Variables: sent}
+	Apply(&e, &catalog.Telemetry{Declared: true, Variables: []string{"page", "url"}}, Client{})
+
+	want := []event.Variable{{Name: "page", Value: "/a"}, {Name: "url", Value: "/b?token=x"}}
+	if e.Page != "/a" || !reflect.DeepEqual(e.Variables, want) {
+		t.Errorf("got %s and %v", e.Page, e.Variables)
+	}
+	if sent[0].Value != address {
+		t.Errorf("the shared variables have changed: %v", sent)
+	}
+}
+
+func TestARowOfAnEarlierVersionEqualsItsLine(t *testing.T) {
+	row := &event.Event{Referer: "/r;x=1?q=a", Page: "/a?hsa_acc=1", Variables: []event.Variable{
+		{Name: "gad_source", Value: "1"}, {Name: "page", Value: "/a?hsa_acc=1&user=kim"}, {Name: "url", Value: "/b?tab=1;token=x"},
+	}}
+
+	for address, want := range map[string]bool{"/b?tab=1": true, "/b?tab=1;token=x": true, "/b?tab=2": false} {
+		line := &event.Event{Referer: "/r", Page: "/a", Variables: []event.Variable{{Name: "page", Value: "/a"}, {Name: "url", Value: address}}}
+		if got := reflect.DeepEqual(Comparable(row), Comparable(line)); got != want {
+			t.Errorf("%s is equal: %t, want %t", address, got, want)
+		}
+	}
+}

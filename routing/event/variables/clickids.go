@@ -17,6 +17,11 @@ var clickIDs = map[string]bool{
 	"oly_anon_id": true, "oly_enc_id": true, "rb_clickid": true, "s_cid": true, "wickedid": true, "irclickid": true, "ef_id": true,
 	"_branch_match_id": true, "cjevent": true, "mibextid": true, "qclid": true, "tblci": true, "unicorn_click_id": true,
 
+	// Google and HubSpot add these to each click on an ad.
+	"gad_source": true, "gad_campaignid": true,
+	"hsa_acc": true, "hsa_ad": true, "hsa_cam": true, "hsa_grp": true, "hsa_kw": true, "hsa_la": true,
+	"hsa_mt": true, "hsa_net": true, "hsa_ol": true, "hsa_src": true, "hsa_tgt": true, "hsa_ver": true,
+
 	// The analytics of a website pass a visitor's ID on to other domains. It lasts for years.
 	"_ga": true, "_gid": true, "_gac": true, "_gcl_au": true, "_gcl_aw": true, // Google
 	"__utma": true, "__utmb": true, "__utmc": true, "__utmk": true, "__utmv": true, "__utmx": true, "__utmz": true, // Google, before 2014
@@ -32,6 +37,7 @@ func isClickID(name string) bool {
 	return clickIDs[strings.ToLower(name)] || strings.HasPrefix(name, "_ga_") // Google has one for each website
 }
 
-// WithoutClickIDs removes the identifiers of clicks from the query and the fragment of a URL, and leaves
-// the rest as it was written.
-func WithoutClickIDs(address string) string { return withoutParameters(address, isClickID) }
+// WithoutClickIDs removes the identifiers of clicks from a URL, and leaves the rest as it was written.
+func WithoutClickIDs(address string) string {
+	return withoutParameters(address, func(name, _ string) bool { return isClickID(name) })
+}

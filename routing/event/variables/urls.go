@@ -1,10 +1,9 @@
 package variables
 
 import (
-	"net/url"
 	"regexp"
-	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // A referrer is the URL of any page on the web, which may have anything in its query: a token, an e-mail address, a search. So it
@@ -18,37 +17,63 @@ const maxURL = 2048
 func Referer(address string) string {
 	address, _, _ = strings.Cut(withoutUser(address), "#")
 
-	page, query, _ := strings.Cut(address, "?")
-	page = withoutParametersAfter(";", page, IsCredential)
+	page, _, _ := strings.Cut(address, "?")
+	query := address[len(page):]
+	page = withoutParameters(page, func(name, value string) bool { return !isHarmless(name, value) })
 
+	// A query also loses what isn't a parameter, such as a token without a name.
 	separator := "?"
-	for parameter := range strings.SplitSeq(query, "&") {
-		name, value, _ := strings.Cut(parameter, "=")
-		if pattern := harmless[name]; pattern != nil && pattern.MatchString(value) {
-			page += separator + parameter
+	for _, part := range urlParts(query) {
+		name, value, _ := strings.Cut(part, "=")
+		if isHarmless(name, value) {
+			page += separator + part
 			separator = "&"
 		}
 	}
 	return header(page, maxURL)
 }
 
-// The values of harmless parameters, as they are written in a URL. None can be an e-mail address or a URL with a query.
+func isHarmless(name, value string) bool {
+	accepts := harmless[name]
+	return accepts != nil && accepts(value)
+}
+
+// maxLabel is the length of the longest name of a campaign or a page, in characters.
+const maxLabel = 100
+
+// isLabel reports whether a value is a short text that can't be an e-mail address or a URL with parameters.
+func isLabel(value string) bool {
+	length := 0
+	for value != "" {
+		c, size := UnescapeByte(value)
+		if c == '@' || c == '?' || c == '=' {
+			return false
+		}
+
+		if utf8.RuneStart(c) {
+			length++
+		}
+		value = value[size:]
+	}
+	return 0 < length && length <= maxLabel
+}
+
+// The other values of harmless parameters.
 var (
-	label      = regexp.MustCompile(`^(?:[\w.~+:/(),!'*$-]|%(?:2[0-46-9A-Fa-f]|3[ABab]|[5-9A-Fa-f][[:xdigit:]])){1,100}$`)
-	pageNumber = regexp.MustCompile(`^[0-9]{1,10}$`)
-	language   = regexp.MustCompile(`^[a-zA-Z]{2,3}(?:[-_][a-zA-Z]{2,4})?$`)
-	videoID    = regexp.MustCompile(`^[\w-]{11}$`)
+	isPageNumber = regexp.MustCompile(`^[0-9]{1,10}$`).MatchString
+	isLanguage   = regexp.MustCompile(`^[a-zA-Z]{2,3}(?:[-_][a-zA-Z]{2,4})?$`).MatchString
+	isVideoID    = regexp.MustCompile(`^[\w-]{11}$`).MatchString
 )
 
 // harmless has the parameters that a referrer keeps, with their possible values.
-var harmless = map[string]*regexp.Regexp{
+var harmless = map[string]func(value string) bool{
 	// Campaigns.
-	"utm_source": label, "utm_medium": label, "utm_campaign": label, "utm_term": label, "utm_content": label,
-	"mtm_source": label, "mtm_medium": label, "mtm_campaign": label, "pk_campaign": label, "ref": label,
+	"utm_source": isLabel, "utm_medium": isLabel, "utm_campaign": isLabel, "utm_term": isLabel, "utm_content": isLabel,
+	"mtm_source": isLabel, "mtm_medium": isLabel, "mtm_campaign": isLabel, "pk_campaign": isLabel, "ref": isLabel,
 
 	// Pages of Hacker News, WordPress, forums, MediaWiki and YouTube, and their language.
-	"id": pageNumber, "p": pageNumber, "page": pageNumber, "page_id": pageNumber, "t": pageNumber, "topic": pageNumber,
-	"title": label, "v": videoID, "lang": language, "hl": language,
+	"id": isPageNumber, "p": isPageNumber, "page": isPageNumber, "page_id": isPageNumber, "t": isPageNumber, "topic": isPageNumber,
+	"title": isLabel, "v": isVideoID, "lang": isLanguage, "hl": isLanguage,
 }
 
 // SentPage returns a page that a client has named, in the form in which it is recorded.
@@ -56,17 +81,29 @@ func SentPage(address string) string {
 	return header(withoutParameters(withoutUser(address), isPrivate), maxURL)
 }
 
-func isPrivate(name string) bool { return isClickID(name) || IsCredential(name) }
+func isPrivate(name, value string) bool { return isClickID(name) || isURLCredential(name, value) }
 
 // credentials are the names of parameters that are secret wherever they occur, in lower case and without separators. Names such as
 // key and code aren't, because programs also report harmless values under them.
 var credentials = setOf("token accesstoken refreshtoken idtoken authtoken apitoken oauthtoken privatetoken jobtoken sessiontoken tokenauth " +
 	"resettoken resetpasswordtoken resetkey unlocktoken confirmationtoken invitationtoken csrftoken authenticitytoken " +
+	"githubtoken providertoken providerrefreshtoken xapikey " +
 	"apikey accesskey secretkey licensekey secret clientsecret password passwd passphrase authorization jwt phpsessid jsessionid " +
 	"sig signature awsaccesskeyid xamzcredential xamzsignature xamzsecuritytoken xgoogcredential xgoogsignature")
 
-// IsCredential reports whether a parameter has a secret. Case, hyphens and underscores in its name make no difference.
-func IsCredential(name string) bool {
+// sessionIDs are secret only within a URL, where they log a visitor in. As a variable, one names a run of a program.
+var sessionIDs = setOf("sessionid")
+
+// IsCredential reports whether a parameter has a secret.
+func IsCredential(name string) bool { return isListed(name, credentials) }
+
+func isURLCredential(name, _ string) bool { return IsCredential(name) || isListed(name, sessionIDs) }
+
+// isListed reports whether a list has a name. Case, hyphens and underscores make no difference.
+func isListed(name string, list map[string]bool) bool {
+	name = strings.TrimRight(name, "[]")
+	name = name[strings.LastIndexAny(name, "[;")+1:] // as in user[token], and after &amp;
+
 	var room [24]byte
 	if len(name) > len(room) {
 		return false
@@ -81,113 +118,25 @@ func IsCredential(name string) bool {
 			plain = append(plain, c)
 		}
 	}
-	return credentials[string(plain)]
+	return list[string(plain)]
 }
 
 // WithoutCredentials removes credentials from a value that may be a URL, and leaves the rest as it was written.
 func WithoutCredentials(value string) string {
-	return withoutParameters(withoutUser(value), IsCredential)
-}
-
-// WithoutParameterNamed removes the parameters of a name from a URL.
-func WithoutParameterNamed(address, name string) string {
-	return withoutParameters(address, func(other string) bool { return other == name })
-}
-
-// WithoutParameter removes the parameters with a value from the query of a URL. A page that has an e-mail address in its own
-// URL often passes it on.
-func WithoutParameter(address, value string) string {
-	page, query, found := strings.Cut(address, "?")
-	if !found {
-		return address
-	}
-
-	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
-		_, written, _ := strings.Cut(parameter, "=")
-		plain, _ := url.QueryUnescape(written)
-		return written == value || plain == value
-	})
-	if len(kept) == 0 {
-		return page
-	}
-	return page + "?" + strings.Join(kept, "&")
+	return withoutParameters(withoutUser(value), isURLCredential)
 }
 
 // withoutUser removes the name and the password from a URL. Browsers never send them, but scripts do.
 func withoutUser(address string) string {
 	scheme, rest, _ := strings.Cut(address, "://")
-	user, afterUser, found := strings.Cut(rest, "@")
-	if !found || strings.ContainsAny(user, "/?#") {
+	authority := rest
+	if end := strings.IndexAny(rest, "/?#"); end >= 0 {
+		authority = rest[:end]
+	}
+
+	at := strings.LastIndex(authority, "@") // the name may be an e-mail address
+	if at < 0 {
 		return address
 	}
-	return scheme + "://" + afterUser
-}
-
-// withoutParameters removes parameters by their names from the query and the fragment of a URL, and from the end of its path, where
-// Java's servers write ;jsessionid=.
-func withoutParameters(address string, unwanted func(name string) bool) string {
-	if !strings.Contains(address, "=") {
-		return address
-	}
-
-	page, _, _ := strings.Cut(address, "#")
-	base, _, _ := strings.Cut(page, "?")
-	query, fragment := page[len(base):], address[len(page):]
-
-	base = withoutParametersAfter(";", base, unwanted)
-	query = withoutParametersAfter("?", query, unwanted)
-	fragment = withoutParametersAfter("#", withoutParametersAfter("?", fragment, unwanted), unwanted)
-	if isUnchanged := len(base)+len(query)+len(fragment) == len(address); isUnchanged {
-		return address
-	}
-	return base + query + fragment
-}
-
-// withoutParametersAfter removes them from the parameters that follow a separator.
-func withoutParametersAfter(separator, text string, unwanted func(name string) bool) string {
-	base, parameters, _ := strings.Cut(text, separator)
-	if !strings.Contains(parameters, "=") {
-		return text
-	}
-
-	kept, removed := make([]string, 0, 8), false
-	for part := range strings.SplitSeq(parameters, "&") {
-		name, value, _ := strings.Cut(part, "=")
-		if unwanted(unescaped(name)) || hasNestedParameter(value, unwanted) {
-			removed = true
-		} else {
-			kept = append(kept, part)
-		}
-	}
-
-	switch {
-	case !removed:
-		return text
-	case len(kept) == 0:
-		return base
-	}
-	return base + separator + strings.Join(kept, "&")
-}
-
-// hasNestedParameter reports whether the value of a parameter is a URL with an unwanted one, as in next=%2Fdocs%3F_ga%3D1.
-func hasNestedParameter(value string, unwanted func(name string) bool) bool {
-	if !strings.ContainsAny(value, "%?") {
-		return false
-	}
-
-	_, query, _ := strings.Cut(unescaped(value), "?")
-	for part := range strings.SplitSeq(query, "&") {
-		if name, _, _ := strings.Cut(part, "="); unwanted(name) {
-			return true
-		}
-	}
-	return false
-}
-
-// unescaped returns a part of a query as plain text, or as it is if its escapes are invalid.
-func unescaped(written string) string {
-	if plain, err := url.QueryUnescape(written); err == nil {
-		return plain
-	}
-	return written
+	return scheme + "://" + rest[at+1:]
 }

@@ -14,6 +14,13 @@ func TestReferrersKeepOnlyHarmlessParameters(t *testing.T) {
 		"https://kim:secret@a.example/docs#access_token=x":                "https://a.example/docs",
 		"https://a.example/cart;jsessionid=9F8E?p=2":                      "https://a.example/cart?p=2",
 		"https://wiki.example/?title=Moore%27s_law":                       "https://wiki.example/?title=Moore%27s_law",
+		"/a;x=1;jsessionid=9F8E":                                          "/a",
+		"/welcome&email=kim@b.example&token=x":                            "/welcome",
+		"/wiki/AT&T;_Inc?9F8E":                                            "/wiki/AT&T;_Inc",
+		"/?utm_source=a|b&utm_campaign=50%25off&utm_term=[x]":             "/?utm_source=a|b&utm_campaign=50%25off&utm_term=[x]",
+		"/?utm_source=news?email=kim&ref=kim%2540b.example":               "/",
+		"/?a=1&amp;utm_source=news;token=x":                               "/?utm_source=news",
+		"https://kim@b.example:secret@a.example/@kim":                     "https://a.example/@kim",
 		"android-app://com.example.mail/":                                 "android-app://com.example.mail/",
 		"-":                                                               "",
 	} {
@@ -31,10 +38,23 @@ func TestSentPagesLoseOnlyCredentials(t *testing.T) {
 		"https://a.example/login?next=%2Freset%3Ftoken%3Dx&a=1": "https://a.example/login?a=1",
 		"https://a.example/f?X-Amz-Signature=x":                 "https://a.example/f",
 		"https://a.example/cart;jsessionid=9F8E?a=1":            "https://a.example/cart?a=1",
+		"/?user[token]=x&user%5Bpassword%5D=x&user[name]=a":     "/?user[name]=a",
+		"/?x-api-key=x&github_token=x#provider_token=x":         "/",
+		"/?sessionid=x&gad_source=1&hsa_acc=3&utm_source=g":     "/?utm_source=g",
 		"README": "README",
 	} {
 		if got := SentPage(page); got != want {
 			t.Errorf("SentPage(%s) = %s, want %s", page, got, want)
 		}
+	}
+}
+
+func TestAQueryKeepsItsSessionID(t *testing.T) {
+	var set Set
+	for _, name := range []string{"session_id", "amp;token", "x-api-key", "user[token]"} {
+		set.AddParameter(name, "x")
+	}
+	if list := set.List(); len(list) != 1 || list[0].Name != "session_id" {
+		t.Errorf("got %v", list)
 	}
 }

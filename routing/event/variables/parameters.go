@@ -1,0 +1,204 @@
+package variables
+
+import (
+	"encoding/hex"
+	"fmt"
+	"iter"
+	"regexp"
+	"strings"
+)
+
+// Credentials, click IDs, erasures and their previews share one rule:
+//
+//	A parameter is name=value after a separator, anywhere in a URL and however often it is escaped.
+//
+// A parameter of a nested URL is removed with the parameter that contains this URL.
+
+const (
+	separators  = "?#&;"
+	routePrefix = "!/" // single-page apps put these before a name, as in #/access_token=
+)
+
+// parameterFilter selects parameters by their unescaped name and value.
+type parameterFilter func(name, value string) bool
+
+// WithoutParameterNamed removes the parameters of a name from a URL.
+func WithoutParameterNamed(address, name string) string {
+	name = withSpaces(unescaped(name))
+	return withoutParameters(address, func(other, _ string) bool { return withSpaces(other) == name })
+}
+
+// ParameterPattern returns a regular expression (RE2) for the URLs that [WithoutParameterNamed] changes.
+func ParameterPattern(name string) string {
+	var pattern strings.Builder
+	pattern.WriteString(anySpelling(separators) + anySpelling(routePrefix) + "*")
+	for _, r := range withSpaces(unescaped(name)) + "=" {
+		if r == ' ' {
+			pattern.WriteString(anySpelling(" +"))
+		} else {
+			pattern.WriteString(anySpelling(string(r)))
+		}
+	}
+	return pattern.String()
+}
+
+// anySpelling returns a regular expression for one of some characters, plain or escaped.
+func anySpelling(characters string) string {
+	var spellings []string
+	for _, r := range characters {
+		escaped := ""
+		for _, c := range []byte(string(r)) {
+			escaped += fmt.Sprintf("%%(?:25)*(?i:%02x)", c)
+		}
+		spellings = append(spellings, fmt.Sprintf(`\x{%x}`, r), escaped)
+	}
+	return "(?:" + strings.Join(spellings, "|") + ")"
+}
+
+// WithoutParameter removes the parameters with a value from a URL. A page that has an e-mail address in its own URL often
+// passes it on.
+func WithoutParameter(address, value string) string {
+	isURL := strings.ContainsAny(address, "/?#") // a list such as a=0;b=1 may have the value by chance
+	if !isURL || !mayHaveParameter(address) {
+		return address
+	}
+
+	value = withSpaces(unescaped(value))
+	return withoutParameters(address, func(_, other string) bool { return withSpaces(other) == value })
+}
+
+var anySeparator = regexp.MustCompile(anySpelling(separators))
+
+// withoutParameters removes parameters from a URL, and leaves the rest as it was written.
+func withoutParameters(address string, unwanted parameterFilter) string {
+	if !mayHaveParameter(address) {
+		return address
+	}
+
+	kept := make([]byte, 0, maxURL)
+	opener := "" // the ? or # of a removed parameter, which the next one inherits
+	for separator, part := range urlParts(address) {
+		if opener != "" && !opensList(separator) {
+			separator = opener
+		}
+		opener = ""
+
+		isFirst := separator == ""
+		switch {
+		case !unwanted.matchesPart(part, isFirst):
+			kept = append(append(kept, separator...), part...)
+		case isFirst: // the path has an escaped URL
+			kept = append(kept, anySeparator.Split(part, 2)[0]...)
+		case opensList(separator):
+			opener = separator
+		}
+	}
+
+	if len(kept) == len(address) {
+		return address
+	}
+	return string(kept)
+}
+
+func opensList(separator string) bool { return separator == "?" || separator == "#" }
+
+// mayHaveParameter reports whether a text may have an equals sign, plain or escaped. It saves unescaping the others.
+func mayHaveParameter(text string) bool {
+	return strings.Contains(text, "=") || strings.Contains(text, "3D") || strings.Contains(text, "3d")
+}
+
+// urlParts splits a URL, and yields each part with the separator before it. The first part has none.
+func urlParts(address string) iter.Seq2[string, string] {
+	return func(yield func(separator, part string) bool) {
+		separator, rest, inQuery := "", address, false
+		for {
+			end := endOfPart(rest, inQuery)
+			if !yield(separator, rest[:end]) || end == len(rest) {
+				return
+			}
+
+			separator = rest[end : end+1]
+			if strings.HasPrefix(rest[end:], "&amp;") {
+				separator = "&amp;"
+			}
+			if opensList(separator) {
+				inQuery = separator == "?"
+			}
+			rest = rest[end+len(separator):]
+		}
+	}
+}
+
+// endOfPart returns the index of the next separator, or the length of the text. A question mark within a query belongs to a
+// value, and so does a semicolon that no parameter follows.
+func endOfPart(text string, inQuery bool) int {
+	for i := range len(text) {
+		switch c := text[i]; {
+		case c == '&', c == '#', c == '?' && !inQuery, c == ';' && strings.Contains(beforeSeparator(text[i+1:]), "="):
+			return i
+		}
+	}
+	return len(text)
+}
+
+func beforeSeparator(text string) string {
+	if end := strings.IndexAny(text, separators); end >= 0 {
+		return text[:end]
+	}
+	return text
+}
+
+// matchesPart reports whether a part of a URL is a selected parameter, or has a nested one.
+func (f parameterFilter) matchesPart(part string, isFirst bool) bool {
+	if !mayHaveParameter(part) {
+		return false
+	}
+
+	plain := unescaped(part)
+	if !isFirst && f.matches(plain) {
+		return true
+	}
+
+	for i, r := range plain {
+		if strings.ContainsRune(separators, r) && f.matches(beforeSeparator(plain[i+1:])) {
+			return true
+		}
+	}
+	return false
+}
+
+func (f parameterFilter) matches(parameter string) bool {
+	name, value, found := strings.Cut(parameter, "=")
+	return found && f(strings.TrimLeft(name, routePrefix), value)
+}
+
+func withSpaces(text string) string { return strings.ReplaceAll(text, "+", " ") }
+
+// unescaped decodes all levels of a URL's escapes. Invalid ones stay.
+func unescaped(text string) string {
+	if !strings.Contains(text, "%") {
+		return text
+	}
+
+	var plain strings.Builder
+	plain.Grow(len(text))
+	for text != "" {
+		c, size := UnescapeByte(text)
+		plain.WriteByte(c)
+		text = text[size:]
+	}
+	return plain.String()
+}
+
+// UnescapeByte returns the first byte of a text that isn't empty, and its written length: "@", "%40" and "%2540" are the same.
+func UnescapeByte(text string) (c byte, size int) {
+	c, size = text[0], 1
+	for c == '%' && size+2 <= len(text) {
+		var decoded [1]byte
+		if _, err := hex.Decode(decoded[:], []byte(text[size:size+2])); err != nil {
+			break
+		}
+		c, size = decoded[0], size+2
+	}
+	return c, size
+}
