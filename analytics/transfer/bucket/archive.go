@@ -96,7 +96,7 @@ type Archive struct {
 	log     *slog.Logger
 	metrics struct{ files, bytes, failures prometheus.Counter }
 
-	// Used by Sync alone:
+	turn    sync.Mutex // one round at a time; guards the next three fields
 	tables  tables
 	known   map[string]bool   // files that this node's database has had since the start
 	secrets map[string]string // digests of the catalog and the salts that were written since the start, by name
@@ -170,8 +170,17 @@ func (a *Archive) reportSeals(months map[string]*seal) {
 	a.sealed = maps.Clone(months)
 }
 
-// Sync brings the archive up to date. It is not safe for concurrent use.
+// Sync brings the archive up to date.
 func (a *Archive) Sync(ctx context.Context) error {
+	a.turn.Lock()
+	defer a.turn.Unlock()
+
+	_, err := a.runRound(ctx)
+	return err
+}
+
+// runRound runs a round, and updates the status. The caller holds turn.
+func (a *Archive) runRound(ctx context.Context) (*round, error) {
 	r := &round{Archive: a, began: time.Now(), dayRows: map[string]int64{}, pending: len(a.opts.Store.MonthFiles())}
 	err := r.run(ctx)
 
@@ -198,5 +207,5 @@ func (a *Archive) Sync(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.status = next
-	return err
+	return r, err
 }
