@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 const (
@@ -35,6 +37,15 @@ func (s *Store) checkpointLimit() int64 { return min(max(s.opts.MemoryLimit/8, 4
 // caller holds mu.
 func (s *Store) logIsFull() bool {
 	return s.checkpoints.rowsInLog >= checkpointRows || fileSize(s.logPath()) >= s.checkpointLimit()
+}
+
+// makeCheckpoints has a loop of its own, so that jobs may wait for their turn.
+func (s *Store) makeCheckpoints(ctx context.Context) {
+	for range loop.Every(ctx, maintainInterval) {
+		if s.instance() != nil {
+			s.checkpointIfDue(ctx)
+		}
+	}
 }
 
 // checkpointIfDue is [Store.checkpoint] for a caller that doesn't hold mu.

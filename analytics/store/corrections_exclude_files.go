@@ -34,9 +34,9 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 		corrected, err = s.writeFile(ctx, conn, old, s.correctedRows(old, v))
 		return err
 	}
-	err := s.inBulk(ctx, func() error {
+	err := s.admit(ctx, needsBulkQuery, func() error {
 		s.checkpointIfDue(ctx) // none is possible while a file or a snapshot is being written
-		return s.scan(ctx, writeCopy)
+		return report.ReadOnly(ctx, s, writeCopy)
 	})
 	if err != nil {
 		return err

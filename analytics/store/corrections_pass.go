@@ -82,14 +82,13 @@ func (s *Store) Rejudge(ctx context.Context) (more bool, err error) {
 	}
 
 	// A move would put rows that the pass hasn't reached into files that it doesn't know.
-	s.rewriting.Lock()
-	defer s.rewriting.Unlock()
-
 	start := time.Now()
-	err = s.runPass(ctx, p)
-	if err == nil {
-		err = s.finishPass(ctx, p)
-	}
+	err = s.admit(ctx, needsRewrite, func() error {
+		if err := s.runPass(ctx, p); err != nil {
+			return err
+		}
+		return s.finishPass(ctx, p)
+	})
 	if errors.Is(err, errReloaded) {
 		return true, nil
 	}
@@ -270,7 +269,7 @@ func (s *Store) listUnjudgedDays(ctx context.Context, rows report.Statement) err
 func (s *Store) finishPass(ctx context.Context, p *pass) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.isCurrent(p.epoch) || s.writer == nil {
+	if !s.isCurrent(p.epoch) {
 		return errReloaded
 	}
 
@@ -288,7 +287,7 @@ func (s *Store) finishPass(ctx context.Context, p *pass) error {
 		}
 	}
 
-	err := s.transact(ctx, func(tx *sql.Tx) error {
+	return s.transact(ctx, func(tx *sql.Tx) error {
 		// The rows of missing files are judged at the start after the files were restored.
 		if len(done) > 0 && !s.Partial() {
 			if _, err := tx.ExecContext(ctx, `DELETE FROM unjudged WHERE scope IN (SELECT unnest(?::VARCHAR[]))`, done); err != nil {
@@ -304,14 +303,9 @@ func (s *Store) finishPass(ctx context.Context, p *pass) error {
 			return err
 		}
 		return s.reach("judged")
+	}, func() {
+		for _, scope := range done {
+			delete(j.unjudged, scope)
+		}
 	})
-	if err != nil {
-		return err
-	}
-	s.dirty = false
-
-	for _, scope := range done {
-		delete(j.unjudged, scope)
-	}
-	return nil
 }

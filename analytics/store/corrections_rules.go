@@ -134,7 +134,7 @@ func (s *Store) replaceScopes(ctx context.Context, came, went []string) error {
 		{`INSERT INTO unjudged SELECT unnest(?::VARCHAR[]) EXCEPT FROM unjudged`, changed},
 	}
 
-	err := s.transact(ctx, func(tx *sql.Tx) error {
+	return s.transact(ctx, func(tx *sql.Tx) error {
 		for _, step := range steps {
 			if len(step.scopes) == 0 {
 				continue
@@ -144,19 +144,14 @@ func (s *Store) replaceScopes(ctx context.Context, came, went []string) error {
 			}
 		}
 		return s.reach("rules adopted")
+	}, func() {
+		j := &s.judging
+		j.changes++
+		for _, scope := range changed {
+			j.unjudged[scope] = j.changes
+		}
+		loop.Wake(j.wake)
 	})
-	if err != nil {
-		return err
-	}
-	s.dirty = false
-
-	j := &s.judging
-	j.changes++
-	for _, scope := range changed {
-		j.unjudged[scope] = j.changes
-	}
-	loop.Wake(j.wake)
-	return nil
 }
 
 // judgeRow judges a row by the rules in use. Without any, the row keeps the judgement that it has.

@@ -57,8 +57,14 @@ func (s *Store) Scrub(ctx context.Context, now time.Time) (scrubbed bool, err er
 		return false, nil
 	}
 
-	s.rewriting.Lock()
-	defer s.rewriting.Unlock()
+	err = s.admit(ctx, needsRewrite, func() (err error) {
+		scrubbed, err = s.scrub(ctx, db, now)
+		return err
+	})
+	return scrubbed, err
+}
+
+func (s *Store) scrub(ctx context.Context, db *sql.DB, now time.Time) (scrubbed bool, err error) {
 	if now.Sub(s.lastScrub).Abs() < scrubPause {
 		return false, nil
 	}

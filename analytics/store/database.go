@@ -146,31 +146,6 @@ func discard(ctx context.Context, conn *sql.Conn) {
 	})
 }
 
-// background is for work that holds a connection for long: rollups and files are written without
-// blocking the writer, and need mu only at their end. Closing the instance holds mu and waits
-// until no connection is in use. To avoid a deadlock, the work uses the context that background
-// returns, which is canceled when the instance is about to close, and waits for mu with
-// LockContext. The returned function ends the transaction and closes the connection. It takes
-// the work's error and ignores cancellation, since the work is repeated later.
-func (s *Store) background(ctx context.Context, conn *sql.Conn) (context.Context, func(err error) error) {
-	workCtx, cancel := context.WithCancel(ctx)
-	instanceCtx := *s.instanceCtx.Load()
-	stop := context.AfterFunc(instanceCtx, cancel)
-
-	return workCtx, func(err error) error {
-		stop()
-		cancel()
-
-		interruptedByClosing := instanceCtx.Err() != nil && ctx.Err() == nil
-		if interruptedByClosing {
-			err = nil
-		}
-
-		discard(ctx, conn)
-		return errors.Join(err, lostErr())
-	}
-}
-
 // isFatal reports whether an error leaves the instance unusable.
 func isFatal(err error) bool {
 	if err == nil {

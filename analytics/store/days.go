@@ -16,23 +16,7 @@ import (
 type days struct {
 	rolled  map[int64]bool
 	waiting map[int64]time.Time // days with rows but without rollups, with the time of the last write; zero if before the start
-
-	rolling dayRange       // the days that are being rolled up
-	changed map[int64]bool // those of them that a write has touched since
-
-	months       map[int64]bool // whose uniques are merged
-	rollingMonth int64          // the month that is being merged
-	monthChanged bool           // a write has touched it since
-}
-
-// noteWrite tells the rollups that are under way that a write changes a day of a month.
-func (d *days) noteWrite(day, month int64) {
-	if d.rolling.first <= day && day < d.rolling.end {
-		d.changed[day] = true
-	}
-	if month == d.rollingMonth {
-		d.monthChanged = true
-	}
+	months  map[int64]bool      // whose uniques are merged
 }
 
 // hasRowsOrRollups reports whether anything is stored for a day.
@@ -44,7 +28,7 @@ func (d *days) hasRowsOrRollups(day int64) bool {
 // readDays reads which days have rollups, and which have only rows. Writes are blocked in the
 // meantime.
 func readDays(ctx context.Context, conn *sql.Conn) (days, error) {
-	d := days{rolled: map[int64]bool{}, waiting: map[int64]time.Time{}, months: map[int64]bool{}, rollingMonth: noMonth}
+	d := days{rolled: map[int64]bool{}, waiting: map[int64]time.Time{}, months: map[int64]bool{}}
 	addWaiting := func(day int64) { d.waiting[day] = time.Time{} }
 
 	sources := []struct {

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"sync"
 	"time"
 
@@ -21,6 +20,7 @@ func (s *Store) Serve(ctx context.Context) error {
 	var background sync.WaitGroup
 	background.Go(func() { s.runJudge(ctx) })
 	background.Go(func() { s.watchDisk(ctx) })
+	background.Go(func() { s.makeCheckpoints(ctx) })
 	defer background.Wait()
 	defer cancel()
 
@@ -39,27 +39,29 @@ func (s *Store) Serve(ctx context.Context) error {
 			return ctx.Err()
 		}
 
-		if s.instance() == nil {
-			failures = s.retryOpen(ctx, failures)
+		failures = s.retryOpen(ctx, failures)
+		if failures > 0 || s.instance() == nil {
 			continue
 		}
 
-		if postponed := s.upgradeRows(ctx, &upgraded); !postponed {
-			beginWithOldRows()
-		}
+		s.upgradeRows(ctx, &upgraded)
+		beginWithOldRows()
 		s.catchUp(ctx)
 	}
 	return ctx.Err()
 }
 
-// retryOpen tries to open the database after some failures in a row, and returns their new number.
+// retryOpen makes the database usable again, because the next write may be far away. It returns the new number of failures in a row.
 func (s *Store) retryOpen(ctx context.Context, failures int) int {
 	s.mu.Lock()
+	wasOpen := s.instance() != nil
 	err := s.ensureOpen(ctx)
 	s.mu.Unlock()
 
 	if err == nil {
-		s.log.Info("event database opened again")
+		if !wasOpen {
+			s.log.Info("event database opened again")
+		}
 		return 0
 	}
 	if s.isClosed() {
@@ -79,8 +81,8 @@ type upgradeState struct {
 }
 
 // upgradeRows corrects what an older version has stored, once for each instance: a new one may be a copy of another
-// node's database. It returns true if the recount of pulls must wait for other work.
-func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) (postponed bool) {
+// node's database.
+func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) {
 	db := s.instance()
 	if db != done.db {
 		*done = upgradeState{db: db}
@@ -101,22 +103,17 @@ func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) (postponed 
 		pulls, err := s.RecountPulls(ctx)
 		done.recounted = err == nil
 		switch {
-		case errors.Is(err, errRewriting):
-			return true
 		case err != nil && ctx.Err() == nil:
 			s.log.Warn("cannot recount pulls that an older version stored; retrying", "err", err)
 		case pulls > 0:
 			s.log.Info("recounted pulls that an older version stored", "corrected", pulls)
 		}
 	}
-	return false
 }
 
-// catchUp rolls up all days and months that are due, with checkpoints in between.
+// catchUp rolls up all days and months that are due.
 func (s *Store) catchUp(ctx context.Context) {
 	for ctx.Err() == nil {
-		s.checkpointIfDue(ctx)
-
 		rolledDays, err := s.roll(ctx, time.Now(), quietTime)
 		if err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot compute the totals of a day; retrying", "err", err)

@@ -94,20 +94,3 @@ func TestServeRecountsPullsBeforeItMovesThem(t *testing.T) {
 		expectRows(t, s, `SELECT count(*) FILTER (counted), (SELECT count(*) FROM archive_gone) FROM events_archived`, "1,0")
 	})
 }
-
-func TestTheUpgradeOfRowsIsPostponedWhileRowsAreRewritten(t *testing.T) {
-	s := open(t, Options{})
-	var done upgradeState
-
-	s.rewriting.Lock()
-	postponed := s.upgradeRows(t.Context(), &done)
-	s.rewriting.Unlock()
-	if !postponed || done.recounted {
-		t.Errorf("during other work: postponed %v, recounted %v", postponed, done.recounted)
-	}
-
-	postponed = s.upgradeRows(t.Context(), &done)
-	if postponed || !done.recounted {
-		t.Errorf("after it: postponed %v, recounted %v", postponed, done.recounted)
-	}
-}

@@ -82,7 +82,7 @@ func TestAWaitForMemoryEndsWithTheDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, Options{MemoryLimit: 128_000_000})
 		statement := func() error { return nil }
-		succeed(t, s.heavy.Acquire(t.Context(), 1))
+		release := occupy(s, needsQuery)
 
 		ended := make(chan error)
 		go func() { ended <- s.Heavy(t.Context(), statement) }()
@@ -93,7 +93,7 @@ func TestAWaitForMemoryEndsWithTheDatabase(t *testing.T) {
 			t.Errorf("the statement that waited: %v", err)
 		}
 
-		s.heavy.Release(1)
+		release()
 		if err := s.Heavy(t.Context(), statement); err != nil {
 			t.Errorf("a running export can't finish, although a slot is free: %v", err)
 		}

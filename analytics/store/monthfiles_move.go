@@ -5,12 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"slices"
 	"time"
-
-	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
 // Old months are moved to month files: Parquet, in one directory per owner and month (Hive layout),
@@ -54,89 +49,96 @@ type ownerMonth struct {
 	month int64
 }
 
-// moveState tells a move about the writes before and during it.
-type moveState struct {
-	month        int64               // that is being moved, or noMonth
-	monthChanged bool                // a write has changed it since the move began
-	lastWrite    map[int64]time.Time // by month
-}
-
-// noteWrite notes that a write changes rows of a month.
-func (m *moveState) noteWrite(month int64, now time.Time) {
-	m.lastWrite[month] = now
-	if month == m.month {
-		m.monthChanged = true
-	}
-}
-
 // MoveMonth moves an owner's month to files if it is old enough at now, or rewrites its files if
 // enough of their rows have changed. It returns false if there was nothing to do. [Store.Serve]
 // calls it.
 func (s *Store) MoveMonth(ctx context.Context, now time.Time) (moved bool, err error) {
-	s.rewriting.Lock()
-	defer s.rewriting.Unlock()
-	s.deleteRetired(now)
+	j := &move{store: s, now: now}
+	err = s.admit(ctx, needsRewrite, func() (err error) {
+		s.deleteRetired(now)
 
-	candidates, err := s.monthsToMove(ctx, now)
-	if err != nil || len(candidates) == 0 {
-		return false, err
-	}
-	p, conn, epoch, err := s.beginMove(ctx, candidates, now)
-	if err != nil || conn == nil {
-		return false, err
-	}
-	start := time.Now()
-	ctx, end := s.background(ctx, conn)
-	defer func() { err = end(err) }()
+		j.candidates, err = s.monthsToMove(ctx, now)
+		if err != nil || len(j.candidates) == 0 {
+			return err
+		}
 
-	chunks, err := s.chunks(ctx, conn, p)
+		moved, err = s.runJob(ctx, j)
+		return errors.Join(err, s.deleteFiles(j.written))
+	})
 	if err != nil {
-		return false, moveError(err)
+		return false, fmt.Errorf("move events to month files: %w", err)
 	}
-	old := s.filesOf(p)
-
-	var written []file
-	var ranges []chunk
-	for i, c := range chunks {
-		f, err := s.writeChunkInTurn(ctx, conn, p, c)
-		if err != nil {
-			return false, errors.Join(moveError(err), s.deleteFiles(written))
-		}
-		written = append(written, f)
-		ranges = append(ranges, c)
-
-		// Old files are replaced all at once. Without any, each chunk is committed separately, so that the
-		// writer only waits for a short time.
-		isLast := i == len(chunks)-1
-		if len(old) > 0 && !isLast {
-			continue
-		}
-
-		done, err := s.commitMove(ctx, p, epoch, old, written, ranges)
-		if err != nil {
-			// The commit may have succeeded despite the error, so keep the files. The next start
-			// removes them if they aren't recorded.
-			return false, moveError(err)
-		}
-		if !done {
-			return true, s.deleteFiles(written)
-		}
-		written, ranges = nil, nil
-	}
-
-	allRowsAreGone := len(chunks) == 0 && len(old) > 0
-	if allRowsAreGone {
-		if _, err := s.commitMove(ctx, p, epoch, old, nil, nil); err != nil {
-			return false, moveError(err)
-		}
-	}
-
-	s.metrics.moveDuration.Observe(time.Since(start).Seconds())
-	s.log.Info("moved a month of events to month files", "owner", p.owner.String, "month", monthName(p.month), "files", len(chunks), "elapsed", time.Since(start))
-	return true, nil
+	return moved, nil
 }
 
-func moveError(err error) error { return fmt.Errorf("move events to month files: %w", err) }
+// move is the job of [Store.MoveMonth]. Each of its steps writes one file.
+type move struct {
+	store      *Store
+	now        time.Time
+	candidates []ownerMonth
+
+	ownerMonth
+	began time.Time
+	old   []file // that it replaces
+
+	chunks  []chunk
+	next    int    // the first chunk without a file
+	written []file // of the chunks before next that aren't recorded yet
+}
+
+func (j *move) needs() needs { return needsBulkQuery }
+
+func (j *move) plan() bool {
+	for _, p := range j.candidates {
+		if j.store.mayMove(p, j.now) {
+			j.ownerMonth, j.old, j.began = p, j.store.filesOf(p), time.Now()
+			return true
+		}
+	}
+	return false
+}
+
+func (j *move) work(ctx context.Context, conn *sql.Conn) (err error) {
+	if j.next == 0 {
+		j.chunks, err = j.store.chunks(ctx, conn, j.ownerMonth)
+		if err != nil || len(j.chunks) == 0 { // all rows of the old files may be gone
+			return err
+		}
+	}
+
+	f, err := j.store.writeChunk(ctx, conn, j.ownerMonth, j.chunks[j.next])
+	if err != nil {
+		return err
+	}
+	j.written = append(j.written, f)
+	j.next++
+	return nil
+}
+
+func (j *move) commit(ctx context.Context, _ *sql.Conn, changed daySet) (more bool, err error) {
+	if changed.hasMonth(j.month) {
+		return false, nil
+	}
+
+	// Old files are replaced all at once. Without any, each file is recorded separately, so that the
+	// writer only waits for a short time.
+	more = j.next < len(j.chunks)
+	if more && len(j.old) > 0 {
+		return true, nil
+	}
+
+	// A commit may succeed despite an error, so the files stay. The next start removes them if they aren't recorded.
+	s, written := j.store, j.written
+	j.written = nil
+	if err := s.recordMove(ctx, j.ownerMonth, j.old, written, j.chunks[j.next-len(written):j.next]); err != nil || more {
+		return more, err
+	}
+
+	elapsed := time.Since(j.began)
+	s.metrics.moveDuration.Observe(elapsed.Seconds())
+	s.log.Info("moved a month of events to month files", "owner", j.owner.String, "month", monthName(j.month), "files", len(j.chunks), "elapsed", elapsed)
+	return false, nil
+}
 
 // monthsToMove returns the months that have something to move at now. It doesn't block the writer.
 // In a database that has no files yet, it reads all rows.
@@ -156,10 +158,7 @@ func (s *Store) monthsToMove(ctx context.Context, now time.Time) (list []ownerMo
 		list = append(list, p)
 		return err
 	})
-	if err != nil {
-		return nil, moveError(err)
-	}
-	return list, nil
+	return list, err
 }
 
 // moveBefore returns the time before which rows leave the table at now.
@@ -176,34 +175,9 @@ func (s *Store) moveBefore(now time.Time) int64 {
 	return limit
 }
 
-// beginMove chooses one of the months and begins a transaction while no write is running. It
-// returns a nil connection if none is due.
-func (s *Store) beginMove(ctx context.Context, list []ownerMonth, now time.Time) (p ownerMonth, conn *sql.Conn, epoch int, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.move.month = noMonth
-	s.move.monthChanged = false
-
-	db := s.instance()
-	if s.closed || s.dirty || db == nil {
-		return p, nil, 0, nil
-	}
-	i := slices.IndexFunc(list, func(p ownerMonth) bool { return s.mayMove(p, now) })
-	if i < 0 {
-		return p, nil, 0, nil
-	}
-
-	conn, err = begin(ctx, db, "BEGIN TRANSACTION READ ONLY")
-	if err != nil {
-		return p, nil, 0, moveError(err)
-	}
-	s.move.month = list[i].month
-	return list[i], conn, s.epoch, nil
-}
-
 // mayMove reports whether an owner's month may be moved now. The caller holds mu.
 func (s *Store) mayMove(p ownerMonth, now time.Time) bool {
-	if now.Sub(s.move.lastWrite[p.month]) < quietBeforeMove {
+	if now.Sub(s.monthWrites[p.month]) < quietBeforeMove {
 		return false
 	}
 
@@ -220,9 +194,6 @@ func (s *Store) mayMove(p ownerMonth, now time.Time) bool {
 	return true
 }
 
-// noMonth means that no month is being moved or rolled up.
-const noMonth = int64(-1 << 62)
-
 // filesOf returns the recorded files of an owner's month.
 func (s *Store) filesOf(p ownerMonth) (list []file) {
 	for _, f := range s.monthFiles.Load().files {
@@ -233,167 +204,8 @@ func (s *Store) filesOf(p ownerMonth) (list []file) {
 	return list
 }
 
-// chunk selects the rows of an owner's month for one file: those of a range of packages or, if a package has
-// too many rows for a file, some hours of one package.
-type chunk struct {
-	first, last string // packages
-	from, to    int64  // microseconds, [from, to)
-	rows        int64
-}
-
-// dir returns the directory of the files.
-func (p ownerMonth) dir() string {
-	owner := "owner=" + NullOwner
-	if p.owner.Valid {
-		owner = OwnerDir(p.owner.String)
-	}
-	return owner + "/month=" + monthName(p.month)
-}
-
-// OwnerDir returns the name of the directory from which engines read this owner back.
-func OwnerDir(owner string) string { return "owner=" + escape(owner) }
-
-// where returns the condition for the rows of a chunk.
-func (p ownerMonth) where(c chunk) string {
-	return fmt.Sprintf("%s AND coalesce(package_id, '') BETWEEN %s AND %s", p.between(c.from, c.to), literal(c.first), literal(c.last))
-}
-
-// between returns the condition for the owner's rows in [from, to).
-func (p ownerMonth) between(from, to int64) string {
-	owner := "owner IS NULL"
-	if p.owner.Valid {
-		owner = "owner = " + literal(p.owner.String)
-	}
-	return fmt.Sprintf("%s AND time >= %s AND time < %s", owner, timestamp(from), timestamp(to))
-}
-
-// chunks divides an owner's month into files of at most FileRows rows, or of one hour of a package.
-func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p ownerMonth) (list []chunk, err error) {
-	lo, hi := monthBounds(p.month)
-
-	// Hours only matter for packages that are too large for a file. For the others, the hour is NULL.
-	query := fmt.Sprintf(`SELECT p, if(total > %d, h, NULL) AS from_hour, sum(n)::BIGINT FROM (
-			SELECT coalesce(package_id, '') AS p, epoch_us(date_trunc('hour', time)) AS h, count(*) AS n, sum(n) OVER (PARTITION BY p) AS total
-			FROM events_all WHERE %s GROUP BY p, h)
-		GROUP BY p, from_hour ORDER BY p, from_hour`, s.opts.FileRows, p.between(lo, hi))
-
-	err = each(ctx, conn, query, func(rows *sql.Rows) error {
-		next := chunk{from: lo, to: hi}
-		var hour sql.NullInt64
-		if err := rows.Scan(&next.first, &hour, &next.rows); err != nil {
-			return err
-		}
-		next.last = next.first
-		if len(list) == 0 {
-			list = append(list, next)
-			return nil
-		}
-
-		previous := &list[len(list)-1]
-		samePackage := previous.last == next.first
-		bothCoverTheMonth := !hour.Valid && previous.from == lo
-		canJoin := samePackage || bothCoverTheMonth
-		if canJoin && previous.rows+next.rows <= s.opts.FileRows {
-			previous.last = next.last
-			previous.rows += next.rows
-			return nil
-		}
-
-		if samePackage {
-			previous.to = hour.Int64
-			next.from = hour.Int64
-		}
-		list = append(list, next)
-		return nil
-	})
-	return list, err
-}
-
-// writeChunkInTurn is [Store.writeChunk] once there is memory for it.
-func (s *Store) writeChunkInTurn(ctx context.Context, conn *sql.Conn, p ownerMonth, c chunk) (f file, err error) {
-	write := func() (err error) {
-		s.checkpointIfDue(ctx) // none is possible while a file or a snapshot is being written
-		f, err = s.writeChunk(ctx, conn, p, c)
-		return err
-	}
-
-	err = s.inBulk(ctx, func() error { return s.Heavy(ctx, write) })
-	return f, err
-}
-
-// writeChunk writes a chunk to a new file.
-func (s *Store) writeChunk(ctx context.Context, conn *sql.Conn, p ownerMonth, c chunk) (file, error) {
-	f := file{owner: p.owner, month: p.month, rows: c.rows, created: time.Now().UnixMicro()}
-	from := "events_all WHERE " + p.where(c)
-
-	err := conn.QueryRowContext(ctx, "SELECT epoch_us(min(time)), epoch_us(max(time)) FROM "+from).Scan(&f.oldest, &f.newest)
-	if err != nil {
-		return f, err
-	}
-	return s.writeFile(ctx, conn, f, report.Statement{Text: from + " ORDER BY package_id, time"})
-}
-
-// writeFile writes the rows that f describes to a new file, and makes it durable. from is what follows FROM. It returns
-// f with the new path, size and version.
-func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from report.Statement) (_ file, err error) {
-	f.path, err = s.newPath(f)
-	if err != nil {
-		return f, err
-	}
-	f.version = schemaVersion
-	name := s.fileName(f.path)
-
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, s.deleteFiles([]file{f}))
-		}
-	}()
-	if err := s.markDeletable(f); err != nil {
-		return f, err
-	}
-	if err := s.reach("writing month file"); err != nil {
-		return f, err
-	}
-
-	statement := fmt.Sprintf(`COPY (SELECT %s FROM %s) TO %s (%s)`, toFile(), from.Text, literal(name), s.parquetOptions())
-	written, err := execCount(ctx, conn, statement, from.Args...)
-	if err != nil {
-		return f, err
-	}
-	if written != f.rows {
-		return f, fmt.Errorf("%d rows were written, not %d", written, f.rows)
-	}
-
-	f.bytes, err = syncFile(name)
-	if err != nil {
-		return f, err
-	}
-	for _, dir := range []string{filepath.Dir(name), filepath.Dir(filepath.Dir(name)), s.MonthFilesDir()} {
-		if err := durable.SyncDir(dir); err != nil {
-			return f, err
-		}
-	}
-	return f, s.reach("month file written")
-}
-
-// parquetOptions returns the options of COPY for a file of events.
-func (s *Store) parquetOptions() string {
-	groupSize := max(2048, min(rowGroupSize, s.opts.FileRows/8))
-	return fmt.Sprintf("FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE %d", groupSize)
-}
-
-// commitMove records new files, and removes the old ones and the rows in the table. It returns
-// false if the month was written to in the meantime, or if the database was reopened.
-func (s *Store) commitMove(ctx context.Context, p ownerMonth, epoch int, old, written []file, ranges []chunk) (done bool, err error) {
-	if err := s.mu.LockContext(ctx); err != nil {
-		return false, nil
-	}
-	defer s.mu.Unlock()
-	monthIsUnchanged := s.move.month == p.month && !s.move.monthChanged
-	if !monthIsUnchanged || !s.isCurrent(epoch) || s.writer == nil {
-		return false, nil
-	}
-
+// recordMove records new files, and removes the old ones and the rows in the table. The caller holds mu.
+func (s *Store) recordMove(ctx context.Context, p ownerMonth, old, written []file, ranges []chunk) error {
 	start := time.Now()
 	next := s.monthFiles.Load().clone()
 	var rowsAfter int64
@@ -408,7 +220,7 @@ func (s *Store) commitMove(ctx context.Context, p ownerMonth, epoch int, old, wr
 	// Rows of expired days are removed with the old files, so the numbers of rows may differ then.
 	dropsExpiredRows := len(old) > 0 && s.hasExpiredDays(p.month)
 
-	err = s.transact(ctx, func(tx *sql.Tx) error {
+	err := s.transact(ctx, func(tx *sql.Tx) error {
 		for _, f := range written {
 			if err := recordFile(ctx, tx, f); err != nil {
 				return err
@@ -433,13 +245,11 @@ func (s *Store) commitMove(ctx context.Context, p ownerMonth, epoch int, old, wr
 			return err
 		}
 		return s.reach("move recorded")
-	})
+	}, func() { s.monthFiles.Store(next) })
 	if err != nil {
-		return false, err
+		return err
 	}
 
-	s.dirty = false
-	s.monthFiles.Store(next)
 	s.retire(old)
 	for _, f := range written {
 		s.unmarkDeletable(f)
@@ -448,7 +258,7 @@ func (s *Store) commitMove(ctx context.Context, p ownerMonth, epoch int, old, wr
 	s.metrics.movedRows.Add(float64(rowsAfter))
 	s.metrics.moveCommitDuration.Observe(time.Since(start).Seconds())
 	s.log.Debug("deleted moved rows from the table", "rows", rowsAfter, "elapsed", time.Since(start))
-	return true, s.reach("move committed")
+	return s.reach("move committed")
 }
 
 // unrecordFiles deletes the records of files. It returns the number of their rows that weren't in archive_gone.

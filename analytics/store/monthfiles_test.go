@@ -236,11 +236,13 @@ func TestSnapshotsAndRollupsWaitForTheFileOfAMove(t *testing.T) {
 
 		var besideMove error
 		s.opts.Fault = once("writing month file", func() error {
-			if rolled, err := s.Roll(t.Context(), time.Now()); rolled || err != nil {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if rolled, err := s.Roll(ctx, time.Now()); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("the rollup ran during the move: %v, %v", rolled, err)
 			}
 
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			ctx, cancel = context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			_, _, besideMove = s.SnapshotOfReadable(ctx)
 			return nil
@@ -264,7 +266,7 @@ func TestAMoveThatWaitsForItsTurnEndsWithTheDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, Options{MemoryLimit: 256_000_000})
 		mustWrite(t, s, message(1, pullOf("img", 1, time.Now().AddDate(-1, 0, 0))))
-		s.bulk.Lock()
+		occupy(s, needsBulk)
 
 		ended := make(chan error)
 		go func() {

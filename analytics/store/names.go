@@ -249,7 +249,7 @@ func namesOf(view *catalog.View, list subjects) *report.Names {
 
 // saveNames stores today's names and recreates the views. The caller holds mu.
 func (s *Store) saveNames(ctx context.Context, next subjects, names *report.Names) error {
-	err := s.transact(ctx, func(tx *sql.Tx) error {
+	return s.transact(ctx, func(tx *sql.Tx) error {
 		if _, err := tx.ExecContext(ctx, "DELETE FROM names"); err != nil {
 			return err
 		}
@@ -257,15 +257,10 @@ func (s *Store) saveNames(ctx context.Context, next subjects, names *report.Name
 			return err
 		}
 		return makeReportViews(ctx, tx, names)
+	}, func() {
+		s.subjects = next
+		s.names.Store(names)
 	})
-	if err != nil {
-		return err
-	}
-
-	s.dirty = false
-	s.subjects = next
-	s.names.Store(names)
-	return nil
 }
 
 func (s *Store) appendNames(list subjects) error {

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 
 	"github.com/duckdb/duckdb-go/v2"
@@ -12,9 +11,6 @@ import (
 // pullsRecounted is the version in schema_migrations of databases whose pulls were all counted by
 // the present rule (see pullWindow). It doesn't affect which programs can open the database.
 const pullsRecounted = 0
-
-// errRewriting makes [Store.Serve] try the recount again. Waiting for a move would hold up its rollups and checkpoints.
-var errRewriting = errors.New("stored events are being moved or corrected")
 
 // RecountPulls counts stored pulls by the present rule, once for each database, and returns how many
 // it has corrected. The first release counted one pull of an image and source within a minute, whatever
@@ -31,17 +27,20 @@ func (s *Store) RecountPulls(ctx context.Context) (corrected int, err error) {
 	}
 
 	// While the transaction of a move is open, changed rows stay in memory.
-	if !s.rewriting.TryLock() {
-		return 0, errRewriting
-	}
-	defer s.rewriting.Unlock()
+	err = s.admit(ctx, needsRewrite, func() (err error) {
+		corrected, err = s.recountDays(ctx, db)
+		return err
+	})
+	return corrected, err
+}
 
+func (s *Store) recountDays(ctx context.Context, db *sql.DB) (corrected int, err error) {
 	days, err := column[int64](ctx, db, `SELECT DISTINCT epoch_us(date_trunc('day', e.time)) FROM events_all e WHERE NOT e.counted AND e.version IS NOT NULL AND `+isPull)
 	if err != nil {
 		return 0, err
 	}
 	for _, day := range days { // to need little memory
-		err := s.inBulk(ctx, func() error {
+		err := s.admit(ctx, needsBulk, func() error {
 			s.checkpointIfDue(ctx)
 
 			n, err := s.recountDay(ctx, day)
@@ -64,15 +63,10 @@ func (s *Store) markRecounted(ctx context.Context) error {
 		return err
 	}
 
-	err := s.transact(ctx, func(tx *sql.Tx) error {
+	return s.transact(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO schema_migrations VALUES (?, now()::TIMESTAMP)`, pullsRecounted)
 		return err
-	})
-	if err != nil {
-		return err
-	}
-	s.dirty = false
-	return nil
+	}, func() {})
 }
 
 // recountDay corrects the chains with a row that doesn't count although no counted row of the same
@@ -118,12 +112,9 @@ func (s *Store) recountDay(ctx context.Context, day int64) (corrected int, err e
 			return err
 		}
 		return w.markDays(ctx, tx)
-	})
+	}, w.updateCaches)
 	if err != nil {
 		return 0, fmt.Errorf("recount pulls: %w", err)
 	}
-
-	s.dirty = false
-	w.updateCaches()
 	return len(w.changed), nil
 }

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -45,8 +44,8 @@ func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
 		t.Fatal("both releases would count the same pulls; the test needs others")
 	}
 	s.opts.Fault = once("recounting", func() error {
-		if _, err := s.RecountPulls(t.Context()); !errors.Is(err, errRewriting) {
-			t.Errorf("a recount doesn't keep other rewrites out, or waits for them: %v", err)
+		if s.runner.free[rewriteSlot] > 0 {
+			t.Error("a recount doesn't keep other rewrites out")
 		}
 		return nil
 	})

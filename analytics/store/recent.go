@@ -90,7 +90,7 @@ func (s *Store) WriteDay(ctx context.Context, day Day, file string) (rows int64,
 		rows, err = execCount(ctx, conn, s.copyOfDay(day, file))
 		return err
 	}
-	if err := s.inBulk(ctx, func() error { return s.read(ctx, write) }); err != nil {
+	if err := s.readWith(ctx, needsBulkQuery, write); err != nil {
 		return rows, err
 	}
 
@@ -131,10 +131,14 @@ func (s *Store) awaitWriter(ctx context.Context) error {
 
 // read runs f with a connection for statements that may need much memory and disk.
 func (s *Store) read(ctx context.Context, f func(conn *sql.Conn) error) error {
+	return s.readWith(ctx, needsQuery, f)
+}
+
+func (s *Store) readWith(ctx context.Context, n needs, f func(conn *sql.Conn) error) error {
 	ctx, done := s.Disposable(ctx)
 	defer done()
 
-	err := s.Heavy(ctx, func() error { return report.ReadOnly(ctx, s, f) })
+	err := s.admit(ctx, n, func() error { return report.ReadOnly(ctx, s, f) })
 	if err != nil {
 		return fmt.Errorf("read recent events: %w", errors.Join(context.Cause(ctx), err))
 	}

@@ -132,8 +132,7 @@ func TestFilesForTheArchiveWaitForOtherLargeJobs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, Options{MemoryLimit: 256_000_000})
 		mustWrite(t, s, message(1, &event.Event{Time: time.Now(), Owner: "acme"}))
-		s.bulk.Lock()
-		defer s.bulk.Unlock()
+		occupy(s, needsBulk)
 
 		days, err := s.RecentDays(t.Context())
 		succeed(t, err)

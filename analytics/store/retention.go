@@ -87,8 +87,10 @@ func (s *Store) canExpire() bool {
 	if !s.writerIsReady() || s.instance() == nil {
 		return false
 	}
-	if s.days.rollingMonth != noMonth { // RollMonth deletes from unique_ids too
-		return false
+	for j := range s.running {
+		if _, ok := j.(*monthRollup); ok { // it deletes from unique_ids too
+			return false
+		}
 	}
 	return s.isJudged() // the totals of an expired day can't be corrected
 }
@@ -235,18 +237,17 @@ func (s *Store) expire(ctx context.Context, days []int64) error {
 			return err
 		}
 		return s.reach("expiring")
+	}, func() {
+		s.monthFiles.Store(next)
+		s.retire(dropped)
+		for _, day := range days {
+			s.days.rolled[day] = true
+		}
+		s.epoch++ // a move that is under way has rows that are gone now
 	})
 	if err != nil {
 		return fmt.Errorf("expire: %w", err)
 	}
-
-	s.monthFiles.Store(next)
-	s.retire(dropped)
-	for _, day := range days {
-		s.days.rolled[day] = true
-	}
-	s.dirty = false
-	s.epoch++ // a move that is under way has rows that are gone now
 
 	s.log.Info("events beyond the retention removed", "days", len(days))
 	return s.reach("expired")

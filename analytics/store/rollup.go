@@ -80,7 +80,7 @@ func (p *pace) postpone(days []int64, a attempt) {
 }
 
 // Roll rolls up the newest days that ended at least an hour before now: one, or as many as
-// [Options.RollRows] allows. It returns false if there is none, or if other statements use the memory.
+// [Options.RollRows] allows. It returns false if there is none.
 func (s *Store) Roll(ctx context.Context, now time.Time) (rolled bool, err error) {
 	return s.roll(ctx, now, 0)
 }
@@ -89,78 +89,73 @@ func (s *Store) Roll(ctx context.Context, now time.Time) (rolled bool, err error
 // would make the rollup useless. If quiet isn't zero, it also leaves out days that were rolled up recently:
 // until then, reports read their rows.
 func (s *Store) roll(ctx context.Context, now time.Time, quiet time.Duration) (rolled bool, err error) {
-	// Waiting for a slot would hold up checkpoints.
-	if !s.bulk.TryLock() {
+	return s.runJob(ctx, &batch{store: s, now: now, quiet: quiet})
+}
+
+// batch is the job that rolls up some days together. Each rollup takes some 25 statements, and after an import
+// in random order, it reads all imported rows.
+type batch struct {
+	store *Store
+	now   time.Time
+	quiet time.Duration // see [Store.roll]
+
+	attempt attempt
+	days    []int64 // newest first; no other day between them has rows or rollups
+	rows    int64   // their maximum; after limit, their number if there are several days
+	err     error   // of computing the rollups
+}
+
+func (b *batch) bounds() (first, end int64) { return b.days[len(b.days)-1], b.days[0] + 1 }
+
+func (b *batch) String() string {
+	date := func(day int64) string { return time.UnixMicro(day * microDay).UTC().Format(time.DateOnly) }
+	first, end := b.bounds()
+	return date(first) + " to " + date(end-1)
+}
+
+func (b *batch) needs() needs { return needsBulkQuery }
+
+func (b *batch) plan() bool {
+	pace := &b.store.pace
+	if pace.awaitsImport(time.Now(), b.quiet) {
+		return false
+	}
+
+	b.days = b.store.daysToRoll(b.now, b.quiet)
+	b.rows = pace.rows
+	b.attempt = attempt{at: time.Now(), late: pace.late}
+	return len(b.days) > 0
+}
+
+// work writes the rollups. It leaves a failure to commit, which may change the pace.
+func (b *batch) work(ctx context.Context, conn *sql.Conn) error {
+	b.err = b.limit(ctx, conn)
+	if b.err == nil {
+		b.err = b.compute(ctx, conn)
+	}
+	if b.err == nil {
+		b.err = b.store.reach("rolling")
+	}
+	return nil
+}
+
+func (b *batch) commit(ctx context.Context, conn *sql.Conn, changed daySet) (more bool, err error) {
+	s := b.store
+	if b.err != nil {
+		return false, b.noteFailure()
+	}
+
+	outdated := slices.DeleteFunc(slices.Clone(b.days), func(day int64) bool { return !changed[day] })
+	if len(outdated) > 0 {
+		s.pace.postpone(outdated, b.attempt) // so that they don't hold up the others again
 		return false, nil
-	}
-	defer s.bulk.Unlock()
-	if !s.heavy.TryAcquire(1) {
-		return false, nil
-	}
-	defer s.heavy.Release(1)
-
-	b, conn, err := s.beginRoll(ctx, now, quiet)
-	if err != nil || conn == nil {
-		return false, err
-	}
-	ctx, end := s.background(ctx, conn)
-	defer func() { err = end(err) }()
-
-	computeErr := s.computeBatch(ctx, conn, b)
-
-	if err := s.mu.LockContext(ctx); err != nil {
-		return false, err
-	}
-	defer s.mu.Unlock()
-	s.days.rolling = dayRange{}
-
-	if computeErr != nil {
-		return s.noteFailedRoll(b, computeErr)
-	}
-	return s.commitRoll(ctx, conn, b)
-}
-
-// computeBatch limits a batch, and writes its rollups without committing them.
-func (s *Store) computeBatch(ctx context.Context, conn *sql.Conn, b *batch) error {
-	if err := b.limit(ctx, conn); err != nil {
-		return fmt.Errorf("roll up %s: %w", b, err)
-	}
-	if err := b.compute(ctx, conn); err != nil {
-		return fmt.Errorf("roll up %s: %w", b, err)
-	}
-	return s.reach("rolling")
-}
-
-// noteFailedRoll makes the next batch differ from one that has failed. It returns true instead of the error if the
-// next one can follow at once. The caller holds mu.
-func (s *Store) noteFailedRoll(b *batch, cause error) (retry bool, err error) {
-	if len(b.days) == 1 {
-		s.pace.postpone(b.days, b.attempt) // so that older days get their turn
-		return false, cause
-	}
-
-	s.pace.rows = b.rows / 2 // fewer days need less memory, or leave out the one that fails
-	if errors.Is(MemoryError(cause), report.ErrMemory) {
-		return true, nil
-	}
-	return false, cause
-}
-
-// commitRoll commits the rollups of a batch, unless its days have changed meanwhile. In both cases, it returns true,
-// because more days may be due. The caller holds mu.
-func (s *Store) commitRoll(ctx context.Context, conn *sql.Conn, b *batch) (more bool, err error) {
-	changed := slices.DeleteFunc(slices.Clone(b.days), func(day int64) bool { return !s.days.changed[day] })
-	if len(changed) > 0 || !s.isCurrent(b.epoch) {
-		s.pace.postpone(changed, b.attempt) // so that they don't hold up the others again
-		return true, nil
 	}
 
 	s.pace.postpone(b.days, b.attempt)
 	if err := s.reach("rolled"); err != nil {
 		return false, err
 	}
-	if err := runUnlessLost(func() error { return run(ctx, conn, "COMMIT") }); err != nil {
-		s.dirty = true // the commit may have succeeded, so read the state again
+	if err := s.commitJob(ctx, conn); err != nil {
 		return false, fmt.Errorf("roll up %s: %w", b, err)
 	}
 
@@ -174,55 +169,22 @@ func (s *Store) commitRoll(ctx context.Context, conn *sql.Conn, b *batch) (more 
 		s.metrics.rolled.Observe(elapsed.Seconds() / float64(len(b.days)))
 	}
 	s.log.Debug("days rolled up", "days", b.String(), "elapsed", elapsed)
-	return true, nil
+	return false, nil
 }
 
-// batch is days that are rolled up together. Each rollup takes some 25 statements, and after an import
-// in random order, it reads all imported rows.
-type batch struct {
-	attempt attempt
-	days    []int64 // newest first; no other day between them has rows or rollups
-	rows    int64   // their maximum; after limit, their number if there are several days
-	epoch   int
-}
-
-func (b *batch) bounds() (first, end int64) { return b.days[len(b.days)-1], b.days[0] + 1 }
-
-func (b *batch) String() string {
-	date := func(day int64) string { return time.UnixMicro(day * microDay).UTC().Format(time.DateOnly) }
-	first, end := b.bounds()
-	return date(first) + " to " + date(end-1)
-}
-
-// beginRoll chooses days and begins their transaction while no write is running.
-func (s *Store) beginRoll(ctx context.Context, now time.Time, quiet time.Duration) (b *batch, conn *sql.Conn, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed || s.instance() == nil {
-		return nil, nil, nil
-	}
-	if err := s.ensureOpen(ctx); err != nil { // the next write, which would do it, may be far away
-		return nil, nil, err
+// noteFailure makes the next batch differ from this one. It returns the error, or nil if the next batch can follow at once.
+func (b *batch) noteFailure() error {
+	err := fmt.Errorf("roll up %s: %w", b, b.err)
+	if len(b.days) == 1 {
+		b.store.pace.postpone(b.days, b.attempt) // so that older days get their turn
+		return err
 	}
 
-	s.days.rolling = dayRange{}
-	if s.pace.awaitsImport(time.Now(), quiet) {
-		return nil, nil, nil
+	b.store.pace.rows = b.rows / 2 // fewer days need less memory, or leave out the one that fails
+	if errors.Is(MemoryError(err), report.ErrMemory) {
+		return nil
 	}
-	days := s.daysToRoll(now, quiet)
-	if len(days) == 0 {
-		return nil, nil, nil
-	}
-
-	b = &batch{attempt: attempt{at: time.Now(), late: s.pace.late}, days: days, rows: s.pace.rows, epoch: s.epoch}
-	conn, err = begin(ctx, s.instance(), "BEGIN TRANSACTION")
-	if err != nil {
-		return nil, nil, err
-	}
-
-	s.days.rolling.first, s.days.rolling.end = b.bounds()
-	s.days.changed = map[int64]bool{}
-	return b, conn, nil
+	return err
 }
 
 // daysToRoll returns the days of the next batch. It begins with the newest one that is due, which reports need most.

@@ -17,69 +17,51 @@ import (
 // has changed the month since, and invalidated by a later write that does.
 
 // RollMonth merges the unique counts of one month that ended at least an hour before now and
-// whose days are all rolled up. It returns false if no month is due or all bulk slots are taken.
+// whose days are all rolled up. It returns false if no month is due.
 // [Store.Serve] calls it.
 func (s *Store) RollMonth(ctx context.Context, now time.Time) (rolled bool, err error) {
-	if !s.bulk.TryLock() {
+	j := &monthRollup{store: s, now: now}
+	rolled, err = s.runJob(ctx, j)
+	if err != nil {
+		return false, fmt.Errorf("roll up month %s: %w", monthName(j.month), err)
+	}
+	return rolled, nil
+}
+
+// monthRollup is the job of [Store.RollMonth].
+type monthRollup struct {
+	store *Store
+	now   time.Time
+	month int64
+}
+
+func (j *monthRollup) needs() needs { return needsBulk }
+
+func (j *monthRollup) plan() bool {
+	j.month = j.store.days.monthToRoll(j.now)
+	return j.month != noMonth
+}
+
+func (j *monthRollup) work(ctx context.Context, conn *sql.Conn) error {
+	if err := mergeMonth(ctx, conn, j.month); err != nil {
+		return err
+	}
+	return j.store.reach("rolling month")
+}
+
+func (j *monthRollup) commit(ctx context.Context, conn *sql.Conn, changed daySet) (more bool, err error) {
+	if changed.hasMonth(j.month) {
 		return false, nil
 	}
-	defer s.bulk.Unlock()
 
-	month, conn, epoch, err := s.beginMonth(ctx, now)
-	if err != nil || conn == nil {
+	if err := j.store.commitJob(ctx, conn); err != nil {
 		return false, err
 	}
-	ctx, end := s.background(ctx, conn)
-	defer func() { err = end(err) }()
-
-	if err := mergeMonth(ctx, conn, month); err != nil {
-		return false, fmt.Errorf("roll up month %s: %w", monthName(month), err)
-	}
-	if err := s.reach("rolling month"); err != nil {
-		return false, err
-	}
-
-	if err := s.mu.LockContext(ctx); err != nil {
-		return false, err
-	}
-	defer s.mu.Unlock()
-	monthIsUnchanged := s.days.rollingMonth == month && !s.days.monthChanged
-	s.days.rollingMonth = noMonth
-	if !monthIsUnchanged || !s.isCurrent(epoch) {
-		return true, nil // rolled back; it is tried again
-	}
-
-	if err := runUnlessLost(func() error { return run(ctx, conn, "COMMIT") }); err != nil {
-		s.dirty = true // the commit may have succeeded, so read the state again
-		return false, fmt.Errorf("roll up month %s: %w", monthName(month), err)
-	}
-	s.days.months[month] = true
-	return true, s.reach("rolled month")
+	j.store.days.months[j.month] = true
+	return false, j.store.reach("rolled month")
 }
 
-// beginMonth chooses a month and begins its transaction while no write is under way.
-func (s *Store) beginMonth(ctx context.Context, now time.Time) (month int64, conn *sql.Conn, epoch int, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.days.rollingMonth = noMonth
-
-	db := s.instance()
-	if s.closed || s.dirty || db == nil {
-		return 0, nil, 0, nil
-	}
-	month = s.days.monthToRoll(now)
-	if month == noMonth {
-		return 0, nil, 0, nil
-	}
-
-	conn, err = begin(ctx, db, "BEGIN TRANSACTION")
-	if err != nil {
-		return 0, nil, 0, err
-	}
-	s.days.rollingMonth = month
-	s.days.monthChanged = false
-	return month, conn, s.epoch, nil
-}
+const noMonth = int64(-1 << 62)
 
 // monthToRoll returns the newest month that is due at now, or noMonth.
 func (d *days) monthToRoll(now time.Time) int64 {

@@ -69,19 +69,14 @@ func (s *Store) replaceUniques(ctx context.Context, db *sql.DB, day int64, list 
 	}
 
 	month := monthOf(day * microDay)
-	err = s.transact(ctx, func(tx *sql.Tx) error {
+	return s.transact(ctx, func(tx *sql.Tx) error {
 		err := run(ctx, tx, "DELETE FROM rollup_uniques WHERE day = "+dayDate(day), "DELETE FROM rolled_months WHERE month = "+monthDate(month))
 		if err != nil {
 			return err
 		}
 		return appendUniques(s.writer, "rollup_uniques", list)
+	}, func() {
+		s.running.noteChange(day)
+		delete(s.days.months, month)
 	})
-	if err != nil {
-		return err
-	}
-
-	s.days.noteWrite(day, month)
-	delete(s.days.months, month)
-	s.dirty = false
-	return nil
 }

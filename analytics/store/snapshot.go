@@ -106,7 +106,7 @@ func (s *Store) writeDatabaseInTurn(ctx context.Context, fill func(conn *sql.Con
 		return err
 	}
 
-	err = s.inBulk(ctx, func() error {
+	err = s.admit(ctx, needsBulk, func() error {
 		s.refreshNames(ctx)
 		return s.repeatAlone(ctx, write)
 	})
@@ -135,6 +135,10 @@ func (s *Store) writeDatabase(ctx context.Context, fill func(conn *sql.Conn, to 
 		}
 	}()
 	if err := s.createEmpty(ctx, path); err != nil {
+		return "", err
+	}
+
+	if err := s.reach("copying"); err != nil {
 		return "", err
 	}
 

@@ -18,13 +18,11 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
 	"github.com/prometheus/client_golang/prometheus"
-	weighted "golang.org/x/sync/semaphore"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store/clock"
@@ -98,11 +96,8 @@ type Store struct {
 	lock    *os.File
 	started time.Time
 
-	// Locks, in the order in which they are taken.
-	rewriting sync.Mutex         // one move, pass of Rejudge, Scrub or RecountPulls at a time
-	bulk      semaphore          // one slot for each 500 MB of MemoryLimit; see inBulk
-	heavy     *weighted.Weighted // one slot for each 100 MB of MemoryLimit; see Heavy
-	mu        semaphore          // one writer. See background for work that holds a connection and needs it
+	runner runner // see admit
+	mu     mutex  // one writer. Nobody waits for the runner while holding it
 
 	// Replaced under mu, and read without it.
 	db          atomic.Pointer[sql.DB]          // nil while not available
@@ -126,17 +121,20 @@ type Store struct {
 	checkpoints   checkpoints
 	loggedExpired bool // dropped rows are logged once after each start
 
+	// Owned by runJob (jobs.go). Guarded by mu.
+	running runningJobs
+
 	// Owned by rollups (rollup.go). Guarded by mu.
 	days days
 	pace pace
 
 	// Owned by moves to month files (monthfiles_move.go). Guarded by mu.
-	move    moveState
-	retired []retired
+	monthWrites map[int64]time.Time // when each month was last written to
+	retired     []retired
 
 	// Owned by corrections (corrections_rules.go, corrections_scrub.go).
 	judging   judging
-	lastScrub time.Time // of the last attempt; guarded by rewriting
+	lastScrub time.Time // of the last attempt; guarded by rewriteSlot
 
 	// Owned by Identify (names.go). It guards its own state.
 	identities identities
@@ -219,17 +217,21 @@ func newStore(o Options) *Store {
 		opts:        o,
 		log:         o.Logger.With("component", "store"),
 		started:     now,
-		bulk:        make(semaphore, o.bulkSlots()),
-		heavy:       weighted.NewWeighted(o.heavySlots()),
-		mu:          make(semaphore, 1),
+		runner:      runner{free: o.slots()},
+		mu:          make(mutex, 1),
+		running:     runningJobs{},
 		checkpoints: checkpoints{last: now},
 		pace:        pace{attempts: map[int64]attempt{}, rows: o.RollRows},
-		move:        moveState{month: noMonth, lastWrite: map[int64]time.Time{}},
+		monthWrites: map[int64]time.Time{},
 		judging:     judging{wake: make(chan struct{}, 1)},
 	}
 
 	_, err := os.Stat(filepath.Join(o.Dir, HoldFile))
 	s.holding.Store(err == nil)
+
+	unopened, cancel := context.WithCancel(context.Background())
+	cancel()
+	s.instanceCtx.Store(&unopened)
 
 	s.restartDisposable()
 	return s
@@ -359,7 +361,7 @@ func (s *Store) instance() *sql.DB {
 func (s *Store) writerIsReady() bool { return !s.closed && !s.dirty && s.writer != nil }
 
 // isCurrent reports whether work that began in an epoch may still commit. The caller holds mu.
-func (s *Store) isCurrent(epoch int) bool { return !s.closed && !s.dirty && s.epoch == epoch }
+func (s *Store) isCurrent(epoch int) bool { return s.writerIsReady() && s.epoch == epoch }
 
 // Close closes the database. It merges the write-ahead log into the file, so that the next start is
 // fast.

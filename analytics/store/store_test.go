@@ -444,8 +444,7 @@ func TestUniqueIDsAreSearchedOnTheirDays(t *testing.T) {
 			listed, err := w.listUniques(t.Context(), tx, map[uniqueKey]*Row{{}: {Event: &event.Event{UniqueID: clean(id)}, order: order{time: now.UnixMicro()}}})
 			got = newDayRanges(slicesx.Map(listed, func(e uniqueEntry) int64 { return e.day }))
 			return err
-		})
-		s.dirty = false
+		}, func() {})
 		var want dayRanges
 		for _, day := range days {
 			first := dayOf(now.AddDate(0, 0, -day).UnixMicro())

@@ -86,16 +86,15 @@ func (s *Store) apply(ctx context.Context, fill func(*write)) (Result, error) {
 		return w.result, nil
 	}
 
-	err := s.transact(ctx, func(tx *sql.Tx) error { return w.run(ctx, tx) })
+	err := s.transact(ctx, func(tx *sql.Tx) error { return w.run(ctx, tx) }, w.updateCaches)
 	if err == nil {
 		err = s.reach("committed")
+		s.dirty = err != nil // like a commit that only seems to fail
 	}
 	if err != nil {
 		s.metrics.failures.Inc()
 		return Result{}, fmt.Errorf("write %d events: %w", len(w.result.Rows), err)
 	}
-	s.dirty = false
-	w.updateCaches()
 
 	s.metrics.duration.Observe(time.Since(start).Seconds())
 	s.metrics.rows.Add(float64(len(w.result.Rows)))
@@ -333,8 +332,8 @@ func (w *write) markDays(ctx context.Context, tx *sql.Tx) error {
 	outdated := false
 	for day := range w.touched {
 		month := monthOf(day * microDay)
-		s.days.noteWrite(day, month)
-		s.move.noteWrite(month, now)
+		s.running.noteChange(day)
+		s.monthWrites[month] = now
 
 		_, isWaiting := s.days.waiting[day]
 		hasRollups := s.days.rolled[day] || s.days.months[month]
@@ -408,10 +407,9 @@ func (w *write) updateCaches() {
 	s.pulls.shrink(now, s.opts.Horizon)
 }
 
-// transact runs f in a transaction of the writer. It sets dirty, because memory may differ from
-// the database after an error or a panic. After a success, the caller updates memory and resets
-// dirty. The caller holds mu.
-func (s *Store) transact(ctx context.Context, f func(tx *sql.Tx) error) (err error) {
+// transact changes the database in a transaction of the writer, and then calls remember to make the same change in memory.
+// After an error or a panic, the two may differ, so the store stays dirty. The caller holds mu.
+func (s *Store) transact(ctx context.Context, change func(tx *sql.Tx) error, remember func()) (err error) {
 	s.dirty = true
 	defer func() {
 		if isFatal(err) {
@@ -430,7 +428,7 @@ func (s *Store) transact(ctx context.Context, f func(tx *sql.Tx) error) (err err
 		}
 	}()
 
-	if err := f(tx); err != nil {
+	if err := change(tx); err != nil {
 		return err
 	}
 
@@ -438,5 +436,8 @@ func (s *Store) transact(ctx context.Context, f func(tx *sql.Tx) error) (err err
 	if err := runUnlessLost(tx.Commit); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
+
+	remember()
+	s.dirty = false
 	return nil
 }

@@ -1,0 +1,138 @@
+package store
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// Work declares what it needs, and gets all of it at once. So nothing is held for work that still waits: a backup
+// can begin while a move waits for a long query. Work that is admitted may ask for more, in the order of the resources.
+
+// The resources.
+const (
+	// rewriteSlot is for work that changes where stored rows are: a move, a correction, a recount or a scrub. There is one.
+	rewriteSlot = iota
+	// bulkSlot is for the store's own large work. With 256 MB, two such jobs can fail together. Queries take none, so
+	// they needn't wait for a backup.
+	bulkSlot
+	// querySlot is for any statement that may need much memory.
+	querySlot
+
+	resources
+)
+
+// needs is a number of slots of each resource.
+type needs [resources]int64
+
+var (
+	needsRewrite = needs{rewriteSlot: 1}
+	needsBulk    = needs{bulkSlot: 1}
+	needsQuery   = needs{querySlot: 1}
+	// needsBulkQuery is for large work that also sorts or groups many rows.
+	needsBulkQuery = needs{bulkSlot: 1, querySlot: 1}
+)
+
+// slots returns what may be in use at once.
+func (o Options) slots() needs {
+	return needs{
+		rewriteSlot: 1,
+		bulkSlot:    max(1, o.MemoryLimit/500_000_000),
+		querySlot:   max(1, o.MemoryLimit/100_000_000),
+	}
+}
+
+// runner admits work. It is safe for concurrent use.
+type runner struct {
+	mu      sync.Mutex
+	free    needs
+	waiting []*ticket // oldest first
+}
+
+// ticket is the place of some work in the queue.
+type ticket struct {
+	needs    needs
+	admitted chan struct{} // closed once it has its slots
+}
+
+// run calls work once its needs are met. A wait ends with ctx, or with [ErrUnavailable] when closing is closed.
+func (r *runner) run(ctx context.Context, closing <-chan struct{}, n needs, work func() error) error {
+	t := &ticket{needs: n, admitted: make(chan struct{})}
+	mustWait := r.enter(t)
+	defer r.leave(t)
+
+	if mustWait {
+		select {
+		case <-t.admitted:
+		case <-closing:
+			return ErrUnavailable
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return work()
+}
+
+// enter adds a ticket to the queue, and reports whether it has to wait.
+func (r *runner) enter(t *ticket) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.waiting = append(r.waiting, t)
+	r.admitNext()
+	return slices.Contains(r.waiting, t)
+}
+
+// leave takes a ticket out of the queue, or returns its slots.
+func (r *runner) leave(t *ticket) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	place := slices.Index(r.waiting, t)
+	if place >= 0 {
+		r.waiting = slices.Delete(r.waiting, place, place+1)
+	} else {
+		for resource, n := range t.needs {
+			r.free[resource] += n
+		}
+	}
+	r.admitNext()
+}
+
+// admitNext admits all tickets that fit. None gets a resource of which an older ticket has too little. The caller holds mu.
+func (r *runner) admitNext() {
+	var awaited [resources]bool
+	var stillWaiting []*ticket
+
+	for _, t := range r.waiting {
+		fits := true
+		for resource, n := range t.needs {
+			if n > r.free[resource] || (n > 0 && awaited[resource]) {
+				awaited[resource] = true
+				fits = false
+			}
+		}
+		if !fits {
+			stillWaiting = append(stillWaiting, t)
+			continue
+		}
+
+		for resource, n := range t.needs {
+			r.free[resource] -= n
+		}
+		close(t.admitted)
+	}
+	r.waiting = stillWaiting
+}
+
+// admit calls work once its needs are met. The caller must not hold mu. It doesn't wait while the database is closing:
+// closing holds mu and waits for the caller's connection, and the holder of a slot may be waiting for mu.
+func (s *Store) admit(ctx context.Context, n needs, work func() error) error {
+	return s.runner.run(ctx, (*s.instanceCtx.Load()).Done(), n, work)
+}
+
+// Heavy runs a statement that may need much memory. Where there is little, it first waits for
+// others of this kind, because they would fail together.
+func (s *Store) Heavy(ctx context.Context, statement func() error) error {
+	return s.admit(ctx, needsQuery, statement)
+}

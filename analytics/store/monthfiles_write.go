@@ -1,0 +1,150 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+)
+
+// chunk selects the rows of an owner's month for one file: those of a range of packages or, if a package has
+// too many rows for a file, some hours of one package.
+type chunk struct {
+	first, last string // packages
+	from, to    int64  // microseconds, [from, to)
+	rows        int64
+}
+
+// dir returns the directory of the files.
+func (p ownerMonth) dir() string {
+	owner := "owner=" + NullOwner
+	if p.owner.Valid {
+		owner = OwnerDir(p.owner.String)
+	}
+	return owner + "/month=" + monthName(p.month)
+}
+
+// OwnerDir returns the name of the directory from which engines read this owner back.
+func OwnerDir(owner string) string { return "owner=" + escape(owner) }
+
+// where returns the condition for the rows of a chunk.
+func (p ownerMonth) where(c chunk) string {
+	return fmt.Sprintf("%s AND coalesce(package_id, '') BETWEEN %s AND %s", p.between(c.from, c.to), literal(c.first), literal(c.last))
+}
+
+// between returns the condition for the owner's rows in [from, to).
+func (p ownerMonth) between(from, to int64) string {
+	owner := "owner IS NULL"
+	if p.owner.Valid {
+		owner = "owner = " + literal(p.owner.String)
+	}
+	return fmt.Sprintf("%s AND time >= %s AND time < %s", owner, timestamp(from), timestamp(to))
+}
+
+// chunks divides an owner's month into files of at most FileRows rows, or of one hour of a package.
+func (s *Store) chunks(ctx context.Context, conn *sql.Conn, p ownerMonth) (list []chunk, err error) {
+	lo, hi := monthBounds(p.month)
+
+	// Hours only matter for packages that are too large for a file. For the others, the hour is NULL.
+	query := fmt.Sprintf(`SELECT p, if(total > %d, h, NULL) AS from_hour, sum(n)::BIGINT FROM (
+			SELECT coalesce(package_id, '') AS p, epoch_us(date_trunc('hour', time)) AS h, count(*) AS n, sum(n) OVER (PARTITION BY p) AS total
+			FROM events_all WHERE %s GROUP BY p, h)
+		GROUP BY p, from_hour ORDER BY p, from_hour`, s.opts.FileRows, p.between(lo, hi))
+
+	err = each(ctx, conn, query, func(rows *sql.Rows) error {
+		next := chunk{from: lo, to: hi}
+		var hour sql.NullInt64
+		if err := rows.Scan(&next.first, &hour, &next.rows); err != nil {
+			return err
+		}
+		next.last = next.first
+		if len(list) == 0 {
+			list = append(list, next)
+			return nil
+		}
+
+		previous := &list[len(list)-1]
+		samePackage := previous.last == next.first
+		bothCoverTheMonth := !hour.Valid && previous.from == lo
+		canJoin := samePackage || bothCoverTheMonth
+		if canJoin && previous.rows+next.rows <= s.opts.FileRows {
+			previous.last = next.last
+			previous.rows += next.rows
+			return nil
+		}
+
+		if samePackage {
+			previous.to = hour.Int64
+			next.from = hour.Int64
+		}
+		list = append(list, next)
+		return nil
+	})
+	return list, err
+}
+
+// writeChunk writes a chunk to a new file.
+func (s *Store) writeChunk(ctx context.Context, conn *sql.Conn, p ownerMonth, c chunk) (file, error) {
+	f := file{owner: p.owner, month: p.month, rows: c.rows, created: time.Now().UnixMicro()}
+	from := "events_all WHERE " + p.where(c)
+
+	err := conn.QueryRowContext(ctx, "SELECT epoch_us(min(time)), epoch_us(max(time)) FROM "+from).Scan(&f.oldest, &f.newest)
+	if err != nil {
+		return f, err
+	}
+	return s.writeFile(ctx, conn, f, report.Statement{Text: from + " ORDER BY package_id, time"})
+}
+
+// writeFile writes the rows that f describes to a new file, and makes it durable. from is what follows FROM. It returns
+// f with the new path, size and version.
+func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from report.Statement) (_ file, err error) {
+	f.path, err = s.newPath(f)
+	if err != nil {
+		return f, err
+	}
+	f.version = schemaVersion
+	name := s.fileName(f.path)
+
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, s.deleteFiles([]file{f}))
+		}
+	}()
+	if err := s.markDeletable(f); err != nil {
+		return f, err
+	}
+	if err := s.reach("writing month file"); err != nil {
+		return f, err
+	}
+
+	statement := fmt.Sprintf(`COPY (SELECT %s FROM %s) TO %s (%s)`, toFile(), from.Text, literal(name), s.parquetOptions())
+	written, err := execCount(ctx, conn, statement, from.Args...)
+	if err != nil {
+		return f, err
+	}
+	if written != f.rows {
+		return f, fmt.Errorf("%d rows were written, not %d", written, f.rows)
+	}
+
+	f.bytes, err = syncFile(name)
+	if err != nil {
+		return f, err
+	}
+	for _, dir := range []string{filepath.Dir(name), filepath.Dir(filepath.Dir(name)), s.MonthFilesDir()} {
+		if err := durable.SyncDir(dir); err != nil {
+			return f, err
+		}
+	}
+	return f, s.reach("month file written")
+}
+
+// parquetOptions returns the options of COPY for a file of events.
+func (s *Store) parquetOptions() string {
+	groupSize := max(2048, min(rowGroupSize, s.opts.FileRows/8))
+	return fmt.Sprintf("FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE %d", groupSize)
+}
