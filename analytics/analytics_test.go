@@ -202,7 +202,7 @@ func TestRecordedEventsAreStored(t *testing.T) {
 		t.Errorf("not ready: %v", err)
 	}
 	// A single node has all events.
-	if from, err := n.AwaitRecorded(t.Context()); err != nil || from == nil || n.ReportsLack()+n.Incomplete() != "" || n.HasAllOf(t.Context(), "other") || n.Expired(time.Now()) {
+	if from, err := n.AwaitRecorded(t.Context()); err != nil || from == nil || n.ReportsLack().Any() || n.Incomplete().Any() || n.HasAllOf(t.Context(), "other") || n.Expired(time.Now()) {
 		t.Errorf("exports %v, %v; reports lack %q", from, err, n.ReportsLack())
 	}
 	if only := n.LastCopy(t.Context()); only.Batches == 0 {
@@ -524,7 +524,7 @@ func TestLastWriteOfTheDatabaseTellsWhetherTheClockIsInDoubt(t *testing.T) {
 func TestReportsOfAGatewayLackWhatTheNearestStoreLacks(t *testing.T) {
 	for incomplete, want := range map[bool]string{false: "", true: "events that node one lacks"} {
 		a := &Analytics{peers: peers.List{{ID: "1", Name: "one", Analytics: true, Alive: true, Incomplete: incomplete}}}
-		if got := a.ReportsLack(); got != want {
+		if got := a.ReportsLack().String(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -38,7 +38,7 @@ func (c *cluster) whole(stores []*node, paths ...string) {
 		id := n.options.NodeID
 		until(c.t, id+" has all events", func() bool {
 			st := n.Status(c.t.Context())
-			return st.Store.Events >= int64(len(want)) && st.CatchUp.From == "" && n.Incomplete() == "" && c.peer(id).Complete
+			return st.Store.Events >= int64(len(want)) && st.CatchUp.From == "" && !n.Incomplete().Any() && c.peer(id).Complete
 		})
 		if got, st := n.paths(), n.catchUp.Status(); !maps.Equal(got, want) || st.Gaps != 0 || st.Problem != "" {
 			c.t.Errorf("%s has %v, want %v; %+v", id, got, want, st)
@@ -110,10 +110,10 @@ func TestNewNodeKeepsWhatItStoresDuringACopy(t *testing.T) {
 	paused, copying, release := pauseCopy(t)
 	b := c.start("b", true, paused)
 	copying()
-	if st := b.catchUp.Status(); st.From != "a" || st.Gaps != 1 || c.peer("b").Complete || b.Incomplete() == "" || b.HasAllOf(t.Context(), "a") {
+	if st := b.catchUp.Status(); st.From != "a" || st.Gaps != 1 || c.peer("b").Complete || !b.Incomplete().Any() || b.HasAllOf(t.Context(), "a") {
 		t.Errorf("during the copy: %+v, %+v", st, c.peer("b"))
 	}
-	until(t, "a answers the reports of b", func() bool { return b.ReportsLack() == "" })
+	until(t, "a answers the reports of b", func() bool { return !b.ReportsLack().Any() })
 	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true }) // gossip is late
 	if only := a.lastCopyNow(); only != (LastCopy{Stored: true, Events: 1}) {
 		t.Errorf("before b has the events of a, only a has %+v", only)

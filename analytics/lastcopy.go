@@ -2,14 +2,9 @@ package analytics
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
@@ -110,7 +105,7 @@ func (a *Analytics) readElsewhere() bool {
 // also recorded with [peers.CatchUp.Vouch], which affects only later calls of HasAllOf. The result is false
 // if a third node has a longer retention than this one.
 func (a *Analytics) HasAllOf(ctx context.Context, node string) bool {
-	if a.catchUp == nil || a.catchUp.Lacks() != "" || a.manager.Awaited(a.self, nil, node) != "" || !a.catchUp.HasStoreOf(ctx, node) {
+	if a.catchUp == nil || a.catchUp.Lacks().Any() || a.manager.Awaited(a.self, nil, node) != "" || !a.catchUp.HasStoreOf(ctx, node) {
 		return false
 	}
 	for _, s := range a.manager.Streams() {
@@ -120,85 +115,4 @@ func (a *Analytics) HasAllOf(ctx context.Context, node string) bool {
 		}
 	}
 	return false
-}
-
-// Incomplete describes which of the events recorded until now this node's store lacks. It
-// is empty if the store is complete, or if the node has none.
-func (a *Analytics) Incomplete() string {
-	if a.catchUp == nil {
-		return ""
-	}
-	return a.catchUp.Incomplete()
-}
-
-// recordedPatience is how long [Analytics.AwaitRecorded] waits for events that are in a stream.
-const recordedPatience = time.Minute
-
-// AwaitRecorded waits until exports include every event that was acknowledged by now, and returns exports
-// that fail rather than lack one of them. It returns an error if some are still missing after a minute. If
-// only nodes that can't be reached may have more, it returns the exports and a [bucket.ErrAway].
-func (a *Analytics) AwaitRecorded(ctx context.Context) (bucket.Exports, error) {
-	remote, shared := a.exports.(peers.RemoteExports)
-	if !shared && a.store == nil {
-		return nil, exports.ErrDisabled
-	}
-	recorded := a.manager.Recorded(ctx)
-	waiting, cancel := context.WithTimeout(ctx, recordedPatience)
-	defer cancel()
-	for {
-		has, err := a.reportedCoverage(waiting)
-		if err != nil {
-			return nil, fmt.Errorf("find out which events are stored: %w", err)
-		}
-		missing := recorded.Missing(has.Positions)
-		if missing == "" {
-			recorded.Gaps = has.Gaps
-			break
-		}
-		if loop.Sleep(waiting, 100*time.Millisecond) != nil {
-			return nil, errors.New("events are missing: " + missing)
-		}
-	}
-
-	settling, cancel := context.WithTimeout(ctx, peers.SettleTime)
-	defer cancel()
-	_ = loop.Until(settling, 100*time.Millisecond, func() bool { return a.ReportsLack() == "" })
-	if lacks := a.ReportsLack(); lacks != "" {
-		return nil, errors.New("events are missing: " + lacks)
-	}
-	from := bucket.Exports(a.exports)
-	if shared {
-		from = remote.With(recorded)
-	}
-	if len(recorded.Away) > 0 {
-		return from, fmt.Errorf("%w: %s", bucket.ErrAway, strings.Join(recorded.Away, ", "))
-	}
-	return from, nil
-}
-
-// reportedCoverage returns which events the store has that answers reports, for a caller that waits for more.
-func (a *Analytics) reportedCoverage(ctx context.Context) (c peers.Coverage, err error) {
-	a.manager.Hurry()
-	if remote, ok := a.exports.(peers.RemoteExports); ok {
-		return remote.Stored(ctx)
-	}
-
-	c.Positions, err = a.store.Positions(ctx)
-	return c, err
-}
-
-// ReportsLack describes which events are missing from the results of [Analytics.Reports], or
-// returns "". While this node's store is incomplete, a node with a complete one answers, if
-// there is one.
-func (a *Analytics) ReportsLack() string {
-	switch {
-	case a.peers == nil:
-		return ""
-	case a.store != nil && (a.Incomplete() == "" || !a.copyElsewhere()):
-		return a.Incomplete()
-	}
-	if list := peers.Nearest(a.peers.Nodes(), a.self); len(list) > 0 && list[0].Incomplete {
-		return "events that node " + list[0].Name + " lacks"
-	}
-	return ""
 }

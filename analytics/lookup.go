@@ -2,13 +2,11 @@ package analytics
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"slices"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/store/lookup"
-	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 // Lookup returns the store that imports ask, which is the one that answers reports. It returns nil if no member has a store.
@@ -21,39 +19,18 @@ func (a *Analytics) Lookup() lookup.Store {
 	return a.lookup
 }
 
-// lookupPatience is how long [Analytics.AwaitLookup] waits for a store that gets no closer.
-const lookupPatience = 30 * time.Second
-
 // AwaitLookup waits until the store of [Analytics.Lookup] has what the reachable nodes have recorded by now, except
 // for [Analytics.MissingMonths].
 func (a *Analytics) AwaitLookup(ctx context.Context) error {
 	recorded := a.manager.Recorded(ctx)
-
-	var lacked string
-	var progressed time.Time
-	for {
+	lack, err := peers.Await(ctx, peers.StallTime, func() (peers.Lack, error) {
 		has, err := a.reportedCoverage(ctx)
-		if err != nil {
-			return err
-		}
-
-		lacks := recorded.Missing(has.Positions)
-		if lacks == "" && a.ReportsLack() != "" && len(a.MissingMonths(ctx)) == 0 {
-			lacks = "events that it has yet to get from other nodes"
-		}
-
-		switch {
-		case lacks == "":
-			return nil
-		case lacks != lacked:
-			lacked, progressed = lacks, time.Now()
-		case time.Since(progressed) > lookupPatience:
-			return errors.New("the analytics node lacks " + lacks)
-		}
-		if err := loop.Sleep(ctx, 25*time.Millisecond); err != nil {
-			return err
-		}
+		return recorded.Lack(has, a.ReportsLack()).WithoutFiles(), err
+	})
+	if err == nil && lack.Any() {
+		return fmt.Errorf("the analytics node lacks %s", lack)
 	}
+	return err
 }
 
 // MissingMonths returns the months of which a running analytics node lacks a file. That node would count the lines of

@@ -53,7 +53,7 @@ func TestExportsWaitForAllAcknowledgedEvents(t *testing.T) {
 		t.Errorf("%s events are stored, want 150", got)
 	}
 
-	until(t, "the first node knows that no other one has more events", func() bool { return a.ReportsLack() == "" })
+	until(t, "the first node knows that no other one has more events", func() bool { return !a.ReportsLack().Any() })
 	gateway.stop()
 	if _, err := a.AwaitRecorded(t.Context()); !errors.Is(err, bucket.ErrAway) {
 		t.Errorf("while a node is off: %v", err)

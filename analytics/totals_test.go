@@ -67,7 +67,7 @@ func TestCopyOfAShorterRetentionSkipsNoEvents(t *testing.T) {
 			n = c.restart(n)
 			n.refusesCopy("node a")
 			c.restart(a)
-			until(t, "n has both events", func() bool { return n.paths()["/old"] == 2 && n.Incomplete() == "" })
+			until(t, "n has both events", func() bool { return n.paths()["/old"] == 2 && !n.Incomplete().Any() })
 		})
 	}
 }
@@ -160,7 +160,7 @@ func TestNewNodeCopiesTotalsThatNoStreamLeadsTo(t *testing.T) {
 	c := newCluster(t, "r")
 	c.start("r", true, retention(30), restored)
 	n := c.start("n", true, retention(30))
-	until(t, "n is complete", func() bool { return n.Incomplete() == "" })
+	until(t, "n is complete", func() bool { return !n.Incomplete().Any() })
 	if got := n.total(); got != "1" {
 		t.Errorf("n has totals of %s downloads, want 1", got)
 	}

@@ -86,7 +86,7 @@ func TestHealthChecks(t *testing.T) {
 	var recording status.Recording
 	noError(t, json.Unmarshal([]byte(`{"clock":"stepped","streams":[{"error":"all read"},{"error":"stuck","pending":1},{"error":"again","pending":1}]}`), &recording))
 	recording.Store = &status.Store{MissingFiles: 1, MissingMonths: []string{"2026-03"}}
-	faults := n.observed(&recording).Faults
+	faults := n.observed(t.Context(), &recording).Faults
 	for _, want := range []problems.Fault{
 		{Kind: problems.StoreFails, Detail: "stuck"}, {Kind: problems.ClockDoubted, Detail: "stepped"}, {Kind: problems.MonthFilesDamaged, Detail: "1 file is missing or damaged, for 2026-03"},
 	} {

@@ -53,7 +53,7 @@ func (n *listenerLayer) newNotifications(finder *problems.Finder) *notify.Servic
 // hasAllEvents returns an error that names the events missing from reports, or nil.
 func (n *storageLayer) hasAllEvents(context.Context) error {
 	missing := n.analytics.ReportsLack()
-	if missing != "" {
+	if missing.Any() {
 		return fmt.Errorf("this node doesn't have all events yet; missing: %s", missing)
 	}
 	return nil

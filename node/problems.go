@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
-	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
@@ -73,9 +72,9 @@ func (l *faultList) addWithRemedy(kind string, err error) {
 }
 
 // observed returns what is wrong with this node, for the list of problems on all nodes.
-func (n *gatewayLayer) observed(recording *status.Recording) problems.Observed {
+func (n *gatewayLayer) observed(ctx context.Context, recording *status.Recording) problems.Observed {
 	o := problems.Observed{
-		Faults: slices.Concat(n.serviceFaults(), n.gatewayFaults(), n.eventFaults(recording), storeFaults(recording), n.registryFaults()),
+		Faults: slices.Concat(n.serviceFaults(), n.gatewayFaults(), n.eventFaults(ctx, recording), storeFaults(recording), n.registryFaults()),
 	}
 
 	o.Backup, o.StatisticsBackup = datadir.LastBackup(n.settings.DataDir)
@@ -122,7 +121,7 @@ func (n *gatewayLayer) gatewayFaults() (faults faultList) {
 }
 
 // eventFaults returns the events that are lost, or missing from this node's reports.
-func (n *clusterLayer) eventFaults(recording *status.Recording) (faults faultList) {
+func (n *clusterLayer) eventFaults(ctx context.Context, recording *status.Recording) (faults faultList) {
 	// While recording is stopped, that fault says more.
 	lastDrop := n.analytics.Recorder().LastDrop()
 	if time.Since(lastDrop) < lossShown && n.analytics.Ready() == nil {
@@ -144,12 +143,12 @@ func (n *clusterLayer) eventFaults(recording *status.Recording) (faults faultLis
 		}
 	}
 
-	missing, catchUp := n.analytics.ReportsLack(), recording.CatchUp
+	missing, catchUp := n.analytics.ExplainReportsLack(ctx), recording.CatchUp
 	switch {
-	case missing == peers.LacksFiles: // no running node has them, so waiting doesn't help
-		faults.add(problems.ReportsLack, "missing: "+missing, "Put the files back and restart the node, or start an analytics node that has them.")
-	case missing != "":
-		faults.add(problems.ReportsLack, "missing: "+missing, "")
+	case missing.WithoutFiles().Any():
+		faults.add(problems.ReportsLack, "missing: "+missing.String(), "")
+	case missing.Any(): // no running node has the files, so waiting doesn't help
+		faults.add(problems.ReportsLack, "missing: "+missing.String(), "Put intact files back, or start an analytics node that has them.")
 	case catchUp != nil && catchUp.Problem+catchUp.Lacks != "":
 		faults.add(problems.StoreIncomplete, cmp.Or(catchUp.Problem, "missing: "+catchUp.Lacks), "")
 	}

@@ -25,7 +25,7 @@ func (n *clusterLayer) newBadges() (*serve.Badges, error) {
 	return serve.New(serve.Options{
 		Catalog:    func() serve.Catalog { return n.cluster.View() },
 		Reports:    n.analytics.Reports(),
-		Partial:    func() bool { return n.analytics.ReportsLack() != "" },
+		Partial:    func() bool { return n.analytics.ReportsLack().Any() },
 		File:       filepath.Join(n.settings.DataDir, "badges.json"),
 		Logger:     n.logger,
 		Registerer: n.registry,

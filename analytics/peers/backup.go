@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/status"
@@ -25,13 +22,6 @@ type Copy struct {
 	io.ReadCloser
 }
 
-const (
-	// stallTime is how long a backup waits for a store that reads nothing.
-	stallTime = 30 * time.Second
-	// SettleTime is how long a store that has read all streams may take to find and announce that it is complete.
-	SettleTime = 2*pollInterval + time.Second
-)
-
 // Backup knows which events a backup must have: all that reachable nodes had when it began.
 type Backup struct {
 	sources  []copySource // nearest first, and those that are incomplete last
@@ -44,7 +34,7 @@ type Backup struct {
 type copySource struct {
 	node     string // its name
 	own      bool
-	lacks    func() string // by its own account
+	lacks    func() Lack // as far as it is known without asking
 	coverage func(ctx context.Context) (Coverage, error)
 	serve    func(ctx context.Context, w io.Writer) error
 }
@@ -63,7 +53,7 @@ func (m *Manager) BeginBackup(ctx context.Context, own *CatchUp, caller Caller) 
 	for _, p := range Nearest(b.nodes, m.opts.Self) {
 		b.sources = append(b.sources, remoteSource(p, m.opts.Peers, caller))
 	}
-	slices.SortStableFunc(b.sources, func(x, y copySource) int { return trueFirst(x.lacks() == "", y.lacks() == "") })
+	slices.SortStableFunc(b.sources, func(x, y copySource) int { return trueFirst(!x.lacks().Any(), !y.lacks().Any()) })
 
 	// The stores first, so that none is ahead of the streams.
 	for _, other := range Survey(ctx, caller, b.nodes, m.opts.Self) {
@@ -88,12 +78,9 @@ func (c *CatchUp) source(name string) copySource {
 func remoteSource(p Peer, peers Peers, caller Caller) copySource {
 	return copySource{
 		node: p.label(),
-		lacks: func() string {
+		lacks: func() Lack {
 			latest, _ := findPeer(peers.Nodes(), p.ID)
-			if latest.Incomplete {
-				return "events that it has yet to get from other nodes"
-			}
-			return ""
+			return latest.Announced()
 		},
 		coverage: func(ctx context.Context) (Coverage, error) {
 			ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
@@ -117,7 +104,8 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 	var errs []error
 	var incomplete []copySource
 	for _, source := range b.sources {
-		if b.await(ctx, source) != "" {
+		lack, _ := Await(ctx, SettleTime, func() (Lack, error) { return b.compare(ctx, source), nil })
+		if lack.Any() {
 			incomplete = append(incomplete, source)
 			continue
 		}
@@ -129,7 +117,7 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 	}
 
 	for _, source := range incomplete {
-		lacks, _ := b.compare(ctx, source)
+		lacks := b.compare(ctx, source).String()
 		if lacks != "" && len(errs) > 0 {
 			lacks += ", and " + errs[0].Error()
 		}
@@ -146,62 +134,30 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 // AwaitArchived waits for this node's store, which must exist, and returns what its archive will lack.
 func (b *Backup) AwaitArchived(ctx context.Context) status.Shortfall {
 	own := slices.IndexFunc(b.sources, func(s copySource) bool { return s.own })
-	lacks := b.await(ctx, b.sources[own])
-	if lacks == LacksFiles { // the archive keeps its copies of them
-		lacks = ""
-	}
-	return b.shortfall(lacks)
+	lack, _ := Await(ctx, SettleTime, func() (Lack, error) {
+		return b.compare(ctx, b.sources[own]).WithoutFiles(), nil // the archive keeps its copies of them
+	})
+	return b.shortfall(lack.String())
 }
 
-// await waits until a store has all the events, or gets no closer. It describes those that are still missing.
-func (b *Backup) await(ctx context.Context, source copySource) string {
-	var fewest uint64 = math.MaxUint64
-	var progressed time.Time
-	for {
-		lacks, unread := b.compare(ctx, source)
-		if unread < fewest {
-			fewest, progressed = unread, time.Now()
-		}
-
-		patience := stallTime
-		if unread == 0 {
-			patience = SettleTime
-		}
-		if lacks == "" || time.Since(progressed) > patience {
-			return lacks
-		}
-		if err := loop.Sleep(ctx, 2*waitInterval); err != nil {
-			return lacks
-		}
-	}
-}
-
-// compare describes which of the events a store lacks, and returns how many messages it can still get from streams.
-func (b *Backup) compare(ctx context.Context, source copySource) (lacks string, unread uint64) {
+// compare returns which of the events a store lacks.
+func (b *Backup) compare(ctx context.Context, source copySource) Lack {
 	has, err := source.coverage(ctx)
 	if err != nil {
-		return "an unknown number of events (" + err.Error() + ")", 0
+		return Lack{Unknown: "an unknown number of events (" + err.Error() + ")"}
 	}
 
-	var parts []string
-	for _, s := range b.recorded.Streams {
-		n := s.Unread(has.Positions)
-		if n > 0 {
-			unread += n
-			parts = append(parts, unreadText(n, labelOf(b.nodes, s.Node)))
-		}
+	lack := b.recorded.Lack(has, source.lacks())
+	if len(lack.Unread) > 0 {
+		return lack
 	}
-	if unread > 0 {
-		return strings.Join(parts, "; "), unread
-	}
-
 	for _, other := range b.stored {
 		missing := has.missing(other)
 		if len(missing) > 0 {
-			return "events of node " + labelOf(b.nodes, missing[0].Node) + " that another analytics node has", 0
+			lack.Gaps = "events of node " + labelOf(b.nodes, missing[0].Node) + " that another analytics node has"
 		}
 	}
-	return source.lacks(), 0
+	return lack
 }
 
 func (b *Backup) shortfall(lacks string) status.Shortfall {

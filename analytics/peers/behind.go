@@ -10,7 +10,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
-	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 // A store is behind from its start until it has read what each stream had when it was opened, and again after a reader
@@ -92,26 +91,20 @@ func (c *CatchUp) Behind() bool {
 	return awaitsSurvey || c.opts.Manager.behind()
 }
 
-// Incomplete describes the events that the store is known to lack, or returns "". Unlike [CatchUp.Lacks], it includes
+// Incomplete returns the events that the store is known to lack. Unlike [CatchUp.Lacks], it includes
 // those that a stream will provide.
-func (c *CatchUp) Incomplete() string {
-	if lacks := c.Lacks(); lacks != "" {
-		return lacks
-	}
-
+func (c *CatchUp) Incomplete() Lack {
+	lack := c.Lacks()
 	for _, s := range c.opts.Manager.Streams() {
 		if s.HasBacklog() || s.Pending > manyBatches {
-			return unreadText(s.Pending, labelOf(c.opts.Peers.Nodes(), s.Node))
+			lack.addUnread(labelOf(c.opts.Peers.Nodes(), s.Node), s.Pending)
 		}
 	}
-	if c.outOfReach.Load() {
-		return "events that another node has read from a stream that this one can't reach"
-	}
-	return ""
-}
 
-func unreadText(batches uint64, node string) string {
-	return fmt.Sprintf("%s of events of node %s, not stored yet", text.Count(batches, "batch", "batches"), node)
+	if c.outOfReach.Load() {
+		lack.Gaps = cmp.Or(lack.Gaps, "events that another node has read from a stream that this one can't reach")
+	}
+	return lack
 }
 
 func (own *Queries) behind() bool { return own.Behind != nil && own.Behind() }

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -89,23 +90,18 @@ func (c *CatchUp) setLacks(lacks string) {
 	}
 }
 
-// LacksFiles describes what a [Coverage.Partial] store lacks. An archive ignores it, so it is named only if nothing else is missing.
-const LacksFiles = "files of old events"
-
-// Lacks describes events that other nodes have, or may have, and this store doesn't.
-func (c *CatchUp) Lacks() string {
-	hasOthers := HasOthers(c.opts.Peers.Nodes(), c.opts.Self)
-	gaps := c.opts.Gaps.Lacks()
-
-	switch {
-	case hasOthers && c.opts.Store.Err() != nil:
-		return "all events, because the database can't be read"
-	case hasOthers && gaps != "":
-		return gaps
-	case c.opts.Store.Partial():
-		return LacksFiles
+// Lacks returns the events that no stream will give this store.
+func (c *CatchUp) Lacks() Lack {
+	lack := Lack{Months: c.opts.Store.SkippedMonths()}
+	if !HasOthers(c.opts.Peers.Nodes(), c.opts.Self) {
+		return lack
 	}
-	return ""
+
+	if c.opts.Store.Err() != nil {
+		return Lack{Unknown: "all events, because the database can't be read"}
+	}
+	lack.Gaps = c.opts.Gaps.Lacks()
+	return lack
 }
 
 func (c *CatchUp) String() string { return "catch-up" }
@@ -117,7 +113,7 @@ func (c *CatchUp) Status() status.CatchUp {
 
 	status := c.status
 	status.Gaps = len(c.opts.Gaps.List())
-	status.Lacks = c.Lacks()
+	status.Lacks = c.Lacks().String()
 	return status
 }
 
@@ -184,19 +180,21 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	slices.SortStableFunc(others, longestFirst)
 	for _, other := range others {
 		reason, known := needsCopy(ours, other.Coverage, streams, abandoned, c.incarnationLost)
-		if reason == "" {
+		needsFiles := ours.needsFilesOf(other.Coverage)
+		if reason == "" && !needsFiles {
 			reason = c.needsExpiredDays(ctx, ours, other)
 		}
-		if reason == "" {
+		if reason == "" && !needsFiles {
 			matchesComplete = matchesComplete || other.Complete
 			undecided = undecided || !known
 			continue
 		}
 
 		needed = true
-		if reason != LacksFiles { // the store knows that itself, and it would replace what another peer has shown
+		if reason != "" {
 			c.setLacks(reason)
 		}
+		reason = cmp.Or(reason, lacksFiles)
 		c.announce() // the copy may take hours
 
 		err := c.checkCopy(ours, other.Coverage)
@@ -314,10 +312,6 @@ func needsCopy(ours, theirs Coverage, streams []status.Stream, abandoned, lost f
 			known = false
 		}
 	}
-
-	if ours.Partial && !theirs.Partial {
-		return LacksFiles, true
-	}
 	return "", known
 }
 
@@ -383,6 +377,6 @@ func (c *CatchUp) unknownTime(id string) time.Duration {
 func (c *CatchUp) announce() {
 	c.surveyed.Store(true)
 	if c.opts.Announce != nil {
-		c.opts.Announce(c.Incomplete() == "")
+		c.opts.Announce(!c.Incomplete().Any())
 	}
 }

@@ -97,7 +97,7 @@ func TestCopiesAreTriedInOrderAndRepeatedAfterAPause(t *testing.T) {
 		t.Fatal(err)
 	}
 	tried = nil
-	if c.copyFromPeer(t.Context()); len(tried) > 0 || c.Lacks() == "" {
+	if c.copyFromPeer(t.Context()); len(tried) > 0 || !c.Lacks().Any() {
 		t.Errorf("tried %v, and lacks %q", tried, c.Lacks())
 	}
 }
@@ -141,7 +141,7 @@ func TestALostFileHidesNoMissingEvents(t *testing.T) {
 	for _, others := range [][]Peer{{ahead}, {ahead, level}, {aheadIsDown, level}} {
 		nodes.Set(append(others, Peer{ID: "b", Analytics: true, Alive: true}, Peer{ID: "a", Left: true})...)
 		c.copyFromPeer(t.Context())
-		if got := c.Lacks(); got != "events of node a" {
+		if got := c.Lacks().Gaps; got != "events of node a" {
 			t.Errorf("with %+v, it lacks %q", others, got)
 		}
 	}

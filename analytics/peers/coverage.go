@@ -15,6 +15,7 @@ type Coverage struct {
 	Positions []store.Position `json:"positions"`
 	Gaps      []ingest.Gap     `json:"gaps"`
 	Partial   bool             `json:"partial,omitempty"` // files of old events are missing, so it can't be copied
+	Lack      *Lack            `json:"lack,omitempty"`    // see [CatchUp.Incomplete]; older versions don't send it
 
 	// Nodes may differ in their retention.
 	KeptSince    time.Time `json:"kept_since,omitzero"`    // the first day whose rows it keeps; zero from older versions
@@ -37,6 +38,9 @@ type Coverage struct {
 func (c Coverage) Contains(other Coverage) bool {
 	return !c.Partial && !other.outlasts(c) && len(c.missing(other)) == 0
 }
+
+// needsFilesOf reports whether a store lacks month files, and another one doesn't.
+func (c Coverage) needsFilesOf(other Coverage) bool { return c.Partial && !other.Partial }
 
 // expiryLag is by how much stores with the same retention may differ in what they delete.
 const expiryLag = 3 * 24 * time.Hour

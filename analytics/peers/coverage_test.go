@@ -146,6 +146,9 @@ func TestOnlyEventsThatNoStreamProvidesAreCopied(t *testing.T) {
 	} {
 		gone := func(string) bool { return test.gone }
 		got, known := needsCopy(test.ours, test.theirs, []status.Stream{test.stream}, gone, gone)
+		if got == "" && test.ours.needsFilesOf(test.theirs) {
+			got = lacksFiles
+		}
 		if !known {
 			got += unknown
 		}
@@ -249,7 +252,7 @@ func TestStoreOfANewNodeIsIncompleteUntilItHasJoined(t *testing.T) {
 	c.opts.Announce = func(complete bool) { t.Errorf("the node announced complete=%t before it joined", complete) }
 	c.copyFromPeer(t.Context())
 	nodes.Set(Peer{ID: "a", Analytics: true, Alive: true}, Peer{ID: "b", Analytics: true, Alive: true})
-	if c.Lacks() == "" {
+	if !c.Lacks().Any() {
 		t.Error("the store counts as complete, although it was never compared")
 	}
 }

@@ -20,6 +20,8 @@ type Recorded struct {
 	Streams []RecordedStream `json:"streams"`
 	// Gaps are those of the store that was found to have the rest. Another one must not have more.
 	Gaps []ingest.Gap `json:"gaps,omitempty"`
+
+	nodes []Peer // for their names
 }
 
 // RecordedStream is the state of a node's stream.
@@ -50,9 +52,11 @@ func (m *Manager) Recorded(ctx context.Context) (all Recorded) {
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
 	defer cancel()
 
+	all.nodes = m.opts.Peers.Nodes()
+
 	var mu sync.Mutex // guards all
 	var looking sync.WaitGroup
-	for _, p := range m.opts.Peers.Nodes() {
+	for _, p := range all.nodes {
 		if !p.readable() && p.ID != m.opts.Self {
 			continue
 		}
@@ -92,15 +96,19 @@ func (m *Manager) RecordedBy(ctx context.Context, node string) (RecordedStream, 
 	}, err
 }
 
-// Missing describes what a store with these positions hasn't read of it yet, or returns "".
-func (r *Recorded) Missing(positions []store.Position) string {
-	for _, s := range r.Streams {
-		n := s.Unread(positions)
-		if n > 0 {
-			return unreadText(n, s.Node)
-		}
+// Lack returns what a store hasn't read of it yet, and what else the store knows to lack. announced stands in for the
+// latter if the store is of an older release.
+func (r *Recorded) Lack(has Coverage, announced Lack) Lack {
+	lack := announced
+	if has.Lack != nil {
+		lack = *has.Lack
 	}
-	return ""
+
+	lack.Unread = nil // later batches don't matter
+	for _, s := range r.Streams {
+		lack.addUnread(labelOf(r.nodes, s.Node), s.Unread(has.Positions))
+	}
+	return lack
 }
 
 // check returns a [store.ErrUnavailable] if a store lacks some of the events, so that another node is asked.
@@ -110,14 +118,14 @@ func (r *Recorded) check(ctx context.Context, own *Queries) error {
 		return err
 	}
 
-	missing := r.Missing(stored.Positions)
+	missing := Lack{Unread: r.Lack(stored, Lack{}).Unread}
 	for _, g := range stored.Gaps {
 		if len(without(g, r.Gaps)) > 0 {
-			missing = "events of node " + g.Node
+			missing.Gaps = "events of node " + g.Node
 		}
 	}
 
-	if missing != "" {
+	if missing.Any() {
 		return fmt.Errorf("%w: this node lacks %s", store.ErrUnavailable, missing)
 	}
 	return nil

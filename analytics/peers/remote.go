@@ -38,8 +38,8 @@ type Remote struct {
 	Peers  Peers
 	Caller Caller
 	Logger *slog.Logger
-	Own    *Queries      // nil: this node has no store
-	Lacks  func() string // describes events missing in the store; may be nil
+	Own    *Queries    // nil: this node has no store
+	Lacks  func() Lack // of that store; may be nil
 }
 
 // request is a query that can be sent to another node.
@@ -60,7 +60,7 @@ func answer[Out any](ctx context.Context, r *Remote, w io.Writer, q request) (Ou
 	waitUntil(ctx, deadline, func() bool { return !r.Own.delays(q) || completeElsewhere() })
 
 	// A complete store elsewhere is better than an incomplete one here.
-	incomplete := r.Own.behind() || r.Lacks != nil && r.Lacks() != ""
+	incomplete := r.Own.behind() || r.Lacks != nil && r.Lacks().Any()
 	if incomplete && completeElsewhere() {
 		out, err := askNearest[Out](ctx, r, written, q)
 		if !errors.Is(err, ErrNoAnalytics) {

@@ -42,7 +42,7 @@ func TestIncompleteStoreAnswersOnlyIfNoCompleteOneDoes(t *testing.T) {
 		test.other.Analytics, test.other.Alive = true, true
 		r := &Remote{
 			Self: "own", Peers: List{test.other}, Caller: importNodes{"other": named("other").Handlers()[PathExport]},
-			Own: named("own"), Lacks: func() string { return test.lacks }, Logger: slog.New(slog.DiscardHandler),
+			Own: named("own"), Lacks: func() Lack { return Lack{Gaps: test.lacks} }, Logger: slog.New(slog.DiscardHandler),
 		}
 		var got strings.Builder
 		if _, err := (RemoteExports{Remote: r}).Write(t.Context(), &got, exports.Query{}); err != nil || got.String() != test.want {

@@ -79,7 +79,7 @@ func (c *CatchUp) checkLastResort(ours Coverage, from Other, nodes []Peer, other
 			continue
 		}
 		reason, _ := needsCopy(ours, other.Coverage, streams, abandoned, c.incarnationLost)
-		if reason != "" {
+		if reason != "" || ours.needsFilesOf(other.Coverage) {
 			return false, fmt.Errorf("it has a shorter --retention than node %s, which must be copied first", other.label())
 		}
 	}

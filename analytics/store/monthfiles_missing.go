@@ -14,6 +14,14 @@ func (s *Store) skippedFiles() []file {
 	return s.filesWhere(func(f file) bool { return f.missing })
 }
 
+// SkippedMonths returns the months of the files that the views leave out, such as 2026-03, in order.
+func (s *Store) SkippedMonths() (months []string) {
+	for _, month := range monthsOf(s.skippedFiles()) {
+		months = append(months, month.From.Format("2006-01"))
+	}
+	return months
+}
+
 // missingFiles returns [Store.skippedFiles], and the files that have disappeared since.
 func (s *Store) missingFiles() []file {
 	return s.filesWhere(func(f file) bool { return f.missing || fileSize(s.fileName(f.path)) != f.bytes })

@@ -32,11 +32,8 @@ func (s *Store) Status(ctx context.Context) (Status, error) {
 		st.addFile(f)
 	}
 
-	missing := s.skippedFiles()
-	st.MonthFiles.Missing = len(missing)
-	for _, month := range monthsOf(missing) {
-		st.MonthFiles.MissingMonths = append(st.MonthFiles.MissingMonths, month.From.Format("2006-01"))
-	}
+	st.MonthFiles.Missing = len(s.skippedFiles())
+	st.MonthFiles.MissingMonths = s.SkippedMonths()
 
 	db := s.instance()
 	if db == nil {

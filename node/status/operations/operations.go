@@ -77,7 +77,7 @@ func (o *Operations) insight(ctx context.Context) insight {
 	return insight{
 		Recorder: recording.Recorder, Spool: recording.Spool,
 		Unmatched: o.opts.Unmatched.Top(unmatchedRows), Origins: o.opts.Origins.Health(), Networks: o.networks(),
-		Observed: o.opts.Observed(&recording),
+		Observed: o.opts.Observed(ctx, &recording),
 	}
 }
 
@@ -106,7 +106,7 @@ type Options struct {
 	Authorities *x509.CertPool
 	Certificate func(host string) domains.Certificate
 	Drain       func(on bool) // drains this node, or makes it accept new clients again
-	Observed    func(*status.Recording) problems.Observed
+	Observed    func(context.Context, *status.Recording) problems.Observed
 	Logger      *slog.Logger
 }
 

@@ -1,0 +1,93 @@
+package analytics
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
+	"github.com/tallygate/tallygate/analytics/transfer/exports"
+)
+
+// Incomplete returns which of the events recorded until now this node's store lacks. Without a store, that is nothing.
+func (a *Analytics) Incomplete() peers.Lack {
+	if a.catchUp == nil {
+		return peers.Lack{}
+	}
+	return a.catchUp.Incomplete()
+}
+
+// ReportsLack returns which events are missing from the results of [Analytics.Reports]. While this node's store is
+// incomplete, a node with a complete one answers, if there is one. It doesn't ask other nodes.
+func (a *Analytics) ReportsLack() peers.Lack {
+	if a.peers == nil || a.copyElsewhere() {
+		return peers.Lack{}
+	}
+
+	others := peers.Nearest(a.peers.Nodes(), a.self)
+	if a.store != nil || len(others) == 0 {
+		return a.Incomplete()
+	}
+	return others[0].Announced()
+}
+
+// ExplainReportsLack is [Analytics.ReportsLack], but a node without a store asks the other one for its reason.
+func (a *Analytics) ExplainReportsLack(ctx context.Context) peers.Lack {
+	lack := a.ReportsLack()
+	if !lack.Any() || a.store != nil {
+		return lack
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	has, err := a.reportedCoverage(ctx)
+	if err != nil || has.Lack == nil || !has.Lack.Any() {
+		return lack
+	}
+	return *has.Lack
+}
+
+// AwaitRecorded waits until exports include every event that was acknowledged by now, and returns exports
+// that fail rather than lack one of them. It returns an error if the store gets no closer to that. If
+// only nodes that can't be reached may have more, it returns the exports and a [bucket.ErrAway].
+func (a *Analytics) AwaitRecorded(ctx context.Context) (bucket.Exports, error) {
+	remote, shared := a.exports.(peers.RemoteExports)
+	if !shared && a.store == nil {
+		return nil, exports.ErrDisabled
+	}
+
+	recorded := a.manager.Recorded(ctx)
+	lack, err := peers.Await(ctx, peers.SettleTime, func() (peers.Lack, error) {
+		has, err := a.reportedCoverage(ctx)
+		recorded.Gaps = has.Gaps
+		return recorded.Lack(has, a.ReportsLack()), err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("find out which events are stored: %w", err)
+	}
+	if lack.Any() {
+		return nil, fmt.Errorf("events are missing: %s", lack)
+	}
+
+	from := bucket.Exports(a.exports)
+	if shared {
+		from = remote.With(recorded)
+	}
+	if len(recorded.Away) > 0 {
+		return from, fmt.Errorf("%w: %s", bucket.ErrAway, strings.Join(recorded.Away, ", "))
+	}
+	return from, nil
+}
+
+// reportedCoverage returns which events the store has that answers reports, for a caller that waits for more.
+func (a *Analytics) reportedCoverage(ctx context.Context) (c peers.Coverage, err error) {
+	a.manager.Hurry()
+	if remote, ok := a.exports.(peers.RemoteExports); ok {
+		return remote.Stored(ctx)
+	}
+
+	c.Positions, err = a.store.Positions(ctx)
+	return c, err
+}

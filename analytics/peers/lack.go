@@ -1,0 +1,114 @@
+package peers
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+)
+
+// Lack is what a store lacks. The zero value means nothing. Its texts are only for people: code asks which fields are set.
+type Lack struct {
+	// Unread has the batches that streams will provide, by the names of their nodes.
+	Unread map[string]uint64 `json:"unread,omitempty"`
+	// Gaps describes events that only another store has, or may have.
+	Gaps string `json:"gaps,omitempty"`
+	// Months have a missing or damaged month file, such as 2026-03.
+	Months []string `json:"months,omitempty"`
+	// Unknown is set if the store can't be read or asked, or is of a release that only says that it is incomplete.
+	Unknown string `json:"unknown,omitempty"`
+}
+
+// Any reports whether anything is lacking.
+func (l Lack) Any() bool {
+	return len(l.Unread) > 0 || l.Gaps != "" || len(l.Months) > 0 || l.Unknown != ""
+}
+
+// WithoutFiles returns what is lacking besides month files.
+func (l Lack) WithoutFiles() Lack {
+	l.Months = nil
+	return l
+}
+
+// lacksFiles describes [Lack.Months].
+const lacksFiles = "files of old events"
+
+// String returns the object of a sentence such as "The node lacks …", or "" for nothing.
+func (l Lack) String() string {
+	parts := []string{l.Unknown, l.Gaps}
+	for _, node := range slices.Sorted(maps.Keys(l.Unread)) {
+		parts = append(parts, fmt.Sprintf("%s of events of node %s, not stored yet", text.Count(l.Unread[node], "batch", "batches"), node))
+	}
+	if len(l.Months) > 0 {
+		parts = append(parts, lacksFiles)
+	}
+
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
+}
+
+func (l *Lack) addUnread(node string, batches uint64) {
+	if batches == 0 {
+		return
+	}
+	if l.Unread == nil {
+		l.Unread = map[string]uint64{}
+	}
+	l.Unread[node] += batches
+}
+
+func (l Lack) unreadBatches() (sum uint64) {
+	for _, n := range l.Unread {
+		sum += n
+	}
+	return sum
+}
+
+// Announced returns what gossip says that the node's store lacks. Only its [Coverage] has the reason.
+func (p Peer) Announced() Lack {
+	if !p.Incomplete {
+		return Lack{}
+	}
+	return Lack{Unknown: "events that node " + p.label() + " lacks"}
+}
+
+const (
+	// StallTime is how long [Await] waits for a store that has unread batches, and reads none.
+	StallTime = 30 * time.Second
+	// SettleTime is how long a store that has read all streams may take to find that it is complete.
+	SettleTime = 2*pollInterval + time.Second
+)
+
+// Await calls look until a store lacks nothing, or gets no closer, and returns the last result. look leaves out what
+// the caller can do without. Once no batch is unread, the store has the time settle for the rest.
+func Await(ctx context.Context, settle time.Duration, look func() (Lack, error)) (Lack, error) {
+	var fewest uint64 = math.MaxUint64
+	var progressed time.Time
+	for {
+		lack, err := look()
+		if err != nil || !lack.Any() {
+			return lack, err
+		}
+
+		unread := lack.unreadBatches()
+		if unread < fewest {
+			fewest, progressed = unread, time.Now()
+		}
+		patience := StallTime
+		if unread == 0 {
+			patience = settle
+		}
+		if time.Since(progressed) > patience {
+			return lack, nil
+		}
+
+		if err := loop.Sleep(ctx, waitInterval); err != nil {
+			return lack, err
+		}
+	}
+}
