@@ -24,6 +24,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/recorder"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/status"
@@ -59,10 +60,10 @@ type Options struct {
 	// StoreMemory is DuckDB's memory limit in bytes; default 1 GiB.
 	StoreMemory int64
 
-	// Retention is how long events are kept; zero means forever. Daily totals are always kept.
+	// Retention is how long events are kept. Daily totals are always kept.
 	// MonthsInDatabase is the number of full months, besides the current one, that stay in the
 	// database before they move to month files. Zero means 2; negative means all.
-	Retention        time.Duration
+	Retention        retention.Settings
 	MonthsInDatabase int
 	Archive          Archive
 
@@ -93,8 +94,7 @@ type Options struct {
 
 // Archive configures the continuous backup; see [bucket.ArchiveOptions].
 type Archive struct {
-	URL, Credentials string         // see [bucket.Open]; without a URL, no copy is made
-	Retention        *time.Duration // nil: as the archive has stored
+	URL, Credentials string // see [bucket.Open]; without a URL, no copy is made
 	Passphrase       string
 	Catalog          bucket.Catalog
 	OnRound          func(status.Shortfall)
@@ -123,6 +123,9 @@ type Analytics struct {
 	exports peers.Exports
 	lookup  lookup.Store // nil: no store, and no other nodes
 
+	retention        *retention.Keeper // nil: no store
+	retentionSetting *time.Duration
+
 	unusedStore bool // the node has a database from before --no-analytics
 
 	self     string
@@ -149,7 +152,7 @@ func Open(o Options) (_ *Analytics, err error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Analytics{self: o.NodeID}
+	a := &Analytics{self: o.NodeID, retentionSetting: o.Retention.Node}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, a.Close(context.Background()))
@@ -181,7 +184,7 @@ func Open(o Options) (_ *Analytics, err error) {
 		Logger: o.Logger, Registerer: o.Registerer, Fault: fault("recorder"),
 	})
 	managed := peers.Options{
-		Self: o.NodeID, Peers: c.Peers, Owner: a.spool, Retention: o.Retention, Shared: o.NATSURL != "", TLS: c.ClientTLS,
+		Self: o.NodeID, Peers: c.Peers, Owner: a.spool, Shared: o.NATSURL != "", TLS: c.ClientTLS,
 		Logger: o.Logger, Fault: fault("ingest"),
 	}
 	a.peers, a.caller, a.handlers = c.Peers, c.Caller, map[string]http.Handler{}
@@ -203,13 +206,15 @@ func Open(o Options) (_ *Analytics, err error) {
 	if err != nil {
 		return nil, err
 	}
+	a.retention = a.openRetention(&o, storeDir)
+	managed.Retention = a.retention
 	var storeFault func(step string) error
 	if o.Fault != nil {
 		storeFault = func(step string) error { o.Fault("store " + step); return nil }
 	}
 	a.store, err = store.Open(store.Options{
 		Dir: storeDir, ID: database, MemoryLimit: o.StoreMemory,
-		Retention: o.Retention, HasArchive: o.Archive.URL != "", MonthsInDatabase: o.MonthsInDatabase, MinFree: o.MinFree, Clock: a.clock.Time,
+		CurrentRetention: a.retention.InForce, HasArchive: o.Archive.URL != "", MonthsInDatabase: o.MonthsInDatabase, MinFree: o.MinFree, Clock: a.clock.Time,
 		Logger: o.Logger, Registerer: o.Registerer,
 		Clustered: func() bool { return a.peers != nil && peers.HasOthers(a.peers.Nodes(), a.self) },
 		Fault:     storeFault,
@@ -229,7 +234,7 @@ func Open(o Options) (_ *Analytics, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if bucket.KeepsLonger(o.Retention, o.Archive.Retention) { // also while the archive can't be reached
+		if bucket.KeepsLonger(a.retention.Planned(), o.Retention.Archive) { // also while the archive can't be reached
 			if err := a.store.HoldRows(true); err != nil {
 				return nil, err
 			}
@@ -240,7 +245,7 @@ func Open(o Options) (_ *Analytics, err error) {
 			Database:    database,
 			Dir:         storeDir,
 			Store:       a.store,
-			Retention:   o.Retention,
+			Retention:   a.retention,
 			Clock:       a.clock.Time,
 			Passphrase:  o.Archive.Passphrase,
 			Catalog:     o.Archive.Catalog,
@@ -249,8 +254,6 @@ func Open(o Options) (_ *Analytics, err error) {
 			OnRound:     o.Archive.OnRound,
 			Logger:      o.Logger,
 			Registerer:  o.Registerer,
-
-			ArchiveRetention: o.Archive.Retention,
 		})
 		a.services = append(a.services, service{"ship", a.archive.Serve})
 	}

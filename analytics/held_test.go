@@ -10,7 +10,7 @@ import (
 
 func TestALostFileOfHeldRowsIsNotReplacedByANodeThatDeletedThem(t *testing.T) {
 	c, dir := newCluster(t, "a"), t.TempDir()
-	archiving := func(o *Options) { o.Archive = Archive{URL: dir, Retention: new(time.Duration)} }
+	archiving := func(o *Options) { o.Archive.URL, o.Retention.Archive = dir, new(time.Duration) }
 	a, b := c.start("a", true, retention(90), archiving), c.start("b", true, retention(90))
 	old := a.putOld(100)
 	a.putOld(10)
@@ -35,7 +35,7 @@ func TestALostFileOfHeldRowsIsNotReplacedByANodeThatDeletedThem(t *testing.T) {
 
 func TestHeldRowsAreALastCopy(t *testing.T) {
 	c := newCluster(t, "a")
-	archiving := func(o *Options) { o.Archive = Archive{URL: t.TempDir(), Retention: new(time.Duration)} }
+	archiving := func(o *Options) { o.Archive.URL, o.Retention.Archive = t.TempDir(), new(time.Duration) }
 	a, b := c.start("a", true, retention(90), archiving), c.start("b", true, retention(90))
 	until(t, "a holds its rows", a.store.HoldsRows)
 	a.putOld(100)

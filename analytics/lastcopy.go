@@ -53,7 +53,7 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 			} else {
 				only.Awaited = longer
 			}
-			if only.Stored && !only.Unreadable && other.Contains(stored) {
+			if only.Stored && !only.Unreadable && other.Planned().Contains(stored.Planned()) {
 				only.Stored, only.Events = !a.catchUp.TotalsAreIn(ctx, stored, other), 0
 			}
 		}

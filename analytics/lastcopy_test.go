@@ -63,7 +63,7 @@ func (n *node) putOld(days int) time.Time {
 }
 
 func retention(days int) func(*Options) {
-	return func(o *Options) { o.Retention = time.Duration(days) * 24 * time.Hour }
+	return func(o *Options) { o.Retention.Node = new(time.Duration(days) * 24 * time.Hour) }
 }
 
 func TestSpoolIsTheLastCopyUnlessARunningStoreHasIt(t *testing.T) {

@@ -23,6 +23,7 @@ func (a *Analytics) Status(ctx context.Context) status.Recording {
 		}
 		st.Store.MissingMonths = s.MonthFiles.MissingMonths
 		st.Store.HoldsRows = a.store.HoldsRows()
+		st.Store.Retention, st.Store.Shortenings = a.retention.InForce(), a.shortenings(ctx)
 		if a.archive != nil {
 			st.Store.Bucket = new(a.archive.Status())
 		}

@@ -96,7 +96,6 @@ func (n *process) archiveOptions() analytics.Archive {
 	return analytics.Archive{
 		URL:         s.ArchiveURL,
 		Credentials: s.ArchiveCredentials,
-		Retention:   s.ArchiveRetention,
 		Passphrase:  s.ArchivePassphrase,
 		Catalog:     archivedCatalog{n},
 		OnRound: func(shortfall status.Shortfall) {

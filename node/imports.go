@@ -65,7 +65,7 @@ func (n *adminLayer) newTransfer(own *imports.Manager) *transfer.Handler {
 		Logger:   n.component("transfer"),
 
 		BaseDomain:      n.settings.BaseDomain,
-		Retention:       n.settings.Retention,
+		Retention:       n.analytics.Retention,
 		SealedMonths:    n.problems.SealedMonths,
 		RequestPackage:  n.images.RequestPackage,
 		MissingNetworks: n.analytics.Networks().Missing,

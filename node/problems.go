@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,8 +11,10 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/datadir"
@@ -164,6 +167,9 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 		files := display.Plural(int64(store.MissingFiles), "file is", "files are")
 		faults.add(problems.MonthFilesDamaged, files+" missing or damaged, for "+display.Months(store.MissingMonths), "")
 	}
+	if store != nil {
+		faults = append(faults, slicesx.Map(store.Shortenings, shorteningFault)...)
+	}
 	if store != nil && store.HoldsRows && store.Bucket == nil {
 		faults.add(problems.RowsHeld, "they are kept for an archive with --archive-retention, but the node has no --archive-url", "")
 	}
@@ -182,6 +188,22 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 		}
 	}
 	return faults
+}
+
+// shorteningFault says what a shorter retention will delete, and when.
+func shorteningFault(s status.Shortening) problems.Fault {
+	events := "the events"
+	if s.Events >= 0 {
+		events = display.Plural(s.Events, "event", "events")
+	}
+
+	return problems.Fault{
+		Kind: problems.RetentionShortens,
+		Detail: fmt.Sprintf("--%s %s applies on %s, and will delete %s from before %s",
+			s.Setting, retention.Flag(s.To), s.At.UTC().Format("2 January 2006 at 15:04 MST"), events, s.Before.Format("2 January 2006")),
+		Remedy: fmt.Sprintf("To keep them, restart the node with --%s %s. To delete them without waiting, restart it once with --retention-delay 0.",
+			s.Setting, retention.Flag(s.From)),
+	}
 }
 
 // registryFaults returns the registries that this node can't use.

@@ -110,7 +110,7 @@ func (n *clusterLayer) recording() front.Recording {
 	s := n.settings
 	namesNetworks := n.cluster.View().Count(catalog.KindNetwork) > 0
 	return front.Recording{
-		Retention: s.Retention,
+		Retention: n.analytics.Retention(),
 		Exported:  s.Export.To != "",
 		Archived:  s.ArchiveURL != "",
 		Located:   n.hasNetworkDatabase() || namesNetworks,

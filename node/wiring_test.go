@@ -395,7 +395,8 @@ func (w *world) hiddenWires() []wiring {
 		// SQL doesn't show settings, and a query that needs more uses temporary files.
 		{first, "analytics-memory", "234Mi", inside(first, "analytics.store.opts.MemoryLimit"), "245366784"},
 		// Events are deleted a day after their totals were computed, at the earliest.
-		{first, "retention", "123d", inside(first, "analytics.store.opts.Retention"), fmt.Sprint(int64(123 * 24 * time.Hour))},
+		{first, "retention", "123d", inside(first, "analytics.retention.state.InForce"), fmt.Sprint(int64(123 * 24 * time.Hour))},
+		{first, "retention-delay", "3d", inside(first, "analytics.retention.opts.Delay"), fmt.Sprint(int64(3 * 24 * time.Hour))},
 		// It asks DB-IP. This node doesn't, because both of its databases have a URL.
 		{first, "geo-update", "true", inside(first, "analytics.updater.Free"), "true"},
 		// A mail server on this machine can have any certificate.

@@ -34,8 +34,8 @@ type Options struct {
 	// Reader is the ID of the reading node, under which it reports its position to the owner of
 	// the stream. If empty, nothing is reported.
 	Reader string
-	// Retention is reported with the position; see [spool.Position].
-	Retention time.Duration
+	// Retention is reported with the position; see [spool.Position]. It may be nil.
+	Retention func() (planned, inForce time.Duration)
 	// Gap, if set, is called for messages that the stream no longer has, before they are
 	// skipped. If it fails, reading stops.
 	Gap func(Gap) error

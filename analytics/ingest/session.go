@@ -202,7 +202,12 @@ func (r *Reader) reportPosition(ctx context.Context, conn *nats.Conn, incarnatio
 	reported, at := uint64(0), time.Time{}
 	for {
 		if sequence := r.Status().Sequence; at.IsZero() || sequence != reported || time.Since(at) >= reportEvery {
-			err := spool.ReportPosition(conn, r.opts.Node, r.opts.Reader, spool.Position{Incarnation: incarnation, Sequence: sequence, Retention: r.opts.Retention}, reportTimeout)
+			position := spool.Position{Incarnation: incarnation, Sequence: sequence}
+			if r.opts.Retention != nil {
+				position.Retention, position.InForce = r.opts.Retention()
+			}
+
+			err := spool.ReportPosition(conn, r.opts.Node, r.opts.Reader, position, reportTimeout)
 			switch {
 			case errors.Is(err, spool.ErrStale):
 				return err

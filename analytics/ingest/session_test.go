@@ -108,7 +108,7 @@ func TestReadersReportGapsAndPositions(t *testing.T) {
 		t.Helper()
 		refusal := errors.New("the disk is full") // nothing may be skipped without a record
 		w := NewWriter(s, nil)
-		r := New(Options{Node: "n1", Stream: spool.StreamName("n1"), Connect: connect, Reader: "r", Retention: time.Hour, Writer: w, Feed: &feed, Gap: func(g Gap) (err error) {
+		r := New(Options{Node: "n1", Stream: spool.StreamName("n1"), Connect: connect, Reader: "r", Retention: keeping(time.Hour), Writer: w, Feed: &feed, Gap: func(g Gap) (err error) {
 			if err, refusal = refusal, nil; err == nil && !slices.Contains(gaps, g) {
 				gaps = append(gaps, g)
 			}
@@ -139,7 +139,7 @@ func TestReadersReportGapsAndPositions(t *testing.T) {
 		t.Errorf("stored %v, set aside %v, %d pending", s.stored, s.aside, stream.Pending())
 	}
 	// The position of another reader is reported with its retention, until the incarnation is outdated.
-	other := New(Options{Node: "n1", Reader: "other", Retention: time.Minute})
+	other := New(Options{Node: "n1", Reader: "other", Retention: keeping(time.Minute)})
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
 	if err := other.reportPosition(ended, conn, stream.Status().Incarnation); err != nil || !slices.Equal(stream.Longer("other"), []string{"r"}) {
@@ -148,4 +148,8 @@ func TestReadersReportGapsAndPositions(t *testing.T) {
 	if err := other.reportPosition(ended, conn, uuid.NewString()); !errors.Is(err, spool.ErrStale) {
 		t.Errorf("position in another incarnation: %v", err)
 	}
+}
+
+func keeping(retention time.Duration) func() (planned, inForce time.Duration) {
+	return func() (_, _ time.Duration) { return retention, retention }
 }

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
@@ -24,15 +26,17 @@ type Copy struct {
 
 // Backup knows which events a backup must have: all that reachable nodes had when it began.
 type Backup struct {
-	sources  []copySource // nearest first, and those that are incomplete last
+	sources  []copySource // complete ones first, then those that keep rows longest, then the nearest
 	nodes    []Peer
 	stored   []Coverage // of the stores that answered
 	recorded Recorded
+
+	retentions map[string]time.Duration // in force, by the IDs of the nodes that have reported one
 }
 
 // copySource is a store that can be copied.
 type copySource struct {
-	node     string // its name
+	id, node string // node is its name
 	own      bool
 	lacks    func() Lack // as far as it is known without asking
 	coverage func(ctx context.Context) (Coverage, error)
@@ -42,9 +46,10 @@ type copySource struct {
 // BeginBackup notes what the stores and the streams have. own is nil on a node without a store.
 func (m *Manager) BeginBackup(ctx context.Context, own *CatchUp, caller Caller) *Backup {
 	m.awaitContact(ctx)
-	b := &Backup{nodes: m.opts.Peers.Nodes()}
+	b := &Backup{nodes: m.opts.Peers.Nodes(), retentions: m.opts.Owner.Retentions()}
 
 	if own != nil {
+		b.retentions[m.opts.Self] = m.opts.Retention.InForce()
 		b.sources = append(b.sources, own.source(labelOf(b.nodes, m.opts.Self)))
 		if ours, err := own.Coverage(ctx); err == nil { // otherwise its copy fails, and names the cause
 			b.stored = append(b.stored, ours)
@@ -53,18 +58,29 @@ func (m *Manager) BeginBackup(ctx context.Context, own *CatchUp, caller Caller) 
 	for _, p := range Nearest(b.nodes, m.opts.Self) {
 		b.sources = append(b.sources, remoteSource(p, m.opts.Peers, caller))
 	}
-	slices.SortStableFunc(b.sources, func(x, y copySource) int { return trueFirst(!x.lacks().Any(), !y.lacks().Any()) })
 
 	// The stores first, so that none is ahead of the streams.
 	for _, other := range Survey(ctx, caller, b.nodes, m.opts.Self) {
 		b.stored = append(b.stored, other.Coverage)
+		b.retentions[other.ID] = other.retention()
 	}
 	b.recorded = m.Recorded(ctx)
+
+	slices.SortStableFunc(b.sources, func(x, y copySource) int {
+		return cmp.Or(trueFirst(!x.lacks().Any(), !y.lacks().Any()), trueFirst(b.keepsLonger(x.id, y.id), b.keepsLonger(y.id, x.id)))
+	})
 	return b
+}
+
+// keepsLonger reports whether one node is known to have a longer retention than another.
+func (b *Backup) keepsLonger(node, other string) bool {
+	kept, isKnown := b.retentions[node]
+	return isKnown && retention.IsLonger(kept, b.retentions[other])
 }
 
 func (c *CatchUp) source(name string) copySource {
 	return copySource{
+		id:       c.opts.Self,
 		node:     name,
 		own:      true,
 		lacks:    c.Lacks,
@@ -77,6 +93,7 @@ func (c *CatchUp) source(name string) copySource {
 
 func remoteSource(p Peer, peers Peers, caller Caller) copySource {
 	return copySource{
+		id:   p.ID,
 		node: p.label(),
 		lacks: func() Lack {
 			latest, _ := findPeer(peers.Nodes(), p.ID)
@@ -183,6 +200,11 @@ func (b *Backup) copyOf(ctx context.Context, source copySource, lacks string) (*
 	}
 
 	copied.Shortfall = b.shortfall(cmp.Or(lacks, copied.Lacks))
+	for _, p := range b.nodes {
+		if !p.gone() && b.keepsLonger(p.ID, source.id) {
+			copied.Longer = append(copied.Longer, p.label())
+		}
+	}
 	return copied, nil
 }
 

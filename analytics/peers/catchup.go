@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // CatchUpOptions configure a [CatchUp].
@@ -158,6 +159,7 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	others := Survey(ctx, c.opts.Caller, nodes, c.opts.Self)
 	allAnswered := c.silentMember(nodes, others) == ""
 	c.recordSurvey(nodes, others)
+	c.opts.Manager.opts.Retention.Join(slicesx.Map(others, Other.retention), allAnswered)
 
 	streams := c.opts.Manager.Streams() // first, so that no reader is ahead of our positions
 	var ours Coverage

@@ -218,7 +218,7 @@ func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(conte
 		Contents:  contents,
 		Gaps:      joinGaps(append(gaps, c.opts.Gaps.List()...)),
 		Size:      info.Size(),
-		Retention: &c.opts.Manager.opts.Retention,
+		Retention: new(c.opts.Manager.opts.Retention.InForce()),
 	})
 	if err != nil {
 		return err

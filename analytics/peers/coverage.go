@@ -23,6 +23,10 @@ type Coverage struct {
 	// These are the two causes of DeletesUntil. Older versions don't send them.
 	RetainsFrom time.Time      `json:"retains_from,omitzero"`
 	Expired     []store.Period `json:"expired,omitempty"`
+	// Retention is the one in force; zero means forever. Older versions don't send it.
+	Retention *time.Duration `json:"retention,omitempty"`
+	// WillRetainFrom is RetainsFrom by a shorter retention that waits for its delay, or zero.
+	WillRetainFrom time.Time `json:"will_retain_from,omitzero"`
 	// Longer has the IDs of the members that are known to have a longer retention. Older versions don't send it.
 	Longer []string `json:"longer,omitempty"`
 

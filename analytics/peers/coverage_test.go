@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -207,7 +208,8 @@ func newCatchUp(t *testing.T, nodes Peers) *CatchUp {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return NewCatchUp(CatchUpOptions{Self: "b", Peers: nodes, Store: s, Gaps: gaps, Manager: &Manager{opts: Options{Owner: &spool.Spool{}}}, Logger: slog.New(slog.DiscardHandler)})
+	manager := &Manager{opts: Options{Owner: &spool.Spool{}, Retention: retention.Open(retention.Options{Dir: t.TempDir()})}}
+	return NewCatchUp(CatchUpOptions{Self: "b", Peers: nodes, Store: s, Gaps: gaps, Manager: manager, Logger: slog.New(slog.DiscardHandler)})
 }
 
 func TestStoreOfANodeThatIsDownIsJudgedByItsLastAnswer(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
 )
@@ -40,8 +41,8 @@ type Options struct {
 	Store *ingest.Writer
 	Feed  *ingest.Feed // nil: none
 	Gaps  *Gaps        // nil: gaps are counted only
-	// Retention is that of the store; zero means forever.
-	Retention time.Duration
+	// Retention is that of the store. It is required with one.
+	Retention *retention.Keeper
 
 	Logger  *slog.Logger    // nil: discarded
 	Metrics *ingest.Metrics // nil: none
@@ -241,7 +242,7 @@ func (m *Manager) startReader(node string) {
 		Node:      node,
 		Stream:    spool.StreamName(node),
 		Reader:    m.opts.Self,
-		Retention: cmp.Or(m.opts.Retention, spool.Forever),
+		Retention: m.reportedRetention,
 		Connect:   func() (*nats.Conn, error) { return m.connect(node) },
 		Writer:    m.opts.Store,
 		Feed:      m.opts.Feed,

@@ -73,7 +73,7 @@ func (c *CatchUp) HasStoreOf(ctx context.Context, node string) bool {
 		return !listed || !mayHaveStore
 	}
 
-	if !ours.Contains(last.Coverage) {
+	if !ours.Planned().Contains(last.Planned()) {
 		return false
 	}
 	for _, p := range c.opts.Peers.Nodes() {

@@ -7,13 +7,45 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/retention"
+	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
 // A store's position also passes events that it drops or deletes, and that a store with a longer retention would keep. So
 // the position of a store with a shorter retention doesn't prove that an event is safe. It is accepted only if no member
 // with a longer retention can supply the event. This file applies that rule to nodes that leave, and to copies, which take
 // over the positions of their source.
+
+// reportedRetention returns what readers report with their position. A shorter retention counts at once for nodes that leave.
+func (m *Manager) reportedRetention() (planned, inForce time.Duration) {
+	return cmp.Or(m.opts.Retention.Planned(), spool.Forever), cmp.Or(m.opts.Retention.InForce(), spool.Forever)
+}
+
+// Planned returns the coverage as if a shorter retention that waits for its delay applied already. Departures use it,
+// because the store that remains is about to delete those rows.
+func (c Coverage) Planned() Coverage {
+	if c.WillRetainFrom.IsZero() {
+		return c
+	}
+
+	c.RetainsFrom = c.WillRetainFrom
+	c.DeletesUntil = timex.Latest(c.DeletesUntil, c.WillRetainFrom)
+	c.KeptSince = timex.Latest(c.KeptSince, c.WillRetainFrom.AddDate(0, 0, 1)) // see [store.Store.KeptSince]
+	return c
+}
+
+// retention returns the store's retention in force, also for older versions.
+func (o Other) retention() time.Duration {
+	switch {
+	case o.Retention != nil:
+		return *o.Retention
+	case o.retainsFrom().IsZero():
+		return retention.Forever
+	}
+	return time.Since(o.retainsFrom()).Truncate(24 * time.Hour)
+}
 
 // Longer returns the IDs of the members that this node knows to have a longer retention than a store.
 func (m *Manager) Longer(store string) []string { return m.opts.Owner.Longer(store) }

@@ -86,6 +86,13 @@ func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
 	ours.Longer = c.opts.Manager.Longer(c.opts.Self)
 	ours.Expired, _ = s.ExpiredPeriods() // the database was open just now
 
+	keeper := c.opts.Manager.opts.Retention
+	ours.Retention = new(keeper.InForce())
+	shorter, _ := keeper.Pending()
+	if shorter != nil {
+		ours.WillRetainFrom = now.Add(-shorter.To).UTC().Truncate(24 * time.Hour)
+	}
+
 	since, err := s.KeptSince(ctx, now)
 	ours.KeptSince = cmp.Or(since, now)
 	return ours, err

@@ -1,7 +1,6 @@
 package spool
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,6 +34,7 @@ type reader struct {
 	Dropped  uint64    `json:"dropped"`
 
 	Retention time.Duration `json:"retention,omitempty"` // see [Position]
+	InForce   time.Duration `json:"in_force,omitempty"`
 }
 
 // Position is what a reader reports: it has stored everything up to a sequence.
@@ -45,6 +45,8 @@ type Position struct {
 	Sequence    uint64 `json:"sequence"`
 	// Retention is how long the reader keeps events, or [Forever]. It is zero from older versions.
 	Retention time.Duration `json:"retention,omitempty"`
+	// InForce is longer than Retention while that waits for its delay. It is zero from older versions too.
+	InForce time.Duration `json:"in_force,omitempty"`
 }
 
 // Forever is the retention of a reader that deletes no events.
@@ -95,7 +97,7 @@ func (s *Spool) receivePositions(run *session) error {
 			answer = positionStale
 		} else {
 			s.SetPosition(reader, p.Sequence)
-			s.setRetention(reader, p.Retention)
+			s.setRetention(reader, p)
 		}
 		if err := m.Respond([]byte(answer)); err != nil && !errors.Is(err, nats.ErrMsgNoReply) {
 			s.log.Debug("cannot confirm a read position", "consumer", reader, "err", err)
@@ -146,34 +148,6 @@ func (s *Spool) SetPosition(id string, sequence uint64) {
 	}
 	r.Stored, r.Reported = sequence, time.Now()
 	s.unsaved = true
-}
-
-func (s *Spool) setRetention(id string, retention time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r := s.readers[id]; r != nil {
-		r.Retention, s.unsaved = retention, true
-	}
-}
-
-// Longer returns the readers that last reported a longer retention than the given one did, the longest first. Readers
-// that have reported none aren't compared.
-func (s *Spool) Longer(id string) (ids []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	own := s.readers[id]
-	if own == nil || own.Retention == 0 {
-		return nil
-	}
-	for other, r := range s.readers {
-		if r.Retention > own.Retention {
-			ids = append(ids, other)
-		}
-	}
-	slices.SortFunc(ids, func(a, b string) int {
-		return cmp.Or(cmp.Compare(s.readers[b].Retention, s.readers[a].Retention), strings.Compare(a, b))
-	})
-	return ids
 }
 
 // slowest returns the position up to which all known readers have the messages, and fastest the
@@ -270,13 +244,18 @@ func (s *Spool) clampReaders(last uint64) {
 // saveInterval is how often positions are saved. An outdated one only keeps messages for longer.
 const saveInterval = 5 * time.Second
 
+const (
+	readersFile         = "readers.json"
+	externalReadersFile = "readers-external.json"
+)
+
 // readersPath returns a separate file for external servers. Positions in their stream don't apply
 // to the embedded one, which may still have unread messages.
 func (s *Spool) readersPath() string {
 	if s.opts.URL != "" {
-		return filepath.Join(s.opts.Dir, "readers-external.json")
+		return filepath.Join(s.opts.Dir, externalReadersFile)
 	}
-	return filepath.Join(s.opts.Dir, "readers.json")
+	return filepath.Join(s.opts.Dir, readersFile)
 }
 
 // loadReaders loads the readers known before the last stop, so that messages are kept for those

@@ -190,7 +190,7 @@ func TestEachChangeOfReadersIsSaved(t *testing.T) {
 	for i, change := range []func(){
 		func() { os.RemoveAll(s.readersPath()) }, // the failed attempt is repeated
 		func() { s.SetPosition("a", 1) },
-		func() { s.setRetention("a", time.Hour) },
+		func() { s.setRetention("a", Position{Retention: time.Hour}) },
 		func() { s.clampReaders(0) },
 		func() { s.RemoveReader("a") },
 	} {

@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/analytics/recorder"
+	"github.com/tallygate/tallygate/analytics/retention"
 )
 
 // Recording describes recording and storage for operators.
@@ -45,6 +46,19 @@ type Store struct {
 
 	Bucket    *Archive `json:"bucket,omitempty"`     // nil: none
 	HoldsRows bool     `json:"holds_rows,omitempty"` // it deletes events only once its archive has sealed them
+
+	Retention   time.Duration `json:"retention"` // in force; zero: forever
+	Shortenings []Shortening  `json:"shortenings,omitempty"`
+}
+
+// Shortening is a shorter retention that waits for its delay.
+type Shortening struct {
+	Setting string `json:"setting"` // retention or archive-retention
+	retention.Change
+
+	// It will delete this many events, which are older than Before. -1: they couldn't be counted.
+	Events int64     `json:"events"`
+	Before time.Time `json:"before"`
 }
 
 // Stream describes how far a stream has been read. Counts are since the start.

@@ -151,7 +151,7 @@ func compareExpiredDays(ctx context.Context, conn *sql.Conn) error {
 
 // firstDayKeptInMerge is [Store.RetainsFrom] now. It is zero while this store may delete no rows.
 func (s *Store) firstDayKeptInMerge() time.Time {
-	if s.opts.Retention <= 0 || s.awaitsArchive(time.Now()) {
+	if s.retention() <= 0 || s.awaitsArchive(time.Now()) {
 		return time.Time{}
 	}
 

@@ -44,7 +44,7 @@ func (s *Store) Expire(ctx context.Context, now time.Time) (days int, err error)
 		return 0, nil
 	}
 
-	firstRetained := dayOf(now.Add(-s.opts.Retention).UnixMicro())
+	firstRetained := dayOf(s.RetainsFrom(now).UnixMicro())
 	if !s.hasUnexpiredDayBefore(firstRetained) {
 		return 0, nil
 	}
@@ -74,7 +74,7 @@ func (s *Store) hasUnexpiredDayBefore(limit int64) bool {
 func (s *Store) expiryTime(now time.Time) (_ time.Time, ok bool) {
 	justStarted := now.Sub(s.started).Abs() < startGrace
 	awaitsOthers := justStarted && s.opts.Clustered != nil && s.opts.Clustered()
-	if s.opts.Retention <= 0 || awaitsOthers {
+	if s.retention() <= 0 || awaitsOthers {
 		return now, false
 	}
 
@@ -122,10 +122,29 @@ func (s *Store) ExpiredPeriods() (list []Period, ok bool) {
 
 // RetainsFrom returns the first day that isn't older than the retention at now. It is zero without a retention.
 func (s *Store) RetainsFrom(now time.Time) time.Time {
-	if s.opts.Retention <= 0 {
+	retention := s.retention()
+	if retention <= 0 {
 		return time.Time{}
 	}
-	return now.Add(-s.opts.Retention).UTC().Truncate(24 * time.Hour)
+	return now.Add(-retention).UTC().Truncate(24 * time.Hour)
+}
+
+func (s *Store) retention() time.Duration {
+	if s.opts.CurrentRetention != nil {
+		return s.opts.CurrentRetention()
+	}
+	return s.opts.Retention
+}
+
+// RowsBefore returns the number of rows that are older than a time.
+func (s *Store) RowsBefore(ctx context.Context, t time.Time) (n int64, err error) {
+	db := s.instance()
+	if db == nil {
+		return 0, ErrUnavailable
+	}
+
+	err = db.QueryRowContext(ctx, "SELECT count(*) FROM events_all WHERE time < "+timestamp(t.UnixMicro())).Scan(&n)
+	return n, err
 }
 
 // DeletesUntil returns the end of the days whose rows were deleted, or will be soon. It is zero if there are none.
@@ -146,10 +165,7 @@ func (s *Store) KeptSince(ctx context.Context, now time.Time) (time.Time, error)
 		return time.Time{}, ErrUnavailable
 	}
 
-	var limit time.Time
-	if s.opts.Retention > 0 {
-		limit = now.Add(-s.opts.Retention).UTC() // its own day is left out, because clocks differ
-	}
+	limit := s.RetainsFrom(now) // that day is left out, because clocks differ
 
 	var first sql.NullTime
 	err := db.QueryRowContext(ctx, `SELECT min(day) FROM (SELECT day FROM rolled_days WHERE NOT expired UNION ALL SELECT day FROM unrolled_days)

@@ -162,7 +162,7 @@ func (s *Store) unfinishedMonths(ctx context.Context, limit int64, now time.Time
 
 // firstRetainedMonth returns the first month that has a day within the retention at now.
 func (s *Store) firstRetainedMonth(now time.Time) int64 {
-	return monthOf(now.Add(-s.opts.Retention).UnixMicro())
+	return monthOf(s.RetainsFrom(now).UnixMicro())
 }
 
 // ExpireMonth deletes the rows of a month, if it is still as [Store.FinalMonths] returned it. Its days without rows expire

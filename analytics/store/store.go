@@ -55,6 +55,8 @@ type Options struct {
 
 	// Retention is how long rows are kept. Zero means forever. Rollups are never deleted.
 	Retention time.Duration
+	// CurrentRetention replaces Retention where that changes while the store is open. It may be nil.
+	CurrentRetention func() time.Duration
 	// HasArchive is true if an archive will call [Store.HoldRows].
 	HasArchive bool
 	// Clustered reports whether other nodes may have recorded events while this one was down. If nil, there are none.

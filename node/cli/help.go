@@ -18,7 +18,7 @@ var settingGroups = []struct {
 	{"Domains and DNS:", []string{"base-domain", "public-address", "domain-grace", "dns-"}},
 	{"Admin pages and sign-in:", []string{"admin-", "oidc-"}},
 	{"Origins and releases:", []string{"allow-private-origins", "origin-ca", "credential-helper", "check-files", "github-token-file", "manifest", "manifest-"}},
-	{"Statistics:", []string{"analytics", "analytics-", "retention", "public-counts", "geo-", "spool-"}},
+	{"Statistics:", []string{"analytics", "analytics-", "retention", "retention-", "public-counts", "geo-", "spool-"}},
 	{"Archive and daily exports:", []string{"archive-", "export-"}},
 	{"E-mail:", []string{"smtp-"}},
 	{"Cluster:", []string{"name", "region", "join", "advertise", "voter", "cluster-", "gossip-", "nats-"}},

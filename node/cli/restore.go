@@ -16,6 +16,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/datadir/restore"
@@ -187,31 +188,26 @@ func (c *restoreCommand) describeStatisticsAlone(w io.Writer, r *restore.Result)
 
 // startCommand returns the command that starts the restored node.
 func (c *restoreCommand) startCommand(r *restore.Result) string {
-	return strings.TrimSpace("tallygate run --data-dir " + shell.Quote(c.DataDir) + " " + retentionFlag(r.Statistics))
+	return strings.TrimSpace("tallygate run --data-dir " + shell.Quote(c.DataDir) + " " + retentionFlag(r))
 }
 
-// retentionFlag returns the --retention of the node that has copied the statistics, or "" if it is unknown.
-func retentionFlag(s *restore.Statistics) string {
-	switch {
-	case s == nil || s.Retention == nil:
+// retentionFlag returns the --retention that the restored directory remembers, or "" if it is unknown.
+func retentionFlag(r *restore.Result) string {
+	if r.Retention == nil {
 		return ""
-	case *s.Retention == 0:
-		return "--retention 0"
 	}
-	return fmt.Sprintf("--retention %dd", *s.Retention/(24*time.Hour))
+	return "--retention " + retention.Flag(*r.Retention)
 }
 
-// retentionAdvice says how to keep the restored node from deleting events. A service isn't started with the printed command.
+// retentionAdvice says how long the restored node keeps events. A service isn't started with the printed command.
 func retentionAdvice(r *restore.Result) string {
-	const effect = "a shorter one deletes older events"
-	flag := retentionFlag(r.Statistics)
 	switch {
-	case flag == "":
-		return "start the node with the --retention that it had, which this backup doesn't record; " + effect
-	case r.Merged:
-		return "the backup was made with " + flag + ". If this node had a longer retention, keep that; " + effect
+	case r.Retention == nil || (r.Statistics != nil && r.Statistics.Retention == nil):
+		return "start the node with the --retention that it had, which this backup doesn't record; a shorter one deletes older events"
+	case retention.IsLonger(retention.Default, *r.Retention):
+		return "the node had " + retentionFlag(r) + ". Set that again, or it keeps events for 400 days"
 	}
-	return "the backup was made with " + flag + ". Give the node the same retention; " + effect
+	return "the node remembers " + retentionFlag(r) + ". A shorter setting applies after --retention-delay"
 }
 
 // stepBars shows the progress of steps that follow each other.

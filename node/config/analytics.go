@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
@@ -60,24 +61,30 @@ func (v *validator) export(c *Config) Export {
 	return e
 }
 
-// defaultRetention applies if the configuration doesn't set one.
-const defaultRetention = 400 * 24 * time.Hour
+const wantsRetention = "must be a number of days, such as 400d, or 0 to keep events forever"
 
-// days parses a number of days, such as 400d or 400.
-func (v *validator) days(field, value string) time.Duration {
-	if value == "" {
-		return defaultRetention
+// retention checks how long the node and its archive keep events.
+func (v *validator) retention(c *Config) (s retention.Settings) {
+	if c.Retention != "" {
+		s.Node = new(v.days("retention", c.Retention, wantsRetention))
 	}
+	s.Archive = v.archiveRetention(c, *cmp.Or(s.Node, new(retention.Default)))
+	s.Delay = v.days("retention-delay", cmp.Or(c.RetentionDelay, "7d"), "must be a number of days, such as 7d, or 0 to apply a shorter retention at once")
+	return s
+}
+
+// days parses a number of days, such as 400d or 400. wants is the message for other values.
+func (v *validator) days(field, value, wants string) time.Duration {
 	n, err := strconv.ParseInt(strings.TrimSuffix(value, "d"), 10, 32)
 	if err != nil || n < 0 || n > 36_500 {
-		v.wrong(field, value, "must be a number of days, such as 400d, or 0 to keep events forever")
+		v.wrong(field, value, wants)
 		return 0
 	}
 	return time.Duration(n) * 24 * time.Hour
 }
 
-// archiveRetention returns the value of that flag, or nil if it isn't set. retention is that of the node.
-func (v *validator) archiveRetention(c *Config, retention time.Duration) *time.Duration {
+// archiveRetention returns the value of that flag, or nil if it isn't set. node is the node's retention.
+func (v *validator) archiveRetention(c *Config, node time.Duration) *time.Duration {
 	const field = "archive-retention"
 	if c.ArchiveRetention == "" {
 		return nil
@@ -87,8 +94,8 @@ func (v *validator) archiveRetention(c *Config, retention time.Duration) *time.D
 		return nil
 	}
 
-	kept := v.days(field, c.ArchiveRetention)
-	if isShorter := kept > 0 && (retention == 0 || kept < retention); isShorter {
+	kept := v.days(field, c.ArchiveRetention, wantsRetention)
+	if retention.IsLonger(node, kept) {
 		v.wrong(field, c.ArchiveRetention, "is shorter than --retention, but the archive is the backup of all that the node has; lower --retention too")
 	}
 	return &kept

@@ -21,6 +21,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tallygate/tallygate/analytics/retention"
 )
 
 // Config holds the flags of `tallygate run` as they were given. [Config.Validate]
@@ -116,7 +118,8 @@ type Config struct {
 	SpoolMaxBytes   string `name:"spool-max-bytes" default:"auto" help:"Maximum size of the event spool, such as 10GB or 10Gi. When it is full, clients that send events get an error, and other events are dropped and counted. auto: a quarter of the disk, at most 10GB." placeholder:"SIZE"`
 	AnalyticsMemory string `name:"analytics-memory" default:"auto" help:"Memory for storing events and for queries, such as 512MB or 512Mi. Queries that need more use temporary files or fail. auto: a quarter of the memory of the machine or its cgroup, at most 1GB." placeholder:"SIZE"`
 
-	Retention             string `name:"retention" default:"400d" help:"How many days to keep individual events, or 0 to keep them forever. Daily totals are always kept." placeholder:"DAYS"`
+	Retention             string `name:"retention" help:"How many days to keep individual events, or 0 to keep them forever. Daily totals are always kept. Default: 400d, or what the node had if that is longer." placeholder:"DAYS"`
+	RetentionDelay        string `name:"retention-delay" default:"7d" help:"How many days a shorter --retention or --archive-retention waits before it deletes events, or 0 to apply it at once." placeholder:"DAYS"`
 	ArchiveAfter          int    `name:"archive-after" default:"2" help:"Number of full months to keep in the database besides the current one. Older months are moved to month files (Parquet) in the data directory. -1: never." placeholder:"MONTHS"`
 	ArchiveURL            string `name:"archive-url" help:"Directory or S3-compatible bucket for a continuous backup, with all events as Parquet files: /PATH, s3://BUCKET[/PREFIX] or https://HOST/BUCKET[/PREFIX][?region=REGION][&lookup=host]. Use a different one for each node." placeholder:"URL"`
 	ArchiveRetention      string `name:"archive-retention" help:"How many days --archive-url keeps individual events, or 0 to keep them forever. If that is longer than --retention, the node deletes whole months, once the archive has sealed them. The archive remembers this setting. Default: as it was last set, or else --retention." placeholder:"DAYS"`
@@ -188,12 +191,11 @@ type Settings struct {
 	SpoolMaxBytes   int64
 	AnalyticsMemory int64 // bytes
 
-	Retention          time.Duration  // of individual events; 0: forever
-	MonthsInDatabase   int            // before they move to month files; 0: the store's default, negative: all
-	ArchiveURL         string         // directory or URL of a bucket; empty: none
-	ArchiveRetention   *time.Duration // 0: forever; nil: not set
-	ArchiveCredentials string         // path of a file
-	ArchivePassphrase  string         // empty: the archive gets no catalog
+	Retention          retention.Settings
+	MonthsInDatabase   int    // before they move to month files; 0: the store's default, negative: all
+	ArchiveURL         string // directory or URL of a bucket; empty: none
+	ArchiveCredentials string // path of a file
+	ArchivePassphrase  string // empty: the archive gets no catalog
 
 	Export Export
 	Mail   *Mail // nil: no e-mail
@@ -319,11 +321,10 @@ func (c *Config) Validate() (*Settings, error) {
 	s.GeoUpdate = c.GeoUpdate
 	s.Geo = v.geo(c.DataDir, c.GeoCountry, c.GeoCountryURL, c.GeoASN, c.GeoASNURL)
 	s.SpoolSync = v.sync("spool-sync", c.SpoolSync)
-	s.Retention = v.days("retention", c.Retention)
+	s.Retention = v.retention(c)
 	s.MonthsInDatabase = c.ArchiveAfter // the flag refers to month files, not to the archive
 	s.ArchiveURL, s.ArchiveCredentials = c.ArchiveURL, c.ArchiveCredentials
 	s.ArchivePassphrase = v.archive(c)
-	s.ArchiveRetention = v.archiveRetention(c, s.Retention)
 	s.Export = v.export(c)
 	s.Mail = v.mail(c)
 	s.NATS = v.nats(c)

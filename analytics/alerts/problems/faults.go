@@ -41,6 +41,7 @@ const (
 	TableFails        = "table-fails"
 	ArchiveUnmerged   = "archive-unmerged"
 	RowsHeld          = "events-held"
+	RetentionShortens = "retention-shortens"
 	ExportFails       = "export-fails"
 
 	PasswordRefused = "password-refused" // by a registry
@@ -95,6 +96,7 @@ var faultTexts = map[string]faultText{
 		remedy: "Put the files back and restart the node. Or stop it, run `tallygate restore --statistics-only` with a backup or archive that has these months, and start it. " +
 			"To give the events up, make a new backup while the node runs, and restore that.",
 	},
+	RetentionShortens: {check: Statistics, title: "A shorter retention will delete events on NODES", effect: "The totals of their days stay."},
 	RowsHeld: {
 		check: Backups, title: "Old events aren’t being deleted on NODES", effect: "Downloads continue, but the disk fills up with events beyond --retention.",
 		remedy: "Set --archive-url again. To delete events without an archive, stop the node and remove analytics/rows-held-for-archive from its data directory.",

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
@@ -61,10 +62,7 @@ type ArchiveOptions struct {
 	Database    string // [DatabaseID] of the store
 	Dir         string // of the store, where a [Succession] may be
 	Store       Store
-	Retention   time.Duration // how long the store keeps events; zero means forever
-	// ArchiveRetention is how long the archive keeps them, if that is longer; zero means forever. The archive stores it.
-	// Nil: as it has stored, or else as long as the store.
-	ArchiveRetention *time.Duration
+	Retention   *retention.Keeper
 
 	Now func() time.Time // default: time.Now
 	// Clock returns the time by which data may be deleted, or an error while it is in doubt; see
@@ -161,6 +159,21 @@ func (a *Archive) Status() status.Archive {
 	current := a.status
 	current.Sealed = slices.DeleteFunc(slices.Sorted(maps.Keys(a.sealed)), func(month string) bool { return a.isUnfulfilled(month, a.sealed[month]) })
 	return current
+}
+
+// SealedBefore returns the number of events that only the archive has, of the months before a time.
+func (a *Archive) SealedBefore(t time.Time) (events int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	for month, s := range a.sealed {
+		for _, f := range s.Files {
+			if month < t.Format(monthLayout) && a.wasDeleted(month) {
+				events += f.Rows
+			}
+		}
+	}
+	return events
 }
 
 // reportSeals gives the seals of months to [Archive.Status].

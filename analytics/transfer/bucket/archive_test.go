@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/transfer/delta"
@@ -112,10 +113,24 @@ func (h *hookedDestination) Replace(ctx context.Context, name string, from io.Re
 	return h.Destination.Replace(ctx, name, from, size)
 }
 
-func newArchive(t *testing.T, to Destination, node string, s Store, retention time.Duration) *Archive {
-	return NewArchive(ArchiveOptions{
-		Destination: to, Node: node, Dir: t.TempDir(), Store: s, Retention: retention, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+func newArchive(t *testing.T, to Destination, node string, s Store, kept time.Duration) *Archive {
+	a := NewArchive(ArchiveOptions{
+		Destination: to, Node: node, Dir: t.TempDir(), Store: s, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})
+	return withNodeRetention(a, kept)
+}
+
+// withSettings changes the retentions, as a restart of the node would.
+func withSettings(a *Archive, s retention.Settings) *Archive {
+	a.opts.Retention = retention.Open(retention.Options{
+		Settings: s, Dir: a.opts.Dir, Clock: func(time.Time) (time.Time, error) { return a.opts.Now(), nil },
+	})
+	return a
+}
+
+// withNodeRetention changes the node's retention at once. The archive keeps what it has stored.
+func withNodeRetention(a *Archive, kept time.Duration) *Archive {
+	return withSettings(a, retention.Settings{Node: &kept})
 }
 
 // settle makes a round, and another when no query of the table reads the files that the first has replaced.

@@ -211,7 +211,7 @@ func TestTheOnlyCopyOfADayWithGreaterTotalsStays(t *testing.T) {
 	h.apply(organization("acme"))
 	h.age()
 	for _, retention := range []time.Duration{nodeRetention, nodeRetention, 365 * oneDay, 400 * oneDay, 0} {
-		a.opts.Retention = retention
+		withNodeRetention(a, retention)
 		syncAt(t, a, 3*oneDay)
 		if filesWith(t, dir, "version = '2'") == nil {
 			t.Fatalf("with a retention of %v, the only copy of download 2 is gone", retention)

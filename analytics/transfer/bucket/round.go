@@ -45,6 +45,7 @@ type round struct {
 	current         map[string]bool // names of the files that the database has now
 	copied, pending int             // files of months
 
+	nodeRetention     time.Duration // in force at the beginning
 	seals, savedSeals seals
 	copies            map[string]Object // of days for the table, at the beginning
 	dayRows           map[string]int64  // of the files of days that were written
@@ -413,7 +414,7 @@ func (r *round) finish(ctx context.Context) (err error) {
 		return err
 	}
 	r.list.Time, r.list.Suffix, r.list.Positions = r.began.UTC(), r.suffix, r.positions
-	r.list.Shortfall, r.list.Retention = r.shortfall, &r.opts.Retention
+	r.list.Shortfall, r.list.Retention = r.shortfall, &r.nodeRetention
 	if len(r.uncopiedMonths()) > 0 {
 		r.list.Lacks = cmp.Or(r.list.Lacks, "month files of which the archive has no copy")
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -66,17 +67,18 @@ func (s seals) has(name string) bool {
 
 // KeepsLonger reports whether an archive's retention is longer than its node's. Zero means forever, and nil the same.
 func KeepsLonger(node time.Duration, archive *time.Duration) bool {
-	return archive != nil && node > 0 && (*archive == 0 || *archive > node)
+	return archive != nil && retention.IsLonger(*archive, node)
 }
 
-func (r *round) keepsLonger() bool { return KeepsLonger(r.opts.Retention, r.seals.Retention) }
+// keepsLonger goes by the node's planned retention, so that the store holds its rows before a shorter one applies.
+func (r *round) keepsLonger() bool { return KeepsLonger(r.opts.Retention.Planned(), r.seals.Retention) }
 
 // retention returns how long the archive keeps rows; zero means forever.
 func (r *round) retention() time.Duration {
 	if r.keepsLonger() {
-		return *r.seals.Retention
+		return retention.Longer(*r.seals.Retention, r.nodeRetention)
 	}
-	return r.opts.Retention
+	return r.nodeRetention
 }
 
 // hasExpired reports whether the archive's retention has ended for all of a month. It hasn't while the clock is in doubt.
@@ -101,9 +103,8 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 	}
 
 	keptLonger := r.keepsLonger()
-	if r.opts.ArchiveRetention != nil {
-		r.seals.Retention = r.opts.ArchiveRetention
-	}
+	r.nodeRetention = r.opts.Retention.InForce()
+	r.seals.Retention = r.opts.Retention.OfArchive(r.seals.Retention)
 	if r.keepsLonger() && r.seals.ID == "" {
 		r.seals.ID = rand.Text()
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -30,7 +31,7 @@ func TestAnEmptyMountPointIsNotTakenForTheArchive(t *testing.T) {
 		to, dir := newDirectory(t)
 		a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
 		syncAt(t, a, 0)
-		a.opts.ArchiveRetention = setting
+		withSettings(a, retention.Settings{Node: new(nodeRetention), Archive: setting})
 
 		must(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)))
 		err := failAt(t, a, afterGrace)
@@ -132,7 +133,7 @@ func TestFilesStayIfARestoreLeftTheirRowsOut(t *testing.T) {
 	for _, later := range []time.Duration{0, afterGrace, 4 * oneDay} {
 		syncAt(t, a, later)
 	}
-	a.opts.Retention = 0
+	withNodeRetention(a, 0)
 	syncAt(t, a, 5*oneDay)
 
 	if _, err := os.Stat(old[0]); err != nil || slices.Contains(a.Status().Unmerged, daysAgo(200).Format(monthLayout)) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 )
@@ -32,9 +33,8 @@ func oldHistory(t *testing.T) *history {
 	return h
 }
 
-func keeping(a *Archive, retention time.Duration) *Archive {
-	a.opts.ArchiveRetention = &retention
-	return a
+func keeping(a *Archive, kept time.Duration) *Archive {
+	return withSettings(a, retention.Settings{Node: new(a.opts.Retention.Planned()), Archive: &kept})
 }
 
 func rowsOf(t *testing.T, s *store.Store) string {
@@ -428,5 +428,20 @@ func TestAMonthIsReportedAsSealedOnceItIsDeleted(t *testing.T) {
 	must(t, a.Sync(t.Context())) // sealing isn't part of the backup
 	if s := a.Status(); s.TableError == "" || len(s.Sealed) != 2 {
 		t.Errorf("the status is %+v, want the error and two months", s)
+	}
+}
+
+func TestAShorterRetentionDeletesNoSealedMonthDuringItsDelay(t *testing.T) {
+	h, to, _ := sealedArchive(t)
+	a := withSettings(newArchive(t, to, "n1", h, nodeRetention), retention.Settings{Node: new(nodeRetention), Archive: new(300 * oneDay), Delay: 7 * oneDay})
+
+	for _, c := range []struct {
+		after  time.Duration
+		sealed int64
+	}{{afterGrace, 2}, {afterGrace + 6*oneDay, 2}, {afterGrace + 8*oneDay, 1}} {
+		syncAt(t, a, c.after)
+		if got := a.SealedBefore(time.Now()); got != c.sealed {
+			t.Errorf("after %v, %d events are sealed, want %d", c.after, got, c.sealed)
+		}
 	}
 }

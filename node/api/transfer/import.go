@@ -123,8 +123,8 @@ func (h *Handler) requestOf(r *http.Request, view *catalog.View, to artifact) (i
 	if text := r.Header.Get(wire.ContinuesHeader); text != "" {
 		q.Continues = strings.Split(text, ",")
 	}
-	if h.opts.Retention > 0 {
-		q.RetainsFrom = h.opts.Now().Add(-h.opts.Retention).UTC().Truncate(24 * time.Hour)
+	if h.opts.Retention != nil && h.opts.Retention() > 0 {
+		q.RetainsFrom = h.opts.Now().Add(-h.opts.Retention()).UTC().Truncate(24 * time.Hour)
 	}
 	return q, nil
 }

@@ -308,7 +308,7 @@ func TestDryRunsOnlySummarize(t *testing.T) {
 
 func TestDaysBeyondTheRetentionAreNamed(t *testing.T) {
 	env := newTestEnv(t)
-	env.handler.opts.Retention = 400 * 24 * time.Hour
+	env.handler.opts.Retention = func() time.Duration { return 400 * 24 * time.Hour }
 	env.handler.opts.Expired = func(at time.Time) bool { return at.Day() == 1 }
 
 	var log string

@@ -32,8 +32,8 @@ type Options struct {
 	Node   string // the node's name, for events
 	Region string
 
-	BaseDomain string        // see [table.Options]
-	Retention  time.Duration // of events; zero: forever
+	BaseDomain string               // see [table.Options]
+	Retention  func() time.Duration // of events; nil or zero: forever
 
 	// MissingNetworks returns the files of the network databases that Enricher lacks. It may be nil.
 	MissingNetworks func() []string

@@ -17,6 +17,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/retention"
+	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/cluster"
@@ -43,6 +45,8 @@ type Result struct {
 	Merged      bool     // the statistics include those that it had
 	SetAside    string   // where its unreadable database was moved, if it had one
 	HasCatalog  bool     // the directory has a catalog, from the backup or from before
+
+	Retention *time.Duration // that the directory remembers; zero: forever; nil: unknown
 
 	// GivenUp counts the events of the directory's missing month files that the backup lacks, by months such as 2026-03.
 	GivenUp map[string]int64
@@ -143,6 +147,9 @@ func (r *run) restore(ctx context.Context) (err error) {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if err := r.keepRetention(); err != nil {
+		return fmt.Errorf("save the retention: %w", err)
+	}
 	if !withCatalog {
 		return r.installStatistics()
 	}
@@ -201,6 +208,27 @@ func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err e
 	return err
 }
 
+// keepRetention gives the directory the longer of its own retention and the backup's, before it gets any rows.
+func (r *run) keepRetention() (err error) {
+	var reported, ofBackup *time.Duration
+	if r.backup.Statistics != nil {
+		ofBackup = r.backup.Statistics.Retention
+	}
+	if datadir.HasNodeID(r.Dir) {
+		id, err := datadir.NodeID(r.Dir)
+		if err != nil {
+			return err
+		}
+		reported = spool.SavedRetention(filepath.Join(r.Dir, "spool"), id)
+	}
+
+	if err := os.MkdirAll(r.storeDir, 0o700); err != nil {
+		return err
+	}
+	r.result.Retention, err = retention.Restore(r.storeDir, reported, ofBackup)
+	return err
+}
+
 // installAll creates the cluster. Until the statistics are in place, too, it keeps a node from starting.
 func (r *run) installAll() error {
 	id, err := datadir.NodeID(r.Dir)
@@ -243,9 +271,6 @@ func (r *run) installStatistics() (err error) {
 		if err := r.setStoreAside(); err != nil {
 			return err
 		}
-	}
-	if err := os.MkdirAll(r.storeDir, 0o700); err != nil {
-		return err
 	}
 	if archive := r.backup.archive; archive != nil && archive.KeepsLonger() {
 		if err := store.Hold(r.storeDir, archive.ID()); err != nil {
@@ -302,7 +327,7 @@ func (r *run) setStoreAside() error {
 	}
 
 	for _, e := range entries {
-		if e.Name() == stagingFolder || strings.HasPrefix(e.Name(), prefix) {
+		if e.Name() == stagingFolder || e.Name() == retention.File || strings.HasPrefix(e.Name(), prefix) {
 			continue
 		}
 		if err := os.Rename(filepath.Join(r.storeDir, e.Name()), filepath.Join(r.result.SetAside, e.Name())); err != nil {

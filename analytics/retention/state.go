@@ -1,0 +1,73 @@
+package retention
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+)
+
+// File is next to the database, and not in it, because a copy of another node's database must not change the retention.
+const File = "retention.json"
+
+const format = 1
+
+// state is the content of [File].
+type state struct {
+	Format  int           `json:"format"` // zero: nothing is known
+	InForce time.Duration `json:"in_force"`
+	Joining bool          `json:"joining,omitempty"` // see [Keeper.Join]
+
+	Node    wait `json:"node,omitzero"`
+	Archive wait `json:"archive,omitzero"` // the archive itself has its retention in force
+}
+
+// wait is the delay of a shorter retention. The zero value means none.
+type wait struct {
+	From  time.Duration `json:"from"`
+	To    time.Duration `json:"to"`
+	Since time.Time     `json:"since,omitzero"` // zero until the clock is trusted
+}
+
+// readState returns what a store had; see [Options.Reported]. The result is usable even with an error: if nothing
+// stands in for a damaged file, all events are kept.
+func readState(dir string, reported *time.Duration) (s state, err error) {
+	err = durable.ReadJSON(filepath.Join(dir, File), &s)
+	if err != nil || (s.Format == 0 && reported != nil) {
+		s = state{Format: format, InForce: *cmp.Or(reported, new(Forever))}
+	}
+	return s, err
+}
+
+func (s *state) write(dir string) error { return durable.WriteJSON(filepath.Join(dir, File), s) }
+
+func (s *state) inherit(had time.Duration) {
+	if s.Format == 0 || IsLonger(had, s.InForce) {
+		s.Format, s.InForce = format, had
+	}
+}
+
+// Restore gives the store of a stopped node the longer of what it had and what a backup had, and returns that. A shorter
+// setting then waits for its whole delay. Nil means unknown.
+func Restore(dir string, reported, backup *time.Duration) (*time.Duration, error) {
+	s, _ := readState(dir, reported) // a damaged file is replaced
+	if backup != nil {
+		s.inherit(*backup)
+	}
+	if s.Format == 0 {
+		return nil, nil
+	}
+
+	s.Node = wait{}
+	return &s.InForce, s.write(dir)
+}
+
+// Flag returns a retention as operators set it, such as 400d or 0.
+func Flag(retention time.Duration) string {
+	if retention == Forever {
+		return "0"
+	}
+	return fmt.Sprintf("%dd", retention/(24*time.Hour))
+}
