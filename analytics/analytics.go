@@ -251,6 +251,8 @@ func Open(o Options) (_ *Analytics, err error) {
 			Catalog:     o.Archive.Catalog,
 			Salts:       a.salts.Backup,
 			Await:       a.awaitArchived,
+			Gaps:        managed.Gaps.List,
+			Wake:        a.store.FileLost(),
 			OnRound:     o.Archive.OnRound,
 			Logger:      o.Logger,
 			Registerer:  o.Registerer,

@@ -480,7 +480,7 @@ func TestNodesWithoutAnalyticsKnowExpiredDays(t *testing.T) {
 	if gateway.Expired(time.Now().AddDate(0, 0, -40)) {
 		t.Error("a day counts as deleted although no analytics node runs")
 	}
-	a := c.start("a", true, retention(30))
+	a := c.start("a", true, keepingDays(30))
 	old := gateway.putOld(40)
 	c.settled(a, gateway)
 	a.expire(old)

@@ -10,7 +10,7 @@ import (
 func TestReturningStoreReadsLateEventsBeforeTheirDayExpires(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
-	a, b := c.start("a", true, retention(30)), c.start("b", true, retention(30))
+	a, b := c.start("a", true, keepingDays(30)), c.start("b", true, keepingDays(30))
 	old := a.putOld(40)
 	c.settled(a, b)
 	until(t, "b has had the totals for two days", func() bool {
@@ -38,7 +38,7 @@ func TestReturningStoreReadsLateEventsBeforeTheirDayExpires(t *testing.T) {
 func TestStoresWithTheSameExpiredDaysContainEachOther(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
-	a := c.start("a", true, retention(30))
+	a := c.start("a", true, keepingDays(30))
 	old := a.putOld(40)
 	c.settled(a)
 	a.expire(old)

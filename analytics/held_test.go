@@ -11,7 +11,7 @@ import (
 func TestALostFileOfHeldRowsIsNotReplacedByANodeThatDeletedThem(t *testing.T) {
 	c, dir := newCluster(t, "a"), t.TempDir()
 	archiving := func(o *Options) { o.Archive.URL, o.Retention.Archive = dir, new(time.Duration) }
-	a, b := c.start("a", true, retention(90), archiving), c.start("b", true, retention(90))
+	a, b := c.start("a", true, keepingDays(90), archiving), c.start("b", true, keepingDays(90))
 	old := a.putOld(100)
 	a.putOld(10)
 	c.settled(a, b)
@@ -36,7 +36,7 @@ func TestALostFileOfHeldRowsIsNotReplacedByANodeThatDeletedThem(t *testing.T) {
 func TestHeldRowsAreALastCopy(t *testing.T) {
 	c := newCluster(t, "a")
 	archiving := func(o *Options) { o.Archive.URL, o.Retention.Archive = t.TempDir(), new(time.Duration) }
-	a, b := c.start("a", true, retention(90), archiving), c.start("b", true, retention(90))
+	a, b := c.start("a", true, keepingDays(90), archiving), c.start("b", true, keepingDays(90))
 	until(t, "a holds its rows", a.store.HoldsRows)
 	a.putOld(100)
 	c.settled(a, b)

@@ -62,7 +62,7 @@ func (n *node) putOld(days int) time.Time {
 	return at
 }
 
-func retention(days int) func(*Options) {
+func keepingDays(days int) func(*Options) {
 	return func(o *Options) { o.Retention.Node = new(time.Duration(days) * 24 * time.Hour) }
 }
 
@@ -87,7 +87,7 @@ func TestSpoolIsTheLastCopyUnlessARunningStoreHasIt(t *testing.T) {
 func TestTotalsAndUnreadableStoresAreLastCopies(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
-	a := c.start("a", true, retention(30))
+	a := c.start("a", true, keepingDays(30))
 	old := a.putOld(40)
 	c.settled(a)
 	a.expire(old)
@@ -149,7 +149,7 @@ func TestStreamOfANodeThatIsDownIsNoCopy(t *testing.T) {
 func TestShorterRetentionOfAnotherNodeDeletesNothingHere(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
-	a, b, g := c.start("a", true), c.start("b", true, retention(400)), c.start("g", false)
+	a, b, g := c.start("a", true), c.start("b", true, keepingDays(400)), c.start("g", false)
 	old := g.putOld(500)
 	c.settled(a, b, g)
 	g.stop()
@@ -185,7 +185,7 @@ func TestShorterRetentionIsNoCopyOfASpool(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, "n")
-			n, b := c.start("n", true, retention(test.days)), c.start("b", true, retention(30))
+			n, b := c.start("n", true, keepingDays(test.days)), c.start("b", true, keepingDays(30))
 			n.mustPut("/first")
 			c.whole([]*node{n, b}, "/first")
 			until(t, "b knows the retention of n", func() bool { return test.days == 30 || len(b.spool.Longer("b")) > 0 })

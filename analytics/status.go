@@ -21,7 +21,7 @@ func (a *Analytics) Status(ctx context.Context) status.Recording {
 			Events: s.Events, Oldest: s.Oldest, Newest: s.Newest, Bytes: s.Bytes, Error: text(err), FirstDay: s.FirstDay,
 			Files: s.MonthFiles.Files, FileEvents: s.MonthFiles.Rows, FileBytes: s.MonthFiles.Bytes, MissingFiles: s.MonthFiles.Missing,
 		}
-		st.Store.MissingMonths = s.MonthFiles.MissingMonths
+		st.Store.MissingMonths, st.Store.MissingFile = s.MonthFiles.MissingMonths, s.MonthFiles.FirstMissing
 		st.Store.HoldsRows = a.store.HoldsRows()
 		st.Store.Retention, st.Store.Shortenings = a.retention.InForce(), a.shortenings(ctx)
 		if a.archive != nil {

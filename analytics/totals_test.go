@@ -52,7 +52,7 @@ func TestCopyOfAShorterRetentionSkipsNoEvents(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, "a")
-			a, n, b := c.start("a", test.store), c.start("n", true), c.start("b", true, retention(30))
+			a, n, b := c.start("a", test.store), c.start("n", true), c.start("b", true, keepingDays(30))
 			old := a.putOld(40)
 			c.whole([]*node{n, b}, "/old")
 			n.stop()
@@ -76,7 +76,7 @@ func TestStoreThatDroppedLateEventsCopiesTheirTotals(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
 	paused, _, release := pauseCopy(t)
-	a, b := c.start("a", true, retention(30)), c.start("b", true, retention(30), paused)
+	a, b := c.start("a", true, keepingDays(30)), c.start("b", true, keepingDays(30), paused)
 	old := a.putOld(40)
 	c.whole([]*node{a, b}, "/old")
 	c.cutOff("b", true)
@@ -100,7 +100,7 @@ func TestStoreThatDroppedLateEventsCopiesTheirTotals(t *testing.T) {
 func TestStoreCopiesRowsThatItsFirstSourceHadDeleted(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
-	a, b := c.start("a", true), c.start("b", true, retention(30))
+	a, b := c.start("a", true), c.start("b", true, keepingDays(30))
 	old := a.putOld(40)
 	c.whole([]*node{a, b}, "/old")
 	b.expire(old)
@@ -120,7 +120,7 @@ func TestStoreCopiesRowsThatItsFirstSourceHadDeleted(t *testing.T) {
 func TestStoreWithPartOfAnExpiredDayCopiesTheOtherDays(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
-	a, b := c.start("a", true), c.start("b", true, retention(30))
+	a, b := c.start("a", true), c.start("b", true, keepingDays(30))
 	old := b.putOld(40)
 	c.whole([]*node{a, b}, "/old")
 	a.stop()
@@ -141,7 +141,7 @@ func TestStoreWithPartOfAnExpiredDayCopiesTheOtherDays(t *testing.T) {
 func TestNewNodeCopiesTotalsThatNoStreamLeadsTo(t *testing.T) {
 	t.Parallel()
 	first := newCluster(t, "a")
-	a := first.start("a", true, retention(30))
+	a := first.start("a", true, keepingDays(30))
 	old := a.putOld(40)
 	first.settled(a)
 	a.expire(old)
@@ -158,8 +158,8 @@ func TestNewNodeCopiesTotalsThatNoStreamLeadsTo(t *testing.T) {
 	}
 
 	c := newCluster(t, "r")
-	c.start("r", true, retention(30), restored)
-	n := c.start("n", true, retention(30))
+	c.start("r", true, keepingDays(30), restored)
+	n := c.start("n", true, keepingDays(30))
 	until(t, "n is complete", func() bool { return !n.Incomplete().Any() })
 	if got := n.total(); got != "1" {
 		t.Errorf("n has totals of %s downloads, want 1", got)

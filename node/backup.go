@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
@@ -112,7 +113,7 @@ type archivedCatalog struct{ n *process }
 // joinPatience is how long the archive waits for the catalog. It starts before the node has joined its cluster.
 const joinPatience = time.Minute
 
-func (a archivedCatalog) State(ctx context.Context) (clusterID, digest string, err error) {
+func (a archivedCatalog) State(ctx context.Context) (bucket.CatalogState, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinPatience)
 	defer cancel()
 
@@ -121,11 +122,11 @@ func (a archivedCatalog) State(ctx context.Context) (clusterID, digest string, e
 		return c != nil && c.Known() && c.View().Cluster() != nil
 	}
 	if loop.Until(ctx, 50*time.Millisecond, hasCatalog) != nil {
-		return "", "", errNotJoined
+		return bucket.CatalogState{}, errNotJoined
 	}
 
 	view := a.n.joined.get().View()
-	return view.Cluster().ClusterID, fmt.Sprintf("%x", view.Digest()), nil
+	return bucket.CatalogState{Cluster: view.Cluster().ClusterID, Version: view.Version(), Digest: fmt.Sprintf("%x", view.Digest())}, nil
 }
 
 func (a archivedCatalog) Backup(ctx context.Context, w io.Writer, passphrase string) error {

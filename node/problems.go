@@ -165,7 +165,7 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 	store := recording.Store
 	if store != nil && store.MissingFiles > 0 {
 		files := display.Plural(int64(store.MissingFiles), "file is", "files are")
-		faults.add(problems.MonthFilesDamaged, files+" missing or damaged, for "+display.Months(store.MissingMonths), "")
+		faults.add(problems.MonthFilesDamaged, files+" missing or damaged, for "+display.Months(store.MissingMonths)+", beginning with "+store.MissingFile, "")
 	}
 	if store != nil {
 		faults = append(faults, slicesx.Map(store.Shortenings, shorteningFault)...)

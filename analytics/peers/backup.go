@@ -105,7 +105,7 @@ func remoteSource(p Peer, peers Peers, caller Caller) copySource {
 			return ask[Coverage](ctx, caller, p.ID, PathPositions, positionsRequest{Waits: true}, io.Discard)
 		},
 		serve: func(ctx context.Context, w io.Writer) error {
-			_, err := ask[struct{}](ctx, caller, p.ID, PathCopy, nil, w)
+			_, err := ask[struct{}](ctx, caller, p.ID, PathCopy, copyRequest{Backup: true}, w)
 			return err
 		},
 	}
@@ -126,11 +126,17 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 			incomplete = append(incomplete, source)
 			continue
 		}
+
 		copied, err := b.copyOf(ctx, source, "")
-		if err == nil {
+		switch {
+		case err != nil:
+			errs = append(errs, err)
+		case copied.Contents.Partial && len(b.sources) > 1: // the copy has found a damaged file
+			_ = copied.Close() // it is a pipe
+			incomplete = append(incomplete, source)
+		default:
 			return copied, nil
 		}
-		errs = append(errs, err)
 	}
 
 	for _, source := range incomplete {
@@ -223,6 +229,9 @@ func (s copySource) open(ctx context.Context) (*Copy, error) {
 		Bytes:     head.Size,
 		Node:      s.node,
 		Retention: head.Retention,
+	}
+	if head.Contents.Partial {
+		info.Lacks = lacksFiles
 	}
 	if slices.ContainsFunc(head.Gaps, func(g ingest.Gap) bool { return g.From <= 1 }) {
 		info.Lacks = lacksBeginning

@@ -54,7 +54,7 @@ type CatchUp struct {
 	failed       map[string]copyFailure // the last copy from a node, if it failed
 	compared     map[string]comparison  // of expired days, by node
 	sourceBusy   bool                   // the last attempt found that another node was copying its source
-	beforeDamage *Coverage              // of this store when files of old events were first missing
+	beforeDamage *Coverage              // of this store when it last lost a file of old events
 }
 
 // copyFailure delays the next attempt to copy a store, because each one transfers a whole database.

@@ -27,6 +27,11 @@ func isCopying(err error) bool {
 	return ok && f.Code == codeCopying
 }
 
+// copyRequest asks for a copy of a store.
+type copyRequest struct {
+	Backup bool `json:"backup,omitempty"` // it replaces no store, so it may lack month files; older versions ignore that
+}
+
 // copyHead comes before the file.
 type copyHead struct {
 	Contents status.Contents `json:"contents"`
@@ -92,16 +97,22 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 
 // installCopy adds what only our store has to the copy at path, and replaces the store with it. The readers must be paused.
 func (c *CatchUp) installCopy(ctx context.Context, path string, theirs Coverage) error {
-	if err := c.opts.Store.Merge(ctx, path); err != nil {
+	if err := c.opts.Store.VerifyFiles(ctx); err != nil {
 		return err
 	}
-
 	ours, err := c.Coverage(ctx)
 	if err != nil {
 		return err
 	}
 	if err := c.checkCopy(ours, theirs); err != nil {
 		return err
+	}
+
+	if err := c.opts.Store.Merge(ctx, path); err != nil {
+		return err
+	}
+	if c.opts.Store.FilesLost() != ours.filesLost {
+		return errors.New("a file of old events was lost here during the merge")
 	}
 
 	// The gaps must be right for either database: if the process ends in between, that causes another copy at worst.
@@ -134,7 +145,7 @@ func (c *CatchUp) checkCopy(ours, theirs Coverage) error {
 		return errors.New("it deletes the events of a file that is missing here, and which the archive must keep")
 	}
 
-	if c.beforeDamage == nil {
+	if c.beforeDamage == nil || c.beforeDamage.filesLost != ours.filesLost {
 		c.beforeDamage = &ours
 	}
 	if !theirs.Contains(*c.beforeDamage) {
@@ -182,7 +193,10 @@ func (c *CatchUp) Handlers() map[string]http.Handler {
 		PathTotals: handle(func(ctx context.Context, before time.Time, _ io.Writer) (any, error) {
 			return c.opts.Store.DayTotals(ctx, before)
 		}),
-		PathCopy: handle(func(ctx context.Context, _ struct{}, w io.Writer) (any, error) {
+		PathCopy: handle(func(ctx context.Context, q copyRequest, w io.Writer) (any, error) {
+			if q.Backup {
+				return nil, c.sendCopy(ctx, w, c.opts.Store.SnapshotOfReadable)
+			}
 			return nil, c.sendCopy(ctx, w, c.opts.Store.Snapshot)
 		}),
 	}

@@ -33,6 +33,7 @@ type Coverage struct {
 	Totals bool `json:"totals,omitempty"` // the node serves PathTotals; older versions don't
 
 	// These are known only of this node's store.
+	filesLost      int64     // see [store.Store.FilesLost]
 	holdsRows      bool      // see [store.Store.HoldsRows]
 	missingHeldRow time.Time // see [store.Store.OldestMissingHeldRow]
 }
@@ -42,6 +43,9 @@ type Coverage struct {
 func (c Coverage) Contains(other Coverage) bool {
 	return !c.Partial && !other.outlasts(c) && len(c.missing(other)) == 0
 }
+
+// IsBehind reports whether a store lacks messages that another one has read.
+func (c Coverage) IsBehind(other Coverage) bool { return len(c.missing(other)) > 0 }
 
 // needsFilesOf reports whether a store lacks month files, and another one doesn't.
 func (c Coverage) needsFilesOf(other Coverage) bool { return c.Partial && !other.Partial }

@@ -77,6 +77,7 @@ func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
 	ours.Gaps = c.opts.Gaps.List()
 	ours.Partial = s.Partial()
 	ours.Lack = new(c.Incomplete())
+	ours.filesLost = s.FilesLost()
 	ours.holdsRows = s.HoldsRows()
 	ours.missingHeldRow = s.OldestMissingHeldRow()
 

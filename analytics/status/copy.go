@@ -49,6 +49,8 @@ type Contents struct {
 	Rows int64  `json:"rows"`
 	Hash string `json:"hash"` // see Store.Hash in package store
 
+	Partial bool `json:"partial,omitempty"` // month files were missing
+
 	Summary Summary `json:"summary,omitzero"` // zero from nodes of earlier releases
 }
 

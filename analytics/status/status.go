@@ -43,6 +43,7 @@ type Store struct {
 	MissingFiles int   `json:"missing_files,omitempty"`
 
 	MissingMonths []string `json:"missing_months,omitempty"` // of the missing files, such as 2026-03
+	MissingFile   string   `json:"missing_file,omitempty"`   // the path of the first one
 
 	Bucket    *Archive `json:"bucket,omitempty"`     // nil: none
 	HoldsRows bool     `json:"holds_rows,omitempty"` // it deletes events only once its archive has sealed them

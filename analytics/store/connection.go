@@ -12,17 +12,35 @@ import (
 // then spins forever inside DuckDB. See https://github.com/duckdb/duckdb/issues/25965.
 
 // tidyConnector opens connections that leave no statement pending.
-type tidyConnector struct{ *duckdb.Connector }
+type tidyConnector struct {
+	*duckdb.Connector
+	onError func(error) // gets the result of each statement
+}
 
 func (c tidyConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	conn, err := c.Connector.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return tidyConn{conn.(*duckdb.Conn)}, nil
+	return tidyConn{conn.(*duckdb.Conn), c.onError}, nil
 }
 
-type tidyConn struct{ *duckdb.Conn }
+type tidyConn struct {
+	*duckdb.Conn
+	onError func(error)
+}
+
+func (c tidyConn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
+	result, err := c.Conn.ExecContext(ctx, query, args)
+	c.onError(err)
+	return result, err
+}
+
+func (c tidyConn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
+	rows, err := c.Conn.QueryContext(ctx, query, args)
+	c.onError(err)
+	return rows, err
+}
 
 func (c tidyConn) Close() error {
 	if lostErr() == nil { // otherwise any statement may block

@@ -23,6 +23,9 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 	if s.diskIsNearlyFull() && s.retiredBytes() >= s.opts.MinFree/4 {
 		return errNoRoomForCopies
 	}
+	if err := s.checkBeforeRewrite(ctx, old); err != nil {
+		return err
+	}
 
 	var days map[int64]int64
 	var corrected file
@@ -72,8 +75,8 @@ func (w *write) replaceFile(ctx context.Context, tx *sql.Tx, old, corrected file
 		return err
 	}
 
-	_, err := tx.ExecContext(ctx, `UPDATE archive_files SET file = ?, bytes = ?, version = ? WHERE file = ?`,
-		corrected.path, corrected.bytes, corrected.version, old.path)
+	_, err := tx.ExecContext(ctx, `UPDATE archive_files SET file = ?, bytes = ?, version = ?, sha256 = ? WHERE file = ?`,
+		corrected.path, corrected.bytes, corrected.version, corrected.sum, old.path)
 	if err != nil {
 		return err
 	}

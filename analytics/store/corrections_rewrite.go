@@ -20,7 +20,15 @@ func (s *Store) rewrite(ctx context.Context, p *pass, selected report.Statement)
 		return err
 	}
 
+	checked := map[string]bool{}
 	for _, part := range parts {
+		if f, ok := s.monthFiles.Load().files[part.file]; ok && !checked[f.path] {
+			if err := s.checkBeforeRewrite(ctx, f); err != nil {
+				return err
+			}
+			checked[f.path] = true
+		}
+
 		err := s.correct(ctx, p, func(w *write, tx *sql.Tx, touched map[pullKey]*span) error {
 			return w.judgeStale(ctx, tx, part, selected, touched)
 		})

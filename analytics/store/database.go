@@ -15,7 +15,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// connect opens a database file. All DuckDB connections are opened here. So they have the same
+// connect opens a database file, or one in memory for "". All DuckDB connections are opened here. So they have the same
 // settings, and no statement can change these, load code or store secrets.
 func (s *Store) connect(ctx context.Context, path string) (*sql.DB, error) {
 	prepare()
@@ -23,7 +23,12 @@ func (s *Store) connect(ctx context.Context, path string) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	db := sql.OpenDB(tidyConnector{connector})
+
+	onError := func(error) {}
+	if path == s.Path() {
+		onError = s.watch.noteFailure
+	}
+	db := sql.OpenDB(tidyConnector{connector, onError})
 
 	err = run(ctx, db,
 		// Without GLOBAL, a setting only applies to one connection of the pool.

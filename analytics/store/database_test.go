@@ -43,7 +43,7 @@ func TestHeavyWorkWaitsForMemory(t *testing.T) {
 	cancel()
 	later := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 	err := s.Heavy(t.Context(), func() error {
-		if rolled, err := s.Roll(t.Context(), later); rolled || err != nil {
+		if rolled, err := s.Roll(ended, later); rolled || !errors.Is(err, context.Canceled) {
 			t.Errorf("rolled up beside a statement: %v, %v", rolled, err)
 		}
 		return s.Heavy(ended, fail)

@@ -21,6 +21,7 @@ func (s *Store) Serve(ctx context.Context) error {
 	background.Go(func() { s.runJudge(ctx) })
 	background.Go(func() { s.watchDisk(ctx) })
 	background.Go(func() { s.makeCheckpoints(ctx) })
+	background.Go(func() { s.watchFiles(ctx) })
 	defer background.Wait()
 	defer cancel()
 

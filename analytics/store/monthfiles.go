@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 // fileName returns the location of the file with a recorded path.
@@ -33,22 +36,36 @@ func (s *Store) newPath(f file) (string, error) {
 
 // recordFile adds a file to the table archive_files.
 func recordFile(ctx context.Context, db database, f file) error {
-	_, err := db.ExecContext(ctx, `INSERT INTO archive_files VALUES (?, ?, make_timestamp(?::BIGINT), make_timestamp(?::BIGINT), ?, ?, make_timestamp(?::BIGINT), ?)`,
-		f.path, f.owner, f.oldest, f.newest, f.rows, f.bytes, f.created, f.version)
+	_, err := db.ExecContext(ctx, `INSERT INTO archive_files VALUES (?, ?, make_timestamp(?::BIGINT), make_timestamp(?::BIGINT), ?, ?, make_timestamp(?::BIGINT), ?, ?)`,
+		f.path, f.owner, f.oldest, f.newest, f.rows, f.bytes, f.created, f.version, f.sum)
 	return err
 }
 
-// markMissing checks the month files, and marks those that are missing or incomplete, in memory only.
-func (s *Store) markMissing(set *monthFileSet) {
+// markMissing marks the files that are missing or damaged, and puts the set into use. It reads only the ends of each
+// file, unless that has failed a check before.
+func (s *Store) markMissing(ctx context.Context, set *monthFileSet) {
+	before := cmp.Or(s.monthFiles.Load(), new(monthFileSet))
+	hasLostAny := false
 	for path, f := range set.files {
 		err := checkParquet(s.fileName(path), f.bytes)
-		if err != nil {
-			s.log.Error("cannot read a month file; reports leave out its events until another analytics node provides a copy, or the file is restored and the node restarted",
-				"file", path, "rows", f.rows, "err", err)
+		if err == nil && s.watch.isDamaged(path) {
+			_, err = s.checkFile(ctx, f)
 		}
-
 		f.missing = err != nil
 		set.files[path] = f
+		s.watch.note(path, f.missing)
+
+		if f.missing && !before.files[path].missing {
+			hasLostAny = true
+			s.watch.losses.Add(1)
+			s.log.Error("cannot read a month file; reports leave out its events until it returns from the archive or another analytics node, or is put back",
+				"file", path, "rows", f.rows, "err", err)
+		}
+	}
+
+	s.monthFiles.Store(set)
+	if hasLostAny {
+		loop.Wake(s.watch.found)
 	}
 }
 
@@ -227,8 +244,9 @@ type MonthFile struct {
 	Path           string // below [Store.MonthFilesDir], with slashes
 	Rows           int64
 	Bytes          int64
+	SHA256         string    // may be empty; see [Store.VerifyFile]
 	Oldest, Newest time.Time // of its rows
-	Missing        bool      // recorded, but missing or incomplete
+	Missing        bool      // recorded, but missing or damaged
 	// Current is true if the file can be read alone, because none of its rows were replaced or
 	// deleted.
 	Current bool
@@ -247,6 +265,7 @@ func (s *Store) MonthFiles() []MonthFile {
 			Path:    f.path,
 			Rows:    f.rows,
 			Bytes:   f.bytes,
+			SHA256:  f.sum,
 			Oldest:  time.UnixMicro(f.oldest),
 			Newest:  time.UnixMicro(f.newest),
 			Missing: f.missing,

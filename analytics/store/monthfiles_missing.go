@@ -9,7 +9,7 @@ import (
 // While a month file is missing, its rows can't be judged again, or compared with new ones. So its days
 // don't expire, which would make their totals final, and imports must leave them out.
 
-// skippedFiles returns the files that were missing when the database was opened. The views leave them out.
+// skippedFiles returns the files that are known to be missing or damaged. The views leave them out.
 func (s *Store) skippedFiles() []file {
 	return s.filesWhere(func(f file) bool { return f.missing })
 }
@@ -103,3 +103,10 @@ func (s *Store) withoutMissing(days []int64) []int64 {
 
 // covers reports whether the file may have rows of a day.
 func (f file) covers(day int64) bool { return dayOf(f.oldest) <= day && day <= dayOf(f.newest) }
+
+// viewsLackFiles is [Store.Partial] for the moment of a transaction. A file may have been lost or healed since.
+func viewsLackFiles(ctx context.Context, db database) (lack bool, err error) {
+	err = db.QueryRowContext(ctx, `SELECT EXISTS (FROM archive_files, duckdb_views()
+		WHERE database_name = current_database() AND view_name = 'events_archived' AND NOT contains(sql, file))`).Scan(&lack)
+	return lack, err
+}

@@ -100,6 +100,10 @@ func (j *move) plan() bool {
 
 func (j *move) work(ctx context.Context, conn *sql.Conn) (err error) {
 	if j.next == 0 {
+		if err := j.store.checkBeforeRewrite(ctx, j.old...); err != nil {
+			return err
+		}
+
 		j.chunks, err = j.store.chunks(ctx, conn, j.ownerMonth)
 		if err != nil || len(j.chunks) == 0 { // all rows of the old files may be gone
 			return err

@@ -14,8 +14,9 @@ type file struct {
 	rows, bytes    int64
 	oldest, newest int64 // microseconds
 	created        int64
-	version        int64 // of the schema whose columns it has; 0: before 8
-	missing        bool  // recorded, but missing or incomplete
+	version        int64  // of the schema whose columns it has; 0: before 8
+	sum            string // see checksumOf; empty until a file from before version 13 is verified
+	missing        bool   // recorded, but missing or damaged
 }
 
 // monthFileSet is the state of the month files in memory. It is immutable once it is in [Store.monthFiles].
@@ -60,10 +61,10 @@ func (set *monthFileSet) lacks(day int64) bool {
 func readMonthFiles(ctx context.Context, conn *sql.Conn) (*monthFileSet, error) {
 	set := &monthFileSet{files: map[string]file{}, gone: map[string]bool{}}
 
-	const files = `SELECT file, owner, epoch_us(oldest), epoch_us(newest), rows, bytes, epoch_us(created), coalesce(version, 0) FROM archive_files`
+	const files = `SELECT file, owner, epoch_us(oldest), epoch_us(newest), rows, bytes, epoch_us(created), coalesce(version, 0), coalesce(sha256, '') FROM archive_files`
 	err := each(ctx, conn, files, func(rows *sql.Rows) error {
 		var f file
-		err := rows.Scan(&f.path, &f.owner, &f.oldest, &f.newest, &f.rows, &f.bytes, &f.created, &f.version)
+		err := rows.Scan(&f.path, &f.owner, &f.oldest, &f.newest, &f.rows, &f.bytes, &f.created, &f.version, &f.sum)
 		f.month = monthOf(f.oldest)
 		set.files[f.path] = f
 		return err

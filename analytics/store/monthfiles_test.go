@@ -386,9 +386,9 @@ func TestRowsOfAllMissingFilesOfAMonthAreGivenUp(t *testing.T) {
 	mustClose(t, emptyBackup)
 	succeed(t, os.RemoveAll(damaged.MonthFilesDir()))
 
-	events, err := GivenUp(t.Context(), damaged.opts, emptyBackup.opts.Dir)
-	if events["2024-03"] != 3 || err != nil {
-		t.Errorf("got %v, %v; want 3 events of 2024-03", events, err)
+	loss, err := GivenUp(t.Context(), damaged.opts, emptyBackup.opts.Dir)
+	if loss.Events["2024-03"] != 3 || err != nil {
+		t.Errorf("got %v, %v; want 3 events of 2024-03", loss, err)
 	}
 }
 
@@ -439,8 +439,8 @@ func TestExpiredRowsOfAMissingFileAreNotGivenUp(t *testing.T) {
 	damaged, backup := storeWithOneExpiredDay(), storeWithOneExpiredDay()
 	succeed(t, os.RemoveAll(damaged.MonthFilesDir()))
 
-	if events, err := GivenUp(t.Context(), damaged.opts, backup.opts.Dir); len(events) > 0 || err != nil {
-		t.Errorf("a complete backup lacks %v, %v", events, err)
+	if loss, err := GivenUp(t.Context(), damaged.opts, backup.opts.Dir); len(loss.Events) > 0 || err != nil {
+		t.Errorf("a complete backup lacks %v, %v", loss, err)
 	}
 }
 

@@ -101,7 +101,7 @@ func (s *Store) writeChunk(ctx context.Context, conn *sql.Conn, p ownerMonth, c 
 }
 
 // writeFile writes the rows that f describes to a new file, and makes it durable. from is what follows FROM. It returns
-// f with the new path, size and version.
+// f with the new path, size, checksum and version.
 func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from report.Statement) (_ file, err error) {
 	f.path, err = s.newPath(f)
 	if err != nil {
@@ -132,6 +132,10 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 	}
 
 	f.bytes, err = syncFile(name)
+	if err != nil {
+		return f, err
+	}
+	f.sum, err = checksumOf(name)
 	if err != nil {
 		return f, err
 	}

@@ -26,6 +26,9 @@ func withStore(ctx context.Context, o Options, f func(*Store) error) error {
 		return err
 	}
 
+	if s.Err() != nil {
+		_ = s.VerifyFiles(ctx) // one of them may keep a healthy database closed
+	}
 	err = s.Err()
 	if err == nil {
 		err = f(s)
@@ -53,9 +56,13 @@ func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.
 func AddTo(ctx context.Context, o Options, other string) error {
 	// Within a retention, or while rows are held for an archive, a merge would prefer rows to greater totals.
 	o.Retention = time.Nanosecond
+	o.HasArchive = true // if it has one, files without a checksum are to take that of the archive
 
 	isReadable := false
 	err := withStore(ctx, o, func(s *Store) error {
+		if err := s.VerifyFiles(ctx); err != nil {
+			return err
+		}
 		if _, err := s.Hash(ctx); err != nil { // reads every row
 			return err
 		}
@@ -84,33 +91,55 @@ func AddTo(ctx context.Context, o Options, other string) error {
 	return err
 }
 
-// GivenUp returns how many events of the missing files in o.Dir the other store lacks after [AddTo], by months such as
-// 2026-03. That is a minimum: it compares numbers of rows, and skips months with expired days in either store.
-func GivenUp(ctx context.Context, o Options, other string) (events map[string]int64, err error) {
+// Loss is what a restore gives up of the missing files of a store.
+type Loss struct {
+	// Events counts them by months such as 2026-03. That is a minimum: it compares numbers of rows, and skips months with
+	// expired days in either store.
+	Events map[string]int64
+	// Damaged are the locations of the files that still exist, and may be the only copy of some events.
+	Damaged []string
+}
+
+// GivenUp returns what the other store lacks of the missing files in o.Dir after [AddTo].
+func GivenUp(ctx context.Context, o Options, other string) (loss Loss, err error) {
 	var expected map[ownerMonth]int64
+	damaged := map[ownerMonth][]string{}
 	err = withStore(ctx, o, func(s *Store) (err error) {
+		for _, f := range s.missingFiles() {
+			p, name := ownerMonth{f.owner, f.month}, s.fileName(f.path)
+			if fileSize(name) > 0 {
+				damaged[p] = append(damaged[p], name)
+			}
+		}
+
 		expected, err = s.expectedRows(ctx)
 		return err
 	})
-	if err != nil || len(expected) == 0 {
-		return nil, err
+	if err != nil || len(expected)+len(damaged) == 0 {
+		return loss, err
 	}
 
-	events = map[string]int64{}
+	loss.Events = map[string]int64{}
 	o.Dir = other
 	err = withStore(ctx, o, func(s *Store) error {
 		for p, want := range expected {
 			got, err := s.countRows(ctx, p)
-			if err != nil {
+			switch {
+			case err != nil:
 				return err
-			}
-			if got < want && !s.hasExpiredDays(p.month) {
-				events[monthName(p.month)] += want - got
+			case got >= want:
+				delete(damaged, p)
+			case !s.hasExpiredDays(p.month):
+				loss.Events[monthName(p.month)] += want - got
 			}
 		}
 		return nil
 	})
-	return events, err
+
+	for _, names := range damaged {
+		loss.Damaged = append(loss.Damaged, names...)
+	}
+	return loss, err
 }
 
 // moveStore moves a database and its month files to a directory that has neither.

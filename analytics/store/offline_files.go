@@ -24,13 +24,16 @@ func (set *monthFileSet) hidesRowsOf(f file) bool {
 // keepFile moves the file at name, which f describes, to the month files. Call [Store.useRecordedFiles] afterwards.
 func (s *Store) keepFile(ctx context.Context, name string, f file) error {
 	// Even a file with the right checksum may have been damaged before it was copied.
-	readAll := "SELECT bit_xor(hash(*COLUMNS(*))) FROM (SELECT " + fromFile(f.version) + " FROM " + parquetFile(name) + ")"
-	if err := run(ctx, s.writer, readAll); err != nil {
+	if err := run(ctx, s.writer, readAllOf(name, f.version)); err != nil {
 		return err
 	}
 
 	// The name is new, so that it tells the files of this store from those of the store that it replaces.
 	path, err := s.newPath(f)
+	if err != nil {
+		return err
+	}
+	f.sum, err = checksumOf(name)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ func downgradeTo12(t *testing.T, s *Store) {
 	for _, table := range []string{"rollup_uniques", "rollup_month_uniques"} {
 		mustExec(t, s, "ALTER TABLE "+table+" DROP COLUMN download_origins; ALTER TABLE "+table+" DROP COLUMN download_origin_ids")
 	}
-	mustExec(t, s, `UPDATE schema_migrations SET version = 12 WHERE version > 12`)
+	mustExec(t, s, `ALTER TABLE archive_files DROP COLUMN sha256; UPDATE schema_migrations SET version = 12 WHERE version > 12`)
 }
 
 // upgradedWithReaders returns a store that was upgraded from version 12 after the statement before. One machine

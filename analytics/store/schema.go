@@ -33,7 +33,7 @@ func eventsTable() string {
 const schema = `CREATE TABLE IF NOT EXISTS offsets (node VARCHAR NOT NULL, incarnation UUID NOT NULL, sequence UBIGINT NOT NULL, updated TIMESTAMP NOT NULL);
 CREATE TABLE IF NOT EXISTS unreadable (node VARCHAR NOT NULL, incarnation UUID NOT NULL, sequence UBIGINT NOT NULL, received TIMESTAMP NOT NULL, reason VARCHAR, payload BLOB);
 CREATE TABLE IF NOT EXISTS archive_files (file VARCHAR NOT NULL, owner VARCHAR, oldest TIMESTAMP NOT NULL, newest TIMESTAMP NOT NULL,
-	rows BIGINT NOT NULL, bytes BIGINT NOT NULL, created TIMESTAMP NOT NULL, version INTEGER);
+	rows BIGINT NOT NULL, bytes BIGINT NOT NULL, created TIMESTAMP NOT NULL, version INTEGER, sha256 VARCHAR);
 CREATE TABLE IF NOT EXISTS archive_gone (file VARCHAR NOT NULL, row BIGINT NOT NULL);
 CREATE TABLE IF NOT EXISTS fold_edges (day DATE NOT NULL, package_id VARCHAR, origin_id UUID, time TIMESTAMP, stream VARCHAR,
 	incarnation UUID, sequence UBIGINT, position INTEGER, counted BOOLEAN, version VARCHAR);
@@ -126,6 +126,7 @@ func upgradeFrom(version int) (statements string) {
 		fallthrough
 	case 12:
 		statements = report.AddDownloadSources + statements + report.DeriveDownloadSources
+		statements += `ALTER TABLE archive_files ADD COLUMN sha256 VARCHAR;`
 	}
 	return statements
 }

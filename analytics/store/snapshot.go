@@ -72,8 +72,16 @@ func (s *Store) snapshot(ctx context.Context, needsAllFiles bool) (path string, 
 		}
 	}()
 
-	fill := func(conn *sql.Conn, to string) (err error) {
-		if needsAllFiles && s.Partial() {
+	if err := s.VerifyFiles(ctx); err != nil {
+		return "", c, fmt.Errorf("snapshot: %w", err)
+	}
+
+	fill := func(conn *sql.Conn, to string) error {
+		isPartial, err := viewsLackFiles(ctx, conn)
+		if err != nil {
+			return err
+		}
+		if needsAllFiles && isPartial {
 			return ErrMissing
 		}
 
@@ -81,6 +89,7 @@ func (s *Store) snapshot(ctx context.Context, needsAllFiles bool) (path string, 
 		if err != nil {
 			return err
 		}
+		c.Partial = isPartial
 		c.Summary, err = summarize(ctx, conn)
 		if err != nil {
 			return err

@@ -16,12 +16,12 @@ type Status struct {
 	Bytes          int64     // of the file and its log
 	FirstDay       time.Time // with totals or events; zero without both
 
-	// MonthFiles describes the month files. Missing counts those that were missing or incomplete when the
-	// database was opened, whose events are left out.
+	// MonthFiles describes the month files. Missing counts those that are missing or damaged, whose events are left out.
 	MonthFiles struct {
 		Files, Missing int
 		Rows, Bytes    int64
 		MissingMonths  []string // such as 2026-03, in order
+		FirstMissing   string   // the path of such a file on disk
 	}
 }
 
@@ -30,6 +30,9 @@ func (s *Store) Status(ctx context.Context) (Status, error) {
 	st := Status{Bytes: s.bytes()}
 	for _, f := range s.MonthFiles() {
 		st.addFile(f)
+		if f.Missing && st.MonthFiles.FirstMissing == "" {
+			st.MonthFiles.FirstMissing = s.fileName(f.Path)
+		}
 	}
 
 	st.MonthFiles.Missing = len(s.skippedFiles())

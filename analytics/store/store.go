@@ -97,6 +97,7 @@ type Store struct {
 	metrics *metrics
 	lock    *os.File
 	started time.Time
+	watch   *fileWatch
 
 	runner runner // see admit
 	mu     mutex  // one writer. Nobody waits for the runner while holding it
@@ -227,6 +228,8 @@ func newStore(o Options) *Store {
 		monthWrites: map[int64]time.Time{},
 		judging:     judging{wake: make(chan struct{}, 1)},
 	}
+
+	s.watch = openFileWatch(o.Dir, s.log)
 
 	_, err := os.Stat(filepath.Join(o.Dir, HoldFile))
 	s.holding.Store(err == nil)
@@ -455,8 +458,7 @@ func (s *Store) reload(ctx context.Context) (err error) {
 	if err := s.recoverInstall(files); err != nil {
 		return fmt.Errorf("clean up after an interrupted restore: %w", err)
 	}
-	s.markMissing(files)
-	s.monthFiles.Store(files)
+	s.markMissing(ctx, files)
 	if err := s.makeViews(ctx, s.writer, files); err != nil {
 		return err
 	}

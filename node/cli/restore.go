@@ -122,7 +122,7 @@ func (c *restoreCommand) describeContents(env *environment, b *restore.Contents,
 	}
 
 	for name, written := range b.OtherCatalogs {
-		fmt.Fprintf(env.stderr, "tallygate: the archive also has the catalog of an earlier cluster, as of %s. To use that, restore the file %s with --replace\n", momentText(written), name)
+		fmt.Fprintf(env.stderr, "tallygate: the archive also has a catalog from before a restore or a return to an older disk, saved %s. To use that, restore the file %s with --replace\n", momentText(written), name)
 	}
 	for _, damage := range b.Skipped {
 		fmt.Fprintln(env.stderr, "warning: skipped:", damage)
@@ -148,6 +148,9 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 	for _, month := range slices.Sorted(maps.Keys(r.GivenUp)) {
 		note("a month file for %s is missing, and this backup lacks at least %s of it. Reports may be too low until you restore a backup with that month",
 			month, display.Plural(r.GivenUp[month], "event", "events"))
+	}
+	if r.DamagedFiles != "" {
+		note("damaged month files may have events that the backup lacks, so they were moved to %s", r.DamagedFiles)
 	}
 	for _, correction := range r.Corrections {
 		note("%s", correction)

@@ -93,8 +93,9 @@ var faultTexts = map[string]faultText{
 	ArchiveFails:    {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would be missing the latest events.", remedy: "Check the directory or bucket set in --archive-url."},
 	MonthFilesDamaged: {
 		check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may be missing these events.",
-		remedy: "Put the files back and restart the node. Or stop it, run `tallygate restore --statistics-only` with a backup or archive that has these months, and start it. " +
-			"To give the events up, make a new backup while the node runs, and restore that.",
+		remedy: "The node gets them back from its archive or another analytics node, if one has them. Otherwise, put intact copies in their place. " +
+			"Or stop the node, run `tallygate restore --statistics-only` with a backup that has these months, and start it. " +
+			"If there is no copy, keep your old backups, make a new one, and restore that to go on without the events.",
 	},
 	RetentionShortens: {check: Statistics, title: "A shorter retention will delete events on NODES", effect: "The totals of their days stay."},
 	RowsHeld: {
@@ -107,7 +108,7 @@ var faultTexts = map[string]faultText{
 	},
 	ArchiveUnmerged: {
 		check: Backups, title: "The archive of NODES may have events that the node lacks",
-		effect: "Downloads continue, but these events are missing from the archive’s table, and may be missing from reports. These months aren’t sealed.",
+		effect: "Downloads continue, but these events are missing from the archive’s table, and may be missing from reports. In these months, erasures and sealing wait for the merge.",
 		remedy: "Stop the node, run `tallygate restore URL --statistics-only` with its --archive-url, and start it again. Events that it has already count once.",
 	},
 	ExportFails: {check: Backups, title: "Scheduled exports fail on NODES", effect: "Downloads continue, and missed days are exported later.", remedy: "Check --export-to and its credentials."},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"maps"
 	"slices"
@@ -12,11 +13,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/metric"
 )
 
@@ -32,6 +33,8 @@ const (
 type Store interface {
 	MonthFilesDir() string
 	MonthFiles() []store.MonthFile
+	VerifyFile(ctx context.Context, path, listed string) error
+	HealFile(ctx context.Context, path string, fetch func(io.Writer) error) error
 	// RecentDays returns the days of owners whose events are in no month file, and WriteDay writes
 	// the events of one to a file in ExportDir.
 	RecentDays(ctx context.Context) ([]store.Day, error)
@@ -76,6 +79,10 @@ type ArchiveOptions struct {
 
 	// Await waits until the store has the events that were acknowledged by now, and returns what it still lacks. It may be nil.
 	Await func(ctx context.Context) status.Shortfall
+	// Gaps returns the parts of streams that the store has skipped. It may be nil.
+	Gaps func() []ingest.Gap
+	// Wake begins a round early. It may be nil.
+	Wake <-chan struct{}
 	// OnRound is called after a complete round, with what the archive never got or has lost. It may be nil.
 	OnRound func(status.Shortfall)
 
@@ -93,11 +100,13 @@ type Archive struct {
 	opts    ArchiveOptions
 	log     *slog.Logger
 	metrics struct{ files, bytes, failures prometheus.Counter }
+	started time.Time
 
-	turn    sync.Mutex // one round at a time; guards the next three fields
-	tables  tables
-	known   map[string]bool   // files that this node's database has had since the start
-	secrets map[string]string // digests of the catalog and the salts that were written since the start, by name
+	turn     sync.Mutex // one round at a time; guards opts.Database and the next four fields
+	verified time.Time  // when a complete round has last verified a part of the files
+	tables   tables
+	known    map[string]bool   // files that this node's database has had since the start
+	secrets  map[string]string // digests of the catalog and the salts that were written since the start, by name
 
 	mu     sync.Mutex
 	status status.Archive   // Sealed is set by Status
@@ -114,6 +123,7 @@ func NewArchive(o ArchiveOptions) *Archive {
 	}
 	o.Database = cmp.Or(o.Database, firstDatabase)
 	a := &Archive{opts: o, log: o.Logger.With("component", "ship"), known: map[string]bool{}, secrets: map[string]string{}}
+	a.started = time.Now()
 	a.tables = newTables(o.Destination, o.Store.ExportDir())
 
 	set := metric.NewSet("ship")
@@ -130,7 +140,7 @@ func (a *Archive) Serve(ctx context.Context) error {
 	failedBefore := false
 	for {
 		err := a.Sync(ctx)
-		failed := err != nil && !errors.Is(err, store.ErrMoved)
+		failed := isFailure(err)
 		if failed && ctx.Err() == nil {
 			a.log.Warn("cannot copy events to the archive; retrying", "err", err)
 		}
@@ -144,10 +154,18 @@ func (a *Archive) Serve(ctx context.Context) error {
 		}
 		failedBefore = failed
 
-		if loop.Sleep(ctx, pause) != nil {
+		select {
+		case <-time.After(pause):
+		case <-a.opts.Wake:
+		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+// isFailure reports whether a round has failed, and wasn't only too early.
+func isFailure(err error) bool {
+	return err != nil && !errors.Is(err, store.ErrMoved) && !errors.Is(err, errCatchingUp)
 }
 
 // Status returns the present state. Imports depend on its sealed months, so a month is listed as soon as the
@@ -206,7 +224,7 @@ func (a *Archive) runRound(ctx context.Context) (*round, error) {
 		if next.Retention = nil; r.keepsLonger() {
 			next.Retention = new(r.retention())
 		}
-	case !errors.Is(err, store.ErrMoved):
+	case isFailure(err):
 		next.Error = err.Error()
 		a.metrics.failures.Inc()
 	}

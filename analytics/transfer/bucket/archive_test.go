@@ -3,6 +3,7 @@ package bucket
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -43,6 +44,10 @@ func (m *fakeStore) Summary(context.Context) (status.Summary, error)     { retur
 func (m *fakeStore) Positions(context.Context) ([]store.Position, error) { return nil, nil }
 func (m *fakeStore) TotalsStamp(context.Context) (string, error)         { return "0123456789abcdef", nil }
 
+func (m *fakeStore) VerifyFile(context.Context, string, string) error { return nil }
+
+func (m *fakeStore) HealFile(context.Context, string, func(io.Writer) error) error { return nil }
+
 func (m *fakeStore) HoldRows(bool) error      { return nil }
 func (m *fakeStore) HoldFor(string) error     { return nil }
 func (m *fakeStore) HeldFor() (string, error) { return "", nil }
@@ -73,7 +78,7 @@ func (m *fakeStore) add(t *testing.T, n int, size int) {
 	must(t, os.MkdirAll(filepath.Dir(full), 0o700))
 	content := []byte(strings.Repeat(fmt.Sprintf("%08d", n), size/8))
 	must(t, os.WriteFile(full, content, 0o600))
-	m.list = append(m.list, store.MonthFile{Path: name, Rows: 1, Bytes: int64(len(content))})
+	m.list = append(m.list, store.MonthFile{Path: name, Rows: 1, Bytes: int64(len(content)), SHA256: fmt.Sprintf("%x", sha256.Sum256(content))})
 }
 
 // check compares the bucket with the files.

@@ -133,8 +133,8 @@ func (b *Backup) HasEarlierEvents() bool {
 	return false
 }
 
-// OtherCatalogs returns when the catalogs of earlier clusters were written, by their names. If the archive's node was
-// restored from an old file, they have changes that its own lacks.
+// OtherCatalogs returns when earlier catalogs were written, by their names. If the archive's node was
+// restored from an old file or disk image, they have changes that its own lacks.
 func (b *Backup) OtherCatalogs() map[string]time.Time {
 	others := map[string]time.Time{}
 	for name, object := range b.catalogs {
@@ -239,7 +239,7 @@ func (b *Backup) damaged(damage ...error) error {
 	if len(damage) > 1 {
 		others = ", and " + text.Count(len(damage)-1, "other file is", "other files are") + " missing or damaged"
 	}
-	return fmt.Errorf("%w: %w%s. If its node still runs, remove damaged files, and it writes them again within 20 minutes. Otherwise, put intact copies there, or restore the rest with --skip-damaged", ErrDamaged, damage[0], others)
+	return fmt.Errorf("%w: %w%s. If its node still runs, move damaged files out of the archive, and within 20 minutes it writes those again that it has. Otherwise, put intact copies there, or restore the rest with --skip-damaged", ErrDamaged, damage[0], others)
 }
 
 func (b *Backup) progress(step string, done, total int) {

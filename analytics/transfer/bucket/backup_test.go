@@ -495,8 +495,8 @@ type fakeCatalog struct {
 	version, writes int
 }
 
-func (c *fakeCatalog) State(context.Context) (string, string, error) {
-	return c.cluster, fmt.Sprint(c.version), nil
+func (c *fakeCatalog) State(context.Context) (CatalogState, error) {
+	return CatalogState{Cluster: c.cluster, Version: uint64(c.version), Digest: fmt.Sprint(c.version)}, nil
 }
 
 func (c *fakeCatalog) Backup(_ context.Context, w io.Writer, passphrase string) error {

@@ -56,14 +56,22 @@ type fileList struct {
 	Suffix    string           `json:"suffix,omitempty"`
 	Positions []store.Position `json:"positions,omitempty"`
 
+	// Written has, by suffix, which events the files of each database may have at most; see older.go.
+	Written map[string]reach `json:"written,omitempty"`
+
 	// FirstDatabase is that of the claim, in case the claim is removed.
 	FirstDatabase string `json:"first_database"`
 
 	// Catalog is the name of the catalog's backup, which was up to date at CatalogTime. It has a checksum of its own.
-	Catalog     string    `json:"catalog,omitempty"`
-	CatalogTime time.Time `json:"catalog_time,omitzero"`
+	Catalog        string    `json:"catalog,omitempty"`
+	CatalogTime    time.Time `json:"catalog_time,omitzero"`
+	CatalogVersion uint64    `json:"catalog_version,omitempty"`
 
 	Files map[string]listedFile `json:"files"`
+
+	// Verified is the file that had the last turn, and Damaged are those that the next round reads again; see verify.go.
+	Verified string   `json:"verified,omitempty"`
+	Damaged  []string `json:"damaged,omitempty"`
 
 	// Kept are those of Files that may have rows which the node has deleted; see kept.go.
 	Kept []string `json:"kept,omitempty"`

@@ -139,7 +139,7 @@ func (r *round) loss() string {
 	if len(r.lost) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the archive has lost %s that this node can't write again, such as %s. Put intact copies there, or remove the damaged ones and %s to do without them",
+	return fmt.Sprintf("the archive has lost %s that this node can't write again, such as %s. Put intact copies there. To do without them, move the damaged ones and %s out of the archive",
 		text.Count(len(r.lost), "file", "files"), slices.Min(r.lost), listFile)
 }
 

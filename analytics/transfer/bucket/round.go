@@ -9,8 +9,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/status"
@@ -37,6 +35,9 @@ type round struct {
 	present    map[string]Object // at the beginning
 	earlier    *fileList         // empty if there was none
 	list       fileList
+
+	storeErr error // why the store may not be copied now
+	verifies bool  // a part of the files has its turn
 
 	positions       []store.Position // of the store, before any file was written
 	shortfall       status.Shortfall // at these positions
@@ -91,11 +92,24 @@ func (r *round) begin(ctx context.Context) (err error) {
 
 	r.list = *r.earlier
 	r.list.FirstDatabase = r.claimed.Database
+
+	r.storeErr = r.yieldToNewerFiles(ctx)
+	listIsNewer := r.earlier.Suffix != r.suffix || errors.Is(r.storeErr, errCatchingUp)
+	if listIsNewer && r.earlier.Retention != nil { // or a forgotten setting would delete the files of the predecessor
+		r.opts.Retention.Inherit(*r.earlier.Retention)
+	}
+
 	r.tableErr = r.loadTable(ctx)
 	return r.loadSeals(ctx, listErr)
 }
 
 func (r *round) copyEvents(ctx context.Context) error {
+	if r.storeErr != nil {
+		return r.storeErr
+	}
+	if err := r.verifyFiles(ctx); err != nil {
+		return err
+	}
 	if r.opts.Await != nil {
 		r.shortfall = r.opts.Await(ctx)
 	}
@@ -173,84 +187,12 @@ func (r *round) saveInterimList(ctx context.Context) error {
 	return r.writeList(ctx, &interim)
 }
 
-// hasCopy reports whether the archive has a month file of the database.
-func (r *round) hasCopy(f store.MonthFile) bool {
-	return r.present[withSuffix(f.Path, r.suffix)].Size == f.Bytes
-}
-
-// uncopiedMonths returns the owners' months, as by [monthDir], of which the store lost a file that the archive should have and lacks.
-func (r *round) uncopiedMonths() (dirs []string) {
-	for _, f := range r.months {
-		if f.Missing && !r.hasCopy(f) && !r.hasExpired(monthOf(f.Path)) {
-			dirs = append(dirs, monthDir(f.Path))
-		}
-	}
-	return dirs
-}
-
 // updateTables commits the files of a complete round.
 func (r *round) updateTables(ctx context.Context, days []store.Day) error {
 	if err := r.commitEvents(ctx, days); err != nil {
 		return err
 	}
 	return errors.Join(r.commitNames(ctx), r.sealMonths(ctx))
-}
-
-// copyMonths copies the files of months that the archive lacks. It returns the days that have the other events.
-func (r *round) copyMonths(ctx context.Context) ([]store.Day, error) {
-	for {
-		r.months = r.opts.Store.MonthFiles()
-		r.copied, r.pending = 0, len(r.months)
-		r.current, r.list.Files = map[string]bool{}, map[string]listedFile{}
-
-		var errs []error
-		for _, f := range r.months {
-			if err := r.copyMonth(ctx, f); err != nil {
-				errs = append(errs, fmt.Errorf("copy %s: %w", f.Path, err))
-			}
-		}
-		if len(errs) > 0 {
-			return nil, errors.Join(errs...)
-		}
-
-		// Events may have moved from the days to new files meanwhile.
-		days, err := r.opts.Store.RecentDays(ctx)
-		if err != nil || slices.Equal(r.months, r.opts.Store.MonthFiles()) {
-			return days, err
-		}
-	}
-}
-
-// copyMonth copies a file unless the archive has it. Files of months never change and their names are never
-// reused, so a copy of the same size is correct.
-func (r *round) copyMonth(ctx context.Context, f store.MonthFile) (err error) {
-	name := withSuffix(f.Path, r.suffix)
-	r.current[name] = true
-	if f.Missing {
-		return nil // the archive's copy may be the only one
-	}
-
-	local := filepath.Join(r.opts.Store.MonthFilesDir(), filepath.FromSlash(f.Path))
-	object, exists := r.present[name]
-	listed := r.earlier.Files[name]
-	switch {
-	case !exists || object.Size != f.Bytes:
-		if listed, err = r.upload(ctx, name, local); err != nil {
-			return err
-		}
-		r.metrics.files.Inc()
-		r.metrics.bytes.Add(float64(f.Bytes))
-		r.log.Info("month file copied to the bucket", "file", f.Path, "bytes", f.Bytes)
-	case !listed.matches(object):
-		if listed, err = describeFile(local); err != nil {
-			return err
-		}
-	}
-
-	r.known[name], r.list.Files[name] = true, listed
-	r.copied++
-	r.pending--
-	return nil
 }
 
 // copyTotals copies the totals of expired days, unless the archive has them as they are.
@@ -363,15 +305,6 @@ func (r *round) uploadFrom(ctx context.Context, name string, from io.ReaderAt, s
 	return describe(copyOf(io.NewSectionReader(from, 0, size)))
 }
 
-func describeFile(local string) (listedFile, error) {
-	f, err := os.Open(local)
-	if err != nil {
-		return listedFile{}, err
-	}
-	defer f.Close()
-	return describe(copyOf(f))
-}
-
 func copyOf(from io.Reader) func(io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := io.Copy(w, from)
@@ -405,6 +338,9 @@ func (r *round) writeList(ctx context.Context, list *fileList) error {
 	if err := r.checkClaim(ctx); err != nil {
 		return err
 	}
+	if err := r.noteReach(ctx, list); err != nil {
+		return err
+	}
 	return writePacked(ctx, r.opts.Destination, listFile, list)
 }
 
@@ -422,6 +358,9 @@ func (r *round) finish(ctx context.Context) (err error) {
 		return err
 	}
 
+	if r.verifies {
+		r.verified = r.opts.Now()
+	}
 	if !r.claimed.Listed {
 		r.claimed.Listed = true
 		if err := r.claimed.write(ctx, r.opts.Destination); err != nil {

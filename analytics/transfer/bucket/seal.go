@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"path"
@@ -280,19 +279,16 @@ func (r *round) isReadyToSeal(m store.FinalMonth) bool {
 	return !hasChanged && !slices.Contains(r.unmergedMonths(), m.Start.Format(monthLayout))
 }
 
-// checkedFiles reads the copies of a month's unsealed files back, and returns them with their checksums. It deletes a damaged one, which the
-// next round writes again.
+// checkedFiles reads the copies of a month's unsealed files back, and returns them with their checksums. The next round
+// writes a damaged one again.
 func (r *round) checkedFiles(ctx context.Context, month string) ([]tableFile, error) {
 	files := slices.DeleteFunc(r.monthFiles(), func(f tableFile) bool { return monthOf(f.Name) != month || r.seals.has(f.Name) })
 	for i, f := range files {
-		got, err := describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, f.Name, w) })
-		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", f.Name, err)
+		listed := r.list.Files[f.Name]
+		if err := r.verifyFile(ctx, f.Name, listed); err != nil {
+			return nil, errors.Join(err, r.saveList(ctx))
 		}
-		if got != r.list.Files[f.Name] {
-			return nil, errors.Join(fmt.Errorf("%s has a wrong checksum, and is written again", f.Name), r.opts.Destination.Remove(ctx, f.Name))
-		}
-		files[i].SHA256 = got.SHA256
+		files[i].SHA256 = listed.SHA256
 	}
 	return files, nil
 }

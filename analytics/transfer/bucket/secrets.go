@@ -14,10 +14,16 @@ import (
 
 // Catalog is the configuration of the cluster.
 type Catalog interface {
-	// State returns the ID of the cluster, and a text that changes with the catalog.
-	State(ctx context.Context) (cluster, digest string, err error)
+	State(ctx context.Context) (CatalogState, error)
 	// Backup writes the catalog as an encrypted backup, without salts.
 	Backup(ctx context.Context, w io.Writer, passphrase string) error
+}
+
+// CatalogState identifies a catalog.
+type CatalogState struct {
+	Cluster string // its ID
+	Version uint64
+	Digest  string // changes with the catalog
 }
 
 // A restore creates another cluster, whose catalog may be the older one and whose salts may differ. So these have the
@@ -56,13 +62,13 @@ func (r *round) copySecrets(ctx context.Context) error {
 		return errors.Join(errs...)
 	}
 
-	cluster, digest, err := r.opts.Catalog.State(ctx)
+	state, err := r.opts.Catalog.State(ctx)
 	if err != nil {
 		return errors.Join(append(errs, fmt.Errorf("copy the catalog: %w", err))...)
 	}
-	errs = append(errs, r.copyCatalog(ctx, catalogPrefix+cluster+catalogSuffix, digest))
+	errs = append(errs, r.copyCatalog(ctx, state))
 	for month, salt := range salts {
-		errs = append(errs, r.copySalt(ctx, saltName(month, cluster), salt))
+		errs = append(errs, r.copySalt(ctx, saltName(month, state.Cluster), salt))
 	}
 	return errors.Join(errs...)
 }
@@ -73,16 +79,22 @@ func (r *round) hasSecret(name, digest string) bool {
 	return exists && r.secrets[name] == digest
 }
 
-func (r *round) copyCatalog(ctx context.Context, name, digest string) error {
-	if !r.hasSecret(name, digest) {
+func (r *round) copyCatalog(ctx context.Context, state CatalogState) error {
+	name := catalogPrefix + state.Cluster + catalogSuffix
+	if !r.hasSecret(name, state.Digest) {
+		if err := r.keepNewerCatalog(ctx, name, state.Version); err != nil {
+			return err
+		}
+
 		write := func(f *os.File) (int64, error) { return 1, r.opts.Catalog.Backup(ctx, f, r.opts.Passphrase) }
 		if _, _, err := put(ctx, r.opts.Destination.Replace, r.opts.Store.ExportDir(), name, write); err != nil {
 			return fmt.Errorf("copy the catalog: %w", err)
 		}
-		r.secrets[name] = digest
+		r.secrets[name] = state.Digest
 	}
 
 	r.list.Catalog, r.list.CatalogTime = name, r.began.UTC()
+	r.list.CatalogVersion = state.Version
 	return nil
 }
 

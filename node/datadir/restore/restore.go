@@ -50,6 +50,8 @@ type Result struct {
 
 	// GivenUp counts the events of the directory's missing month files that the backup lacks, by months such as 2026-03.
 	GivenUp map[string]int64
+	// DamagedFiles is the folder to which such files were moved if they still existed, or "".
+	DamagedFiles string
 }
 
 // stagingFolder exists in a data directory, or in its folder for the store, while a restore reads its backup.
@@ -117,6 +119,7 @@ type run struct {
 	staged     string           // directory of the store that replaces the one in storeDir; empty: none
 	positions  []store.Position // of the backup, if the store in storeDir has gaps
 	unreadable bool             // the store in storeDir
+	damaged    []string         // see [store.Loss]
 	result     Result
 }
 
@@ -191,9 +194,11 @@ func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err e
 		}
 	}
 	if r.result.Merged {
-		if r.result.GivenUp, err = store.GivenUp(ctx, in(r.storeDir), r.staged); err != nil {
+		loss, err := store.GivenUp(ctx, in(r.storeDir), r.staged)
+		if err != nil {
 			return fmt.Errorf("compare the backup with missing month files: %w", err)
 		}
+		r.result.GivenUp, r.damaged = loss.Events, loss.Damaged
 	}
 
 	if erasing != nil {
@@ -281,6 +286,10 @@ func (r *run) installStatistics() (err error) {
 		return succession.Save(r.storeDir)
 	}
 
+	if err := r.keepDamagedFiles(); err != nil {
+		return err
+	}
+
 	// The archive may have events that are newer than the backup. Files of the same names would replace them.
 	if succession.Database, err = bucket.NewDatabaseID(r.storeDir); err != nil {
 		return err
@@ -314,20 +323,43 @@ func (r *run) fillGaps() error {
 	return gaps.Fill(r.positions)
 }
 
+const asidePrefix = "damaged-"
+
+func (r *run) asideFolder() string {
+	return filepath.Join(r.storeDir, asidePrefix+time.Now().UTC().Format("20060102T150405Z"))
+}
+
+// keepDamagedFiles moves the damaged month files aside that the backup doesn't replace. Most of their rows may be readable.
+func (r *run) keepDamagedFiles() error {
+	if len(r.damaged) == 0 {
+		return nil
+	}
+
+	r.result.DamagedFiles = r.asideFolder()
+	if err := os.MkdirAll(r.result.DamagedFiles, 0o700); err != nil {
+		return err
+	}
+	for _, name := range r.damaged {
+		if err := os.Rename(name, filepath.Join(r.result.DamagedFiles, filepath.Base(name))); err != nil {
+			return err
+		}
+	}
+	return durable.SyncDir(r.result.DamagedFiles)
+}
+
 // setStoreAside moves the files of the store to a folder beside them. Its directory stays, which may be a mount point.
 func (r *run) setStoreAside() error {
-	const prefix = "damaged-"
 	entries, err := os.ReadDir(r.storeDir)
 	if err != nil {
 		return err
 	}
-	r.result.SetAside = filepath.Join(r.storeDir, prefix+time.Now().UTC().Format("20060102T150405Z"))
+	r.result.SetAside = r.asideFolder()
 	if err := os.Mkdir(r.result.SetAside, 0o700); err != nil {
 		return err
 	}
 
 	for _, e := range entries {
-		if e.Name() == stagingFolder || e.Name() == retention.File || strings.HasPrefix(e.Name(), prefix) {
+		if e.Name() == stagingFolder || e.Name() == retention.File || strings.HasPrefix(e.Name(), asidePrefix) {
 			continue
 		}
 		if err := os.Rename(filepath.Join(r.storeDir, e.Name()), filepath.Join(r.result.SetAside, e.Name())); err != nil {

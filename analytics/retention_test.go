@@ -1,0 +1,52 @@
+package analytics
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestMembersFollowTheLongestRetention(t *testing.T) {
+	t.Parallel()
+	const long = 900 * 24 * time.Hour
+	c := newCluster(t, "a")
+	a, short := c.start("a", true, keepingDays(900)), c.start("s", true, keepingDays(30))
+	joined, gateway := c.start("b", true), c.start("g", false)
+	record(t, a, 1)
+	c.settled(a, short, joined, gateway)
+	until(t, "the nodes without the setting know the longest", func() bool { return joined.Retention() == long && gateway.Retention() == long })
+
+	joined.stop()
+	until(t, "a is complete", func() bool { return c.peer("a").Complete })
+	if got := short.backUp(); got.Node != "a" || len(got.Longer) > 0 {
+		t.Errorf("while a runs: %+v", got)
+	}
+
+	until(t, "s is complete, and has heard from a", func() bool { return c.peer("s").Complete && short.spool.Retentions()["a"] == long })
+	a.stop()
+	if got := short.backUp(); got.Node != "s" || got.Lacks != "" || !slices.Contains(got.Longer, "a") {
+		t.Errorf("while a is down: %+v", got)
+	}
+}
+
+func TestAShorterRetentionIsAnnouncedAndCountsAtOnceForLeaving(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, b := c.start("a", true), c.start("b", true)
+	a.putOld(100)
+	a.putOld(1)
+	c.settled(a, b)
+
+	b.stop()
+	keepingDays(40)(&b.options)
+	b.options.Retention.Delay = 7 * 24 * time.Hour
+	b = c.restart(b)
+
+	store := b.Status(t.Context()).Store
+	if store.Retention != a.Retention() || len(store.Shortenings) != 1 || store.Shortenings[0].Events != 1 {
+		t.Errorf("status: %+v", store)
+	}
+	if only := a.lastCopyNow(); !only.Stored {
+		t.Errorf("a may leave, although b is about to delete its old event: %+v", only)
+	}
+}

@@ -1,0 +1,209 @@
+package store
+
+import (
+	"context"
+	"crypto/sha256"
+	"database/sql"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+)
+
+// DuckDB writes Parquet without checksums, so a flipped bit can change figures without any error. The database has a SHA-256
+// of each month file. A file that doesn't match it counts as missing, and stays where it is until a verified one replaces it.
+
+// ErrDamaged is returned for a month file that is gone, or isn't what was written.
+var ErrDamaged = errors.New("the month file is missing or damaged")
+
+// checksumOf returns the SHA-256 of a file in hexadecimal.
+func checksumOf(name string) (string, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+
+	sum := sha256.New()
+	_, err = io.Copy(sum, f)
+	return hex.EncodeToString(sum.Sum(nil)), err
+}
+
+// checkFile compares a file with its record, and returns its checksum. If the record has none, all rows must be readable.
+// Errors other than [ErrDamaged] say nothing about the file.
+func (s *Store) checkFile(ctx context.Context, f file) (sum string, err error) {
+	name := s.fileName(f.path)
+	err = checkParquet(name, f.bytes)
+	if err == nil {
+		sum, err = checksumOf(name)
+	}
+
+	switch {
+	case errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENOMEM):
+		return "", err
+	case err != nil:
+		return "", fmt.Errorf("%w: %w", ErrDamaged, err)
+	case f.sum == "":
+		return sum, s.checkRows(ctx, f)
+	case sum != f.sum:
+		return "", fmt.Errorf("%w: it has a wrong checksum", ErrDamaged)
+	}
+	return sum, nil
+}
+
+// checkRows reads all rows of a file. It uses a database of its own, because damage can cause a fatal error.
+func (s *Store) checkRows(ctx context.Context, f file) error {
+	db, err := s.connect(ctx, "")
+	if err != nil {
+		return err
+	}
+	defer db.Close() //nolint:errcheck // it is in memory
+
+	err = run(ctx, db, readAllOf(s.fileName(f.path), f.version))
+	if err != nil && ctx.Err() == nil && mayBeDamage(err) {
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return err
+}
+
+// readAllOf returns a statement that reads every value of a file.
+func readAllOf(name string, version int64) string {
+	return "SELECT bit_xor(hash(*COLUMNS(*))) FROM (SELECT " + fromFile(version) + " FROM " + parquetFile(name) + ")"
+}
+
+// checkBeforeRewrite returns an error unless files are intact. Otherwise, their damage would get a valid checksum.
+func (s *Store) checkBeforeRewrite(ctx context.Context, files ...file) error {
+	for _, f := range files {
+		if _, err := s.checkFile(ctx, f); err != nil {
+			s.watch.suspect()
+			return fmt.Errorf("%s: %w", f.path, err)
+		}
+	}
+	return nil
+}
+
+// VerifyFiles verifies all month files. Afterwards, exactly the damaged ones count as missing.
+func (s *Store) VerifyFiles(ctx context.Context) error {
+	return s.verify(ctx, s.filesWhere(func(file) bool { return true }), !s.opts.HasArchive)
+}
+
+// VerifyFile is [Store.VerifyFiles] for one file. If that is from before checksums, it takes the one that an archive
+// lists, or else its own.
+func (s *Store) VerifyFile(ctx context.Context, path, listed string) error {
+	if listed != "" {
+		if err := s.recordChecksum(ctx, path, listed); err != nil {
+			return err
+		}
+	}
+	return s.verify(ctx, s.filesWhere(func(f file) bool { return f.path == path }), true)
+}
+
+// verify checks files, and brings the views up to date. adopt gives those without a checksum their own. With an archive, that
+// has to wait, because the archive's checksum is older than any damage since.
+func (s *Store) verify(ctx context.Context, files []file, adopt bool) error {
+	for _, f := range files {
+		sum, err := s.checkFile(ctx, f)
+		if ctx.Err() != nil || (err != nil && !errors.Is(err, ErrDamaged)) {
+			return fmt.Errorf("verify %s: %w", f.path, errors.Join(err, ctx.Err()))
+		}
+		s.watch.note(f.path, err != nil)
+
+		if err == nil && f.sum == "" && adopt {
+			_ = s.recordChecksum(ctx, f.path, sum) // a damaged file may keep the database closed. The next check tries again
+		}
+	}
+	return s.useIntactFiles(ctx)
+}
+
+// useIntactFiles reads the store again, as a start does, if a file was found damaged or is back.
+func (s *Store) useIntactFiles(ctx context.Context) error {
+	changed := s.filesWhere(func(f file) bool { return f.missing != s.watch.isDamaged(f.path) })
+	if len(changed) == 0 {
+		return nil
+	}
+
+	if err := s.mu.LockContext(ctx); err != nil {
+		return err
+	}
+	defer s.mu.Unlock()
+	s.dirty = true
+	return s.ensureOpen(context.WithoutCancel(ctx))
+}
+
+// recordChecksum gives a file a checksum, unless it has one.
+func (s *Store) recordChecksum(ctx context.Context, path, sum string) error {
+	if err := s.mu.LockContext(ctx); err != nil {
+		return err
+	}
+	defer s.mu.Unlock()
+	if !s.writerIsReady() || s.instance() == nil {
+		return ErrUnavailable
+	}
+
+	next := s.monthFiles.Load().clone()
+	f, isRecorded := next.files[path]
+	if !isRecorded || f.sum != "" {
+		return nil
+	}
+	f.sum = sum
+	next.files[path] = f
+
+	return s.transact(ctx, func(tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, `UPDATE archive_files SET sha256 = ? WHERE file = ?`, sum, path)
+		return err
+	}, func() { s.monthFiles.Store(next) })
+}
+
+// HealFile replaces a missing month file by the copy that fetch writes. If the copy isn't intact, it returns [ErrDamaged]
+// and changes nothing.
+func (s *Store) HealFile(ctx context.Context, path string, fetch func(io.Writer) error) error {
+	copied, isRecorded := s.monthFiles.Load().files[path]
+	if !isRecorded {
+		return nil
+	}
+
+	// A move may remove folders that are still empty.
+	err := s.admit(ctx, needsRewrite, func() (err error) {
+		copied.path, err = s.newPath(copied)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, s.deleteFiles([]file{copied})) }()
+
+		if err := s.fetchFile(ctx, copied, fetch); err != nil {
+			return err
+		}
+		if err := os.Rename(s.fileName(copied.path), s.fileName(path)); err != nil {
+			return err
+		}
+		return durable.SyncDir(filepath.Dir(s.fileName(path)))
+	})
+	if err != nil {
+		return err
+	}
+	return s.VerifyFile(ctx, path, "")
+}
+
+// fetchFile durably writes the file that f describes, and checks it.
+func (s *Store) fetchFile(ctx context.Context, f file, fetch func(io.Writer) error) error {
+	if err := s.markDeletable(f); err != nil {
+		return err
+	}
+	out, err := os.OpenFile(s.fileName(f.path), os.O_CREATE|os.O_WRONLY|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(fetch(out), out.Sync(), out.Close()); err != nil {
+		return err
+	}
+
+	if _, err := s.checkFile(ctx, f); err != nil {
+		return err
+	}
+	return s.checkRows(ctx, f) // an older release may have copied it with its damage
+}

@@ -1,0 +1,153 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Kinds of damage that keep a file's size, and its first and last bytes.
+var damages = map[string]func(content []byte){
+	"a bit that DuckDB doesn't notice": func(b []byte) { b[bytes.LastIndex(b, []byte("DuckDB"))] ^= 1 },
+	"a sector of the rows":             func(b []byte) { clear(b[4:516]) },
+	"a sector of the footer":           func(b []byte) { clear(b[len(b)-2000 : len(b)-8]) },
+}
+
+// damageFile changes the first month file, and returns its path and what it had.
+func damageFile(t *testing.T, s *Store, kind string) (path string, intact []byte) {
+	t.Helper()
+	path = s.MonthFiles()[0].Path
+	intact, err := os.ReadFile(s.fileName(path))
+	succeed(t, err)
+
+	damaged := slices.Clone(intact)
+	damages[kind](damaged)
+	succeed(t, os.WriteFile(s.fileName(path), damaged, 0o600))
+	return path, intact
+}
+
+func fetching(content []byte) func(io.Writer) error {
+	return func(w io.Writer) error { return errOf(w.Write(content)) }
+}
+
+func TestADamagedFileIsMissingUntilAVerifiedOneReplacesIt(t *testing.T) {
+	s := openWithMonthFiles(t, Options{}, 1)
+	for kind := range damages {
+		path, intact := damageFile(t, s, kind)
+		if _, _, err := s.Snapshot(t.Context()); !errors.Is(err, ErrMissing) {
+			t.Errorf("%s: a copy for another node: %v", kind, err)
+		}
+		s = restart(t, s)
+		expectRows(t, s, "SELECT count(*) FROM events", "1")
+
+		other := slices.Clone(intact)
+		other[10]++
+		if err := s.HealFile(t.Context(), path, fetching(other)); !errors.Is(err, ErrDamaged) || !s.Partial() {
+			t.Errorf("%s: healing with a damaged copy: %v", kind, err)
+		}
+
+		succeed(t, s.HealFile(t.Context(), path, fetching(intact)))
+		expectRows(t, s, "SELECT count(DISTINCT e::VARCHAR) FROM events e", "2")
+		if files := filesIn(t, s); len(files) != 1 {
+			t.Errorf("%s: files: %q", kind, files)
+		}
+	}
+}
+
+func TestARunningStoreNoticesWhatHappensToItsFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openWithMonthFiles(t, Options{}, 1)
+		path, intact := damageFile(t, s, "a bit that DuckDB doesn't notice")
+		serve(t, s)
+		expectAfter := func(d time.Duration, events string) {
+			t.Helper()
+			time.Sleep(d)
+			synctest.Wait()
+			expectRows(t, s, "SELECT count(*) FROM events", events)
+		}
+		putBack := func() {
+			succeed(t, os.WriteFile(s.fileName(path), intact, 0o600))
+			expectAfter(presenceInterval, "2")
+		}
+
+		expectAfter(0, "1")
+		putBack()
+
+		succeed(t, os.Remove(s.fileName(path)))
+		expectAfter(presenceInterval, "1")
+		putBack()
+
+		damageFile(t, s, "a sector of the rows")
+		if _, err := s.Hash(t.Context()); err == nil {
+			t.Fatal("the damaged file can be read")
+		}
+		expectAfter(0, "1")
+	})
+}
+
+func TestDamageIsNotRewrittenWithANewChecksum(t *testing.T) {
+	s := openWithMonthFiles(t, Options{}, 1)
+	damageFile(t, s, "a bit that DuckDB doesn't notice")
+	mustWrite(t, s, message(2, downloadOf("late", s.MonthFiles()[0].Oldest)))
+
+	if _, err := s.MoveMonth(t.Context(), time.Now().AddDate(0, 0, 2)); !errors.Is(err, ErrDamaged) {
+		t.Errorf("the move returned %v", err)
+	}
+}
+
+func TestOlderFilesTakeTheChecksumOfTheArchive(t *testing.T) {
+	s := openWithMonthFiles(t, Options{HasArchive: true}, 1)
+	listed := s.MonthFiles()[0].SHA256
+	downgradeTo12(t, s)
+	path, _ := damageFile(t, s, "a bit that DuckDB doesn't notice")
+	s = restart(t, s)
+
+	succeed(t, s.VerifyFiles(t.Context()))
+	succeed(t, s.VerifyFile(t.Context(), path, listed))
+	if f := s.MonthFiles()[0]; !f.Missing || f.SHA256 != listed {
+		t.Errorf("got %+v, want a missing file with the checksum %s", f, listed)
+	}
+}
+
+func TestARestoreKeepsTheDatabaseOfADamagedFile(t *testing.T) {
+	for kind, hasChecksum := range map[string]bool{"a sector of the rows": true, "a sector of the footer": false} {
+		s := openWithMonthFiles(t, Options{}, 1)
+		backup := newCopies(t, s).rebuild()
+		mustWrite(t, s, message(2, downloadOf("after the backup", time.Now())))
+		if !hasChecksum {
+			downgradeTo12(t, s)
+		}
+		damageFile(t, s, kind)
+
+		expectRows(t, restoreInto(t, s, backup), "SELECT count(DISTINCT e::VARCHAR) FROM events e", "3")
+	}
+}
+
+func TestEachFileIsVerifiedWithinAMonth(t *testing.T) {
+	for files, perDay := range map[int]int{2: 2, 20: 7, 600: 20} {
+		sizes := map[string]int64{}
+		for i := range files {
+			sizes[fmt.Sprint(i)] = 10_000_000
+		}
+
+		dir, seen := t.TempDir(), map[string]bool{}
+		for range 30 {
+			next := openFileWatch(dir, nil).takeTurn(sizes)
+			if len(next) != perDay {
+				t.Fatalf("%d of %d files have their turn, want %d", len(next), files, perDay)
+			}
+			for _, name := range next {
+				seen[name] = true
+			}
+		}
+		if len(seen) != files {
+			t.Errorf("%d of %d files were verified", len(seen), files)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package bucket
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// flipBit damages a file without changing its size, and returns its new content. A second call repairs it.
+func flipBit(t *testing.T, name string, at int) []byte {
+	t.Helper()
+	content, err := os.ReadFile(name)
+	must(t, err)
+	content[at] ^= 1
+	must(t, os.WriteFile(name, content, 0o600))
+	return content
+}
+
+func TestStoreAndArchiveHealEachOther(t *testing.T) {
+	h := oldHistory(t)
+	to, dir := newDirectory(t)
+	start := func() *Archive {
+		must(t, h.VerifyFiles(t.Context()))
+		a := newArchive(t, to, "n1", h, 0)
+		syncAt(t, a, 0)
+		return a
+	}
+	start()
+	path := h.MonthFiles()[0].Path
+	local, archived := filepath.Join(h.MonthFilesDir(), path), filepath.Join(dir, path)
+
+	for name, fault := range map[string]func(){
+		"the store's file is damaged":   func() { flipBit(t, local, 20) },
+		"the store's folder is deleted": func() { must(t, os.RemoveAll(h.MonthFilesDir())) },
+		"the archive's file is damaged": func() { flipBit(t, archived, 20) },
+	} {
+		fault()
+		a := start()
+		if err := check(t.Context(), dir); err != nil || rowsOf(t, h.Store) != "1 2 3" || a.Status().Error != "" {
+			t.Errorf("%s: the store has %q; the archive: %v, %s", name, rowsOf(t, h.Store), err, a.Status().Error)
+		}
+	}
+
+	// Neither replaces the other, even if the store hasn't noticed yet.
+	damaged := map[string][]byte{local: flipBit(t, local, 20), archived: flipBit(t, archived, 30)}
+	a := newArchive(t, to, "n1", h, 0)
+	syncAt(t, a, 0)
+	if !h.Partial() || !strings.Contains(a.Status().Error, path) {
+		t.Errorf("with both damaged: %+v", a.Status())
+	}
+	for name, want := range damaged {
+		if got, err := os.ReadFile(name); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s was replaced or deleted: %v", name, err)
+		}
+	}
+}
+
+func TestADamagedSealedFileIsReportedUntilItIsPutBack(t *testing.T) {
+	h, to, dir := sealedArchive(t)
+	a := newArchive(t, to, "n1", h, nodeRetention)
+	syncAt(t, a, afterGrace)
+	name := a.sealed[daysAgo(400).Format(monthLayout)].Files[0].Name
+
+	flipBit(t, filepath.Join(dir, name), 20)
+	for range 2 {
+		syncAt(t, a, afterGrace+2*oneDay)
+		if !strings.Contains(a.Status().Error, name) {
+			t.Errorf("the file isn't named: %+v", a.Status())
+		}
+	}
+
+	flipBit(t, filepath.Join(dir, name), 20)
+	syncAt(t, a, afterGrace+2*oneDay)
+	if a.Status().Error != "" {
+		t.Errorf("afterwards: %+v", a.Status())
+	}
+}
