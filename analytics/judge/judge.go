@@ -95,12 +95,7 @@ func (r *Rules) Judge(e *event.Event, owner, recorded string) (stillRecorded str
 	r.fillVersion(e, owner)
 	r.labelNetwork(e)
 	r.exclude(e, owner)
-
-	if judgedOf(e) == facts {
-		return ""
-	}
-	text, _ := json.Marshal(facts) // strings can't fail
-	return string(text)
+	return facts.replacedIn(e)
 }
 
 // judged has the fields that a judgement may replace. Stores keep it as JSON.
@@ -120,6 +115,15 @@ func judgedOf(e *event.Event) judged {
 func (j judged) set(e *event.Event) {
 	e.Version, e.Sender = j.Version, j.Sender
 	e.NetworkType, e.Company, e.CompanyDomain, e.Confidence = j.NetworkType, j.Company, j.CompanyDomain, j.Confidence
+}
+
+// replacedIn returns the fields as JSON if an event has other values in them, or else "".
+func (j judged) replacedIn(e *event.Event) string {
+	if judgedOf(e) == j {
+		return ""
+	}
+	text, _ := json.Marshal(j) // strings can't fail
+	return string(text)
 }
 
 // Outcome is a comparable summary of everything that [Rules.Judge] can change.

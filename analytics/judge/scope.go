@@ -43,12 +43,7 @@ func (r *Rules) Scopes(names *report.Names) []Scope {
 		// Exclusions by company cover other rows if a release joins other names.
 		{Condition: "company IS NOT NULL AND ? <> ''", Args: []string{company.Digest()}, OnlyExcludes: true},
 	}
-
-	for _, byID := range []map[string][]erasure{r.erasures, r.pixelErasures} {
-		for _, erasures := range byID {
-			scopes = append(scopes, slicesx.Map(erasures, erasure.scope)...)
-		}
-	}
+	scopes = append(scopes, r.ErasureScopes()...)
 
 	for owner, variables := range r.versions {
 		for _, name := range variables {
@@ -63,6 +58,16 @@ func (r *Rules) Scopes(names *report.Names) []Scope {
 			scope := scopeOf(x.events.Rows(names))
 			scope.OnlyExcludes = true
 			scopes = append(scopes, scope)
+		}
+	}
+	return scopes
+}
+
+// ErasureScopes returns the scopes of the erasures, in no order.
+func (r *Rules) ErasureScopes() (scopes []Scope) {
+	for _, byID := range []map[string][]erasure{r.erasures, r.pixelErasures} {
+		for _, erasures := range byID {
+			scopes = append(scopes, slicesx.Map(erasures, erasure.scope)...)
 		}
 	}
 	return scopes

@@ -1,0 +1,208 @@
+package store
+
+import (
+	"bufio"
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// The rows of a file that only an archive has never enter the database. They are judged in Go, which writes a patch: a line of
+// JSON for each row, with the texts that change. DuckDB then reads the file and the patch side by side. So the copy has the
+// file's columns, whatever its schema, and all other values pass through untouched.
+
+// FileEraser applies erasures to files of events that its store doesn't have.
+type FileEraser struct {
+	Store *Store
+	Rules *judge.Rules
+}
+
+// Erase returns how many rows of a file the erasures change. If there are any and to isn't empty, it writes a copy without
+// the erased values there, and compares that with the file.
+//
+// Both paths must be below [Store.ExportDir] and unused so far, and from must be in the folders of a month file.
+func (e FileEraser) Erase(ctx context.Context, from, to string) (changed int64, err error) {
+	s := e.Store
+	x := &fileErasure{FileEraser: e, from: from, patch: from + ".patch", names: s.Names(ctx), patched: map[string]bool{}}
+	defer func() { err = errors.Join(err, os.RemoveAll(x.patch)) }()
+
+	if err := s.read(ctx, func(conn *sql.Conn) error { return x.describe(ctx, conn) }); err != nil {
+		return 0, err
+	}
+	if err := x.writePatch(ctx); err != nil {
+		return 0, err
+	}
+	if x.changed == 0 || to == "" {
+		return x.changed, nil
+	}
+
+	write := func(conn *sql.Conn) error {
+		if err := run(ctx, conn, x.copyTo(to)); err != nil {
+			return err
+		}
+		return x.compare(ctx, conn, to)
+	}
+	return x.changed, s.inBulk(ctx, func() error { return s.read(ctx, write) })
+}
+
+// fileErasure is the work on one file.
+type fileErasure struct {
+	FileEraser
+	from, patch string // paths
+	names       *report.Names
+
+	columns []string // of the file
+	version int64    // of its schema
+	rows    int64
+
+	patched map[string]bool // columns that change in any row
+	changed int64           // rows
+}
+
+// describe reads the columns of the file and the number of its rows.
+func (x *fileErasure) describe(ctx context.Context, conn *sql.Conn) (err error) {
+	x.columns, err = column[string](ctx, conn, "SELECT column_name FROM (DESCRIBE FROM "+withoutFolders(x.from)+")")
+	if err != nil {
+		return err
+	}
+
+	for _, name := range x.columns {
+		c := event.ColumnNamed(name)
+		if c == nil { // it might have an erased value
+			return fmt.Errorf("the file has the unknown column %q; install a newer version", name)
+		}
+		x.version = max(x.version, c.Since)
+	}
+	return conn.QueryRowContext(ctx, "SELECT count(*) FROM "+withoutFolders(x.from)).Scan(&x.rows)
+}
+
+// withoutFolders returns the table of a file, without the columns in its path.
+func withoutFolders(name string) string {
+	return "read_parquet(" + literal(name) + ", hive_partitioning = false)"
+}
+
+// rowPatch has the new values of a row by column, as texts. An empty one is NULL.
+type rowPatch map[string]string
+
+// writePatch judges the rows of the file, a slice at a time.
+func (x *fileErasure) writePatch(ctx context.Context) error {
+	f, err := os.OpenFile(x.patch, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	buffer := bufio.NewWriter(f)
+	lines := json.NewEncoder(buffer)
+	for first := int64(0); first < x.rows; first += x.Store.opts.JudgeRows {
+		end := min(first+x.Store.opts.JudgeRows, x.rows)
+		rows, err := x.readErasable(ctx, first, end)
+		if err != nil {
+			return err
+		}
+
+		patches := slices.Repeat([]rowPatch{{}}, int(end-first))
+		for i := range rows {
+			patches[rows[i].number-first] = x.eraseRow(&rows[i])
+		}
+		for _, patch := range patches {
+			if err := lines.Encode(patch); err != nil {
+				return err
+			}
+		}
+	}
+	return errors.Join(buffer.Flush(), f.Close())
+}
+
+// readErasable returns those of the rows [first, end) that an erasure may change.
+func (x *fileErasure) readErasable(ctx context.Context, first, end int64) (rows []Row, err error) {
+	var from report.Statement
+	from.Add("(SELECT file_row_number AS row, " + fromFile(x.version) + " FROM " + parquetFile(x.from) + ")")
+	from.Add(fmt.Sprintf(" WHERE row >= %d AND row < %d AND (false", first, end))
+	for _, scope := range x.Rules.ErasureScopes() {
+		from.Add(" OR ("+scope.Condition+")", slicesx.Map(scope.Args, func(arg string) any { return arg })...)
+	}
+	from.Add(")")
+
+	err = x.Store.read(ctx, func(conn *sql.Conn) (err error) {
+		rows, err = readRows(ctx, conn, "row", from.Text, from.Args...)
+		return err
+	})
+	return rows, err
+}
+
+// eraseRow applies the erasures to a row, and notes what has changed.
+func (x *fileErasure) eraseRow(r *Row) rowPatch {
+	before := *r
+	before.Event = new(*r.Event)
+	r.recorded = x.Rules.EraseFinal(r.Event, x.names.Owner(r.subject()), r.recorded)
+	r.ReplaceTexts(clean) // an erased value may end within a character
+
+	patch := rowPatch{}
+	for _, c := range tableColumns {
+		isText := c.text != nil || c.fromText != ""
+		if isText && c.value(r) != c.value(&before) {
+			patch[c.Name], _ = c.value(r).(string)
+			x.patched[c.Name] = true
+		}
+	}
+
+	if len(patch) > 0 {
+		x.changed++
+	}
+	return patch
+}
+
+// withPatch returns what follows FROM to read each row f of the file with its patch p.
+func (x *fileErasure) withPatch() string {
+	types := slicesx.Join(slices.Sorted(maps.Keys(x.patched)), ", ", func(name string) string { return literal(name) + ": 'VARCHAR'" })
+	patch := "read_json(" + literal(x.patch) + ", format = 'newline_delimited', hive_partitioning = false, columns = {" + types + "})"
+	return withoutFolders(x.from) + " f POSITIONAL JOIN " + patch + " p"
+}
+
+// newValue returns the expression for a column of the copy.
+func (x *fileErasure) newValue(name string) string {
+	if !x.patched[name] {
+		return "f." + name
+	}
+
+	value := "p." + name
+	if name == "variables" {
+		value = strings.ReplaceAll(variablesFromText, name, value)
+	}
+	return fmt.Sprintf("CASE WHEN p.%[1]s IS NULL THEN f.%[1]s WHEN p.%[1]s <> '' THEN %s END", name, value)
+}
+
+// copyTo returns the statement that writes the copy.
+func (x *fileErasure) copyTo(to string) string {
+	values := slicesx.Join(x.columns, ", ", func(name string) string { return x.newValue(name) + " AS " + name })
+	return fmt.Sprintf("COPY (SELECT %s FROM %s) TO %s (%s)", values, x.withPatch(), literal(to), x.Store.parquetOptions())
+}
+
+// compare returns an error unless the copy has each row of the file in its place, and differs from it exactly by the patch.
+func (x *fileErasure) compare(ctx context.Context, conn *sql.Conn, to string) error {
+	isChanged := slicesx.Join(x.columns, " OR ", func(name string) string { return "c." + name + " IS DISTINCT FROM f." + name })
+	isWrong := slicesx.Join(x.columns, " OR ", func(name string) string { return "c." + name + " IS DISTINCT FROM " + x.newValue(name) })
+	query := fmt.Sprintf("SELECT count(c.time), count(*) FILTER (%s), count(*) FILTER (%s) FROM %s POSITIONAL JOIN %s c",
+		isChanged, isWrong, x.withPatch(), withoutFolders(to))
+
+	var rows, changed, wrong int64
+	if err := conn.QueryRowContext(ctx, query).Scan(&rows, &changed, &wrong); err != nil {
+		return err
+	}
+	if rows != x.rows || changed != x.changed || wrong > 0 {
+		return fmt.Errorf("the copy has %d of %d rows, %d of %d changes, and %d wrong rows", rows, x.rows, changed, x.changed, wrong)
+	}
+	return nil
+}
