@@ -71,6 +71,7 @@ func (n *adminLayer) newAPI(pages http.Handler, transfers *transfer.Handler) *ad
 
 		Cluster:  clusterAdmin{n.cluster, n.listenerLayer},
 		Backups:  backups{n.clusterLayer},
+		Archive:  n.analytics,
 		Status:   n.Status,
 		Ready:    n.Ready,
 		Gatherer: n.registry,

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
@@ -79,7 +78,7 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 	if e.PixelID != "" {
 		object = "pixel"
 	}
-	out.Notes = append(out.sentences(variable, object), c.sealedNotes(time.Time{}, time.Time{})...)
+	out.Notes = append(out.sentences(variable, object), display.SealedErasureNotes(c.sealedMonths())...)
 	return &output[ErasurePreview]{Body: out}, nil
 }
 

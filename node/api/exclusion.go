@@ -197,7 +197,7 @@ func previewExclusion(c *Call, in *struct{ Body ExclusionBody }) (*output[Exclus
 	out := ExclusionPreview{Days: []ExcludedDay{}, Total: excludedCounts(found.Total()), Notes: display.ExclusionNotes(x, found)}
 	if x.CIDR == "" {
 		selected := judge.Selection(x)
-		out.Notes = append(out.Notes, c.sealedNotes(selected.From, selected.To)...)
+		out.Notes = append(out.Notes, display.SealedNotes(c.sealedMonths(), selected.From, selected.To)...)
 	}
 	for _, d := range found.Days {
 		out.Days = append(out.Days, ExcludedDay{d.Day.Format(time.DateOnly), excludedCounts(d)})
@@ -249,10 +249,10 @@ func (b *ExclusionBody) exclusion(c *Call, id string) (_ *catalog.Exclusion, err
 	return x, nil
 }
 
-// sealedNotes is [display.SealedNotes] for the cluster's archives.
-func (c *Call) sealedNotes(from, to time.Time) []string {
+// sealedMonths returns those of the cluster's archives.
+func (c *Call) sealedMonths() []string {
 	if c.api.opts.SealedMonths == nil {
 		return nil
 	}
-	return display.SealedNotes(c.api.opts.SealedMonths(c.Context()), from, to)
+	return c.api.opts.SealedMonths(c.Context())
 }

@@ -106,6 +106,8 @@ type grammar struct {
 	} `cmd:"" group:"node" help:"Manage databases that map IP addresses to countries and networks."`
 	Profile profileCommand `cmd:"" group:"node" help:"Save a CPU, memory or other profile of a node for go tool pprof."`
 
+	EraseSealed eraseSealedCommand `cmd:"" group:"node" help:"Apply erasures to the sealed months of a node's archive."`
+
 	Members membersCommand `cmd:"" group:"cluster" help:"List the nodes of the cluster."`
 	Drain   drainCommand   `cmd:"" group:"cluster" help:"Drain a node before maintenance: it reports not ready, but keeps serving."`
 	Leave   leaveCommand   `cmd:"" group:"cluster" help:"Stop a node and remove it from its cluster. It can rejoin later."`

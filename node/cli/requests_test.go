@@ -32,6 +32,8 @@ func TestRequestsOfCommands(t *testing.T) {
 		users         = `{"users":[{"name":"kim","email":"kim@example.org","password":true,"second_factor":true,"sessions":2},{"name":"lou","operator":true,"disabled":true}]}`
 		domains       = `{"results":[{"id":"d1","name":"a.test","owner":"acme"}],"name":"a.test","todo":"Add it.","records":[{"type":"TXT","name":"_t.a.test","value":"code"}]}`
 		notifications = "/v1/users/operator/notifications"
+		eraseSealed   = "POST /v1/archive/erase-sealed?progress=true "
+		erased        = `{"checked_files":3,"changed_files":2,"changed_events":7,"changed_months":["2025-01","2025-02"]}`
 		rocket        = "11111111-1111-4111-8111-111111111111"
 		withdrawal    = "POST /v1/releases/acme/" + rocket + `/withdrawals {"version":"1.2","reason":"bad"`
 		plan          = `{"previous":"1.1","files":["a.tgz"],"tags":["1.2"],"weekly_downloads":5,"continues":["caches"]}`
@@ -85,6 +87,10 @@ func TestRequestsOfCommands(t *testing.T) {
 		{args: "sql --owner acme --format csv", stdin: "from events", requests: `POST /v1/sql {"format":"csv","owner":"acme","query":"from events"}`},
 		{args: "profile mutex --for 7s --file -", requests: "GET /debug/pprof/mutex?seconds=7"},
 
+		{args: "erase-sealed", answer: erased, requests: eraseSealed + `{"confirm":false}`, output: "would change 7 events in 2 files of 2025-01 to 2025-02. Nothing was erased"},
+		{args: "erase-sealed --yes", answer: erased, requests: eraseSealed + `{"confirm":true}`, output: "erased variables from 7 events"},
+		{args: "erase-sealed --yes", answer: `{"skipped":["a is damaged"]}`, requests: eraseSealed + "…", output: "a is damaged", code: exitRefused},
+		{args: "erase-sealed --yes", answer: `{"unmerged_months":["2025-01"]}`, requests: eraseSealed + "…", output: "--statistics-only", code: exitRefused},
 		{args: "drain", requests: `POST /v1/cluster/drain {"off":false}`, output: "node drained"},
 		{args: "drain --off", requests: `POST /v1/cluster/drain {"off":true}`, output: "accepts new clients again"},
 		{args: "leave", requests: `POST /v1/cluster/leave {"force":false}`},

@@ -53,6 +53,14 @@ func SealedNotes(sealed []string, from, to time.Time) []string {
 	return []string{"This doesn't change the archive's sealed files of " + Months(missed) + "."}
 }
 
+// SealedErasureNotes is [SealedNotes] for an erasure, which an operator can apply to these months afterward.
+func SealedErasureNotes(sealed []string) []string {
+	if len(sealed) == 0 {
+		return nil
+	}
+	return []string{"This doesn't change the archive's sealed files of " + Months(sealed) + " until an operator runs `tallygate erase-sealed --yes`."}
+}
+
 const monthLayout = "2006-01"
 
 // Months returns some months such as 2026-03, which are in order, with the consecutive ones as ranges.

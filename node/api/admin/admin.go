@@ -51,6 +51,7 @@ type Options struct {
 
 	Cluster Cluster
 	Backups Backups
+	Archive Archive
 
 	Sealer Sealer // of stored passwords
 	Apt    *apt.Repositories
@@ -134,6 +135,7 @@ func New(opts Options) *API {
 	a.handleStream("GET /v1/explain", catalog.ScopeRead, a.explain)
 	a.handleStream("GET /debug/pprof/{name}", catalog.ScopeCluster, profile)
 	handle(a, "POST /v1/apt-keys", catalog.ScopeWrite, a.changeAptKeys)
+	a.handleStream("POST /v1/archive/erase-sealed", catalog.ScopeCluster, a.eraseSealed)
 	a.mountAddress()
 	a.mountCredentials()
 	a.mountCertificates()

@@ -70,43 +70,26 @@ func warnOfBackup(w http.ResponseWriter, text string) {
 	w.Header().Add("Warning", "299 - "+strconv.QuoteToASCII(text))
 }
 
-// backupHeartbeat is how often a client that asks for progress gets the status 102 while the statistics are
-// copied. Proxies end requests that are silent for a minute.
-const backupHeartbeat = 10 * time.Second
-
 // openStatistics waits for a copy of the statistics, and describes it in the response's header.
 func (a *API) openStatistics(w http.ResponseWriter, r *api.Call) (*peers.Copy, error) {
 	var statistics *peers.Copy
-	opened := make(chan error, 1)
-	go func() {
-		var err error
+	err := withHeartbeat(w, r, func() (err error) {
 		statistics, err = a.opts.Backups.OpenStatistics(r.Context())
-		opened <- err
-	}()
-
-	heartbeat := time.NewTicker(backupHeartbeat)
-	defer heartbeat.Stop()
-	for {
-		select {
-		case <-heartbeat.C:
-			if r.URL.Query().Get("progress") == "true" {
-				w.WriteHeader(http.StatusProcessing)
-			}
-		case err := <-opened:
-			if err != nil {
-				return nil, err
-			}
-			info, err := json.Marshal(statistics.CopyInfo)
-			if err != nil {
-				return nil, errors.Join(err, statistics.Close())
-			}
-			w.Header().Set(wire.BackupStatistics, base64.StdEncoding.EncodeToString(info))
-			for _, warning := range statistics.Warnings() {
-				warnOfBackup(w, warning)
-			}
-			return statistics, nil
-		}
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
+
+	info, err := json.Marshal(statistics.CopyInfo)
+	if err != nil {
+		return nil, errors.Join(err, statistics.Close())
+	}
+	w.Header().Set(wire.BackupStatistics, base64.StdEncoding.EncodeToString(info))
+	for _, warning := range statistics.Warnings() {
+		warnOfBackup(w, warning)
+	}
+	return statistics, nil
 }
 
 // backupStall is how long a client may take nothing. A store makes one copy at a time, so a reader that hangs
