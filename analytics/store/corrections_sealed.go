@@ -68,6 +68,7 @@ type fileErasure struct {
 
 	patched map[string]bool // columns that change in any row
 	changed int64           // rows
+	bytes   int64           // of all new values
 }
 
 // describe reads the columns of the file and the number of its rows.
@@ -155,6 +156,7 @@ func (x *fileErasure) eraseRow(r *Row) rowPatch {
 		if isText && c.value(r) != c.value(&before) {
 			patch[c.Name], _ = c.value(r).(string)
 			x.patched[c.Name] = true
+			x.bytes += int64(len(patch[c.Name]))
 		}
 	}
 
@@ -167,7 +169,10 @@ func (x *fileErasure) eraseRow(r *Row) rowPatch {
 // withPatch returns what follows FROM to read each row f of the file with its patch p.
 func (x *fileErasure) withPatch() string {
 	types := slicesx.Join(slices.Sorted(maps.Keys(x.patched)), ", ", func(name string) string { return literal(name) + ": 'VARCHAR'" })
-	patch := "read_json(" + literal(x.patch) + ", format = 'newline_delimited', hive_partitioning = false, columns = {" + types + "})"
+
+	// If most lines are empty objects, DuckDB would guess that each line is the value of a single column.
+	const options = "format = 'newline_delimited', records = true, auto_detect = false, hive_partitioning = false"
+	patch := "read_json(" + literal(x.patch) + ", " + options + ", columns = {" + types + "})"
 	return withoutFolders(x.from) + " f POSITIONAL JOIN " + patch + " p"
 }
 
@@ -194,12 +199,17 @@ func (x *fileErasure) copyTo(to string) string {
 func (x *fileErasure) compare(ctx context.Context, conn *sql.Conn, to string) error {
 	isChanged := slicesx.Join(x.columns, " OR ", func(name string) string { return "c." + name + " IS DISTINCT FROM f." + name })
 	isWrong := slicesx.Join(x.columns, " OR ", func(name string) string { return "c." + name + " IS DISTINCT FROM " + x.newValue(name) })
-	query := fmt.Sprintf("SELECT count(c.time), count(*) FILTER (%s), count(*) FILTER (%s) FROM %s POSITIONAL JOIN %s c",
-		isChanged, isWrong, x.withPatch(), withoutFolders(to))
+	size := slicesx.Join(slices.Sorted(maps.Keys(x.patched)), " + ", func(name string) string { return "coalesce(strlen(p." + name + "), 0)" })
+	query := fmt.Sprintf("SELECT count(c.time), count(*) FILTER (%s), count(*) FILTER (%s), sum(%s)::BIGINT FROM %s POSITIONAL JOIN %s c",
+		isChanged, isWrong, size, x.withPatch(), withoutFolders(to))
 
-	var rows, changed, wrong int64
-	if err := conn.QueryRowContext(ctx, query).Scan(&rows, &changed, &wrong); err != nil {
+	var rows, changed, wrong, bytes int64
+	if err := conn.QueryRowContext(ctx, query).Scan(&rows, &changed, &wrong, &bytes); err != nil {
 		return err
+	}
+
+	if bytes != x.bytes {
+		return fmt.Errorf("the copy has %d bytes of new values, not %d", bytes, x.bytes)
 	}
 	if rows != x.rows || changed != x.changed || wrong > 0 {
 		return fmt.Errorf("the copy has %d of %d rows, %d of %d changes, and %d wrong rows", rows, x.rows, changed, x.changed, wrong)

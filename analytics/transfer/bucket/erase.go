@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/status"
@@ -113,7 +114,7 @@ func (x *sealedErasure) eraseFile(ctx context.Context, name string, listed liste
 
 	original := filepath.Join(dir, filepath.FromSlash(monthDir(name)), "original.parquet")
 	got, err := x.download(ctx, name, original)
-	isDamaged := err == nil && listed.SHA256 != "" && got != listed
+	isDamaged := errors.Is(err, syscall.EIO) || err == nil && listed.SHA256 != "" && got != listed
 	if isDamaged || errors.Is(err, fs.ErrNotExist) {
 		x.result.Skipped = append(x.result.Skipped, name+" is missing or damaged; put an intact copy there")
 		return ctx.Err()

@@ -78,17 +78,19 @@ func TestFilesOfEachSchemaAreErasedLikeTheStore(t *testing.T) {
 	}
 }
 
-func TestAFullFileIsErasedWithLittleMemory(t *testing.T) {
+func TestFewRowsOfALargeFileAreErased(t *testing.T) {
+	rows := int64(1_000_000) // as a node with much more memory writes them
 	if testing.Short() {
-		t.Skip("rewrites a million rows")
+		rows = 5_000
 	}
+
 	h := newHistory(t, "n1", store.Options{})
 	h.personalDownload(daysAgo(2))
 	one := inSchema(t, h, event.Columns[len(event.Columns)-1].Since)
 
-	askFiles(t, `COPY (SELECT f.* REPLACE (i AS sequence, uuid()::BLOB AS id, repeat(md5(i::VARCHAR), 3) AS user_agent, if(i %% 10 = 0, 'p', 'q') AS package_id)
-		FROM read_parquet('%[1]s', hive_partitioning = false) f, range(1000000) r(i)) TO '%[1]s.full' (FORMAT parquet)`, one)
-	if changed, err := h.eraser().Erase(t.Context(), one+".full", one+".new"); changed != 100_000 || err != nil {
+	askFiles(t, `COPY (SELECT f.* REPLACE (i AS sequence, uuid()::BLOB AS id, repeat(md5(i::VARCHAR), 3) AS user_agent, if(i %% 50 = 0, 'p', 'q') AS package_id)
+		FROM read_parquet('%[1]s', hive_partitioning = false) f, range(%[2]d) r(i)) TO '%[1]s.full' (FORMAT parquet)`, one, rows)
+	if changed, err := h.eraser().Erase(t.Context(), one+".full", one+".new"); changed != rows/50 || err != nil {
 		t.Fatalf("%d rows changed, %v", changed, err)
 	}
 
