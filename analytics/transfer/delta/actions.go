@@ -6,12 +6,6 @@ import (
 	"time"
 )
 
-// The lowest versions of the protocol. Every reader has them.
-const (
-	readerVersion = 1
-	writerVersion = 2
-)
-
 // action is a line of a commit, or a row of a checkpoint. One field is set.
 type action struct {
 	CommitInfo *commitInfo `json:"commitInfo,omitempty"`
@@ -25,11 +19,6 @@ type commitInfo struct {
 	Timestamp int64  `json:"timestamp"` // all times are in milliseconds
 	Operation string `json:"operation"`
 	Engine    string `json:"engineInfo"`
-}
-
-type protocol struct {
-	Reader int `json:"minReaderVersion"`
-	Writer int `json:"minWriterVersion"`
 }
 
 type metadata struct {
@@ -61,7 +50,7 @@ type remove struct {
 	DataChange bool   `json:"dataChange"`
 }
 
-// checkpointColumns are the columns of a checkpoint. Readers expect txn and some other fields, although they are never set.
+// checkpointColumns are the columns of a checkpoint, besides the protocol. Readers expect txn and some other fields, although they are never set.
 var checkpointColumns = []Column{
 	{"txn", "STRUCT(appId VARCHAR, version BIGINT, lastUpdated BIGINT)"},
 	{"add", "STRUCT(path VARCHAR, partitionValues MAP(VARCHAR, VARCHAR), size BIGINT, modificationTime BIGINT, dataChange BOOLEAN, " +
@@ -69,7 +58,6 @@ var checkpointColumns = []Column{
 	{"remove", "STRUCT(path VARCHAR, deletionTimestamp BIGINT, dataChange BOOLEAN)"},
 	{"metaData", "STRUCT(id VARCHAR, name VARCHAR, description VARCHAR, format STRUCT(provider VARCHAR, options MAP(VARCHAR, VARCHAR)), " +
 		"schemaString VARCHAR, partitionColumns VARCHAR[], configuration MAP(VARCHAR, VARCHAR), createdTime BIGINT)"},
-	{"protocol", "STRUCT(minReaderVersion INTEGER, minWriterVersion INTEGER)"},
 }
 
 // Column is a column with its type in DuckDB, which writes the files.
@@ -78,18 +66,16 @@ type Column struct{ Name, Type string }
 // types has the protocol's names of the types that columns of a table may have.
 var types = map[string]any{
 	"VARCHAR": "string", "BLOB": "binary", "BOOLEAN": "boolean", "INTEGER": "integer", "BIGINT": "long", "DOUBLE": "double",
-
-	// The protocol's lowest version has only timestamps in UTC.
-	"TIMESTAMP": "timestamp",
+	"TIMESTAMP": "timestamp", // but see [protocol.typeOf]
 
 	"MAP(VARCHAR, VARCHAR)": map[string]any{"type": "map", "keyType": "string", "valueType": "string", "valueContainsNull": true},
 }
 
 // schemaText returns the schema of some columns. All may be NULL, which is what older files have in newer columns.
-func schemaText(columns []Column) string {
+func schemaText(columns []Column, p *protocol) string {
 	var fields []map[string]any
 	for _, c := range columns {
-		fields = append(fields, map[string]any{"name": c.Name, "type": types[c.Type], "nullable": true, "metadata": struct{}{}})
+		fields = append(fields, map[string]any{"name": c.Name, "type": p.typeOf(c), "nullable": true, "metadata": struct{}{}})
 	}
 	return jsonText(map[string]any{"type": "struct", "fields": fields})
 }
@@ -118,7 +104,7 @@ func (t *Table) newAdd(f File, now time.Time) *add {
 
 	stats := map[string]any{"numRecords": f.Rows}
 	if t.TimeColumn != "" {
-		// Statistics have only milliseconds, so the upper limit is rounded up.
+		// Statistics have only milliseconds, so the upper limit is rounded up. Without the Z, Trino 434 ignores them, also for timestamp_ntz.
 		const layout = "2006-01-02T15:04:05.000Z"
 		stats["minValues"] = map[string]string{t.TimeColumn: f.Oldest.UTC().Format(layout)}
 		stats["maxValues"] = map[string]string{t.TimeColumn: f.Newest.Add(time.Millisecond - 1).UTC().Format(layout)}

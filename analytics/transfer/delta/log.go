@@ -134,7 +134,8 @@ func (t *Table) checkpoint(ctx context.Context) error {
 		actions = append(actions, action{Remove: s.removed[path]})
 	}
 
-	content, err := Parquet(ctx, t.Scratch, checkpointColumns, actions)
+	columns := append(slices.Clone(checkpointColumns), s.protocol.checkpointColumn())
+	content, err := Parquet(ctx, t.Scratch, columns, actions)
 	if err == nil {
 		err = t.Folder.Replace(ctx, checkpointName(s.version), content)
 	}

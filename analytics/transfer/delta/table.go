@@ -1,7 +1,7 @@
 // Package delta keeps the log of a Delta Lake table, which tells Trino, Spark, ClickHouse and others which Parquet files
 // belong together. The caller writes and deletes these files.
 //
-// It follows https://github.com/delta-io/delta/blob/master/PROTOCOL.md at its lowest version, for one writer. The log is the
+// It follows https://github.com/delta-io/delta/blob/master/PROTOCOL.md for one writer. The log is the
 // only state, so a writer that was killed or replaced reads it and continues.
 package delta
 
@@ -84,7 +84,7 @@ func (t *Table) Load(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if p := known.protocol; p != nil && (p.Reader > readerVersion || p.Writer > writerVersion) {
+	if p := known.protocol; p != nil && !p.isSupported() {
 		return fmt.Errorf("%w: another program has raised the version of its protocol", ErrLog)
 	}
 
@@ -135,13 +135,15 @@ func (t *Table) Commit(ctx context.Context, files []File, now time.Time) error {
 
 // definition returns the actions that create the table or give it new columns.
 func (t *Table) definition(now time.Time) (actions []action) {
-	if t.state.protocol == nil {
-		actions = append(actions, action{Protocol: &protocol{Reader: readerVersion, Writer: writerVersion}})
+	p := t.state.protocol
+	if p == nil {
+		p = protocolFor(t.Columns)
+		actions = append(actions, action{Protocol: p})
 	}
 
 	m := metadata{
 		ID: uuid.NewString(), Created: now.UnixMilli(), Format: format{Provider: "parquet", Options: map[string]string{}},
-		Schema: schemaText(t.Columns), Partitions: append([]string{}, t.Partitions...), Configuration: map[string]string{},
+		Schema: schemaText(t.Columns, p), Partitions: append([]string{}, t.Partitions...), Configuration: map[string]string{},
 	}
 	if was := t.state.metadata; was != nil {
 		if was.Schema == m.Schema {

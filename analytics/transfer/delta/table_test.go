@@ -71,7 +71,8 @@ func TestACommitFollowsTheProtocol(t *testing.T) {
 		File{Path: "none.parquet"})
 
 	for _, want := range []string{
-		`{"protocol":{"minReaderVersion":1,"minWriterVersion":2}}`,
+		`{"protocol":{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["timestampNtz"],"writerFeatures":["timestampNtz"]}}`,
+		`\"type\":\"timestamp_ntz\"`,
 		`"partitionColumns":["owner"]`,
 		`{"add":{"path":"owner=a%2520b/1.parquet","partitionValues":{"owner":"a b"},"size":9,`,
 		`\"maxValues\":{\"time\":\"2026-11-01T00:00:00.002Z\"},\"minValues\":{\"time\":\"2026-11-01T00:00:00.000Z\"}`,
@@ -80,6 +81,19 @@ func TestACommitFollowsTheProtocol(t *testing.T) {
 		if got := string(m.files[commitName(0)]); !strings.Contains(got, want) {
 			t.Errorf("no %s in:\n%s", want, got)
 		}
+	}
+}
+
+func TestALogAtTheLowestProtocolKeepsItsTimestamps(t *testing.T) {
+	m := newMemory()
+	m.Replace(t.Context(), commitName(0), []byte(`{"protocol":{"minReaderVersion":1,"minWriterVersion":2}}`))
+	for i := range checkpointEvery {
+		commit(t, load(t, m), m.now, File{Path: fmt.Sprint(i)})
+	}
+	commit(t, load(t, m, Column{"sender", "VARCHAR"}), m.now)
+
+	if s := load(t, m).state; s.protocol.Reader != 1 || !strings.Contains(s.metadata.Schema, `"type":"timestamp"`) {
+		t.Errorf("after a checkpoint and a new column, the table has %+v and %s", s.protocol, s.metadata.Schema)
 	}
 }
 
@@ -138,6 +152,7 @@ func TestLogsThatCannotBeContinued(t *testing.T) {
 		"a gap":             {commitName(1): `{"commitInfo":{}}`},
 		"an empty commit":   {commitName(0): ""},
 		"a cut checkpoint":  {checkpointName(10): "PAR1…"},
+		"another feature":   {commitName(0): `{"protocol":{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["timestampNtz"],"writerFeatures":["timestampNtz","rowTracking"]}}`},
 		"a higher protocol": {commitName(0): `{"protocol":{"minReaderVersion":3,"minWriterVersion":7}}`},
 	} {
 		m := newMemory()

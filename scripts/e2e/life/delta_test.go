@@ -132,7 +132,7 @@ func (w *world) columnTypes(schema string) map[string]string {
 		if !isPrimitive {
 			name = "MAP(VARCHAR, VARCHAR)"
 		}
-		types[field.Name] = name
+		types[field.Name] = strings.TrimSuffix(name, "_ntz") // its TIMESTAMP has no zone
 	}
 	return types
 }
