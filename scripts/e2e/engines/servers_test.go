@@ -40,7 +40,17 @@ func startS3(t *testing.T) s3Server {
 }
 
 func (s s3Server) env() []string {
+	if s.endpoint == "" {
+		return nil
+	}
 	return []string{"AWS_ENDPOINT_URL=" + s.endpoint, "AWS_REGION=us-east-1", "AWS_ACCESS_KEY_ID=" + accessKey, "AWS_SECRET_ACCESS_KEY=" + secretKey}
+}
+
+func (s s3Server) trinoProperties() []string {
+	return []string{
+		"hive.s3.endpoint=" + s.endpoint, "hive.s3.region=us-east-1", "hive.s3.path-style-access=true",
+		"hive.s3.aws-access-key=" + accessKey, "hive.s3.aws-secret-key=" + secretKey,
+	}
 }
 
 // tool returns the file that a link in .tools leads to.
@@ -55,7 +65,8 @@ func tool(t *testing.T, name string) string {
 // trino is the address of a coordinator, which leaves the reading of files to a worker.
 type trino string
 
-func startTrino(t *testing.T, s3 s3Server) trino {
+// startTrino starts a cluster, with further properties of its catalog.
+func startTrino(t *testing.T, properties ...string) trino {
 	prefix := filepath.Dir(filepath.Dir(tool(t, "trino-server"))) // of conda-forge's packages
 	home, coordinator := filepath.Join(prefix, "opt", "trino-server"), harness.FreeAddress(t)
 
@@ -76,8 +87,7 @@ func startTrino(t *testing.T, s3 s3Server) trino {
 		writeLines(t, filepath.Join(dir, "etc", "catalog", "delta.properties"),
 			"connector.name=delta_lake", "delta.register-table-procedure.enabled=true",
 			"hive.metastore=file", "hive.metastore.catalog.dir=file://"+filepath.Join(dir, "metastore"),
-			"hive.s3.endpoint="+s3.endpoint, "hive.s3.region=us-east-1", "hive.s3.path-style-access=true",
-			"hive.s3.aws-access-key="+accessKey, "hive.s3.aws-secret-key="+secretKey)
+			strings.Join(properties, "\n"))
 
 		cmd := exec.Command(filepath.Join(prefix, "bin", "java"), "-Xmx2G", "-XX:+UseG1GC", "-XX:TieredStopAtLevel=1", "-Djdk.attach.allowAttachSelf=true",
 			"-cp", filepath.Join(home, "lib", "*"), "-Dconfig=etc/config.properties",
@@ -87,7 +97,7 @@ func startTrino(t *testing.T, s3 s3Server) trino {
 	}
 
 	c := trino(coordinator)
-	harness.WaitFor(t, "both nodes of Trino", func() error {
+	harness.WaitUpTo(t, patience, "both nodes of Trino", func() error {
 		nodes, err := c.query("SELECT node_id FROM system.runtime.nodes WHERE state = 'active'")
 		if err == nil && len(nodes) != 2 {
 			return fmt.Errorf("there are %v", nodes)

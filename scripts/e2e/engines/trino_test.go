@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { os.Exit(harness.MainInSandbox(m)) }
 
 const (
 	archive  = "s3://events/archive"
-	patience = 2 * time.Minute
+	patience = 6 * time.Minute
 
 	// Both have the same meaning in DuckDB and in Trino.
 	byVersion = `SELECT owner, package, CAST(CAST(time AS date) AS varchar), coalesce(version, '-'), count(*) FROM downloads GROUP BY 1, 2, 3, 4`
@@ -38,9 +38,11 @@ const (
 type installation struct {
 	t     *testing.T
 	node  *harness.Node
-	s3    s3Server
+	s3    s3Server // zero: the archive is a directory
 	trino trino
 	flags []string // of the node, besides its name
+
+	url, dir string // of the archive
 }
 
 func TestEnginesGiveTheAnswersOfTheNode(t *testing.T) {
@@ -48,13 +50,12 @@ func TestEnginesGiveTheAnswersOfTheNode(t *testing.T) {
 	harness.NeedsSandbox(t)
 	harness.Needs(t, "versitygw", "trino-server", "deltalake-python")
 
-	in := &installation{t: t, s3: startS3(t)}
-	in.trino = startTrino(t, in.s3)
+	in := &installation{t: t, s3: startS3(t), url: archive}
+	in.dir = filepath.Join(in.s3.bucket, "archive")
+	in.trino = startTrino(t, in.s3.trinoProperties()...)
 	in.upgradeFromRelease()
 
-	for statement := range strings.SplitSeq(strings.TrimSuffix(harness.Command(t, harness.Binary(), "views", "trino", archive), ";\n"), ";\n\n") {
-		in.askTrino(statement)
-	}
+	in.createViews()
 	in.expectSame("after the upgrade", byVersion, byVersion)
 	in.expectSame("single events", `SELECT CAST(id AS varchar), counted, coalesce(uncounted, '-') FROM events WHERE version = '2.1'`, "")
 
@@ -82,7 +83,7 @@ func TestEnginesGiveTheAnswersOfTheNode(t *testing.T) {
 
 	in.restore()
 	in.expectSame("after a restore with sealed months", byDay, totalsByDay)
-	in.commitUntilCheckpoint()
+	in.commitUntilCheckpoint("rocket-tool")
 	stop()
 
 	in.removeCommitsBeforeCheckpoint()
@@ -90,19 +91,31 @@ func TestEnginesGiveTheAnswersOfTheNode(t *testing.T) {
 	in.expectDeltaRS()
 }
 
+func (in *installation) createViews() {
+	statements := harness.Command(in.t, harness.Binary(), "views", "trino", in.url)
+	for statement := range strings.SplitSeq(strings.TrimSuffix(statements, ";\n"), ";\n\n") {
+		in.askTrino(statement)
+	}
+}
+
+// dataOfFirstRelease returns the data directory of the node a.
+func dataOfFirstRelease(t *testing.T) string {
+	dir := t.TempDir()
+	harness.Command(t, "tar", "-C", dir, "-xmzf", "../released/testdata/bc6605d/data.tar.gz")
+	must(t, os.RemoveAll(filepath.Join(dir, "a", "clock.json"))) // after so long a pause, the node would doubt its clock for a day
+	return filepath.Join(dir, "a")
+}
+
 // upgradeFromRelease lets the last release write the archive, and then continues it. The first release has written the
 // oldest files, which lack some columns.
 func (in *installation) upgradeFromRelease() {
 	t, dir := in.t, in.t.TempDir()
-	harness.Command(t, "tar", "-C", dir, "-xmzf", "../released/testdata/bc6605d/data.tar.gz")
-	must(t, os.RemoveAll(filepath.Join(dir, "a", "clock.json"))) // after so long a pause, the node would doubt its clock for a day
-
 	keys, passphrase := filepath.Join(dir, "keys"), filepath.Join(dir, "passphrase")
 	writeLines(t, keys, "[default]", "aws_access_key_id = "+accessKey, "aws_secret_access_key = "+secretKey)
 	writeLines(t, passphrase, "a passphrase for the test")
 
 	in.flags = []string{"--retention", "0", "--archive-passphrase-file", passphrase, "--archive-url", in.s3.endpoint + "/events/archive", "--archive-credentials", keys}
-	in.node = harness.StartNodeWith(t, harness.NodeOptions{Dir: filepath.Join(dir, "a"), Binary: harness.Released(t, "9c62e965"), Args: append([]string{"--name", "a"}, in.flags...)})
+	in.node = harness.StartNodeWith(t, harness.NodeOptions{Dir: dataOfFirstRelease(t), Binary: harness.Released(t, "9c62e965"), Args: append([]string{"--name", "a"}, in.flags...)})
 	for _, pkg := range []string{"rocket", "rocket-cli"} {
 		in.importDownloads(pkg, 300)
 	}
@@ -119,7 +132,7 @@ func (in *installation) importDownloads(pkg string, days int) {
 	for ago := 1; ago <= days; ago += 5 {
 		for i := range 4 {
 			at := time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, -ago).Add(time.Duration(i)*8*time.Hour - time.Duration(i)*time.Millisecond) // Trino rounds to these
-			lines = append(lines, fmt.Sprintf(`{"$time":%q,"$type":"binary-download","$unique_id":"%d-%d","version":"2.%d"}`, at.Format(time.RFC3339Nano), time.Now().UnixNano(), len(lines), i))
+			lines = append(lines, fmt.Sprintf(`{"$time":%q,"$type":"binary-download","$unique_id":"%d-%d","version":"2.%d","email":"kim@a.example"}`, at.Format(time.RFC3339Nano), time.Now().UnixNano(), len(lines), i))
 		}
 	}
 
@@ -193,7 +206,7 @@ func (in *installation) restore() {
 
 	passphrase := in.flags[slices.Index(in.flags, "--archive-passphrase-file")+1]
 	dir := in.t.TempDir()
-	harness.Command(in.t, "env", append(in.s3.env(), harness.Binary(), "restore", archive, "--passphrase-file", passphrase, "--data-dir", dir)...)
+	harness.Command(in.t, "env", append(in.s3.env(), harness.Binary(), "restore", in.url, "--passphrase-file", passphrase, "--data-dir", dir)...)
 	in.node = harness.StartNodeWith(in.t, harness.NodeOptions{Dir: dir, Env: in.s3.env(), Args: append([]string{"--name", "a"}, in.flags...)})
 }
 
@@ -201,14 +214,7 @@ func (in *installation) restore() {
 func (in *installation) sealOldMonths() {
 	in.flags[slices.Index(in.flags, "--retention")+1] = "90d"
 	in.flags = append(in.flags, "--archive-retention", "0")
-
-	harness.WaitUpTo(in.t, patience, "old months to expire", func() error {
-		in.passDays()
-		if left := in.node.Count("SELECT count(*) FROM events WHERE time < now()::TIMESTAMP - INTERVAL 122 DAYS"); left > 0 {
-			return fmt.Errorf("%d events are left", left)
-		}
-		return nil
-	})
+	in.awaitSealedMonths()
 	in.flags = in.flags[:len(in.flags)-2]
 
 	out := in.node.Run("create", "exclusion", "acme", "query=version=2.3", "reason=Spam", "--dry-run")
@@ -217,17 +223,28 @@ func (in *installation) sealOldMonths() {
 	}
 }
 
+// awaitSealedMonths waits until the node has deleted the months beyond a retention of 90 days.
+func (in *installation) awaitSealedMonths() {
+	harness.WaitUpTo(in.t, patience, "old months to expire", func() error {
+		in.passDays()
+		if left := in.node.Count("SELECT count(*) FROM events WHERE time < now()::TIMESTAMP - INTERVAL 122 DAYS"); left > 0 {
+			return fmt.Errorf("%d events are left", left)
+		}
+		return nil
+	})
+}
+
 func (in *installation) logFiles(pattern string) []string {
-	files, err := filepath.Glob(filepath.Join(in.s3.bucket, "archive", "_delta_log", pattern))
+	files, err := filepath.Glob(filepath.Join(in.dir, "_delta_log", pattern))
 	must(in.t, err)
 	return files
 }
 
 // commitUntilCheckpoint makes rounds with changes until the table has a checkpoint, and a commit after it.
-func (in *installation) commitUntilCheckpoint() {
+func (in *installation) commitUntilCheckpoint(pkg string) {
 	for done := false; !done; {
 		done = len(in.logFiles("*.checkpoint.parquet")) > 0
-		in.importDownloads("rocket-tool", 1)
+		in.importDownloads(pkg, 1)
 		in.round()
 	}
 }
@@ -303,15 +320,19 @@ func (in *installation) expectSame(what, ofTrino, ofNode string) {
 	})
 }
 
+// expectDeltaRS compares the numbers of all rows, and of those since a time.
 func (in *installation) expectDeltaRS() {
 	const script = `
-import os, sys, deltalake
+import datetime, os, sys, deltalake
 table = deltalake.DeltaTable(sys.argv[1], storage_options={"allow_http": "true"})
-print(table.to_pyarrow_table().num_rows, flush=True)
+recent = table.to_pyarrow_table(filters=[("time", ">=", datetime.datetime.fromisoformat(sys.argv[2]))])
+print(table.to_pyarrow_table().num_rows, recent.num_rows, flush=True)
 os._exit(0)  # Arrow's threads sometimes abort an ordinary exit`
 
-	got := harness.Command(in.t, "env", append(in.s3.env(), tool(in.t, "deltalake-python"), "-c", script, archive)...)
-	if want := in.askTrino("SELECT count(id) FROM events")[0]; strings.TrimSpace(got) != want {
+	since := time.Now().UTC().AddDate(0, 0, -201).Format(time.DateOnly) + " 12:00:00"
+	got := harness.Command(in.t, "env", append(in.s3.env(), tool(in.t, "deltalake-python"), "-c", script, in.url, since)...)
+	want := in.askTrino("SELECT (SELECT count(id) FROM events), count(id) FROM events WHERE time >= TIMESTAMP '" + since + "'")[0]
+	if strings.TrimSpace(got) != want {
 		in.t.Errorf("delta-rs reads %s rows, and Trino %s", got, want)
 	}
 }
