@@ -65,22 +65,36 @@ func (w *world) saveBackup(n *node, catalogOnly bool) backup {
 // archive keeps all rows from now on.
 func (w *world) archive(keepAll bool) bool {
 	n := w.anyAnalyticsNode()
-	if n.archive == nil {
-		n.archive = &archive{dir: w.newPath("archive"), sealed: map[int]event{}, months: map[string]bool{}, unsealed: map[int]bool{}}
-		w.must(os.Mkdir(n.archive.dir, 0o700))
-	}
+	w.giveArchive(n)
 	if keepAll {
 		n.keepAll, n.archive.keepsAll = true, true
 	}
 
 	w.letMonthsMove(n)
-	w.restart(n)
-	w.compareTable(n)
-
-	saved := w.copyArchive(n.archive)
-	b := backup{path: saved.dir, unlock: []string{"--passphrase-file", w.passphrase}, archive: saved, model: w.model.clone()}
-	w.archives = append(w.archives, b)
+	w.updateArchive(n)
+	w.archives = append(w.archives, w.asBackup(w.copyArchive(n.archive)))
 	return true
+}
+
+// giveArchive gives a node an archive from its next start on, unless it has one.
+func (w *world) giveArchive(n *node) {
+	if n.archive == nil {
+		n.archive = &archive{dir: w.newPath("archive"), sealed: map[int]event{}, months: map[string]bool{}, unsealed: map[int]bool{}}
+		w.must(os.Mkdir(n.archive.dir, 0o700))
+	}
+}
+
+// updateArchive brings a node's archive up to date, if it has one.
+func (w *world) updateArchive(n *node) {
+	if n.archive != nil {
+		w.restart(n)
+		w.compareTable(n)
+	}
+}
+
+// asBackup describes an archive that is up to date.
+func (w *world) asBackup(a *archive) backup {
+	return backup{path: a.dir, unlock: []string{"--passphrase-file", w.passphrase}, archive: a, model: w.model.clone()}
 }
 
 // letMonthsMove gives a node the chance to move old months to files, which it does after its start. It may
@@ -164,13 +178,16 @@ func (w *world) restoreStatistics(from []backup) bool {
 		return false
 	}
 
-	n := w.anyAnalyticsNode()
+	w.mergeBackup(w.anyAnalyticsNode(), b)
+	return true
+}
+
+func (w *world) mergeBackup(n *node, b backup) {
 	w.stop(n)
 	w.restoreOn(n, b, "--statistics-only")
 
 	w.model.merge(b.model)
 	w.compareTable(n)
-	return true
 }
 
 func (w *world) restoreOn(n *node, b backup, flags ...string) {

@@ -61,6 +61,21 @@ func (w *world) compare() {
 	}
 }
 
+// compareOwnStores is settle for the store of each node. One that knows that it lacks events passes queries on.
+func (w *world) compareOwnStores() {
+	w.settle()
+
+	for _, n := range filter(w.nodes, hasAnalytics) {
+		w.awaitStatus(n, "to have all events itself", func(s status) bool {
+			isCatchingUp := s.Recording.CatchUp.Lacks != "" || s.Recording.CatchUp.From != ""
+			return !isCatchingUp && s.Recording.Store.MissingFiles == 0
+		})
+	}
+	if len(w.nodes) > 1 {
+		w.compare()
+	}
+}
+
 // expectation is what a source should show.
 type expectation struct {
 	exact    figures

@@ -7,6 +7,9 @@
 // shares no code with them. After each step, SQL, reports and exports of every node must agree with the model.
 // So must the table in an archive, after each step that updates, restores or expires one; table_test.go says what may lag.
 //
+// Some steps are faults: a wrong retention, an old copy of a data directory, or a damaged file. They must lose no event that
+// had a second copy, once the problem's advice is followed. A run without flags leaves them out.
+//
 //	make life                          # 20 seeds of 40 steps
 //	make life SEED=7 STEPS=12          # the beginning of one sequence
 //	make life KINDS=import-log,undo    # only these kinds of steps
@@ -16,5 +19,5 @@
 // PATIENCE=20s shortens the wait for figures that stay wrong. The nodes' logs are in bin/_artifacts.
 //
 // To add a kind of step, write a method of world that changes both the nodes and the model, and list it in
-// kinds. It must take all its choices from world.random, and never from the order of a map.
+// kinds or faults. It must take all its choices from world.random, and never from the order of a map.
 package life

@@ -1,9 +1,7 @@
 package life
 
 import (
-	"errors"
 	"runtime"
-	"strings"
 	"time"
 )
 
@@ -20,30 +18,55 @@ const (
 // expire lets the days beyond the retention expire, by running a node with tomorrow's clock. The clock is right
 // again afterwards, so that nothing expires during other steps.
 func (w *world) expire() bool {
-	p, ok := pick(w, w.model.present())
-	canSetClock := runtime.GOARCH == "amd64"
+	n, p, ok := w.pickForExpiry()
+	if ok {
+		w.expireOn(n, p)
+	}
+	return ok
+}
+
+func (w *world) expireOn(n *node, p pkg) {
+	w.prepareExpiry(n, p)
+	w.passDay(n)
+	w.finishExpiry(n)
+}
+
+// canSetClock is whether the harness can run a node with another clock.
+const canSetClock = runtime.GOARCH == "amd64"
+
+// pickForExpiry chooses a node whose old days can expire, and a package for the oldest event.
+func (w *world) pickForExpiry() (n *node, p pkg, ok bool) {
+	p, ok = pick(w, w.model.present())
 	if !ok || !canSetClock {
-		return false
+		return nil, p, false
 	}
 
-	n := w.anyAnalyticsNode()
-	if w.sealAwaitsMerge(n) {
-		return false
-	}
+	n = w.anyAnalyticsNode()
+	return n, p, !w.sealAwaitsMerge(n)
+}
 
+// prepareExpiry leaves a node alone, with totals of all old days.
+func (w *world) prepareExpiry(n *node, p pkg) {
 	// A node with peers deletes nothing in its first hour of running time, which no clock shortens.
 	for _, other := range w.nodesBut(n) {
 		w.remove(other)
 	}
 	w.computeTotals(n, p)
 	w.rememberStates()
+}
 
+// passDay restarts a node with a clock by which its totals are older than a day.
+func (w *world) passDay(n *node) {
 	// Nodes rewrite files that are a day old or from the future. With the same clock as in an earlier step, those of
 	// that step would be neither. The clock can't get later each time, because nodes doubt a step of over 50 hours.
 	w.note("a day passes")
 	n.clockAhead = max(25*time.Hour, 48*time.Hour-time.Duration(w.daysPassed)*time.Hour)
 	w.daysPassed++
 	w.restart(n)
+}
+
+// finishExpiry waits until exactly the days beyond the usual retention have expired, and sets the clock right.
+func (w *world) finishExpiry(n *node) {
 	if n.archive != nil {
 		w.finishMonths(n)
 	}
@@ -62,7 +85,6 @@ func (w *world) expire() bool {
 	w.restart(n)
 	w.compareTable(n)
 	w.oldDay += step
-	return true
 }
 
 // computeTotals waits until all old days have totals. A restart ends the pause after late events. The node then
@@ -73,14 +95,6 @@ func (w *world) computeTotals(n *node, p pkg) {
 	n.debug = false
 
 	oldest := w.oldDay + 1
-	f := w.newFile(jsonLines, p)
-	w.appendLine(f, oldest)
-	w.importFile(n, f)
-
-	w.await("the totals of old days", func() error {
-		if !strings.Contains(n.Log(), w.date(oldest)+" to ") {
-			return errors.New("the log doesn't name the oldest day")
-		}
-		return nil
-	})
+	w.importDays(n, p, oldest)
+	w.awaitLog(n, "to compute the totals of old days", w.date(oldest)+" to ")
 }

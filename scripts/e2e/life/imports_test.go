@@ -24,6 +24,15 @@ func (w *world) importNew(format string) bool {
 	return true
 }
 
+// importDays imports a new file with a line for each of some days.
+func (w *world) importDays(n *node, p pkg, days ...int) {
+	f := w.newFile(jsonLines, p)
+	for _, day := range days {
+		w.appendLine(f, day)
+	}
+	w.importFile(n, f)
+}
+
 func (w *world) importAgain() bool {
 	f, ok := w.pickFile()
 	if ok {

@@ -85,6 +85,21 @@ var kinds = []kind{
 	{"restore-archive-statistics", 3, func(w *world) bool { return w.restoreStatistics(w.archives) }},
 }
 
+// faults are the kinds of steps in which an operator or a disk does one thing wrong. Each makes sure that the events have a
+// second copy, causes the fault, and follows the advice of the problem, if the nodes need help.
+var faults = []kind{
+	{"mistype-retention", 1, (*world).mistypeRetention},
+	{"mistype-archive-retention", 1, (*world).mistypeArchiveRetention},
+	{"forget-retention", 1, (*world).forgetRetention},
+	{"old-copy", 3, (*world).putOldCopyBack},
+	{"damage-month", 3, (*world).damageMonthFile},
+	{"damage-database", 2, (*world).damageDatabase},
+	{"damage-archive", 3, (*world).damageArchive},
+	{"damage-sealed", 1, (*world).damageSealedFile},
+}
+
+var allKinds = slices.Concat(kinds, faults)
+
 // stepsForAllKinds is the size of a run in which each kind must occur.
 const stepsForAllKinds = 800
 
@@ -163,18 +178,29 @@ func replay(t *testing.T, list string) {
 }
 
 func selectedKinds(t *testing.T) (selected []kind) {
-	if *onlyKinds == "" {
-		return kinds
+	if *onlyKinds == "" && isShortRun() {
+		return kinds // a fault takes many restarts
 	}
+	if *onlyKinds == "" {
+		return allKinds
+	}
+
 	for name := range strings.SplitSeq(*onlyKinds, ",") {
 		selected = append(selected, kindNamed(t, name))
 	}
 	return selected
 }
 
+// isShortRun reports whether no flag chooses the sequences, as in `make test`.
+func isShortRun() bool {
+	isChosen := false
+	flag.Visit(func(f *flag.Flag) { isChosen = isChosen || slices.Contains([]string{"seed", "seeds", "steps"}, f.Name) })
+	return !isChosen
+}
+
 func kindNamed(t *testing.T, name string) kind {
 	var names []string
-	for _, k := range kinds {
+	for _, k := range allKinds {
 		if k.name == name {
 			return k
 		}

@@ -24,6 +24,7 @@ type node struct {
 	join       string   // gossip address of another node; may be empty
 	archive    *archive // may be nil
 	keepAll    bool     // it has --archive-retention 0
+	retention  []string // flags
 	analytics  bool
 	debug      bool
 	clockAhead time.Duration
@@ -33,8 +34,13 @@ type node struct {
 type status struct {
 	Catalog   struct{ Version int }
 	Recording struct {
-		Salt  struct{ Local bool }
-		Store struct {
+		Salt    struct{ Local bool }
+		CatchUp struct{ Lacks, From string } `json:"catch_up"`
+		Store   struct {
+			Files        int
+			MissingFiles int `json:"missing_files"`
+			Retention    time.Duration
+
 			Bucket struct {
 				Updated    time.Time
 				Error      string
@@ -54,8 +60,9 @@ func (w *world) newNode() *node {
 	n.args = []string{
 		"--name", n.name, "--advertise", "127.0.0.1", "--gossip-listen", n.gossip,
 		"--cluster-listen", harness.FreeAddress(w.t), "--nats-listen", harness.FreeAddress(w.t),
-		"--trusted-proxies", "127.0.0.0/8", "--retention", fmt.Sprint(retentionDays, "d"),
+		"--trusted-proxies", "127.0.0.0/8",
 	}
+	n.retention = usualRetention
 	return n
 }
 
@@ -77,6 +84,7 @@ func (w *world) start(n *node) {
 	if n.keepAll {
 		args = append(args, "--archive-retention", "0")
 	}
+	args = append(args, n.retention...)
 
 	w.note("%s starts %v", n.name, args)
 	n.Node = harness.StartNodeWith(w.t, harness.NodeOptions{
@@ -123,8 +131,32 @@ func (w *world) anyAnalyticsNode() *node { return oneOf(w, filter(w.nodes, hasAn
 
 func hasAnalytics(n *node) bool { return n.analytics }
 
+// hasPeerStore reports whether another running node has analytics.
+func (w *world) hasPeerStore(n *node) bool { return slices.ContainsFunc(w.nodesBut(n), hasAnalytics) }
+
 func (w *world) nodesBut(n *node) []*node {
 	return filter(w.nodes, func(other *node) bool { return other != n })
+}
+
+func (w *world) statusOf(n *node) (s status) {
+	w.must(n.Call(http.MethodGet, "/v1/status", nil, &s))
+	return s
+}
+
+// awaitLog waits until a node has logged a line with all of some texts since its start.
+func (w *world) awaitLog(n *node, what string, texts ...string) {
+	w.await(n.name+" "+what, func() error {
+		for line := range strings.Lines(n.Log()) {
+			if containsAll(line, texts) {
+				return nil
+			}
+		}
+		return fmt.Errorf("its log has no line with %q", texts)
+	})
+}
+
+func containsAll(text string, parts []string) bool {
+	return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(text, part) })
 }
 
 func (w *world) awaitStatus(n *node, what string, reached func(status) bool) {
@@ -146,9 +178,7 @@ func (w *world) awaitCatalog() {
 	w.await("all nodes to have the same catalog", func() error {
 		var seen []int
 		for _, n := range w.nodes {
-			var s status
-			w.must(n.Call(http.MethodGet, "/v1/status", nil, &s))
-			seen = append(seen, s.Catalog.Version)
+			seen = append(seen, w.statusOf(n).Catalog.Version)
 		}
 		if slices.Min(seen) != slices.Max(seen) {
 			return fmt.Errorf("they have the versions %v", seen)
@@ -190,7 +220,7 @@ func (w *world) copyKey(from *node, to string) {
 
 // leave removes any node but the last one with analytics.
 func (w *world) leave() bool {
-	n, ok := pick(w, filter(w.nodes, func(n *node) bool { return slices.ContainsFunc(w.nodesBut(n), hasAnalytics) }))
+	n, ok := pick(w, filter(w.nodes, w.hasPeerStore))
 	if ok {
 		w.remove(n)
 	}

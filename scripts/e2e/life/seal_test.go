@@ -87,6 +87,27 @@ func (w *world) seal(a *archive) {
 	}
 }
 
+// nodeWithSeals returns a node whose archive has the only copy of some events. If there is none, it has one seal its old months.
+func (w *world) nodeWithSeals() (*node, bool) {
+	n, ok := pick(w, filter(w.nodes, func(n *node) bool { return n.sealsMonths() && len(n.archive.sealed) > 0 }))
+	if ok {
+		return n, true
+	}
+
+	n, p, ok := w.pickForExpiry()
+	mayAwaitMerge := ok && n.archive != nil && n.archive.hasEarlierFiles
+	if !ok || mayAwaitMerge {
+		return nil, false
+	}
+
+	w.giveArchive(n)
+	n.keepAll, n.archive.keepsAll = true, true
+	w.updateArchive(n)
+	w.expireOn(n, p)
+	w.settle()
+	return n, true
+}
+
 // isSealed reports whether the archive of a node has sealed the month of an event. Imports refuse it, even if a restore
 // has brought rows of its day back.
 func (w *world) isSealed(e event) bool {

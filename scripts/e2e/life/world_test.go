@@ -60,7 +60,7 @@ func newWorld(t *testing.T) *world {
 		states:     map[int][]event{},
 		oldDay:     firstOldDay,
 	}
-	t.Cleanup(w.printFailure)
+	t.Cleanup(w.printJournal)
 	w.passphrase = w.write("passphrase", []byte("seven lives of a gateway\n"))
 	w.start(w.newNode())
 
@@ -86,10 +86,15 @@ func (w *world) step(k kind, seed uint64) bool {
 		return false
 	}
 
+	w.settle()
+	return true
+}
+
+// settle ends a step, or a part of one that has changed the model.
+func (w *world) settle() {
 	w.model.trackMixedDays(len(filter(w.nodes, hasAnalytics)))
 	w.rememberStates()
 	w.compare()
-	return true
 }
 
 // finish compares once more when the spools are read. Surplus events of the last step may still have been there.
@@ -100,8 +105,9 @@ func (w *world) finish() {
 	w.compare()
 }
 
-func (w *world) printFailure() {
-	if w.t.Failed() {
+// printJournal prints what the steps of a failed or replayed sequence did.
+func (w *world) printJournal() {
+	if w.t.Failed() || *play != "" {
 		journal := strings.ReplaceAll(strings.Join(w.journal, "\n"), w.dir+"/", "")
 		w.t.Logf("the sequence:\n%s\n\nto repeat it: make life PLAY=%s", journal, strings.Join(w.played, ","))
 	}
