@@ -53,7 +53,10 @@ func (w *world) mistypeAmongPeers(n *node) {
 	if err == nil {
 		w.t.Fatalf("%s has left, although %s is about to delete the other copy of its events", peer.name, n.name)
 	}
-	w.note("%v", err)
+	isRefusal := strings.Contains(err.Error(), "last complete copy") || peer.sealsMonths() // that is a reason of its own
+	if !isRefusal {
+		w.t.Fatal(err)
+	}
 
 	w.cancelShortening(n, w.eventsInFiles())
 }
