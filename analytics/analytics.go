@@ -251,7 +251,7 @@ func Open(o Options) (_ *Analytics, err error) {
 			Catalog:     o.Archive.Catalog,
 			Salts:       a.salts.Backup,
 			Await:       a.awaitArchived,
-			Gaps:        managed.Gaps.List,
+			Gaps:        a.unproven,
 			Wake:        a.store.FileLost(),
 			OnRound:     o.Archive.OnRound,
 			Logger:      o.Logger,
@@ -308,6 +308,14 @@ func (a *Analytics) awaitArchived(ctx context.Context) status.Shortfall {
 		return status.Shortfall{}
 	}
 	return a.manager.BeginBackup(ctx, a.catchUp, a.caller).AwaitArchived(ctx)
+}
+
+// unproven implements [bucket.ArchiveOptions.Gaps].
+func (a *Analytics) unproven() []ingest.Gap {
+	if a.catchUp == nil {
+		return nil
+	}
+	return a.catchUp.Unproven()
 }
 
 // Enricher adds data derived from the source of a request. It is a routing.Enricher.

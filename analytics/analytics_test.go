@@ -142,6 +142,7 @@ func (n *node) paths() map[string]int { return n.rowsBy("path") }
 // rowsBy returns the number of rows for each value of a column.
 func (n *node) rowsBy(column string) map[string]int {
 	n.t.Helper()
+	until(n.t, "no copy is being installed", func() bool { return n.store.Err() == nil })
 	rows, err := n.store.QueryContext(context.Background(), `SELECT `+column+`::VARCHAR, count(*) FROM events GROUP BY ALL`)
 	if err != nil {
 		n.t.Fatal(err)

@@ -46,8 +46,13 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 			only.Events = s.Events
 		}
 	}
+
+	survey := peers.Survey
+	if only.Stored {
+		survey = peers.SurveyVerified
+	}
 	for a.readElsewhere() {
-		for _, other := range peers.Survey(ctx, a.caller, a.peers.Nodes(), a.self) {
+		for _, other := range survey(ctx, a.caller, a.peers.Nodes(), a.self) {
 			if longer := a.manager.Awaited(other.ID, other.Longer, a.self); longer == "" {
 				only.Batches = min(only.Batches, spooled.Unread(other.Positions))
 			} else {
@@ -105,7 +110,10 @@ func (a *Analytics) readElsewhere() bool {
 // also recorded with [peers.CatchUp.Vouch], which affects only later calls of HasAllOf. The result is false
 // if a third node has a longer retention than this one.
 func (a *Analytics) HasAllOf(ctx context.Context, node string) bool {
-	if a.catchUp == nil || a.catchUp.Lacks().Any() || a.manager.Awaited(a.self, nil, node) != "" || !a.catchUp.HasStoreOf(ctx, node) {
+	if a.catchUp == nil || a.catchUp.VerifyFiles(ctx) != nil {
+		return false
+	}
+	if a.catchUp.Lacks().Any() || a.manager.Awaited(a.self, nil, node) != "" || !a.catchUp.HasStoreOf(ctx, node) {
 		return false
 	}
 	for _, s := range a.manager.Streams() {

@@ -1,10 +1,13 @@
 package analytics
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -149,7 +152,7 @@ func TestStreamOfANodeThatIsDownIsNoCopy(t *testing.T) {
 func TestShorterRetentionOfAnotherNodeDeletesNothingHere(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
-	a, b, g := c.start("a", true), c.start("b", true, keepingDays(400)), c.start("g", false)
+	a, b, g := c.start("a", true, keepingDays(0)), c.start("b", true, keepingDays(400)), c.start("g", false)
 	old := g.putOld(500)
 	c.settled(a, b, g)
 	g.stop()
@@ -234,5 +237,30 @@ func TestDatabaseFromBeforeNoAnalyticsMayBeTheLastCopy(t *testing.T) {
 	a.stop()
 	if only := c.start("a", false, func(o *Options) { o.Dir = a.options.Dir }).LastCopy(t.Context()); !only.Unused {
 		t.Errorf("got %+v, want the unused database", only)
+	}
+}
+
+func TestAStoreWithUnnoticedDamageIsHealedBeforeItCountsAsACopy(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, b := c.start("a", true), c.start("b", true)
+	a.putOld(200)
+	c.settled(a, b)
+	if _, err := a.store.MoveMonth(t.Context(), time.Now().Add(time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+
+	name := filepath.Join(a.store.MonthFilesDir(), a.store.MonthFiles()[0].Path)
+	content, err := os.ReadFile(name)
+	if err == nil {
+		content[bytes.LastIndex(content, []byte("DuckDB"))] ^= 1 // reads still succeed
+		err = os.WriteFile(name, content, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if only := b.LastCopy(t.Context()); only != (LastCopy{}) || a.store.FilesLost() != 1 || a.paths()["/old"] != 1 {
+		t.Errorf("only b has %+v; a has noticed %d losses, and has %v", only, a.store.FilesLost(), a.paths())
 	}
 }

@@ -50,3 +50,18 @@ func TestAShorterRetentionIsAnnouncedAndCountsAtOnceForLeaving(t *testing.T) {
 		t.Errorf("a may leave, although b is about to delete its old event: %+v", only)
 	}
 }
+
+func TestACopyOfAShorterRetentionProvesNothingToTheArchive(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "b")
+	b := c.start("b", true, keepingDays(30))
+	b.mustPut("/x")
+	c.settled(b)
+	b.purge()
+
+	a := c.start("a", true)
+	c.whole([]*node{a}, "/x")
+	if len(a.unproven()) == 0 {
+		t.Error("the archive would take the copied positions for proof that a has all their events")
+	}
+}

@@ -121,8 +121,7 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 	var errs []error
 	var incomplete []copySource
 	for _, source := range b.sources {
-		lack, _ := Await(ctx, SettleTime, func() (Lack, error) { return b.compare(ctx, source), nil })
-		if lack.Any() {
+		if b.await(ctx, source).Any() {
 			incomplete = append(incomplete, source)
 			continue
 		}
@@ -161,6 +160,12 @@ func (b *Backup) AwaitArchived(ctx context.Context) status.Shortfall {
 		return b.compare(ctx, b.sources[own]).WithoutFiles(), nil // the archive keeps its copies of them
 	})
 	return b.shortfall(lack.String())
+}
+
+// await waits until a store has all the events, or gets no closer. It returns those that are still missing.
+func (b *Backup) await(ctx context.Context, source copySource) Lack {
+	lack, _ := Await(ctx, SettleTime, func() (Lack, error) { return b.compare(ctx, source), nil })
+	return lack
 }
 
 // compare returns which of the events a store lacks.
@@ -207,7 +212,11 @@ func (b *Backup) copyOf(ctx context.Context, source copySource, lacks string) (*
 
 	copied.Shortfall = b.shortfall(cmp.Or(lacks, copied.Lacks))
 	for _, p := range b.nodes {
-		if !p.gone() && b.keepsLonger(p.ID, source.id) {
+		switch {
+		case p.gone() || !b.keepsLonger(p.ID, source.id):
+		case p.Alive: // its store may be damaged, so this backup mustn't replace those that could heal it
+			copied.Lacks = cmp.Or(copied.Lacks, "the old events of node "+p.label()+", which keeps them longer but has no complete copy")
+		default:
 			copied.Longer = append(copied.Longer, p.label())
 		}
 	}

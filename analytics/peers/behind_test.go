@@ -29,7 +29,7 @@ func TestQueryOfAStoreThatStaysBehindFailsWithTheCause(t *testing.T) {
 func TestBackupWaitsForAsLongAsTheStoreMakesProgress(t *testing.T) {
 	const incarnation = "6f1d3c52-7b0e-4a39-9c55-0d2e8a41b7f3"
 	stream := RecordedStream{Node: "n1", Segments: []spool.Segment{{Incarnation: incarnation, First: 1}}, First: 1, Last: 300}
-	b := &Backup{nodes: []Peer{{ID: "n1", Name: "lima"}}, recorded: Recorded{Streams: []RecordedStream{stream}}}
+	b := &Backup{recorded: Recorded{nodes: []Peer{{ID: "n1", Name: "lima"}}, Streams: []RecordedStream{stream}}}
 
 	for stopsAt, want := range map[uint64]string{300: "", 280: "20 batches of events of node lima"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -39,7 +39,7 @@ func TestBackupWaitsForAsLongAsTheStoreMakesProgress(t *testing.T) {
 				return Coverage{Positions: []store.Position{{Node: "n1", Incarnation: incarnation, Sequence: read}}}, nil
 			}
 
-			lacks := b.await(t.Context(), copySource{coverage: oneEachSecond, lacks: func() string { return "" }})
+			lacks := b.await(t.Context(), copySource{coverage: oneEachSecond, lacks: func() Lack { return Lack{} }}).String()
 			if got, _, _ := strings.Cut(lacks, ","); got != want {
 				t.Errorf("a store that stops at %d lacks %q, want %q", stopsAt, got, want)
 			}

@@ -43,11 +43,15 @@ type CatchUp struct {
 	status      status.CatchUp
 	lastAnswers map[string]lastAnswer // by node
 	storeless   map[string]bool       // nodes that had no store when they were last heard of
+	unproven    []ingest.Gap          // see Unproven
 
 	surveyed   atomic.Bool // the store was compared with the others since the start
 	outOfReach atomic.Bool // at the last survey, another store had more of a stream that this node can't read
 
 	copies chan struct{} // capacity 1; held while another node copies this store
+
+	verifying chan struct{} // capacity 1; guards verified
+	verified  time.Time     // see VerifyFiles
 
 	// Used by Serve alone:
 	unknownSince map[string]time.Time   // when another store first had events of a node or incarnation that this one doesn't know
@@ -72,6 +76,7 @@ func NewCatchUp(o CatchUpOptions) *CatchUp {
 		lastAnswers:  map[string]lastAnswer{},
 		storeless:    map[string]bool{},
 		copies:       make(chan struct{}, 1),
+		verifying:    make(chan struct{}, 1),
 		unknownSince: map[string]time.Time{},
 		failed:       map[string]copyFailure{},
 		compared:     map[string]comparison{},

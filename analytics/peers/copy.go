@@ -115,6 +115,8 @@ func (c *CatchUp) installCopy(ctx context.Context, path string, theirs Coverage)
 		return errors.New("a file of old events was lost here during the merge")
 	}
 
+	c.noteUnproven(ours, theirs)
+
 	// The gaps must be right for either database: if the process ends in between, that causes another copy at worst.
 	gaps := commonGaps(ours, theirs)
 	if err := c.opts.Gaps.Set(append(ours.Gaps, gaps...)); err != nil {
@@ -185,6 +187,11 @@ func readHead(r io.Reader, head *copyHead) error {
 func (c *CatchUp) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
 		PathPositions: handle(func(ctx context.Context, q positionsRequest, _ io.Writer) (any, error) {
+			if q.Verifies {
+				if err := c.VerifyFiles(ctx); err != nil {
+					return nil, err
+				}
+			}
 			if q.Waits {
 				return c.awaitedCoverage(ctx)
 			}

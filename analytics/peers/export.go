@@ -53,7 +53,8 @@ func (r RemoteExports) Stored(ctx context.Context) (Coverage, error) {
 
 // positionsRequest asks for the [Coverage] of the store that answers other queries.
 type positionsRequest struct {
-	Waits bool `json:"waits,omitempty"` // see [CatchUp.awaitedCoverage]
+	Waits    bool `json:"waits,omitempty"`    // see [CatchUp.awaitedCoverage]
+	Verifies bool `json:"verifies,omitempty"` // see [CatchUp.VerifyFiles]; older versions ignore it
 }
 
 func (positionsRequest) path() string { return PathPositions }

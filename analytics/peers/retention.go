@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
@@ -150,5 +151,22 @@ func (c *CatchUp) awaitLastResort(ctx context.Context, from Other) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+	}
+}
+
+// Unproven returns the store's gaps, and the messages that it has passed since the start by copying a store with a shorter
+// retention. An archive that has these messages may have more of their events.
+func (c *CatchUp) Unproven() []ingest.Gap {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return append(c.opts.Gaps.List(), c.unproven...)
+}
+
+// noteUnproven is called before a copy is installed.
+func (c *CatchUp) noteUnproven(ours, theirs Coverage) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ours.keepsLonger(theirs) {
+		c.unproven = append(c.unproven, ours.missing(theirs)...)
 	}
 }

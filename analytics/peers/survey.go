@@ -19,7 +19,39 @@ type Other struct {
 const surveyTimeout = 10 * time.Second
 
 // Survey asks the live analytics nodes other than self what they have, and returns those that answer, nearest first.
-func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) (list []Other) {
+func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) []Other {
+	return survey(ctx, caller, nodes, self, positionsRequest{})
+}
+
+// SurveyVerified is [Survey] for a node whose store is to be given up. The others verify their month files first.
+func SurveyVerified(ctx context.Context, caller Caller, nodes []Peer, self string) []Other {
+	return survey(ctx, caller, nodes, self, positionsRequest{Verifies: true})
+}
+
+// verifiedFor is how long [CatchUp.VerifyFiles] relies on its last result.
+const verifiedFor = 10 * time.Minute
+
+// VerifyFiles verifies all month files, before the store counts as a copy of another one. That may take longer than
+// the caller waits, so it goes on for the caller's next attempt.
+func (c *CatchUp) VerifyFiles(ctx context.Context) error {
+	select {
+	case c.verifying <- struct{}{}:
+		defer func() { <-c.verifying }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if time.Since(c.verified) < verifiedFor {
+		return nil
+	}
+
+	err := c.opts.Store.VerifyFiles(context.WithoutCancel(ctx))
+	if err == nil {
+		c.verified = time.Now()
+	}
+	return err
+}
+
+func survey(ctx context.Context, caller Caller, nodes []Peer, self string, q positionsRequest) (list []Other) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 
@@ -29,7 +61,7 @@ func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) (list
 	var calls sync.WaitGroup
 	for i, p := range nearest {
 		calls.Go(func() {
-			answers[i], errs[i] = ask[Coverage](ctx, caller, p.ID, PathPositions, nil, io.Discard)
+			answers[i], errs[i] = ask[Coverage](ctx, caller, p.ID, PathPositions, q, io.Discard)
 		})
 	}
 	calls.Wait()

@@ -60,7 +60,7 @@ func Restore(dir string, reported, backup *time.Duration) (*time.Duration, error
 		return nil, nil
 	}
 
-	s.Node = wait{}
+	s.Node, s.Archive = wait{}, wait{}
 	return &s.InForce, s.write(dir)
 }
 

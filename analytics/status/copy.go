@@ -21,7 +21,7 @@ type Shortfall struct {
 	Lacks string   `json:"lacks,omitempty"` // events that its store was known to lack
 	Away  []string `json:"away,omitempty"`  // names of the nodes whose streams couldn't be reached
 
-	Longer []string `json:"longer,omitempty"` // names of the nodes that keep events longer, but couldn't be copied
+	Longer []string `json:"longer,omitempty"` // names of the nodes that keep events longer, but were down
 }
 
 // Warnings describes the shortfall to people.
@@ -33,7 +33,7 @@ func (s Shortfall) Warnings() (list []string) {
 		list = append(list, "the statistics may lack the latest events of nodes that couldn't be reached: "+strings.Join(s.Away, ", "))
 	}
 	if len(s.Longer) > 0 {
-		list = append(list, "the statistics may have only the totals of old days, because nodes with a longer --retention couldn't be copied: "+strings.Join(s.Longer, ", "))
+		list = append(list, "the statistics may have only the totals of old days, because nodes with a longer --retention were down: "+strings.Join(s.Longer, ", "))
 	}
 	return list
 }

@@ -53,7 +53,7 @@ func (e FileEraser) Erase(ctx context.Context, from, to string) (changed int64, 
 		}
 		return x.compare(ctx, conn, to)
 	}
-	return x.changed, s.inBulk(ctx, func() error { return s.read(ctx, write) })
+	return x.changed, s.readWith(ctx, needsBulkQuery, write)
 }
 
 // fileErasure is the work on one file.

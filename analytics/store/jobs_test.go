@@ -69,6 +69,10 @@ func TestEachPairOfJobsEndsWithTheRightFigures(t *testing.T) {
 			t.Run(first.name+" and "+second.name, func(t *testing.T) {
 				dir := filepath.Join(t.TempDir(), "store")
 				succeed(t, os.CopyFS(dir, os.DirFS(template)))
+				if second.name == closing.name { // a bubble can't tell that closing waits
+					runPair(t, dir, first, second)
+					return
+				}
 				synctest.Test(t, func(t *testing.T) { runPair(t, dir, first, second) })
 			})
 		}
@@ -90,8 +94,14 @@ func runPair(t *testing.T, dir string, first, second testJob) {
 	var firstErr, secondErr error
 	both.Go(func() { firstErr = first.run(t.Context(), s) })
 	<-halfDone
+	stopsWriter := len(s.mu) > 0
 	both.Go(func() { secondErr = second.run(t.Context(), s) })
-	synctest.Wait()
+	switch {
+	case second.name != closing.name:
+		synctest.Wait()
+	case !stopsWriter:
+		<-(*s.instanceCtx.Load()).Done()
+	}
 	close(proceed)
 	both.Wait()
 

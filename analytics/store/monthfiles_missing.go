@@ -27,6 +27,8 @@ func (s *Store) missingFiles() []file {
 	return s.filesWhere(func(f file) bool { return f.missing || fileSize(s.fileName(f.path)) != f.bytes })
 }
 
+func (s *Store) allFiles() []file { return s.filesWhere(func(file) bool { return true }) }
+
 func (s *Store) filesWhere(matches func(file) bool) (list []file) {
 	set := s.monthFiles.Load()
 	if set == nil {

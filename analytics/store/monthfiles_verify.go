@@ -89,7 +89,7 @@ func (s *Store) checkBeforeRewrite(ctx context.Context, files ...file) error {
 
 // VerifyFiles verifies all month files. Afterwards, exactly the damaged ones count as missing.
 func (s *Store) VerifyFiles(ctx context.Context) error {
-	return s.verify(ctx, s.filesWhere(func(file) bool { return true }), !s.opts.HasArchive)
+	return s.verify(ctx, s.allFiles(), !s.opts.HasArchive)
 }
 
 // VerifyFile is [Store.VerifyFiles] for one file. If that is from before checksums, it takes the one that an archive
@@ -161,29 +161,25 @@ func (s *Store) recordChecksum(ctx context.Context, path, sum string) error {
 
 // HealFile replaces a missing month file by the copy that fetch writes. If the copy isn't intact, it returns [ErrDamaged]
 // and changes nothing.
-func (s *Store) HealFile(ctx context.Context, path string, fetch func(io.Writer) error) error {
+func (s *Store) HealFile(ctx context.Context, path string, fetch func(io.Writer) error) (err error) {
 	copied, isRecorded := s.monthFiles.Load().files[path]
 	if !isRecorded {
 		return nil
 	}
 
-	// A move may remove folders that are still empty.
-	err := s.admit(ctx, needsRewrite, func() (err error) {
-		copied.path, err = s.newPath(copied)
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, s.deleteFiles([]file{copied})) }()
-
-		if err := s.fetchFile(ctx, copied, fetch); err != nil {
-			return err
-		}
-		if err := os.Rename(s.fileName(copied.path), s.fileName(path)); err != nil {
-			return err
-		}
-		return durable.SyncDir(filepath.Dir(s.fileName(path)))
-	})
+	copied.path, err = s.newPath(copied)
 	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.deleteFiles([]file{copied})) }()
+
+	if err := s.fetchFile(ctx, copied, fetch); err != nil {
+		return err
+	}
+	if err := os.Rename(s.fileName(copied.path), s.fileName(path)); err != nil {
+		return err
+	}
+	if err := durable.SyncDir(filepath.Dir(s.fileName(path))); err != nil {
 		return err
 	}
 	return s.VerifyFile(ctx, path, "")

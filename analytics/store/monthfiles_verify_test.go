@@ -151,3 +151,16 @@ func TestEachFileIsVerifiedWithinAMonth(t *testing.T) {
 		}
 	}
 }
+
+func TestADamagedFileThatNoBackupReplacesIsNotGivenUp(t *testing.T) {
+	s, emptyBackup := openWithMonthFiles(t, Options{}, 1), open(t, Options{})
+	path, _ := damageFile(t, s, "a bit that DuckDB doesn't notice")
+	mustClose(t, s)
+	mustClose(t, emptyBackup)
+
+	succeed(t, AddTo(t.Context(), s.opts, emptyBackup.opts.Dir))
+	loss, err := GivenUp(t.Context(), s.opts, emptyBackup.opts.Dir)
+	if err != nil || !slices.Equal(loss.Files, []string{s.fileName(path)}) {
+		t.Errorf("got %+v, %v", loss, err)
+	}
+}

@@ -135,6 +135,9 @@ func (s *Store) writeFile(ctx context.Context, conn *sql.Conn, f file, from repo
 	if err != nil {
 		return f, err
 	}
+	if err := run(ctx, conn, readAllOf(name, f.version)); err != nil { // before its rows are deleted elsewhere
+		return f, err
+	}
 	f.sum, err = checksumOf(name)
 	if err != nil {
 		return f, err

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/judge"
@@ -27,7 +28,7 @@ func withStore(ctx context.Context, o Options, f func(*Store) error) error {
 	}
 
 	if s.Err() != nil {
-		_ = s.VerifyFiles(ctx) // one of them may keep a healthy database closed
+		_ = s.verify(ctx, s.allFiles(), false) // one of them may keep a healthy database closed
 	}
 	err = s.Err()
 	if err == nil {
@@ -56,11 +57,10 @@ func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.
 func AddTo(ctx context.Context, o Options, other string) error {
 	// Within a retention, or while rows are held for an archive, a merge would prefer rows to greater totals.
 	o.Retention = time.Nanosecond
-	o.HasArchive = true // if it has one, files without a checksum are to take that of the archive
 
 	isReadable := false
 	err := withStore(ctx, o, func(s *Store) error {
-		if err := s.VerifyFiles(ctx); err != nil {
+		if err := s.verify(ctx, s.allFiles(), false); err != nil {
 			return err
 		}
 		if _, err := s.Hash(ctx); err != nil { // reads every row
@@ -96,30 +96,27 @@ type Loss struct {
 	// Events counts them by months such as 2026-03. That is a minimum: it compares numbers of rows, and skips months with
 	// expired days in either store.
 	Events map[string]int64
-	// Damaged are the locations of the files that still exist, and may be the only copy of some events.
-	Damaged []string
+	// Files are the locations of month files that may be the only copy of some events: damaged ones, and all of a
+	// month in which the other store's totals have won because of the missing rows.
+	Files []string
 }
 
 // GivenUp returns what the other store lacks of the missing files in o.Dir after [AddTo].
 func GivenUp(ctx context.Context, o Options, other string) (loss Loss, err error) {
 	var expected map[ownerMonth]int64
-	damaged := map[ownerMonth][]string{}
+	var files []file
+	var locate func(path string) string
 	err = withStore(ctx, o, func(s *Store) (err error) {
-		for _, f := range s.missingFiles() {
-			p, name := ownerMonth{f.owner, f.month}, s.fileName(f.path)
-			if fileSize(name) > 0 {
-				damaged[p] = append(damaged[p], name)
-			}
-		}
-
+		files, locate = s.allFiles(), s.fileName
 		expected, err = s.expectedRows(ctx)
 		return err
 	})
-	if err != nil || len(expected)+len(damaged) == 0 {
+	if err != nil || !slices.ContainsFunc(files, func(f file) bool { return f.missing }) {
 		return loss, err
 	}
 
 	loss.Events = map[string]int64{}
+	isReplaced, lostToTotals := map[ownerMonth]bool{}, map[int64]bool{}
 	o.Dir = other
 	err = withStore(ctx, o, func(s *Store) error {
 		for p, want := range expected {
@@ -128,16 +125,21 @@ func GivenUp(ctx context.Context, o Options, other string) (loss Loss, err error
 			case err != nil:
 				return err
 			case got >= want:
-				delete(damaged, p)
-			case !s.hasExpiredDays(p.month):
+				isReplaced[p] = true
+			case s.hasExpiredDays(p.month):
+				lostToTotals[p.month] = true
+			default:
 				loss.Events[monthName(p.month)] += want - got
 			}
 		}
 		return nil
 	})
 
-	for _, names := range damaged {
-		loss.Damaged = append(loss.Damaged, names...)
+	for _, f := range files {
+		isOnlyCopy := lostToTotals[f.month] || (f.missing && !isReplaced[ownerMonth{f.owner, f.month}])
+		if isOnlyCopy && fileSize(locate(f.path)) > 0 {
+			loss.Files = append(loss.Files, locate(f.path))
+		}
 	}
 	return loss, err
 }

@@ -140,7 +140,7 @@ func (s *Store) readWith(ctx context.Context, n needs, f func(conn *sql.Conn) er
 
 	err := s.admit(ctx, n, func() error { return report.ReadOnly(ctx, s, f) })
 	if err != nil {
-		return fmt.Errorf("read recent events: %w", errors.Join(context.Cause(ctx), err))
+		return fmt.Errorf("read events: %w", errors.Join(context.Cause(ctx), err))
 	}
 	return nil
 }

@@ -150,7 +150,7 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 			month, display.Plural(r.GivenUp[month], "event", "events"))
 	}
 	if r.DamagedFiles != "" {
-		note("damaged month files may have events that the backup lacks, so they were moved to %s", r.DamagedFiles)
+		note("the files of damaged months may have events that the backup lacks, so they were moved to %s", r.DamagedFiles)
 	}
 	for _, correction := range r.Corrections {
 		note("%s", correction)

@@ -138,7 +138,7 @@ func startYearNode(t *testing.T) *harness.Node {
 	n.Stop()
 	changeDatabase(t, n, `UPDATE rolled_days SET built = built - INTERVAL 2 DAYS`)
 
-	restartWith(n, yearRetention)
+	restartWith(n, yearRetention, "--retention-delay=0")
 	first := time.Now().UTC().AddDate(0, 0, -keptDays)
 	const inFiles = `SELECT count(DISTINCT date_trunc('month', time))::INTEGER FROM events WHERE time >= '%s' AND time < date_trunc('month', now()::TIMESTAMP) - INTERVAL 2 MONTHS`
 	months := n.Count(inFiles, first.Format(time.DateOnly))

@@ -79,7 +79,7 @@ type ArchiveOptions struct {
 
 	// Await waits until the store has the events that were acknowledged by now, and returns what it still lacks. It may be nil.
 	Await func(ctx context.Context) status.Shortfall
-	// Gaps returns the parts of streams that the store has skipped. It may be nil.
+	// Gaps returns the parts of streams that the store has skipped, or can't prove to have. It may be nil.
 	Gaps func() []ingest.Gap
 	// Wake begins a round early. It may be nil.
 	Wake <-chan struct{}
@@ -224,7 +224,7 @@ func (a *Archive) runRound(ctx context.Context) (*round, error) {
 		if next.Retention = nil; r.keepsLonger() {
 			next.Retention = new(r.retention())
 		}
-	case isFailure(err):
+	case isFailure(err) && ctx.Err() == nil:
 		next.Error = err.Error()
 		a.metrics.failures.Inc()
 	}

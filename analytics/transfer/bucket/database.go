@@ -27,6 +27,9 @@ func DatabaseID(dir, database string) (string, error) {
 	switch {
 	case err == nil:
 		id, err := os.ReadFile(filepath.Join(dir, idFile))
+		if err == nil && !validID.Match(id) { // a restore would refuse the names of its files
+			return NewDatabaseID(dir)
+		}
 		if err == nil {
 			return string(id), nil
 		}
@@ -54,6 +57,8 @@ func NewDatabaseID(dir string) (string, error) {
 	}
 	return id, nil
 }
+
+var validID = regexp.MustCompile(`^[0-9a-f]{8}$`)
 
 // idFile is next to the database.
 const idFile = "database.id"

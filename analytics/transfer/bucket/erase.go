@@ -190,3 +190,12 @@ func (r *round) monthsBesides(erasable map[string]listedFile) (months []string) 
 	slices.Sort(months)
 	return slices.Compact(months)
 }
+
+func describeFile(local string) (listedFile, error) {
+	f, err := os.Open(local)
+	if err != nil {
+		return listedFile{}, err
+	}
+	defer f.Close()
+	return describe(copyOf(f))
+}

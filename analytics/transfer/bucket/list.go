@@ -24,10 +24,9 @@ const (
 	restoreDir = "_restore/"
 	// listFile names the files of the archive. It is compressed, because gzip has a checksum.
 	listFile = restoreDir + "files.json.gz"
-	// listFormat increases if earlier versions would restore an archive wrongly.
-	listFormat = 1
-	// sealedListFormat is that of an archive that keeps months longer than its node. Earlier versions would delete them.
-	sealedListFormat = 2
+	// listFormat increases if earlier versions would restore an archive wrongly, or destroy a part of it. Those of format 1
+	// would delete sealed months, and those of format 2 would overwrite newer files after a return to an old data directory.
+	listFormat = 3
 )
 
 // The names of the files that a list can have.
@@ -66,6 +65,7 @@ type fileList struct {
 	Catalog        string    `json:"catalog,omitempty"`
 	CatalogTime    time.Time `json:"catalog_time,omitzero"`
 	CatalogVersion uint64    `json:"catalog_version,omitempty"`
+	CatalogDigest  string    `json:"catalog_digest,omitempty"`
 
 	Files map[string]listedFile `json:"files"`
 
@@ -109,8 +109,8 @@ func readList(ctx context.Context, from Destination) (*fileList, error) {
 	if err != nil {
 		return nil, err
 	}
-	if list.Format > sealedListFormat {
-		return nil, fmt.Errorf("%w: it has format %d, but this version reads up to %d; install a newer version", ErrFormat, list.Format, sealedListFormat)
+	if list.Format > listFormat {
+		return nil, fmt.Errorf("%w: it has format %d, but this version reads up to %d; install a newer version", ErrFormat, list.Format, listFormat)
 	}
 
 	// A restore makes paths of the names.

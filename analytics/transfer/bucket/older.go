@@ -63,6 +63,7 @@ func (r *round) yieldToNewerFiles(ctx context.Context) error {
 		return err
 	}
 	r.opts.Database, r.suffix = id, "-"+id
+	r.wentBack = true
 	clear(r.known)
 	r.log.Warn("the event database is older than its archive, which keeps the newer files; merge them with `tallygate restore --statistics-only`")
 	return nil
@@ -102,9 +103,11 @@ func (r *round) noteReach(ctx context.Context, list *fileList) error {
 }
 
 // keepNewerCatalog copies the archive's catalog to another name, before that of an older version replaces it.
-func (r *round) keepNewerCatalog(ctx context.Context, name string, version uint64) error {
+func (r *round) keepNewerCatalog(ctx context.Context, name string, own CatalogState) error {
 	_, exists := r.present[name]
-	if !exists || r.earlier.Catalog != name || r.earlier.CatalogVersion <= version {
+	differs := exists && r.earlier.Catalog == name && r.earlier.CatalogDigest != own.Digest
+	mayHaveMore := r.earlier.CatalogVersion >= own.Version || r.wentBack // the old catalog may have been changed since
+	if !differs || !mayHaveMore {
 		return nil
 	}
 

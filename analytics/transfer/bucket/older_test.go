@@ -3,6 +3,8 @@ package bucket
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -95,5 +97,15 @@ func TestANewerCatalogIsKeptUnderAnotherName(t *testing.T) {
 	}
 	if kept != "version 7 for long enough" {
 		t.Errorf("kept: %q", kept)
+	}
+}
+
+func TestADamagedIDIsReplaced(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, store.DatabaseFile), nil, 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, idFile), []byte("01x3abcd"), 0o600))
+
+	if id, err := DatabaseID(dir, store.DatabaseFile); err != nil || !validID.MatchString(id) {
+		t.Errorf("got %q, %v", id, err)
 	}
 }

@@ -37,6 +37,7 @@ type round struct {
 	list       fileList
 
 	storeErr error // why the store may not be copied now
+	wentBack bool  // the database has taken a new ID in this round
 	verifies bool  // a part of the files has its turn
 
 	positions       []store.Position // of the store, before any file was written

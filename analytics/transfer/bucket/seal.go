@@ -234,9 +234,6 @@ func (r *round) saveSeals(ctx context.Context) error {
 	r.savedSeals = r.seals
 	r.savedSeals.Months = maps.Clone(r.seals.Months)
 	r.list.Seals, r.list.Format = r.savedSeals, listFormat
-	if r.seals.Months != nil || r.keepsLonger() {
-		r.list.Format = sealedListFormat
-	}
 	return nil
 }
 

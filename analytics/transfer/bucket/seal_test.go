@@ -73,7 +73,7 @@ func TestArchiveKeepsTheMonthsThatTheNodeDeletes(t *testing.T) {
 		t.Errorf("the month of %v hasn't expired as a whole", first)
 	}
 
-	if list, err := readList(t.Context(), to); err != nil || list.Format <= listFormat {
+	if list, err := readList(t.Context(), to); err != nil || list.Format < 2 {
 		t.Errorf("earlier versions would use the list %+v, %v", list, err)
 	}
 }
@@ -274,6 +274,7 @@ func TestOnlyIntactFilesAreSealed(t *testing.T) {
 
 	zeroMonth(t, dir, daysAgo(200))
 	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
+	a.verified = a.opts.Now() // it isn't the file's turn
 	must(t, a.Sync(t.Context()))
 	if got := rowsOf(t, h.Store); got != "2 3" || !strings.Contains(a.Status().TableError, "wrong checksum") {
 		t.Errorf("the node has %q, and the archive %+v", got, a.Status())

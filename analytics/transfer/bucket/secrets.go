@@ -82,7 +82,7 @@ func (r *round) hasSecret(name, digest string) bool {
 func (r *round) copyCatalog(ctx context.Context, state CatalogState) error {
 	name := catalogPrefix + state.Cluster + catalogSuffix
 	if !r.hasSecret(name, state.Digest) {
-		if err := r.keepNewerCatalog(ctx, name, state.Version); err != nil {
+		if err := r.keepNewerCatalog(ctx, name, state); err != nil {
 			return err
 		}
 
@@ -94,7 +94,7 @@ func (r *round) copyCatalog(ctx context.Context, state CatalogState) error {
 	}
 
 	r.list.Catalog, r.list.CatalogTime = name, r.began.UTC()
-	r.list.CatalogVersion = state.Version
+	r.list.CatalogVersion, r.list.CatalogDigest = state.Version, state.Digest
 	return nil
 }
 

@@ -41,6 +41,7 @@ func (r *round) verifyFiles(ctx context.Context) error {
 			continue
 		}
 
+		r.verifyCopy(ctx, name, expected[name])
 		err := r.verifyFile(ctx, name, expected[name])
 		switch {
 		case err == nil || errors.Is(err, errChecksum):
@@ -82,6 +83,19 @@ func (r *round) verifyFile(ctx context.Context, name string, want listedFile) er
 	r.present[name] = damagedObject
 	r.list.Damaged = append(r.list.Damaged, name)
 	return fmt.Errorf("%s %w", name, errChecksum)
+}
+
+// verifyCopy reads the table's copy of a day back, if there is one. The round writes it again unless it is intact.
+func (r *round) verifyCopy(ctx context.Context, day string, want listedFile) {
+	name := copyName(day, want)
+	if _, exists := r.copies[name]; !exists {
+		return
+	}
+
+	got, _ := describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, name, w) })
+	if got != want {
+		r.copies[name] = damagedObject
+	}
 }
 
 // healMonth gives the store a month file back, if the archive has an intact copy. An earlier database may have written that.

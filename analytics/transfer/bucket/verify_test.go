@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // flipBit damages a file without changing its size, and returns its new content. A second call repairs it.
@@ -46,7 +47,7 @@ func TestStoreAndArchiveHealEachOther(t *testing.T) {
 	// Neither replaces the other, even if the store hasn't noticed yet.
 	damaged := map[string][]byte{local: flipBit(t, local, 20), archived: flipBit(t, archived, 30)}
 	a := newArchive(t, to, "n1", h, 0)
-	syncAt(t, a, 0)
+	must(t, a.Sync(t.Context()))
 	if !h.Partial() || !strings.Contains(a.Status().Error, path) {
 		t.Errorf("with both damaged: %+v", a.Status())
 	}
@@ -64,8 +65,9 @@ func TestADamagedSealedFileIsReportedUntilItIsPutBack(t *testing.T) {
 	name := a.sealed[daysAgo(400).Format(monthLayout)].Files[0].Name
 
 	flipBit(t, filepath.Join(dir, name), 20)
+	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace + 2*oneDay) }
 	for range 2 {
-		syncAt(t, a, afterGrace+2*oneDay)
+		must(t, a.Sync(t.Context()))
 		if !strings.Contains(a.Status().Error, name) {
 			t.Errorf("the file isn't named: %+v", a.Status())
 		}
@@ -76,4 +78,18 @@ func TestADamagedSealedFileIsReportedUntilItIsPutBack(t *testing.T) {
 	if a.Status().Error != "" {
 		t.Errorf("afterwards: %+v", a.Status())
 	}
+}
+
+func TestADamagedDayOfTheTableIsWrittenAgain(t *testing.T) {
+	h := historyUpTo(t, 1)
+	to, dir := newDirectory(t)
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+
+	copies, err := to.List(t.Context(), daysDir)
+	must(t, err)
+	for name, object := range copies {
+		must(t, os.WriteFile(filepath.Join(dir, name), make([]byte, object.Size), 0o600))
+	}
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+	expectTable(t, "after a restart", dir, "1")
 }

@@ -70,7 +70,7 @@ type MissingMonthError struct{ Month time.Time }
 
 func (e *MissingMonthError) Error() string {
 	return "an analytics node lacks a file with the events of " + e.Month.UTC().Format("January 2006") +
-		", so lines of that month might count twice; put the file back and restart that node (see tallygate status)"
+		", so lines of that month might count twice; put the file back (see tallygate status)"
 }
 
 func (*MissingMonthError) Unwrap() error { return event.ErrUnavailable }

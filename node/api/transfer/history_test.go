@@ -445,7 +445,7 @@ func TestImportsThatMightCountTwiceAreRefused(t *testing.T) {
 	}
 
 	env.stores.missing = []lookup.Period{{From: time.Now().AddDate(0, 0, -3), To: time.Now()}}
-	expect("JSON", http.StatusServiceUnavailable, "put the file back and restart that node")
+	expect("JSON", http.StatusServiceUnavailable, "put the file back")
 	expect("access log", http.StatusServiceUnavailable, "put the file back")
 	env.expectCounted(0)
 

@@ -6,6 +6,7 @@ package restore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,7 +51,7 @@ type Result struct {
 
 	// GivenUp counts the events of the directory's missing month files that the backup lacks, by months such as 2026-03.
 	GivenUp map[string]int64
-	// DamagedFiles is the folder to which such files were moved if they still existed, or "".
+	// DamagedFiles is the folder that keeps the files with such events, if they still existed, or "".
 	DamagedFiles string
 }
 
@@ -198,7 +199,7 @@ func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err e
 		if err != nil {
 			return fmt.Errorf("compare the backup with missing month files: %w", err)
 		}
-		r.result.GivenUp, r.damaged = loss.Events, loss.Damaged
+		r.result.GivenUp, r.damaged = loss.Events, loss.Files
 	}
 
 	if erasing != nil {
@@ -329,22 +330,28 @@ func (r *run) asideFolder() string {
 	return filepath.Join(r.storeDir, asidePrefix+time.Now().UTC().Format("20060102T150405Z"))
 }
 
-// keepDamagedFiles moves the damaged month files aside that the backup doesn't replace. Most of their rows may be readable.
+// keepDamagedFiles copies the month files aside that the backup doesn't replace. Most of their rows may be readable.
 func (r *run) keepDamagedFiles() error {
-	if len(r.damaged) == 0 {
-		return nil
-	}
-
-	r.result.DamagedFiles = r.asideFolder()
-	if err := os.MkdirAll(r.result.DamagedFiles, 0o700); err != nil {
-		return err
-	}
 	for _, name := range r.damaged {
-		if err := os.Rename(name, filepath.Join(r.result.DamagedFiles, filepath.Base(name))); err != nil {
+		r.result.DamagedFiles = cmp.Or(r.result.DamagedFiles, r.asideFolder())
+
+		month := filepath.Dir(name)
+		dir := filepath.Join(r.result.DamagedFiles, filepath.Base(filepath.Dir(month)), filepath.Base(month))
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+
+		// With a link, the former store stays whole if the restore is interrupted. Not all file systems have links.
+		kept := filepath.Join(dir, filepath.Base(name))
+		err := os.Link(name, kept)
+		if err != nil {
+			err = os.Rename(name, kept)
+		}
+		if err := errors.Join(err, durable.SyncDir(dir)); err != nil {
 			return err
 		}
 	}
-	return durable.SyncDir(r.result.DamagedFiles)
+	return nil
 }
 
 // setStoreAside moves the files of the store to a folder beside them. Its directory stays, which may be a mount point.

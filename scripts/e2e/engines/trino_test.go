@@ -213,7 +213,7 @@ func (in *installation) restore() {
 // sealOldMonths shortens the node's retention. Later starts don't repeat the archive's.
 func (in *installation) sealOldMonths() {
 	in.flags[slices.Index(in.flags, "--retention")+1] = "90d"
-	in.flags = append(in.flags, "--archive-retention", "0")
+	in.flags = append(in.flags, "--retention-delay", "0", "--archive-retention", "0")
 	in.awaitSealedMonths()
 	in.flags = in.flags[:len(in.flags)-2]
 
