@@ -72,6 +72,9 @@ func Open(o Options) *Keeper {
 	if k.state.Format == 0 || (o.NewStore && o.Node != nil) {
 		k.state = state{Format: format, InForce: *cmp.Or(o.Node, new(Default))}
 	}
+	if o.Node == nil && o.Reported != nil { // the file has no checksum
+		k.state.inherit(*o.Reported)
+	}
 	k.state.Joining = o.Node == nil && (o.NewStore || k.state.Joining)
 	if o.Archive == nil || *o.Archive != k.state.Archive.To {
 		k.state.Archive = wait{}
@@ -118,10 +121,12 @@ func (k *Keeper) OfArchive(stored *time.Duration) *time.Duration {
 }
 
 // Inherit notes that an earlier database of this node had a retention. A longer one counts as the node's own.
+// Delays begin again, because an old disk image may have one that was canceled later.
 func (k *Keeper) Inherit(had time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.state.inherit(had)
+	k.state.Node, k.state.Archive = wait{}, wait{}
 	k.update()
 }
 

@@ -154,3 +154,15 @@ func TestTheArchiveWaitsToo(t *testing.T) {
 		}
 	}
 }
+
+func TestADelayOfAnOldImageBeginsAgainForTheArchive(t *testing.T) {
+	m := newMachine(t)
+	m.Archive = days(500)
+	m.start(0, nil, "400d").OfArchive(days(0))
+
+	k := m.start(30, nil, "400d")
+	k.Inherit(Default)
+	if got := *k.OfArchive(days(0)); got != Forever {
+		t.Errorf("%s is in force", Flag(got))
+	}
+}

@@ -30,7 +30,7 @@ func (r *round) copyMonths(ctx context.Context) ([]store.Day, error) {
 		// Events may have moved from the days to new files meanwhile, or a file was healed or found damaged.
 		days, err := r.opts.Store.RecentDays(ctx)
 		if err != nil || slices.Equal(r.months, r.opts.Store.MonthFiles()) {
-			return days, err
+			return r.withoutOnlyCopies(days), err
 		}
 	}
 }
@@ -85,4 +85,14 @@ func (r *round) uncopiedMonths() (dirs []string) {
 		}
 	}
 	return dirs
+}
+
+// withoutOnlyCopies leaves out the days whose file may have the only copy of a lost month file's rows. The store has just
+// their late events, which must not replace that file.
+func (r *round) withoutOnlyCopies(days []store.Day) []store.Day {
+	uncopied := r.uncopiedMonths()
+	return slices.DeleteFunc(days, func(day store.Day) bool {
+		_, exists := r.present[r.dayName(day)]
+		return exists && slices.Contains(uncopied, monthDir(day.Path))
+	})
 }

@@ -139,7 +139,8 @@ func (r *round) loss() string {
 	if len(r.lost) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the archive has lost %s that this node can't write again, such as %s. Put intact copies there. To do without them, move the damaged ones and %s out of the archive",
+	return fmt.Sprintf("the archive has lost %s that this node can't write again, such as %s. Put intact copies there. To do without them, move the damaged ones and %s out of the archive, "+
+		"and repeat `tallygate erase-sealed` if you have used it",
 		text.Count(len(r.lost), "file", "files"), slices.Min(r.lost), listFile)
 }
 

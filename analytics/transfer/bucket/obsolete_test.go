@@ -113,6 +113,23 @@ func TestDaysStayIfTheirMonthFileIsLostBeforeItIsCopied(t *testing.T) {
 	}
 }
 
+func TestALateEventDoesNotReplaceTheOnlyCopyOfItsDay(t *testing.T) {
+	h, lose := historyThatLoses(t, store.Options{})
+	h.download("p", daysAgo(200), "")
+	to, dir := newDirectory(t)
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+
+	h.age()
+	h.download("p", daysAgo(200), "")
+	lose("owner=acme")
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+
+	merged, _ := takeOver(t, to, dir, h)
+	if got := rowsOf(t, merged); got != "1 2" {
+		t.Errorf("after the merge, the node has %q, want 1 2", got)
+	}
+}
+
 func TestALostFileHoldsUpOnlyItsOwnMonth(t *testing.T) {
 	h, lose := historyThatLoses(t, store.Options{Retention: nodeRetention, HasArchive: true})
 	for _, ago := range []int{400, 200, 1} {
