@@ -85,10 +85,10 @@ func TestHealthChecks(t *testing.T) {
 
 	var recording status.Recording
 	noError(t, json.Unmarshal([]byte(`{"clock":"stepped","streams":[{"error":"all read"},{"error":"stuck","pending":1},{"error":"again","pending":1}]}`), &recording))
-	recording.Store = &status.Store{MissingFiles: 1, MissingMonths: []string{"2026-03"}}
+	recording.Store = &status.Store{MissingFiles: 1, MissingMonths: []string{"2026-03"}, MissingFile: "/data/a.parquet"}
 	faults := n.observed(t.Context(), &recording).Faults
 	for _, want := range []problems.Fault{
-		{Kind: problems.StoreFails, Detail: "stuck"}, {Kind: problems.ClockDoubted, Detail: "stepped"}, {Kind: problems.MonthFilesDamaged, Detail: "1 file is missing or damaged, for 2026-03"},
+		{Kind: problems.StoreFails, Detail: "stuck"}, {Kind: problems.ClockDoubted, Detail: "stepped"}, {Kind: problems.MonthFilesDamaged, Detail: "1 file is missing or damaged, for 2026-03, beginning with /data/a.parquet"},
 	} {
 		if got := slices.DeleteFunc(slices.Clone(faults), func(f problems.Fault) bool { return f.Kind != want.Kind }); len(got) != 1 || got[0].Detail != want.Detail {
 			t.Errorf("got faults %+v, want %+v", got, want)

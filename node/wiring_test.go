@@ -346,6 +346,7 @@ func (w *world) eventWires() []wiring {
 		{first, "geo-country-url", w.countries, w.downloadFrom("9.9.8.8", "country"), "SE"},
 		{first, "geo-asn-url", w.networks, w.downloadFrom("9.9.9.9", "asn"), "64500"},
 		{first, "retention", "123d", w.gets(first, wiredHost, "/"), "For 123 days"},
+		{first, "retention-delay", "0", w.gets(first, wiredHost, "/"), "For 123 days"}, // it had 400
 		{first, "archive-after", "1", first.shows("/v1/status"), `"file_events": `},
 		{first, "archive-url", w.url + "/cold/oslo?region=r", w.log.String, " /cold/"},
 		{first, "archive-url", w.url + "/cold/oslo?region=r", w.gets(first, wiredHost, "/"), "also kept in a backup"},
@@ -396,7 +397,6 @@ func (w *world) hiddenWires() []wiring {
 		{first, "analytics-memory", "234Mi", inside(first, "analytics.store.opts.MemoryLimit"), "245366784"},
 		// Events are deleted a day after their totals were computed, at the earliest.
 		{first, "retention", "123d", inside(first, "analytics.retention.state.InForce"), fmt.Sprint(int64(123 * 24 * time.Hour))},
-		{first, "retention-delay", "3d", inside(first, "analytics.retention.opts.Delay"), fmt.Sprint(int64(3 * 24 * time.Hour))},
 		// It asks DB-IP. This node doesn't, because both of its databases have a URL.
 		{first, "geo-update", "true", inside(first, "analytics.updater.Free"), "true"},
 		// A mail server on this machine can have any certificate.
