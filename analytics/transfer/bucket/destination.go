@@ -129,6 +129,19 @@ func (d directory) List(_ context.Context, prefix string) (map[string]Object, er
 // unfinished begins the names of files that are being written to a directory.
 const unfinished = ".new-"
 
+// removeUnfinished deletes the files that a crash has left before a time. No erasure or retention would reach their events.
+func (d directory) removeUnfinished(before time.Time) {
+	_ = filepath.WalkDir(string(d), func(path string, e fs.DirEntry, err error) error {
+		if err == nil && strings.HasPrefix(e.Name(), unfinished) {
+			info, err := e.Info()
+			if err == nil && info.ModTime().Before(before) {
+				_ = os.Remove(path) // the next call tries again
+			}
+		}
+		return nil
+	})
+}
+
 func (d directory) Add(ctx context.Context, name string, from io.ReaderAt, size int64) error {
 	err := d.write(ctx, name, from, size, linkNew)
 	if errors.Is(err, fs.ErrExist) {

@@ -25,6 +25,10 @@ func (r *round) verifyFiles(ctx context.Context) error {
 
 	r.verifies = r.opts.Now().Sub(r.verified).Abs() >= store.VerifyInterval
 	if r.verifies {
+		if dir, ok := r.opts.Destination.(directory); ok {
+			dir.removeUnfinished(r.opts.Now().Add(-clockSkew))
+		}
+
 		sizes := map[string]int64{}
 		for name, f := range expected {
 			sizes[name] = f.Bytes

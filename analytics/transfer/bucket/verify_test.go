@@ -93,3 +93,17 @@ func TestADamagedDayOfTheTableIsWrittenAgain(t *testing.T) {
 	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
 	expectTable(t, "after a restart", dir, "1")
 }
+
+func TestFilesThatACrashLeftUnfinishedAreDeleted(t *testing.T) {
+	dir := t.TempDir()
+	left := filepath.Join(dir, unfinished+"1")
+	must(t, os.WriteFile(left, []byte("events"), 0o600))
+
+	a := newArchive(t, directory(dir), "n1", &fakeStore{dir: t.TempDir()}, 0)
+	for _, after := range []time.Duration{0, 2 * oneDay} {
+		syncAt(t, a, after)
+		if _, err := os.Stat(left); (err == nil) != (after == 0) {
+			t.Errorf("after %v: %v", after, err)
+		}
+	}
+}
