@@ -207,7 +207,7 @@ func TestReadersAreComparedByTheirRetention(t *testing.T) {
 	s := open(t, Options{})
 	s.RemoveReader("removed")
 	for id, retention := range map[string]time.Duration{"old": 0, "a": 1, "b": 2, "c": 2, "d": Forever, "removed": Forever} {
-		if err := ReportPosition(s.running.Load().conn, "n1", id, Position{s.Status().Incarnation, 0, retention}, patience); err != nil {
+		if err := ReportPosition(s.running.Load().conn, "n1", id, Position{Incarnation: s.Status().Incarnation, Sequence: 0, Retention: retention}, patience); err != nil {
 			t.Fatal(err)
 		}
 	}
