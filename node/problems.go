@@ -201,7 +201,7 @@ func shorteningFault(s status.Shortening) problems.Fault {
 		Kind: problems.RetentionShortens,
 		Detail: fmt.Sprintf("--%s %s applies on %s, and will delete %s from before %s",
 			s.Setting, retention.Flag(s.To), s.At.UTC().Format("2 January 2006 at 15:04 MST"), events, s.Before.Format("2 January 2006")),
-		Remedy: fmt.Sprintf("To keep them, restart the node with --%s %s. To delete them without waiting, restart it once with --retention-delay 0.",
+		Remedy: fmt.Sprintf("To keep the events, restart the node with --%s %s. To delete them without waiting, restart it once with --retention-delay 0.",
 			s.Setting, retention.Flag(s.From)),
 	}
 }

@@ -89,7 +89,7 @@ func (w *world) cancelShortening(n *node, atRisk int) {
 		w.t.Fatalf("the problem announces %d events, want at least %d", announced, atRisk)
 	}
 
-	advice := w.extract(p, `To keep them, restart the node with (--\S+ \w+)`)
+	advice := w.extract(p, `To keep the events, restart the node with (--\S+ \w+)`)
 	switch advice {
 	case strings.Join(usualRetention, " "):
 	case "--archive-retention 0":
