@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
@@ -172,12 +173,16 @@ func TestRollupsWaitForAnImportButNotForEver(t *testing.T) {
 
 // A gateway without downloads has no next write that would read the state again.
 func TestRollupsContinueAfterAFailureWithoutWrites(t *testing.T) {
-	s := open(t, Options{})
-	mustWrite(t, s, message(1, pullOf("img", 1, time.Now())))
-	s.dirty = true
-	if rolled, err := s.Roll(t.Context(), time.Now().AddDate(0, 0, 2)); err != nil || !rolled {
-		t.Errorf("rolled up %v, %v", rolled, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, Options{})
+		mustWrite(t, s, message(1, pullOf("img", 1, time.Now().AddDate(0, 0, -2))))
+		s.dirty = true
+
+		serve(t, s)
+		time.Sleep(2 * quietTime)
+		synctest.Wait()
+		expectRows(t, s, "SELECT count(*) FROM rolled_days", "1")
+	})
 }
 
 // mustRoll rolls up once, as Serve does, and checks which days of November then have rollups.
