@@ -69,7 +69,7 @@ func (l Lack) unreadBatches() (sum uint64) {
 	return sum
 }
 
-// Announced returns what gossip says that the node's store lacks. Only its [Coverage] has the reason.
+// Announced returns what the node's store lacks according to gossip. Only its [Coverage] has the reason.
 func (p Peer) Announced() Lack {
 	if !p.Incomplete {
 		return Lack{}

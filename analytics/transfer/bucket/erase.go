@@ -58,7 +58,7 @@ func (x *sealedErasure) run(ctx context.Context) error {
 	x.result.Unmerged = x.round.monthsBesides(files)
 
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		// A large archive takes hours, and the backup must go on.
+		// A large archive takes hours, and backups must continue meanwhile.
 		if time.Since(x.round.began) > archiveInterval {
 			if err := x.nextRound(ctx); err != nil {
 				return err
