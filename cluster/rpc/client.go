@@ -329,11 +329,11 @@ func (c *Client) enter() error {
 // Allowed permits it.
 func (c *Client) Forget(nodeID string) {
 	c.mu.Lock()
-	l := c.links[nodeID]
-	delete(c.links, nodeID)
-	c.mu.Unlock()
-	if l != nil {
+	defer c.mu.Unlock()
+
+	if l, ok := c.links[nodeID]; ok {
 		l.closeNow()
+		delete(c.links, nodeID)
 	}
 }
 
@@ -341,13 +341,13 @@ func (c *Client) Forget(nodeID string) {
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.closed = true
-	links := c.links
-	c.links = make(map[string]*nodeConn)
-	c.mu.Unlock()
-	c.cancel()
-	for _, l := range links {
+	for _, l := range c.links {
 		l.closeNow()
 	}
+	clear(c.links)
+	c.mu.Unlock()
+
+	c.cancel()
 	c.work.Wait()
 	c.metrics.Unregister()
 	return nil

@@ -35,8 +35,8 @@ type dialing struct {
 	err     error
 }
 
-// closeNow closes the connection below TLS, so that the peer can't delay it. The link must
-// have been removed from Client.links.
+// closeNow closes the connection below TLS, so that the peer can't delay it. The caller holds
+// Client.mu, and removes the link from Client.links.
 func (l *nodeConn) closeNow() {
 	if l.dialing != nil {
 		l.dialing.cancel()

@@ -437,6 +437,34 @@ func TestStreamTimesOutIfItDoesNotStart(t *testing.T) {
 	}
 }
 
+func TestClientGivesUpAConnectionAttempt(t *testing.T) {
+	for name, giveUp := range map[string]func(*Client){
+		"Close":  func(c *Client) { c.Close() },
+		"Forget": func(c *Client) { c.Forget("a") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			silent, err := net.Listen("tcp", "127.0.0.1:0")
+			noError(t, err)
+			defer silent.Close()
+			client := NewClient(ClientOptions{Keyring: newCluster(t).Ring(t, "b", false)})
+			defer client.Close()
+
+			result := make(chan error)
+			go func() {
+				result <- client.Call(t.Context(), Peer{ID: "a", Address: silent.Addr().String()}, "/v1/echo", nil, nil)
+			}()
+			conn, err := silent.Accept()
+			noError(t, err)
+			defer conn.Close()
+
+			giveUp(client)
+			if err := <-result; !errors.Is(err, ErrUnreachable) {
+				t.Errorf("got %v, want %v", err, ErrUnreachable)
+			}
+		})
+	}
+}
+
 func TestClientChecksTheNode(t *testing.T) {
 	a, b, c := pair(t)
 	a.mux.Handle("/v1/echo", Func(0, echo))
