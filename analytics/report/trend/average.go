@@ -73,27 +73,55 @@ func (r Reader) earlierDays(q report.Query, c Comparison, days report.Span) (ear
 
 // SourceDays returns the days over which the sources of a query are averaged. Only filters on packages change them.
 func (r Reader) SourceDays(ctx context.Context, q report.Query) (report.Span, error) {
-	q = r.InUTC(q.OfPackages())
-	q.Measure = report.UniqueSources
-
-	counted, err := r.countedBefore(ctx, q)
-	if err != nil || counted {
-		return r.finishedDays(q.Period(), time.Time{}), err
-	}
-
-	points, err := r.Reports.Series(ctx, q, report.Day)
-
-	var began time.Time
-	first := slices.IndexFunc(points, func(p report.Point) bool { return p.Count > 0 })
-	if first >= 0 {
-		began = points[first].Time.UTC()
-	}
+	q = r.InUTC(q)
+	began, err := r.sourcesBegan(ctx, q)
 	return r.finishedDays(q.Period(), began), report.UnlessExpired(err)
 }
 
+// sourcesBegan returns the first day with sources of a query's measure. It is zero unless that day is in the period, which
+// must consist of UTC days. The sources of downloads begin with the first download, even if a pixel had readers before.
+func (r Reader) sourcesBegan(ctx context.Context, q report.Query) (time.Time, error) {
+	q = q.OfPackages()
+	if q.Measure.Sources() == report.DownloadSources {
+		return r.downloadsBegan(ctx, q)
+	}
+
+	counted, err := r.countedBefore(ctx, q)
+	if err != nil || counted {
+		return time.Time{}, err
+	}
+	return r.firstDayWith(ctx, q, report.UniqueSources)
+}
+
+// downloadsBegan is [Reader.sourcesBegan] for downloads. It reads the whole history only if the period starts without any.
+func (r Reader) downloadsBegan(ctx context.Context, q report.Query) (time.Time, error) {
+	first, err := r.firstDayWith(ctx, q, report.Downloads)
+	if err != nil || !first.After(q.From) {
+		return time.Time{}, err
+	}
+
+	counted, err := hasCountsBefore(ctx, r.Reports, q, report.Downloads)
+	if err != nil || counted {
+		return time.Time{}, err
+	}
+	return first, nil
+}
+
+// firstDayWith returns the first day of a query's period on which a measure isn't zero, or the zero time.
+func (r Reader) firstDayWith(ctx context.Context, q report.Query, m report.Measure) (time.Time, error) {
+	q.Measure = m
+	points, err := r.Reports.Series(ctx, q, report.Day)
+
+	first := slices.IndexFunc(points, func(p report.Point) bool { return p.Count > 0 })
+	if first < 0 {
+		return time.Time{}, err
+	}
+	return points[first].Time.UTC(), err
+}
+
 // KnownSources returns the query for the sources to show beside its measure: those of [report.Measure.Sources], or all
-// sources if the store can't tell which have downloaded. That is so for days that expired in version 0.5.0 or earlier, and
-// if a node of such a version answers.
+// sources if the store doesn't know which have downloaded. This applies to days that expired in version 0.5.0 or earlier, and
+// to nodes of such a version. Their refusal of the measure is the only sign of that, so it tries a cheap series.
 func (r Reader) KnownSources(ctx context.Context, q report.Query) (report.Query, error) {
 	q.Measure = q.Measure.Sources()
 	if q.Measure == report.UniqueSources {
@@ -134,8 +162,10 @@ func (r Reader) Sources(ctx context.Context, q report.Query, c Comparison) (a Av
 	if err != nil {
 		return a, report.UnlessExpired(err)
 	}
-	a.Previous = new(Mean(points, earlier))
-	return a, nil
+
+	began, err := r.sourcesBegan(ctx, daily.During(earlier))
+	a.Previous = new(Mean(points, r.finishedDays(earlier, began)))
+	return a, report.UnlessExpired(err)
 }
 
 // MonthlySources is the number of different sources in a calendar month (UTC).

@@ -122,10 +122,15 @@ type SeriesReader interface {
 // CountedBefore reports whether a query's owner or package has any count before its period, regardless of filters on
 // anything but packages. If not, counting may have begun in the period, and a comparison with it would show growth that never happened.
 func CountedBefore(ctx context.Context, reports SeriesReader, q report.Query) (bool, error) {
+	return hasCountsBefore(ctx, reports, q, report.Downloads, report.Views, report.Events)
+}
+
+// hasCountsBefore is [CountedBefore] for some measures.
+func hasCountsBefore(ctx context.Context, reports SeriesReader, q report.Query, measures ...report.Measure) (bool, error) {
 	q = q.OfPackages().During(report.Span{To: q.From})
 	q.Zone = time.UTC // lets reports use daily totals
 
-	for _, measure := range []report.Measure{report.Downloads, report.Views, report.Events} {
+	for _, measure := range measures {
 		q.Measure = measure
 		points, err := reports.Series(ctx, q, report.Month)
 		if err != nil {
