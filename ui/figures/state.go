@@ -28,13 +28,18 @@ type measure struct {
 
 // Noun returns what a count of the measure is called: "download" for 1, otherwise "downloads".
 func (m measure) Noun(count int64) string {
-	switch {
-	case m.Key == report.UniqueSources:
-		return "sources per day in all"
-	case count == 1:
-		return strings.TrimSuffix(strings.ToLower(m.Label), "s")
+	noun := strings.ToLower(m.Label)
+	if m.Key == report.UniqueSources {
+		noun = "sources per day in all"
 	}
-	return strings.ToLower(m.Label)
+
+	switch {
+	case count != 1:
+		return noun
+	case m.Key.CountsSources():
+		return strings.Replace(noun, "sources", "source", 1)
+	}
+	return strings.TrimSuffix(noun, "s")
 }
 
 var measures = []measure{
