@@ -101,6 +101,17 @@ func TestDamageIsNotRewrittenWithANewChecksum(t *testing.T) {
 	}
 }
 
+func TestTotalsAreNotComputedFromADamagedFile(t *testing.T) {
+	s := openWithMonthFiles(t, Options{}, 1)
+	repeat(t, s.Roll, time.Now())
+	damageFile(t, s, "a bit that DuckDB doesn't notice")
+	mustWrite(t, s, message(2, downloadOf("late", s.MonthFiles()[0].Oldest)))
+
+	if _, err := s.Roll(t.Context(), time.Now()); !errors.Is(err, ErrDamaged) {
+		t.Errorf("the rollup returned %v", err)
+	}
+}
+
 func TestOlderFilesTakeTheChecksumOfTheArchive(t *testing.T) {
 	s := openWithMonthFiles(t, Options{HasArchive: true}, 1)
 	listed := s.MonthFiles()[0].SHA256

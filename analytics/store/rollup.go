@@ -131,12 +131,21 @@ func (b *batch) plan() bool {
 func (b *batch) work(ctx context.Context, conn *sql.Conn) error {
 	b.err = b.limit(ctx, conn)
 	if b.err == nil {
+		b.err = b.checkFiles(ctx)
+	}
+	if b.err == nil {
 		b.err = b.compute(ctx, conn)
 	}
 	if b.err == nil {
 		b.err = b.store.reach("rolling")
 	}
 	return nil
+}
+
+// checkFiles returns an error if a month file of the days is damaged. Wrong totals would remain after the file is healed.
+func (b *batch) checkFiles(ctx context.Context) error {
+	isRead := func(f file) bool { return slices.ContainsFunc(b.days, f.covers) }
+	return b.store.checkBeforeRewrite(ctx, b.store.filesWhere(isRead)...)
 }
 
 func (b *batch) commit(ctx context.Context, conn *sql.Conn, changed daySet) (more bool, err error) {
