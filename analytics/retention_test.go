@@ -1,6 +1,8 @@
 package analytics
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -26,6 +28,33 @@ func TestMembersFollowTheLongestRetention(t *testing.T) {
 	a.stop()
 	if got := short.backUp(); got.Node != "s" || got.Lacks != "" || !slices.Contains(got.Longer, "a") {
 		t.Errorf("while a is down: %+v", got)
+	}
+}
+
+func TestABackupHasTheOtherOldEventsOfAStoreThatLostAFile(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, short := c.start("a", true, keepingDays(900)), c.start("s", true, keepingDays(30))
+	lost, kept := a.putOld(200), a.putOld(100)
+	c.settled(a, short)
+	short.expire(lost)
+	short.expire(kept)
+	until(t, "a month is in a file", func() bool {
+		_, err := a.store.MoveMonth(t.Context(), time.Now().AddDate(0, 0, 2))
+		return err == nil && len(a.store.MonthFiles()) > 0
+	})
+
+	a.stop()
+	if err := os.Remove(filepath.Join(a.store.MonthFilesDir(), a.store.MonthFiles()[0].Path)); err != nil {
+		t.Fatal(err)
+	}
+	a = c.restart(a, keepingDays(900))
+	until(t, "a lacks only the file", func() bool { return c.peer("s").Complete && !a.catchUp.Lacks().WithoutFiles().Any() })
+
+	for _, asked := range []*node{a, short} {
+		if got := asked.backUp(); got.Node != "a" || got.Lacks == "" {
+			t.Errorf("got %+v, want an incomplete copy of a", got)
+		}
 	}
 }
 

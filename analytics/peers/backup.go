@@ -67,9 +67,13 @@ func (m *Manager) BeginBackup(ctx context.Context, own *CatchUp, caller Caller) 
 	b.recorded = m.Recorded(ctx)
 
 	slices.SortStableFunc(b.sources, func(x, y copySource) int {
-		return cmp.Or(trueFirst(!x.lacks().Any(), !y.lacks().Any()), trueFirst(b.keepsLonger(x.id, y.id), b.keepsLonger(y.id, x.id)))
+		return cmp.Or(trueFirst(!x.lacks().Any(), !y.lacks().Any()), b.longerFirst(x, y))
 	})
 	return b
+}
+
+func (b *Backup) longerFirst(x, y copySource) int {
+	return trueFirst(b.keepsLonger(x.id, y.id), b.keepsLonger(y.id, x.id))
 }
 
 // keepsLonger reports whether one node is known to have a longer retention than another.
@@ -121,7 +125,7 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 	var errs []error
 	var incomplete []copySource
 	for _, source := range b.sources {
-		if b.await(ctx, source).Any() {
+		if b.await(ctx, source).Any() || b.isOutlasted(source) {
 			incomplete = append(incomplete, source)
 			continue
 		}
@@ -138,7 +142,7 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 		}
 	}
 
-	for _, source := range incomplete {
+	for _, source := range b.fullestFirst(ctx, incomplete) {
 		lacks := b.compare(ctx, source).String()
 		if lacks != "" && len(errs) > 0 {
 			lacks += ", and " + errs[0].Error()
@@ -151,6 +155,24 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 		errs = append(errs, err)
 	}
 	return nil, errors.Join(errs...)
+}
+
+// isOutlasted reports whether a running node keeps events longer than a store, which then has only totals of some of them.
+func (b *Backup) isOutlasted(source copySource) bool {
+	return slices.ContainsFunc(b.sources, func(other copySource) bool { return b.keepsLonger(other.id, source.id) })
+}
+
+// fullestFirst sorts incomplete stores. One that lacks only a month file has more old events than one with a shorter retention.
+func (b *Backup) fullestFirst(ctx context.Context, sources []copySource) []copySource {
+	isUpToDate := map[string]bool{}
+	for _, source := range sources {
+		isUpToDate[source.id] = !b.compare(ctx, source).WithoutFiles().Any()
+	}
+
+	slices.SortStableFunc(sources, func(x, y copySource) int {
+		return cmp.Or(trueFirst(isUpToDate[x.id], isUpToDate[y.id]), b.longerFirst(x, y))
+	})
+	return sources
 }
 
 // AwaitArchived waits for this node's store, which must exist, and returns what its archive will lack.
