@@ -179,6 +179,9 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 		if months := store.Bucket.Unmerged; len(months) > 0 {
 			faults.add(problems.ArchiveUnmerged, "it has files that aren’t in this node’s database, for "+display.Months(months), "")
 		}
+		if file := store.Bucket.NewerCatalog; file != "" {
+			faults.add(problems.CatalogOlder, "the archive keeps the later catalog as "+file, "")
+		}
 	}
 
 	for _, database := range recording.Networks {

@@ -108,4 +108,6 @@ type Archive struct {
 	TableError string   `json:"table_error,omitempty"`     // why the table wasn't updated in the last complete round
 	Sealed     []string `json:"sealed_months,omitempty"`   // months such as 2026-03, whose events only the archive has
 	Unmerged   []string `json:"unmerged_months,omitempty"` // months with files that the database and the table lack
+
+	NewerCatalog string `json:"newer_catalog,omitempty"` // file with the catalog from before the node went back to an old disk image
 }

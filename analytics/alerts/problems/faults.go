@@ -40,6 +40,7 @@ const (
 	ArchiveFails      = "archive-fails"
 	TableFails        = "table-fails"
 	ArchiveUnmerged   = "archive-unmerged"
+	CatalogOlder      = "catalog-older"
 	RowsHeld          = "events-held"
 	RetentionShortens = "retention-shortens"
 	ExportFails       = "export-fails"
@@ -110,6 +111,12 @@ var faultTexts = map[string]faultText{
 		check: Backups, title: "The archive of NODES may have events that the node lacks",
 		effect: "Downloads continue, but these events are missing from the archive’s table, and may be missing from reports. In these months, erasures and sealing wait for the merge.",
 		remedy: "Stop the node, run `tallygate restore URL --statistics-only` with its --archive-url, and start it again. Events that it has already count once.",
+	},
+	CatalogOlder: {
+		check: Backups, title: "NODES went back to an older catalog",
+		effect: "Later changes are undone, so erased values, revoked tokens and withdrawn versions may be back.",
+		remedy: "Stop the node, run `tallygate restore FILE --replace` with that file and the archive’s passphrase, and start the node again. " +
+			"To keep the present catalog instead, repeat those changes and move the file out of the archive.",
 	},
 	ExportFails: {check: Backups, title: "Scheduled exports fail on NODES", effect: "Downloads continue, and missed days are exported later.", remedy: "Check --export-to and its credentials."},
 }

@@ -221,6 +221,7 @@ func (a *Archive) runRound(ctx context.Context) (*round, error) {
 	case err == nil:
 		next.Updated, next.Error = time.Now(), r.loss()
 		next.TableError, next.Unmerged = r.tableProblem(), r.unmergedMonths()
+		next.NewerCatalog = r.newerCatalog()
 		if next.Retention = nil; r.keepsLonger() {
 			next.Retention = new(r.retention())
 		}

@@ -122,6 +122,19 @@ func (r *round) keepNewerCatalog(ctx context.Context, name string, own CatalogSt
 	if err != nil && !errors.Is(err, ErrExists) {
 		return fmt.Errorf("write %s: %w", kept, err)
 	}
+	r.present[kept] = Object{Size: int64(content.Len())}
 	r.log.Warn("the archive had a newer catalog than this node, and keeps it", "file", kept)
 	return nil
+}
+
+// newerCatalog returns the latest file of [round.keepNewerCatalog], or "". A restore of it begins another cluster, whose
+// catalogs have other names.
+func (r *round) newerCatalog() (latest string) {
+	prefix := strings.TrimSuffix(r.list.Catalog, catalogSuffix) + "-"
+	for name := range r.present {
+		if strings.HasPrefix(name, prefix) && catalogFile.MatchString(name) {
+			latest = max(latest, name)
+		}
+	}
+	return latest
 }

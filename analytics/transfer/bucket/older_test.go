@@ -100,6 +100,28 @@ func TestANewerCatalogIsKeptUnderAnotherName(t *testing.T) {
 	}
 }
 
+func TestANewerCatalogIsReportedUntilItIsRestored(t *testing.T) {
+	to, _ := newDirectory(t)
+	for _, start := range []struct {
+		name       string
+		catalog    fakeCatalog
+		isReported bool
+	}{
+		{"at first", fakeCatalog{cluster: "c1", version: 7}, false},
+		{"from the image", fakeCatalog{cluster: "c1", version: 3}, true},
+		{"after further changes", fakeCatalog{cluster: "c1", version: 9}, true},
+		{"after the restore", fakeCatalog{cluster: "c2", version: 8}, false},
+	} {
+		a := newArchive(t, to, "n1", &fakeStore{dir: t.TempDir()}, 0)
+		a.opts.Passphrase, a.opts.Catalog = "long enough", &start.catalog
+		syncAt(t, a, 0)
+
+		if got := a.Status().NewerCatalog; (got != "") != start.isReported {
+			t.Errorf("%s, the newer catalog is %q", start.name, got)
+		}
+	}
+}
+
 func TestADamagedIDIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, store.DatabaseFile), nil, 0o600))
