@@ -126,19 +126,6 @@ func (j judged) replacedIn(e *event.Event) string {
 	return string(text)
 }
 
-// Outcome is a comparable summary of everything that [Rules.Judge] can change.
-type Outcome struct {
-	fields              judged
-	recorded, exclusion string
-	variables           int // an erasure reduces their number
-	referer, page       string
-}
-
-// OutcomeOf returns the outcome for an event and the result of its last judgement.
-func OutcomeOf(e *event.Event, recorded string) Outcome {
-	return Outcome{judgedOf(e), recorded, e.Exclusion, len(e.Variables), e.Referer, e.Page}
-}
-
 // fillVersion gives an event without a version that of a variable. Pulls keep theirs, because it decides which of
 // their requests count.
 func (r *Rules) fillVersion(e *event.Event, owner string) {

@@ -4,9 +4,10 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"reflect"
+	"slices"
 	"strconv"
 
-	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
@@ -59,10 +60,11 @@ func (w *write) judgeStale(ctx context.Context, tx *sql.Tx, part slice, selected
 			continue
 		}
 
-		before := judge.OutcomeOf(r.Event, r.recorded)
+		before, recorded := *r.Event, r.recorded
+		before.Variables = slices.Clone(r.Variables)
 		chain, wasPull := r.pull()
 		w.store.judging.judgeRow(r)
-		if judge.OutcomeOf(r.Event, r.recorded) == before {
+		if r.recorded == recorded && reflect.DeepEqual(r.Event, &before) {
 			continue
 		}
 

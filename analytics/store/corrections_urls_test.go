@@ -31,6 +31,20 @@ func TestErasureRemovesAParameterFromStoredURLs(t *testing.T) {
 	expectRows(t, s, `SELECT referer, page = referer, count(*) FROM events GROUP BY ALL`, "https://a.example/reset?step=2,true,2")
 }
 
+func TestErasureRewritesARowThatHasTheParameterOnlyInAVariable(t *testing.T) {
+	s, c := open(t, Options{}), newCatalog(t)
+	c.tell(s)
+
+	view := referredFrom("", time.Now())
+	view.Variables = []event.Variable{{Name: "url", Value: "https://a.example/welcome?email=kim@a.example&step=2"}}
+	mustWrite(t, s, message(1, view))
+
+	c.applyTo(t, s,
+		catalog.Op{Pixel: &catalog.Pixel{ID: "px", Owner: "acme", Name: "site"}},
+		catalog.Op{Erasure: &catalog.Erasure{ID: "e", PixelID: "px", Variable: "email"}})
+	expectRows(t, s, `SELECT variables['url'] FROM events`, "https://a.example/welcome?step=2")
+}
+
 func TestALineThatWasStoredWithAllParametersIsTheSameLine(t *testing.T) {
 	s, at := open(t, Options{}), time.Now()
 	stored := &Row{Event: referredFrom("https://a.example/search?q=rocket&utm_source=news", at)}
