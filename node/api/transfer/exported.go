@@ -60,7 +60,7 @@ func findOwnColumns(header []string, found map[string]int) (own bool) {
 var confidenceWords = map[string]string{"0.9": "high", "0.6": "medium", "0.3": "low"}
 
 // keepOwnColumns replaces what was derived for an event by the values of the current row.
-func (r *rows) keepOwnColumns(e *event.Event) {
+func (r *rows) keepOwnColumns(e *event.Event, to artifact) {
 	derivedReason := e.Uncounted
 	e.Uncounted = ""
 	for _, c := range ownTexts {
@@ -72,7 +72,7 @@ func (r *rows) keepOwnColumns(e *event.Event) {
 
 	if r.has("variables") {
 		set := r.variables() // without those that follow from the User-Agent
-		e.Variables = set.List()
+		e.Variables = to.withoutCredentials(set.List())
 	}
 	if bot, err := strconv.ParseBool(r.get("bot")); err == nil {
 		e.Bot = bot

@@ -41,6 +41,28 @@ func TestPublicColumnsSurviveExportAndImport(t *testing.T) {
 	}
 }
 
+func TestAnExportOfAnEarlierVersionLosesItsCredentials(t *testing.T) {
+	at, err := time.Parse(time.DateOnly, yesterday())
+	noError(t, err)
+	e := &event.Event{
+		ID: event.NewID(at), Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: "p-file", Package: "rocket", PackageType: "file", Countable: true,
+		Variables: []event.Variable{{Name: "next", Value: "https://a.example/?token=x"}, {Name: "private_token", Value: "x"}},
+	}
+
+	from, to := newTestEnv(t), newTestEnv(t)
+	noError(t, from.put(t.Context(), []*event.Event{e}))
+	export := from.exportAs("ndjson")
+	to.sendFile(rocketPath, export)
+	from.sendFile(rocketPath, export)
+
+	if got := to.query(`SELECT concat_ws('|', cardinality(variables), variables['next']) FROM events`); got != "1|https://a.example/" {
+		t.Errorf("imported: %s", got)
+	}
+	if got := from.query(`SELECT count(*)::VARCHAR FROM events`); got != "1" {
+		t.Errorf("its own cluster has %s events after the import", got)
+	}
+}
+
 func TestALoggedLineThatATableMovesToAnotherDayCountsOnce(t *testing.T) {
 	env := newTestEnv(t)
 	env.importBody(importPath, logLine(0, "1", 200), nil)

@@ -203,7 +203,7 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 	r.decoded = true
 	e := r.row(to, id, when)
 	if r.own {
-		r.keepOwnColumns(e)
+		r.keepOwnColumns(e, to)
 	}
 	if e.NetworkType != "" || e.Company != "" {
 		e.NetworkSource = event.FromImport
@@ -278,18 +278,29 @@ func (r *rows) belongs(pkg, px string) (artifact, *imports.Log) {
 	return to, problem
 }
 
-// isStrayCredential reports whether a variable of a row is a secret that came with a query. Events and routes name theirs on purpose.
-func (a artifact) isStrayCredential(v event.Variable) bool {
-	if !variables.IsCredential(v.Name) {
+// withoutCredentials removes the secrets from a row's variables, as a live request would lose them.
+func (a artifact) withoutCredentials(list []event.Variable) (kept []event.Variable) {
+	isEvent := a.pkg != nil && a.pkg.Type == catalog.Event // its variables are named on purpose
+	for _, v := range list {
+		switch {
+		case a.asksFor(v.Name):
+			kept = append(kept, v)
+		case isEvent || !variables.IsCredential(v.Name):
+			kept = append(kept, event.Variable{Name: v.Name, Value: variables.WithoutCredentials(v.Value)})
+		}
+	}
+	return kept
+}
+
+// asksFor reports whether a package declares a variable, or has it in a route.
+func (a artifact) asksFor(name string) bool {
+	if a.pkg == nil {
 		return false
 	}
-	if a.pkg == nil {
-		return true
-	}
 
-	isOfRoute := slices.ContainsFunc(a.pkg.Routes, func(r catalog.Route) bool { return strings.Contains(r.IncomingPath, v.Name) })
-	isDeclared := a.pkg.Telemetry != nil && slices.Contains(a.pkg.Telemetry.Variables, v.Name)
-	return !isOfRoute && !isDeclared && a.pkg.Type != catalog.Event
+	isOfRoute := slices.ContainsFunc(a.pkg.Routes, func(r catalog.Route) bool { return strings.Contains(r.IncomingPath, name) })
+	isDeclared := a.pkg.Telemetry != nil && slices.Contains(a.pkg.Telemetry.Variables, name)
+	return isOfRoute || isDeclared
 }
 
 // row returns a new event for a row.
@@ -306,7 +317,7 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 		Version:   r.get("version"),
 		Referrer:  r.get("referer"),
 		UserAgent: r.get("user_agent"),
-		Variables: slices.DeleteFunc(set.List(), to.isStrayCredential),
+		Variables: to.withoutCredentials(set.List()),
 	}
 	if decimalComma.MatchString(o.Version) {
 		o.Version = decimalPoint(o.Version)

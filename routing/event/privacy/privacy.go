@@ -8,6 +8,7 @@ package privacy
 
 import (
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -90,17 +91,23 @@ func RewriteURLs(e *event.Event, rewrite func(address string) string) (changed b
 	return changed || e.Referer != referer || e.Page != page
 }
 
-// DropParametersWith removes the parameters with a value from all URLs of an event.
+// commonValue matches values that identify nobody, and that unrelated parameters often have, as in page=1.
+var commonValue = regexp.MustCompile(`^(?i:\d{1,2}|true|false)$`)
+
+// DropParametersWith removes the parameters with a value from all URLs of an event, unless the value is a common one.
 func DropParametersWith(e *event.Event, value string) {
-	RewriteURLs(e, func(address string) string { return variables.WithoutParameter(address, value) })
+	if !commonValue.MatchString(value) {
+		RewriteURLs(e, func(address string) string { return variables.WithoutParameter(address, value) })
+	}
 }
 
-// Comparable returns a copy of an event without the parts of URLs that only earlier versions have stored. It is for comparing an
+// Comparable returns a copy of an event without the credentials and parameters that only earlier versions have stored. It is for comparing an
 // imported line with a row, and must be applied to both.
 func Comparable(e *event.Event) *event.Event {
 	var set variables.Set
 	for _, v := range e.Variables {
-		if v.Name != variables.Page { // a row's column may have fewer parameters, and is compared instead
+		isPage := v.Name == variables.Page // a row's column may have fewer parameters, and is compared instead
+		if !isPage && !variables.IsCredential(v.Name) {
 			set.Add(v.Name, variables.WithoutCredentials(v.Value))
 		}
 	}

@@ -130,3 +130,13 @@ func TestARowOfAnEarlierVersionEqualsItsLine(t *testing.T) {
 		}
 	}
 }
+
+func TestCommonValuesRemoveNoParameters(t *testing.T) {
+	e := &event.Event{Page: "https://a.example/?page=1&dark=true&user=4711"}
+	for _, value := range []string{"1", "true", "4711"} {
+		DropParametersWith(e, value)
+	}
+	if want := "https://a.example/?page=1&dark=true"; e.Page != want {
+		t.Errorf("got %s, want %s", e.Page, want)
+	}
+}

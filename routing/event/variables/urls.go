@@ -126,17 +126,13 @@ func WithoutCredentials(value string) string {
 	return withoutParameters(withoutUser(value), isURLCredential)
 }
 
-// withoutUser removes the name and the password from a URL. Browsers never send them, but scripts do.
-func withoutUser(address string) string {
-	scheme, rest, _ := strings.Cut(address, "://")
-	authority := rest
-	if end := strings.IndexAny(rest, "/?#"); end >= 0 {
-		authority = rest[:end]
-	}
+// userInfo matches the name and the password of a URL. The name may be an e-mail address.
+var userInfo = regexp.MustCompile(`://[^/?#\s]*@`)
 
-	at := strings.LastIndex(authority, "@") // the name may be an e-mail address
-	if at < 0 {
-		return address
+// withoutUser removes names and passwords from the URLs in a text. Browsers never send them, but scripts do.
+func withoutUser(text string) string {
+	if !strings.Contains(text, "@") {
+		return text
 	}
-	return scheme + "://" + rest[at+1:]
+	return userInfo.ReplaceAllLiteralString(text, "://")
 }

@@ -41,6 +41,8 @@ func TestSentPagesLoseOnlyCredentials(t *testing.T) {
 		"/?user[token]=x&user%5Bpassword%5D=x&user[name]=a":     "/?user[name]=a",
 		"/?x-api-key=x&github_token=x#provider_token=x":         "/",
 		"/?sessionid=x&gad_source=1&hsa_acc=3&utm_source=g":     "/?utm_source=g",
+		"nats://kim:x@a.example,nats://kim:y@b.example":         "nats://a.example,nats://b.example",
+		"--registry https://a.example rocket@1.2":               "--registry https://a.example rocket@1.2",
 		"README": "README",
 	} {
 		if got := SentPage(page); got != want {
