@@ -405,6 +405,7 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 	}
 	check("an event of yesterday", 5)
 	name := filepath.Join(dir, recentDir, rolledYesterday().Path)
+	check("the totals of yesterday", 5)
 	for later, rewritten := range map[time.Duration]bool{2 * clockSkew: false, clockSkew / 2: true} {
 		written := time.Now().Add(later)
 		must(t, os.Chtimes(name, written, written))

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/text"
@@ -202,11 +203,18 @@ func (r *round) hasCaughtUp(positions []store.Position) bool {
 		isPassed := slices.ContainsFunc(r.positions, func(p store.Position) bool {
 			return p.Incarnation == needed.Incarnation && p.Sequence >= needed.Sequence
 		})
-		if !isPassed || r.shortfall.Lacks != "" {
+		if !isPassed || r.hasSkipped(needed) || r.shortfall.Lacks != "" {
 			return false
 		}
 	}
 	return true
+}
+
+// hasSkipped reports whether the store has passed a message that its stream no longer had.
+func (r *round) hasSkipped(p store.Position) bool {
+	return r.opts.Gaps != nil && slices.ContainsFunc(r.opts.Gaps(), func(g ingest.Gap) bool {
+		return g.Node == p.Node && g.From <= p.Sequence && p.Sequence < g.To
+	})
 }
 
 // removeRestoredCatalog deletes the catalog from which this cluster was restored, once the list names another.

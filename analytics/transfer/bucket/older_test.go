@@ -41,6 +41,34 @@ func TestAnOldImageOverwritesNothing(t *testing.T) {
 	expectRestored(t, "after going back", dir, figures(t, newer.Store))
 }
 
+func TestAnOldCopyOfTheArchiveWithNewFileTimesIsUpdated(t *testing.T) {
+	h := newHistory(t, "n1", store.Options{})
+	h.download("p", daysAgo(3), "")
+	to, dir := newDirectory(t)
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+
+	h.download("p", daysAgo(3), "")
+	h.age()
+	putBack := time.Now().Add(2 * clockSkew)
+	for _, name := range listFiles(t, dir) {
+		must(t, os.Chtimes(filepath.Join(dir, name), putBack, putBack))
+	}
+
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+	expectRestored(t, "after a round", dir, figures(t, h.Store))
+}
+
+func TestSkippedMessagesDoNotReplaceRowsThatARestoreLeftOut(t *testing.T) {
+	gaps := func() []ingest.Gap { return []ingest.Gap{{Node: "n1", From: 3, To: 6}} }
+	r := &round{Archive: &Archive{opts: ArchiveOptions{Gaps: gaps}}, positions: []store.Position{{Node: "n1", Sequence: 9}}}
+
+	for sequence, want := range map[uint64]bool{2: true, 4: false, 10: false} {
+		if got := r.hasCaughtUp([]store.Position{{Node: "n1", Sequence: sequence}}); got != want {
+			t.Errorf("has message %d: %t, want %t", sequence, got, want)
+		}
+	}
+}
+
 func TestAStoreThatCatchesUpKeepsItsID(t *testing.T) {
 	to, _ := newDirectory(t)
 	syncAt(t, newArchive(t, to, "n1", historyUpTo(t, 2), 0), 0)

@@ -230,7 +230,7 @@ func (r *round) divide(days []store.Day) (added, changed []store.Day) {
 		switch {
 		case !exists || !isListed:
 			added = append(added, day)
-		case listed.matches(object) && object.writtenAfter(day.Changed) && !r.lacksCopy(day, listed):
+		case listed.matches(object) && r.isUpToDate(day, object) && !r.lacksCopy(day, listed):
 			r.list.Files[name] = listed
 		default:
 			r.list.Files[name] = listedFile{}
@@ -238,6 +238,12 @@ func (r *round) divide(days []store.Day) (added, changed []store.Day) {
 		}
 	}
 	return added, changed
+}
+
+// isUpToDate reports whether a day hasn't changed since its file was written. The list must be newer too, because an old
+// copy of the archive may have been put back with new file times.
+func (r *round) isUpToDate(day store.Day, file Object) bool {
+	return file.writtenAfter(day.Changed) && r.earlier.Time.After(day.Changed)
 }
 
 // clockSkew is how much the clocks of a node and of a service may differ.
