@@ -272,5 +272,6 @@ func (s copySource) open(ctx context.Context) (*Copy, error) {
 
 // lacksBeginning describes a store that was lost, and has begun again with what the spools had left. Its backups must not
 // replace those that have the history.
-const lacksBeginning = "the events from before its database was created; bring them back with `tallygate restore --statistics-only`, " +
+const lacksBeginning = "the events from before its database was created; " +
+	"bring them back with `tallygate restore --statistics-only` and a backup from before that, " +
 	"or give them up: stop the analytics nodes, and delete analytics/gaps.json in their data directories"

@@ -96,7 +96,7 @@ var faultTexts = map[string]faultText{
 		check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may be missing these events.",
 		remedy: "The node gets them back from its archive or another analytics node, if one has them. Otherwise, put intact copies in their place. " +
 			"Or stop the node, run `tallygate restore --statistics-only` with a backup or archive that has these months, and start it. " +
-			"If there is no copy, keep your old backups, make a new one, and restore that to go on without the events.",
+			"If there is no copy, keep your old backups, make a new one, and restore that to continue without the events.",
 	},
 	RetentionShortens: {check: Statistics, title: "A shorter retention will delete events on NODES", effect: "The totals of their days stay."},
 	RowsHeld: {

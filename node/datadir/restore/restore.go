@@ -118,7 +118,7 @@ type run struct {
 
 	former     *catalog.View    // of the directory
 	staged     string           // directory of the store that replaces the one in storeDir; empty: none
-	positions  []store.Position // of the backup, if the store in storeDir has gaps
+	positions  []store.Position // of the backup
 	unreadable bool             // the store in storeDir
 	damaged    []string         // see [store.Loss]
 	result     Result
@@ -178,10 +178,8 @@ func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err e
 		return err
 	}
 
-	if exists(filepath.Join(r.storeDir, peers.GapsFile)) {
-		if r.positions, err = store.PositionsOf(ctx, in(r.staged)); err != nil {
-			return err
-		}
+	if r.positions, err = store.PositionsOf(ctx, in(r.staged)); err != nil {
+		return err
 	}
 
 	if exists(r.storeDir) {
@@ -259,6 +257,9 @@ func (r *run) installAll() error {
 			if r.result.HasSalt, err = enrich.RestoreSalts(filepath.Join(r.Dir, "salts"), b.Salts, time.Now()); err != nil {
 				return err
 			}
+			if err := peers.NoteRestored(r.Dir, id, r.positions); err != nil {
+				return err
+			}
 			return r.installStatistics()
 		},
 	})
@@ -311,13 +312,15 @@ func (r *run) installStatistics() (err error) {
 	return nil
 }
 
-// fillGaps notes that the store no longer lacks what the backup has brought.
+// fillGaps notes that the store no longer lacks what the backup has brought. The positions of an incomplete backup prove
+// nothing, because it may have the same gaps.
 func (r *run) fillGaps() error {
-	if len(r.positions) == 0 {
+	path := filepath.Join(r.storeDir, peers.GapsFile)
+	if !exists(path) || r.backup.Statistics.Lacks != "" {
 		return nil
 	}
 
-	gaps, err := peers.OpenGaps(filepath.Join(r.storeDir, peers.GapsFile))
+	gaps, err := peers.OpenGaps(path)
 	if err != nil {
 		return err
 	}

@@ -69,12 +69,18 @@ func catalogBackup(t *testing.T) []byte {
 // fullBackup returns a backup with the downloads of messages 1 and 2.
 func fullBackup(t *testing.T) []byte {
 	t.Helper()
+	return backupThatLacks(t, "")
+}
+
+// backupThatLacks is fullBackup with a note about missing events.
+func backupThatLacks(t *testing.T, lacks string) []byte {
+	t.Helper()
 	path, contents, err := storeWith(t, t.TempDir(), 1, 2).Snapshot(t.Context())
 	must(t, err)
 	database, err := os.Open(path)
 	must(t, err)
 	defer database.Close()
-	description, err := json.Marshal(status.CopyInfo{Contents: contents})
+	description, err := json.Marshal(status.CopyInfo{Contents: contents, Shortfall: status.Shortfall{Lacks: lacks}})
 	must(t, err)
 
 	var file bytes.Buffer
@@ -230,18 +236,33 @@ func TestNodeRemovesTheBackupThatAKilledRestoreWasMerging(t *testing.T) {
 	}
 }
 
-func TestRestoredEventsAreNoLongerMissing(t *testing.T) {
+func TestOnlyACompleteBackupFillsGaps(t *testing.T) {
+	for lacks, firstMissing := range map[string]uint64{"": 3, "its beginning": 1} {
+		dir := t.TempDir()
+		must(t, storeWith(t, filepath.Join(dir, "analytics"), 9).Close(t.Context()))
+		path := filepath.Join(dir, "analytics", peers.GapsFile)
+		write(t, path, `[{"node":"n1","from":1,"to":9}]`)
+
+		_, err := Run(t.Context(), from(backupThatLacks(t, lacks)), Target{Dir: dir, Replace: true})
+		must(t, err)
+
+		gaps, err := peers.OpenGaps(path)
+		must(t, err)
+		if got := gaps.List(); len(got) != 1 || got[0].From != firstMissing || got[0].To != 9 {
+			t.Errorf("got the gaps %+v, want the messages %d to 8", got, firstMissing)
+		}
+	}
+}
+
+func TestADatabaseThatIsLostAfterARestoreLeavesAGap(t *testing.T) {
 	dir := t.TempDir()
-	must(t, storeWith(t, filepath.Join(dir, "analytics"), 9).Close(t.Context()))
-	path := filepath.Join(dir, "analytics", peers.GapsFile)
-	write(t, path, `[{"node":"n1","from":1,"to":9}]`)
-
-	_, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir, Replace: true})
+	_, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir})
 	must(t, err)
 
-	gaps, err := peers.OpenGaps(path)
+	gaps, err := peers.OpenGaps(filepath.Join(t.TempDir(), peers.GapsFile))
 	must(t, err)
-	if got := gaps.List(); len(got) != 1 || got[0].From != 3 || got[0].To != 9 {
-		t.Errorf("got the gaps %+v, want the messages 3 to 8", got)
+	must(t, gaps.AddRestored(dir))
+	if got := gaps.List(); len(got) != 1 || got[0].From != 1 || got[0].To != 3 {
+		t.Errorf("got the gaps %+v, want the messages 1 and 2", got)
 	}
 }
