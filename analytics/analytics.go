@@ -206,13 +206,8 @@ func Open(o Options) (_ *Analytics, err error) {
 	if err != nil {
 		return nil, err
 	}
-
 	a.retention = a.openRetention(&o, storeDir)
 	managed.Retention = a.retention
-	if managed.Gaps, err = openGaps(o.Dir, storeDir); err != nil {
-		return nil, err
-	}
-
 	var storeFault func(step string) error
 	if o.Fault != nil {
 		storeFault = func(step string) error { o.Fault("store " + step); return nil }
@@ -230,6 +225,9 @@ func Open(o Options) (_ *Analytics, err error) {
 	writer := ingest.NewWriter(a.store, o.Logger)
 	a.services = append(a.services, service{"store", a.store.Serve}, service{"ingest writer", writer.Serve})
 	managed.Store, managed.Feed, managed.Metrics = writer, &a.feed, ingest.NewMetrics(o.Registerer)
+	if managed.Gaps, err = peers.OpenGaps(filepath.Join(storeDir, peers.GapsFile)); err != nil {
+		return nil, err
+	}
 	a.manager = peers.NewManager(managed)
 	if o.Archive.URL != "" {
 		to, err := bucket.Open(o.Archive.URL, o.Archive.Credentials)

@@ -3,7 +3,6 @@ package analytics
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -11,15 +10,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/analytics/transfer/exports"
 )
-
-// openGaps must be called before the store is opened, which creates its database.
-func openGaps(dataDir, storeDir string) (*peers.Gaps, error) {
-	gaps, err := peers.OpenGaps(filepath.Join(storeDir, peers.GapsFile))
-	if err == nil && isNewStore(storeDir) {
-		err = gaps.AddRestored(dataDir)
-	}
-	return gaps, err
-}
 
 // Incomplete returns which of the events recorded until now this node's store lacks. Without a store, that is nothing.
 func (a *Analytics) Incomplete() peers.Lack {

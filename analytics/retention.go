@@ -17,19 +17,15 @@ import (
 
 // openRetention must be called before the store is opened, which creates its database.
 func (a *Analytics) openRetention(o *Options, storeDir string) *retention.Keeper {
+	_, err := os.Stat(filepath.Join(storeDir, store.DatabaseFile))
 	return retention.Open(retention.Options{
 		Settings: o.Retention,
 		Dir:      storeDir,
-		NewStore: isNewStore(storeDir),
+		NewStore: errors.Is(err, fs.ErrNotExist),
 		Reported: spool.SavedRetention(filepath.Join(o.Dir, "spool"), o.NodeID),
 		Clock:    a.clock.Time,
 		Logger:   o.Logger,
 	})
-}
-
-func isNewStore(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, store.DatabaseFile))
-	return errors.Is(err, fs.ErrNotExist)
 }
 
 // Retention returns how long events are kept now; zero means forever. A node without a store returns the longest

@@ -160,7 +160,7 @@ func (s *Store) compare(wanted, stored *Row) lookup.Row {
 		stored.recorded = rules.Judge(stored.Event, wanted.Owner, stored.recorded)
 	}
 
-	a, b := privacy.Comparable(wanted.Event), privacy.Comparable(stored.Event)
+	a, b := privacy.Comparable(wanted.Event, wanted.Event), privacy.Comparable(stored.Event, wanted.Event)
 	return lookup.Row{
 		Event:     int(wanted.number),
 		ID:        b.ID,

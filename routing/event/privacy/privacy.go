@@ -102,12 +102,13 @@ func DropParametersWith(e *event.Event, value string) {
 }
 
 // Comparable returns a copy of an event without the credentials and parameters that only earlier versions have stored. It is for comparing an
-// imported line with a row, and must be applied to both.
-func Comparable(e *event.Event) *event.Event {
+// imported line with a row, and must be applied to both. Variables that the line keeps stay, whatever their names.
+func Comparable(e, line *event.Event) *event.Event {
 	var set variables.Set
 	for _, v := range e.Variables {
 		isPage := v.Name == variables.Page // a row's column may have fewer parameters, and is compared instead
-		if !isPage && !variables.IsCredential(v.Name) {
+		isKept := slices.ContainsFunc(line.Variables, func(kept event.Variable) bool { return kept.Name == v.Name })
+		if !isPage && (isKept || !variables.IsCredential(v.Name)) {
 			set.Add(v.Name, variables.WithoutCredentials(v.Value))
 		}
 	}

@@ -125,7 +125,7 @@ func TestARowOfAnEarlierVersionEqualsItsLine(t *testing.T) {
 
 	for address, want := range map[string]bool{"/b?tab=1": true, "/b?tab=1;token=x": true, "/b?tab=2": false} {
 		line := &event.Event{Referer: "/r", Page: "/a", Variables: []event.Variable{{Name: "page", Value: "/a"}, {Name: "url", Value: address}}}
-		if got := reflect.DeepEqual(Comparable(row), Comparable(line)); got != want {
+		if got := reflect.DeepEqual(Comparable(row, line), Comparable(line, line)); got != want {
 			t.Errorf("%s is equal: %t, want %t", address, got, want)
 		}
 	}
@@ -138,5 +138,13 @@ func TestCommonValuesRemoveNoParameters(t *testing.T) {
 	}
 	if want := "https://a.example/?page=1&dark=true"; e.Page != want {
 		t.Errorf("got %s, want %s", e.Page, want)
+	}
+}
+
+func TestAKeptVariableWithTheNameOfACredentialCanBeCorrected(t *testing.T) {
+	row := &event.Event{Variables: []event.Variable{{Name: "signature", Value: "bad"}}}
+	line := &event.Event{Variables: []event.Variable{{Name: "signature", Value: "good"}}}
+	if reflect.DeepEqual(Comparable(row, line), Comparable(line, line)) {
+		t.Error("the line equals the row")
 	}
 }

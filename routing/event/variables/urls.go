@@ -126,13 +126,19 @@ func WithoutCredentials(value string) string {
 	return withoutParameters(withoutUser(value), isURLCredential)
 }
 
-// userInfo matches the name and the password of a URL. The name may be an e-mail address.
-var userInfo = regexp.MustCompile(`://[^/?#\s]*@`)
+// userInfo matches the name and the password of a URL. The name may be an e-mail address. It also matches the name of an image
+// before its digest, as in docker://alpine@sha256:….
+var userInfo = regexp.MustCompile(`://[^/?#\s]*@(sha256:)?`)
 
 // withoutUser removes names and passwords from the URLs in a text. Browsers never send them, but scripts do.
 func withoutUser(text string) string {
 	if !strings.Contains(text, "@") {
 		return text
 	}
-	return userInfo.ReplaceAllLiteralString(text, "://")
+	return userInfo.ReplaceAllStringFunc(text, func(found string) string {
+		if isImage := strings.HasSuffix(found, ":") && strings.Count(found, "@") == 1; isImage {
+			return found
+		}
+		return "://" + found[strings.LastIndex(found, "@")+1:]
+	})
 }

@@ -60,3 +60,10 @@ func TestAQueryKeepsItsSessionID(t *testing.T) {
 		t.Errorf("got %v", list)
 	}
 }
+
+func TestTheNameOfAnImageIsNoUser(t *testing.T) {
+	const image = "docker://alpine:3@sha256:ab"
+	if got := WithoutCredentials(image); got != image {
+		t.Errorf("got %s", got)
+	}
+}
