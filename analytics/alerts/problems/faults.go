@@ -115,8 +115,9 @@ var faultTexts = map[string]faultText{
 	CatalogOlder: {
 		check: Backups, title: "NODES went back to an older catalog",
 		effect: "Later changes are undone, so erased values, revoked tokens and withdrawn versions may be back.",
-		remedy: "Stop the node, run `tallygate restore FILE --replace` with that file and the archive’s passphrase, and start the node again. " +
-			"To keep the present catalog instead, repeat those changes and move the file out of the archive.",
+		remedy: "Copy that file out of the archive, and stop the node. Run `tallygate restore FILE --replace` with the copy and the archive’s passphrase, " +
+			"and start the node again. This undoes what you have changed after the node went back. " +
+			"To keep the present catalog instead, repeat the lost changes and move the file out of the archive.",
 	},
 	ExportFails: {check: Backups, title: "Scheduled exports fail on NODES", effect: "Downloads continue, and missed days are exported later.", remedy: "Check --export-to and its credentials."},
 }
