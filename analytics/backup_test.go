@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/transfer/exports"
 )
@@ -105,5 +108,35 @@ func TestEventsOfANodeThatIsDownComeFromTheStoreThatHasThem(t *testing.T) {
 	}
 	if n, err := b.exported(t.Context()); n != 19 || err != nil {
 		t.Errorf("export: %d events, %v", n, err)
+	}
+}
+
+func TestBackupsAreIncompleteAfterADatabaseIsLost(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a")
+	a, gateway := c.start("a", true), c.start("g", false)
+	record(t, gateway, 3)
+	c.settled(a, gateway)
+	gateway.stop() // so no stream shows a gap
+	if got := a.backUp(); got.Contents.Rows != 3 || got.Lacks != "" {
+		t.Fatalf("before the loss: %+v", got)
+	}
+
+	a.stop()
+	if err := os.RemoveAll(filepath.Join(a.options.Dir, "analytics")); err != nil {
+		t.Fatal(err)
+	}
+	a = c.restart(a)
+	for range 2 {
+		if got := a.backUp(); !strings.Contains(got.Lacks, "lost database") {
+			t.Errorf("after the loss: %+v", got)
+		}
+	}
+
+	if err := os.Remove(filepath.Join(a.options.Dir, peers.HistoryFile)); err != nil {
+		t.Fatal(err)
+	}
+	if got := a.backUp(); got.Lacks != "" {
+		t.Errorf("after the events were given up: %+v", got)
 	}
 }

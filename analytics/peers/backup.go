@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
@@ -264,14 +263,8 @@ func (s copySource) open(ctx context.Context) (*Copy, error) {
 	if head.Contents.Partial {
 		info.Lacks = lacksFiles
 	}
-	if slices.ContainsFunc(head.Gaps, func(g ingest.Gap) bool { return g.From <= 1 }) {
-		info.Lacks = lacksBeginning
+	if head.hasLostHistory() {
+		info.Lacks = lacksHistory
 	}
 	return &Copy{CopyInfo: info, ReadCloser: copied}, nil
 }
-
-// lacksBeginning describes a store that was lost, and has begun again with what the spools had left. Its backups must not
-// replace those that have the history.
-const lacksBeginning = "the events from before its database was created; " +
-	"bring them back with `tallygate restore --statistics-only` and a backup from before that, " +
-	"or give them up: stop the analytics nodes, and delete analytics/gaps.json in their data directories"

@@ -12,7 +12,7 @@ import (
 )
 
 func TestABackupNamesTheHistoryThatItsStoreHasLost(t *testing.T) {
-	for first, want := range map[uint64]string{1: lacksBeginning, 40: ""} {
+	for first, want := range map[uint64]string{1: lacksHistory, 40: ""} {
 		broken := false
 		source := copySource{serve: func(_ context.Context, w io.Writer) error {
 			if !broken {

@@ -39,6 +39,7 @@ type copyHead struct {
 	Size     int64           `json:"size"`
 
 	Retention *time.Duration `json:"retention,omitempty"` // see [status.CopyInfo]
+	Lost      bool           `json:"lost,omitempty"`      // see [CatchUp.checkHistory]
 }
 
 // copyFrom replaces our store with a copy of another node's, to which it adds what only ours has.
@@ -89,6 +90,7 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 	if err := c.installCopy(ctx, path, from.Coverage); err != nil {
 		return err
 	}
+	c.checkHistory(ctx)
 
 	c.log.Info("copied the database of another node",
 		"peer", from.ID, "rows", head.Contents.Rows, "bytes", head.Size, "elapsed", time.Since(start))
@@ -218,6 +220,7 @@ func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(conte
 		return &Failure{Code: codeCopying, Message: "sending a copy of the database to another node"}
 	}
 
+	isLost := c.checkHistory(ctx)
 	gaps := c.opts.Gaps.List() // a copy of another store may fill them after the snapshot
 	path, contents, err := snapshot(ctx)
 	if err != nil {
@@ -240,6 +243,7 @@ func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(conte
 		Gaps:      joinGaps(append(gaps, c.opts.Gaps.List()...)),
 		Size:      info.Size(),
 		Retention: new(c.opts.Manager.opts.Retention.InForce()),
+		Lost:      isLost,
 	})
 	if err != nil {
 		return err

@@ -257,9 +257,6 @@ func (r *run) installAll() error {
 			if r.result.HasSalt, err = enrich.RestoreSalts(filepath.Join(r.Dir, "salts"), b.Salts, time.Now()); err != nil {
 				return err
 			}
-			if err := peers.NoteRestored(r.Dir, id, r.positions); err != nil {
-				return err
-			}
 			return r.installStatistics()
 		},
 	})

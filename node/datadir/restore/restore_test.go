@@ -253,16 +253,3 @@ func TestOnlyACompleteBackupFillsGaps(t *testing.T) {
 		}
 	}
 }
-
-func TestADatabaseThatIsLostAfterARestoreLeavesAGap(t *testing.T) {
-	dir := t.TempDir()
-	_, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir})
-	must(t, err)
-
-	gaps, err := peers.OpenGaps(filepath.Join(t.TempDir(), peers.GapsFile))
-	must(t, err)
-	must(t, gaps.AddRestored(dir))
-	if got := gaps.List(); len(got) != 1 || got[0].From != 1 || got[0].To != 3 {
-		t.Errorf("got the gaps %+v, want the messages 1 and 2", got)
-	}
-}
