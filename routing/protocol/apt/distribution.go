@@ -52,6 +52,7 @@ var (
 		regexp.MustCompile(`(?:ubuntu[-_.]?(?:[0-9]\.)?|[^a-z]ubu?)([1-4][0-9])[-_.]?(04|10)(?:$|[^0-9])`),  // ubuntu_2204, 0ubuntu0.22.04.1
 		regexp.MustCompile(`(?:^|[^0-9])ubuntu[-_.]?([1-4][02468])()(?:$|[^0-9])`),                          // ubuntu22, but not the revision 1ubuntu22
 		regexp.MustCompile(versionMark + `.*[-_~+.u]([1-4][02468])\.(04)(?:\.[0-9])?(?:$|[^0-9.]|\.[a-z])`), // 1.0~22.04
+		regexp.MustCompile(versionMark + `.*[-_~+u](2[0-9])\.(04|10)(?:$|[^0-9.]|\.[a-z])`),                 // 1.0_25.10
 	}
 
 	familyWord = regexp.MustCompile(`(?:^|[^a-z0-9])(debian|ubuntu)(?:$|[^a-z0-9])`)

@@ -24,6 +24,8 @@ func TestBuiltForReadsNamesAndVersions(t *testing.T) {
 		{"rocket_1.0_amd64_ubuntu2404.deb", "1.0", "noble"},
 		{"rocket-ubuntu20-1.0.deb", "1.0", "focal"},
 		{"rocket_1.0_amd64-22.04.deb", "1.0", "jammy"},
+		{"rocket_1.0-1_all_25.04.deb", "1.0-1", "plucky"},
+		{"rocket_1.0-1_all_25.10.deb", "1.0-1", "questing"},
 		{"rocket.deb", "1.0-0ubuntu0.22.04.1", "jammy"},
 		{"rocket.deb", "2:1.0-1ubuntu1~24.04", "noble"},
 		{"rocket_1.0_deb12_amd64.deb", "1.0", "bookworm"},
