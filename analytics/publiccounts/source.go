@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases"
 )
 
 // Source is a counter of one channel.
@@ -130,7 +131,7 @@ func derived(p *catalog.Package) (list []Source) {
 
 // repository returns the GitHub repository whose releases an outgoing URL leads to, or "".
 func repository(outgoing string) string {
-	rest, ok := strings.CutPrefix(outgoing, "https://github.com/")
+	rest, ok := strings.CutPrefix(releases.WithoutWWW(outgoing), "https://github.com/")
 	parts := strings.SplitN(rest, "/", 4)
 	if !ok || len(parts) < 4 || parts[2] != "releases" || parts[0] == "" || parts[1] == "" || strings.ContainsAny(parts[0]+parts[1], "{}*?#%") {
 		return ""

@@ -31,7 +31,7 @@ func (l *Lists) Of(p *catalog.Package) (list []Known) {
 	return list
 }
 
-// Releases returns the product's releases, newest first.
+// Releases returns the releases to which the product's routes can lead, newest first.
 func (k Known) Releases() (list []*Release) {
 	if k.List != nil {
 		for i := range k.List.Releases {
@@ -43,12 +43,38 @@ func (k Known) Releases() (list []*Release) {
 	return list
 }
 
+// OwnReleases is [Known.Releases] without those of the repository's other products, such as chart-1.2 among plain versions.
+// A prefix that ended before the first plain version is only a former spelling of the product's tags.
+func (k Known) OwnReleases() []*Release {
+	all := k.Releases()
+	if k.List == nil || !k.List.hasBareTags(k.Product) {
+		return all
+	}
+
+	isOther := map[string]bool{}
+	hasBegun := false
+	for _, r := range slices.Backward(all) {
+		prefix, _ := SplitTag(r.Tag)
+		hasBegun = hasBegun || IsVersion(r.Tag)
+		isOther[prefix] = hasBegun && prefix != "" && !IsVersion(r.Tag)
+	}
+
+	return slices.DeleteFunc(all, func(r *Release) bool {
+		prefix, _ := SplitTag(r.Tag)
+		return isOther[prefix]
+	})
+}
+
 // Release returns the release with a version, or nil.
 func (k Known) Release(version string) *Release {
 	if r := k.List.Release(k.Before + version + k.After); r != nil && !r.Gone {
 		return r
 	}
-	return slicesx.Find(k.List.withVersion(version), func(r *Release) bool { return !r.Gone && k.Version(r.Tag) != "" })
+
+	isServed := func(r *Release) bool { return !r.Gone && k.Version(r.Tag) != "" }
+	isPlain := func(r *Release) bool { return isServed(r) && IsVersion(k.Version(r.Tag)) } // v1.2 rather than chart-1.2
+	candidates := k.List.withVersion(version)
+	return cmp.Or(slicesx.Find(candidates, isPlain), slicesx.Find(candidates, isServed))
 }
 
 // Latest returns the release to which "latest" leads among those that fit, or nil. fits may be nil.

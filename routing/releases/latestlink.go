@@ -17,7 +17,7 @@ func CutLatestLink(link string) (project Project, escapedName string, ok bool) {
 		"/releases/permalink/latest/downloads/", // GitLab
 	} {
 		before, name, found := strings.Cut(link, form)
-		isTagAtGitHub := strings.HasSuffix(form, "/latest/") && strings.HasPrefix(strings.ToLower(before), gitHub)
+		isTagAtGitHub := strings.HasSuffix(form, "/latest/") && newProject(before).onGitHub()
 		if found && !isTagAtGitHub {
 			name, _, _ = strings.Cut(name, "?")
 			return newProject(before), name, true

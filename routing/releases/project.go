@@ -31,10 +31,24 @@ type Project string
 const gitHub = "https://github.com/"
 
 func newProject(url string) Project {
-	if lower := strings.ToLower(url); strings.HasPrefix(lower, gitHub) {
+	lower := WithoutWWW(strings.ToLower(url))
+	if strings.HasPrefix(lower, gitHub) {
 		return Project(lower)
 	}
 	return Project(url)
+}
+
+// WithoutWWW returns a URL of www.github.com with the name to which that redirects, and others as they are.
+func WithoutWWW(url string) string {
+	if path, ok := strings.CutPrefix(url, "https://www.github.com/"); ok {
+		return gitHub + path
+	}
+	return url
+}
+
+// Contains reports whether a URL is below that of the project, in any spelling.
+func (p Project) Contains(url string) bool {
+	return strings.HasPrefix(WithoutWWW(strings.ToLower(url)), strings.ToLower(string(p))+"/")
 }
 
 // OnGitLab reports whether the host is a GitLab.
@@ -232,7 +246,7 @@ func allProducts(p *catalog.Package) (list []Product) {
 			}
 		}
 	}
-	if path, ok := strings.CutPrefix(strings.TrimSuffix(p.Website, "/"), gitHub); ok && len(list)+len(loose) == 0 && strings.Count(path, "/") == 1 && !strings.ContainsAny(path, "?#") {
+	if path, ok := strings.CutPrefix(strings.TrimSuffix(WithoutWWW(p.Website), "/"), gitHub); ok && len(list)+len(loose) == 0 && strings.Count(path, "/") == 1 && !strings.ContainsAny(path, "?#") {
 		loose = append(loose, Product{Project: newProject(gitHub + path)})
 	}
 	for _, product := range loose {
@@ -289,7 +303,10 @@ func PathOf(r *catalog.Route, location string) string {
 
 // pathOf is [PathOf] for one spelling of the URL.
 func pathOf(r *catalog.Route, location string) string {
+	location = WithoutWWW(location)
 	for _, outgoing := range r.Origins() {
+		outgoing = WithoutWWW(outgoing)
+
 		// Hosts ignore the case of a project's name.
 		n := len(variable.Split(outgoing, 2)[0])
 		if r.Kind == catalog.CatchAllRoute {

@@ -23,9 +23,10 @@ type Rule int
 
 // The rules of [Rank].
 const (
-	Highest      Rule = iota // the host marks none
-	HostsChoice              // the host's latest
-	NotGoingBack             // the host's latest is the repair of an older line, so the higher one stays
+	Highest       Rule = iota // the host marks none
+	HostsChoice               // the host's latest
+	NotGoingBack              // the host's latest is the repair of an older line, so the higher one stays
+	StableInstead             // the host's latest has the name of a pre-release
 )
 
 // backportWindow is how long after a release the host's latest may be lower, and still be the repair of an older line. After
@@ -36,7 +37,8 @@ const backportWindow = 365 * 24 * time.Hour
 // are tried: the stable ones that aren't stopped, the highest first. Offers of the same time must be listed newest first.
 //
 // The host's mark is a limit, because maintainers hold a new release back by leaving it unmarked. But hosts mark each new
-// release unless they are told not to, so a higher one from before the marked one stays, unless followHost is set.
+// release unless they are told not to, so a higher one from before the marked one stays, unless followHost is set. For the same
+// reason, a marked release with the name of a pre-release is used only if there is no stable one, or with followHost.
 func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 	marked := slices.IndexFunc(offers, func(o Offer) bool { return o.Marked })
 	limit := ""
@@ -58,6 +60,13 @@ func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return Compare(offers[b].Version, offers[a].Version) })
+
+	if marked >= 0 && !followHost && IsPreRelease(offers[marked].Version) {
+		stable := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return i == marked || offers[i].Unmarked })
+		if len(stable) > 0 {
+			return stable, StableInstead
+		}
+	}
 	return order, rule
 }
 
@@ -87,8 +96,7 @@ func (l *List) line(p Product, followHost bool) line {
 		return known.(line)
 	}
 
-	// Without a prefix, a route takes any tag. If some have none, the others are of other products.
-	bare := p.Before == "" && slices.ContainsFunc(l.Releases[:min(len(l.Releases), 100)], func(r Release) bool { return IsVersion(r.Tag) })
+	bare := l.hasBareTags(p)
 	own := func(tag string) bool { return p.Version(tag) != "" && (!bare || IsVersion(tag)) }
 
 	// What a repository with several products calls the latest is of any of them, and often only the last one.
@@ -125,6 +133,12 @@ func (l *List) line(p Product, followHost bool) line {
 	return found
 }
 
+// hasBareTags reports whether a product's tags are plain versions. Without a prefix, a route takes any tag. If some tags
+// have no prefix either, the others are of other products.
+func (l *List) hasBareTags(p Product) bool {
+	return p.Before == "" && slices.ContainsFunc(l.Releases[:min(len(l.Releases), 100)], func(r Release) bool { return IsVersion(r.Tag) })
+}
+
 // noteUnmarked remembers which releases the maintainer holds back, before the host's mark moves to a tag. Otherwise,
 // they would later look like releases that a repair of an older line took the mark from.
 func (l *List) noteUnmarked(tag string, now time.Time) {
@@ -137,7 +151,8 @@ func (l *List) noteUnmarked(tag string, now time.Time) {
 	for i := range l.Releases {
 		r := &l.Releases[i]
 		passedOver := r.Stable() && r.Published.After(before.Published) && now.After(r.settled())
-		r.Unmarked = (r.Unmarked || passedOver) && Compare(r.Version(), version) > 0
+		isStillAhead := Compare(r.Version(), version) > 0 || IsPreRelease(version)
+		r.Unmarked = (r.Unmarked || passedOver) && isStillAhead
 	}
 }
 

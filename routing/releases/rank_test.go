@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
@@ -15,6 +16,7 @@ func TestRank(t *testing.T) {
 	marked := func(o Offer) Offer { o.Marked = true; return o }
 	stopped := func(o Offer) Offer { o.Stopped = true; return o }
 
+	candidate := []Offer{marked(daysAgo("2.0-rc.1", 0)), daysAgo("1.9", 500)}
 	backport := []Offer{marked(daysAgo("1.9.1", 0)), daysAgo("2.0", 30), daysAgo("1.9", 60)}
 	for name, tt := range map[string]struct {
 		offers     []Offer
@@ -27,6 +29,9 @@ func TestRank(t *testing.T) {
 		"a backport that is followed": {backport, true, "1.9.1 1.9", HostsChoice},
 		"a release that is held back": {[]Offer{daysAgo("2.0", 0), marked(daysAgo("1.9", 30))}, false, "1.9", HostsChoice},
 		"a new way of numbering":      {[]Offer{marked(daysAgo("1.0", 0)), daysAgo("2019.4", 400)}, false, "1.0", HostsChoice},
+		"a marked pre-release":        {candidate, false, "1.9", StableInstead},
+		"a followed pre-release":      {candidate, true, "2.0-rc.1 1.9", HostsChoice},
+		"only a pre-release":          {candidate[:1], false, "2.0-rc.1", HostsChoice},
 		"a backport after a pre-release": {
 			[]Offer{marked(daysAgo("1.9", 0)), daysAgo("2.0-rc.1", 3)}, false, "1.9", HostsChoice,
 		},
@@ -56,9 +61,37 @@ func TestReleaseStaysHeldBackUntilItIsMarked(t *testing.T) {
 		return l.line(Product{Before: "v"}, false).releases[0].Tag
 	}
 
-	for _, step := range [][2]string{{"v1.9.1", "v1.9.1"}, {"v1.9.2", "v1.9.2"}, {"v2.0.0", "v2.0.0"}, {"v1.9.3", "v2.0.0"}} {
+	for _, step := range [][2]string{{"v1.9.1", "v1.9.1"}, {"v1.9.2", "v1.9.2"}, {"v2.1.0-rc.1", "v1.9.2"}, {"v2.0.0", "v2.0.0"}, {"v1.9.3", "v2.0.0"}} {
 		if got := publish(step[0]); got != step[1] {
 			t.Errorf("after %s was marked: got %s, want %s", step[0], got, step[1])
 		}
+	}
+}
+
+func TestOtherProductsAreNotVersionsOfThisOne(t *testing.T) {
+	for tags, want := range map[string]string{
+		"chart-1.2 v1.2 nightly v1.1 chart-0.1": "v1.2 nightly v1.1",
+		"v1.2 rocket-1.1":                       "v1.2 rocket-1.1",
+		"rocket-1.2 rocket-1.1":                 "rocket-1.2 rocket-1.1",
+	} {
+		k := Known{List: &List{Releases: slicesx.Map(strings.Fields(tags), func(tag string) Release { return Release{Tag: tag} })}}
+
+		got := slicesx.Join(k.OwnReleases(), " ", func(r *Release) string { return r.Tag })
+		if got != want || k.Release("1.2") != k.OwnReleases()[0] {
+			t.Errorf("%s: got %s, and %s for 1.2; want %s", tags, got, k.Release("1.2").Tag, want)
+		}
+	}
+}
+
+func TestGitHubWithWWWIsTheSameHost(t *testing.T) {
+	const outgoing = "https://www.github.com/acme/rocket/releases/download/v{version}/{file}"
+	product, _ := productOf(outgoing)
+	if product.Project != "https://github.com/acme/rocket" || !product.Project.Contains(outgoing) {
+		t.Errorf("got the project %s", product.Project)
+	}
+
+	route := &catalog.Route{IncomingPath: "/dl/{version}/{file}", OutgoingURL: new(outgoing)}
+	if got := PathOf(route, product.Project.URL(&Release{Tag: "v1.2"}, &File{Name: "a.tgz"})); got != "/dl/1.2/a.tgz" {
+		t.Errorf("got the path %q", got)
 	}
 }

@@ -99,6 +99,14 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 			newest = highest
 		}
 	}
+	if p.text == "" && !v.followsHost && isPreRelease(newest) {
+		stable, err := v.stableBefore(ctx, &p, newest, known)
+		if err != nil {
+			return "", err
+		}
+		newest = cmp.Or(stable, newest)
+	}
+
 	marked := newest
 	if newest != "" {
 		newest = v.release(ctx, &p, f, newest)
@@ -186,22 +194,60 @@ func (v *Versions) highest(ctx context.Context, p *project, f file, known string
 			return known, nil
 		}
 	}
+	return v.searchPages(ctx, p, tags, func(tags []string) string { return cmp.Or(p.Versions(tags)...) })
+}
+
+// isPreRelease reports whether a version, which may be a whole tag, has the name of a pre-release.
+func isPreRelease(version string) bool {
+	_, version = releases.SplitTag(version)
+	return releases.IsPreRelease(version)
+}
+
+// stableBefore returns the highest stable version below a pre-release that the host calls the latest, or "".
+func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known string) (string, error) {
+	tags, _, err := p.Project.Feed(ctx, v.transport, v.now())
+	if err != nil {
+		return "", err
+	}
+
+	// The versions of a route without a prefix are whole tags, and may be of other products.
+	prefix, limit := releases.SplitTag(pre)
+	choose := func(tags []string) (chosen string) {
+		highest := ""
+		for _, version := range p.Versions(tags) {
+			product, numbers := releases.SplitTag(version)
+			if product == prefix && releases.Compare(numbers, highest) > 0 && releases.Compare(numbers, limit) < 0 {
+				chosen, highest = version, numbers
+			}
+		}
+		return chosen
+	}
+
+	if known != "" { // pages are large
+		return choose(append(tags, p.Before+known+p.After)), nil
+	}
+	return v.searchPages(ctx, p, tags, choose)
+}
+
+// searchPages adds the tags on the host's pages of releases to those of the feed, until choose finds a version in them.
+func (v *Versions) searchPages(ctx context.Context, p *project, tags []string, choose func(tags []string) string) (string, error) {
 	list := p.Project.Page()
-	for n := 1; len(versions) == 0 && n <= maxPages; n++ {
+	for n := 1; choose(tags) == "" && n <= maxPages; n++ {
 		page, err := releases.ReadText(ctx, v.transport, list+"?page="+strconv.Itoa(n), releases.MaxPage)
 		links := tagLink.FindAllStringSubmatch(page, -1)
 		if err != nil || links == nil {
 			return "", err
 		}
+
 		for _, link := range links {
 			// Release notes also link to other repositories.
-			if at, _, _ := strings.Cut(link[1], "/tag/"); strings.HasSuffix(strings.ToLower(list), strings.ToLower(at)) {
+			at, _, _ := strings.Cut(link[1], "/tag/")
+			if strings.HasSuffix(strings.ToLower(list), strings.ToLower(at)) {
 				tags = append(tags, releases.TagOf(link[1]))
 			}
 		}
-		versions = p.Versions(tags)
 	}
-	return cmp.Or(append(versions, "")...), nil
+	return choose(tags), nil
 }
 
 // releases returns the versions in the feed of a project, the highest first. It returns nil if there is no feed.

@@ -132,6 +132,7 @@ func TestFindNewestVersion(t *testing.T) {
 	)
 	githubFile := func(version string) string { return file(github).at(version) }
 	gitlabFile := func(version string) string { return file(gitlab).at(version) }
+	candidateAndStable := []string{githubFile("2.0-rc.1"), githubFile("1.9")}
 	cliFiles := []string{file(cli).at("1.9.5"), file(cli).at("2.1.0")}
 	for _, tt := range []struct {
 		name, file, latest string
@@ -156,6 +157,13 @@ func TestFindNewestVersion(t *testing.T) {
 		{name: "backport published last", file: cli, latest: "cli-1.9.5", tags: []string{"cli-1.9.5", "py-1.4", "cli-2.1.0"}, files: cliFiles, want: "2.1.0"},
 		{name: "one product with a prefix", file: cli, latest: "cli-1.9.5", tags: []string{"cli-2.1.0", "cli-1.9.5"}, files: cliFiles, want: "1.9.5"},
 		{name: "product that left the feed", file: cli, latest: "py-1.4", tags: append(slices.Repeat([]string{"py-1.4"}, 25), "cli-2.1.0"), files: cliFiles, want: "2.1.0"},
+		{name: "marked pre-release", file: github, latest: "v2.0-rc.1", tags: []string{"v2.0-rc.1", "v1.9"}, files: candidateAndStable, want: "1.9"},
+		{name: "feed full of pre-releases", file: github, latest: "v2.0-rc.1", tags: append(slices.Repeat([]string{"v2.0-rc.1"}, 12), "v1.9"), files: candidateAndStable, want: "1.9"},
+		{name: "no stable release", file: github, latest: "v2.0-rc.1", tags: []string{"v2.0-rc.1"}, files: candidateAndStable, want: "2.0-rc.1"},
+		{
+			name: "marked pre-release among other tags", file: "/acme/rocket/releases/download/~VERSION~/~ANY~", latest: "v2.0-rc.1",
+			tags: []string{"nightly", "v2.0-rc.1", "chart-1.10", "v1.9"}, want: "v1.9",
+		},
 		{name: "GitLab without a feed", file: gitlab, latest: "v2.0-rc1", files: []string{gitlabFile("2.0-rc1")}},
 		{name: "file four releases ago", file: github, latest: "v6", tags: strings.Fields("v6 v5 v4 v3 v2 v1"), files: []string{githubFile("2")}, want: "2"},
 		{name: "file five releases ago", file: github, latest: "v6", tags: strings.Fields("v6 v5 v4 v3 v2 v1"), files: []string{githubFile("1")}},
@@ -188,6 +196,19 @@ func TestFindNewestVersion(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOnlyAPackageThatFollowsTheHostGetsItsPreRelease(t *testing.T) {
+	withHost(t, func(t *testing.T, h *host, v *Versions) {
+		h.latest, h.tags = "v2.0-rc.1", []string{"v2.0-rc.1", "v1.9"}
+		f := file(site + "/acme/rocket/releases/download/v~VERSION~/~ANY~")
+
+		for follows, want := range map[bool]string{false: "1.9", true: "2.0-rc.1"} {
+			if got, err := v.newestOf(t.Context(), &catalog.Package{LatestOfHost: follows}, new(catalog.Route), f); got != want || err != nil {
+				t.Errorf("got %q, %v; want %s", got, err, want)
+			}
+		}
+	})
 }
 
 func TestProductsOfOneRepositoryHaveTheirOwnVersions(t *testing.T) {

@@ -13,9 +13,7 @@ import (
 func (v *Versions) list(ctx context.Context, p *catalog.Package, r *catalog.Route, f file) (known releases.Known, current bool) {
 	of, err := projectOf(f)
 	// Clients may choose the project of a route, but can't make the leader read it.
-	named := slices.ContainsFunc(r.Origins(), func(outgoing string) bool {
-		return strings.HasPrefix(strings.ToLower(outgoing), strings.ToLower(string(of.Project))+"/")
-	})
+	named := slices.ContainsFunc(r.Origins(), of.Project.Contains)
 	if err != nil || of.text != "" || !named {
 		return releases.Known{Package: p}, false
 	}

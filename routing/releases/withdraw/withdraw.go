@@ -148,7 +148,7 @@ func (s *Finder) listed(ctx context.Context, p *catalog.Package) (found versions
 		for _, product := range releases.Products(p) {
 			err = cmp.Or(s.Lists.Ask(ctx, releases.Question{Project: product.Project, Urgent: true}, patience), err)
 			k := releases.Known{Package: p, Product: product, List: s.Lists.List(product.Project)}
-			for _, listed := range k.Releases() {
+			for _, listed := range shownReleases(k) {
 				r := found.add(listed.Version(), listed.Published)
 				r.Pre = listed.Pre
 				for _, f := range listed.Files {
@@ -164,6 +164,17 @@ func (s *Finder) listed(ctx context.Context, p *catalog.Package) (found versions
 		}
 	}
 	return found, err
+}
+
+// shownReleases returns a product's own releases, and those of others with a file that waits for its confirmation.
+func shownReleases(k releases.Known) []*releases.Release {
+	shown := k.OwnReleases()
+	for _, replaced := range k.Unconfirmed() {
+		if !slices.Contains(shown, replaced.Release) {
+			shown = append(shown, replaced.Release)
+		}
+	}
+	return shown
 }
 
 // Plan is what withdrawing a version does.
