@@ -213,8 +213,11 @@ func shorteningFault(s status.Shortening) problems.Fault {
 func (n *gatewayLayer) registryFaults() (faults faultList) {
 	for _, p := range n.registryProblems() {
 		f := problems.Fault{Kind: problems.RegistrySetup, Detail: p.Detail, At: p.At, Host: p.Registry, Owner: p.Owner}
-		if p.RefusesPassword() {
+		switch {
+		case p.RefusesPassword():
 			f.Kind = problems.PasswordRefused
+		case p.LimitIsNear():
+			f.Kind = problems.RegistryLimit
 		}
 		faults = append(faults, f)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 )
 
@@ -28,6 +29,7 @@ func (g *Gateway) serveSmallFile(rq *request, preferred fileSource) {
 
 	case err != nil:
 		rq.unavailable("This file is unavailable at its origin. Try again later.")
+		g.recordFailedFile(rq, from)
 		return
 
 	case file.Refusal != 0:
@@ -47,6 +49,21 @@ func (g *Gateway) serveSmallFile(rq *request, preferred fileSource) {
 		rq.sendSmallFile(file)
 	}
 	g.recordDownload(rq, from.location, from.host)
+}
+
+// recordFailedFile records that no origin has delivered a file, which makes it a problem of its package.
+func (g *Gateway) recordFailedFile(rq *request, from fileSource) {
+	clientLeft := rq.r.Context().Err() != nil
+	if !rq.tracked || clientLeft {
+		return
+	}
+	defer rq.recoverPanic()
+
+	e := rq.newEvent(rq.match.Rule)
+	e.Status, e.OriginHost, e.Uncounted = rq.status, from.host, event.Failed
+	rq.setFile(e, rq.match.File(rq.path, from.location))
+	rq.enrich(e, rq.match.Rule, nil)
+	g.opts.Recorder.Record(e)
 }
 
 // tooManyFiles is an error and not a redirect, whose body curl without -L would save as the file.

@@ -78,7 +78,7 @@ func TestRoutesSendSmallFiles(t *testing.T) {
 			{target: "/removed", want: "404 "},
 			{target: "/f/missing.sh", want: "404 "},
 			{target: "/f/../x", want: "404 "},
-			{target: "/down", want: "503 "},
+			{target: "/down", want: "503 ", events: download + "origin=down.test 503"},
 		})
 
 		for target, want := range map[string]string{"/f/a/b.sh?token=secret": "/a/b.sh", "/dl/1.2?token=secret&os=linux": "/1.2/linux.sh"} {

@@ -86,19 +86,22 @@ func anyFailure(ctx context.Context, p *plan, q Query) (found bool, err error) {
 // failedPackages adds the query for packages that the gateway couldn't get from their origins.
 func failedPackages(s *Statement, p *plan, q Query) {
 	const (
-		download = " AND package_id IS NOT NULL AND type IN ('" + event.ManifestFetch + "', '" + event.IndexFetch + "')"
+		ofRoute = "type = '" + event.BinaryDownload + "' AND package_type = 'file'"
+		subject = "if(" + ofRoute + ", path, reference) AS subject"
+
+		download = " AND package_id IS NOT NULL AND (type IN ('" + event.ManifestFetch + "', '" + event.IndexFetch + "') OR " + ofRoute + ")"
 		failed   = " AND uncounted = '" + event.Failed + "'"
 	)
 
 	// Few downloads fail, so reading the failures first is fast.
-	s.Add("WITH failures AS MATERIALIZED (SELECT package_id, reference, time, origin_host, status")
+	s.Add("WITH failures AS MATERIALIZED (SELECT package_id, " + subject + ", time, origin_host, status")
 	s.from(p, q)
-	s.Add(download + failed + `), worked AS MATERIALIZED (SELECT package_id, reference, max(time) AS last`)
+	s.Add(download + failed + `), worked AS MATERIALIZED (SELECT package_id, ` + subject + `, max(time) AS last`)
 	s.from(p, q)
 	s.Add(download+` AND uncounted IS DISTINCT FROM '`+event.Failed+`' AND package_id IN (SELECT package_id FROM failures) GROUP BY ALL),
 		any_worked AS (SELECT package_id, max(last) AS last FROM worked GROUP BY package_id)
 		SELECT f.package_id, coalesce(arg_max(f.origin_host, f.time), ''), '', '', arg_max(f.status, f.time), count(*), epoch_us(min(f.time)), epoch_us(max(f.time))
-		FROM failures f LEFT JOIN worked w ON w.package_id = f.package_id AND w.reference IS NOT DISTINCT FROM f.reference
+		FROM failures f LEFT JOIN worked w ON w.package_id = f.package_id AND w.subject IS NOT DISTINCT FROM f.subject
 			LEFT JOIN any_worked a ON a.package_id = f.package_id
 		WHERE (w.last IS NULL OR f.time > w.last) AND (a.last IS NULL OR f.time > a.last OR f.time > make_timestamp(?::BIGINT))
 		GROUP BY f.package_id ORDER BY count(*) DESC, f.package_id`, time.Now().Add(-failureWindow).UnixMicro())

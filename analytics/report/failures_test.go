@@ -115,3 +115,21 @@ func TestRedirectsExcludeFilesOfASingleClient(t *testing.T) {
 	got, err = r.Redirects(t.Context(), report.Query{From: noon}, 1)
 	compareResults(t, "the first", got, want[:1], err)
 }
+
+func TestAFileFailsUntilItsOwnPathWorks(t *testing.T) {
+	now := time.Now()
+	request := func(id, path, uncounted string, ago time.Duration) *event.Event {
+		return served(event.BinaryDownload, func(e *event.Event) {
+			e.PackageID, e.PackageType, e.Path, e.Time = id, "file", path, now.Add(-ago)
+			e.Countable, e.Uncounted, e.Status = uncounted == "", uncounted, 503
+		})
+	}
+	r := reader(t,
+		request("down", "/get.sh", event.Failed, 2*time.Minute), request("down", "/a.tgz", "", time.Minute),
+		request("recovered", "/get.sh", event.Failed, 2*time.Minute), request("recovered", "/get.sh", "", time.Minute))
+
+	got, err := r.Failures(t.Context(), report.Query{Owner: "acme", From: now.Add(-time.Hour)}, 10)
+	if err != nil || len(got) != 1 || got[0].PackageID != "down" {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

@@ -19,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -172,6 +173,7 @@ func (c *Call) warnOfPackages(before *catalog.View, ops []catalog.Op) {
 			continue // deleted since
 		}
 		c.warnOfRoutes(before.Package(p.ID), p)
+		c.Warn(container.LimitWarnings(c.view, before.Package(p.ID), p)...)
 		for _, o := range c.api.opts.Overlaps(before, p) {
 			other := c.view.Package(o.Other.PackageID)
 			if other != nil && c.Caller.PackageRole(c.view, other) != "" && len(c.response["Warning"]) < maxWarnings {

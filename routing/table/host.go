@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"iter"
 	"net/url"
 	"slices"
@@ -219,6 +220,26 @@ func (h *Host) Image(publicName string) *Rule {
 	if image != nil {
 		return image
 	}
+	return cmp.Or(h.collectionOf(publicName), h.officialImage(publicName))
+}
+
+// officialImage returns the rule of an official image of Docker Hub by its long name, such as library/alpine, or nil.
+func (h *Host) officialImage(publicName string) *Rule {
+	short, ok := strings.CutPrefix(publicName, "library/")
+	if !ok || strings.Contains(short, "/") {
+		return nil
+	}
+
+	rule := h.first(ImageRule, short)
+	isOfficial := rule != nil && rule.Package.Image.Registry == "docker.io" && rule.Package.Image.Repository == short
+	if !isOfficial {
+		return nil
+	}
+	return rule
+}
+
+// collectionOf returns the rule of the collection that has an image, or nil.
+func (h *Host) collectionOf(publicName string) *Rule {
 	if !h.has(CollectionRule) {
 		return nil
 	}

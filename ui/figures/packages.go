@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 	routes "github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
@@ -35,6 +36,8 @@ type packagePage struct {
 	Counting map[string]string // which requests of each route count, by its ID
 	OwnHost  string            // default host; empty: the package has domains
 	Where    string
+
+	SharesLimit bool // see [container.SharesAnonymousLimit]
 
 	// These are only in the settings.
 	Telemetry   *telemetrySummary
@@ -187,6 +190,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "overview"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
 	data.PackageHead = s.packageHead(st, r.URL.Query().Get("saved"))
 	data.Young = st.young
+	data.SharesLimit = data.Edit != "" && container.SharesAnonymousLimit(cat.View, p)
 	problems := func(ctx context.Context) { data.Attention = s.Attention(ctx, user, "", p) }
 	if r.URL.Query().Get("tab") == "settings" {
 		data.Tab = "settings"

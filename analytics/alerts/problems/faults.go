@@ -47,6 +47,7 @@ const (
 
 	PasswordRefused = "password-refused" // by a registry
 	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
+	RegistryLimit   = "registry-limit"   // is nearly used up
 )
 
 // faultText describes a kind of fault. NODES in the title stands for their names.
@@ -122,7 +123,9 @@ var faultTexts = map[string]faultText{
 	ExportFails: {check: Backups, title: "Scheduled exports fail on NODES", effect: "Downloads continue, and missed days are exported later.", remedy: "Check --export-to and its credentials."},
 }
 
-func (f Fault) ofRegistry() bool { return f.Kind == PasswordRefused || f.Kind == RegistrySetup }
+func (f Fault) ofRegistry() bool {
+	return f.Kind == PasswordRefused || f.Kind == RegistrySetup || f.Kind == RegistryLimit
+}
 
 // sharedFault is a fault with the nodes that have it.
 type sharedFault struct {

@@ -247,6 +247,8 @@ func (v viewer) registryProblem(f sharedFault, c *nodeFacts, failed *failures) L
 		return nil
 	case f.Kind == PasswordRefused && (cr == nil || cr.UpdatedAt.After(f.At)): // nodes remember it for an hour
 		return nil
+	case f.Kind == RegistryLimit:
+		return v.limitProblem(f, ids)
 	}
 	own := failed.take(func(o report.Failure) bool {
 		_, uses := slices.BinarySearch(ids, o.PackageID)
@@ -269,6 +271,32 @@ func (v viewer) registryProblem(f sharedFault, c *nodeFacts, failed *failures) L
 		p.Action = Action{Text: "Store a new one with `tallygate credential set`.", Label: "Enter new password", Path: display.URL("/credentials", [][2]string{{"id", cr.ID}}), Obvious: true}
 	default:
 		p.Cause, p.Action = f.Host+" refuses the stored password.", Action{Text: "Ask an operator to enter a new one."}
+	}
+	return List{p}
+}
+
+// limitProblem returns the problem of a registry's limit that some packages have nearly used up, unless they got a new credential since.
+func (v viewer) limitProblem(f sharedFault, ids []string) List {
+	cr := cmp.Or(v.credential(f.Owner, f.Host), v.credential("", f.Host))
+	if cr != nil && cr.UpdatedAt.After(f.At) {
+		return nil
+	}
+
+	p := about(f.Kind, f.Host, nil)
+	p.Packages = ids
+	p.Title, p.Cause = "Pulls from "+f.Host+" are close to its rate limit", f.Host+": "+f.Detail+"."
+	p.Effect = "Once it is reached, pulls of " + v.what(ids) + " fail unless they are cached."
+	if v.operator() {
+		p.Nodes = f.nodes
+	}
+
+	switch {
+	case cr != nil:
+		p.Action = v.edit(ids, "Edit package", "Use an account with a higher limit, or add a failover registry.")
+	case v.operator():
+		p.Action = Action{Text: "Store a credential for the registry with `tallygate credential set`."}
+	default:
+		p.Action = Action{Text: "Ask an operator to store a credential for the registry."}
 	}
 	return List{p}
 }
@@ -355,12 +383,14 @@ func (v viewer) failureProblem(failed failures) Problem {
 		}
 	default:
 		state := "has been unavailable"
+		pkg := v.view.Package(f.PackageID)
+		hasRoutes := pkg != nil && pkg.Type == catalog.File
 		switch {
 		case f.Status == http.StatusUnauthorized || f.Status == http.StatusForbidden:
 			state, remedy = "has denied access", "Make the image public, or store credentials for its registry."
 		case f.Status == http.StatusTooManyRequests:
 			state, remedy = "has rate-limited requests", "Store credentials for the registry to raise the limit."
-		case f.Path == "":
+		case f.Path == "" && !hasRoutes:
 			remedy = "To avoid depending on it, add a failover registry or index to the package."
 		}
 		p.Title, p.Cause = f.Origin+" "+state+" since "+since, "The last request ended with status "+status+"."

@@ -265,6 +265,12 @@ func TestProblems(t *testing.T) {
 			},
 			"warning registry-setup: The gateway can’t sign in to ghcr.io | Pulls that need credentials fail. | ",
 		},
+		"a registry's limit is near": {
+			func(w *world) {
+				w.node(0).Faults = []Fault{{Kind: RegistryLimit, Host: "quay.io", Owner: "acme", Detail: "nearly used up", At: now}}
+			},
+			"warning registry-limit: Pulls from quay.io are close to its rate limit | Once it is reached, pulls of acme/worker fail unless they are cached. | ",
+		},
 		"a failover registry is down": {
 			func(w *world) { w.down(0, 0); w.node(0).Origins[0].Host = "quay.io"; w.nowhere = true },
 			"warning origin-down: quay.io has been unavailable since 11:00 UTC | Downloads of acme/worker go to the next origin, if there is one. | Edit package",

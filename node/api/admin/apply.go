@@ -285,7 +285,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 const maxWarnTime = time.Second
 
 // warn writes warnings about the routes of changed packages: those that overlap with another package's, and those that
-// don't do what they seem to say.
+// don't do what they seem to say. It also warns of a registry's limit.
 func (a *API) warn(w io.Writer, plan *document.Plan) {
 	t := a.opts.Routes.Table()
 	if t == nil {
@@ -295,6 +295,11 @@ func (a *API) warn(w io.Writer, plan *document.Plan) {
 	for _, change := range plan.Changes {
 		if p, ok := change.After.(*catalog.Package); ok && p != nil {
 			changed = append(changed, p)
+
+			was, _ := change.Before.(*catalog.Package)
+			for _, text := range container.LimitWarnings(a.opts.Catalog.View(), was, p) {
+				fmt.Fprintln(w, "warning:", text)
+			}
 		}
 	}
 	conflicts, complete := t.Conflicts(changed...)

@@ -184,6 +184,7 @@ func (a *registryRequest) send(ctx context.Context, ep endpoint, account uint64,
 	})
 	if err == nil {
 		a.handler.actions.learn(ep, a.target.kind, resp)
+		a.noteLimit(ep, resp.Header)
 	}
 	return resp, err
 }

@@ -88,6 +88,9 @@ func (h *Handler) serveError(w http.ResponseWriter, r *http.Request, t target, h
 	if e.status == http.StatusUnauthorized {
 		e.set("Www-Authenticate", h.challengeFor(r, t, host))
 	}
+	if e.status == http.StatusTooManyRequests {
+		e = withDirectAddress(e, host.Image(t.name), t.name)
+	}
 
 	h.metrics.answers.WithLabelValues(t.kind.String(), strings.ToLower(e.code)).Inc()
 	h.loggerFor(r).DebugContext(r.Context(), "image request failed", "kind", t.kind.String(), "repository", t.name,

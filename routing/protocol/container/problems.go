@@ -31,7 +31,7 @@ func (h *Handler) reportProblem(ep endpoint, owner, detail string) {
 }
 
 // Problems returns the problems of the last hour that an owner has to fix, by registry: an unknown
-// token server, or a rejected credential.
+// token server, a rejected credential, or a limit that is nearly used up.
 func (h *Handler) Problems() []Problem {
 	var list []Problem
 	for key, e := range h.problems.All {

@@ -239,13 +239,7 @@ func headerOf(resp *http.Response, digest string) http.Header {
 // the registry has just returned its digest to an anonymous request. All other data that
 // clients get is from the anonymous response. If there was none, nothing is fetched.
 func (a *registryRequest) getWithStoredCredential(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, bool) {
-	if a.handler.vault == nil {
-		return nil, false
-	}
-	cr, ok := a.handler.vault.Credential(a.owner, ep.host)
-	if !ok {
-		cr, ok = a.handler.vault.Credential("", ep.host) // the operator's
-	}
+	cr, ok := a.handler.credentialForLimits(a.owner, ep)
 	if !ok {
 		return nil, false
 	}
@@ -282,6 +276,7 @@ func (a *registryRequest) getWithStoredCredential(ctx context.Context, ep endpoi
 			"Accept":          {anyManifest},
 		},
 		token:      clientToken{kind: tokenGateway},
+		owner:      a.owner,
 		credential: cr,
 	}
 	resp, err := byDigest.fetchAt(ctx, ep)

@@ -231,3 +231,21 @@ func TestAScriptIsTextWhateverItsOriginSays(t *testing.T) {
 		t.Errorf("got %+v and %v", file, err)
 	}
 }
+
+func TestAnOriginGetsNoRequestBeforeItsRetryAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var requests atomic.Int32
+		files := filesOf(func(w http.ResponseWriter, _ *http.Request) {
+			requests.Add(1)
+			w.Header().Set("Retry-After", "90")
+			w.WriteHeader(http.StatusTooManyRequests)
+		})
+
+		for minute, want := range []int32{1, 1, 2} {
+			if _, err := files.Get(t.Context(), numbered("acme", 0)); err == nil || requests.Load() != want {
+				t.Errorf("minute %d: got %v after %d requests, want %d", minute, err, requests.Load(), want)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}

@@ -1,0 +1,111 @@
+package container
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// Registries limit the pulls of an address or an account. All clients of a node share these limits, so one scanner can use them
+// up for everybody.
+
+// SharesAnonymousLimit reports whether a package, which may be nil, is an image on Docker Hub without a stored credential.
+func SharesAnonymousLimit(view *catalog.View, p *catalog.Package) bool {
+	if p == nil || p.Image == nil || RegistryHost(p.Image.Registry) != dockerHub.host {
+		return false
+	}
+
+	for _, owner := range []string{p.Owner, ""} {
+		for cr := range view.CredentialsOf(owner) {
+			if RegistryHost(cr.Registry) == dockerHub.host {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// LimitWarnings returns a warning if a change makes [SharesAnonymousLimit] true. was is nil for a new package.
+func LimitWarnings(view *catalog.View, was, p *catalog.Package) []string {
+	if !SharesAnonymousLimit(view, p) || SharesAnonymousLimit(view, was) {
+		return nil
+	}
+	return []string{"all users of " + p.Owner + "/" + p.Name + " share one limit for anonymous pulls at Docker Hub; to raise it, " +
+		"an operator can store a credential: tallygate credential set --registry docker.io --username NAME"}
+}
+
+// The details of the problems about limits.
+const (
+	anonymousLimitIsNear = "its limit for anonymous pulls is nearly used up"
+	accountLimitIsNear   = "its limit for the stored account is nearly used up"
+)
+
+// LimitIsNear reports whether the problem is a rate limit that is nearly used up.
+func (p Problem) LimitIsNear() bool {
+	return p.Detail == anonymousLimitIsNear || p.Detail == accountLimitIsNear
+}
+
+// noteLimit reports a problem while a fifth or less of the gateway's last limit remains. A stored credential takes over when
+// the anonymous limit is used up, so then only its own limit matters.
+func (a *registryRequest) noteLimit(ep endpoint, header http.Header) {
+	limit, hasLimit := limitNumber(header.Get("Ratelimit-Limit"))
+	remaining, hasRemaining := limitNumber(header.Get("Ratelimit-Remaining"))
+	usesStored := a.token.kind == tokenGateway
+	if !hasLimit || !hasRemaining || a.authenticated() && !usesStored {
+		return
+	}
+
+	detail, isLast := accountLimitIsNear, true
+	if !usesStored {
+		_, hasCredential := a.handler.credentialForLimits(a.owner, ep)
+		detail, isLast = anonymousLimitIsNear, !hasCredential
+	}
+
+	if isLast && remaining <= limit/5 {
+		a.handler.reportProblem(ep, a.owner, detail)
+	} else {
+		a.handler.problems.Remove(problemKey{ep.host, a.owner, detail})
+	}
+}
+
+// limitNumber returns the number in a header such as "100;w=21600".
+func limitNumber(value string) (n int, ok bool) {
+	if value == "" {
+		return 0, false
+	}
+
+	number, _, _ := strings.Cut(value, ";")
+	n, err := strconv.Atoi(number)
+	return n, err == nil
+}
+
+// credentialForLimits returns an owner's credential for a registry, or else the operator's.
+func (h *Handler) credentialForLimits(owner string, ep endpoint) (Credential, bool) {
+	if h.vault == nil {
+		return Credential{}, false
+	}
+	if cr, ok := h.vault.Credential(owner, ep.host); ok {
+		return cr, true
+	}
+	return h.vault.Credential("", ep.host)
+}
+
+// withDirectAddress adds to a 429 where a client can pull a public image with a limit of its own. rule may be nil.
+func withDirectAddress(e *refusal, rule *table.Rule, name string) *refusal {
+	registries, ok := upstreamOf(rule, name)
+	if !ok || registries.mayNeedCredentials() {
+		return e
+	}
+
+	own := registries.endpoints[0]
+	if own.host == dockerHub.host {
+		own.host = "docker.io"
+	}
+
+	told := *e // requests that have waited for the same fetch share e
+	told.message += " (all users of this domain share that limit; you can pull " + own.host + "/" + own.repository + " directly)"
+	return &told
+}
