@@ -67,9 +67,10 @@ func shellOf(path string) (sh install.Shell, ok bool) {
 func (rq *request) sendInstallScript(p *catalog.Package) {
 	shell, _ := shellOf(rq.path)
 	script := install.Script(shell, install.Params{
-		Name:    p.Name,
-		Program: p.Installer.Program,
-		URL:     rq.url(rq.path),
+		Name:     p.Name,
+		Program:  p.Installer.Program,
+		Programs: p.Installer.Programs,
+		URL:      rq.url(rq.path),
 	})
 	rq.sendMessage(http.StatusOK, strings.TrimSuffix(string(script), "\n"))
 }

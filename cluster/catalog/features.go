@@ -7,6 +7,7 @@ const (
 	notesFormat      = 2
 	countsFormat     = 3 // public counts, update checks and mirrors
 	uploadTimeFormat = 4
+	programsFormat   = 9
 )
 
 // feature is a kind of operation, a field or a value that format 1 doesn't have.
@@ -58,6 +59,8 @@ var features = []feature{
 	{PackageCorrectionsFormat, "erasure from a deleted package", func(op *Op) bool { return op.Erasure != nil && op.Erasure.LastOwner != "" }},
 
 	{PixelErasureFormat, "erasure from a pixel", func(op *Op) bool { return op.Erasure != nil && op.Erasure.PixelID != "" }},
+
+	{programsFormat, "further programs", inPackage(func(p *Package) bool { return p.Installer != nil && len(p.Installer.Programs) > 0 })},
 
 	{ReadyFormat, "ready domain", func(op *Op) bool { return op.Domain != nil && op.Domain.State == Ready }},
 

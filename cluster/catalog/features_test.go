@@ -52,6 +52,7 @@ var featureExamples = map[string]struct {
 	"many withdrawals":      {7, []Op{withWithdrawals(MaxWithdrawals + 1)}},
 
 	"erasure from a deleted package": {8, []Op{{Erasure: &Erasure{LastOwner: "x"}}}},
+	"further programs":               {9, []Op{{Package: &Package{Installer: &Installer{Programs: []string{"x"}}}}}},
 	"erasure from a pixel":           {9, []Op{{Erasure: &Erasure{PixelID: "x"}}}},
 	"ready domain":                   {8, []Op{{Domain: &Domain{State: Ready}}}},
 	"link to all packages":           {8, []Op{{Share: &Share{AllPackages: true}}}},

@@ -24,6 +24,7 @@ const (
 	MaxConfirmedFiles = 500 // the oldest are forgotten
 	MaxAdvisories     = 500
 	MaxInstallerFiles = 50
+	MaxPrograms       = 20
 	MaxReasonBytes    = 300
 )
 
@@ -84,6 +85,9 @@ type Advisory struct {
 // Installer switches on the install scripts of a package, at /install/NAME.sh and /install/NAME.ps1.
 type Installer struct {
 	Program string `json:"program,omitempty"` // name of the installed file; default: that of the package
+
+	// Programs are further programs of the archive to install. The list may include the first one.
+	Programs []string `json:"programs,omitempty"`
 
 	// Main puts the scripts at /install.sh and /install.ps1, too. If it is nil, it stays as it was; a
 	// new installer gets it unless its domains have another one. It is never nil in a stored package.
@@ -367,8 +371,19 @@ func (in *Installer) checked(c *checker, p *Package, before *Installer) *Install
 	if !isPlainWord(p.Name, ".-_") {
 		c.fail("installer", CodeTextInvalid, "needs a package whose name has only letters, digits, \".\", \"-\" and \"_\"; rename the package")
 	}
-	if in.Program != "" && c.text("installer.program", in.Program, MaxNameBytes) && !isPlainWord(in.Program, ".-_+") {
-		c.fail("installer.program", CodeTextInvalid, "%s is not the name of a program; use letters, digits, \".\", \"-\" and \"_\"", quoted(in.Program))
+
+	checkProgram := func(field, name string) {
+		if c.text(field, name, MaxNameBytes) && (name == "" || !isPlainWord(name, ".-_+")) {
+			c.fail(field, CodeTextInvalid, "%s is not the name of a program; use letters, digits, \".\", \"-\" and \"_\"", quoted(name))
+		}
+	}
+	if in.Program != "" {
+		checkProgram("installer.program", in.Program)
+	}
+	if c.count("installer.programs", len(in.Programs), MaxPrograms, "programs", "list only those that users start") {
+		for _, name := range in.Programs {
+			checkProgram("installer.programs", name)
+		}
 	}
 
 	if c.count("installer.files", len(in.Files), MaxInstallerFiles, "files", "list only those that were chosen wrongly") {

@@ -157,7 +157,7 @@ func TestFieldsAreStored(t *testing.T) {
 		{"/v1/owners/acme/shares", "", `"package_id":"npm"`},
 		{"/v1/owners/acme/shares", "", `"segment_id":"segment"`},
 		{"/v1/owners/acme/segments", "", `"name":"Germany","query":"country=DE"`},
-		{"", acme + "/file", `"name":"rocket","installer":{"enabled":true,"program":"rk","main":true}`},
+		{"", acme + "/file", `"name":"rocket","installer":{"enabled":true,"program":"rk","programs":["rkx"],"main":true}`},
 		{"", "/v1/domains/claim-acme", `"hsts":3600`},
 	} {
 		for method, path := range map[string]string{"POST": tt.create, "PUT": tt.update} {

@@ -201,7 +201,7 @@ func showPackage(c *Call, p *catalog.Package) Package {
 	}
 	out.LatestOfHost, out.Advisories, out.FirstMatch = p.LatestOfHost, p.Advisories, p.FirstMatch
 	if p.Installer != nil {
-		out.Installer = &Installer{new(true), p.Installer.Program, p.Installer.Main, p.Installer.Files}
+		out.Installer = &Installer{new(true), p.Installer.Program, p.Installer.Programs, p.Installer.Main, p.Installer.Files}
 	}
 	if p.Events != nil {
 		out.Restricted = &p.Events.Restricted

@@ -105,10 +105,11 @@ func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withd
 
 // Installer is the one-line installer of a file package.
 type Installer struct {
-	Enabled *bool             `json:"enabled,omitempty" doc:"False removes the installer"`
-	Program string            `json:"program,omitempty" doc:"Name of the installed file. Default: that of the package"`
-	Main    *bool             `json:"main,omitempty" doc:"Whether it is also at /install.sh. Absent: unchanged"`
-	Files   map[string]string `json:"files,omitempty" doc:"Files for systems such as linux/amd64/musl, with {version}, or none"`
+	Enabled  *bool             `json:"enabled,omitempty" doc:"False removes the installer"`
+	Program  string            `json:"program,omitempty" doc:"Name of the installed file. Default: that of the package"`
+	Programs []string          `json:"programs,omitempty" doc:"Further programs of the archive to install"`
+	Main     *bool             `json:"main,omitempty" doc:"Whether it is also at /install.sh. Absent: unchanged"`
+	Files    map[string]string `json:"files,omitempty" doc:"Files for systems such as linux/amd64/musl, with {version}, or none"`
 }
 
 // describeReleases sets the installer and the advisories, if a request has them.
@@ -123,6 +124,6 @@ func describeReleases(p *catalog.Package, b *PackageBody) {
 	if in := b.Installer; in != nil && in.Enabled != nil && !*in.Enabled {
 		p.Installer = nil
 	} else if in != nil {
-		p.Installer = &catalog.Installer{Program: in.Program, Main: in.Main, Files: releases.NormalSystems(in.Files)}
+		p.Installer = &catalog.Installer{Program: in.Program, Programs: in.Programs, Main: in.Main, Files: releases.NormalSystems(in.Files)}
 	}
 }

@@ -14,6 +14,7 @@ import (
 type formula struct {
 	Name, Class string
 	Program     string
+	Programs    []string
 	Files       []formulaFile
 	Incomplete  bool // some digests aren't known yet
 }
@@ -29,6 +30,7 @@ func (s *Pages) formula(ctx context.Context, k releases.Known, r *releases.Relea
 	out.Name, out.Class = install.FormulaName(k.Package.Name)
 	if in := k.Package.Installer; in != nil {
 		out.Program = cmp.Or(in.Program, out.Program)
+		out.Programs = in.Programs
 	}
 
 	for _, system := range install.Systems {

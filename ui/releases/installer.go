@@ -82,6 +82,8 @@ func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.
 // readInstaller returns an installer with the changes of a form. Corrections for systems that the form lacks stay.
 func readInstaller(r *http.Request, before *catalog.Installer) *catalog.Installer {
 	in := &catalog.Installer{Program: strings.TrimSpace(r.PostFormValue("program")), Main: new(r.PostForm.Has("main")), Files: map[string]string{}}
+	in.Programs = strings.Fields(strings.ReplaceAll(r.PostFormValue("programs"), ",", " "))
+
 	maps.Copy(in.Files, before.Files)
 	for _, system := range install.Systems {
 		if key := system.String(); r.PostForm.Has(key) {

@@ -46,7 +46,7 @@ packages:
   - name: rocket-cli
     type: file
     domains: [get.acme.org, dl.acme.org]
-    installer: {program: rkt, main: true, files: {linux/amd64: none}}
+    installer: {program: rkt, programs: [rktx], main: true, files: {linux/amd64: none}}
     advisories: [{id: A-1, affected: "< 1.2", fixed: "1.2", summary: Explodes, severity: high, url: "https://acme.org/a-1", published: 2026-01-02}]
     withdrawn: [{version: "1.1", reason: Explodes, previous: "1.0"}]
     routes:

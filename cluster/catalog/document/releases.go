@@ -72,7 +72,7 @@ func (e entry) installer(k *Package) {
 
 	in := entry{Mapping: inner, pos: e.pos, paths: e.paths, field: "installer.", shown: ".installer."}
 	k.Installer = new(catalog.Installer)
-	in.read(k.Installer, "program", "main")
+	in.read(k.Installer, "program", "programs", "main")
 	in.mark("files", "files")
 	k.Installer.Files, _ = in.Map("files")
 
@@ -160,6 +160,7 @@ func (ks *keys) releases(k *catalog.Package) {
 func (ks *keys) installer(in *catalog.Installer) {
 	var inner keys
 	inner.text("program", in.Program)
+	inner.texts("programs", in.Programs)
 	inner.optional("main", in.Main)
 	inner.mapping("files", in.Files)
 

@@ -21,7 +21,11 @@ rules = [named & runnable, named & files, named & links, in_bin, scripts & runna
 rules += [guesses & runnable, similar & runnable, scripts, anywhere & files]
 rules << similar if runnable.empty?
 rules << files if entries.one?
-found = rules.find(&:one?)&.first
+commands = programs.to_h do |name|
+  same = candidates.select { |f| f.basename.to_s == name }
+  [name, [same & outer & runnable, same & outer, same & runnable].find(&:one?)&.first]
+end
+found = rules.find(&:one?)&.first || commands.values.first
 unknown = "Cannot tell which file of the download is #{program}."
 odie unknown unless found
 
@@ -41,7 +45,11 @@ companions = others.map { |f| f.to_s.delete_prefix("#{top}/") }.grep_v(unneeded)
 
 has_libraries = companions.any? && [found.to_s, *companions].any?(libraries)
 has_own_name = found.basename.to_s.downcase.delete_prefix(program.downcase).match?(endings)
-odie unknown if has_libraries && !has_own_name
+odie unknown if has_libraries && !has_own_name && !commands.value?(found)
+
+name_in_archive = found.basename.to_s.sub(Regexp.new(endings.source.delete_prefix("^")), "")
+commands[name_in_archive] ||= found if !has_own_name && name_in_archive.match?(/\A[a-z0-9][\w.+-]*\z/i)
+commands = commands.compact.except(program)
 
 # A shell script needs its own path to read files beside it.
 script = (found.binread(2) == "#!") ? found.binread : ""
@@ -54,7 +62,10 @@ if companions.any? && (has_libraries || is_launcher || has_data)
   [found, *others].each { |f| f.chmod 0755 } unless found.executable?
   libexec.install buildpath.children.reject { |f| f.basename.to_s == ".brew_home" }
   (bin/program).write_env_script libexec/found, {}
+  commands.each { |name, f| (bin/name).write_env_script libexec/f, {} }
 else
+  bin.mkpath
+  commands.each { |name, f| FileUtils.install f, bin/name, mode: 0755 }
   found.chmod 0755
   bin.install found.realpath.to_s => program
 end

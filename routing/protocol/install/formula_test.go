@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// homebrew is the part of Homebrew that FormulaInstall uses. Its argument is the folder to install to.
+// homebrew is the part of Homebrew that FormulaInstall uses. Its arguments are the folder to install to, and further programs.
 const homebrew = `require "fileutils"; require "pathname"
 class Pathname
   def install(files)
@@ -30,6 +30,7 @@ def odie(message) = abort(message)
 FileUtils.mkdir(".brew_home")
 File.write(".brew_home/.bazelrc", "")
 program = "rocket"
+programs = ARGV[1].split
 `
 
 // brew runs the formula on a tar archive, and returns the folder that it has installed to.
@@ -39,7 +40,7 @@ func (f *fixture) brew(archive []byte) (keg string, err error) {
 	unpack.Stdin = bytes.NewReader(archive)
 	must(f.T, unpack.Run())
 
-	brew := exec.CommandContext(f.Context(), need(f.T, "ruby"), "--disable-gems", "-e", homebrew+FormulaInstall, keg)
+	brew := exec.CommandContext(f.Context(), need(f.T, "ruby"), "--disable-gems", "-e", homebrew+FormulaInstall, keg, strings.Join(f.programs, " "))
 	brew.Dir = stage
 	if out, err := brew.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)
@@ -52,7 +53,6 @@ func TestFormulaInstallsTheSameFileAsTheScript(t *testing.T) {
 		for _, entries := range []string{
 			"rocket* etc/firewall/rocket",
 			"bin/rocket* completions/rocket SECURITY.md",
-			"rkt-1.2.3* LICENSE",
 			"rocket_linux_amd64* install-man-page.sh* rocket.1",
 			"rocket setup.sh* complete/rocket docs/rocket",
 			"rocket.linux-amd64",

@@ -1,4 +1,4 @@
-# Downloads one program for Windows, checks its SHA-256 and installs it. If it comes with files, they go into a folder
+# Downloads a program for Windows, checks its SHA-256 and installs it. If it comes with files, they go into a folder
 # of its own in the same directory. Changes no other file.
 #
 #   $env:VERSION = '1.2.3'       another version than the latest
@@ -9,6 +9,7 @@
 & {
 $name = '@NAME@'
 $program = '@PROGRAM@'
+$listed = @('@PROGRAMS@' -split ' ' -ne '')
 $script = '@URL@'
 $unneeded = '@UNNEEDED@'
 $libraries = '@LIBRARIES@'
@@ -36,6 +37,26 @@ function IsUnchanged($root) {
 	try { [IO.File]::ReadAllText((Join-Path $root $record)) -ceq (Inventory $root) } catch { $false }
 }
 
+# FirstSingle returns the file of the first rule that exactly one file passes, or nothing.
+function FirstSingle($rules) { foreach ($passed in $rules) { if ($passed.Count -eq 1) { return $passed[0] } } }
+
+# FindNamed returns the unpacked file with a program's name, or nothing.
+function FindNamed($command) {
+	$named = [regex]::Escape($command)
+	FirstSingle @($outer -match "/$named\.exe$"), @($outer -match "/bin/$named\.\w+$"), @($outer -match "/$named\.(cmd|bat)$"),
+		@($programs -match "/$named\.(exe|cmd|bat)$")
+}
+
+# IsOtherProgram reports whether a command exists, and isn't a copy of the installed program.
+function IsOtherProgram($command) {
+	foreach ($ending in '.exe', '.cmd') {
+		$own, $other = (Join-Path $dir "$program$ending"), (Join-Path $dir "$command$ending")
+		if (-not [IO.File]::Exists($other)) { continue }
+		if (-not [IO.File]::Exists($own) -or (Get-FileHash -LiteralPath $own).Hash -ne (Get-FileHash -LiteralPath $other).Hash) { return $true }
+	}
+	$false
+}
+
 if ($env:OS -ne 'Windows_NT') { Fail 'this script is for Windows. Use the one that ends in .sh.' }
 $dir = $env:BIN_DIR
 if (-not $dir) {
@@ -43,8 +64,8 @@ if (-not $dir) {
 	$dir = [IO.Path]::Combine($env:USERPROFILE, '.local', 'bin')
 }
 $dir = $ExecutionContext.SessionState.Path.GetUnresolvedProviderPathFromPSPath($dir)
-$exe, $starter, $folder = (Join-Path $dir "$program.exe"), (Join-Path $dir "$program.cmd"), (Join-Path $dir ".$program.files")
-$target, $fresh, $kept = $exe, $null, @()
+$target, $folder = (Join-Path $dir "$program.exe"), (Join-Path $dir ".$program.files")
+$fresh, $kept = $null, @()
 if (Test-Path -LiteralPath $target -PathType Container) { Fail "$target is a directory." }
 
 # An emulated or 32-bit PowerShell has its own processor in its environment.
@@ -100,11 +121,9 @@ try {
 	$programs = @($all -match '\.(exe|cmd|bat)$')
 	$outer = @($programs -notmatch '/(lib|libexec|runtime|jre|node_modules)/')
 	$guesses = @($outer -notmatch '/(tools|scripts|contrib)/')
-	$rules = @($outer -match "/$named\.exe$"), @($outer -match "/bin/$named\.\w+$"), @($outer -match "/$named\.(cmd|bat)$"),
-		@($programs -match "/$named\.(exe|cmd|bat)$"),
-		@($guesses -match '\.exe$'), @($guesses -match "/$named[^/]*\.exe$"), @($guesses -match "/$named[^/]*$")
-	$found = $null
-	foreach ($passed in $rules) { if ($passed.Count -eq 1) { $found = $passed[0]; break } }
+	$found = FindNamed $program
+	if (-not $found) { $found = FirstSingle @($guesses -match '\.exe$'), @($guesses -match "/$named[^/]*\.exe$"), @($guesses -match "/$named[^/]*$") }
+	if (-not $found -and $listed) { $found = FindNamed $listed[0] }
 	$unknown = "cannot tell which file in $file is $program. Unpack it yourself: $url"
 	if (-not $found) { Fail $unknown }
 
@@ -116,36 +135,59 @@ try {
 
 	# A file with another name may be a helper of a program without a launcher.
 	$hasOwnName = ($found -replace '.*/' -replace "^$named") -match $endings
-	if ($hasLibraries -and -not $hasOwnName) { Fail $unknown }
-	$new = $files + $found
+	$nameInArchive = $found -replace '.*/' -replace $endings.TrimStart('^')
+	if ($hasLibraries -and -not $hasOwnName -and $nameInArchive -notin $listed) { Fail $unknown }
+
+	# The file of each command. Nobody has asked for the name in the archive, so it replaces only a copy of the earlier version.
+	$commands = [ordered]@{ $program = $found }
+	foreach ($command in $listed -ne $program) {
+		$path = FindNamed $command
+		if ($path) { $commands[$command] = $path } else { Write-Host "Warning: $file has no program $command." }
+	}
+	if (-not $hasOwnName -and $nameInArchive -notin $listed -and $nameInArchive -match '^[a-z0-9][a-z0-9._+-]*$') {
+		if (IsOtherProgram $nameInArchive) { Write-Host "Warning: $(Join-Path $dir $nameInArchive) is another program or version, so it is kept." }
+		else { $commands[$nameInArchive] = $found }
+	}
+	$names, $paths = @($commands.PSBase.Keys), @($commands.PSBase.Values)
 
 	# The files go beside those of the installed version. Symbolic links need privileges, and hide a program's DLLs from it.
-	if ($hasLibraries -or $hasData -or $found -notmatch '\.exe$') {
+	$ending = '.exe'
+	if ($hasLibraries -or $hasData -or $paths -notmatch '\.exe$') {
 		$id = [Guid]::NewGuid().ToString('N').Substring(0, 8)
-		$target, $fresh, $new = $starter, (Join-Path $folder $id), (Join-Path $tmp 'starter')
-		$relative = ".$program.files/$id$found".Replace('/', '\').Replace('%', '%%')
-		[IO.File]::WriteAllBytes($new, [Console]::OutputEncoding.GetBytes("@`"%~dp0$relative`" %*`r`n"))
+		$ending, $fresh = '.cmd', (Join-Path $folder $id)
+		foreach ($command in $names) {
+			$relative = ".$program.files/$id$($commands[$command])".Replace('/', '\').Replace('%', '%%')
+			[IO.File]::WriteAllBytes((Join-Path $tmp "$command.cmd"), [Console]::OutputEncoding.GetBytes("@`"%~dp0$relative`" %*`r`n"))
+		}
 		try {
 			[IO.File]::WriteAllText((Join-Path $files $record), (Inventory $files))
 			$null = [IO.Directory]::CreateDirectory($folder)
 			[IO.Directory]::Move($files, $fresh)
 		} catch { Fail "cannot write to $folder. Nothing was installed. $_" }
+	} else {
+		foreach ($command in $names) { [IO.File]::Copy($files + $commands[$command], (Join-Path $tmp "$command.exe")) }
 	}
 
 	# Windows can rename a running program, but neither replace nor delete it. A later run deletes what is left.
-	$earlier = @($exe)
-	if (Test-Path -LiteralPath $folder) { $earlier += $starter }
+	$earlier = @($names | ForEach-Object { Join-Path $dir "$_.exe" })
+	if (Test-Path -LiteralPath $folder) { $earlier += $names | ForEach-Object { Join-Path $dir "$_.cmd" } }
 	$earlier = @($earlier | Where-Object { [IO.File]::Exists($_) })
-	$old = ".$([Guid]::NewGuid()).old"
+	$old, $installed = ".$([Guid]::NewGuid()).old", @()
 	try {
 		$earlier | ForEach-Object { [IO.File]::Move($_, $_ + $old) }
-		[IO.File]::Move($new, $target)
+		foreach ($command in $names) {
+			$target = Join-Path $dir "$command$ending"
+			[IO.File]::Move((Join-Path $tmp "$command$ending"), $target)
+			$installed += $target
+		}
 	} catch {
+		$installed | ForEach-Object { [IO.File]::Delete($_) }
 		$earlier | Where-Object { [IO.File]::Exists($_ + $old) } | ForEach-Object { [IO.File]::Move($_ + $old, $_) }
 		if ($fresh) { [IO.Directory]::Move($fresh, $files) }
 		Fail "cannot replace $target. Nothing was installed. $_"
 	}
-	Get-ChildItem -LiteralPath $dir | Where-Object Name -match "^$named\.(exe|cmd)\.[0-9a-f-]{36}\.old$" | ForEach-Object { try { $_.Delete() } catch {} }
+	$anyName = ($names | ForEach-Object { [regex]::Escape($_) }) -join '|'
+	Get-ChildItem -LiteralPath $dir | Where-Object Name -match "^($anyName)\.(exe|cmd)\.[0-9a-f-]{36}\.old$" | ForEach-Object { try { $_.Delete() } catch {} }
 
 	# Programs may keep data in their folder. One with open files can't be moved, so a running version stays until a later run.
 	if (Test-Path -LiteralPath $folder) {
@@ -159,20 +201,22 @@ try {
 	try { [IO.Directory]::Delete($folder) } catch {} # only if it is empty
 }
 
-Write-Host "Installed $name $($answer.version) as $target"
+Write-Host "Installed $name $($answer.version) as $($installed[0])"
+$installed | Select-Object -Skip 1 | ForEach-Object { Write-Host "Also installed $_" }
 if ($fresh) { Write-Host "Its files are in $fresh" }
 foreach ($path in $kept) {
 	Write-Host "Warning: an earlier version has new or changed files, so it is kept in $path"
 	Write-Host 'Copy what you need from there, and then delete that folder.'
 }
 if ($answer.note) { Write-Host "Warning: $($answer.note)" }
+$companions = @($companions | Where-Object { $_ -notin ($paths -replace $top) })
 if ($companions -and -not $fresh) { Write-Host "Also in $file, but not installed: $($companions -replace '^/' -replace '/.*', '/' | Sort-Object -Unique)" }
 if ($dir -notin $env:PATH.Split([IO.Path]::PathSeparator)) {
 	Write-Host 'To add it to your PATH, run this and open a new terminal:'
 	Write-Host "  [Environment]::SetEnvironmentVariable('Path', $(Quote "$dir;") + [Environment]::GetEnvironmentVariable('Path', 'User'), 'User')"
 }
 Write-Host 'To upgrade, run the same command again.'
-$removed = Quote $target
+$removed = ($installed | ForEach-Object { Quote $_ }) -join ', '
 if ($fresh) { $removed += ", $(Quote $folder) -Recurse -Force" }
 Write-Host "To remove it: Remove-Item -LiteralPath $removed"
 }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Downloads one program, checks its SHA-256 and installs it. If it comes with files, they go into a folder of its own
+# Downloads a program, checks its SHA-256 and installs it. If it comes with files, they go into a folder of its own
 # in the same directory. Changes no other file.
 #
 #   curl ... | VERSION=1.2.3 sh       another version than the latest (or: sh -s -- --version 1.2.3)
@@ -11,6 +11,7 @@
 set -eu
 name='@NAME@'
 program='@PROGRAM@'
+programs='@PROGRAMS@'
 script='@URL@'
 unneeded='@UNNEEDED@'
 libraries='@LIBRARIES@'
@@ -39,7 +40,7 @@ fetch() {
 }
 
 detect_system() {
-	os=$(uname -s) arch=$(uname -m) libc=
+	os=$(uname -s) arch=$(uname -m) libc= exe=
 	case $os in
 	Linux)
 		# Without glibc, only the static programs that are built for musl have a chance.
@@ -48,7 +49,7 @@ detect_system() {
 		case $arch/$(getconf LONG_BIT 2>/dev/null) in x86_64/32) arch=386 ;; aarch64/32) arch=armv7 ;; esac
 		;;
 	Darwin) case $(PATH=$PATH:/usr/sbin; sysctl -n hw.optional.arm64 2>/dev/null) in 1) arch=arm64 ;; esac ;; # also in Rosetta
-	MINGW* | MSYS* | CYGWIN*) os=windows program=$program.exe ;;
+	MINGW* | MSYS* | CYGWIN*) os=windows exe=.exe program=$program.exe ;;
 	esac
 	system=$os/$arch$libc
 }
@@ -111,18 +112,77 @@ only() { only_outside "$internal" "$@"; }
 guess() { only_outside "$internal|tools|scripts|contrib" -type f "$@"; }
 anywhere() { found=$(search -type f "$@") && [ -f "$tmp/files/$found" ]; }
 
+# find_named sets $found to the file with the program's name.
+find_named() {
+	only -type f -name "$program" -perm -100 || only -type f -name "$program" || only -type l -name "$program" ||
+		only -path "*/bin/$program" || only -type f -name "$program.sh" -perm -100 || anywhere -name "$program" -perm -100
+}
+
+# locate NAME prints the file of one of $programs.
+locate() ( program=$1$exe; [ -n "$1" ] && find_named && say "$found" )
+
 # find_program sets $found by the first rule that exactly one file passes. The program's own name comes before any guess.
 find_program() {
-	only -type f -name "$program" -perm -100 || only -type f -name "$program" || only -type l -name "$program" ||
-		only -path "*/bin/$program" || only -type f -name "$program.sh" -perm -100 || anywhere -name "$program" -perm -100 ||
-		guess -perm -100 || guess -name "$program*" -perm -100 || only -type f -name "$program.sh" || anywhere -name "$program" ||
-		{ [ -z "$(search -type f -perm -100)" ] && guess -name "$program*"; }
+	find_named || guess -perm -100 || guess -name "$program*" -perm -100 || only -type f -name "$program.sh" || anywhere -name "$program" ||
+		{ [ -z "$(search -type f -perm -100)" ] && guess -name "$program*"; } || found=$(locate "${programs%% *}")
 }
+
+is_listed() { case " $programs " in *" ${1%.exe} "*) ;; *) return 1 ;; esac; }
 
 # has_own_name succeeds if $found is named like the program, perhaps with a version or a system.
 has_own_name() {
 	base=$(say "${found##*/}" | tr '[:upper:]' '[:lower:]')
 	matches "${base#"$(say "${program%.exe}" | tr '[:upper:]' '[:lower:]')"}" "$endings"
+}
+
+# list_further prints the name and the file of each command besides $program: $programs, and the name in the archive.
+list_further() {
+	for listed in $(say "$programs"); do
+		[ "$listed$exe" != "$program" ] || continue
+		if at=$(locate "$listed"); then say "$listed $at"; else say "Warning: $file has no program $listed." >&2; fi
+	done
+
+	own=$(say "${found##*/}" | LC_ALL=C sed -E "s/${endings#^}//")
+	if has_own_name || is_listed "$own" || ! matches "$own" '^[a-z0-9][a-z0-9._+-]*$'; then return; fi
+
+	# Nobody has asked for this name, so it replaces only a copy of the earlier version.
+	if [ ! -e "$dir/$own$exe" ] || { [ -f "$target" ] && [ "$(cksum <"$dir/$own$exe")" = "$(cksum <"$target")" ]; }; then
+		say "$own $found"
+	else
+		say "Warning: $dir/$own$exe is another program or version, so it is kept." >&2
+	fi
+}
+
+# prepare_further reads the lines of list_further, and puts their commands into $tmp/further.
+prepare_further() {
+	while read -r listed at; do
+		[ ! -d "$dir/$listed$exe" ] || return
+		if [ -z "$fresh" ]; then
+			cp "$tmp/files/$at" "$tmp/further/$listed$exe" || return
+		else
+			chmod 755 "$fresh/$at" && wrapper "$at" >"$tmp/further/$listed" || return
+			[ "$os" != windows ] || batch_file "$at" >"$tmp/further/$listed.cmd" || return
+		fi
+	done
+	chmod 755 "$tmp"/further/*
+}
+
+# install_further moves the commands in $tmp/further to their place, and adds them to $removed.
+install_further() {
+	for prepared in "$tmp"/further/*; do
+		installed=$dir/${prepared##*/}
+		[ "$os" != windows ] || rm -f "$installed.exe" # it would hide a script
+		mv -f "$prepared" "$installed" || fail "cannot replace $installed."
+		say "Also installed $installed"
+		removed="$removed $(quote "$installed")"
+	done
+}
+
+# list_left_out lists the companions that aren't installed.
+list_left_out() {
+	say "$companions" | while IFS= read -r other; do
+		is_listed "${other##*/}" || say "$other"
+	done | LC_ALL=C sed 's|^\./||; s|/.*|/|' | LC_ALL=C sort -u | LC_ALL=C tr '\n' ' '
 }
 
 # list_companions lists the other unpacked files that the program may need.
@@ -160,6 +220,9 @@ inventory() (
 # is_unchanged FOLDER succeeds if a folder is certainly as it was installed.
 is_unchanged() { [ -f "$1/$record" ] && current=$(inventory "$1" 2>/dev/null) && [ "$current" = "$(cat "$1/$record")" ]; }
 
+# wrapper FILE prints a script that starts a program in $fresh.
+wrapper() { say '#!/bin/sh' "exec $(quote "$fresh/${1#./}") \"\$@\""; }
+
 # prepare_folder moves all files to $fresh, beside those of the installed version, and makes $tmp/program start the
 # program there. Through a symbolic link, many launchers would look for their files in $dir.
 prepare_folder() {
@@ -171,14 +234,14 @@ prepare_folder() {
 	rm -rf "${tmp:?}/files/$record" # the archive may have a link with this name
 	inventory "$tmp/files" >"$tmp/files/$record" || : # the next installation then keeps the folder
 	chmod -R go+rX,go-w,ug-s "$tmp/files" && chmod 755 "$tmp/files/$found" &&
-		say '#!/bin/sh' "exec $(quote "$fresh/${found#./}") \"\$@\"" >"$tmp/program" &&
+		wrapper "$found" >"$tmp/program" &&
 		mkdir -p "$folder" && chmod go+rx "$folder" && mv "$tmp/files" "$fresh"
 }
 
-# write_batch_file lets cmd and PowerShell start the program in its folder.
-write_batch_file() {
-	relative=$(say "${fresh#"$dir"/}/${found#./}" | sed 's|/|\\|g; s/%/%%/g')
-	printf '@"%%~dp0%s" %%*\r\n' "$relative" >"$tmp/batch" && mv -f "$tmp/batch" "$starter.cmd"
+# batch_file FILE is wrapper for cmd and PowerShell.
+batch_file() {
+	relative=$(say "${fresh#"$dir"/}/${1#./}" | sed 's|/|\\|g; s/%/%%/g')
+	printf '@"%%~dp0%s" %%*\r\n' "$relative"
 }
 
 # clean_up removes what is temporary, and the new files unless the installed program uses them.
@@ -248,7 +311,7 @@ main() {
 	mkdir -p "$dir" && tmp=$(mktemp -d "$dir/.install.XXXXXX") || fail "cannot write to $dir. Choose another directory with BIN_DIR."
 	trap clean_up EXIT
 	trap 'exit 1' HUP INT TERM
-	mkdir "$tmp/files"
+	mkdir "$tmp/files" "$tmp/further"
 
 	say "Downloading $file"
 	# A curl from Snap can write to a pipe, but not to hidden directories.
@@ -262,7 +325,8 @@ main() {
 	unknown="cannot tell which file in $file is $program. Unpack it yourself: $url"
 	find_program || fail "$unknown"
 	companions=$(list_companions)
-	has_own_name || ! has_libraries || fail "$unknown" # it may be a helper of a program without a launcher
+	has_own_name || is_listed "${found##*/}" || ! has_libraries || fail "$unknown" # it may be a helper of a program without a launcher
+	further=$(list_further)
 
 	if ! needs_folder; then
 		# The copy belongs to this user, whoever owns the file in the archive.
@@ -271,10 +335,11 @@ main() {
 		prepare_folder || fail "cannot write to $folder. Nothing was installed."
 	fi
 	chmod 755 "$tmp/program"
+	[ -z "$further" ] || say "$further" | prepare_further || fail "cannot write all its programs to $dir. Nothing was installed."
 
 	# On Windows, a script can't be named .exe, and the earlier installation may have the other names.
 	if [ "$os" = windows ] && [ -n "$fresh" ]; then
-		write_batch_file || fail "cannot write $starter.cmd. Nothing was installed."
+		batch_file "$found" >"$tmp/batch" && mv -f "$tmp/batch" "$starter.cmd" || fail "cannot write $starter.cmd. Nothing was installed."
 		rm -f "$target"
 		target=$starter program=${program%.exe}
 	elif [ "$os" = windows ] && [ -d "$folder" ]; then
@@ -285,10 +350,12 @@ main() {
 	mv -f "$tmp/program" "$target" || fail "cannot replace $target. Nothing was installed."
 
 	say "Installed $name $version as $target"
+	removed=$(quote "$target")
+	[ -z "$further" ] || install_further
 	[ -z "$fresh" ] || say "Its files are in $fresh"
 	if [ -z "$fresh" ] && [ -n "$companions" ]; then
-		left=$(say "$companions" | LC_ALL=C sed 's|^\./||; s|/.*|/|' | LC_ALL=C sort -u | LC_ALL=C tr '\n' ' ')
-		say "Also in $file, but not installed: ${left% }"
+		left=$(list_left_out)
+		[ -z "$left" ] || say "Also in $file, but not installed: ${left% }"
 	fi
 	remove_earlier
 	[ -z "$(field note)" ] || say "Warning: $(field note)" >&2
@@ -296,7 +363,6 @@ main() {
 	*:"$dir":*) [ "$(command -v "$program")" = "$target" ] || say "Another $program comes first in your PATH: $(command -v "$program")" ;;
 	*) say "To add it to your PATH, put this line in your shell's profile:" "  export PATH=$(quote "$dir"):\"\$PATH\"" ;;
 	esac
-	removed=$(quote "$target")
 	[ -z "$fresh" ] || removed="-r $removed $(quote "$folder")"
 	[ -z "$fresh" ] || [ "$os" != windows ] || removed="$removed $(quote "$starter.cmd")"
 	say 'To upgrade, run the same command again.' "To remove it: rm $removed"

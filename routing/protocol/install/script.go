@@ -35,18 +35,22 @@ var (
 
 // Params are what differs between the scripts of two packages. They may contain any text.
 type Params struct {
-	Name    string // of the package
-	Program string // name of the installed program, without .exe; if empty, Name
-	URL     string // of the script itself: absolute, without a query
+	Name     string   // of the package
+	Program  string   // name of the installed program, without .exe; if empty, Name
+	Programs []string // names of further programs in the archive, without spaces
+	URL      string   // of the script itself: absolute, without a query
 }
 
 // Script returns the install script. It asks URL?system=OS/ARCH/LIBC&version=V for an Answer, which must have status 200 and must
 // not be redirected. The system is for ParseSystem, and the version is absent unless the user chose one.
 func Script(sh Shell, p Params) []byte {
 	program := cmp.Or(p.Program, p.Name)
-	if strings.Trim(program, ".") == "" || strings.ContainsAny(program, `/\:*?[]`) {
-		return Failure(sh, fmt.Sprintf("Cannot install %s: %q is not a valid name for a program.", p.Name, program))
+	for _, name := range append([]string{program}, p.Programs...) {
+		if strings.Trim(name, ".") == "" || strings.ContainsAny(name, `/\:*?[]`) {
+			return Failure(sh, fmt.Sprintf("Cannot install %s: %q is not a valid name for a program.", p.Name, name))
+		}
 	}
+
 	script := shScript
 	if sh == PowerShell {
 		script = powerShellScript
@@ -55,6 +59,7 @@ func Script(sh Shell, p Params) []byte {
 	fill := strings.NewReplacer(
 		"'@NAME@'", sh.quote(p.Name),
 		"'@PROGRAM@'", sh.quote(program),
+		"'@PROGRAMS@'", sh.quote(strings.Join(p.Programs, " ")),
 		"'@URL@'", sh.quote(p.URL),
 	)
 	return []byte(fill.Replace(script))

@@ -35,12 +35,13 @@ var inAllShells = []string{"TestPrintedCommandsWork", "TestHostileTextsAreOnlyPr
 // fixture is a user's machine with one shell, and a gateway with one file.
 type fixture struct {
 	*testing.T
-	shell  []string
-	lang   Shell
-	home   string
-	target string // where the program belongs
-	env    []string
-	server *httptest.Server
+	shell    []string
+	lang     Shell
+	home     string
+	target   string // where the program belongs
+	env      []string
+	programs []string // further ones
+	server   *httptest.Server
 
 	mu       sync.Mutex // guards the rest
 	answer   Answer
@@ -130,7 +131,7 @@ func (f *fixture) offer(file string, content []byte, change ...func()) {
 func (f *fixture) isDash() bool { return filepath.Base(f.shell[0]) == "dash" }
 
 func (f *fixture) script() []byte {
-	return Script(f.lang, Params{Name: "Rocket", Program: "rocket", URL: f.server.URL + "/install"})
+	return Script(f.lang, Params{Name: "Rocket", Program: "rocket", Programs: f.programs, URL: f.server.URL + "/install"})
 }
 
 // run pipes script into the shell. Words are options of the script if they begin with a dash, and variables otherwise.
@@ -290,7 +291,6 @@ func TestScriptsFindTheProgramInAnArchive(t *testing.T) {
 	inShells(t, shells, func(f *fixture) {
 		cases := []struct{ entries, says, fails string }{
 			{entries: "bin/rocket* completions/rocket"},
-			{entries: "rkt-1.2.3* LICENSE"},
 			{entries: "rocket_linux_amd64* install-man-page.sh* rocket.1"},
 			{entries: "rocket* rocketd* Cargo.toml", says: "not installed: Cargo.toml rocketd"},
 			{entries: "rocket.jar reset-db*", fails: "cannot tell which file in r.zip is rocket"},
