@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/config"
+	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/tools/compare"
 )
 
@@ -117,7 +118,8 @@ func TestComparisonWithAnOldServer(t *testing.T) {
 		"/forgotten":         compare.NoRoute,
 		"/":                  compare.AnotherContent,
 	} {
-		c := compare.New(compare.Options{Preview: preview, Progress: func(string, int, int) {}, Old: server, Sample: 1, Method: "GET"})
+		targets := routingtest.Transport(func(http.ResponseWriter, *http.Request) {})
+		c := compare.New(compare.Options{Preview: preview, Progress: func(string, int, int) {}, Old: server, Targets: targets, Sample: 1, Method: "GET"})
 		c.StartFile("list")
 		noError(t, c.AddLine(t.Context(), 1, "https://kim:secret@get.acme.test"+path, false))
 

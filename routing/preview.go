@@ -49,6 +49,8 @@ type Served struct {
 	Route   string // its incoming path, or a name such as "install script"
 
 	Counting string // see [table.Rule.Counting]
+
+	FetchedFrom []string // the hosts that were asked for a file that the gateway has sent, with their ports
 }
 
 // Hosts returns the hosts that owners have at a name, like [table.Table.Claims].
@@ -96,7 +98,7 @@ func (rq *request) servedBy(h *handler) Served {
 		return Served{}
 	case kindFile, kindCatchAll, kindCheck, kindEvent:
 		if rule := rq.match.Rule; rule != nil {
-			return Served{Package: rule.Package.Name, Route: rule.Route.IncomingPath, Counting: rule.Counting()}
+			return Served{Package: rule.Package.Name, Route: rule.Route.IncomingPath, Counting: rule.Counting(), FetchedFrom: rq.fetchedFrom}
 		}
 	case kindBase:
 		if rq.path == "/" {

@@ -25,6 +25,8 @@ type clientRequest struct {
 	kind    kind
 	status  int
 
+	fetchedFrom []string // the hosts that were asked for a file that the gateway has sent
+
 	sentFile    bool // the gateway has sent a file of the origin itself
 	otherTarget bool // of a logged request: it may have got another version than its route leads to today
 

@@ -144,5 +144,5 @@ func (rq *request) sendSmallFile(file *smallfile.File) {
 	h["Etag"] = []string{file.ETag}
 
 	rq.sendContent(file.Body)
-	rq.sentFile = true
+	rq.sentFile, rq.fetchedFrom = true, file.Hosts
 }

@@ -57,6 +57,11 @@ type PreviewAnswer struct {
 	Size      int64    `json:"size,omitempty" doc:"For status 200: of the body in bytes, if it is known"`
 	FrontPage bool     `json:"front_page,omitempty" doc:"Whether the body is the front page of the domain"`
 	LacksFile bool     `json:"lacks_file,omitempty" doc:"For status 404: whether a route matches, but its origin or its releases lack the file"`
+
+	Script      bool   `json:"script,omitempty" doc:"For GET and status 200: whether the body begins with #!"`
+	LeadsBack   bool   `json:"leads_back,omitempty" doc:"Whether the origin of the body is the domain itself, or redirects to it"`
+	Disposition string `json:"content_disposition,omitempty" doc:"The header Content-Disposition"`
+	Link        string `json:"link,omitempty" doc:"The header Link"`
 }
 
 // Together, these limits keep a call below the minute after which many proxies give up.
@@ -142,6 +147,9 @@ func (p *previewCall) preview(request PreviewRequest) (Preview, error) {
 	last := hops[len(hops)-1]
 	answer.FrontPage = last.Route == routing.FrontPage
 	answer.LacksFile = answer.Status == http.StatusNotFound && last.Package != ""
+	answer.LeadsBack = slices.ContainsFunc(last.FetchedFrom, func(host string) bool {
+		return compare.SameServer(start)(&url.URL{Scheme: start.Scheme, Host: host})
+	})
 
 	return Preview{Owner: host.Owner(), Package: hops[0].Package, Route: hops[0].Route, Counting: hops[0].Counting, Answer: PreviewAnswer(answer)}, err
 }

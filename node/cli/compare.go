@@ -22,7 +22,7 @@ import (
 // comparison has the flags of explain --compare.
 type comparison struct {
 	Compare    string `env:"-" group:"Comparison" predictor:"file" help:"List of URLs, access log or folder of logs whose requests to compare with the gateway's answers. Files can be compressed with gzip or zstd. - reads standard input." placeholder:"FILE"`
-	With       string `env:"-" group:"Comparison" help:"URL of the old server, to ask it instead of using the logged answers." placeholder:"URL"`
+	With       string `env:"-" group:"Comparison" help:"URL of the old server, to ask it instead of using the logged answers. Redirects to other hosts are then followed." placeholder:"URL"`
 	SecondName string `env:"-" group:"Comparison" help:"Host name of the old server after the move, such as old.acme.org. Used to recognize redirects to it. Default: the host in --with, unless it is a compared domain." placeholder:"NAME"`
 	Sample     int    `env:"-" group:"Comparison" default:"200" help:"How many different requests of each route the old server gets at most." placeholder:"N"`
 	Examples   int    `env:"-" group:"Comparison" default:"5" help:"How many URLs to show for each route and kind of difference. 0: all." placeholder:"N"`
@@ -31,13 +31,15 @@ type comparison struct {
 	UserAgent  string `env:"-" group:"Comparison" help:"User-Agent for lines without one. Default: tallygate." placeholder:"TEXT"`
 	LogFormat  string `env:"-" group:"Comparison" xor:"described" help:"nginx's log_format, in single quotes, if the format isn't recognized." placeholder:"FORMAT"`
 	Fields     string `env:"-" group:"Comparison" xor:"described" help:"Names of JSON fields that aren't recognized, such as time=started,location=response.to." placeholder:"FIELD=NAME,..."`
+
+	AcceptRedirects bool `env:"-" group:"Comparison" help:"Accept a redirect in place of a 200 if it ends in a file of the same size. Needs --with."`
 }
 
 const defaultUserAgent = "tallygate"
 
 // hasFlags reports whether a flag without a default is set.
 func (c *comparison) hasFlags() bool {
-	return cmp.Or(c.With, c.SecondName, c.Domain, c.Owner, c.UserAgent, c.LogFormat, c.Fields) != ""
+	return cmp.Or(c.With, c.SecondName, c.Domain, c.Owner, c.UserAgent, c.LogFormat, c.Fields) != "" || c.AcceptRedirects
 }
 
 // compare compares the requests in a file, prints the report, and returns an error unless they are the same.
@@ -89,11 +91,15 @@ func (c *explainCommand) compareOptions() (opts compare.Options, err error) {
 		Domain:    source.Host(spellDomain(c.Domain)),
 		Method:    strings.ToUpper(c.Method),
 		UserAgent: cmp.Or(oneLine(c.UserAgent), defaultUserAgent),
+
+		AcceptRedirects: c.AcceptRedirects,
 	}
 
 	switch {
 	case opts.Method != http.MethodGet && opts.Method != http.MethodHead:
 		return opts, usage("--method %s: a comparison sends only requests that change nothing; use GET or HEAD", c.Method)
+	case c.AcceptRedirects && c.With == "":
+		return opts, usage("--accept-redirects: redirects are only verified with the old server; add --with URL")
 	case c.Sample < 1:
 		return opts, usage("--sample %d: must be at least 1", c.Sample)
 	case c.Examples < 0:
@@ -198,6 +204,10 @@ func failureOfComparison(r *compare.Report) error {
 	var errs []error
 	if r.Different > 0 {
 		errs = append(errs, errors.New(text.Count(r.Different, "request gets", "requests get")+" another answer"))
+	}
+	if compared := r.Same + r.Different; 2*r.FailOnBothSides > compared {
+		errs = append(errs, fmt.Errorf("%d of %d compared requests fail on both sides, which proves nothing; "+
+			"check the URLs and --domain, or leave out the requests of scanners", r.FailOnBothSides, compared))
 	}
 	if r.OldServerError != "" {
 		errs = append(errs, errors.New("the old server gave no answer for "+oneLine(r.OldServerError)))

@@ -79,10 +79,18 @@ func printExample(b *strings.Builder, e *compare.Example, verdict compare.Verdic
 	if e.Was != nil {
 		fmt.Fprintf(b, "        was %s\n", oneLine(e.Was.String()))
 	}
+	printEnd(b, e.WasEnd)
 	if e.Is != nil {
 		fmt.Fprintf(b, "        is  %s\n", oneLine(e.Is.String()))
 	}
+	printEnd(b, e.IsEnd)
 	if e.Was != nil && e.UserAgent != defaultUserAgent {
 		fmt.Fprintf(b, "        for %s\n", oneLine(text.Clip(e.UserAgent, 120)))
+	}
+}
+
+func printEnd(b *strings.Builder, end *compare.End) {
+	if end != nil {
+		fmt.Fprintf(b, "            then %s\n", oneLine(end.String()))
 	}
 }

@@ -94,11 +94,7 @@ func Public(addr netip.Addr) bool {
 	if !addr.IsValid() || addr.Zone() != "" {
 		return false
 	}
-	addr = addr.Unmap()
-	if addr.Is6() && nat64.Contains(addr) {
-		b := addr.As16()
-		addr = netip.AddrFrom4([4]byte(b[12:]))
-	}
+	addr = unwrap(addr)
 	refused := refused4
 	if addr.Is6() {
 		if !global6.Contains(addr) {
@@ -109,15 +105,35 @@ func Public(addr netip.Addr) bool {
 	return !slices.ContainsFunc(refused, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
-// checkAddress is a [net.Dialer]'s ControlContext. It checks the address to which the socket
-// connects, so a name can't resolve to another address after the check.
-func checkAddress(_ context.Context, _, address string, _ syscall.RawConn) error {
-	ap, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return fmt.Errorf("%w: %q can't be read", ErrPrivateAddress, address)
+// unwrap returns the IPv4 address that is embedded in an IPv6 address, or else the address itself.
+func unwrap(addr netip.Addr) netip.Addr {
+	if nat64.Contains(addr) {
+		b := addr.As16()
+		return netip.AddrFrom4([4]byte(b[12:]))
 	}
-	if !Public(ap.Addr()) {
-		return fmt.Errorf("%w: %s", ErrPrivateAddress, ap.Addr())
+	return addr.Unmap()
+}
+
+// ofMachine are the link-local addresses, and the others at which clouds tell a machine its secrets.
+var ofMachine = prefixes("169.254.0.0/16", "fe80::/10", "100.100.100.200/32", "168.63.129.16/32", "192.0.0.192/32", "fd00:ec2::/32", "fd20:ce::254/128")
+
+// PublicOrPrivate reports whether addr is neither link-local nor a metadata service.
+func PublicOrPrivate(addr netip.Addr) bool {
+	isOfMachine := slices.ContainsFunc(ofMachine, func(p netip.Prefix) bool { return p.Contains(unwrap(addr)) })
+	return addr.IsValid() && addr.Zone() == "" && !isOfMachine
+}
+
+// Guard returns a [net.Dialer]'s ControlContext that fails with [ErrPrivateAddress] unless an address is allowed. It checks
+// the address to which the socket connects, so a name can't resolve to another address after the check.
+func Guard(allows func(netip.Addr) bool) func(context.Context, string, string, syscall.RawConn) error {
+	return func(_ context.Context, _, address string, _ syscall.RawConn) error {
+		ap, err := netip.ParseAddrPort(address)
+		if err != nil {
+			return fmt.Errorf("%w: %q can't be read", ErrPrivateAddress, address)
+		}
+		if !allows(ap.Addr()) {
+			return fmt.Errorf("%w: %s", ErrPrivateAddress, ap.Addr())
+		}
+		return nil
 	}
-	return nil
 }

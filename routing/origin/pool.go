@@ -108,7 +108,7 @@ func New(opts Options) *Pool {
 	proxyDialer := *p.dialer
 	p.proxyDialer = &proxyDialer
 	if !opts.AllowPrivate {
-		p.dialer.ControlContext = checkAddress
+		p.dialer.ControlContext = Guard(Public)
 	}
 	p.direct = &http.Transport{
 		DialContext:            p.dial(p.dialer),

@@ -28,6 +28,9 @@ type File struct {
 	ContentType string // one that no browser runs
 	ETag        string
 
+	// Hosts are those of the origin and its redirects, with their ports.
+	Hosts []string
+
 	originETag string
 }
 
@@ -96,8 +99,16 @@ func read(fetcher *origin.Fetcher, resp *http.Response, url string) (*File, erro
 		Body:        bytes.Clone(body), // without the spare capacity
 		ContentType: contentTypeOf(body, extension),
 		ETag:        fmt.Sprintf(`"%.16x"`, sha256.Sum256(body)),
+		Hosts:       hostsOf(resp),
 		originETag:  origin.ValidatorsOf(resp).Header().Get("If-None-Match"),
 	}, nil
+}
+
+func hostsOf(resp *http.Response) (hosts []string) {
+	for ; resp != nil && resp.Request != nil; resp = resp.Request.Response {
+		hosts = append(hosts, strings.Clone(resp.Request.URL.Host)) // a signed URL can be long
+	}
+	return hosts
 }
 
 // contentTypeOf returns a type that a browser shows as text or saves. The origin's type could make the file a page or script

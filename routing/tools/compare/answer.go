@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -33,6 +34,11 @@ type Answer struct {
 	Size      int64    `json:"size,omitempty"`     // of the body, in bytes; 0: empty or unknown
 	FrontPage bool     `json:"front_page,omitempty"`
 	LacksFile bool     `json:"lacks_file,omitempty"` // the status is 404, although a route matches
+
+	Script      bool   `json:"script,omitempty"`     // the body begins with #!
+	LeadsBack   bool   `json:"leads_back,omitempty"` // the gateway has fetched the body from the domain itself
+	Disposition string `json:"content_disposition,omitempty"`
+	Link        string `json:"link,omitempty"`
 }
 
 func (a Answer) isRedirect() bool { return a.Status/100 == 3 && a.Status != http.StatusNotModified }
@@ -53,6 +59,12 @@ func (a Answer) String() string {
 		s += a.describeBody()
 	}
 
+	if a.Disposition != "" {
+		s += ", Content-Disposition: " + a.Disposition
+	}
+	if a.Link != "" {
+		s += ", Link: " + a.Link
+	}
 	if len(a.Via) > 0 {
 		s += " (via " + strings.Join(a.Via, ", ") + ")"
 	}
@@ -76,7 +88,7 @@ func (a Answer) describeBody() (s string) {
 	return s
 }
 
-// maxHops is how many redirects within a domain are followed.
+// maxHops is how many redirects are followed within a domain, and how many outside it.
 const maxHops = 10
 
 // Follow asks for a URL, and then for each target that is within the domain. ask returns one response, whose location
@@ -136,6 +148,7 @@ type Recorder struct {
 	body    hash.Hash
 	size    int
 	partial bool
+	script  bool
 }
 
 // NewRecorder returns a Recorder for one response.
@@ -154,6 +167,10 @@ func (r *Recorder) WriteHeader(status int) {
 // Write fails after [maxHashed] bytes, so that no large file is transferred.
 func (r *Recorder) Write(p []byte) (int, error) {
 	r.WriteHeader(http.StatusOK)
+
+	if r.size == 0 {
+		r.script = bytes.HasPrefix(p, []byte("#!"))
+	}
 
 	n, _ := r.body.Write(p[:min(len(p), maxHashed-r.size)]) // never fails
 	r.size += n
@@ -178,6 +195,7 @@ func (r *Recorder) Answer(method string) Answer {
 // addBody adds what was written to an answer.
 func (r *Recorder) addBody(a *Answer) {
 	a.SHA256, a.Partial = hex.EncodeToString(r.body.Sum(nil)), r.partial
+	a.Script = r.script
 	if !r.partial {
 		a.Size = int64(r.size)
 	}
@@ -186,6 +204,9 @@ func (r *Recorder) addBody(a *Answer) {
 // answerOf returns what the status and the headers of a response say.
 func answerOf(status int, header http.Header) Answer {
 	a := Answer{Status: status, Location: header.Get("Location")}
+	if !a.isError() {
+		a.Disposition, a.Link = header.Get("Content-Disposition"), strings.Join(header.Values("Link"), ", ")
+	}
 	if status == http.StatusOK {
 		a.Type = mediaType(header.Get("Content-Type"))
 		a.Size, _ = strconv.ParseInt(header.Get("Content-Length"), 10, 64) // unknown unless it is a number

@@ -28,6 +28,11 @@ type Options struct {
 	Old    *OldServer // nil: the logged answers are compared
 	Sample int        // how many requests of each route Old gets, at least 1
 
+	// With Old, redirects to other hosts are followed. Targets sends these requests; nil: a transport that guards addresses.
+	// AcceptRedirects makes one that ends in the same file as good as a 200.
+	Targets         http.RoundTripper
+	AcceptRedirects bool
+
 	// SecondName is the old server's host after the move, with an optional port. It defaults to the host of Old, unless
 	// that is a compared domain or an address.
 	SecondName string
@@ -62,6 +67,7 @@ type Comparison struct {
 	lines  int
 
 	sizesLackHeaders bool // a line of the file has shown that
+	hasColumns       bool // the same for a list with counts
 
 	// The window has the distinct lines that wait for their answers.
 	window     map[line]*entry
@@ -92,7 +98,7 @@ func New(opts Options) *Comparison {
 // StartFile begins a new input file.
 func (c *Comparison) StartFile(name string) {
 	c.file, c.parser = name, accesslog.NewParser(c.opts.Format)
-	c.sizesLackHeaders = false
+	c.sizesLackHeaders, c.hasColumns = false, false
 }
 
 // AddLine adds a line that isn't empty. cut is true for a last line without a line break. The error is that of
@@ -112,7 +118,7 @@ func (c *Comparison) AddLine(ctx context.Context, number int64, content string, 
 		c.leaveOut(l.Request, OtherMethod, 1)
 		return nil
 	case strings.HasPrefix(l.URL, "/"):
-		c.leaveOut(l.Request, NoHost, 1)
+		c.leaveOut(l.Request, NoHost, max(d.requests, 1))
 		return nil
 	}
 
@@ -156,7 +162,7 @@ func (c *Comparison) addToWindow(l line, d details) {
 		c.windowSize += entryBytes + 2*len(l.URL) + len(l.UserAgent) + len(l.location) // our answer is about as long as the URL
 	}
 
-	e.requests++
+	e.requests += max(d.requests, 1)
 	if d.at.Before(e.first) {
 		e.first = d.at
 	}

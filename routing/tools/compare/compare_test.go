@@ -45,6 +45,7 @@ func preview(_ context.Context, requests []Request) (previews []Preview, _ error
 func newComparison(t *testing.T, oldURL string) *Comparison {
 	t.Helper()
 	opts := Options{Preview: preview, Progress: func(string, int, int) {}, Sample: 10, Method: http.MethodGet, UserAgent: "test"}
+	opts.Targets = otherHosts(func(http.ResponseWriter, *http.Request) {})
 	if oldURL != "" {
 		var err error
 		if opts.Old, err = NewOldServer(oldURL); err != nil {

@@ -46,9 +46,10 @@ func TestFallbackIsComparedWithTheOldServer(t *testing.T) {
 	old := httptest.NewServer(mux)
 	defer old.Close()
 
-	for path, want := range map[string]Verdict{"/missing": ToOldServer, "/folder": ToOldServer, "/folder/": IsFallback, "/loop": IsError} {
+	for path, want := range map[string]Verdict{"/missing": ToOldServer, "/folder": ToOldServer, "/folder/": IsFallback, "/loop": LeadsBack} {
 		c := newComparison(t, old.URL)
 		c.secondName, c.opts.Preview = "old.acme.test", redirectsTo("https://old.acme.test"+path)
+		c.opts.Targets = otherHosts(mux.ServeHTTP)
 
 		if got := verdictsOf(run(t, c, "get.acme.test"+path)); !slices.Equal(got, []Verdict{want}) {
 			t.Errorf("%s: got %q, want %q", path, got, want)

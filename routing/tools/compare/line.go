@@ -6,15 +6,12 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
-	"strings"
 	"time"
 	"unicode"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/accesslog"
 	"github.com/tallygate/tallygate/routing/source"
-	"github.com/tallygate/tallygate/routing/table"
 )
 
 // line is what a line of a log or a list says. It has nothing about the client but its User-Agent.
@@ -36,20 +33,21 @@ var (
 	errLongURL = errors.New("the URL is longer than 8 KiB")
 )
 
-// listed matches a line of a list: a URL, with or without its scheme, or a path.
-var listed = regexp.MustCompile(`^(?:(?i:https?)://\S+|/\S*|[\pL\d.-]+\.[\pL\d-]+(?::\d+)?(?:[/?]\S*)?)$`)
-
 // details are what may differ between lines that count as equal.
 type details struct {
 	at   time.Time // zero: unknown
 	body loggedBody
+
+	requests int64 // the count in a list; zero: none
 }
 
 // parse returns what a line says. If it has no domain, the URL is only a path.
 func (c *Comparison) parse(content string, cut bool) (line, details, error) {
-	if !c.opts.Format.Given() && listed.MatchString(content) {
-		l, err := c.parseListed(content)
-		return l, details{}, err
+	if !c.opts.Format.Given() {
+		l, d, err := c.parseListed(content)
+		if !errors.Is(err, errNotListed) {
+			return l, d, err
+		}
 	}
 
 	r, err := c.parser.Parse(content, cut)
@@ -59,22 +57,6 @@ func (c *Comparison) parse(content string, cut bool) (line, details, error) {
 	l, err := c.parseLogged(r)
 	return l, details{at: r.Time, body: c.bodyOf(r)}, err
 }
-
-func (c *Comparison) parseListed(content string) (line, error) {
-	if strings.HasPrefix(content, "/") {
-		content = "https://" + content
-	} else if content = table.ASCIIHost(content); !hasScheme.MatchString(content) {
-		content = "https://" + content
-	}
-
-	u, err := c.requested(content)
-	if err != nil {
-		return line{}, err
-	}
-	return line{Request: Request{Method: c.opts.Method, URL: urlText(u), UserAgent: c.opts.UserAgent}}, nil
-}
-
-var hasScheme = regexp.MustCompile(`^(?i:https?)://`)
 
 func (c *Comparison) parseLogged(r *accesslog.Request) (line, error) {
 	// Logs don't have the scheme, and clients end up with HTTPS.

@@ -24,8 +24,11 @@ func useInBrowsers(mediaType string) string {
 }
 
 // breaksInBrowsers reports whether a page or a part of one gets a type with which it no longer works. Other changes of the
-// type don't matter to those who download a file.
+// type don't matter to those who download a file. Static hosts call an install script at / a page.
 func breaksInBrowsers(was, is Answer) bool {
 	use := useInBrowsers(was.Type)
+	if use == "page" && is.Script {
+		return false
+	}
 	return use != "" && is.Type != "" && useInBrowsers(is.Type) != use
 }

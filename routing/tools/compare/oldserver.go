@@ -8,14 +8,17 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
+	"sync/atomic"
 	"time"
 
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// OldServer is the server from which a domain moves. Requests go to no other one, wherever it redirects.
+// OldServer is the server from which a domain moves.
 type OldServer struct {
 	url *url.URL
 }
@@ -49,6 +52,8 @@ type connection struct {
 
 	// secondName replaces the host of every request. It is empty unless the server's name differs from all compared domains.
 	secondName string
+
+	isPrivate atomic.Bool // the server was reached at an address that isn't public
 }
 
 // connect returns a connection for the requests of some domains.
@@ -62,12 +67,22 @@ func (s *OldServer) connect(domains map[string]bool) *connection {
 	address := net.JoinHostPort(s.url.Hostname(), cmp.Or(s.url.Port(), defaultPorts[s.url.Scheme]))
 	c.transport = &http.Transport{
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, address)
+			conn, err := new(net.Dialer).DialContext(ctx, network, address)
+			if err == nil {
+				c.isPrivate.Store(!origin.Public(conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr()))
+			}
+			return conn, err
 		},
 		DisableCompression:  true,
 		MaxIdleConnsPerHost: parallel,
 	}
 	return c
+}
+
+// mayFollowTo reports whether a redirect may lead the command to an address. A public server must not direct it into the
+// user's own network.
+func (c *connection) mayFollowTo(addr netip.Addr) bool {
+	return origin.Public(addr) || c.isPrivate.Load() && origin.PublicOrPrivate(addr)
 }
 
 // A request to the old server may take requestTimeout, and the time that the expected body needs at slowestRate.

@@ -11,6 +11,8 @@ type Report struct {
 	Routes  []*Route  `json:"routes"`   // those with the most requests first
 	LeftOut []*Result `json:"left_out"` // requests that belong to no domain, or aren't downloads
 
+	FailOnBothSides int64 `json:"fail_on_both_sides"` // of those that were compared
+
 	Unreadable      int64  `json:"unreadable_lines"`
 	FirstUnreadable string `json:"first_unreadable_line,omitempty"` // its file and number, and the reason
 	OldServerError  string `json:"old_server_error,omitempty"`      // the first one, after its URL
@@ -70,6 +72,10 @@ type Example struct {
 	Requests int64   `json:"requests"`
 	Was      *Answer `json:"was,omitempty"` // nil: unknown
 	Is       *Answer `json:"is,omitempty"`  // nil: the gateway wasn't asked
+
+	// Where their redirects to other hosts end; nil: none were followed.
+	WasEnd *End `json:"was_end,omitempty"`
+	IsEnd  *End `json:"is_end,omitempty"`
 }
 
 type exampleKey struct{ url, was, is string }
@@ -94,11 +100,22 @@ func (c *Comparison) routeOf(e *entry) *Route {
 	return c.routes[key]
 }
 
-// count adds an entry to the report. was may be nil.
+// count adds an entry to the report whose targets weren't followed. was may be nil.
 func (c *Comparison) count(e *entry, v Verdict, was *Answer) {
+	bothFail := was != nil && was.isError() && e.ours.Answer.isError()
+	c.countExample(e, v, &Example{Was: was}, bothFail)
+}
+
+// countExample adds an entry to the report, and completes its example.
+func (c *Comparison) countExample(e *entry, v Verdict, example *Example, bothFail bool) {
+	if bothFail && v.class() != ClassNotCompared {
+		c.report.FailOnBothSides += e.requests
+	}
+
 	route := c.routeOf(e)
 	route.add(v, e.requests)
-	c.addExample(&route.Results, v, &Example{Request: e.Request, Requests: e.requests, Was: was, Is: new(e.ours.Answer)})
+	example.Request, example.Requests, example.Is = e.Request, e.requests, new(e.ours.Answer)
+	c.addExample(&route.Results, v, example)
 }
 
 // leaveOut adds requests to the report that belong to no route.
@@ -111,7 +128,7 @@ func (c *Comparison) addExample(results *[]*Result, v Verdict, e *Example) {
 	at := slices.IndexFunc(*results, func(r *Result) bool { return r.Verdict == v })
 	if at < 0 {
 		at = len(*results)
-		*results = append(*results, &Result{Class: v.class(), Verdict: v, Note: notes[v], known: map[exampleKey]*Example{}})
+		*results = append(*results, &Result{Class: v.class(), Verdict: v, Note: c.noteOf(v), known: map[exampleKey]*Example{}})
 	}
 	result := (*results)[at]
 	result.Requests += e.Requests

@@ -94,6 +94,13 @@ func (c *Comparison) compareSamples(ctx context.Context) error {
 		c.secondName = old.url.Host
 	}
 
+	guarded := newTargetTransport(old.mayFollowTo)
+	defer guarded.CloseIdleConnections()
+	targets := c.opts.Targets
+	if targets == nil {
+		targets = guarded
+	}
+
 	done, failures := 0, 0
 	for group := range slices.Chunk(entries, parallel) {
 		if failures >= maxFailures {
@@ -101,10 +108,10 @@ func (c *Comparison) compareSamples(ctx context.Context) error {
 		}
 		c.opts.Progress("asking the old server", done, len(entries))
 
-		answers, errs := make([]Answer, len(group)), make([]error, len(group))
+		answers := make([]sampled, len(group))
 		var wg sync.WaitGroup
 		for i, e := range group {
-			wg.Go(func() { answers[i], errs[i] = old.answer(ctx, e) })
+			wg.Go(func() { answers[i] = askBoth(ctx, old, targets, e) })
 		}
 		wg.Wait()
 		if err := ctx.Err(); err != nil {
@@ -113,10 +120,10 @@ func (c *Comparison) compareSamples(ctx context.Context) error {
 
 		for i, e := range group {
 			failures++
-			if !isDown(errs[i]) {
+			if !isDown(answers[i].err) {
 				failures = 0
 			}
-			c.countSampled(e, answers[i], errs[i])
+			c.countSampled(e, answers[i])
 		}
 		done += len(group)
 	}
@@ -127,15 +134,38 @@ func (c *Comparison) compareSamples(ctx context.Context) error {
 	return nil
 }
 
+// askBoth asks the old server for an entry, and follows both its answer and the gateway's to their ends.
+func askBoth(ctx context.Context, old *connection, targets http.RoundTripper, e *entry) sampled {
+	was, err := old.answer(ctx, e)
+	if err != nil {
+		return sampled{err: err}
+	}
+
+	is := e.ours.Answer
+	s := sampled{was: was, isEnd: followOutside(ctx, targets, e.Request, is)}
+	s.sameTarget = was.isRedirect() && is.isRedirect() && targetOf(was.Location) == targetOf(is.Location)
+
+	s.wasEnd = s.isEnd
+	if !s.sameTarget {
+		s.wasEnd = followOutside(ctx, targets, e.Request, was)
+	}
+	return s
+}
+
 // countSampled counts an entry for which the old server was asked.
-func (c *Comparison) countSampled(e *entry, was Answer, err error) {
-	if err == nil {
-		c.count(e, c.judgeEntry(e, was), &was)
+func (c *Comparison) countSampled(e *entry, s sampled) {
+	if s.err != nil {
+		c.count(e, Unanswered, nil)
+		c.report.OldServerError = cmp.Or(c.report.OldServerError, e.URL+": "+s.err.Error())
 		return
 	}
 
-	c.count(e, Unanswered, nil)
-	if c.report.OldServerError == "" {
-		c.report.OldServerError = e.URL + ": " + err.Error()
+	example := &Example{Was: &s.was}
+	if s.was.isRedirect() {
+		example.WasEnd = &s.wasEnd
 	}
+	if e.ours.Answer.isRedirect() {
+		example.IsEnd = &s.isEnd
+	}
+	c.countExample(e, c.judgeSampled(e, s), example, s.wasEnd.fails() && s.isEnd.fails())
 }

@@ -1,6 +1,9 @@
 package compare
 
-import "net/http"
+import (
+	"net/http"
+	"slices"
+)
 
 // Verdict is the result for one request.
 type Verdict string
@@ -11,6 +14,9 @@ const (
 	AnotherStatus Verdict = "the same, with another status" // 302 for 301, or 404 for 410
 	EscapedPlus   Verdict = "the same, with %2B for + in the target"
 	ToOldServer   Verdict = "left to the old server"
+
+	SameFailure      Verdict = "ends in an error on both sides"
+	VerifiedRedirect Verdict = "was 200, is a verified redirect"
 )
 
 // The verdicts that are differences.
@@ -27,6 +33,11 @@ const (
 	IsContent      Verdict = "was a redirect, is 200"
 	IsError        Verdict = "is an error"
 	IsServed       Verdict = "was an error, is served"
+	TargetFails    Verdict = "the target fails"
+	LeadsBack      Verdict = "leaves the domain, and returns to it"
+
+	AnotherDisposition Verdict = "another Content-Disposition"
+	AnotherLink        Verdict = "another Link"
 )
 
 // The reasons why a request isn't compared.
@@ -40,6 +51,7 @@ const (
 	Failed      Verdict = "the logged request failed"
 	NotSampled  Verdict = "not in the sample; raise --sample"
 	Unanswered  Verdict = "the old server gave no answer"
+	NotFollowed Verdict = "the target has a refused address, or limits requests"
 	OtherMethod Verdict = "neither GET nor HEAD"
 	NoHost      Verdict = "the line has no domain; add --domain"
 	OtherHost   Verdict = "not one of your domains; add it to a package, or use --domain"
@@ -57,29 +69,38 @@ const (
 
 func (v Verdict) class() Class {
 	switch v {
-	case Same, AnotherStatus, EscapedPlus, ToOldServer:
+	case Same, AnotherStatus, EscapedPlus, ToOldServer, SameFailure, VerifiedRedirect:
 		return ClassSame
-	case AnotherTarget, AnotherQuery, AnotherContent, AnotherSize, IsPlainFile, NoRoute, NoFile, IsRedirect, IsFallback, IsContent, IsError, IsServed:
+	case AnotherTarget, AnotherQuery, AnotherContent, AnotherSize, IsPlainFile, NoRoute, NoFile, IsRedirect, IsFallback, IsContent, IsError, IsServed,
+		TargetFails, LeadsBack, AnotherDisposition, AnotherLink:
 		return ClassDifferent
 	default:
 		return ClassNotCompared
 	}
 }
 
-// notRequested is the note for a target that may be right or mistyped.
-const notRequested = "Targets on other hosts weren't requested, and may not exist. Try them: curl -fL -o /dev/null TARGET"
+const acceptable = "curl without -L breaks. If your users follow redirects, add --accept-redirects."
 
 // notes explain the verdicts whose names don't say enough.
 var notes = map[Verdict]string{
-	AnotherTarget: notRequested,
-	AnotherQuery:  notRequested,
-	IsRedirect:    notRequested,
-	IsServed:      notRequested,
-	IsPlainFile:   "Browsers no longer show it as a page or an image, or use it as CSS or JavaScript. Redirect to it instead.",
-	NoFile:        "The origin answers 404 or refuses, or no release has the file. `tallygate explain URL` shows where the route leads.",
-	EscapedPlus:   "Servers decode both to the same file. Only a script that reads the target sees the change.",
-	ToOldServer:   "The path and the query stay. The targets weren't requested: try one, to see that the old server has this name.",
-	IsFallback:    "The path and the query stay, but curl without -L breaks. The targets weren't requested: try one.",
+	IsRedirect:  acceptable,
+	IsFallback:  acceptable,
+	IsPlainFile: "Browsers no longer show it as a page or an image, or use it as CSS or JavaScript. Redirect to it instead.",
+	NoFile:      "The origin answers 404 or refuses, or no release has the file. `tallygate explain URL` shows where the route leads.",
+	EscapedPlus: "Servers decode both to the same file. Only a script that reads the target sees the change.",
+	LeadsBack:   "After the move, that request reaches the gateway itself. Use an origin that doesn't redirect to the domain.",
+
+	AnotherDisposition: "Browsers and curl -OJ save it under another name, or show it. Redirect to a host that sends this header.",
+	AnotherLink:        "Programs that read this header, such as Nix, lose it.",
+}
+
+// noteOf returns the note of a verdict, or "".
+func (c *Comparison) noteOf(v Verdict) string {
+	hasTarget := slices.Contains([]Verdict{AnotherTarget, AnotherQuery, IsRedirect, IsServed, ToOldServer, IsFallback}, v)
+	if hasTarget && c.opts.Old == nil {
+		return "Targets on other hosts weren't requested, and may not exist. Add --with URL to follow them."
+	}
+	return notes[v]
 }
 
 // judge compares the old server's answer with ours.
@@ -87,6 +108,8 @@ func judge(was, is Answer) Verdict {
 	redirects := is.isRedirect() || len(is.Via) > 0
 
 	switch {
+	case is.LeadsBack:
+		return LeadsBack
 	case was.isError() && !is.isError():
 		return IsServed
 	case was.isError() && is.Status < http.StatusInternalServerError:
@@ -130,13 +153,11 @@ func judgeContent(was, is Answer) Verdict {
 	gainsRedirect := is.isRedirect() || len(is.Via) > 0 && len(was.Via) == 0
 
 	hasBodies := was.SHA256 != "" && is.SHA256 != ""
-	bodiesDiffer := hasBodies && (was.SHA256 != is.SHA256 || was.Partial != is.Partial)
-	sizesDiffer := was.Size > 0 && is.Size > 0 && was.Size != is.Size
 
 	switch {
 	case gainsRedirect:
 		return IsRedirect
-	case bodiesDiffer, sizesDiffer, !hasBodies && is.FrontPage:
+	case contentsDiffer(was, is), !hasBodies && is.FrontPage:
 		return AnotherContent
 	case breaksInBrowsers(was, is):
 		return IsPlainFile
@@ -146,6 +167,13 @@ func judgeContent(was, is Answer) Verdict {
 		return TooLarge
 	}
 	return Same
+}
+
+// contentsDiffer reports whether the checksums or the sizes of two bodies are known to differ.
+func contentsDiffer(was, is Answer) bool {
+	bodiesDiffer := was.SHA256 != "" && is.SHA256 != "" && (was.SHA256 != is.SHA256 || was.Partial != is.Partial)
+	sizesDiffer := was.Size > 0 && is.Size > 0 && was.Size != is.Size
+	return bodiesDiffer || sizesDiffer
 }
 
 func judgeStatus(was, is Answer) Verdict {

@@ -1,0 +1,91 @@
+package compare
+
+import (
+	"cmp"
+	"errors"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/accesslog"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// People make lists with find, with uniq -c, from the keys of a bucket, or in a spreadsheet.
+var (
+	comment = regexp.MustCompile(`\s+#.*`)
+	heading = regexp.MustCompile(`^"?\pL[\pL _]*"?[,;\t]"?\pL[\pL _]*"?$`)
+
+	countFirst = regexp.MustCompile(`^"?(\d{1,12})"?[\s,;]+(\S+)$`)
+	countLast  = regexp.MustCompile(`^(\S+?)([\s,;]+)"?(\d{1,12})"?$`)
+
+	withScheme = regexp.MustCompile(`^(?i:https?)://\S+$`)
+	withHost   = regexp.MustCompile(`^(?:[\pL\d.-]+\.\pL[\pL\d-]+|\d+(?:\.\d+){3})(?::\d+)?(?:[/?]\S*)?$`)
+	onlyPath   = regexp.MustCompile(`^/\S*$`)
+	fileName   = regexp.MustCompile(`^(?:\./.*|[\pL\d_+~@=-]*[./][\pL\d_+~@=./-]*)$`)
+)
+
+var errNotListed = errors.New("not a line of a list")
+
+// parseListed is [Comparison.parse] for a line of a list.
+func (c *Comparison) parseListed(content string) (line, details, error) {
+	if heading.MatchString(content) {
+		c.hasColumns = true
+		return line{}, details{}, accesslog.ErrNoRequest
+	}
+
+	item, count := c.cutCount(strings.TrimSpace(comment.ReplaceAllString(content, "")))
+	address, ok := c.listedURL(strings.Trim(item, `"`))
+	if !ok {
+		return line{}, details{}, errNotListed
+	}
+
+	u, err := c.requested(address)
+	if err != nil {
+		return line{}, details{}, err
+	}
+	requests, _ := strconv.ParseInt(count, 10, 64) // zero without a count
+	return line{Request: Request{Method: c.opts.Method, URL: urlText(u), UserAgent: c.opts.UserAgent}}, details{requests: requests}, nil
+}
+
+// cutCount splits a line into its URL and its number of requests, which may be empty.
+func (c *Comparison) cutCount(content string) (item, count string) {
+	if m := countFirst.FindStringSubmatch(content); m != nil {
+		return m[2], m[1]
+	}
+
+	m := countLast.FindStringSubmatch(content)
+	if m == nil {
+		return content, ""
+	}
+
+	mayBeQuery := strings.Contains(m[1], "?") && strings.TrimSpace(m[2]) == m[2] // as in ?ids=1,2
+	if mayBeQuery && !c.hasColumns {
+		return content, ""
+	}
+	c.hasColumns = true
+	return m[1], m[3]
+}
+
+// listedURL returns the URL for an item of a list. Its host is empty if the item has none.
+func (c *Comparison) listedURL(item string) (address string, ok bool) {
+	// rocket.zip could be a host too.
+	domain := cmp.Or(c.opts.Domain, c.opts.Old.name())
+	isFileOfDomain := domain != "" && !strings.ContainsAny(item, "/?:") && !strings.EqualFold(item, domain)
+
+	switch {
+	case withScheme.MatchString(item):
+		return table.ASCIIHost(item), true
+	case onlyPath.MatchString(item):
+		return "https://" + item, true
+	case withHost.MatchString(item) && !isFileOfDomain:
+		return "https://" + table.ASCIIHost(item), true
+	case item == ".":
+		return "https:///", true
+	case fileName.MatchString(item):
+		file := url.URL{Path: "/" + strings.TrimPrefix(item, "./")}
+		return "https://" + file.EscapedPath(), true
+	}
+	return "", false
+}
