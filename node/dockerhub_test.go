@@ -24,7 +24,7 @@ packages: [{owner: acme, name: rocket, type: docker, domains: [get.acme.test], i
 	}
 
 	n.catchUp(n)
-	host := n.routes.Table().Host("get.acme.test")
+	host := n.publisher.Table().Host("get.acme.test")
 	if short := host.Image("rocket"); short == nil || host.Image("library/rocket") != short {
 		t.Error("the image isn't served as both rocket and library/rocket")
 	}

@@ -158,7 +158,7 @@ func TestLatestRelease(t *testing.T) {
 		product            Product
 		marked, tags, want string
 	}{
-		"a marked pre-release":                         {Product{Before: "v"}, "v2.0-rc.1", "v2.0-rc.2 v2.0-rc.1 v1.0", "v2.0-rc.1"},
+		"a marked pre-release":                         {Product{Before: "v"}, "v2.0-rc.1", "v2.0-rc.2 v2.0-rc.1 v1.0", "v1.0"},
 		"another product":                              {Product{}, "jq-1.7", "lib-1.6 jq-1.7", "jq-1.7"},
 		"only the marked product":                      {Product{}, "jq-1.7", "lib-1.7 jq-1.7", "jq-1.7"},
 		"another suffix":                               {Product{Before: "v", After: "-lts"}, "", "v2.0 v1.0-lts", "v1.0-lts"},

@@ -34,7 +34,7 @@ func LimitWarnings(view *catalog.View, was, p *catalog.Package) []string {
 		return nil
 	}
 	return []string{"all users of " + p.Owner + "/" + p.Name + " share one limit for anonymous pulls at Docker Hub; to raise it, " +
-		"an operator can store a credential: tallygate credential set --registry docker.io --username NAME"}
+		"an operator can store a credential: tallygate credential set --registry docker.io --username NAME --password-stdin < FILE"}
 }
 
 // The details of the problems about limits.
@@ -54,7 +54,8 @@ func (a *registryRequest) noteLimit(ep endpoint, header http.Header) {
 	limit, hasLimit := limitNumber(header.Get("Ratelimit-Limit"))
 	remaining, hasRemaining := limitNumber(header.Get("Ratelimit-Remaining"))
 	usesStored := a.token.kind == tokenGateway
-	if !hasLimit || !hasRemaining || a.authenticated() && !usesStored {
+	isClientsOwn := a.authenticated() && !usesStored
+	if !hasLimit || !hasRemaining || isClientsOwn || a.owner == "" {
 		return
 	}
 
