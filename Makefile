@@ -194,7 +194,7 @@ bin/released/%/tallygate: | setup-build
 ENGINES := $(TOOLS)/versitygw $(TOOLS)/trino-server $(TOOLS)/deltalake-python bin/released/9c62e965/tallygate bin/released/d301c647/tallygate
 
 .PHONY: e2e-full
-e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea $(TOOLS)/powershell/pwsh $(ENGINES) e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, PowerShell, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
+e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea $(TOOLS)/nfpm $(TOOLS)/powershell/pwsh $(ENGINES) e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, PowerShell, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
 	go test -count=1 -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/e2e)
 	go test -count=1 -timeout 20m -v -run 'TestOperators|TestEachType|TestMailServers' ./scripts/e2e -long
 	go test -count=1 -timeout 20m -v ./scripts/e2e/load -full

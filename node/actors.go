@@ -9,6 +9,7 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/nameserver"
 	"github.com/tallygate/tallygate/node/status/uptime"
 	"github.com/tallygate/tallygate/ui/badge/serve"
@@ -87,7 +88,8 @@ func (n *storageLayer) leaderDuties() (duties []cluster.Duty) {
 	add("notifications", func(a *adminLayer) dutyFunc { return a.notify.Run })
 	add("files", func(a *adminLayer) dutyFunc { return a.checkFiles })
 	add("releases", func(a *adminLayer) dutyFunc { return a.releases.reader.Run })
-	add("apt repositories", func(a *adminLayer) dutyFunc { return a.signRepositories })
+	add("apt repositories", func(a *adminLayer) dutyFunc { return a.signRepositories(catalog.Apt) })
+	add("rpm repositories", func(a *adminLayer) dutyFunc { return a.signRepositories(catalog.RPM) })
 	add("public counts", func(a *adminLayer) dutyFunc { return a.readPublicCounts })
 	return duties
 }

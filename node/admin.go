@@ -76,7 +76,7 @@ func (n *adminLayer) newAPI(pages http.Handler, transfers *transfer.Handler) *ad
 		Ready:    n.Ready,
 		Gatherer: n.registry,
 
-		Apt:              n.releases.apt,
+		Repositories:     n.releases.repositories,
 		Certificates:     n.certs,
 		Served:           n.servedEverywhere,
 		RegistryProblems: n.registryProblems,
@@ -168,10 +168,10 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 			PixelBase: n.pixelBase,
 			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },
 		},
-		Moves:    moves.Options{Registries: n.images, Reports: n.analytics.Reports()},
-		Releases: n.withdrawals,
-		Apt:      n.releases.apt,
-		Operate:  operate.Options{Cluster: n.operations, Problems: n.problems, SQL: n.analytics.SQL()},
+		Moves:        moves.Options{Registries: n.images, Reports: n.analytics.Reports()},
+		Releases:     n.withdrawals,
+		Repositories: n.releases.repositories,
+		Operate:      operate.Options{Cluster: n.operations, Problems: n.problems, SQL: n.analytics.SQL()},
 	}
 
 	// The pages of the admin listener don't depend on the address, so that a wrong one locks nobody out.

@@ -107,7 +107,7 @@ func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handle
 		SmallFiles:     smallfile.New(n.origins.Transport(), n.component("files")),
 		Latest:         n.latest,
 		Releases:       n.releases.lists,
-		Apt:            n.releases.apt,
+		Repositories:   n.releases.repositories,
 		Base:           base,
 		BaseServes:     func(r *http.Request) bool { return baseServes(base, r) },
 		Front:          func(h *table.Host) http.Handler { return public.Of(h.Name(), h.Owner()) },

@@ -11,9 +11,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/refresh"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
@@ -23,7 +23,7 @@ import (
 type releaseParts struct {
 	reader       *releases.Reader // runs on the leader
 	lists        *releases.Lists  // what the reader has stored
-	apt          *apt.Repositories
+	repositories repository.Kinds
 	publicCounts publiccounts.Options
 }
 
@@ -53,9 +53,9 @@ func (n *clusterLayer) newReleases(c *cluster.Cluster, origins *origin.Pool) rel
 	n.stack.Push("releases", lists.Close)
 
 	return releaseParts{
-		reader: reader,
-		lists:  lists,
-		apt:    apt.New(store),
+		reader:       reader,
+		lists:        lists,
+		repositories: repository.New(store),
 		publicCounts: publiccounts.Options{
 			Store:     store,
 			Transport: api,
@@ -79,7 +79,7 @@ func (n *clusterLayer) newWithdrawals(index *python.Handler, images *container.H
 
 // newWaiter returns the waiter for release jobs.
 func (n *clusterLayer) newWaiter(versions *withdraw.Finder) *refresh.Waiter {
-	return &refresh.Waiter{Lists: n.releases.lists, Apt: n.releases.apt, Versions: versions.Releases}
+	return &refresh.Waiter{Lists: n.releases.lists, Repositories: n.releases.repositories, Versions: versions.Releases}
 }
 
 // downloadsByVersion returns the downloads of a package in the last days.
@@ -95,17 +95,19 @@ func (n *storageLayer) downloadsByVersion(ctx context.Context, p *catalog.Packag
 	return counts, err
 }
 
-// signRepositories is a duty of the leader.
-func (n *clusterLayer) signRepositories(ctx context.Context, term uint64) error {
-	builder := &apt.Builder{
-		Repositories: n.releases.apt,
-		Term:         term,
-		Lists:        n.releases.lists,
-		Download:     n.releases.reader.Download,
-		Hosts:        n.origins.Transport(),
-		AwaitView:    n.cluster.AwaitView,
+// signRepositories returns the leader's duty for a kind of repository.
+func (n *clusterLayer) signRepositories(kind catalog.Repository) dutyFunc {
+	return func(ctx context.Context, term uint64) error {
+		builder := &repository.Builder{
+			Repositories: n.releases.repositories[kind],
+			Term:         term,
+			Lists:        n.releases.lists,
+			Download:     n.releases.reader.Download,
+			Hosts:        n.origins.Transport(),
+			AwaitView:    n.cluster.AwaitView,
+		}
+		return builder.Run(ctx)
 	}
-	return builder.Run(ctx)
 }
 
 // readPublicCounts is a duty of the leader.

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -55,7 +56,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 }
 
 // foldAndRecord records the enriched event of a request that no route has served. Several requests to a package
-// index or an apt repository may be one installation.
+// index or a repository may be one installation.
 func (rq *clientRequest) foldAndRecord(e *event.Event, rule *table.Rule) {
 	g := rq.gateway
 	switch {
@@ -65,9 +66,9 @@ func (rq *clientRequest) foldAndRecord(e *event.Event, rule *table.Rule) {
 			e.SetCountable(nil, nil)
 		}
 
-	case rq.kind == kindApt:
-		deb, _ := parsePoolPath(rq.path)
-		if replaced := g.repeats.foldApt(e, deb.name, deb.arch == "all"); replaced != nil {
+	case rq.kind == kindApt, rq.kind == kindRPM:
+		file, _ := repository.ParsePoolPath(table.RepositoryOf(rq.path), rq.path)
+		if replaced := g.repeats.foldPooled(e, rq.kind, file.Name, file.Arch == repository.AllArchitectures); replaced != nil {
 			g.opts.Recorder.Record(replaced)
 		}
 	}

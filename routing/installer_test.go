@@ -12,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -129,7 +129,7 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 	g := newTestGateway(t, func(o *routing.Options) {
 		o.Table = func() *table.Table { return rules }
 		o.Releases = lists
-		o.Apt = apt.New(store)
+		o.Repositories = repository.New(store)
 	})
 	g.expect(t, []exchange{
 		{target: question, want: "200 # error=The releases of rocket can't be read"},
@@ -143,7 +143,7 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 		{target: question, want: "200 # version=1.3\n# file=" + name + "\n# url=http://go.acme.com" + download + "1.3\n# sha256=" + sum("3") + "\n", noEvents: true},
 	})
 
-	store.Save(t.Context(), 1, catalog.AptIndexes+"org-1/go.acme.com", &apt.Index{Date: now, InRelease: map[string]string{apt.Stable: "signed"}})
+	store.Save(t.Context(), 1, catalog.Apt.Indexes()+"org-1/go.acme.com", &repository.Index{Date: now, SignedGeneral: map[string]string{repository.Stable: "signed"}})
 	g.expect(t, []exchange{
 		{target: "/dl/v1.3/r.tgz", want: "302 " + project + "/releases/download/v1.3/r.tgz"},
 		{target: "/dl/v9.9/r.tgz", want: "302 " + project + "/releases/download/vv9.9/r.tgz"}, // no list shows another spelling

@@ -26,6 +26,7 @@ const (
 	kindCheck
 	kindInstaller
 	kindApt
+	kindRPM
 	kindBase // the base domain's own pages, and front pages
 	kinds
 )
@@ -43,6 +44,7 @@ var kindNames = [kinds]string{
 	kindCheck:      "update-check",
 	kindInstaller:  "installer",
 	kindApt:        "apt",
+	kindRPM:        "rpm",
 	kindBase:       "base",
 }
 

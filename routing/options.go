@@ -12,9 +12,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
@@ -53,8 +53,8 @@ type Options struct {
 	// SmallFiles fetches the files of routes with always_proxy.
 	SmallFiles *smallfile.Files
 
-	// Apt has the indexes of apt repositories.
-	Apt *apt.Repositories
+	// Repositories has the indexes of apt and rpm repositories.
+	Repositories repository.Kinds
 
 	// Latest finds the newest version for requests that have "latest" instead of one.
 	Latest *latest.Versions
@@ -122,7 +122,7 @@ func (o *Options) missing() []string {
 	require("Python", o.Python != nil)
 	require("Helm", o.Helm != nil)
 	require("SmallFiles", o.SmallFiles != nil)
-	require("Apt", o.Apt != nil)
+	require("Repositories", o.Repositories != nil)
 	require("Latest", o.Latest != nil)
 	require("Releases", o.Releases != nil)
 	require("Base", o.Base != nil)

@@ -56,7 +56,7 @@ var beforeRoutes = []handler{
 var besideRoutes = []handler{
 	{"Python package index", isPythonIndex, (*Gateway).servePythonIndex, loggedPython},
 	{"install script", isInstaller, (*Gateway).serveInstaller, nil},
-	{"apt repository", isApt, (*Gateway).serveApt, nil},
+	{"apt or rpm repository", isRepository, (*Gateway).serveRepository, nil},
 }
 
 // onRoute has the ways to serve a rule that matches. request.match.Rule and request.kind are set.

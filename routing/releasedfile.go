@@ -14,12 +14,12 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// releasedFile is a file of a release. Install scripts and apt download these without a route.
+// releasedFile is a file of a release. Install scripts and package managers download these without a route.
 type releasedFile struct {
-	known   releases.Known
-	release *releases.Release
-	file    *releases.File
-	debName string // of its Debian package, if apt asks for it
+	known       releases.Known
+	release     *releases.Release
+	file        *releases.File
+	packageName string // inside the file, if it is requested from a repository
 }
 
 // sendReleasedFile redirects to a released file, and records one download. If a route of the package leads to
@@ -48,8 +48,8 @@ func (g *Gateway) sendReleasedFile(rq *request, f releasedFile, system install.S
 			e.OriginHost = u.Host
 		}
 		variables.SetPlatform(e, system.OS+"-"+system.Arch)
-		if f.debName != "" {
-			e.Variables = append(e.Variables, event.Variable{Name: variables.PackageName, Value: f.debName})
+		if f.packageName != "" {
+			e.Variables = append(e.Variables, event.Variable{Name: variables.PackageName, Value: f.packageName})
 		}
 	})
 }

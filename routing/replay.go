@@ -245,7 +245,7 @@ func (r *Replayer) findAtAnyHost() (how *replay, rule *table.Rule, leftOut strin
 // findAt matches the current request at a host. how is nil if nothing serves it there.
 func (r *Replayer) findAt(host *table.Host) (how *replay, rule *table.Rule) {
 	rq := &r.rq
-	rq.host, rq.aptCache = host, nil
+	rq.host, rq.inRepository = host, nil
 	rq.path, rq.query = target(rq.r)
 
 	// An event has the domain that the client used, unless that is an address.

@@ -45,7 +45,7 @@ type request struct {
 	// allocate nor change match. Its content means nothing after they return.
 	scratch table.Match
 
-	aptCache []*catalog.Package // see [request.aptPackages]
+	inRepository []*catalog.Package // see [request.repositoryPackages]
 
 	// download is the event of a redirect. It is reused because it would be a fifth of a request's
 	// memory.
@@ -67,7 +67,7 @@ const maxKeptParams = 256
 // reset prepares rq for the next request.
 func (rq *request) reset() {
 	rq.clientRequest = clientRequest{}
-	rq.table, rq.host, rq.aptCache = nil, nil, nil
+	rq.table, rq.host, rq.inRepository = nil, nil, nil
 
 	// Don't keep the memory for a very long query.
 	if cap(rq.match.Extra) > maxKeptParams {

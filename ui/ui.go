@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/front"
@@ -43,8 +43,8 @@ type Options struct {
 	Moves   moves.Options
 	Operate operate.Options
 
-	Releases *withdraw.Finder
-	Apt      *apt.Repositories
+	Releases     *withdraw.Finder
+	Repositories repository.Kinds
 
 	// Templates are those of [ParseTemplates], which a test may watch. Nil: a shared set.
 	Templates *template.Template
@@ -64,7 +64,7 @@ func New(opts Options) http.Handler {
 	opts.Figures.Lookup = func(ctx context.Context, user *catalog.User, text string) *manage.Answer {
 		return manage.Lookup(ctx, s, opts.Manage, user, text)
 	}
-	about := &releases.Pages{Site: s, Finder: opts.Releases, Apt: opts.Apt, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
+	about := &releases.Pages{Site: s, Finder: opts.Releases, Repositories: opts.Repositories, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
 	opts.Figures.Releases, opts.Figures.Editor = about.Listed, opts.Manage.Editor
 	if opts.Releases != nil {
 		opts.Figures.Lists = opts.Releases.Lists

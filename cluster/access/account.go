@@ -145,7 +145,7 @@ func (c *Control) verifyCurrent(ctx context.Context, v Visit, o own, current str
 	return nil
 }
 
-// Approve applies a [catalog.Approval], [catalog.Erasure] or [catalog.AptKeys]. A session isn't enough for that, because it may be
+// Approve applies a [catalog.Approval], [catalog.Erasure] or [catalog.RepositoryKeys]. A session isn't enough for that, because it may be
 // stolen: its user enters the password or, without one, has just signed in. Errors: *[FieldError], *[WaitError], [ErrBusy],
 // [ErrNoSession], [catalog.Refusal].
 func (c *Control) Approve(ctx context.Context, v Visit, secret, current string, op catalog.Op) error {

@@ -269,8 +269,10 @@ func (v *View) auditOwner(o object) string {
 	case owned:
 		return *o.owner()
 	case *Secret:
-		if id, ok := strings.CutPrefix(o.ID, aptKeys); ok {
-			return organization(id) + user(id)
+		for _, kind := range Repositories {
+			if id, ok := strings.CutPrefix(o.ID, kind.keysID("")); ok {
+				return organization(id) + user(id)
+			}
 		}
 	case *Token:
 		return user(o.UserID)
@@ -483,7 +485,7 @@ const PublicCounts = "public-counts/"
 // isFetchedData reports whether a secret has data that the leader fetched from other services, or built from that.
 // They change every day, so queries only return these changes if they ask for secrets.
 func isFetchedData(name string) bool {
-	return strings.HasPrefix(name, PublicCounts) || strings.HasPrefix(name, ReleaseLists) || strings.HasPrefix(name, AptIndexes)
+	return strings.HasPrefix(name, PublicCounts) || strings.HasPrefix(name, ReleaseLists) || Apt.isIndex(name) || RPM.isIndex(name)
 }
 
 // matches compares an entry with all fields but Owner and Before.

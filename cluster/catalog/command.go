@@ -117,8 +117,9 @@ type Op struct {
 	// Approve undoes a withdrawal or confirms a replaced file.
 	Approve *Approval `json:"approve,omitempty"`
 
-	// AptKeys sets the keys of an owner's apt repositories. IfVersion is that of their secret.
-	AptKeys *AptKeys `json:"apt_keys,omitempty"`
+	// AptKeys and RPMKeys set the keys of an owner's repositories. IfVersion is that of their secret.
+	AptKeys *RepositoryKeys `json:"apt_keys,omitempty"`
+	RPMKeys *RepositoryKeys `json:"rpm_keys,omitempty"`
 
 	// IfVersion is the version that the object must have. Zero means that it must not exist; nil
 	// means no condition.

@@ -38,7 +38,7 @@ func (tx *transaction) convert(c *checker, conv *Conversion, ifVersion *uint64) 
 	tx.set(&Organization{ID: conv.OrganizationID, Name: user.Name, Meta: tx.newMeta()})
 	tx.set(&Membership{ID: conv.MembershipID, OrganizationID: conv.OrganizationID, UserID: user.ID, Role: RoleOwner, Meta: tx.newMeta()})
 
-	tx.moveAptKeys(user.ID, conv.OrganizationID)
+	tx.moveKeys(user.ID, conv.OrganizationID)
 	for p := range tx.PackagesOf(user.Name) {
 		tx.removeAccess(p.ID)
 	}

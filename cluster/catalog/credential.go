@@ -3,7 +3,6 @@ package catalog
 import (
 	"bytes"
 	"iter"
-	"slices"
 	"strings"
 )
 
@@ -145,62 +144,4 @@ func (c *checker) bytes(field string, b []byte, limit int) {
 	case len(b) > limit:
 		c.fail(field, CodeFieldTooLong, "is %d bytes long, but the limit is %d", len(b), limit)
 	}
-}
-
-// AptIndexes begins the names of secrets with the signed indexes of apt repositories, which the leader builds.
-const AptIndexes = "apt/index/"
-
-// aptKeys begins the ID of a secret with [AptKeys]. The owner's ID follows.
-const aptKeys = "apt-keys:"
-
-// AptKeys sets the keys of an owner's apt repositories, which become a [Secret]. Like an [Approval], it needs a person.
-type AptKeys struct {
-	Owner  string `json:"owner"`
-	Name   string `json:"name"` // of the secret; a new one
-	Sealed []byte `json:"sealed" audit:"secret"`
-}
-
-// AptKeys returns the secret with the keys of an owner's apt repositories, or nil.
-func (v *View) AptKeys(owner string) *Secret { return get[Secret](v, byID, aptKeys+v.OwnerID(owner)) }
-
-// AptPackages returns the packages in the apt repository of an owner and a domain, which is empty for the owner's own
-// host. Without arguments, it returns those of all repositories, each once for each of its domains.
-func (v *View) AptPackages(ownerAndDomain ...string) []*Package {
-	prefix := join(slices.Concat([]string{"apt"}, ownerAndDomain, []string{""})...)
-	return slices.Collect(list[Package](v, byServed, prefix))
-}
-
-// setAptKeys applies [AptKeys].
-func (tx *transaction) setAptKeys(c *checker, k *AptKeys, ifVersion *uint64) {
-	c.about(KindSecret, k.Name)
-	owner := c.owner(k.Owner)
-	id := aptKeys + tx.OwnerID(owner)
-
-	isAdmin := c.trusted() || tx.actorRole(owner).Includes(RoleAdmin)
-	if !isAdmin || !tx.actor.isPerson() {
-		c.fail("", CodeForbidden, "only admins and owners of %s can change its keys, and not with a token", quoted(owner))
-	}
-	c.precondition(tx.find(KindSecret, id), ifVersion)
-
-	secret := &Secret{ID: id, Name: k.Name, Sealed: k.Sealed, Meta: tx.newMeta()}
-	secret.checkContent(c)
-	tx.set(secret)
-}
-
-// moveAptKeys gives the keys of an owner to another, by their IDs, or deletes them if to is empty.
-func (tx *transaction) moveAptKeys(from, to string) {
-	secret := get[Secret](tx.View, byID, aptKeys+from)
-	if secret == nil {
-		return
-	}
-
-	tx.remove(secret)
-	if to == "" {
-		return
-	}
-
-	moved := *secret
-	moved.ID = aptKeys + to
-	moved.Version = tx.next
-	tx.set(&moved)
 }

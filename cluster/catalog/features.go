@@ -8,6 +8,7 @@ const (
 	countsFormat     = 3 // public counts, update checks and mirrors
 	uploadTimeFormat = 4
 	programsFormat   = 9
+	rpmFormat        = 9
 )
 
 // feature is a kind of operation, a field or a value that format 1 doesn't have.
@@ -61,6 +62,9 @@ var features = []feature{
 	{PixelErasureFormat, "erasure from a pixel", func(op *Op) bool { return op.Erasure != nil && op.Erasure.PixelID != "" }},
 
 	{programsFormat, "further programs", inPackage(func(p *Package) bool { return p.Installer != nil && len(p.Installer.Programs) > 0 })},
+
+	{rpmFormat, "rpm repository", inPackage(func(p *Package) bool { return p.RPM })},
+	{rpmFormat, "rpm keys", func(op *Op) bool { return op.RPMKeys != nil }},
 
 	{ReadyFormat, "ready domain", func(op *Op) bool { return op.Domain != nil && op.Domain.State == Ready }},
 

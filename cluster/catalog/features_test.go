@@ -27,14 +27,16 @@ var featureExamples = map[string]struct {
 	"data from other services": {3, []Op{
 		{Secret: &Secret{Name: PublicCounts}},
 		{Secret: &Secret{Name: ReleaseLists}},
-		{Secret: &Secret{Name: AptIndexes}},
+		{Secret: &Secret{Name: Apt.Indexes()}},
 	}},
 
 	"upload times": {4, []Op{{Package: &Package{Index: &PythonProject{Files: []PythonFile{{}, {UploadTime: "x"}}}}}}},
 
 	"address":                       {6, []Op{{Address: &Address{}}, remove(KindAddress, AddressObject)}},
 	"approval":                      {6, []Op{{Approve: &Approval{}}}},
-	"apt keys":                      {6, []Op{{AptKeys: &AptKeys{}}}},
+	"rpm keys":                      {9, []Op{{RPMKeys: &RepositoryKeys{}}}},
+	"rpm repository":                {9, []Op{{Package: &Package{RPM: true}}}},
+	"apt keys":                      {6, []Op{{AptKeys: &RepositoryKeys{}}}},
 	"permission in an organization": {6, []Op{{Permission: &Permission{OrganizationID: "x"}}}},
 	"permission by invitation":      {6, []Op{{Permission: &Permission{InvitationID: "x"}}}},
 	"invitation to a package":       {6, []Op{{Invitation: &Invitation{PackageID: "x"}}}},

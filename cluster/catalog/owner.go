@@ -199,7 +199,7 @@ func (tx *transaction) cleanUpOwner(id, name string) {
 	removeAll(tx, tx.SharesOf(name))
 	removeAll(tx, tx.SegmentsOf(name))
 	removeAll(tx, tx.ExclusionsOf(name))
-	tx.moveAptKeys(id, "")
+	tx.moveKeys(id, "")
 }
 
 // ownerName checks the name of an organization or a user. It must be a DNS label (RFC 1123, section

@@ -54,6 +54,7 @@ type Package struct {
 	// Since format 6. Storing a package doesn't change Confirmed, and only adds to Withdrawn.
 	Installer  *Installer      `json:"installer,omitempty"` // file packages
 	Apt        bool            `json:"apt,omitempty"`       // file packages: their .deb files are in the repository at /apt/
+	RPM        bool            `json:"rpm,omitempty"`       // file packages: their .rpm files are in the repository at /rpm/
 	Advisories []Advisory      `json:"advisories,omitempty"`
 	Withdrawn  []Withdrawal    `json:"withdrawn,omitempty"`
 	Confirmed  []ConfirmedFile `json:"confirmed,omitempty"`
@@ -107,7 +108,7 @@ func (p *Package) servedKeys() []string {
 	switch {
 	case p.Type == NPM:
 		return []string{join(string(NPM), p.Name, p.ID)}
-	case p.Type == File && (p.Installer != nil || p.Apt):
+	case p.Type == File && (p.Installer != nil || p.Repositories() != nil):
 		return p.releaseKeys()
 	case p.Type == Docker && p.Image != nil:
 		name = p.Image.PublicName()
@@ -202,6 +203,7 @@ func (p *Package) checkType(c *checker) {
 	only("index", p.Index != nil, p.Type == Python, CodeFieldNotForType)
 	only("installer", p.Installer != nil, p.Type == File, CodeNotAFilePackage)
 	only("apt", p.Apt, p.Type == File, CodeNotAFilePackage)
+	only("rpm", p.RPM, p.Type == File, CodeNotAFilePackage)
 	only("latest_of_host", p.LatestOfHost, p.Type == File, CodeNotAFilePackage)
 	only("events", p.Events != nil, p.Type == Event, CodeFieldNotForType)
 

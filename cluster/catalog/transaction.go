@@ -112,7 +112,9 @@ func (tx *transaction) run(ops []Op) {
 		case op.Approve != nil:
 			tx.approve(c, op.Approve)
 		case op.AptKeys != nil:
-			tx.setAptKeys(c, op.AptKeys, op.IfVersion)
+			tx.setKeys(c, Apt, op.AptKeys, op.IfVersion)
+		case op.RPMKeys != nil:
+			tx.setKeys(c, RPM, op.RPMKeys, op.IfVersion)
 		default:
 			tx.delete(c, *op.Delete, op.IfVersion)
 		}

@@ -184,11 +184,11 @@ func (p *Package) DomainNames() []string {
 	return names
 }
 
-// releaseKeys returns the keys by which a package's apt repositories and install scripts are found.
+// releaseKeys returns the keys by which a package's repositories and install scripts are found.
 func (p *Package) releaseKeys() (keys []string) {
 	for _, domain := range p.DomainNames() {
-		if p.Apt {
-			keys = append(keys, join("apt", p.Owner, domain, p.ID))
+		for _, kind := range p.Repositories() {
+			keys = append(keys, join(string(kind), p.Owner, domain, p.ID))
 		}
 
 		if p.Installer == nil {

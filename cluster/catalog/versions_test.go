@@ -161,7 +161,7 @@ func TestMainInstallerNeverChangesByItself(t *testing.T) {
 func TestAptKeysAreSetByAdminsAndFollowTheirOwner(t *testing.T) {
 	s := withMembers(t)
 	as := func(kind, name, owner string) string {
-		cmd := command(NewID(), Op{AptKeys: &AptKeys{Owner: owner, Name: "apt/keys/" + owner, Sealed: []byte(name)}, IfVersion: new(uint64)})
+		cmd := command(NewID(), Op{AptKeys: &RepositoryKeys{Owner: owner, Name: "apt/keys/" + owner, Sealed: []byte(name)}, IfVersion: new(uint64)})
 		cmd.Actor = Actor{Kind: kind, ID: "user-" + name, Name: name, Operator: kind == "node"}
 		r, _ := s.Apply(cmd)
 		return fmt.Sprint(codes(r.Errors))
@@ -181,8 +181,8 @@ func TestAptKeysAreSetByAdminsAndFollowTheirOwner(t *testing.T) {
 	}
 	mustApply(t, s, Op{Convert: &Conversion{UserID: "user-member", NewName: "kim", OrganizationID: "new", MembershipID: "m"}})
 	v := s.View()
-	if k := v.AptKeys("member"); k == nil || string(k.Sealed) != "member" || v.OwnerOf(k) != "member" || v.AptKeys("kim") != nil || string(v.AptKeys("acme").Sealed) != "admin" {
-		t.Errorf("after a conversion, the organization has %+v, and the user %+v", k, v.AptKeys("kim"))
+	if k := v.RepositoryKeys(Apt, "member"); k == nil || string(k.Sealed) != "member" || v.OwnerOf(k) != "member" || v.RepositoryKeys(Apt, "kim") != nil || string(v.RepositoryKeys(Apt, "acme").Sealed) != "admin" {
+		t.Errorf("after a conversion, the organization has %+v, and the user %+v", k, v.RepositoryKeys(Apt, "kim"))
 	}
 	if mustApply(t, s, Op{Delete: &Ref{Kind: KindOrganization, ID: "new"}}); s.View().SecretByName("apt/keys/member") != nil {
 		t.Error("the keys of a deleted owner are kept")

@@ -51,7 +51,7 @@ func idsOf[T object](objects iter.Seq[T]) string {
 
 func TestDependentObjectsEndWithTheirCause(t *testing.T) {
 	base := withEveryKind(t)
-	mustApply(t, base, Op{AptKeys: &AptKeys{Owner: "robot", Name: "apt", Sealed: []byte{1}}})
+	mustApply(t, base, Op{AptKeys: &RepositoryKeys{Owner: "robot", Name: "apt", Sealed: []byte{1}}})
 	v := base.View()
 	emptied := []Op{
 		remove(KindPackage, "package-python"), remove(KindPackage, "package-acme-acme/app"), remove(KindPackage, "package-acme-rocket"),
@@ -111,9 +111,9 @@ func TestListsHaveTheObjectsOfOneOwner(t *testing.T) {
 		{idsOf(v.PackagesByName("apex", "b")), "twin npm package-acme-rocket"},
 		{idsOf(v.PackagesWithNotes("")), "apt npm"},
 		{idsOf(v.PackagesWithNotes("apex")), "npm"},
-		{idsOf(slices.Values(v.AptPackages())), "apt twin"},
-		{idsOf(slices.Values(v.AptPackages("apex", "get.acme.dev"))), "twin"},
-		{idsOf(slices.Values(v.AptPackages("apex", ""))), ""},
+		{idsOf(slices.Values(v.RepositoryPackages(Apt))), "apt twin"},
+		{idsOf(slices.Values(v.RepositoryPackages(Apt, "apex", "get.acme.dev"))), "twin"},
+		{idsOf(slices.Values(v.RepositoryPackages(Apt, "apex", ""))), ""},
 		{idsOf(v.SegmentsOf("apex")), "segment"},
 		{idsOf(v.SharesOf("apex")), "share-package share-segment"},
 		{idsOf(v.InvitationsTo("package-acme-rocket")), "to-rocket"},

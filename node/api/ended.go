@@ -21,7 +21,7 @@ func (a *API) table() *table.Table {
 }
 
 // AddressWarnings returns the warnings about a valid command: of addresses that it ends, and of routes that collide with installers and
-// apt repositories. It lists up to limit of each. t and view are from before the command, and t may be nil. maySee reports
+// repositories. It lists up to limit of each. t and view are from before the command, and t may be nil. maySee reports
 // whether a warning may name a package; nil: all.
 func AddressWarnings(t *table.Table, view *catalog.View, cmd *catalog.Command, limit int, maySee func(*catalog.Package) bool) []string {
 	collisions := slices.DeleteFunc(t.NewCollisions(view, cmd), func(c table.Collision) bool {
@@ -30,7 +30,7 @@ func AddressWarnings(t *table.Table, view *catalog.View, cmd *catalog.Command, l
 
 	return slices.Concat(
 		firstWarnings(t.EndedAddresses(view, cmd), limit, "this change ends %d addresses"),
-		firstWarnings(collisions, limit, "this change causes %d collisions of routes with installers or apt"),
+		firstWarnings(collisions, limit, "this change causes %d collisions of routes with installers or repositories"),
 	)
 }
 

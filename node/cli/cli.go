@@ -75,6 +75,7 @@ type grammar struct {
 	Withdraw withdrawCommand `cmd:"" group:"releases" help:"Stop the downloads of one version on all nodes."`
 	Confirm  confirmCommand  `cmd:"" group:"releases" help:"Accept a replaced file of a release. Works only on a machine with a node."`
 	AptKeys  aptKeysCommand  `cmd:"" group:"releases" help:"Create or replace the keys of an owner's apt repositories. Works only on a machine with a node."`
+	RPMKeys  rpmKeysCommand  `cmd:"" name:"rpm-keys" group:"releases" help:"Create or replace the keys of an owner's rpm repositories. Works only on a machine with a node."`
 
 	User struct {
 		Create     userCreateCommand   `cmd:"" help:"Create a user."`

@@ -14,7 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases/refresh"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
@@ -205,15 +205,28 @@ func planText(name string, plan *withdraw.Plan) string {
 	return text + strings.Join(slices.Concat(plan.Warnings, plan.Unanswered, []string{previous}), "\n") + "\n"
 }
 
-type aptKeysCommand struct {
+type (
+	aptKeysCommand struct{ keysCommand }
+	rpmKeysCommand struct{ keysCommand }
+)
+
+func (c *aptKeysCommand) Run(ctx context.Context, env *environment) error {
+	return c.change(ctx, env, "/v1/apt-keys")
+}
+
+func (c *rpmKeysCommand) Run(ctx context.Context, env *environment) error {
+	return c.change(ctx, env, "/v1/rpm-keys")
+}
+
+type keysCommand struct {
 	remote
 	Owner    string `arg:"" help:"Organization or user that owns the packages."`
 	NewSpare string `env:"-" required:"" help:"New file for the private half of a new spare key." placeholder:"FILE"`
 	SignWith string `env:"-" help:"File with the private key that signs from now on: the spare one or, the first time, your own." placeholder:"FILE"`
-	Force    bool   `env:"-" help:"Change existing keys without the spare one. Clients learn of new keys only from a new .sources file."`
+	Force    bool   `env:"-" help:"Change existing keys without the spare one. Clients learn of new keys only if they add the repository again."`
 }
 
-func (c *aptKeysCommand) Run(ctx context.Context, env *environment) error {
+func (c *keysCommand) change(ctx context.Context, env *environment, path string) error {
 	key, err := os.ReadFile(c.SignWith)
 	if err != nil && c.SignWith != "" {
 		return err
@@ -223,7 +236,7 @@ func (c *aptKeysCommand) Run(ctx context.Context, env *environment) error {
 		return err
 	}
 	var spare string
-	if err := c.ask(ctx, http.MethodPost, "/v1/apt-keys", nil, apt.KeyChange{Owner: c.Owner, Key: string(key), Force: c.Force}, &spare); err != nil {
+	if err := c.ask(ctx, http.MethodPost, path, nil, repository.KeyChange{Owner: c.Owner, Key: string(key), Force: c.Force}, &spare); err != nil {
 		return errors.Join(err, out.Close(), os.Remove(c.NewSpare))
 	}
 	if _, err := fmt.Fprintln(out, spare); errors.Join(err, out.Sync(), out.Close()) != nil {

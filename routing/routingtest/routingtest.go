@@ -19,9 +19,9 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
 	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
@@ -59,26 +59,26 @@ func Options(tb testing.TB, rules *table.Table) routing.Options {
 	})
 
 	return routing.Options{
-		Table:      func() *table.Table { return rules },
-		Recorder:   discard{},
-		Enricher:   discard{},
-		Clients:    useragent.New(),
-		Origins:    allUp{},
-		Locate:     nowhere,
-		Containers: noImages{},
-		Python:     index,
-		Helm:       helm.New(noCharts, logger),
-		SmallFiles: smallfile.New(noFiles, logger),
-		Apt:        apt.New(empty),
-		Latest:     versions,
-		Releases:   lists,
-		Base:       http.NotFoundHandler(),
-		BaseServes: func(*http.Request) bool { return false },
-		Front:      func(*table.Host) http.Handler { return nil },
-		Unmatched:  new(unmatched.Counter),
-		Proxies:    source.NewProxies(source.New(nil), logger),
-		Logger:     logger,
-		Registerer: prometheus.NewRegistry(),
+		Table:        func() *table.Table { return rules },
+		Recorder:     discard{},
+		Enricher:     discard{},
+		Clients:      useragent.New(),
+		Origins:      allUp{},
+		Locate:       nowhere,
+		Containers:   noImages{},
+		Python:       index,
+		Helm:         helm.New(noCharts, logger),
+		SmallFiles:   smallfile.New(noFiles, logger),
+		Repositories: repository.New(empty),
+		Latest:       versions,
+		Releases:     lists,
+		Base:         http.NotFoundHandler(),
+		BaseServes:   func(*http.Request) bool { return false },
+		Front:        func(*table.Host) http.Handler { return nil },
+		Unmatched:    new(unmatched.Counter),
+		Proxies:      source.NewProxies(source.New(nil), logger),
+		Logger:       logger,
+		Registerer:   prometheus.NewRegistry(),
 	}
 }
 

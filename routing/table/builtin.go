@@ -6,11 +6,10 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Install scripts and apt repositories are built in: a package switches them on, and the gateway serves them without a route.
+// Install scripts and repositories are built in: a package switches them on, and the gateway serves them without a route.
 const (
 	scriptStem   = "/install" // of /install.sh
 	scriptFolder = "/install/"
-	aptFolder    = "/apt/"
 )
 
 var scriptEndings = []string{".sh", ".ps1"}
@@ -60,21 +59,32 @@ func scriptName(path string) (name string, ok bool) {
 	return "", false
 }
 
-// Apt returns the packages of the apt repository to which a path of a host belongs, or nil. matched is as
+// RepositoryOf returns the kind of repository in whose folder a path is, or "".
+func RepositoryOf(path string) catalog.Repository {
+	for _, kind := range catalog.Repositories {
+		if strings.HasPrefix(path, kind.Folder()) {
+			return kind
+		}
+	}
+	return ""
+}
+
+// Repository returns the packages of the repository to which a path of a host belongs, or nil. matched is as
 // for [Table.Installer].
-func (t *Table) Apt(h *Host, escapedPath string, matched *Rule) []*catalog.Package {
-	if !strings.HasPrefix(escapedPath, aptFolder) || !h.mayHaveBuiltIn(aptFolder) || matched.hidesBuiltIn(false) {
+func (t *Table) Repository(h *Host, escapedPath string, matched *Rule) []*catalog.Package {
+	kind := RepositoryOf(escapedPath)
+	if kind == "" || !h.mayHaveBuiltIn(kind.Folder()) || matched.hidesBuiltIn(false) {
 		return nil
 	}
-	return t.src.AptPackages(h.owner, h.Domain())
+	return t.src.RepositoryPackages(kind, h.owner, h.Domain())
 }
 
-// servesBuiltIn reports whether the gateway serves a path as an install script or in an apt repository.
+// servesBuiltIn reports whether the gateway serves a path as an install script or in a repository.
 func (t *Table) servesBuiltIn(h *Host, escapedPath string, matched *Rule) bool {
-	return t.Installer(h, escapedPath, matched) != nil || t.Apt(h, escapedPath, matched) != nil
+	return t.Installer(h, escapedPath, matched) != nil || t.Repository(h, escapedPath, matched) != nil
 }
 
-// RouteHidesInstaller reports whether a route answers at the path of an install script or in an apt repository. t may
+// RouteHidesInstaller reports whether a route answers at the path of an install script or in a repository. t may
 // be nil.
 func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
 	if t == nil {
@@ -87,7 +97,7 @@ func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
 }
 
 // builtInKeys returns the keys under which a host counts what a package has switched on: the names that [scriptName]
-// returns, and [aptFolder].
+// returns, and the folders of repositories.
 func builtInKeys(p *catalog.Package) (keys []string) {
 	if p.Installer != nil {
 		keys = append(keys, p.Name)
@@ -95,8 +105,8 @@ func builtInKeys(p *catalog.Package) (keys []string) {
 	if hasMainScript(p) {
 		keys = append(keys, "")
 	}
-	if p.Apt {
-		keys = append(keys, aptFolder)
+	for _, kind := range p.Repositories() {
+		keys = append(keys, kind.Folder())
 	}
 	return keys
 }
@@ -122,5 +132,5 @@ func (h *Host) mayHaveBuiltIn(key string) bool {
 	return h.more != nil && h.more.builtIn.get(nonZero(hashOf(key))) > 0
 }
 
-// hasBuiltIns reports whether a package of the host has an installer or is in its apt repository.
+// hasBuiltIns reports whether a package of the host has an installer or is in one of its repositories.
 func (h *Host) hasBuiltIns() bool { return h.more != nil && h.more.builtIn.n > 0 }

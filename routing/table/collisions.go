@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Collision is a route that matches a path of an installer or an apt repository.
+// Collision is a route that matches a path of an installer or a repository.
 type Collision struct {
 	Host, Path string
 	Package    *catalog.Package // with the installer, or in the repository
@@ -22,9 +22,9 @@ func (c Collision) String() string {
 	route := fmt.Sprintf("the route %s of %s/%s", c.Rule.Route.IncomingPath, c.Rule.Package.Owner, c.Rule.Package.Name)
 
 	what, ownRoute := "the installer", c.Path
-	if c.isApt() {
-		address = c.Host + aptFolder
-		what, ownRoute = "the apt repository", aptFolder+"*"
+	if kind := RepositoryOf(c.Path); kind != "" {
+		address = c.Host + kind.Folder()
+		what, ownRoute = "the "+string(kind)+" repository", kind.Folder()+"*"
 	}
 	what += " of " + c.Package.Owner + "/" + c.Package.Name
 
@@ -39,9 +39,7 @@ func (c Collision) String() string {
 	return fmt.Sprintf("%s hides %s at %s; %s", route, what, address, remedy)
 }
 
-func (c Collision) isApt() bool { return strings.HasPrefix(c.Path, aptFolder) }
-
-// HiddenBuiltIns returns where routes hide the installer or the apt repository of a package in the table, and where its routes hide
+// HiddenBuiltIns returns where routes hide the installer or a repository of a package in the table, and where its routes hide
 // those of others. t may be nil.
 func (t *Table) HiddenBuiltIns(p *catalog.Package) []Collision {
 	if t == nil {
@@ -128,14 +126,18 @@ func (t *Table) collisions(pkgs []*catalog.Package) (found []Collision) {
 
 	for _, owner := range slices.Compact(owners) {
 		for p := range t.src.PackagesOf(owner) {
-			if p.Installer == nil && !p.Apt {
+			if builtInKeys(p) == nil {
 				continue
 			}
 			for _, name := range t.hostNames(p) {
 				h := t.claimed(name, owner)
-				if hosts[h] {
-					found = append(found, t.collisionsAt(h, p, scriptPaths(p))...)
-					found = append(found, t.collisionsAt(h, p, aptPaths(p))...)
+				if !hosts[h] {
+					continue
+				}
+
+				found = append(found, t.collisionsAt(h, p, scriptPaths(p))...)
+				for _, kind := range p.Repositories() {
+					found = append(found, t.collisionsAt(h, p, repositoryPaths(kind, p.Owner))...)
 				}
 			}
 		}
@@ -178,17 +180,17 @@ func scriptPaths(p *catalog.Package) (paths []string) {
 	return paths
 }
 
-// aptPaths returns a sample of each kind of path that an installation of a package with apt requests.
-func aptPaths(p *catalog.Package) []string {
-	if !p.Apt {
-		return nil
+// repositoryPaths returns a sample of each kind of path that an installation from a repository requests.
+func repositoryPaths(kind catalog.Repository, owner string) []string {
+	pool := "pool/" + strings.Repeat("0", 64)
+	if kind == catalog.RPM {
+		return []string{"/rpm/" + owner + ".repo", "/rpm/" + owner + ".asc", "/rpm/stable/repodata/repomd.xml", "/rpm/stable/" + pool + "/package-1-1.x86_64.rpm"}
 	}
-
-	deb := "pool/" + strings.Repeat("0", 64) + "/package_amd64.deb"
-	return []string{aptFolder + p.Owner + ".sources", aptFolder + "stable/InRelease", aptFolder + deb}
+	return []string{"/apt/" + owner + ".sources", "/apt/stable/InRelease", "/apt/" + pool + "/package_amd64.deb"}
 }
 
-// RouteHidesApt reports whether a route serves paths that apt needs to install a package from a host. t may be nil.
-func (t *Table) RouteHidesApt(host string, p *catalog.Package) bool {
-	return slices.ContainsFunc(aptPaths(p), func(path string) bool { return t.RouteHidesInstaller(host, path) })
+// RouteHidesRepository reports whether a route serves paths that clients need to install from an owner's repository on a
+// host. t may be nil.
+func (t *Table) RouteHidesRepository(kind catalog.Repository, host, owner string) bool {
+	return slices.ContainsFunc(repositoryPaths(kind, owner), func(path string) bool { return t.RouteHidesInstaller(host, path) })
 }

@@ -79,8 +79,8 @@ func packageAddresses(host string, p *catalog.Package) (addresses []address) {
 			addresses = append(addresses, installerAddress(host, "/install.sh", "keep the installer, with main: true", p))
 		}
 	}
-	if p.Apt {
-		addresses = append(addresses, aptAddress(host, p))
+	for _, kind := range p.Repositories() {
+		addresses = append(addresses, repositoryAddress(kind, host, p))
 	}
 	return addresses
 }
@@ -131,11 +131,11 @@ func installerAddress(host, path, remedy string, p *catalog.Package) address {
 	})
 }
 
-// aptAddress returns the address of an apt repository. A transfer ends it: clients don't trust the new owner's key.
-func aptAddress(host string, p *catalog.Package) address {
-	const path = "/apt/"
-	return fixedAddress(p.Owner, host, path, "keep apt: true and the owner "+p.Owner+", whose key clients trust", func(t *Table, h *Host) bool {
-		listed := t.Apt(h, path, h.matchTarget(path).Rule)
+// repositoryAddress returns the address of a repository. A transfer ends it: clients don't trust the new owner's key.
+func repositoryAddress(kind catalog.Repository, host string, p *catalog.Package) address {
+	path := kind.Folder()
+	return fixedAddress(p.Owner, host, path, "keep "+string(kind)+": true and the owner "+p.Owner+", whose key clients trust", func(t *Table, h *Host) bool {
+		listed := t.Repository(h, path, h.matchTarget(path).Rule)
 		return slices.ContainsFunc(listed, func(o *catalog.Package) bool { return o.ID == p.ID && o.Owner == p.Owner })
 	})
 }

@@ -171,8 +171,9 @@ func (e *explainer) releases(t *Table) {
 		e.servedWithoutRule(installed, "This is the install script of "+installed.Name+".", "the install script")
 		return
 	}
-	if t.Apt(e.host, e.path, m.Rule) != nil {
-		e.servedWithoutRule(nil, "This path belongs to the apt repository.", "the apt repository")
+	if t.Repository(e.host, e.path, m.Rule) != nil {
+		what := "the " + string(RepositoryOf(e.path)) + " repository"
+		e.servedWithoutRule(nil, "This path belongs to "+what+".", what)
 		return
 	}
 

@@ -272,6 +272,8 @@ func TestWhatComesBeforeARoute(t *testing.T) {
 		{"/apt/{file}", "/apt/key", "route"},
 		{"/apt/*", "/apt/key", "route"},
 		{"/*", "/apt/key", "apt"},
+		{"/*", "/rpm/key", "rpm"},
+		{"/rpm/*", "/rpm/key", "route"},
 		{"/a", "/aptitude", ""},
 		{"/{a}/{b}", "/simple/rocket", "index"},
 		{"/simple/{b}", "/simple/rocket", "route"},
@@ -284,7 +286,7 @@ func TestWhatComesBeforeARoute(t *testing.T) {
 		{"/docs/*", "/docs/", "route"},
 	} {
 		p := file("p", routes(kind(catalog.RouteKind("").For(tt.route), route(tt.route))), "dl.test")
-		p.Installer, p.Apt = &catalog.Installer{Main: new(true)}, true
+		p.Installer, p.Apt, p.RPM = &catalog.Installer{Main: new(true)}, true, true
 		python := file("py", nil, "dl.test")
 		python.Type, python.Index = catalog.Python, &catalog.PythonProject{Project: "rocket"}
 		tab := mustBuild(t, newFakeSource().addDomain("acme", "dl.test").add(p).add(python).add(image("app", "dl.test")))
@@ -296,8 +298,8 @@ func TestWhatComesBeforeARoute(t *testing.T) {
 			got = "index"
 		case tab.Installer(h, tt.path, m.Rule) == p:
 			got = "installer"
-		case tab.Apt(h, tt.path, m.Rule) != nil:
-			got = "apt"
+		case tab.Repository(h, tt.path, m.Rule) != nil:
+			got = string(RepositoryOf(tt.path))
 		case h.HasRoute(tt.path):
 			got = "exact route"
 		case matched:

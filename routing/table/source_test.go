@@ -66,8 +66,10 @@ func (f *fakeSource) Packages() iter.Seq[*catalog.Package]           { return so
 func (f *fakeSource) Collections() iter.Seq[*catalog.Collection]     { return sorted(f.collections) }
 func (f *fakeSource) Domains() iter.Seq[*catalog.Domain]             { return sorted(f.domains) }
 
-func (f *fakeSource) AptPackages(at ...string) []*catalog.Package {
-	return slices.Collect(filter(f.PackagesOf(at[0]), func(p *catalog.Package) bool { return p.Apt && slices.Contains(p.DomainNames(), at[1]) }))
+func (f *fakeSource) RepositoryPackages(kind catalog.Repository, at ...string) []*catalog.Package {
+	return slices.Collect(filter(f.PackagesOf(at[0]), func(p *catalog.Package) bool {
+		return slices.Contains(p.Repositories(), kind) && slices.Contains(p.DomainNames(), at[1])
+	}))
 }
 
 func (f *fakeSource) Installer(owner, domain, name string) *catalog.Package {

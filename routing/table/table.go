@@ -82,7 +82,7 @@ type View interface {
 	CollectionsOf(owner string) iter.Seq[*catalog.Collection]
 	Domains() iter.Seq[*catalog.Domain]
 	Installer(owner, domain, name string) *catalog.Package
-	AptPackages(ownerAndDomain ...string) []*catalog.Package
+	RepositoryPackages(kind catalog.Repository, ownerAndDomain ...string) []*catalog.Package
 	Pixel(id string) *catalog.Pixel
 	Pixels() iter.Seq[*catalog.Pixel]
 }

@@ -52,7 +52,7 @@ type PackageHead struct {
 	Transfer                       *transferNotice // may be nil
 	Share                          string          // URL of the page that creates a shared link; empty: the user may not
 	Statistics, Releases, Settings string          // URLs of the tabs; Releases may be empty
-	InstallerTab, AptTab           string          // URLs of the tabs of a file package; may be empty
+	InstallerTab, RepositoriesTab  string          // URLs of the tabs of a file package; may be empty
 	Tab                            string          // the page's: releases, installer, apt or settings; empty: statistics
 }
 
@@ -67,7 +67,7 @@ func (s *handler) packageHead(st state, saved string) PackageHead {
 		h.Releases = display.URL("/releases", append([][2]string{{"package", p.ID}}, st.periodPairs()...))
 	}
 	if of := [][2]string{{"package", p.ID}}; display.HasReleases(p) && p.Type == catalog.File {
-		h.InstallerTab, h.AptTab = display.URL("/releases/installer", of), display.URL("/releases/apt", of)
+		h.InstallerTab, h.RepositoriesTab = display.URL("/releases/installer", of), display.URL("/releases/apt", of)
 	}
 	if s.MayEdit(st.user, p.Owner) {
 		h.Share = display.URL(previewPath(p.Owner, p.ID), st.periodPairs())
@@ -190,7 +190,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "overview"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
 	data.PackageHead = s.packageHead(st, r.URL.Query().Get("saved"))
 	data.Young = st.young
-	data.SharesLimit = data.Edit != "" && container.SharesAnonymousLimit(cat.View, p)
+	data.SharesLimit = data.Edit != "" && container.SharesAnonymousLimit(cat, p)
 	problems := func(ctx context.Context) { data.Attention = s.Attention(ctx, user, "", p) }
 	if r.URL.Query().Get("tab") == "settings" {
 		data.Tab = "settings"

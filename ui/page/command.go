@@ -250,10 +250,9 @@ func (g Gateway) curl() string {
 	return "curl -fsSL"
 }
 
-// Apt returns the commands that add a package's apt repository and install a Debian package, and whether a route
-// answers instead. name may be empty.
+// Apt returns the commands that add a package's apt repository and install a Debian package.
 // With byDistribution, they ask for the builds of the system's distribution.
-func (g Gateway) Apt(p *catalog.Package, name string, byDistribution bool) (c Command, taken bool) {
+func (g Gateway) Apt(p *catalog.Package, name string, byDistribution bool) []Command {
 	file, url := p.Owner+".sources", g.URLScheme()+"://"+g.Host(p)+"/apt/"
 	first, hint := "", "For pre-releases too, use "+url+"next/"+file+"."
 	if byDistribution {
@@ -262,10 +261,32 @@ func (g Gateway) Apt(p *catalog.Package, name string, byDistribution bool) (c Co
 		hint = "Each distribution gets its own build. For pre-releases too, use " + url + "next/" + file + "."
 	}
 
-	return Command{
+	return []Command{{
 		ID: "apt", Label: "Install on Debian or Ubuntu", Hint: hint,
-		Text: first + "sudo " + g.curl() + "o /etc/apt/sources.list.d/" + file + " " + url + file + "\nsudo apt update && sudo apt install " + shell.Quote(cmp.Or(name, p.Name)),
-	}, g.Table().RouteHidesApt(g.HostName(p), p)
+		Text: first + "sudo " + g.curl() + "o /etc/apt/sources.list.d/" + file + " " + url + file + "\nsudo apt update && sudo apt install " + shell.Quote(name),
+	}}
+}
+
+// RPM is like [Gateway.Apt], for dnf and zypper.
+func (g Gateway) RPM(p *catalog.Package, name string, byDistribution bool) []Command {
+	file, url := p.Owner+".repo", g.URLScheme()+"://"+g.Host(p)+"/rpm/"
+	first, forDnf, forZypper := "", url, url
+	if byDistribution {
+		first, forDnf, forZypper = "family=$(rpm -E %dist | tr -d . | sed 's/[0-9].*//')\n", url+"$family/", url+"suse/"
+	}
+
+	keys := "/etc/pki/rpm-gpg/" + p.Owner + ".asc" // as the .repo file names it
+	save := func(to, from string) string { return "sudo " + g.curl() + "o " + to + " " + from + "\n" }
+	hint := func(folder string) string { return "For pre-releases too, use " + folder + "next/" + file + "." }
+
+	return []Command{{
+		ID: "dnf", Label: "Install on Fedora, RHEL and related systems", Hint: hint(forDnf),
+		Text: first + save(keys, url+p.Owner+".asc") + save("/etc/yum.repos.d/"+file, forDnf+file) + "sudo dnf install " + shell.Quote(name),
+	}, {
+		ID: "zypper", Label: "Install on openSUSE", Hint: hint(forZypper),
+		Text: "sudo mkdir -p /etc/pki/rpm-gpg\n" + save(keys, url+p.Owner+".asc") + "sudo rpm --import " + keys + "\n" +
+			save("/etc/zypp/repos.d/"+file, forZypper+file) + "sudo zypper install " + shell.Quote(name),
+	}}
 }
 
 // FileURL returns the URL at which a route of a package leads to a released file, or else the file's own.

@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
@@ -178,7 +178,7 @@ func TestAptKeysNeedThePasswordAndShowTheSpareOneOnce(t *testing.T) {
 	s.submit(aptPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
 	s.see(aptPath).want("Nothing is served until")
 	s.submit(aptKeysPath, url.Values{"current": {"wrong"}}, http.StatusForbidden).want("No key was changed")
-	if !s.agent().Apt || s.view().AptKeys("acme") != nil {
+	if !s.agent().Apt || s.view().RepositoryKeys(catalog.Apt, "acme") != nil {
 		t.Fatal("the switch had no effect, or a wrong password made keys")
 	}
 	spare := s.submit(aptKeysPath, url.Values{"current": {fake.Password}}, http.StatusOK).all("#secret")[0].FirstChild.Data
@@ -196,15 +196,15 @@ func TestAptKeysNeedThePasswordAndShowTheSpareOneOnce(t *testing.T) {
 }
 
 func TestAptPageNamesDistributions(t *testing.T) {
-	build := func(distribution, omitted string) apt.Entry {
-		return apt.Entry{
-			Deb: apt.Deb{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: "p-agent", Suite: apt.Stable,
+	build := func(distribution, omitted string) repository.Entry {
+		return repository.Entry{
+			Content: repository.Content{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: "p-agent", Suite: repository.Stable,
 			File: "agent_" + distribution + ".deb", BuiltFor: distribution, OfferedTo: distribution, Omitted: omitted,
 		}
 	}
 	withBuilds := func(w *fake.World) {
-		entries := []apt.Entry{build("bookworm", ""), build("jammy", "it is a duplicate")}
-		addRepository(w, apt.Index{Entries: entries, Distributions: []string{"bookworm", "jammy"}})
+		entries := []repository.Entry{build("bookworm", ""), build("jammy", "it is a duplicate")}
+		addRepository(w, repository.Index{Entries: entries, Distributions: []string{"bookworm", "jammy"}})
 	}
 
 	d := open(t, withBuilds).as(fake.Member).see(aptPath)
@@ -216,18 +216,18 @@ func TestAptPageNamesDistributions(t *testing.T) {
 
 // withRepository gives acme/agent an apt repository with keys and two files.
 func withRepository(w *fake.World) {
-	listed := apt.Entry{Deb: apt.Deb{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: "p-agent", Suite: apt.Stable, File: "agent_4.2.1_amd64.deb"}
-	omitted := apt.Entry{PackageID: "p-agent", Suite: apt.Next, File: "agent_4.3.0-rc.1_amd64.deb", Omitted: "it is not a Debian package"}
-	addRepository(w, apt.Index{Entries: []apt.Entry{listed, omitted}})
+	listed := repository.Entry{Content: repository.Content{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: "p-agent", Suite: repository.Stable, File: "agent_4.2.1_amd64.deb"}
+	omitted := repository.Entry{PackageID: "p-agent", Suite: repository.Next, File: "agent_4.3.0-rc.1_amd64.deb", Omitted: "it is not a Debian package"}
+	addRepository(w, repository.Index{Entries: []repository.Entry{listed, omitted}})
 }
 
-func addRepository(w *fake.World, index apt.Index) {
+func addRepository(w *fake.World, index repository.Index) {
 	fake.Released(w)
 	p := *w.Store.View().Package("p-agent")
 	p.Apt = true
-	keys, _, err := w.Apt.ChangeKeys(apt.KeyChange{Owner: "acme"})
+	keys, _, err := w.Repositories[catalog.Apt].ChangeKeys(repository.KeyChange{Owner: "acme"})
 	result, _ := w.Store.Propose(context.Background(), catalog.NewCommand(fake.Now, access.Local.Actor(""), keys, catalog.Op{Package: &p}))
-	name := catalog.AptIndexes + w.Store.View().OwnerID("acme") + "/" + p.DomainNames()[0]
+	name := catalog.Apt.Indexes() + w.Store.View().OwnerID("acme") + "/" + p.DomainNames()[0]
 	if err := errors.Join(err, result.Err(), w.Secrets().Save(context.Background(), 1, name, index)); err != nil {
 		panic(err)
 	}
@@ -293,4 +293,19 @@ func TestNoWithdrawalIsConfirmedByAnOutdatedCatalog(t *testing.T) {
 	s.submit(path, form, http.StatusSeeOther)
 	outdated = errors.New("no leader")
 	s.submit(path, form, http.StatusServiceUnavailable).lacks("is withdrawn")
+}
+
+func TestRPMHasItsOwnSwitchAndKeys(t *testing.T) {
+	s := open(t, withRepository).as(fake.Operator)
+	aptKeys := s.see(aptPath).texts("dd")
+
+	s.submit("/releases/rpm?package=p-agent", url.Values{"switch": {"on"}}, http.StatusSeeOther)
+	s.see(aptPath).want("creates its rpm keys")
+	s.submit("/releases/rpm/keys?package=p-agent", url.Values{"current": {fake.Password}}, http.StatusOK).want("Save the spare key for rpm")
+
+	d := s.see(aptPath)
+	d.want("sudo apt install acme-agent", "/etc/yum.repos.d/acme.repo", "sudo dnf install agent", "sudo zypper install agent")
+	if all := d.texts("dd"); len(all) != 4 || !slices.Equal(all[:2], aptKeys) {
+		t.Errorf("got the keys %v, and apt had %v", all, aptKeys)
+	}
 }

@@ -1,5 +1,5 @@
 // Package releases has the pages about the releases of a package: their list, withdrawals, replaced files,
-// the installer and the apt repository. All need a user who may see the package.
+// the installer and the apt and rpm repositories. All need a user who may see the package.
 package releases
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/ui/figures"
@@ -34,10 +34,10 @@ var Templates embed.FS
 // Pages are the pages, with what they use.
 type Pages struct {
 	*page.Site
-	Finder  *withdraw.Finder
-	Apt     *apt.Repositories
-	Reports figures.Reports
-	Manage  manage.Options
+	Finder       *withdraw.Finder
+	Repositories repository.Kinds
+	Reports      figures.Reports
+	Manage       manage.Options
 
 	figures.ForReleases
 
@@ -55,9 +55,12 @@ func (s *Pages) Register(mux *http.ServeMux) {
 	mux.Handle("POST /releases/confirm", s.Form(s.confirm, s.replacement))
 	mux.Handle("GET /releases/installer", s.Show(s.installer))
 	mux.Handle("POST /releases/installer", s.Form(s.saveInstaller, s.installer))
-	mux.Handle("GET /releases/apt", s.Show(s.repository))
-	mux.Handle("POST /releases/apt", s.Form(s.switchRepository, s.repository))
-	mux.Handle("POST /releases/apt/keys", s.Form(s.changeKeys, s.repository))
+	mux.Handle("GET /releases/apt", s.Show(s.repositories))
+	for _, kind := range catalog.Repositories {
+		forms := repositoryForms{s, kind}
+		mux.Handle("POST /releases/"+string(kind), s.Form(forms.switchOnOrOff, s.repositories))
+		mux.Handle("POST /releases/"+string(kind)+"/keys", s.Form(forms.changeKeys, s.repositories))
+	}
 }
 
 const (

@@ -190,7 +190,7 @@ func trimmedProblem(p *catalog.Package, tags []string) Problem {
 		Check: Releases, Kind: "release-files-left-out", Severity: Warning, Packages: []string{p.ID},
 		Title:  "The files of " + display.PackageName(p) + " " + some(tags) + " are not listed",
 		Cause:  "The current releases of its repository have more files than the gateway can store.",
-		Effect: "Install scripts and apt can’t install " + verb(tags, "this release.", "these releases."),
+		Effect: "Install scripts, apt and dnf can’t install " + verb(tags, "this release.", "these releases."),
 		Action: Action{Text: "Publish fewer files, or move some products to another repository."},
 	}
 }

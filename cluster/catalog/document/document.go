@@ -88,8 +88,8 @@ type Package struct {
 	// FollowsHost is the key latest_of_host, or nil, which keeps what was chosen on the page.
 	FollowsHost *bool
 
-	// InApt is the key apt, or nil, which keeps what was chosen on the page.
-	InApt *bool
+	// InApt and InRPM are the keys apt and rpm, or nil, which keeps what was chosen on the page.
+	InApt, InRPM *bool
 
 	// TelemetryChange has the keys about telemetry. The settings of missing ones stay.
 	TelemetryChange catalog.TelemetryChange

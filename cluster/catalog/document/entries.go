@@ -324,7 +324,7 @@ func (e entry) keysOfType(k *Package) {
 		k.Routes = e.routes(k)
 		k.FollowsHost = e.Bool("latest_of_host")
 		e.installer(k)
-		k.InApt = e.Bool("apt")
+		k.InApt, k.InRPM = e.Bool("apt"), e.Bool("rpm")
 		e.telemetry(k)
 	case catalog.Python:
 		k.Index = e.python(k.Name)
@@ -353,7 +353,7 @@ var typeKeys = map[string]string{
 	"failover_origins": "file and event", "redirect_status": "file and event", "kind": "file and event", "counts": "file and event",
 	"first_match": "file and event", "platform_urls": "file and event",
 	"project": "python", "repository_url": "python", "failover_indexes": "python", "files": "python",
-	"access_tokens": "event", "token_hashes": "event", "installer": "file", "apt": "file", "latest_of_host": "file",
+	"access_tokens": "event", "token_hashes": "event", "installer": "file", "apt": "file", "rpm": "file", "latest_of_host": "file",
 	"installation_id": "file and event", "variables": "file and event", "all_variables": "file and event",
 	"public_page": "file and event", "opt_out": "file and event",
 }

@@ -87,6 +87,7 @@ func keepReleases(k *Package, current, desired *catalog.Package) {
 
 	desired.Installer = mergeInstaller(k, current.Installer)
 	desired.Apt = isFile && *cmp.Or(k.InApt, &current.Apt)
+	desired.RPM = isFile && *cmp.Or(k.InRPM, &current.RPM)
 	desired.LatestOfHost = isFile && *cmp.Or(k.FollowsHost, &current.LatestOfHost)
 	desired.Advisories = mergeAdvisories(k.Advisories, current.Advisories)
 	desired.Withdrawn = mergeWithdrawals(k.Withdrawn, current.Withdrawn)
@@ -146,6 +147,7 @@ func (ks *keys) releases(k *catalog.Package) {
 		ks.installer(k.Installer)
 	}
 	ks.flag("apt", k.Apt)
+	ks.flag("rpm", k.RPM)
 	ks.flag("latest_of_host", k.LatestOfHost)
 	list(ks, "advisories", k.Advisories, (*keys).advisory)
 	if len(k.Withdrawn) == 0 {

@@ -24,9 +24,9 @@ import (
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/routing/address"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table/publish"
 	"github.com/tallygate/tallygate/ui/page"
@@ -53,8 +53,8 @@ type Options struct {
 	Backups Backups
 	Archive Archive
 
-	Sealer Sealer // of stored passwords
-	Apt    *apt.Repositories
+	Sealer       Sealer // of stored passwords
+	Repositories repository.Kinds
 
 	Certificates *certificates.Store // of the cluster; if nil, none can be uploaded
 
@@ -135,6 +135,7 @@ func New(opts Options) *API {
 	a.handleStream("GET /v1/explain", catalog.ScopeRead, a.explain)
 	a.handleStream("GET /debug/pprof/{name}", catalog.ScopeCluster, profile)
 	handle(a, "POST /v1/apt-keys", catalog.ScopeWrite, a.changeAptKeys)
+	handle(a, "POST /v1/rpm-keys", catalog.ScopeWrite, a.changeRPMKeys)
 	a.handleStream("POST /v1/archive/erase-sealed", catalog.ScopeCluster, a.eraseSealed)
 	a.mountAddress()
 	a.mountCredentials()

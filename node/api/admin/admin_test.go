@@ -149,7 +149,7 @@ func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 			"GET /v1/cluster", "GET /v1/address",
 		},
 		catalog.ScopeWrite: {
-			"POST /v1/apply", "POST /v1/commands", "POST /v1/credentials", "DELETE /v1/credentials/{id}", "POST /v1/apt-keys",
+			"POST /v1/apply", "POST /v1/commands", "POST /v1/credentials", "DELETE /v1/credentials/{id}", "POST /v1/apt-keys", "POST /v1/rpm-keys",
 			"POST /v1/certificates", "POST /v1/certificates/{domain}/renew", "DELETE /v1/certificates/{domain}",
 		},
 		catalog.ScopeSQL: {"POST /v1/sql", "GET /v1/sql", "HEAD /v1/sql"},

@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
@@ -80,13 +80,13 @@ func (a *API) setCredential(c *api.Call, in *wire.NewCredential) (out wire.Crede
 
 const noKeyYet = "the cluster has no encryption key before it elects its first leader; try again in a moment"
 
-// changeAptKeys makes or replaces the keys of an owner's apt repositories, and returns the new spare key. Only the
+// changeKeys makes or replaces the keys of an owner's repositories, and returns the new spare key. Only the
 // socket may, because neither a token nor a session shows that a person is there.
-func (a *API) changeAptKeys(c *api.Call, in *apt.KeyChange) (string, error) {
+func (a *API) changeKeys(c *api.Call, kind catalog.Repository, in *repository.KeyChange) (string, error) {
 	if c.Actor().Kind != "local" {
 		return "", &api.Error{Status: http.StatusForbidden, Title: "a person must do this", Message: "use the package's page, which asks for your password, or the command line on a node"}
 	}
-	op, spare, err := a.opts.Apt.ChangeKeys(*in)
+	op, spare, err := a.opts.Repositories[kind].ChangeKeys(*in)
 	if refusal, ok := errors.AsType[releases.Refusal](err); ok {
 		return "", &api.Error{Status: http.StatusUnprocessableEntity, Title: "no key was changed", Message: string(refusal)}
 	}
@@ -94,4 +94,12 @@ func (a *API) changeAptKeys(c *api.Call, in *apt.KeyChange) (string, error) {
 		return "", err
 	}
 	return spare, a.propose(c, op)
+}
+
+func (a *API) changeAptKeys(c *api.Call, in *repository.KeyChange) (string, error) {
+	return a.changeKeys(c, catalog.Apt, in)
+}
+
+func (a *API) changeRPMKeys(c *api.Call, in *repository.KeyChange) (string, error) {
+	return a.changeKeys(c, catalog.RPM, in)
 }

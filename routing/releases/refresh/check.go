@@ -10,22 +10,24 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
 	"github.com/tallygate/tallygate/routing/protocol/install"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
 // maxNamed limits the files that a reason names.
 const maxNamed = 5
 
-// check returns why a listed release isn't served. installed is set for the product that installers and apt use.
+// check returns why a listed release isn't served. installed is set for the product that installers and repositories use.
 func (w *Waiter) check(ctx context.Context, k releases.Known, r *releases.Release, installed bool) (Served, error) {
 	err := checkFiles(k, r)
 	if err == nil && installed && k.Package.Installer != nil {
 		err = w.prepareInstaller(ctx, k, r)
 	}
-	if err == nil && installed && k.Package.Apt {
-		err = w.awaitApt(ctx, k, r)
+	for _, kind := range k.Package.Repositories() {
+		if err == nil && installed {
+			err = w.awaitListed(ctx, kind, k, r)
+		}
 	}
 	if err != nil {
 		return Served{}, err
@@ -94,42 +96,42 @@ func (w *Waiter) prepareInstaller(ctx context.Context, k releases.Known, r *rele
 	return nil
 }
 
-var errNotInApt = errors.New("the apt repository doesn't list it yet; the package's page about apt shows its state")
+var errNotListed = errors.New("doesn't list it yet; the package's page about apt and rpm shows its state")
 
-// awaitApt waits a while for the leader to list a release in the package's apt repositories. Without keys or .deb
+// awaitListed waits a while for the leader to list a release in the package's repositories of a kind. Without keys or package
 // files, there is nothing to wait for.
-func (w *Waiter) awaitApt(ctx context.Context, k releases.Known, r *releases.Release) error {
-	if !slices.ContainsFunc(r.Names(), func(name string) bool { return strings.HasSuffix(name, ".deb") }) {
+func (w *Waiter) awaitListed(ctx context.Context, kind catalog.Repository, k releases.Known, r *releases.Release) error {
+	if !w.Repositories[kind].Takes(r) {
 		return nil
 	}
-	if keys, err := w.Apt.Keys(k.Package.Owner); err != nil || keys.Private == "" {
+	if keys, err := w.Repositories[kind].Keys(k.Package.Owner); err != nil || keys.Private == "" {
 		return err
 	}
 
-	for waited := time.Duration(0); ; waited += aptPause {
-		err := w.checkApt(k, r)
-		if !errors.Is(err, errNotInApt) || waited >= maxPause || loop.Sleep(ctx, aptPause) != nil {
+	for waited := time.Duration(0); ; waited += indexPause {
+		err := w.checkListed(kind, k, r)
+		if !errors.Is(err, errNotListed) || waited >= maxPause || loop.Sleep(ctx, indexPause) != nil {
 			return err
 		}
 	}
 }
 
-// checkApt returns nil if the repository on each of the package's domains has a file of a release.
-func (w *Waiter) checkApt(k releases.Known, r *releases.Release) error {
+// checkListed returns nil if the repository on each of the package's domains has a file of a release.
+func (w *Waiter) checkListed(kind catalog.Repository, k releases.Known, r *releases.Release) error {
 	for _, domain := range k.Package.DomainNames() {
-		index, err := w.Apt.Index(k.Package.Owner, domain)
+		index, err := w.Repositories[kind].Index(k.Package.Owner, domain)
 		if err != nil {
-			return fmt.Errorf("cannot read the apt repository: %w", err)
+			return fmt.Errorf("cannot read the %s repository: %w", kind, err)
 		}
-		entries := slices.DeleteFunc(slices.Clone(index.Entries), func(e apt.Entry) bool { return e.PackageID != k.Package.ID || e.Tag != r.Tag })
+		entries := slices.DeleteFunc(slices.Clone(index.Entries), func(e repository.Entry) bool { return e.PackageID != k.Package.ID || e.Tag != r.Tag })
 		if len(entries) == 0 {
-			return errNotInApt
+			return fmt.Errorf("the %s repository %w", kind, errNotListed)
 		}
-		if i := slices.IndexFunc(entries, func(e apt.Entry) bool { return e.Invalid != "" }); i >= 0 {
-			return fmt.Errorf("the apt repository leaves out %s: %s", entries[i].File, entries[i].Invalid)
+		if i := slices.IndexFunc(entries, func(e repository.Entry) bool { return e.Invalid != "" }); i >= 0 {
+			return fmt.Errorf("the %s repository leaves out %s: %s", kind, entries[i].File, entries[i].Invalid)
 		}
-		if !slices.ContainsFunc(entries, func(e apt.Entry) bool { return e.Omitted == "" }) {
-			return fmt.Errorf("the apt repository leaves it out: %s", entries[0].Omitted)
+		if !slices.ContainsFunc(entries, func(e repository.Entry) bool { return e.Omitted == "" }) {
+			return fmt.Errorf("the %s repository leaves it out: %s", kind, entries[0].Omitted)
 		}
 	}
 	return nil

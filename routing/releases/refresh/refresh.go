@@ -11,15 +11,15 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
 // Waiter waits for releases. It is safe for concurrent use.
 type Waiter struct {
-	Lists *releases.Lists
-	Apt   *apt.Repositories
+	Lists        *releases.Lists
+	Repositories repository.Kinds
 
 	// Versions returns what the index of a Python package or the registry of an image lists.
 	Versions func(context.Context, *catalog.Package) ([]withdraw.Release, error)
@@ -36,7 +36,7 @@ const (
 	firstPause = time.Second
 	maxPause   = 30 * time.Second
 
-	aptPause = 250 * time.Millisecond // between two looks at this node's copy of an index
+	indexPause = 250 * time.Millisecond // between two looks at this node's copy of an index
 )
 
 // final is a reason that waiting doesn't change.

@@ -33,13 +33,15 @@ func (w *writer) missingOnHost(t *table.Table, h *table.Host) {
 		}
 	}
 
-	const index = "/apt/stable/InRelease"
-	if t.RouteHidesInstaller(h.Name(), index) {
-		return
-	}
-	for _, p := range t.Apt(h, index, nil) {
-		w.differ("apt repository "+h.Name()+"/apt/ of "+label(p),
-			"not included, so apt update fails on its clients; serve a repository there that is signed with your spare key")
+	updates := map[catalog.Repository]string{catalog.Apt: "apt update", catalog.RPM: "dnf upgrade"}
+	for _, kind := range catalog.Repositories {
+		if t.RouteHidesRepository(kind, h.Name(), h.Owner()) {
+			continue
+		}
+		for _, p := range t.Repository(h, kind.Folder(), nil) {
+			w.differ(string(kind)+" repository "+h.Name()+kind.Folder()+" of "+label(p),
+				"not included, so "+updates[kind]+" fails on its clients; serve a repository there that is signed with your spare key")
+		}
 	}
 }
 

@@ -25,7 +25,7 @@ import (
 	"github.com/tallygate/tallygate/node/api/admin"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/domains"
-	"github.com/tallygate/tallygate/routing/protocol/apt"
+	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
 	"github.com/tallygate/tallygate/routing/tools/draft"
@@ -200,8 +200,8 @@ func Sample() *World {
 		Moves:   moves.Options{Registries: w.Images, Reports: w.Images},
 		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}},
 
-		Releases: w.finder(),
-		Apt:      apt.New(w.Secrets()),
+		Releases:     w.finder(),
+		Repositories: repository.New(w.Secrets()),
 	}
 	w.Operate.Problems = problems.New(problems.Options{
 		View: w.Store.View, Cluster: w.Cluster.nodes, Reports: w.Reports, Releases: w.Releases.Lists, Domain: w.Manage.Domains.Status,

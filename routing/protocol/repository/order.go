@@ -1,20 +1,20 @@
-package apt
+package repository
 
 import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// candidate is a release whose .deb files belong in the index, if there is room.
+// candidate is a release whose package files belong in the index, if there is room.
 type candidate struct {
 	*releases.Release
-	known releases.Known
-	suite string
+	format format
+	known  releases.Known
+	suite  string
 
 	product, version string // of its tag
 	rank             rank
@@ -59,13 +59,14 @@ func (c *candidate) entry(file string) Entry {
 	return Entry{PackageID: c.known.Package.ID, Suite: c.suite, Tag: c.Tag, File: file}
 }
 
-func isDeb(name string) bool { return strings.HasSuffix(name, ".deb") }
-
-func hasDebs(r *releases.Release) bool {
-	return slices.ContainsFunc(r.Files, func(f releases.File) bool { return !f.Gone && isDeb(f.Name) })
+func hasPackages(f format, r *releases.Release) bool {
+	return slices.ContainsFunc(r.Files, func(file releases.File) bool { return !file.Gone && f.isPackage(file.Name) })
 }
 
-// exclusion returns why the .deb files of a release can't be listed, or "".
+// Takes reports whether a release has files for this kind of repository.
+func (r *Repositories) Takes(release *releases.Release) bool { return hasPackages(r.format, release) }
+
+// exclusion returns why the package files of a release can't be listed, or "".
 func exclusion(k releases.Known, r *releases.Release) string {
 	switch _, version := releases.SplitTag(r.Tag); {
 	case version == "": // a tag that moves, such as nightly
@@ -79,13 +80,13 @@ func exclusion(k releases.Known, r *releases.Release) string {
 }
 
 // candidatesOf returns the candidates of a package, in the order in which they get room.
-func candidatesOf(k releases.Known, now time.Time) (list []*candidate) {
+func candidatesOf(f format, k releases.Known, now time.Time) (list []*candidate) {
 	for _, r := range k.Releases() {
-		if !hasDebs(r) || exclusion(k, r) != "" {
+		if !hasPackages(f, r) || exclusion(k, r) != "" {
 			continue
 		}
 
-		c := &candidate{Release: r, known: k, suite: Next}
+		c := &candidate{Release: r, format: f, known: k, suite: Next}
 		if r.Stable() {
 			c.suite = Stable
 		}

@@ -1,13 +1,11 @@
-package apt
+package repository
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -17,7 +15,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// Builder keeps the indexes up to date for one term of the leader. Files are read in the background, so that no slow host
+// Builder keeps the indexes of one kind of repository up to date for one term of the leader. Files are read in the background, so that no slow host
 // delays a withdrawal.
 type Builder struct {
 	*Repositories
@@ -68,7 +66,7 @@ const (
 
 // Run is the leader's duty.
 func (b *Builder) Run(ctx context.Context) error {
-	b.files, b.builds = newFiles(b.Download, b.Hosts), map[string]*build{}
+	b.files, b.builds = newFiles(b.format, b.Download, b.Hosts), map[string]*build{}
 	defer b.files.close()
 
 	for {
@@ -88,7 +86,7 @@ func (b *Builder) Run(ctx context.Context) error {
 // round updates all indexes, and deletes those that have been unused for long. It reports whether files are being read.
 func (b *Builder) round(ctx context.Context, view *catalog.View) (reading bool) {
 	used := map[string]bool{}
-	for _, p := range view.AptPackages() {
+	for _, p := range view.RepositoryPackages(b.kind) {
 		for _, domain := range p.DomainNames() {
 			name := b.indexName(p.Owner, domain)
 			if used[name] {
@@ -97,14 +95,14 @@ func (b *Builder) round(ctx context.Context, view *catalog.View) (reading bool) 
 			used[name] = true
 
 			if err := b.update(ctx, p.Owner, domain); err != nil && ctx.Err() == nil {
-				b.store.Logger.Warn("cannot update an apt repository; trying again later", "owner", p.Owner, "domain", domain, "err", err)
+				b.store.Logger.Warn("cannot update a repository; trying again later", "kind", b.kind, "owner", p.Owner, "domain", domain, "err", err)
 			}
 			reading = reading || b.builds[name] != nil && b.builds[name].reading
 		}
 	}
 
 	maps.DeleteFunc(b.builds, func(name string, _ *build) bool { return !used[name] })
-	for secret := range view.Secrets(catalog.AptIndexes) {
+	for secret := range view.Secrets(b.kind.Indexes()) {
 		if !used[secret.Name] && time.Since(secret.UpdatedAt) > unusedAge {
 			_ = b.store.Delete(ctx, b.Term, secret) // the next round tries again
 		}
@@ -149,7 +147,7 @@ func (b *Builder) update(ctx context.Context, owner, domain string) error {
 
 // knownOf returns the packages of a repository whose releases are known.
 func (b *Builder) knownOf(ctx context.Context, owner, domain string) (all []releases.Known) {
-	for _, p := range b.store.View().AptPackages(owner, domain) {
+	for _, p := range b.store.View().RepositoryPackages(b.kind, owner, domain) {
 		k := b.Lists.Of(p)[0]
 		if k.Project != "" {
 			_ = b.Lists.Ask(ctx, releases.Question{Project: k.Project}, 0) // keeps the reader looking for releases
@@ -171,18 +169,13 @@ func (b *Builder) mayHaveMoreFiles(last *build) bool {
 func (b *Builder) build(ctx context.Context, from sources, old *Index, last *build) (next *build, err error) {
 	next = &build{from: from, at: time.Now(), ended: b.files.ended.Load()}
 	stored := newPrevious(old.Entries)
-	if last == nil {
-		for sha256, d := range stored.debs {
-			stored.debs[sha256] = d.rechecked()
-			if strings.HasPrefix(d.Invalid, refusedByStricterRules) {
-				delete(stored.debs, sha256)
-			}
-		}
+	if last == nil && b.kind == catalog.Apt {
+		recheckDebs(stored.contents)
 	}
 
 	var packages [][]*candidate
 	for _, k := range from.known {
-		packages = append(packages, candidatesOf(k, next.at))
+		packages = append(packages, candidatesOf(b.format, k, next.at))
 	}
 
 	all, missing := takeTurns(packages), map[*candidate][]upload{}
@@ -196,7 +189,7 @@ func (b *Builder) build(ctx context.Context, from sources, old *Index, last *bui
 
 	if last != nil && slices.Equal(next.offered, last.offered) {
 		next.entries = last.entries
-	} else if next.entries, err = fit(all, stored, b.storedSize); err != nil {
+	} else if next.entries, err = fit(b.format, all, stored, b.storedSize); err != nil {
 		return nil, err
 	}
 
@@ -235,33 +228,33 @@ func (b *Builder) readMissing(ctx context.Context, next *build, packages [][]*ca
 
 // storedSize returns how many bytes entries take in the catalog, with the signatures of the distributions' lists.
 func (b *Builder) storedSize(entries []Entry) (int, error) {
-	sealed, err := b.store.Seal(catalog.AptIndexes, entries)
+	sealed, err := b.store.Seal(b.kind.Indexes(), entries)
 	size := len(sealed)
 
-	if distributions := distributionsOf(entries); distributions != nil {
-		size += signatureSize * (len(newLists(entries, distributions).distinct) - len(suites))
+	if distributions := distributionsOf(b.format, entries); distributions != nil {
+		size += signatureSize * (len(newLists(b.format, entries, distributions).distinct) - len(suites))
 	}
 	return size, err
 }
 
 // publish signs an index, and stores it with as many former lists as fit.
 func (b *Builder) publish(ctx context.Context, name string, x, old *Index, keys Keys) error {
-	x.Distributions = distributionsOf(x.Entries)
-	x.lists = newLists(x.Entries, x.Distributions)
+	key, err := b.signer(keys)
+	if err != nil {
+		return err
+	}
 
-	x.InRelease, x.Signed = map[string]string{}, map[string]string{}
+	x.Distributions = distributionsOf(b.format, x.Entries)
+	x.lists = newLists(b.format, x.Entries, x.Distributions)
+
+	x.SignedGeneral, x.Signed = map[string]string{}, map[string]string{}
 	for _, l := range x.lists.distinct {
-		// Valid-Until would let an outage stop updates. If Origin, Label or Codename changes, apt stops until a person
-		// confirms it.
-		text := fmt.Sprintf("Suite: %s\nCodename: %[1]s\nDate: %s\nAcquire-By-Hash: yes\nSHA256:\n %s %d Packages",
-			l.suite, x.Date.Format(time.RFC1123), l.sha256, len(l.text))
-
-		signed, err := keys.sign(text, x.Date)
+		signed, err := b.format.signList(l, x.Date, key)
 		if err != nil {
 			return err
 		}
 		if l.distribution == "" {
-			x.InRelease[l.suite] = signed
+			x.SignedGeneral[l.suite] = signed
 		} else {
 			x.Signed[l.path()] = signed
 		}

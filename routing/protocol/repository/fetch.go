@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// usualHead is how many bytes hold the control archive of most packages.
+	// usualHead is how many bytes describe most packages.
 	usualHead = 32 << 10
 
 	// Limits of the requests for the beginning of a file, and for its size.
@@ -25,21 +25,21 @@ const (
 
 var errOtherSize = errors.New("the host sent a file of another size than it lists")
 
-// fetchHead returns the beginning of a file with its control archive. The size is negative if the host doesn't tell it.
-func fetchHead(ctx context.Context, hosts http.RoundTripper, u upload) (*head, error) {
+// fetchHead returns the beginning of a file that describes it. The size is negative if the host doesn't tell it.
+func (f *files) fetchHead(ctx context.Context, u upload) (*head, error) {
 	ctx, cancel := context.WithTimeout(ctx, headTimeout)
 	defer cancel()
 
-	h, err := fetchFirst(ctx, hosts, u, usualHead)
-	if err == nil && len(h.data) == usualHead && h.controlEnd() > usualHead {
-		return fetchFirst(ctx, hosts, u, h.controlEnd())
+	h, err := f.fetchFirst(ctx, u, usualHead)
+	if err == nil && len(h.data) == usualHead && f.format.headEnd(h) > usualHead {
+		return f.fetchFirst(ctx, u, f.format.headEnd(h))
 	}
 	return h, err
 }
 
 // fetchFirst returns up to n bytes of a file. It reads no more from a host that ignores ranges.
-func fetchFirst(ctx context.Context, hosts http.RoundTripper, u upload, n int) (*head, error) {
-	resp, err := request(ctx, hosts, http.MethodGet, u, fmt.Sprintf("bytes=0-%d", n-1))
+func (f *files) fetchFirst(ctx context.Context, u upload, n int) (*head, error) {
+	resp, err := request(ctx, f.hosts, http.MethodGet, u, fmt.Sprintf("bytes=0-%d", n-1))
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func fetchFirst(ctx context.Context, hosts http.RoundTripper, u upload, n int) (
 	switch listed := u.file.Size; {
 	case listed != 0 && size >= 0 && size != listed:
 		return nil, errOtherSize
-	case isShort, h.controlEnd() == 0:
+	case isShort, f.format.headEnd(h) == 0:
 		h.size = -1 // only the digest shows whether this is the file, or a page such as one to sign in
 	case size < 0 && listed != 0:
 		h.size = listed

@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"cmp"
@@ -9,7 +9,7 @@ import (
 
 // previous is what the entries of an index tell about files and releases.
 type previous struct {
-	debs        map[string]Deb      // by digest
+	contents    map[string]Content  // by digest
 	listed      map[listedFile]bool // in the general list
 	distributed map[listedFile]bool // in that of a distribution
 	isListed    map[releaseID]bool  // clients see a file of the release
@@ -24,10 +24,10 @@ type listedFile struct {
 func (e *Entry) listedFile() listedFile { return listedFile{e.id(), e.Suite, e.File, e.SHA256} }
 
 func newPrevious(entries []Entry) *previous {
-	p := &previous{map[string]Deb{}, map[listedFile]bool{}, map[listedFile]bool{}, map[releaseID]bool{}, map[releaseID]bool{}}
+	p := &previous{map[string]Content{}, map[listedFile]bool{}, map[listedFile]bool{}, map[releaseID]bool{}, map[releaseID]bool{}}
 	for _, e := range entries {
 		if e.SHA256 != "" {
-			p.debs[e.SHA256] = e.Deb
+			p.contents[e.SHA256] = e.Content
 		}
 		if e.OfferedTo != "" {
 			p.distributed[e.listedFile()] = true
@@ -53,12 +53,12 @@ func (p *previous) distributes(e *Entry) bool { return p.lists(e) || p.distribut
 // addedLater is why the general list lacks a file that could displace another.
 const addedLater = "it was added later, and its release has this package already"
 
-// debFiles returns the .deb files of a candidate by name. Those that were added later come last, so they displace none.
-func (c *candidate) debFiles() (files []*releases.File) {
+// packageFiles returns the package files of a candidate by name. Those that were added later come last, so they displace none.
+func (c *candidate) packageFiles() (files []*releases.File) {
 	var late []*releases.File
 	for i := range c.Files {
 		switch f := &c.Files[i]; {
-		case f.Gone || !isDeb(f.Name):
+		case f.Gone || !c.format.isPackage(f.Name):
 		case f.Late:
 			late = append(late, f)
 		default:
@@ -78,9 +78,9 @@ func (c *candidate) setEntries(old *previous, files *files) (missing []upload) {
 	var entries []Entry
 	isListed, isComplete := old.isListed[c.id()], !c.Uploading
 	blocker := ""
-	for _, f := range c.debFiles() {
+	for _, f := range c.packageFiles() {
 		e, u := c.entry(f.Name), upload{c.known.Project, c.Release, f}
-		stored, isStored := old.debs[f.LastDigest()]
+		stored, isStored := old.contents[f.LastDigest()]
 
 		var err error
 		switch {
@@ -89,12 +89,12 @@ func (c *candidate) setEntries(old *previous, files *files) (missing []upload) {
 		case f.Size >= maxFile:
 			e.Omitted = errFileTooLarge.Error()
 		case isStored:
-			e.Deb = stored
+			e.Content = stored
 			if f.SHA256 == "" { // it stays listed while it is read again
 				missing = append(missing, u)
 			}
 		default:
-			e.Deb, err = files.result(u)
+			e.Content, err = files.result(u)
 		}
 
 		isRepeated := f.Late && slices.ContainsFunc(entries, func(o Entry) bool { return o.Name == e.Name && o.Arch == e.Arch })
@@ -115,7 +115,7 @@ func (c *candidate) setEntries(old *previous, files *files) (missing []upload) {
 		}
 
 		if e.Stanza != "" {
-			e.BuiltFor = builtFor(e.File, e.Deb).String()
+			e.BuiltFor = c.format.builtFor(e.File, e.Content)
 		}
 		entries = append(entries, e)
 	}

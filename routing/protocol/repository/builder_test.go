@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"archive/tar"
@@ -70,7 +70,7 @@ func TestControlFilesDescribeOnlyTheirOwnFile(t *testing.T) {
 	} {
 		var h head
 		h.Write([]byte(content))
-		if d := h.deb("sum"); d.Stanza != want && (d.Stanza != "" || !strings.Contains(d.Invalid, want)) {
+		if d := (apt{}).read(&h, "sum"); d.Stanza != want && (d.Stanza != "" || !strings.Contains(d.Invalid, want)) {
 			t.Errorf("got %+v, want %q", d, want)
 		}
 	}
@@ -89,7 +89,7 @@ func TestLargeFilesWithEachCompressionAreRead(t *testing.T) {
 		w.Close()
 		var h head
 		size, _ := io.Copy(&h, io.MultiReader(bytes.NewReader(debOf(suffix, archive.Bytes())), bytes.NewReader(make([]byte, maxHead))))
-		if d := h.deb("sum"); !strings.Contains(d.Stanza, fmt.Sprintf("/rocket_arm64.deb\nSize: %d\n", size)) || len(h.data) != maxHead {
+		if d := (apt{}).read(&h, "sum"); !strings.Contains(d.Stanza, fmt.Sprintf("/rocket_arm64.deb\nSize: %d\n", size)) || len(h.data) != maxHead {
 			t.Errorf("%s: got %+v, and %d bytes are kept", suffix, d, len(h.data))
 		}
 	}
@@ -122,7 +122,7 @@ func newWorld(t *testing.T) *world {
 			result, _ := w.catalog.Apply(cmd)
 			return result, nil
 		},
-	})
+	})[catalog.Apt]
 	w.apply(catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: &catalog.Package{
 		ID: "p", Owner: "acme", Name: "rocket", Type: catalog.File, Apt: true,
 		Routes: []catalog.Route{{ID: "r", Kind: catalog.TemplateRoute, IncomingPath: "/{version}/{file}", OutgoingURL: new("https://host.test/acme/rocket/releases/download/v{version}/{file}")}},
@@ -234,7 +234,7 @@ func (w *world) fileWith(name, control string) releases.File {
 
 // packages returns the general list of a suite.
 func (x *Index) packages(suite string) string {
-	return newLists(x.Entries, nil).of(listID{suite: suite}).text
+	return newLists(x.format, x.Entries, nil).of(listID{suite: suite}).text
 }
 
 func (w *world) release(version string, files ...releases.File) {
@@ -475,7 +475,8 @@ func TestOnlyKeysThatClientsKeepAcceptingSign(t *testing.T) {
 		t.Error("clients get a private key")
 	}
 	for _, k := range []Keys{own, replaced} {
-		signed, _ := k.sign("a\n b", epoch)
+		private, _ := w.signer(k)
+		signed, _ := w.format.signList(&list{listID: listID{suite: Stable}}, epoch, private)
 		block, _ := clearsign.Decode([]byte(signed))
 		if signer, err := block.VerifySignature(trusted, nil); err != nil || fmt.Sprintf("%X", signer.PrimaryKey.Fingerprint) != k.Signing {
 			t.Errorf("the first clients don't accept %s: %v", k.Signing, err)

@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"cmp"
@@ -48,13 +48,14 @@ const (
 	maxBatches = 8 // at once, each for another project
 )
 
-// files reads .deb files in the background, and keeps the results. Its methods are for the builder's goroutine.
+// files reads package files in the background, and keeps the results. Its methods are for the builder's goroutine.
 type files struct {
+	format   format
 	download DownloadFunc
 	hosts    http.RoundTripper
 
-	results *origin.Cache[string, Deb] // by [upload.key]
-	ended   atomic.Uint64              // grows when a new file or a batch has been read
+	results *origin.Cache[string, Content] // by [upload.key]
+	ended   atomic.Uint64                  // grows when a new file or a batch has been read
 
 	batches map[releases.Project]*batch
 	running sync.WaitGroup
@@ -66,9 +67,9 @@ type batch struct {
 	done   atomic.Bool
 }
 
-func newFiles(download DownloadFunc, hosts http.RoundTripper) *files {
-	results := origin.NewCache(origin.CacheOptions[string, Deb]{Limit: 2 * maxBatches * batchFiles, Timeout: time.Hour, Pause: newPause, Now: wallClock})
-	return &files{download: download, hosts: hosts, results: results, batches: map[releases.Project]*batch{}}
+func newFiles(f format, download DownloadFunc, hosts http.RoundTripper) *files {
+	results := origin.NewCache(origin.CacheOptions[string, Content]{Limit: 2 * maxBatches * batchFiles, Timeout: time.Hour, Pause: newPause, Now: wallClock})
+	return &files{format: f, download: download, hosts: hosts, results: results, batches: map[releases.Project]*batch{}}
 }
 
 // wallClock returns the time without its monotonic reading, which stands still while a machine is suspended.
@@ -84,7 +85,7 @@ func (f *files) close() {
 }
 
 // result returns the last result of reading a file. Both values are zero if there is none.
-func (f *files) result(u upload) (Deb, error) {
+func (f *files) result(u upload) (Content, error) {
 	known := f.results.Entry(u.key(u.file.SHA256))
 	return known.Value, known.Err
 }
@@ -105,11 +106,11 @@ func (f *files) readNew(ctx context.Context, list []upload) {
 
 		key := u.key(u.file.SHA256)
 		known := f.results.Entry(key)
-		if known.Value != (Deb{}) {
+		if known.Value != (Content{}) {
 			continue // it has just been read
 		}
 
-		_, _ = f.results.Refresh(ctx, key, known, 0, 0, func(ctx context.Context) (Deb, time.Duration, error) { // a later round gets the result
+		_, _ = f.results.Refresh(ctx, key, known, 0, 0, func(ctx context.Context) (Content, time.Duration, error) { // a later round gets the result
 			d, err := f.readWhole(ctx, u)
 			f.keep(u, d, err, newPause)
 			f.ended.Add(1)
@@ -149,7 +150,7 @@ func (f *files) readBatch(ctx context.Context, list []upload) {
 		if time.Since(start) > batchTime {
 			return
 		}
-		if known, _ := f.result(u); known != (Deb{}) {
+		if known, _ := f.result(u); known != (Content{}) {
 			continue // the batch before has just read it
 		}
 
@@ -166,10 +167,10 @@ func (f *files) readBatch(ctx context.Context, list []upload) {
 }
 
 // keep stores the result of reading a file. After a failure, the file isn't due for a while.
-func (f *files) keep(u upload, d Deb, err error, pause time.Duration) {
+func (f *files) keep(u upload, d Content, err error, pause time.Duration) {
 	key := u.key(u.file.SHA256)
 	if err != nil {
-		f.results.Update(key, func(e *origin.Entry[Deb]) { e.Err, e.Retry = err, wallClock().Add(pause) })
+		f.results.Update(key, func(e *origin.Entry[Content]) { e.Err, e.Retry = err, wallClock().Add(pause) })
 		return
 	}
 
@@ -177,25 +178,25 @@ func (f *files) keep(u upload, d Deb, err error, pause time.Duration) {
 	f.results.Put(u.key(d.SHA256), d, 0) // the list may have lacked the digest
 }
 
-// readOld reads only the beginning of a file whose digest is known. apt checks the digest when it downloads the file.
-func (f *files) readOld(ctx context.Context, u upload) (Deb, error) {
+// readOld reads only the beginning of a file whose digest is known. Clients check the digest when they download the file.
+func (f *files) readOld(ctx context.Context, u upload) (Content, error) {
 	if u.file.SHA256 == "" {
 		return f.readWhole(ctx, u)
 	}
 
-	h, err := fetchHead(ctx, f.hosts, u)
+	h, err := f.fetchHead(ctx, u)
 	switch {
 	case err != nil:
-		return Deb{}, err
+		return Content{}, err
 	case h.size < 0:
 		return f.readWhole(ctx, u)
 	}
-	return h.deb(u.file.SHA256), nil
+	return f.format.read(h, u.file.SHA256), nil
 }
 
 // readWhole downloads a file, which checks its digest or adds it to the list.
-func (f *files) readWhole(ctx context.Context, u upload) (Deb, error) {
-	tooLarge := Deb{SHA256: u.file.SHA256, Invalid: errFileTooLarge.Error()}
+func (f *files) readWhole(ctx context.Context, u upload) (Content, error) {
+	tooLarge := Content{SHA256: u.file.SHA256, Invalid: errFileTooLarge.Error()}
 	if u.file.Size == 0 && fetchSize(ctx, f.hosts, u) >= maxFile { // GitLab lists no sizes
 		return tooLarge, nil
 	}
@@ -206,7 +207,7 @@ func (f *files) readWhole(ctx context.Context, u upload) (Deb, error) {
 	case h.size >= maxFile:
 		return tooLarge, nil
 	case err != nil:
-		return Deb{}, err
+		return Content{}, err
 	}
-	return h.deb(sha256), nil
+	return f.format.read(&h, sha256), nil
 }

@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"cmp"
@@ -14,9 +14,6 @@ type distribution struct {
 	family string // debian or ubuntu; empty if unknown
 	number int    // such as 12, or 2204 for 22.04; 0 stands for the whole family
 }
-
-// otherDistribution is the name under which clients get their lists if their distribution is unknown.
-const otherDistribution = "other"
 
 var codenames = map[string]distribution{
 	"jessie": {"debian", 8}, "stretch": {"debian", 9}, "buster": {"debian", 10}, "bullseye": {"debian", 11},
@@ -84,7 +81,7 @@ func parseDistribution(text string) distribution {
 }
 
 // builtFor returns the distribution that the name or the version of a .deb names, or the zero value.
-func builtFor(file string, d Deb) distribution {
+func builtFor(file string, d Content) distribution {
 	// The project's own name and numbers say nothing about it: lunar-lander_22.04_all.deb.
 	numbers, rest := splitVersion(d.Version)
 	dashes := strings.NewReplacer("_", "-")

@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"slices"
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// formerList is a Packages file that a client with an earlier InRelease may still ask for. Most of its stanzas are also
+// formerList is a list of packages that a client with an earlier signed file may still ask for. Most of its stanzas are also
 // in the present file of its distribution and suite, so it refers to them.
 type formerList struct {
 	Distribution string    `json:"distribution,omitempty"`
@@ -31,7 +31,7 @@ const (
 	maxFormer = 32
 )
 
-// path returns the path of the list below /apt/.
+// path is like [list.path].
 func (l *formerList) path() string {
 	if l.SHA256 == "" {
 		return byHash(l.Suite, digest(l.Text))
@@ -81,7 +81,7 @@ func formerLists(old, next *Index) (all []formerList) {
 	return withinText(all)
 }
 
-// stanzaOffsets returns where each stanza of a Packages file begins.
+// stanzaOffsets returns where each stanza of a list of packages begins.
 func stanzaOffsets(text string) map[string]int {
 	offsets, at := map[string]int{}, 0
 	for stanza := range strings.SplitAfterSeq(text, "\n\n") {
@@ -91,7 +91,7 @@ func stanzaOffsets(text string) map[string]int {
 	return offsets
 }
 
-// partsOf returns a Packages file as parts of another one, whose stanzas have these offsets.
+// partsOf returns a list of packages as parts of another one, whose stanzas have these offsets.
 func partsOf(text string, offsets map[string]int) []part {
 	parts := []part{{}}
 	start, at := 0, 0 // of the last part's text, and of the stanza

@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"fmt"
@@ -40,44 +40,40 @@ var (
 	}
 	sameForAll = regexp.MustCompile(`(?mi)^Multi-Arch:\s*same\s*\n`) // apt warns if the architecture is all
 	yesOrNo    = regexp.MustCompile(`^(?i:yes|no|true|false)$`)
-
-	// PoolPath matches the path of a .deb below /apt/. Its groups are the SHA-256, the name of the Debian package and
-	// the architecture.
-	PoolPath = regexp.MustCompile(`^pool/([0-9a-f]{64})/([^/]+)_([a-z0-9-]{1,32})\.deb$`)
 )
 
 // describe returns the description of a .deb with a control file. It is strict, because one bad stanza would stop apt
 // for the whole repository, and one with an empty line could describe other packages.
-func describe(control, sha256 string, size int64) Deb {
+func describe(control, sha256 string, size int64) Content {
 	var stanza strings.Builder
 	values := map[string]string{}
 	for rest := strings.TrimSpace(strings.ToValidUTF8(control, "?")) + "\n"; rest != ""; {
 		m := field.FindStringSubmatch(rest)
 		if m == nil {
-			return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its control file is invalid at %.40q", rest)}
+			return Content{SHA256: sha256, Invalid: fmt.Sprintf("its control file is invalid at %.40q", rest)}
 		}
 		name, value := strings.ToLower(m[1]), strings.TrimSpace(m[2])
 
 		switch {
 		case values[name] != "":
-			return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its control file has the field %.40s twice", m[1])}
+			return Content{SHA256: sha256, Invalid: fmt.Sprintf("its control file has the field %.40s twice", m[1])}
 		case relationField.MatchString(name) && !relations.MatchString(value):
-			return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its field %s is invalid: %.80q", m[1], value)}
+			return Content{SHA256: sha256, Invalid: fmt.Sprintf("its field %s is invalid: %.80q", m[1], value)}
 		case isCopied(name, value):
 			stanza.WriteString(m[0])
 		}
 		values[name], rest = value, rest[len(m[0]):]
 	}
 
-	d := Deb{SHA256: sha256, Name: strings.ToLower(values["package"]), Version: values["version"], Arch: values["architecture"]}
+	d := Content{SHA256: sha256, Name: strings.ToLower(values["package"]), Version: values["version"], Arch: values["architecture"]}
 	if !packageName.MatchString(d.Name) {
-		return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its control file lacks a valid Package: %.40q must begin with a letter or digit, and may also have +, -, . and _", d.Name)}
+		return Content{SHA256: sha256, Invalid: fmt.Sprintf("its control file lacks a valid Package: %.40q must begin with a letter or digit, and may also have +, -, . and _", d.Name)}
 	}
 	if !archName.MatchString(d.Arch) {
-		return Deb{SHA256: sha256, Invalid: fmt.Sprintf("its control file lacks a valid Architecture: replace %.40q with one such as amd64 or all", d.Arch)}
+		return Content{SHA256: sha256, Invalid: fmt.Sprintf("its control file lacks a valid Architecture: replace %.40q with one such as amd64 or all", d.Arch)}
 	}
 	if !debianVersion.MatchString(d.Version) || strings.HasSuffix(d.Version, "-") {
-		return Deb{SHA256: sha256, Invalid: fmt.Sprintf("dpkg refuses its version %.40q; write one such as 1.2.0 or 1.2.0-1", d.Version)}
+		return Content{SHA256: sha256, Invalid: fmt.Sprintf("dpkg refuses its version %.40q; write one such as 1.2.0 or 1.2.0-1", d.Version)}
 	}
 
 	fmt.Fprintf(&stanza, "Filename: pool/%s/%s_%s.deb\nSize: %d\nSHA256: %[1]s\n\n", sha256, d.Name, d.Arch, size)
@@ -101,11 +97,21 @@ func isCopied(name, value string) bool {
 const refusedByStricterRules = "its control file lacks a valid Package, Version or Architecture"
 
 // rechecked returns d by the present rules. An earlier release may have stored a field that stops apt.
-func (d Deb) rechecked() Deb {
+func (d Content) rechecked() Content {
 	m := sizeField.FindStringSubmatch(d.Stanza)
 	if m == nil {
 		return d
 	}
 	size, _ := strconv.ParseInt(m[1], 10, 64) // [describe] has written it
 	return describe(d.Stanza, d.SHA256, size)
+}
+
+// recheckDebs applies the present rules to the contents of a stored index, by their digests.
+func recheckDebs(contents map[string]Content) {
+	for sha256, d := range contents {
+		contents[sha256] = d.rechecked()
+		if strings.HasPrefix(d.Invalid, refusedByStricterRules) {
+			delete(contents, sha256)
+		}
+	}
 }

@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"archive/tar"
@@ -16,43 +16,16 @@ import (
 	"github.com/ulikunitz/xz"
 )
 
-// Deb is what follows from the content of a .deb file.
-type Deb struct {
-	SHA256  string `json:"sha256,omitempty"`
-	Name    string `json:"name,omitempty"`
-	Version string `json:"version,omitempty"`
-	Arch    string `json:"arch,omitempty"`
-	Stanza  string `json:"stanza,omitempty"`  // in Packages
-	Invalid string `json:"invalid,omitempty"` // why there is none
-}
-
-// Limits in bytes.
-const (
-	maxFile    = 4 << 30  // a .deb must be smaller, or the leader can't check its digest
-	maxHead    = 4 << 20  // of a .deb, and of its unpacked control archive up to the control file
-	maxControl = 32 << 10 // the control file
-)
+// maxControl limits the bytes of a control file.
+const maxControl = 32 << 10
 
 // Why a file can't be listed.
 var (
-	errFileTooLarge    = errors.New("it has 4 GiB or more, which is too large to check")
 	errNoDeb           = errors.New("it is not a Debian package")
 	errNoControl       = errors.New("it has no control file")
 	errControlTooLarge = errors.New("its control file is larger than 32 KiB")
 	errControlTooLate  = errors.New("its control file isn't in the first 4 MiB of its control archive")
 )
-
-// head keeps the beginning of a file, and counts its bytes.
-type head struct {
-	data []byte
-	size int64
-}
-
-func (h *head) Write(p []byte) (int, error) {
-	h.data = append(h.data, p[:min(len(p), maxHead-len(h.data))]...)
-	h.size += int64(len(p))
-	return len(p), nil
-}
 
 // debStart matches an ar archive up to the data of its second member, see deb(5). Its groups are the extension and
 // the size of that member, the control archive.
@@ -140,11 +113,12 @@ func findControl(files *tar.Reader) ([]byte, error) {
 	}
 }
 
-// deb describes the file.
-func (h *head) deb(sha256 string) Deb {
+func (apt) headEnd(h *head) int { return h.controlEnd() }
+
+func (apt) read(h *head, sha256 string) Content {
 	control, err := h.control()
 	if err != nil {
-		return Deb{SHA256: sha256, Invalid: err.Error()}
+		return Content{SHA256: sha256, Invalid: err.Error()}
 	}
 	return describe(string(control), sha256, h.size)
 }

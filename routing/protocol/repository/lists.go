@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"crypto/sha256"
@@ -7,31 +7,31 @@ import (
 	"strings"
 )
 
-// listID names a Packages file. Without a distribution, it is the general one, for sources that name none.
+// listID names a list of packages. Without a distribution, it is the general one, for sources that name none.
 type listID struct{ distribution, suite string }
 
-// list is a Packages file.
+// list is a list of packages: Packages for apt, and primary.xml for rpm.
 type list struct {
 	listID // the first that has this content
 	text   string
 	sha256 string
 }
 
-// path returns the path by which clients ask for the list.
+// path identifies the list by its content. apt asks for it by this path.
 func (l *list) path() string { return byHash(l.suite, l.sha256) }
 
 func byHash(suite, sha256 string) string { return suite + "/by-hash/SHA256/" + sha256 }
 
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
-// lists are the Packages files of an index. Most distributions share theirs with others.
+// lists are the lists of packages of an index. Most distributions share theirs with others.
 type lists struct {
 	byID     map[listID]*list
 	distinct []*list // the general ones first
 }
 
 // newLists returns the general lists of some entries, and those of some distributions.
-func newLists(entries []Entry, distributions []string) lists {
+func newLists(f format, entries []Entry, distributions []string) lists {
 	all := lists{byID: map[listID]*list{}}
 	shared := map[string]*list{} // by suite and selection
 	for _, name := range slices.Concat([]string{""}, distributions) {
@@ -47,7 +47,7 @@ func newLists(entries []Entry, distributions []string) lists {
 
 			key := suite + string(selection)
 			if shared[key] == nil {
-				text := strings.Join(stanzas, "")
+				text := f.listText(stanzas)
 				shared[key] = &list{id, text, digest(text)}
 				all.distinct = append(all.distinct, shared[key])
 			}
@@ -77,4 +77,24 @@ func (all lists) of(id listID) *list {
 		return l
 	}
 	return all.byID[listID{suite: id.suite}]
+}
+
+// listAt returns the present or former list with a [list.path].
+func (x *Index) listAt(path string) (text string, ok bool) {
+	if i := slices.IndexFunc(x.lists.distinct, func(l *list) bool { return l.path() == path }); i >= 0 {
+		return x.lists.distinct[i].text, true
+	}
+	if l := x.former[path]; l != nil {
+		return l.text(x.lists.of(l.id()).text), true
+	}
+	return "", false
+}
+
+// signed returns the signed file that names a list.
+func (x *Index) signed(l *list) (text string, ok bool) {
+	text, ok = x.SignedGeneral[l.suite]
+	if l.distribution != "" {
+		text, ok = x.Signed[l.path()]
+	}
+	return text, ok
 }

@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ const (
 	// entryText is about the size of an entry without its stanza.
 	entryText = 300
 
-	// signatureSize is at most what an InRelease file takes in the catalog, also with an RSA key of 4096 bits.
+	// signatureSize is at most what a signed file takes in the catalog, also with an RSA key of 4096 bits.
 	signatureSize = 1 << 10
 )
 
@@ -46,10 +46,10 @@ func (c *candidate) textSize() (size int) {
 }
 
 // fit returns the entries of as many candidates as fit into an index. stored returns the size of entries in the catalog.
-func fit(all []*candidate, old *previous, stored func([]Entry) (int, error)) (entries []Entry, err error) {
+func fit(f format, all []*candidate, old *previous, stored func([]Entry) (int, error)) (entries []Entry, err error) {
 	tried := map[int]bool{} // by the size of the text, because compressing is slow
 	exceeds := func(room int) bool {
-		list, size := within(all, old, room)
+		list, size := within(f, all, old, room)
 		if _, ok := tried[size]; !ok {
 			n, failed := stored(list)
 			tried[size], err = n > maxStored, cmp.Or(err, failed)
@@ -63,12 +63,12 @@ func fit(all []*candidate, old *previous, stored func([]Entry) (int, error)) (en
 		room = step * (sort.Search(maxText/step, func(steps int) bool { return exceeds(steps * step) }) - 1)
 	}
 
-	entries, _ = within(all, old, room)
+	entries, _ = within(f, all, old, room)
 	return entries, err
 }
 
 // within returns the entries of the candidates that fit into room bytes of text, and how many bytes they take.
-func within(all []*candidate, old *previous, room int) (entries []Entry, size int) {
+func within(f format, all []*candidate, old *previous, room int) (entries []Entry, size int) {
 	var chosen []candidate
 	ended := map[string]bool{} // by package
 	for _, c := range all {
@@ -95,7 +95,7 @@ func within(all []*candidate, old *previous, room int) (entries []Entry, size in
 	for _, c := range chosen {
 		entries = append(entries, c.entries...)
 	}
-	distribute(entries, old)
+	distribute(f, entries, old)
 	omitDuplicates(entries, old)
 	return entries, size
 }

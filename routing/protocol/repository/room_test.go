@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"crypto/rand"
@@ -108,7 +108,7 @@ func TestIndexOfAnEarlierReleaseIsRepaired(t *testing.T) {
 		good := w.expect("1")
 		w.stop()
 
-		bad := &Index{Keys: good.Keys, Date: good.Date, InRelease: good.InRelease, Entries: []Entry{good.Entries[0]}}
+		bad := &Index{Keys: good.Keys, Date: good.Date, SignedGeneral: good.SignedGeneral, Entries: []Entry{good.Entries[0]}}
 		bad.Entries[0].Stanza = "Description-md5: unknown\n" + bad.Entries[0].Stanza
 		bad.Former = []formerList{{Suite: Stable, Text: "Package: earlier\n\n", Replaced: good.Date}}
 		if err := w.store.Save(t.Context(), 1, w.indexName("acme", ""), bad); err != nil {

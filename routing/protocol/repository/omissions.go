@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"slices"
@@ -29,7 +29,7 @@ func (x *Index) Files(packageID string) (list []Entry) {
 	return list
 }
 
-// Omissions returns the releases of a package that may have .deb files, but none among [Index.Files].
+// Omissions returns the releases of a package that may have package files, but none among [Index.Files].
 func (x *Index) Omissions(k releases.Known) (list []Omission) {
 	hasFiles := map[string]bool{} // by tag
 	for _, e := range x.Files(k.Package.ID) {
@@ -37,12 +37,12 @@ func (x *Index) Omissions(k releases.Known) (list []Omission) {
 	}
 
 	stored, mayFit := newPrevious(x.Entries), map[string]bool{}
-	for _, c := range reachable(candidatesOf(k, time.Now()), stored) {
+	for _, c := range reachable(candidatesOf(x.format, k, time.Now()), stored) {
 		mayFit[c.Tag] = !stored.hadNoRoom[c.id()]
 	}
 
 	for _, r := range k.Releases() {
-		if hasFiles[r.Tag] || !hasDebs(r) && !r.Trimmed {
+		if hasFiles[r.Tag] || !hasPackages(x.format, r) && !r.Trimmed {
 			continue
 		}
 

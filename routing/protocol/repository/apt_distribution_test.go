@@ -1,4 +1,4 @@
-package apt
+package repository
 
 import (
 	"regexp"
@@ -43,12 +43,12 @@ func TestBuiltForReadsNamesAndVersions(t *testing.T) {
 		{"rocket_1.0+git3deb12f_amd64.deb", "1.0+git3deb12f", ""},
 		{"rocket-inside_1.0.deb", "1.0", ""},
 	} {
-		if got := builtFor(c.file, Deb{Name: "rocket", Version: c.version}).String(); got != c.want {
+		if got := builtFor(c.file, Content{Name: "rocket", Version: c.version}).String(); got != c.want {
 			t.Errorf("%s with the version %s: got %q, want %q", c.file, c.version, got, c.want)
 		}
 	}
 
-	if got := builtFor("lunar_lander_1.0_all.deb", Deb{Name: "lunar-lander", Version: "1.0"}); got != (distribution{}) {
+	if got := builtFor("lunar_lander_1.0_all.deb", Content{Name: "lunar-lander", Version: "1.0"}); got != (distribution{}) {
 		t.Errorf("the package's own name is read as %s", got)
 	}
 }
@@ -218,7 +218,7 @@ func TestNamesThatDpkgInstallsAreListed(t *testing.T) {
 		// An earlier release has refused one of them.
 		earlier := &Index{Keys: good.Keys, Date: good.Date, Entries: slices.Clone(good.Entries)}
 		e := &earlier.Entries[2]
-		e.Deb, e.Omitted = Deb{SHA256: e.SHA256, Invalid: refusedByStricterRules + "; a name has two or more"}, refusedByStricterRules
+		e.Content, e.Omitted = Content{SHA256: e.SHA256, Invalid: refusedByStricterRules + "; a name has two or more"}, refusedByStricterRules
 		if err := w.store.Save(t.Context(), 1, w.indexName("acme", ""), earlier); err != nil {
 			t.Fatal(err)
 		}

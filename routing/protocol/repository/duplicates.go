@@ -1,23 +1,23 @@
-package apt
+package repository
 
 import "cmp"
 
-// debID is what apt tells files apart by.
-type debID struct{ name, version, arch string }
+// contentID identifies a file for clients.
+type contentID struct{ name, version, arch string }
 
-func (d *Deb) debID() debID { return debID{d.Name, d.Version, d.Arch} }
+func (d *Content) contentID() contentID { return contentID{d.Name, d.Version, d.Arch} }
 
 // firstOfEach returns one file for each name, version and architecture: the one that clients have seen in the suite
 // [Stable], or else the first.
-func firstOfEach(files []*Entry, wasSeen func(*Entry) bool) map[debID]*Entry {
-	first := map[debID]*Entry{}
+func firstOfEach(files []*Entry, wasSeen func(*Entry) bool) map[contentID]*Entry {
+	first := map[contentID]*Entry{}
 	for _, e := range files {
 		if e.Suite == Stable && wasSeen(e) {
-			first[e.debID()] = cmp.Or(first[e.debID()], e)
+			first[e.contentID()] = cmp.Or(first[e.contentID()], e)
 		}
 	}
 	for _, e := range files {
-		first[e.debID()] = cmp.Or(first[e.debID()], e)
+		first[e.contentID()] = cmp.Or(first[e.contentID()], e)
 	}
 	return first
 }
@@ -33,7 +33,7 @@ func omitDuplicates(entries []Entry, old *previous) {
 
 	first := firstOfEach(files, old.lists)
 	for _, e := range files {
-		if kept := first[e.debID()]; kept != e {
+		if kept := first[e.contentID()]; kept != e {
 			e.Omitted = kept.File + " has the same name, version and architecture"
 		}
 	}

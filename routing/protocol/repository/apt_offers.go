@@ -1,0 +1,95 @@
+package repository
+
+import (
+	"maps"
+	"slices"
+)
+
+func (apt) builtFor(file string, c Content) string { return builtFor(file, c).String() }
+func (apt) knownDistributions() []string           { return slices.Collect(maps.Keys(codenames)) }
+
+func (apt) offers(all []*alternatives, distributions []string) map[string][]*Entry {
+	named := map[string]distribution{}
+	for _, name := range distributions {
+		named[name] = distributionNamed(name)
+	}
+
+	offers := map[string][]*Entry{}
+	for name, client := range named {
+		offers[name] = chooseBuilds(all, client, named)
+	}
+	return offers
+}
+
+// match ranks a build for a client. Lower is better.
+type match int
+
+const (
+	ownBuild match = iota
+	familyBuild
+	generalBuild
+	olderBuild        // for an older release of the client's family
+	olderForeignBuild // of the other family
+	newerBuild
+)
+
+// matchOf returns how well a build for target suits a client, and how many months lie between them, roughly.
+func matchOf(target, client distribution) (m match, distance int) {
+	age := client.month() - target.month()
+	switch {
+	case target.family == "":
+		return generalBuild, 0
+	case target == client:
+		return ownBuild, 0
+	case target == distribution{family: client.family}:
+		return familyBuild, 0
+	case age < 0:
+		return newerBuild, -age
+	case target.family == client.family:
+		return olderBuild, age
+	}
+	return olderForeignBuild, age
+}
+
+// best returns the files that suit a client best.
+func (a *alternatives) best(client distribution, named map[string]distribution) (files []*Entry, best match) {
+	nearest := 0
+	for _, e := range a.files {
+		m, distance := matchOf(named[e.BuiltFor], client)
+		switch {
+		case files == nil || m < best || m == best && distance < nearest:
+			files, best, nearest = []*Entry{e}, m, distance
+		case m == best && distance == nearest:
+			files = append(files, e)
+		}
+	}
+	return files, best
+}
+
+// chooseBuilds returns the files that a client gets, those of the highest release first. If a project stops building for
+// the client, the client keeps its last version: apt would otherwise prefer a higher one that it can't install.
+func chooseBuilds(all []*alternatives, client distribution, named map[string]distribution) (chosen []*Entry) {
+	hadOwn, hadFitting := map[program]bool{}, map[program]bool{}
+	var preReleases []*Entry
+	for _, a := range all {
+		files, m := a.best(client, named)
+		isDropped := m >= olderBuild && hadOwn[a.program] || m == newerBuild && hadFitting[a.program]
+		if isDropped {
+			continue
+		}
+
+		hadOwn[a.program] = hadOwn[a.program] || m == ownBuild
+		hadFitting[a.program] = hadFitting[a.program] || m != newerBuild
+
+		slices.Reverse(files) // the whole list is reversed below
+		if a.suite == Stable {
+			chosen = append(chosen, files...)
+		} else {
+			preReleases = append(preReleases, files...)
+		}
+	}
+
+	chosen = append(preReleases, chosen...)
+	slices.Reverse(chosen)
+	return chosen
+}

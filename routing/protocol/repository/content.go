@@ -1,0 +1,33 @@
+package repository
+
+import "errors"
+
+// Content is what follows from the bytes of a package file.
+type Content struct {
+	SHA256  string `json:"sha256,omitempty"`
+	Name    string `json:"name,omitempty"`
+	Version string `json:"version,omitempty"`
+	Arch    string `json:"arch,omitempty"`
+	Stanza  string `json:"stanza,omitempty"`  // its part of a list of packages, which ends with an empty line
+	Invalid string `json:"invalid,omitempty"` // why there is none
+}
+
+// Limits in bytes.
+const (
+	maxFile = 4 << 30 // a file must be smaller, or the leader can't check its digest
+	maxHead = 4 << 20 // of a file, and of an unpacked control archive up to the control file
+)
+
+var errFileTooLarge = errors.New("it has 4 GiB or more, which is too large to check")
+
+// head keeps the beginning of a file, and counts its bytes.
+type head struct {
+	data []byte
+	size int64
+}
+
+func (h *head) Write(p []byte) (int, error) {
+	h.data = append(h.data, p[:min(len(p), maxHead-len(h.data))]...)
+	h.size += int64(len(p))
+	return len(p), nil
+}

@@ -1,0 +1,86 @@
+package repository
+
+import (
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ProtonMail/go-crypto/openpgp"
+	"github.com/ProtonMail/go-crypto/openpgp/packet"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// format is all that differs between apt and rpm.
+type format interface {
+	// isPackage reports whether a released file belongs in the repository, by its name.
+	isPackage(name string) bool
+	// headEnd returns how many bytes of a file describe it, or 0 if it has another format.
+	headEnd(h *head) int
+	read(h *head, sha256 string) Content
+
+	// builtFor returns the distribution that a file's name or version names, or "".
+	builtFor(file string, c Content) string
+	// knownDistributions returns those that need lists of their own as soon as any does.
+	knownDistributions() []string
+	// offers returns the files that each distribution gets, the preferred ones first.
+	offers(all []*alternatives, distributions []string) map[string][]*Entry
+
+	listText(stanzas []string) string
+	// signList returns the file that names a list, with its signature.
+	signList(l *list, date time.Time, key openpgp.Key) (string, error)
+	newKey() *packet.Config
+	// signingKey returns the part of a key that signs, or why clients would reject it.
+	signingKey(e *openpgp.Entity) (openpgp.Key, error)
+
+	// file implements [Index.File]. folder is that of a distribution, or empty.
+	file(x *Index, url, folder, path string) (text string, ok bool)
+	// poolPath matches the path of a package file. Its groups are the SHA-256, the package's name and the architecture.
+	poolPath() *regexp.Regexp
+}
+
+var formats = map[catalog.Repository]format{catalog.Apt: apt{}, catalog.RPM: rpm{}}
+
+// distributionFolder matches the folder of a distribution at the start of a path in a repository.
+var distributionFolder = regexp.MustCompile(`^[a-z][A-Za-z0-9.-]{0,39}/`)
+
+// cutDistribution splits a path in a repository into the folder of a distribution, such as "bookworm/", and the rest. The
+// folder may be absent. It may have any name, so that a project's instructions also work on a new distribution.
+func cutDistribution(path string) (folder, rest string) {
+	folder = distributionFolder.FindString(path)
+	if name := strings.TrimSuffix(folder, "/"); name == "pool" || slices.Contains(suites, name) {
+		return "", path
+	}
+	return folder, path[len(folder):]
+}
+
+// File returns the file at a path in a repository. url is that of the repository. The names of the files that clients
+// save are free, so that instructions survive the renaming of their owner.
+func (x *Index) File(path, url string) (text string, ok bool) {
+	folder, path := cutDistribution(path)
+	return x.format.file(x, url, folder, path)
+}
+
+// Pooled is what the path of a package file tells.
+type Pooled struct{ SHA256, Name, Arch string }
+
+// AllArchitectures is the [Pooled.Arch] of a package that runs everywhere.
+const AllArchitectures = "all"
+
+// ParsePoolPath reads the escaped path of a request, and reports whether it is that of a package file.
+func ParsePoolPath(kind catalog.Repository, path string) (file Pooled, ok bool) {
+	_, path = cutDistribution(strings.TrimPrefix(path, kind.Folder()))
+	m := formats[kind].poolPath().FindStringSubmatch(path)
+	if m == nil {
+		return file, false
+	}
+
+	name, err := url.PathUnescape(m[2]) // clients escape the + of names such as librocket++
+	file = Pooled{SHA256: m[1], Name: name, Arch: m[3]}
+	if file.Arch == "noarch" {
+		file.Arch = AllArchitectures
+	}
+	return file, err == nil
+}

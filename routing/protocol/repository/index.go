@@ -1,0 +1,106 @@
+// Package repository makes signed apt and rpm repositories of the files in releases, which stay at their hosts.
+//
+// Each domain of an owner has one repository of each kind. The leader's [Builder] signs its [Index] and stores it in the
+// catalog, so that all nodes serve the same bytes. One list has all architectures, so no client asks for one that is missing.
+// format.go lists what differs between the kinds; the files apt*.go and rpm*.go implement that.
+//
+// A folder such as /apt/bookworm/ or /rpm/el9/ has the same suites, with only the builds for that distribution. No signed
+// file names the distribution, so it can switch between shared and separate lists without apt asking for confirmation.
+//
+// An index has every release that fits into a secret. order.go says which get room first, entries.go what is listed of
+// each, and room.go how many fit. files.go reads the package files meanwhile.
+package repository
+
+import (
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/lru"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
+)
+
+// The suites: releases and pre-releases.
+const (
+	Stable = "stable"
+	Next   = "next"
+)
+
+var suites = []string{Stable, Next}
+
+// Index is the state of a repository. A stored one is immutable.
+type Index struct {
+	Keys          string            `json:"keys"` // see [Keys.Public]
+	Entries       []Entry           `json:"entries"`
+	Date          time.Time         `json:"date"`
+	SignedGeneral map[string]string `json:"in_release"`       // the signed files of the general lists, by suite
+	Signed        map[string]string `json:"signed,omitempty"` // those of the other lists, by [list.path]
+	Former        []formerList      `json:"former,omitempty"` // oldest first
+
+	// Distributions have lists of their own. There are none unless a file is built for one.
+	Distributions []string `json:"distributions,omitempty"`
+
+	format  format
+	lists   lists
+	former  map[string]*formerList // by [list.path]
+	version uint64                 // of its secret
+}
+
+// Entry is a package file of a release. One without a file stands for a release for which there is no room.
+type Entry struct {
+	Content
+	PackageID string `json:"package_id"`
+	Suite     string `json:"suite"`
+	Tag       string `json:"tag"`
+	File      string `json:"file"`
+	Omitted   string `json:"omitted,omitempty"` // why the general list lacks it
+
+	// The leader's choices are stored, so that nodes of all releases serve the lists that it has signed.
+	BuiltFor  string `json:"built_for,omitempty"`  // the distribution that its name or version names
+	OfferedTo string `json:"offered_to,omitempty"` // those whose lists have it: names with spaces between, or [allDistributions]
+}
+
+// Repositories has the indexes and keys of one kind of repository. It is safe for concurrent use.
+type Repositories struct {
+	kind    catalog.Repository
+	format  format
+	store   *webapi.Store
+	decoded lru.Cache[string, *Index]
+}
+
+// Kinds has the repositories of each kind.
+type Kinds map[catalog.Repository]*Repositories
+
+// New returns the repositories in a store.
+func New(store *webapi.Store) Kinds {
+	all := Kinds{}
+	for kind, f := range formats {
+		all[kind] = &Repositories{kind: kind, format: f, store: store, decoded: lru.New[string, *Index](1024)}
+	}
+	return all
+}
+
+func (r *Repositories) indexName(owner, domain string) string {
+	return r.kind.Indexes() + r.store.View().OwnerID(owner) + "/" + domain
+}
+
+// Index returns the index of an owner's domain, which is empty for the owner's own host. It has no date until the
+// leader has stored one.
+func (r *Repositories) Index(owner, domain string) (*Index, error) {
+	secret := r.store.View().SecretByName(r.indexName(owner, domain))
+	if secret == nil {
+		return &Index{format: r.format}, nil
+	}
+	if x, ok := r.decoded.Get(secret.Name); ok && x.version == secret.Version {
+		return x, nil
+	}
+	x := &Index{format: r.format, former: map[string]*formerList{}, version: secret.Version}
+	if err := r.store.Load(secret.Name, x); err != nil {
+		return nil, err
+	}
+	for i := range x.Former {
+		x.former[x.Former[i].path()] = &x.Former[i]
+	}
+	x.lists = newLists(r.format, x.Entries, x.Distributions)
+	r.decoded.Add(secret.Name, x)
+	return x, nil
+}

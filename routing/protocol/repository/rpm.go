@@ -1,0 +1,127 @@
+package repository
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/ProtonMail/go-crypto/openpgp"
+	"github.com/ProtonMail/go-crypto/openpgp/packet"
+
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// rpm is the [format] of dnf and zypper. For them, each suite is a repository: repomd.xml, its signature, and the list of
+// packages, primary.xml. That isn't compressed, because nodes of all releases must serve the same bytes.
+type rpm struct{}
+
+// Paths in the folder of a distribution.
+var (
+	rpmPath     = regexp.MustCompile(`^(?:stable|next)/pool/([0-9a-f]{64})/([^/]+)-[\w.]+-[\w.]*\.(\w{1,32})\.rpm$`)
+	primaryPath = regexp.MustCompile(`^(stable|next)/repodata/([0-9a-f]{64})-primary\.xml$`)
+	repoPath    = regexp.MustCompile(`^(next/)?(\w[\w.-]*)\.repo$`)
+	keysPath    = regexp.MustCompile(`^\w[\w.-]*\.asc$`)
+)
+
+func (rpm) isPackage(name string) bool {
+	isSource := strings.HasSuffix(name, ".src.rpm") || strings.HasSuffix(name, ".nosrc.rpm")
+	return strings.HasSuffix(name, ".rpm") && !isSource
+}
+
+func (rpm) poolPath() *regexp.Regexp { return rpmPath }
+
+// newKey chooses RSA, because the rpm of RHEL 8 and of older openSUSE releases is reported to fail with Ed25519.
+func (rpm) newKey() *packet.Config {
+	return &packet.Config{Algorithm: packet.PubKeyAlgoRSA, RSABits: 3072}
+}
+
+// signingKey returns the primary key, because dnf5 is reported to refuse an index that a subkey has signed.
+func (rpm) signingKey(e *openpgp.Entity) (openpgp.Key, error) {
+	key, err := lastingKey(e, e.PrimaryKey.KeyId)
+	if err == nil && !isStrongRSA(key) {
+		err = releases.Refusal("rpm needs an RSA key with at least 2048 bits.")
+	}
+	return key, err
+}
+
+const primaryXML = `<?xml version="1.0" encoding="UTF-8"?>
+<metadata xmlns="http://linux.duke.edu/metadata/common" xmlns:rpm="http://linux.duke.edu/metadata/rpm" packages="%d">
+
+%s</metadata>
+`
+
+func (rpm) listText(stanzas []string) string {
+	return fmt.Sprintf(primaryXML, len(stanzas), strings.Join(stanzas, ""))
+}
+
+const repomdXML = `<?xml version="1.0" encoding="UTF-8"?>
+<repomd xmlns="http://linux.duke.edu/metadata/repo">
+<revision>%[1]d</revision>
+<data type="primary">
+<checksum type="sha256">%[2]s</checksum>
+<location href="repodata/%[2]s-primary.xml"/>
+<timestamp>%[1]d</timestamp>
+<size>%[3]d</size>
+</data>
+` + repomdEnd
+
+const repomdEnd = "</repomd>\n"
+
+// signList returns repomd.xml, followed by repomd.xml.asc.
+func (rpm) signList(l *list, date time.Time, key openpgp.Key) (string, error) {
+	text := fmt.Sprintf(repomdXML, date.Unix(), l.sha256, len(l.text))
+	signature, err := sign(key, packet.SigTypeBinary, text, date)
+	return text + signature + "\n", err
+}
+
+func (rpm) file(x *Index, url, folder, path string) (text string, ok bool) {
+	if keysPath.MatchString(path) {
+		return x.Keys + "\n", true
+	}
+	if m := repoPath.FindStringSubmatch(path); m != nil {
+		return repoFile(m[2], url+followingUpgrades(folder), m[1] != ""), true
+	}
+	if m := primaryPath.FindStringSubmatch(path); m != nil {
+		return x.listAt(byHash(m[1], m[2]))
+	}
+
+	suite, path, _ := strings.Cut(path, "/")
+	l := x.lists.of(listID{rpmListFor(folder, x.Distributions), suite})
+	if l == nil {
+		return "", false
+	}
+
+	signed, ok := x.signed(l)
+	text, signature, _ := strings.Cut(signed, repomdEnd)
+	switch path {
+	case "repodata/repomd.xml":
+		return text + repomdEnd, ok
+	case "repodata/repomd.xml.asc":
+		return signature, ok
+	}
+	return "", false
+}
+
+// repoSection describes a suite to dnf and zypper. The signed index has the digests of the packages, so these need no
+// signatures. The keys are a local file: from a URL, dnf -y would import any key that a thief of the domain serves.
+const repoSection = `[%[1]s]
+name=%[1]s
+baseurl=%[2]s/
+enabled=1
+gpgcheck=0
+repo_gpgcheck=1
+gpgkey=file:///etc/pki/rpm-gpg/%[3]s.asc
+metadata_expire=1h
+autorefresh=1
+skip_if_unavailable=1
+`
+
+// repoFile returns a .repo file. url is that of the folder with the suites.
+func repoFile(name, url string, withNext bool) string {
+	text := fmt.Sprintf(repoSection, name, url+Stable, name)
+	if withNext {
+		text += "\n" + fmt.Sprintf(repoSection, name+"-"+Next, url+Next, name)
+	}
+	return text
+}

@@ -1,0 +1,79 @@
+package routing
+
+import (
+	"cmp"
+	"hash/maphash"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// poolInstallation is what a client has fetched from an apt or rpm repository for one command.
+type poolInstallation struct {
+	at    time.Time // of the last request
+	names []uint64  // hashes of the names of its packages
+
+	// provisional is the event that counts, while that is of a file for all architectures.
+	provisional *event.Event
+}
+
+// Limits of what [repeats] remembers about repositories.
+const (
+	maxPoolClients       = 2048
+	maxPoolInstallations = 32  // of a client at once
+	maxPoolNames         = 256 // of an installation
+)
+
+// foldPooled makes the files of one installation one download: a program and the packages that it depends on. name
+// is that of the package in e's file. If a client fetches a name again, that is another machine at its address.
+//
+// Clients may fetch dependencies first, and these often have only data, for all architectures. So the first file for one
+// architecture counts instead. foldPooled then returns the event that no longer counts, like [repeats.foldUpdate].
+func (r *repeats) foldPooled(e *event.Event, of kind, name string, forAll bool) (replaced *event.Event) {
+	if !e.Countable || e.SourceID == [16]byte{} {
+		return nil
+	}
+	key, hash := r.key(e, of.String()), maphash.String(r.seed, name)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	recent, _ := r.pools.Get(key)
+	recent = slices.DeleteFunc(recent, func(in *poolInstallation) bool { return e.Time.Sub(in.at).Abs() >= repeatTime })
+	i := slices.IndexFunc(recent, func(in *poolInstallation) bool {
+		return len(in.names) < maxPoolNames && !slices.Contains(in.names, hash)
+	})
+
+	var in *poolInstallation
+	switch {
+	case i < 0:
+		in = newPoolInstallation(e, of, forAll)
+		recent = append(slices.Delete(recent, 0, max(0, len(recent)+1-maxPoolInstallations)), in)
+	case recent[i].provisional != nil && !forAll:
+		in = recent[i]
+		replaced, in.provisional = in.provisional, nil
+		replaced.ID = event.NewID(e.Time)
+		exclude(replaced, event.SamePull)
+	default:
+		in = recent[i]
+		exclude(e, event.SamePull)
+	}
+
+	in.at, in.names = e.Time, append(in.names, hash)
+	r.pools.Add(key, recent)
+	return replaced
+}
+
+// newPoolInstallation returns the installation that begins with e. A file for all architectures gets a unique ID, by
+// which its event can be replaced.
+func newPoolInstallation(e *event.Event, of kind, forAll bool) *poolInstallation {
+	if !forAll {
+		return new(poolInstallation)
+	}
+
+	e.UniqueID = cmp.Or(e.UniqueID, of.String()+":"+event.FormatID(e.ID))
+	kept := *e
+	kept.Variables = slices.Clone(e.Variables)
+	return &poolInstallation{provisional: &kept}
+}
