@@ -99,6 +99,9 @@ func storeRelease(t *testing.T, commit string) {
 	noError(t, os.WriteFile(filepath.Join("testdata/releases", commit+".txt"), []byte(list), 0o600))
 }
 
+// neverStored has the string types whose values are in no command or snapshot.
+var neverStored = []string{"Code", "Repository"}
+
 // fieldsAndValues returns the newest format, then the encoded fields and the values of string types
 // that source files define, sorted.
 func fieldsAndValues(t *testing.T, sources map[string][]byte) []string {
@@ -137,7 +140,7 @@ func fieldsAndValues(t *testing.T, sources map[string][]byte) []string {
 				if n.Names[0].Name == "Format" {
 					format = value.Value
 				}
-				if of, ok := n.Type.(*ast.Ident); ok && of.IsExported() && of.Name != "Code" && value.Kind == token.STRING {
+				if of, ok := n.Type.(*ast.Ident); ok && of.IsExported() && !slices.Contains(neverStored, of.Name) && value.Kind == token.STRING {
 					list = append(list, fmt.Sprintf("%s = %s", of.Name, value.Value))
 				}
 			}

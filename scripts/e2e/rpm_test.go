@@ -99,11 +99,14 @@ packages:
 	}
 
 	// The cluster is restored, and the spare key replaces the signing key. Clients keep their files.
-	leader.Run("backup", dir+"/backup", "--no-passphrase", "--catalog-only")
+	if err := os.WriteFile(dir+"/passphrase", []byte("correct horse battery staple\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	leader.Run("backup", dir+"/backup", "--passphrase-file", dir+"/passphrase", "--catalog-only")
 	n.Stop()
 	leader.Stop()
 	restored := &harness.Node{Dir: t.TempDir()}
-	if out, err := restored.Try("restore", dir+"/backup"); err != nil {
+	if out, err := restored.Try("restore", dir+"/backup", "--passphrase-file", dir+"/passphrase"); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	n = harness.StartNodeWith(t, harness.NodeOptions{Dir: restored.Dir})

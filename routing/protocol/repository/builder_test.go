@@ -234,7 +234,7 @@ func (w *world) fileWith(name, control string) releases.File {
 
 // packages returns the general list of a suite.
 func (x *Index) packages(suite string) string {
-	return newLists(x.format, x.Entries, nil).of(listID{suite: suite}).text
+	return newLists(apt{}, x.Entries, nil).of(listID{suite: suite}).text
 }
 
 func (w *world) release(version string, files ...releases.File) {
