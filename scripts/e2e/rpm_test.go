@@ -24,8 +24,8 @@ func TestDnfAndZypperInstallAndUpgrade(t *testing.T) {
 	for _, client := range []string{"dnf", "zypper"} {
 		for _, builder := range []string{"rpmbuild", "nfpm"} {
 			t.Run(client+" with "+builder, func(t *testing.T) {
-				if builder == "nfpm" {
-					harness.Long(t, "needs nfpm, which takes minutes to build")
+				if client != "dnf" || builder != "rpmbuild" {
+					harness.Long(t, "repeats a test with other tools")
 				}
 				harness.Needs(t, client, builder, "rpm", "curl")
 				installAndUpgradeRPMs(t, client, builder)

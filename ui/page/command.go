@@ -272,7 +272,8 @@ func (g Gateway) RPM(p *catalog.Package, name string, byDistribution bool) []Com
 	file, url := p.Owner+".repo", g.URLScheme()+"://"+g.Host(p)+"/rpm/"
 	first, forDnf, forZypper := "", url, url
 	if byDistribution {
-		first, forDnf, forZypper = "family=$(rpm -E %dist | tr -d . | sed 's/[0-9].*//')\n", url+"$family/", url+"suse/"
+		first = `dist=$(rpm -E '%{?dist}' | cut -d. -f2 | sed -E 's/^(el|fc).*/\1/')` + "\n"
+		forDnf, forZypper = url+"${dist:-other}/", url+"suse/"
 	}
 
 	keys := "/etc/pki/rpm-gpg/" + p.Owner + ".asc" // as the .repo file names it

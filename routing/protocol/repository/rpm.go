@@ -33,7 +33,14 @@ func (rpm) poolPath() *regexp.Regexp { return rpmPath }
 
 // newKey chooses RSA, because the rpm of RHEL 8 and of older openSUSE releases is reported to fail with Ed25519.
 func (rpm) newKey() *packet.Config {
-	return &packet.Config{Algorithm: packet.PubKeyAlgoRSA, RSABits: 3072}
+	return &packet.Config{
+		Algorithm: packet.PubKeyAlgoRSA,
+		RSABits:   3072,
+
+		// Older releases of rpm refuse a key in which these fields are marked as critical. GnuPG doesn't mark them either.
+		InsecureGenerateNonCriticalKeyFlags:              true,
+		InsecureGenerateNonCriticalSignatureCreationTime: true,
+	}
 }
 
 // signingKey returns the primary key, because dnf5 is reported to refuse an index that a subkey has signed.

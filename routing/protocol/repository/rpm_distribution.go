@@ -16,16 +16,20 @@ var rpmFamilies = map[string]string{
 
 	"fc": "fc", "fedora": "fc",
 
-	"amzn": "amzn", "amazon": "amzn", "amazonlinux": "amzn",
+	"amzn": "amzn", "al": "amzn", "amazon": "amzn", "amazonlinux": "amzn",
 
-	"suse": "suse", "opensuse": "suse", "sle": "suse", "sles": "suse", "leap": "suse", "lp": "suse", "tumbleweed": "suse",
+	"suse": "suse", "opensuse": "suse", "sle": "suse", "sles": "suse", "leap": "suse", "lp": "suse",
 
 	"mga": "mga", "mageia": "mga",
 	"azl": "azl", "azurelinux": "azl",
+	"oe": "oe", "openeuler": "oe",
 }
 
+// tumbleweed is the release of the family suse that has dates instead of numbers.
+const tumbleweed = "tumbleweed"
+
 // needsNumber has the words that name a family only with a number.
-var needsNumber = []string{"el", "fc", "ol", "lp", "stream", "amazon"}
+var needsNumber = []string{"el", "fc", "ol", "al", "oe", "lp", "stream", "amazon"}
 
 var (
 	rpmWords    = regexp.MustCompile(`[a-z0-9]+|` + versionMark)
@@ -35,6 +39,10 @@ var (
 // parseRPMDistribution returns the distribution that a text in lower case names, or "".
 func parseRPMDistribution(text string) (wholeFamily string) {
 	words := append(rpmWords.FindAllString(text, -1), "")
+	if slices.Contains(words, tumbleweed) {
+		return tumbleweed
+	}
+
 	for i, word := range words {
 		m := namedNumber.FindStringSubmatch(word)
 		if m == nil || rpmFamilies[m[1]] == "" {
@@ -45,12 +53,9 @@ func parseRPMDistribution(text string) (wholeFamily string) {
 		if next := namedNumber.FindStringSubmatch(words[i+1]); next != nil && next[1] == "" { // as in fedora-42
 			number = cmp.Or(number, next[2])
 		}
-		if family == "suse" { // lp156 is Leap 15.6
-			number = number[:min(len(number), 2)]
-		}
 
 		if number != "" {
-			return family + number
+			return majorRelease(family, number)
 		}
 		if !slices.Contains(needsNumber, word) {
 			wholeFamily = family
@@ -59,7 +64,25 @@ func parseRPMDistribution(text string) (wholeFamily string) {
 	return wholeFamily
 }
 
-func familyOf(distribution string) string { return strings.TrimRight(distribution, "0123456789") }
+// majorRelease returns the distribution for a number that may include the minor release.
+func majorRelease(family, number string) string {
+	switch {
+	case family == "suse" && len(number) == len("20261231"):
+		return tumbleweed
+	case family == "suse" && len(number) > 2: // lp156 is Leap 15.6
+		return family + number[:2]
+	case family == "el" && number >= "60": // rhel93 is RHEL 9.3
+		return family + number[:1]
+	}
+	return family + number
+}
+
+func familyOf(distribution string) string {
+	if distribution == tumbleweed {
+		return "suse"
+	}
+	return strings.TrimRight(distribution, "0123456789")
+}
 
 func (rpm) builtFor(file string, c Content) string {
 	// The project's own name and numbers say nothing about it: fedora-tools-42-1.noarch.rpm.
@@ -73,25 +96,29 @@ func (rpm) builtFor(file string, c Content) string {
 
 func (rpm) knownDistributions() []string { return nil }
 
-// offers gives a distribution its own builds, those for its family, and those that name none.
 func (rpm) offers(all []*alternatives, distributions []string) map[string][]*Entry {
-	var files []*Entry // of the highest release first
-	for _, a := range slices.Backward(all) {
-		files = append(files, a.files...)
-	}
-
 	offers := map[string][]*Entry{}
 	for _, name := range distributions {
-		suitable := []string{name, familyOf(name), ""}
-		rank := func(e *Entry) int { return slices.Index(suitable, e.BuiltFor) }
+		for _, a := range slices.Backward(all) { // the highest release first
+			offers[name] = append(offers[name], a.rpmsFor(name)...)
+		}
 
-		offers[name] = slices.DeleteFunc(slices.Clone(files), func(e *Entry) bool { return rank(e) < 0 })
-		slices.SortStableFunc(offers[name], func(a, b *Entry) int {
-			stableFirst := cmp.Compare(b.Suite, a.Suite)
-			return cmp.Or(stableFirst, cmp.Compare(rank(a), rank(b)))
-		})
+		stableFirst := func(a, b *Entry) int { return cmp.Compare(b.Suite, a.Suite) }
+		slices.SortStableFunc(offers[name], stableFirst)
 	}
 	return offers
+}
+
+// rpmsFor returns the builds for a distribution, or else those for its family, or else those that name none. If it got them
+// all, a client would prefer the release 1.static to 1.el9.
+func (a *alternatives) rpmsFor(distribution string) []*Entry {
+	for _, target := range []string{distribution, familyOf(distribution), ""} {
+		files := slices.DeleteFunc(slices.Clone(a.files), func(e *Entry) bool { return e.BuiltFor != target })
+		if len(files) > 0 {
+			return files
+		}
+	}
+	return nil
 }
 
 // clientFolder matches the family and the major release in a folder such as el9.4/, el7Server/ or fcrawhide/.
@@ -101,7 +128,7 @@ var clientFolder = regexp.MustCompile(`^([a-z]+?)(?:-?([0-9]+)|rawhide|latest|/)
 func rpmListFor(folder string, distributions []string) string {
 	if m := clientFolder.FindStringSubmatch(folder); m != nil {
 		family := rpmFamilies[m[1]]
-		for _, name := range []string{family + m[2], family} {
+		for _, name := range []string{majorRelease(family, m[2]), m[1], family} {
 			if slices.Contains(distributions, name) {
 				return name
 			}

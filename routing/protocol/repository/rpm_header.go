@@ -172,7 +172,7 @@ func (h rpmHeader) files() (paths []string, err error) {
 	size := 0
 	for i, name := range names {
 		path := folders[indexes[i]] + name
-		isUsual := strings.HasPrefix(path, "/etc/") || strings.Contains(path, "bin/")
+		isUsual := strings.HasPrefix(path, "/etc/") || strings.Contains(path, "bin/") || strings.HasPrefix(path, "/usr/libexec/")
 		if len(names) <= fewFiles || isUsual || isRequired[path] {
 			paths, size = append(paths, path), size+len(path)
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/sassoftware/go-rpmutils"
@@ -79,6 +80,9 @@ var (
 	versionParts = regexp.MustCompile(`(?s)^(?:([0-9]+):)?(.*?)(?:-([^-]*))?$`)
 )
 
+// debianArchs are common mistakes, with which no client installs a package.
+var debianArchs = []string{"all", "amd64", "arm64"}
+
 func parseRPMVersion(text string) rpmVersion {
 	m := versionParts.FindStringSubmatch(text)
 	return rpmVersion{Epoch: cmp.Or(m[1], "0"), Version: m[2], Release: m[3]}
@@ -94,7 +98,7 @@ func (h rpmHeader) describe(sha256 string, size int64) (Content, error) {
 	switch {
 	case !rpmName.MatchString(s.Name):
 		return Content{}, fmt.Errorf("its name %.40q must begin with a letter or digit, and may also have +, -, . and _", s.Name)
-	case !rpmArch.MatchString(s.Arch):
+	case !rpmArch.MatchString(s.Arch) || slices.Contains(debianArchs, s.Arch):
 		return Content{}, fmt.Errorf("its architecture %.40q is invalid; write one such as x86_64 or noarch", s.Arch)
 	case s.Version.Version == "" || !rpmNumbers.MatchString(s.Version.Version+s.Version.Release):
 		return Content{}, fmt.Errorf("its version %.40q is invalid; write one such as 1.2.0, with the release 1", s.Version)

@@ -66,6 +66,7 @@ func TestHeadersDescribeOnlyTheirOwnFile(t *testing.T) {
 		{rpmWith(tags{rpmutils.NAME: "../x"}), "must begin with a letter"},
 		{rpmWith(tags{rpmutils.REQUIRENAME: "a"}), "is damaged"},
 		{rpmWith(tags{rpmutils.BASENAMES: "a", rpmutils.DIRINDEXES: []uint32{7}}), "is damaged"},
+		{rpmWith(tags{rpmutils.ARCH: "amd64"}), "such as x86_64"},
 		{rpmWith(nil)[:150], "is damaged"},
 		{rpmWith(tags{rpmutils.DESCRIPTION: strings.Repeat("x", maxHead)}), "larger than 4 MiB"},
 		{[]byte("<html>"), "not an rpm package"},
@@ -90,6 +91,9 @@ func TestRPMsNameTheirDistribution(t *testing.T) {
 		{"rocket.rpm", "1.0-lp156.2.1", "suse15"},
 		{"Rocket-1.0-Fedora-42-x86_64.rpm", "1.0-1", "fc42"},
 		{"rocket-1.0-opensuse-leap-15.6.rpm", "1.0-1", "suse15"},
+		{"rocket-rhel93-x86_64-1.0.rpm", "1.0-1", "el9"},
+		{"rocket.rpm", "1.0-1.el10", "el10"},
+		{"rocket-1.0-opensuse-tumbleweed.rpm", "1.0-1", "tumbleweed"},
 		{"rocket-fedora-1.0.rpm", "1.0-1", "fc"},
 	} {
 		if got := (rpm{}).builtFor(c.file, Content{Name: "rocket", Version: c.version}); got != c.want {
@@ -167,4 +171,12 @@ func TestADistributionGetsItsOwnRPMsAndGeneralOnes(t *testing.T) {
 			t.Errorf("apt's key for rpm: got %v", err)
 		}
 	})
+}
+
+func TestAnExactBuildHidesTheGeneralOne(t *testing.T) {
+	exact := &Entry{BuiltFor: "el9"}
+	a := alternatives{files: []*Entry{{}, exact, {BuiltFor: "el"}}}
+	if got := a.rpmsFor("el9"); !slices.Equal(got, []*Entry{exact}) {
+		t.Errorf("got %+v", got)
+	}
 }
