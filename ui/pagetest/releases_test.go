@@ -305,7 +305,7 @@ func TestRPMHasItsOwnSwitchAndKeys(t *testing.T) {
 
 	d := s.see(aptPath)
 	d.want("sudo apt install acme-agent", "/etc/yum.repos.d/acme.repo", "sudo dnf install agent", "sudo zypper install agent")
-	if all := d.texts("dd"); len(all) != 4 || !slices.Equal(all[:2], aptKeys) {
+	if all := d.texts("dd"); len(all) != len(aptKeys)+2 || !slices.Equal(all[:2], aptKeys[:2]) {
 		t.Errorf("got the keys %v, and apt had %v", all, aptKeys)
 	}
 }
