@@ -102,28 +102,36 @@ func (d directory) Get(_ context.Context, name string, w io.Writer) error {
 
 func (d directory) List(_ context.Context, prefix string) (map[string]Object, error) {
 	files := map[string]Object{}
-	folder := d.path(prefix[:strings.LastIndexByte(prefix, '/')+1])
-	err := filepath.WalkDir(folder, func(path string, e fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) { // deleted meanwhile
-			return nil
+	return files, d.listFolder(prefix[:strings.LastIndexByte(prefix, '/')+1], prefix, files)
+}
+
+// listFolder adds the files below a folder, which is empty or ends with a slash. It follows symbolic links, as reading and
+// writing do. Otherwise, intact files would count as lost.
+func (d directory) listFolder(folder, prefix string, files map[string]Object) error {
+	entries, err := os.ReadDir(d.path(folder))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+
+	for _, e := range entries {
+		name := folder + e.Name()
+		if !strings.HasPrefix(name, prefix) || strings.HasPrefix(e.Name(), unfinished) {
+			continue
 		}
-		if err != nil || e.IsDir() {
+
+		switch info, err := os.Stat(d.path(name)); {
+		case errors.Is(err, fs.ErrNotExist): // deleted meanwhile
+		case err != nil:
 			return err
-		}
-		name, err := filepath.Rel(string(d), path)
-		if err != nil {
-			return err
-		}
-		if name = filepath.ToSlash(name); !strings.HasPrefix(name, prefix) || strings.HasPrefix(e.Name(), unfinished) {
-			return nil
-		}
-		info, err := e.Info()
-		if err == nil {
+		case info.IsDir():
+			if err := d.listFolder(name+"/", prefix, files); err != nil {
+				return err
+			}
+		default:
 			files[name] = Object{info.Size(), info.ModTime()}
 		}
-		return err
-	})
-	return files, err
+	}
+	return nil
 }
 
 // unfinished begins the names of files that are being written to a directory.
@@ -131,7 +139,8 @@ const unfinished = ".new-"
 
 // removeUnfinished deletes the files that a crash has left before a time. No erasure or retention would reach their events.
 func (d directory) removeUnfinished(before time.Time) {
-	_ = filepath.WalkDir(string(d), func(path string, e fs.DirEntry, err error) error {
+	root := string(d) + string(filepath.Separator) // so that a link is followed
+	_ = filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && strings.HasPrefix(e.Name(), unfinished) {
 			info, err := e.Info()
 			if err == nil && info.ModTime().Before(before) {

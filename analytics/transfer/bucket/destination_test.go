@@ -158,3 +158,19 @@ func TestOpenChecksTheAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesBehindSymbolicLinksAreListed(t *testing.T) {
+	root, disk := filepath.Join(t.TempDir(), "archive"), t.TempDir()
+	err := errors.Join(
+		os.Symlink(t.TempDir(), root),
+		os.Symlink(disk, filepath.Join(root, "owner=acme")),
+		os.WriteFile(filepath.Join(disk, "a.parquet"), []byte("rows"), 0o600),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if files, err := directory(root).List(t.Context(), "owner="); err != nil || files["owner=acme/a.parquet"].Size != 4 {
+		t.Errorf("got %v, %v", files, err)
+	}
+}
