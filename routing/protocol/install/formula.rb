@@ -47,7 +47,7 @@ has_libraries = companions.any? && [found.to_s, *companions].any?(libraries)
 has_own_name = found.basename.to_s.downcase.delete_prefix(program.downcase).match?(endings)
 odie unknown if has_libraries && !has_own_name && !commands.value?(found)
 
-name_in_archive = found.basename.to_s.sub(Regexp.new(endings.source.delete_prefix("^")), "")
+name_in_archive = "-#{found.basename}".sub(/@BUILD@/, "").delete_prefix("-")
 commands[name_in_archive] ||= found if !has_own_name && name_in_archive.match?(/\A[a-z0-9][\w.+-]*\z/i)
 commands = commands.compact.except(program)
 

@@ -15,6 +15,7 @@ $unneeded = '@UNNEEDED@'
 $libraries = '@LIBRARIES@'
 $data = '@DATA@'
 $endings = '@ENDINGS@'
+$build = '@BUILD@'
 $record = '.install.inventory'
 
 $ErrorActionPreference = 'Stop'
@@ -135,7 +136,7 @@ try {
 
 	# A file with another name may be a helper of a program without a launcher.
 	$hasOwnName = ($found -replace '.*/' -replace "^$named") -match $endings
-	$nameInArchive = $found -replace '.*/' -replace $endings.TrimStart('^')
+	$nameInArchive = $found -replace '.*/' -replace $build
 	if ($hasLibraries -and -not $hasOwnName -and $nameInArchive -notin $listed) { Fail $unknown }
 
 	# The file of each command. Nobody has asked for the name in the archive, so it replaces only a copy of the earlier version.
@@ -144,7 +145,8 @@ try {
 		$path = FindNamed $command
 		if ($path) { $commands[$command] = $path } else { Write-Host "Warning: $file has no program $command." }
 	}
-	if (-not $hasOwnName -and $nameInArchive -notin $listed -and $nameInArchive -match '^[a-z0-9][a-z0-9._+-]*$') {
+	$isAnotherName = -not $hasOwnName -and $nameInArchive -ne $program -and "-$nameInArchive" -notmatch "^$build"
+	if ($isAnotherName -and $nameInArchive -notin $listed -and $nameInArchive -match '^[a-z0-9][a-z0-9._+-]*$') {
 		if (IsOtherProgram $nameInArchive) { Write-Host "Warning: $(Join-Path $dir $nameInArchive) is another program or version, so it is kept." }
 		else { $commands[$nameInArchive] = $found }
 	}

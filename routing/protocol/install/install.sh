@@ -17,6 +17,7 @@ unneeded='@UNNEEDED@'
 libraries='@LIBRARIES@'
 data='@DATA@'
 endings='@ENDINGS@'
+build='@BUILD@'
 record=.install.inventory
 
 say() { printf '%s\n' "$@"; }
@@ -142,8 +143,9 @@ list_further() {
 		if at=$(locate "$listed"); then say "$listed $at"; else say "Warning: $file has no program $listed." >&2; fi
 	done
 
-	own=$(say "${found##*/}" | LC_ALL=C sed -E "s/${endings#^}//")
+	own=$(say "${found##*/}" | LC_ALL=C sed -E "s/$build//")
 	if has_own_name || is_listed "$own" || ! matches "$own" '^[a-z0-9][a-z0-9._+-]*$'; then return; fi
+	if matches "$own$exe" "^$program\$" || matches "-$own" "^$build"; then return; fi # as for rocket-osx and linux-amd64
 
 	# Nobody has asked for this name, so it replaces only a copy of the earlier version.
 	if [ ! -e "$dir/$own$exe" ] || { [ -f "$target" ] && [ "$(cksum <"$dir/$own$exe")" = "$(cksum <"$target")" ]; }; then
@@ -202,10 +204,17 @@ is_launcher() {
 	! matches "$(sed 1q "$tmp/files/$found")" '[/ ](ba|da)?sh( |$)' || grep -Eq '[$][{]?0|BASH_SOURCE' "$tmp/files/$found"
 }
 
+has_listed_launcher() (
+	for listed in $(say "$programs"); do
+		if found=$(locate "$listed") && is_launcher; then exit 0; fi
+	done
+	exit 1
+)
+
 # needs_folder succeeds if there is a sign that the program needs other files.
 needs_folder() {
 	[ -n "$companions" ] || return
-	has_libraries || is_launcher || { matches "$found" '/bin/[^/]*$' && matches "$companions" "$data"; }
+	has_libraries || is_launcher || has_listed_launcher || { matches "$found" '/bin/[^/]*$' && matches "$companions" "$data"; }
 }
 
 # inventory FOLDER prints the names and checksums of what is in a folder, without Python's caches.

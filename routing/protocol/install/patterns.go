@@ -43,6 +43,11 @@ const (
 
 	// endingPattern matches what a file's name may add to that of the program, so that it is certainly the program.
 	endingPattern = `^(\.(sh|exe|cmd|bat)|[-_.](v?[0-9]|linux|darwin|macos|win|freebsd|x86|x64|amd64|arm|aarch64).*)?$`
+
+	// buildPattern matches the end of a file's name that is no part of its command. It has only whole words, so that
+	// git-window doesn't become git. sed can't ignore case.
+	buildPattern = `([-_.](v?[0-9]+|(rc|alpha|beta)[0-9]*|[Ll]inux(32|64)?|[Dd]arwin|[Mm]ac(os|OS)|osx|[Ww]indows|win(32|64)|[Ff]ree(bsd|BSD)|` +
+		`x86|x64|i[36]86|amd64|arm(64|hf|v[5-7]l?)|aarch64|universal|unknown|apple|pc|gnu|musl|msvc))*(\.(sh|exe|cmd|bat))?$`
 )
 
 // patterns returns the placeholders of the installers, each followed by its pattern. or joins alternatives.
@@ -52,5 +57,6 @@ func patterns(or string) []string {
 		"@LIBRARIES@", strings.Join(libraryPatterns, or),
 		"@DATA@", dataPattern,
 		"@ENDINGS@", endingPattern,
+		"@BUILD@", buildPattern,
 	}
 }

@@ -25,6 +25,9 @@ func TestProgramsAreAlsoInstalledUnderTheirOwnNames(t *testing.T) {
 		dir := filepath.Dir(f.target)
 		for _, c := range []struct{ entries, programs, want, warning string }{
 			{"r/rk-1.2.3* r/LICENSE", "", "rk rocket", ""},
+			{"git-window_Linux_x86_64*", "", "git-window rocket", ""},
+			{"rocket-unknown-linux-musl*", "", "rocket", ""},
+			{"linux-amd64*", "", "rocket", ""},
 			{"rocket* rocketx*", "rocket rocketx", "rocket rocketx", ""},
 			{"rocket* rocketx*", "rocketx later", "rocket rocketx", "has no program later"},
 			{"bin/rk* bin/rkx* lib/fuel.so", "rk rkx", "rk rkx rocket", ""},
