@@ -35,7 +35,7 @@ type File struct {
 }
 
 // fetch requests a file from its origin. known is the last answer, or nil.
-func fetch(ctx context.Context, fetcher *origin.Fetcher, url string, known *File) (*File, error) {
+func (f *Files) fetch(ctx context.Context, s *share, url string, known *File) (*File, error) {
 	header := http.Header{"Accept-Encoding": {"identity"}}
 	header.Set("Dnt", "1") // the origin may be a gateway, where this is no download
 
@@ -45,7 +45,7 @@ func fetch(ctx context.Context, fetcher *origin.Fetcher, url string, known *File
 		header.Set("If-None-Match", known.originETag)
 	}
 
-	resp, err := fetcher.Do(ctx, http.MethodGet, url, origin.Via(nil), header)
+	resp, err := s.fetcher.Do(ctx, http.MethodGet, url, origin.Via(nil), header)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func fetch(ctx context.Context, fetcher *origin.Fetcher, url string, known *File
 	case resp.ContentLength > MaxSize:
 		return &File{TooLarge: true}, nil
 	}
-	return read(fetcher, resp, url)
+	return read(f.fetcher, resp, url)
 }
 
 // isRefusal reports whether an origin that works won't give out a file. S3 answers 403 for a deleted one, and GitHub for too

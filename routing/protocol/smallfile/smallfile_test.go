@@ -247,5 +247,9 @@ func TestAnOriginGetsNoRequestBeforeItsRetryAfter(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 		}
+
+		if _, err := files.Get(t.Context(), numbered("orbit", 1)); requests.Load() != 3 {
+			t.Errorf("the pause has stopped another owner: %v", err)
+		}
 	})
 }
