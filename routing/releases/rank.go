@@ -150,7 +150,8 @@ func (l *List) noteUnmarked(tag string, now time.Time) {
 	_, version := SplitTag(tag)
 	for i := range l.Releases {
 		r := &l.Releases[i]
-		passedOver := r.Stable() && r.Published.After(before.Published) && now.After(r.settled())
+		isSuccessor := r.Published.After(before.Published) && Compare(r.Version(), before.Version()) > 0
+		passedOver := r.Stable() && isSuccessor && now.After(r.settled())
 		isStillAhead := Compare(r.Version(), version) > 0 || IsPreRelease(version)
 		r.Unmarked = (r.Unmarked || passedOver) && isStillAhead
 	}

@@ -95,3 +95,10 @@ func TestGitHubWithWWWIsTheSameHost(t *testing.T) {
 		t.Errorf("got the path %q", got)
 	}
 }
+
+func TestAPatchBetweenTwoCandidatesIsNotHeldBack(t *testing.T) {
+	l := &List{Marked: "v2.0-rc.1", Releases: []Release{{Tag: "v1.9.1", Published: noon.Add(day)}, {Tag: "v2.0-rc.1", Published: noon}}}
+	if l.noteUnmarked("v2.0-rc.2", noon.Add(7*day)); l.Releases[0].Unmarked {
+		t.Error("1.9.1 is held back")
+	}
+}

@@ -223,7 +223,7 @@ func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known stri
 		return chosen
 	}
 
-	if known != "" { // pages are large
+	if known != "" && !isPreRelease(known) { // pages are large
 		return choose(append(tags, p.Before+known+p.After)), nil
 	}
 	return v.searchPages(ctx, p, tags, choose)
