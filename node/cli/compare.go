@@ -32,7 +32,7 @@ type comparison struct {
 	LogFormat  string `env:"-" group:"Comparison" xor:"described" help:"nginx's log_format, in single quotes, if the format isn't recognized." placeholder:"FORMAT"`
 	Fields     string `env:"-" group:"Comparison" xor:"described" help:"Names of JSON fields that aren't recognized, such as time=started,location=response.to." placeholder:"FIELD=NAME,..."`
 
-	AcceptRedirects bool `env:"-" group:"Comparison" help:"Accept a redirect in place of a 200 if it ends in a file of the same size. Needs --with."`
+	AcceptRedirects bool `env:"-" group:"Comparison" help:"Accept a redirect in place of a 200 if it ends in a file, and known sizes are equal. Needs --with."`
 }
 
 const defaultUserAgent = "tallygate"
@@ -207,7 +207,7 @@ func failureOfComparison(r *compare.Report) error {
 	}
 	if compared := r.Same + r.Different; 2*r.FailOnBothSides > compared {
 		errs = append(errs, fmt.Errorf("%d of %d compared requests fail on both sides, which proves nothing; "+
-			"check the URLs and --domain, or leave out the requests of scanners", r.FailOnBothSides, compared))
+			"check the URLs and --domain and that this machine reaches the targets without a proxy, or leave out the requests of scanners", r.FailOnBothSides, compared))
 	}
 	if r.OldServerError != "" {
 		errs = append(errs, errors.New("the old server gave no answer for "+oneLine(r.OldServerError)))
@@ -220,6 +220,8 @@ func failureOfComparison(r *compare.Report) error {
 		errs = append(errs, errors.New("nothing was compared, because the file has no requests; give a list with one URL on each line, or an access log"))
 	case r.Requests == r.NotCompared && len(errs) == 0:
 		errs = append(errs, errors.New("nothing was compared: "+string(mainReason(r))))
+	case mainReason(r) == compare.TargetLimits:
+		errs = append(errs, errors.New("too little was compared: "+string(compare.TargetLimits)))
 	}
 	return errors.Join(errs...)
 }

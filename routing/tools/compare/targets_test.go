@@ -33,6 +33,10 @@ func storage(t *testing.T) *httptest.Server {
 	mux.Handle("/named", withHeader("Content-Disposition", "attachment; filename=rocket.tgz"))
 	mux.Handle("/rocket.tgz", withHeader("Content-Disposition", `attachment; filename="rocket.tgz"`))
 	mux.Handle("/linked", withHeader("Link", `<https://a.test/1.tgz>; rel="immutable"`))
+	mux.HandleFunc("/sign-in", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/html")
+		w.(http.Flusher).Flush() // so that it has no length
+	})
 	mux.Handle("/hop", http.RedirectHandler("/file", http.StatusFound))
 	mux.Handle("/loop", http.RedirectHandler("/loop", http.StatusFound))
 	mux.Handle("/back", http.RedirectHandler("https://get.acme.test/file", http.StatusFound))
@@ -56,7 +60,8 @@ func TestSamplesAreFollowedToTheirEnds(t *testing.T) {
 		{"/file", "/loop", true, TargetFails},
 		{"/file", "/larger", true, AnotherContent},
 		{"/file", "/back", true, LeadsBack},
-		{"/file", "/limited", true, NotFollowed},
+		{"/file", "/limited", true, TargetLimits},
+		{"/file", "/sign-in", true, AnotherContent},
 		{"/file", "/named", true, VerifiedRedirect},
 		{"/named", "/file", true, AnotherDisposition},
 		{"/named", "/rocket.tgz", true, VerifiedRedirect},

@@ -42,19 +42,20 @@ const (
 
 // The reasons why a request isn't compared.
 const (
-	NoLocation  Verdict = "no Location was found in the log; log it, name it with --fields, or add --with URL"
-	NoContents  Verdict = "both are 200, but the contents are unknown; use --with URL and GET"
-	TooLarge    Verdict = "both are 200 and begin alike, but are too large to compare whole"
-	NoAnswer    Verdict = "a list has no answers; add --with URL"
-	ToHTTPS     Verdict = "the log has only the redirect to HTTPS"
-	Outdated    Verdict = "the log has a newer answer"
-	Failed      Verdict = "the logged request failed"
-	NotSampled  Verdict = "not in the sample; raise --sample"
-	Unanswered  Verdict = "the old server gave no answer"
-	NotFollowed Verdict = "the target has a refused address, or limits requests"
-	OtherMethod Verdict = "neither GET nor HEAD"
-	NoHost      Verdict = "the line has no domain; add --domain"
-	OtherHost   Verdict = "not one of your domains; add it to a package, or use --domain"
+	NoLocation   Verdict = "no Location was found in the log; log it, name it with --fields, or add --with URL"
+	NoContents   Verdict = "both are 200, but the contents are unknown; use --with URL and GET"
+	TooLarge     Verdict = "both are 200 and begin alike, but are too large to compare whole"
+	NoAnswer     Verdict = "a list has no answers; add --with URL"
+	ToHTTPS      Verdict = "the log has only the redirect to HTTPS"
+	Outdated     Verdict = "the log has a newer answer"
+	Failed       Verdict = "the logged request failed"
+	NotSampled   Verdict = "not in the sample; raise --sample"
+	Unanswered   Verdict = "the old server gave no answer"
+	NotFollowed  Verdict = "the target has a refused address"
+	TargetLimits Verdict = "the target limits requests; try again later, with a lower --sample"
+	OtherMethod  Verdict = "neither GET nor HEAD"
+	NoHost       Verdict = "the line has no domain; add --domain"
+	OtherHost    Verdict = "not one of your domains; add it to a package, or use --domain"
 )
 
 // Class is what a verdict means for the whole comparison.

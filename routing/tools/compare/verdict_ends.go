@@ -24,8 +24,10 @@ func (c *Comparison) judgeSampled(e *entry, s sampled) Verdict {
 	switch {
 	case s.isEnd.LeadsBack:
 		return LeadsBack
-	case s.isEnd.isUnknown() && isAccepted:
+	case s.isEnd.refused && isAccepted:
 		return NotFollowed
+	case s.isEnd.isUnknown() && isAccepted:
+		return TargetLimits
 	case s.isEnd.fails() && e.ours.Answer.isRedirect():
 		return judgeFailedTarget(first, s)
 	case !s.isEnd.isContent() || !s.wasEnd.isContent():
@@ -33,10 +35,11 @@ func (c *Comparison) judgeSampled(e *entry, s sampled) Verdict {
 	}
 
 	isEqualSoFar := isAccepted || gainsRedirect || first == NoContents || first == TooLarge
+	becomesPage := s.isEnd.Size == 0 && useInBrowsers(s.isEnd.Type) == "page" && useInBrowsers(s.wasEnd.Type) != "page" // such as one to sign in
 	switch {
 	case !isEqualSoFar:
 		return first
-	case contentsDiffer(s.wasEnd.Answer, s.isEnd.Answer):
+	case contentsDiffer(s.wasEnd.Answer, s.isEnd.Answer), becomesPage:
 		return AnotherContent
 	case losesDisposition(e.URL, s.was, s.isEnd.Answer):
 		return AnotherDisposition
