@@ -206,7 +206,7 @@ func TestRestoreKnowsAllKindsWithSecrets(t *testing.T) {
 		if of.Kind() != reflect.Pointer || of.Elem().Kind() != reflect.Struct || of.Elem() == reflect.TypeFor[catalog.Cluster]() {
 			continue // the cluster object is not restored
 		}
-		if of.Elem() == reflect.TypeFor[catalog.AptKeys]() {
+		if of.Elem() == reflect.TypeFor[catalog.RepositoryKeys]() {
 			continue // an operation that stores a Secret
 		}
 		object := reflect.New(of.Elem())
