@@ -27,7 +27,7 @@ func TestDebsOfOneInstallationAreOneDownload(t *testing.T) {
 			}
 
 			e := &event.Event{ID: event.NewID(now), Time: now, Path: file, SourceID: [16]byte{1}, Countable: true}
-			replaced := r.foldPooled(e, name, arch == "all")
+			replaced := r.foldPooled(e, kindApt, name, arch == "all")
 			for i := range stored {
 				if replaced != nil && stored[i].UniqueID == replaced.UniqueID {
 					stored[i] = replaced
