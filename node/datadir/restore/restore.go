@@ -118,7 +118,7 @@ type run struct {
 
 	former     *catalog.View    // of the directory
 	staged     string           // directory of the store that replaces the one in storeDir; empty: none
-	positions  []store.Position // of the backup
+	positions  []store.Position // of the backup, if the store in storeDir has gaps
 	unreadable bool             // the store in storeDir
 	damaged    []string         // see [store.Loss]
 	result     Result
@@ -178,8 +178,10 @@ func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err e
 		return err
 	}
 
-	if r.positions, err = store.PositionsOf(ctx, in(r.staged)); err != nil {
-		return err
+	if exists(filepath.Join(r.storeDir, peers.GapsFile)) {
+		if r.positions, err = store.PositionsOf(ctx, in(r.staged)); err != nil {
+			return err
+		}
 	}
 
 	if exists(r.storeDir) {
