@@ -37,7 +37,7 @@ const backportWindow = 365 * 24 * time.Hour
 // are tried: the stable ones that aren't stopped, the highest first. Offers of the same time must be listed newest first.
 //
 // The host's mark is a limit, because maintainers hold a new release back by leaving it unmarked. But hosts mark each new
-// release unless they are told not to, so a higher one from before the marked one stays, unless followHost is set. For the same
+// release by default, so a higher one from before the marked one stays, unless followHost is set. For the same
 // reason, a marked release with the name of a pre-release is used only if there is no stable one, or with followHost.
 func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 	marked := slices.IndexFunc(offers, func(o Offer) bool { return o.Marked })

@@ -91,7 +91,7 @@ func RewriteURLs(e *event.Event, rewrite func(address string) string) (changed b
 	return changed || e.Referer != referer || e.Page != page
 }
 
-// commonValue matches values that identify nobody, and that unrelated parameters often have, as in page=1.
+// commonValue matches values that don't identify anyone, and that unrelated parameters often have, as in page=1.
 var commonValue = regexp.MustCompile(`^(?i:\d{1,2}|true|false)$`)
 
 // DropParametersWith removes the parameters with a value from all URLs of an event, unless the value is a common one.

@@ -139,7 +139,7 @@ try {
 	$nameInArchive = $found -replace '.*/' -replace $build
 	if ($hasLibraries -and -not $hasOwnName -and $nameInArchive -notin $listed) { Fail $unknown }
 
-	# The file of each command. Nobody has asked for the name in the archive, so it replaces only a copy of the earlier version.
+	# The file of each command. The name in the archive is not configured, so it replaces only a copy of the earlier version.
 	$commands = [ordered]@{ $program = $found }
 	foreach ($command in $listed -ne $program) {
 		$path = FindNamed $command

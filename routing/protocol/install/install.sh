@@ -147,7 +147,7 @@ list_further() {
 	if has_own_name || is_listed "$own" || ! matches "$own" '^[a-z0-9][a-z0-9._+-]*$'; then return; fi
 	if matches "$own$exe" "^$program\$" || matches "-$own" "^$build"; then return; fi # as for rocket-osx and linux-amd64
 
-	# Nobody has asked for this name, so it replaces only a copy of the earlier version.
+	# This name is not configured, so it replaces only a copy of the earlier version.
 	if [ ! -e "$dir/$own$exe" ] || { [ -f "$target" ] && [ "$(cksum <"$dir/$own$exe")" = "$(cksum <"$target")" ]; }; then
 		say "$own $found"
 	else

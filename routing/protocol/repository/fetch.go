@@ -25,7 +25,7 @@ const (
 
 var errOtherSize = errors.New("the host sent a file of another size than it lists")
 
-// fetchHead returns the beginning of a file that describes it. The size is negative if the host doesn't tell it.
+// fetchHead returns the start of a file, including its metadata. The size is negative if the host doesn't report it.
 func (f *files) fetchHead(ctx context.Context, u upload) (*head, error) {
 	ctx, cancel := context.WithTimeout(ctx, headTimeout)
 	defer cancel()

@@ -7,7 +7,7 @@
 // A folder such as /apt/bookworm/ or /rpm/el9/ has the same suites, with only the builds for that distribution. No signed
 // file names the distribution, so it can switch between shared and separate lists without apt asking for confirmation.
 //
-// An index has every release that fits into a secret. order.go says which get room first, entries.go what is listed of
+// An index has every release that fits into a secret. order.go decides which take priority, entries.go what is listed of
 // each, and room.go how many fit. files.go reads the package files meanwhile.
 package repository
 
@@ -36,7 +36,7 @@ type Index struct {
 	Signed        map[string]string `json:"signed,omitempty"` // those of the other lists, by [list.path]
 	Former        []formerList      `json:"former,omitempty"` // oldest first
 
-	// Distributions have lists of their own. There are none unless a file is built for one.
+	// Distributions have separate lists. There are none unless a file is built for one.
 	Distributions []string `json:"distributions,omitempty"`
 
 	format  format

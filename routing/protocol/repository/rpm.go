@@ -31,7 +31,7 @@ func (rpm) isPackage(name string) bool {
 
 func (rpm) poolPath() *regexp.Regexp { return rpmPath }
 
-// newKey chooses RSA, because the rpm of RHEL 8 and of older openSUSE releases is reported to fail with Ed25519.
+// newKey chooses RSA, because the rpm of RHEL 9 and of older openSUSE releases is reported to fail with Ed25519.
 func (rpm) newKey() *packet.Config {
 	return &packet.Config{
 		Algorithm: packet.PubKeyAlgoRSA,
