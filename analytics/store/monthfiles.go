@@ -117,13 +117,16 @@ func (s *Store) unmarkDeletable(f file) {
 // or restored from an older copy, and are moved aside. So are all files next to a new database,
 // because there is no record of which ones the previous one used.
 func (s *Store) removeUnrecorded(set *monthFileSet, databaseIsNew bool) error {
-	root := s.MonthFilesDir()
+	root, err := filepath.EvalSymlinks(s.MonthFilesDir())
+	if err != nil {
+		return err
+	}
 	aside := root + ".unrecorded-" + time.Now().UTC().Format("20060102T150405Z")
 
 	var folders []string // below root, parents first
 	var filesAside int
 	var bytesAside int64
-	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}

@@ -219,6 +219,9 @@ func (s *Store) recordMove(ctx context.Context, p ownerMonth, old, written []fil
 	}
 	for _, f := range old {
 		next.remove(f.path)
+		if err := s.markDeletable(f); err != nil { // for a crash right after the commit
+			return err
+		}
 	}
 
 	// Rows of expired days are removed with the old files, so the numbers of rows may differ then.
@@ -251,6 +254,9 @@ func (s *Store) recordMove(ctx context.Context, p ownerMonth, old, written []fil
 		return s.reach("move recorded")
 	}, func() { s.monthFiles.Store(next) })
 	if err != nil {
+		for _, f := range old {
+			s.unmarkDeletable(f)
+		}
 		return err
 	}
 

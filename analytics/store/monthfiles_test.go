@@ -130,6 +130,17 @@ func TestLeftoverFilesAreRemovedAtStart(t *testing.T) {
 	}
 }
 
+func TestMonthFilesMayBeBehindASymbolicLink(t *testing.T) {
+	s := openWithMonthFiles(t, Options{}, 3)
+	mustClose(t, s)
+
+	otherDisk := filepath.Join(t.TempDir(), "files")
+	if err := errors.Join(os.Rename(s.MonthFilesDir(), otherDisk), os.Symlink(otherDisk, s.MonthFilesDir())); err != nil {
+		t.Fatal(err)
+	}
+	expectRows(t, open(t, s.opts), `SELECT count(*) FROM events`, "4")
+}
+
 func TestFilesOfAnotherDatabaseAreKept(t *testing.T) {
 	for _, older := range []bool{false, true} { // otherwise a new one
 		var log strings.Builder
