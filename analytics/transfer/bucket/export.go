@@ -348,8 +348,10 @@ func (e *Export) copyPlanned(ctx context.Context, day time.Time, file *File) err
 		return nil
 	}
 	to, staged := e.opts.Destination, recentDir+file.Name
+	wasCopied := false // the copy may have been deleted since
 	rows, size, err := put(ctx, to.Add, e.opts.Dir, file.Name, func(f *os.File) (int64, error) {
 		err := to.Get(ctx, staged, f)
+		wasCopied = errors.Is(err, fs.ErrNotExist)
 		if errors.Is(err, fs.ErrPermission) { // credentials that can only write
 			owner, err := url.PathUnescape(strings.TrimPrefix(path.Dir(path.Dir(file.Name)), "owner="))
 			if err != nil {
@@ -360,7 +362,7 @@ func (e *Export) copyPlanned(ctx context.Context, day time.Time, file *File) err
 		return file.Rows, err
 	})
 	switch {
-	case errors.Is(err, fs.ErrNotExist): // it was copied before; the copy may have been deleted since
+	case wasCopied:
 		return nil
 	case errors.Is(err, ErrExists):
 	case err != nil:
