@@ -17,6 +17,7 @@ import (
 //
 //   - A month that is in files takes changed rows only with its rewrite. Until then, the archive has those days apart
 //     from the table. Only their events may be missing or in an earlier state, and today's exclusions apply to that.
+//     Undoing an import of pulls changes their rows, so that waits for the rewrite too.
 //   - A sealed month has exactly the events that the node deleted when it sealed the month, as they were then.
 //   - Other expired days may still have any of their events, in any state that these have had.
 
@@ -42,6 +43,9 @@ func (w *world) rememberStates() {
 	for _, e := range w.model.events {
 		if e.day >= dayInFiles && !slices.Contains(w.states[e.number], e) {
 			w.states[e.number] = append(w.states[e.number], e)
+		}
+		if w.model.undone(e) {
+			w.onceUndone[e.imported] = true
 		}
 	}
 }
@@ -139,6 +143,10 @@ func (w *world) expectedTable(a *archive, awaitsRewrite map[int]bool) expectatio
 		case e.day >= dayInFiles && awaitsRewrite[e.number]:
 			for _, earlier := range w.states[e.number] {
 				allow(earlier, m.counts(earlier))
+				if m.packages[e.pkg].kind == imagePackage && w.onceUndone[earlier.imported] {
+					allow(earlier, !earlier.noCount)
+					allow(earlier, false)
+				}
 			}
 		default:
 			require(e, m.counts(e))

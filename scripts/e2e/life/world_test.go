@@ -31,6 +31,7 @@ type world struct {
 	backups, archives []backup
 	recordedAs        map[int]string  // how exclusions name an undone import, by its number
 	states            map[int][]event // that old events have had, by their number
+	onceUndone        map[int]bool    // imports, by their number
 
 	lastNumber int
 	oldDay     int // a day beyond the retention that hasn't expired
@@ -58,6 +59,7 @@ func newWorld(t *testing.T) *world {
 		origin:     startOrigin(t),
 		recordedAs: map[int]string{},
 		states:     map[int][]event{},
+		onceUndone: map[int]bool{},
 		oldDay:     firstOldDay,
 	}
 	t.Cleanup(w.printJournal)
