@@ -16,14 +16,16 @@ in_bin = named.select { |f| f.dirname.basename.to_s == "bin" }
 scripts = (outer & files).select { |f| f.basename.to_s == "#{program}.sh" }
 similar = guesses.select { |f| f.basename.to_s.start_with?(program) }
 runnable = files.select(&:executable?)
+command_of = ->(f) { "-#{f.basename}".sub(/@BUILD@/, "").delete_prefix("-") }
+with_build = ->(name) { (guesses & runnable).select { |f| command_of.call(f) == name } }
 
 rules = [named & runnable, named & files, named & links, in_bin, scripts & runnable, anywhere & runnable]
-rules += [guesses & runnable, similar & runnable, scripts, anywhere & files]
+rules += [with_build.call(program), guesses & runnable, similar & runnable, scripts, anywhere & files]
 rules << similar if runnable.empty?
 rules << files if entries.one?
 commands = programs.to_h do |name|
   same = candidates.select { |f| f.basename.to_s == name }
-  [name, [same & outer & runnable, same & outer, same & runnable].find(&:one?)&.first]
+  [name, [same & outer & runnable, same & outer, same & runnable, with_build.call(name)].find(&:one?)&.first]
 end
 found = rules.find(&:one?)&.first || commands.values.first
 unknown = "Cannot tell which file of the download is #{program}."
@@ -46,9 +48,11 @@ companions = others.map { |f| f.to_s.delete_prefix("#{top}/") }.grep_v(unneeded)
 has_libraries = companions.any? && [found.to_s, *companions].any?(libraries)
 has_own_name = found.basename.to_s.downcase.delete_prefix(program.downcase).match?(endings)
 odie unknown if has_libraries && !has_own_name && !commands.value?(found)
+odie unknown if commands.key?(program) && commands.except(program).value?(found) && !has_own_name
 
-name_in_archive = "-#{found.basename}".sub(/@BUILD@/, "").delete_prefix("-")
-commands[name_in_archive] ||= found if !has_own_name && name_in_archive.match?(/\A[a-z0-9][\w.+-]*\z/i)
+name_in_archive = command_of.call(found)
+is_named = has_own_name || commands.value?(found)
+commands[name_in_archive] ||= found if !is_named && name_in_archive.match?(/\A[a-z0-9][\w.+-]*\z/i)
 commands = commands.compact.except(program)
 
 # A shell script needs its own path to read files beside it.

@@ -45,7 +45,7 @@ function FirstSingle($rules) { foreach ($passed in $rules) { if ($passed.Count -
 function FindNamed($command) {
 	$named = [regex]::Escape($command)
 	FirstSingle @($outer -match "/$named\.exe$"), @($outer -match "/bin/$named\.\w+$"), @($outer -match "/$named\.(cmd|bat)$"),
-		@($programs -match "/$named\.(exe|cmd|bat)$")
+		@($programs -match "/$named\.(exe|cmd|bat)$"), @($guesses -match "/$named$build")
 }
 
 # IsOtherProgram reports whether a command exists, and isn't a copy of the installed program.
@@ -138,6 +138,7 @@ try {
 	$hasOwnName = ($found -replace '.*/' -replace "^$named") -match $endings
 	$nameInArchive = $found -replace '.*/' -replace $build
 	if ($hasLibraries -and -not $hasOwnName -and $nameInArchive -notin $listed) { Fail $unknown }
+	if ($program -in $listed -and $nameInArchive -in $listed -and -not $hasOwnName) { Fail "$file has no program $program." }
 
 	# The file of each command. The name in the archive is not configured, so it replaces only a copy of the earlier version.
 	$commands = [ordered]@{ $program = $found }
@@ -145,9 +146,9 @@ try {
 		$path = FindNamed $command
 		if ($path) { $commands[$command] = $path } else { Write-Host "Warning: $file has no program $command." }
 	}
-	$isAnotherName = -not $hasOwnName -and $nameInArchive -ne $program -and "-$nameInArchive" -notmatch "^$build"
-	if ($isAnotherName -and $nameInArchive -notin $listed -and $nameInArchive -match '^[a-z0-9][a-z0-9._+-]*$') {
-		if (IsOtherProgram $nameInArchive) { Write-Host "Warning: $(Join-Path $dir $nameInArchive) is another program or version, so it is kept." }
+	$isAnotherName = -not $hasOwnName -and $nameInArchive -ne $program -and ($found -replace '.*/', '-') -notmatch "^$build"
+	if ($isAnotherName -and -not ($listed | Where-Object { $_ -ne $program -and $commands[$_] -eq $found }) -and $nameInArchive -match '^[a-z0-9][a-z0-9._+-]*$') {
+		if (IsOtherProgram $nameInArchive) { Write-Host "Warning: $(Join-Path $dir $nameInArchive) is another program or version, so it is kept. To replace it, delete it and install again." }
 		else { $commands[$nameInArchive] = $found }
 	}
 	$names, $paths = @($commands.PSBase.Keys), @($commands.PSBase.Values)
@@ -194,6 +195,8 @@ try {
 	# Programs may keep data in their folder. One with open files can't be moved, so a running version stays until a later run.
 	if (Test-Path -LiteralPath $folder) {
 		foreach ($version in Get-ChildItem -LiteralPath $folder -Directory | Where-Object { -not $fresh -or $_.Name -ne $id }) {
+			$wrappers = Get-ChildItem -LiteralPath $dir -File -Filter *.cmd | Select-String -SimpleMatch ".files\$($version.Name)\"
+			if ($wrappers) { continue } # of a program that this version lacks
 			if (-not (IsUnchanged $version.FullName)) { $kept += $version.FullName; continue }
 			try { $version.MoveTo((Join-Path $tmp $version.Name)) } catch {}
 		}

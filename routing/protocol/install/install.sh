@@ -113,10 +113,16 @@ only() { only_outside "$internal" "$@"; }
 guess() { only_outside "$internal|tools|scripts|contrib" -type f "$@"; }
 anywhere() { found=$(search -type f "$@") && [ -f "$tmp/files/$found" ]; }
 
+# with_build finds a program such as rocket-1.2-linux-amd64.
+with_build() {
+	found=$(search -type f -perm -100 | LC_ALL=C grep -Ev "/($internal|tools|scripts|contrib)/" | LC_ALL=C grep -E "/${program%.exe}$build") &&
+		[ -f "$tmp/files/$found" ]
+}
+
 # find_named sets $found to the file with the program's name.
 find_named() {
 	only -type f -name "$program" -perm -100 || only -type f -name "$program" || only -type l -name "$program" ||
-		only -path "*/bin/$program" || only -type f -name "$program.sh" -perm -100 || anywhere -name "$program" -perm -100
+		only -path "*/bin/$program" || only -type f -name "$program.sh" -perm -100 || anywhere -name "$program" -perm -100 || with_build
 }
 
 # locate NAME prints the file of one of $programs.
@@ -144,14 +150,14 @@ list_further() {
 	done
 
 	own=$(say "${found##*/}" | LC_ALL=C sed -E "s/$build//")
-	if has_own_name || is_listed "$own" || ! matches "$own" '^[a-z0-9][a-z0-9._+-]*$'; then return; fi
-	if matches "$own$exe" "^$program\$" || matches "-$own" "^$build"; then return; fi # as for rocket-osx and linux-amd64
+	if has_own_name || is_listed "$own" || is_listed "${found##*/}" || ! matches "$own" '^[a-z0-9][a-z0-9._+-]*$'; then return; fi
+	if matches "$own$exe" "^$program\$" || matches "-${found##*/}" "^$build"; then return; fi # as for rocket-musl-x64 and linux-amd64
 
 	# This name is not configured, so it replaces only a copy of the earlier version.
 	if [ ! -e "$dir/$own$exe" ] || { [ -f "$target" ] && [ "$(cksum <"$dir/$own$exe")" = "$(cksum <"$target")" ]; }; then
 		say "$own $found"
 	else
-		say "Warning: $dir/$own$exe is another program or version, so it is kept." >&2
+		say "Warning: $dir/$own$exe is another program or version, so it is kept. To replace it, delete it and install again." >&2
 	fi
 }
 
@@ -169,11 +175,19 @@ prepare_further() {
 	chmod 755 "$tmp"/further/*
 }
 
+# remove_wrappers COMMAND removes the scripts of an earlier installation on Windows, which would hide COMMAND.exe.
+remove_wrappers() {
+	for old in "$1" "$1.cmd"; do
+		[ "$old" = "$target" ] || ! grep -qsF "${folder##*/}" "$old" || rm -f "$old"
+	done
+}
+
 # install_further moves the commands in $tmp/further to their place, and adds them to $removed.
 install_further() {
 	for prepared in "$tmp"/further/*; do
 		installed=$dir/${prepared##*/}
 		[ "$os" != windows ] || rm -f "$installed.exe" # it would hide a script
+		case $installed in *.exe) remove_wrappers "${installed%.exe}" ;; esac
 		mv -f "$prepared" "$installed" || fail "cannot replace $installed."
 		say "Also installed $installed"
 		removed="$removed $(quote "$installed")"
@@ -262,6 +276,11 @@ clean_up() {
 	rm -rf "$tmp"
 }
 
+# is_started FOLDER succeeds if a wrapper starts a program there, such as one that this version lacks.
+is_started() {
+	[ -n "$(find "$dir/." ! -name . -prune -type f -size -16 -exec grep -lsF ".files/${1##*/}/" {} +)" ]
+}
+
 # remove_earlier removes the files of earlier installations, unless they have changed: programs may keep data there.
 remove_earlier() {
 	[ -z "${ZSH_VERSION:-}" ] || setopt null_glob
@@ -270,7 +289,7 @@ remove_earlier() {
 
 		# Another installation may run at the same time.
 		[ ! -d "$dir/.install.${earlier##*/}" ] || continue
-		! grep -qsF ".files/${earlier##*/}/" "$starter" || continue
+		! is_started "$earlier" || continue
 
 		if is_unchanged "$earlier"; then
 			rm -rf "$earlier" || say "Warning: cannot remove the earlier version in $earlier" >&2
@@ -333,6 +352,7 @@ main() {
 	chmod -R u+rwX "$tmp/files" # read-only directories couldn't be removed
 	unknown="cannot tell which file in $file is $program. Unpack it yourself: $url"
 	find_program || fail "$unknown"
+	if is_listed "$program" && is_listed "${found##*/}" && ! has_own_name; then fail "$file has no program $program."; fi
 	companions=$(list_companions)
 	has_own_name || is_listed "${found##*/}" || ! has_libraries || fail "$unknown" # it may be a helper of a program without a launcher
 	further=$(list_further)
@@ -352,9 +372,7 @@ main() {
 		rm -f "$target"
 		target=$starter program=${program%.exe}
 	elif [ "$os" = windows ] && [ -d "$folder" ]; then
-		for old_starter in "$starter" "$starter.cmd"; do
-			[ "$old_starter" = "$target" ] || ! grep -qsF "${folder##*/}" "$old_starter" || rm -f "$old_starter"
-		done
+		remove_wrappers "$starter"
 	fi
 	mv -f "$tmp/program" "$target" || fail "cannot replace $target. Nothing was installed."
 

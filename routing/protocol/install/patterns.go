@@ -42,12 +42,16 @@ const (
 	dataPattern = `^(share|etc|conf|config|data|resources|plugins)/`
 
 	// endingPattern matches what a file's name may add to that of the program, so that it is certainly the program.
-	endingPattern = `^(\.(sh|exe|cmd|bat)|[-_.](v?[0-9]|linux|darwin|macos|win|freebsd|x86|x64|amd64|arm|aarch64).*)?$`
+	endingPattern = `^(\.(sh|exe|cmd|bat)|[-_.](v?[0-9]|linux|darwin|macos|osx|apple-darwin|ubuntu|unknown|universal|win|freebsd|x86|x64|amd64|arm|aarch64).*)?$`
 
-	// buildPattern matches the end of a file's name that is no part of its command. It has only whole words, so that
-	// git-window doesn't become git. sed can't ignore case.
-	buildPattern = `([-_.](v?[0-9]+|(rc|alpha|beta)[0-9]*|[Ll]inux(32|64)?|[Dd]arwin|[Mm]ac(os|OS)|osx|[Ww]indows|win(32|64)|[Ff]ree(bsd|BSD)|` +
-		`x86|x64|i[36]86|amd64|arm(64|hf|v[5-7]l?)|aarch64|universal|unknown|apple|pc|gnu|musl|msvc))*(\.(sh|exe|cmd|bat))?$`
+	// buildPattern matches the end of a file's name that is no part of its command. It needs a version with a dot or a
+	// processor, so that cargo-v5 and cargo-apple don't become cargo. sed can't ignore case.
+	buildPattern = `((` + systemWord + `)*([-_]v?[0-9]+\.[0-9]+|` + processorWord + `)(` + systemWord + `|` + processorWord + `|` + versionWord + `)*)?` +
+		`(\.(sh|exe|cmd|bat))?$`
+
+	systemWord    = `[-_.]([Ll]inux(32|64)?|[Dd]arwin|[Mm]ac(os|OS)|osx|[Ww]indows|win(32|64)|[Ff]ree(bsd|BSD)|unknown|apple|pc|gnu|musl|msvc)`
+	processorWord = `[-_.](x86|x64|i[36]86|amd64|arm(64|hf|v[5-7]l?)|aarch64|universal)`
+	versionWord   = `[-_.](v?[0-9]+|(rc|alpha|beta)[0-9]*)`
 )
 
 // patterns returns the placeholders of the installers, each followed by its pattern. or joins alternatives.

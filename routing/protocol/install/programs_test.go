@@ -27,6 +27,10 @@ func TestProgramsAreAlsoInstalledUnderTheirOwnNames(t *testing.T) {
 			{"r/rk-1.2.3* r/LICENSE", "", "rk rocket", ""},
 			{"git-window_Linux_x86_64*", "", "git-window rocket", ""},
 			{"rocket-unknown-linux-musl*", "", "rocket", ""},
+			{"cargo-v5*", "", "cargo-v5 rocket", ""},
+			{"cargo-apple*", "", "cargo-apple rocket", ""},
+			{"rk-linux-amd64*", "rk", "rk rocket", ""},
+			{"rocket-linux-amd64* rocketx*", "rocketx", "rocket rocketx", ""},
 			{"linux-amd64*", "", "rocket", ""},
 			{"rocket* rocketx*", "rocket rocketx", "rocket rocketx", ""},
 			{"rocket* rocketx*", "rocketx later", "rocket rocketx", "has no program later"},
@@ -51,6 +55,43 @@ func TestProgramsAreAlsoInstalledUnderTheirOwnNames(t *testing.T) {
 			if left := commandsIn(dir); left != "" {
 				f.Errorf("%s leaves %s", remove, left)
 			}
+		}
+	})
+}
+
+func TestAProgramThatAVersionLacksKeepsItsFiles(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		f.programs = []string{"rocket", "rocketx"}
+		for _, step := range []struct {
+			entries string
+			folders int
+		}{
+			{"bin/rocketx* bin/rocket* lib/fuel.so", 1},
+			{"bin/rocket* lib/fuel.so", 2},
+			{"bin/rocketx* bin/rocket* lib/fuel.so", 1},
+		} {
+			f.offer("r.tar", f.pack("r.tar", strings.Fields(step.entries)...))
+			out, status := f.run(f.script())
+
+			dir := filepath.Dir(f.target)
+			folders, _ := os.ReadDir(filepath.Join(dir, ".rocket.files"))
+			if status != 0 || len(folders) != step.folders {
+				f.Errorf("%s: got %d folders and the status %d:\n%s", step.entries, len(folders), status, out)
+			}
+			if f.lang == Sh && f.start(filepath.Join(dir, "rocketx")) != "lift-off" {
+				f.Errorf("%s: rocketx doesn't start", step.entries)
+			}
+		}
+	})
+}
+
+func TestAFurtherProgramDoesNotReplaceTheMainOne(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		f.programs = []string{"rocket", "rocketx"}
+		f.offer("r.tar", f.pack("r.tar", "rocketx*"))
+
+		if out, status := f.run(f.script()); status == 0 || commandsIn(filepath.Dir(f.target)) != "" {
+			f.Errorf("got the status %d:\n%s", status, out)
 		}
 	})
 }
