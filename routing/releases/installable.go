@@ -101,7 +101,7 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 			r = Known{Package: new(catalog.Package), Product: k.Product, List: k.List}.Latest(fits)
 		}
 		if r == nil {
-			return nil, nil, Refusal(fmt.Sprintf("No release of %s has a file for %s. See %s", name, s, k.Project.Page()))
+			return nil, nil, k.noLatestFor(s)
 		}
 	} else if r = k.Release(version); r == nil && k.Package.Withdrawal(version) == nil {
 		return nil, nil, Refusal(fmt.Sprintf("%s has no such version. See %s", name, k.Project.Page()))
@@ -123,6 +123,18 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 	default:
 		return r, f, nil
 	}
+}
+
+// noLatestFor explains that none of the releases to which "latest" may lead has a file for a system.
+func (k Known) noLatestFor(s install.System) Refusal {
+	for _, r := range k.OwnReleases() {
+		isCandidate := IsPreRelease(r.Version()) && !r.Trimmed && k.Withdrawal(r) == nil
+		if isCandidate && k.Choose(r, s) != nil {
+			return Refusal(fmt.Sprintf("No stable release of %s has a file for %s, but %[3]s has one. To install it, set the variable VERSION to %[3]s.",
+				k.Package.Name, s, r.Version()))
+		}
+	}
+	return Refusal(fmt.Sprintf("No release of %s has a file for %s. See %s", k.Package.Name, s, k.Project.Page()))
 }
 
 // OutdatedNote returns a sentence for a person who asked for the latest version and gets r, because the latest has no

@@ -51,6 +51,16 @@ func TestInstallerSaysThatTheLatestVersionHasNoFile(t *testing.T) {
 	}
 }
 
+func TestInstallerNamesThePreReleaseThatHasAFile(t *testing.T) {
+	k := rocketWith("v2.0-rc.1 rocket-linux-amd64 rocket-freebsd-amd64", "v1.9 rocket-linux-amd64")
+	k.List.Marked = "v2.0-rc.1"
+
+	_, _, err := k.Installable("", install.System{OS: "freebsd", Arch: "amd64"})
+	if err == nil || !strings.HasSuffix(err.Error(), "set the variable VERSION to 2.0-rc.1.") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestChoiceFollowsTheSettingsWhileTheListStays(t *testing.T) {
 	k := rocketWith("v1.0 rocket-linux-amd64 pad-linux-amd64")
 	for _, tt := range []struct {

@@ -205,10 +205,7 @@ func isPreRelease(version string) bool {
 
 // stableBefore returns the highest stable version below a pre-release that the host calls the latest, or "".
 func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known string) (string, error) {
-	tags, _, err := p.Project.Feed(ctx, v.transport, v.now())
-	if err != nil {
-		return "", err
-	}
+	tags, _, feedErr := p.Project.Feed(ctx, v.transport, v.now())
 
 	// The versions of a route without a prefix are whole tags, and may be of other products.
 	prefix, limit := releases.SplitTag(pre)
@@ -224,9 +221,14 @@ func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known stri
 	}
 
 	if known != "" && !isPreRelease(known) { // pages are large
-		return choose(append(tags, p.Before+known+p.After)), nil
+		return choose(append(tags, p.Before+known+p.After)), feedErr
 	}
-	return v.searchPages(ctx, p, tags, choose)
+
+	stable, err := v.searchPages(ctx, p, tags, choose)
+	if stable == "" {
+		return "", cmp.Or(err, feedErr)
+	}
+	return stable, nil
 }
 
 // searchPages adds the tags on the host's pages of releases to those of the feed, until choose finds a version in them.

@@ -211,6 +211,17 @@ func TestOnlyAPackageThatFollowsTheHostGetsItsPreRelease(t *testing.T) {
 	})
 }
 
+func TestTheStableVersionIsFoundWhileTheFeedFails(t *testing.T) {
+	withHost(t, func(t *testing.T, h *host, v *Versions) {
+		h.latest, h.tags = "v2.0-rc.1", []string{"v2.0-rc.1", "v1.9"}
+		h.status = map[string]int{"/acme/rocket/releases.atom": http.StatusBadGateway}
+
+		if got, err := v.find(t.Context(), site+"/acme/rocket/releases/download/v~VERSION~/~ANY~"); got != "1.9" || err != nil {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
 func TestProductsOfOneRepositoryHaveTheirOwnVersions(t *testing.T) {
 	withHost(t, func(t *testing.T, h *host, v *Versions) {
 		h.latest, h.tags = "py-1.4", []string{"py-1.4", "cli-2.1", "cli-1.4"}
@@ -262,6 +273,7 @@ func TestVersionIsKeptWhileHostRefusesRequests(t *testing.T) {
 		h.set(func() { h.refuses = true })
 		v = versions(t, h, v.path)
 		find(v, "1.4")
+		find(v.ofHost, "1.4")
 		for other, want := range map[file]string{f + "y": "1.4", site + "/acme/other/releases/download/~VERSION~/x": ""} {
 			if got, err := v.newestOf(t.Context(), new(catalog.Package), new(catalog.Route), other); got != want || err == nil {
 				t.Errorf("%s: got %q, %v; want %q and an error", other, got, err, want)
