@@ -14,9 +14,11 @@ import (
 
 // People make lists with find, with uniq -c, from the keys of a bucket, or in a spreadsheet.
 var (
-	comment = regexp.MustCompile(`\s+#.*`)
-	heading = regexp.MustCompile(`^"?\pL[\pL _]*"?[,;\t]"?\pL[\pL _]*"?$`)
+	comment    = regexp.MustCompile(`\s+#.*`)
+	heading    = regexp.MustCompile(`^"?\pL[\pL _]*"?[,;\t]"?\pL[\pL _]*"?$`)
+	oneHeading = regexp.MustCompile(`^"?(?i:(?:url|path|key|file|name)s?)"?$`)
 
+	oneQuoted  = regexp.MustCompile(`^"[^"]*"$`)
 	countFirst = regexp.MustCompile(`^"?(\d{1,12})"?[\s,;]+(\S+)$`)
 	countLast  = regexp.MustCompile(`^(\S+?)([\s,;]+)"?(\d{1,12})"?$`)
 
@@ -24,6 +26,7 @@ var (
 	withHost   = regexp.MustCompile(`^(?:[\pL\d.-]+\.\pL[\pL\d-]+|\d+(?:\.\d+){3})(?::\d+)?(?:[/?]\S*)?$`)
 	onlyPath   = regexp.MustCompile(`^/\S*$`)
 	fileName   = regexp.MustCompile(`^(?:\./.*|[\pL\d_+~@=-]*[./][\pL\d_+~@=./-]*)$`)
+	oneWord    = regexp.MustCompile(`^\pL[\pL\d_-]*$`) // such as LICENSE
 )
 
 var errNotListed = errors.New("not a line of a list")
@@ -35,7 +38,11 @@ func (c *Comparison) parseListed(content string) (line, details, error) {
 		return line{}, details{}, accesslog.ErrNoRequest
 	}
 
-	item, count := c.cutCount(strings.TrimSpace(comment.ReplaceAllString(content, "")))
+	if oneHeading.MatchString(content) {
+		return line{}, details{}, accesslog.ErrNoRequest
+	}
+
+	item, count := c.cutCount(withoutComment(content))
 	address, ok := c.listedURL(strings.Trim(item, `"`))
 	if !ok {
 		return line{}, details{}, errNotListed
@@ -49,8 +56,22 @@ func (c *Comparison) parseListed(content string) (line, details, error) {
 	return line{Request: Request{Method: c.opts.Method, URL: urlText(u), UserAgent: c.opts.UserAgent}}, details{requests: requests}, nil
 }
 
+// withoutComment returns a line without its comment. In the output of find, "./build #1.tgz" is the name of a file.
+func withoutComment(content string) string {
+	if strings.HasPrefix(content, "./") {
+		content, _, _ = strings.Cut(content, " # ")
+		return strings.TrimSpace(content)
+	}
+	return strings.TrimSpace(comment.ReplaceAllString(content, ""))
+}
+
 // cutCount splits a line into its URL and its number of requests, which may be empty.
 func (c *Comparison) cutCount(content string) (item, count string) {
+	isFromFind := strings.HasPrefix(content, "./") && !strings.ContainsAny(content, ",;\t") // as in ./Release 2
+	if isFromFind || oneQuoted.MatchString(content) {
+		return content, ""
+	}
+
 	if m := countFirst.FindStringSubmatch(content); m != nil {
 		return m[2], m[1]
 	}
@@ -83,7 +104,7 @@ func (c *Comparison) listedURL(item string) (address string, ok bool) {
 		return "https://" + table.ASCIIHost(item), true
 	case item == ".":
 		return "https:///", true
-	case fileName.MatchString(item):
+	case fileName.MatchString(item), isFileOfDomain && oneWord.MatchString(item):
 		file := url.URL{Path: "/" + strings.TrimPrefix(item, "./")}
 		return "https://" + file.EscapedPath(), true
 	}
