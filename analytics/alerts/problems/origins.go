@@ -394,6 +394,9 @@ func (v viewer) failureProblem(failed failures) Problem {
 			remedy = "To avoid depending on it, add a failover registry or index to the package."
 		}
 		p.Title, p.Cause = f.Origin+" "+state+" since "+since, "The last request ended with status "+status+"."
+		if hasRoutes && f.Status == http.StatusServiceUnavailable { // that is the gateway's own status
+			p.Cause = "It fails or limits the gateway’s requests, so clients get status 503. The node’s log has its answer."
+		}
 		p.Effect = display.Plural(failed.requests(), "request", "requests") + " for " + what + " failed."
 	}
 	p.Action = v.edit(p.Packages, label, remedy)
