@@ -289,8 +289,8 @@ func (a *Analytics) Salts() map[string][]byte { return a.salts.Backup() }
 const flushPatience = 10 * time.Second
 
 // OpenCopy returns a copy of a store for a backup: of this node's, or of another analytics node's. It has the events
-// that were acknowledged before, or says which it lacks. The caller must close it.
-func (a *Analytics) OpenCopy(ctx context.Context) (*peers.Copy, error) {
+// that were acknowledged before, and those of an earlier backup if that isn't nil, or says which it lacks. The caller must close it.
+func (a *Analytics) OpenCopy(ctx context.Context, earlier *status.EarlierBackup) (*peers.Copy, error) {
 	if a.peers == nil {
 		return nil, peers.ErrNoStore
 	}
@@ -299,7 +299,7 @@ func (a *Analytics) OpenCopy(ctx context.Context) (*peers.Copy, error) {
 	defer cancel()
 	_ = a.recorder.Flush(flushing) // what it can't write wasn't acknowledged
 
-	return a.manager.BeginBackup(ctx, a.catchUp, a.caller).OpenCopy(ctx)
+	return a.manager.BeginBackup(ctx, a.catchUp, a.caller).OpenCopy(ctx, earlier)
 }
 
 // awaitArchived implements [bucket.ArchiveOptions.Await].

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/transfer/exports"
 )
@@ -39,7 +38,12 @@ func (n *node) exported(ctx context.Context) (int64, error) {
 
 func (n *node) backUp() status.CopyInfo {
 	n.t.Helper()
-	copied, err := n.OpenCopy(n.t.Context())
+	return n.backUpAfter(nil)
+}
+
+func (n *node) backUpAfter(earlier *status.EarlierBackup) status.CopyInfo {
+	n.t.Helper()
+	copied, err := n.OpenCopy(n.t.Context(), earlier)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -118,7 +122,8 @@ func TestBackupsAreIncompleteAfterADatabaseIsLost(t *testing.T) {
 	record(t, gateway, 3)
 	c.settled(a, gateway)
 	gateway.stop() // so no stream shows a gap
-	if got := a.backUp(); got.Contents.Rows != 3 || got.Lacks != "" {
+	earlier := &status.EarlierBackup{Name: "monday.backup", History: a.backUp().History}
+	if got := a.backUpAfter(earlier); got.Contents.Rows != 3 || got.Lacks != "" {
 		t.Fatalf("before the loss: %+v", got)
 	}
 
@@ -127,14 +132,8 @@ func TestBackupsAreIncompleteAfterADatabaseIsLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	a = c.restart(a)
-	for range 2 {
-		if got := a.backUp(); !strings.Contains(got.Lacks, "lost database") {
-			t.Errorf("after the loss: %+v", got)
-		}
-	}
-
-	if err := os.Remove(filepath.Join(a.options.Dir, peers.HistoryFile)); err != nil {
-		t.Fatal(err)
+	if got := a.backUpAfter(earlier); !strings.Contains(got.Lacks, "events that monday.backup has") {
+		t.Errorf("after the loss: %+v", got)
 	}
 	if got := a.backUp(); got.Lacks != "" {
 		t.Errorf("after the events were given up: %+v", got)

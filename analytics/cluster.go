@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"maps"
 	"net/http"
-	"path/filepath"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -64,7 +63,7 @@ func (a *Analytics) joinStores(o *Options, gaps *peers.Gaps) {
 	c := o.Cluster
 	a.catchUp = peers.NewCatchUp(peers.CatchUpOptions{
 		Self: o.NodeID, Peers: c.Peers, Caller: c.Caller, Store: a.store, Gaps: gaps, Manager: a.manager,
-		HistoryPath: filepath.Join(o.Dir, peers.HistoryFile), Announce: c.Announce, Logger: o.Logger,
+		Announce: c.Announce, Logger: o.Logger,
 	})
 	a.services = append(a.services, a.catchUp)
 	own := &peers.Queries{Reports: a.reports, SQL: a.sql, Exports: a.exports, Lookup: a.store, Coverage: a.catchUp.Coverage, Behind: a.catchUp.Behind}

@@ -23,8 +23,8 @@ import (
 // backups puts the catalog, the salts and the statistics together. It implements [admin.Backups].
 type backups struct{ n *clusterLayer }
 
-func (b backups) OpenStatistics(ctx context.Context) (*peers.Copy, error) {
-	copied, err := b.n.analytics.OpenCopy(ctx)
+func (b backups) OpenStatistics(ctx context.Context, earlier *status.EarlierBackup) (*peers.Copy, error) {
+	copied, err := b.n.analytics.OpenCopy(ctx, earlier)
 	switch {
 	case ctx.Err() != nil: // the client has given up
 	case err != nil:

@@ -115,8 +115,8 @@ func remoteSource(p Peer, peers Peers, caller Caller) copySource {
 }
 
 // OpenCopy returns the copy that analytics nodes make for each other, of the nearest store that has all the events.
-// If none has, the copy says what it lacks.
-func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
+// If none has, the copy says what it lacks. That includes the events of an earlier backup, which may be nil.
+func (b *Backup) OpenCopy(ctx context.Context, earlier *status.EarlierBackup) (*Copy, error) {
 	if len(b.sources) == 0 {
 		return nil, ErrNoStore
 	}
@@ -129,11 +129,11 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 			continue
 		}
 
-		copied, err := b.copyOf(ctx, source, "")
+		copied, err := b.copyOf(ctx, source, earlier, "")
 		switch {
 		case err != nil:
 			errs = append(errs, err)
-		case copied.Contents.Partial && len(b.sources) > 1: // the copy has found a damaged file
+		case copied.Lacks != "" && len(b.sources) > 1: // the copy has found a damaged file, or a loss
 			_ = copied.Close() // it is a pipe
 			incomplete = append(incomplete, source)
 		default:
@@ -147,7 +147,7 @@ func (b *Backup) OpenCopy(ctx context.Context) (*Copy, error) {
 			lacks += ", and " + errs[0].Error()
 		}
 
-		copied, err := b.copyOf(ctx, source, lacks)
+		copied, err := b.copyOf(ctx, source, earlier, lacks)
 		if err == nil {
 			return copied, nil
 		}
@@ -219,13 +219,13 @@ func (b *Backup) shortfall(lacks string) status.Shortfall {
 }
 
 // copyOf opens the copy of a store. It waits while that makes another one.
-func (b *Backup) copyOf(ctx context.Context, source copySource, lacks string) (*Copy, error) {
-	copied, err := source.open(ctx)
+func (b *Backup) copyOf(ctx context.Context, source copySource, earlier *status.EarlierBackup, lacks string) (*Copy, error) {
+	copied, err := source.open(ctx, earlier)
 	if err != nil && !source.own && loop.Sleep(ctx, pollInterval) == nil { // connections break while nodes join
-		copied, err = source.open(ctx)
+		copied, err = source.open(ctx, earlier)
 	}
 	for isCopying(err) && loop.Sleep(ctx, pollInterval) == nil {
-		copied, err = source.open(ctx)
+		copied, err = source.open(ctx, earlier)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("node %s can't copy them: %w", source.node, err)
@@ -245,7 +245,7 @@ func (b *Backup) copyOf(ctx context.Context, source copySource, lacks string) (*
 }
 
 // open waits until the store has made its copy.
-func (s copySource) open(ctx context.Context) (*Copy, error) {
+func (s copySource) open(ctx context.Context, earlier *status.EarlierBackup) (*Copy, error) {
 	copied, w := io.Pipe()
 	go func() { w.CloseWithError(s.serve(ctx, w)) }() // ends when copied is closed
 
@@ -254,17 +254,21 @@ func (s copySource) open(ctx context.Context) (*Copy, error) {
 		return nil, errors.Join(err, copied.Close())
 	}
 
+	lacks, err := head.lostHistory(earlier)
+	if err != nil {
+		return nil, errors.Join(err, copied.Close())
+	}
+	if head.Contents.Partial {
+		lacks = cmp.Or(lacks, lacksFiles)
+	}
+
 	info := status.CopyInfo{
 		Contents:  head.Contents,
 		Bytes:     head.Size,
 		Node:      s.node,
+		Shortfall: status.Shortfall{Lacks: lacks},
 		Retention: head.Retention,
-	}
-	if head.Contents.Partial {
-		info.Lacks = lacksFiles
-	}
-	if head.hasLostHistory() {
-		info.Lacks = lacksHistory
+		History:   head.History,
 	}
 	return &Copy{CopyInfo: info, ReadCloser: copied}, nil
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func TestABackupNamesTheHistoryThatItsStoreHasLost(t *testing.T) {
-	for first, want := range map[uint64]string{1: lacksHistory, 40: ""} {
+	for first, want := range map[uint64]string{1: lacksLostDatabase, 40: ""} {
 		broken := false
 		source := copySource{serve: func(_ context.Context, w io.Writer) error {
 			if !broken {
@@ -29,7 +29,7 @@ func TestABackupNamesTheHistoryThatItsStoreHasLost(t *testing.T) {
 		}}
 
 		synctest.Test(t, func(t *testing.T) {
-			copied, err := new(Backup).copyOf(t.Context(), source, "")
+			copied, err := new(Backup).copyOf(t.Context(), source, nil, "")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -25,8 +25,6 @@ type CatchUpOptions struct {
 	Store   *store.Store
 	Gaps    *Gaps
 	Manager *Manager // paused while a copy replaces the store
-	// HistoryPath is the path of the [HistoryFile].
-	HistoryPath string
 	// Announce tells the other nodes whether this store is complete. If nil, no node is
 	// notified.
 	Announce func(complete bool)
@@ -51,8 +49,6 @@ type CatchUp struct {
 	outOfReach atomic.Bool // at the last survey, another store had more of a stream that this node can't read
 
 	copies chan struct{} // capacity 1; held while another node copies this store
-
-	historyMu sync.Mutex // guards the HistoryFile
 
 	verifying chan struct{} // capacity 1; guards verified
 	verified  time.Time     // see VerifyFiles
@@ -91,8 +87,6 @@ func NewCatchUp(o CatchUpOptions) *CatchUp {
 	if err == nil && len(positions) == 0 {
 		c.setLacks("events recorded before this node started storing events")
 	}
-
-	c.checkHistory(context.Background())
 	return c
 }
 

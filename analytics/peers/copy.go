@@ -1,13 +1,16 @@
 package peers
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
@@ -39,7 +42,10 @@ type copyHead struct {
 	Size     int64           `json:"size"`
 
 	Retention *time.Duration `json:"retention,omitempty"` // see [status.CopyInfo]
-	Lost      bool           `json:"lost,omitempty"`      // see [CatchUp.checkHistory]
+
+	// Older versions don't send these.
+	Coverage *Coverage       `json:"coverage,omitempty"` // just before the snapshot
+	History  json.RawMessage `json:"history,omitempty"`  // see [history]
 }
 
 // copyFrom replaces our store with a copy of another node's, to which it adds what only ours has.
@@ -90,7 +96,6 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 	if err := c.installCopy(ctx, path, from.Coverage); err != nil {
 		return err
 	}
-	c.checkHistory(ctx)
 
 	c.log.Info("copied the database of another node",
 		"peer", from.ID, "rows", head.Contents.Rows, "bytes", head.Size, "elapsed", time.Since(start))
@@ -167,21 +172,24 @@ func encodeHead(head copyHead) ([]byte, error) {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...), nil
 }
 
+// maxHead limits the bytes of a head, which has a position for each start of a node.
+const maxHead = 64 << 20
+
 // readHead reads what encodeHead returned.
 func readHead(r io.Reader, head *copyHead) error {
 	var size uint32
 	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
 		return fmt.Errorf("read copy: %w", err)
 	}
-	if size > maxRequest {
+	if size > maxHead {
 		return errors.New("read copy: invalid header")
 	}
 
-	text := make([]byte, size)
-	if _, err := io.ReadFull(r, text); err != nil {
+	var text bytes.Buffer
+	if _, err := io.CopyN(&text, r, int64(size)); err != nil {
 		return fmt.Errorf("read copy: %w", err)
 	}
-	return decoding.Unmarshal(text, head)
+	return decoding.Unmarshal(text.Bytes(), head)
 }
 
 // Handlers returns the handlers with which other analytics nodes copy this node's store, one at
@@ -220,8 +228,10 @@ func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(conte
 		return &Failure{Code: codeCopying, Message: "sending a copy of the database to another node"}
 	}
 
-	isLost := c.checkHistory(ctx)
-	gaps := c.opts.Gaps.List() // a copy of another store may fill them after the snapshot
+	before, err := c.Coverage(ctx) // a copy of another store may fill its gaps after the snapshot
+	if err != nil {
+		return err
+	}
 	path, contents, err := snapshot(ctx)
 	if err != nil {
 		return err
@@ -238,12 +248,17 @@ func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(conte
 		return err
 	}
 
+	held, err := c.historyOf(ctx, before)
+	if err != nil {
+		return err
+	}
 	head, err := encodeHead(copyHead{
 		Contents:  contents,
-		Gaps:      joinGaps(append(gaps, c.opts.Gaps.List()...)),
+		Gaps:      joinGaps(slices.Concat(before.Gaps, c.opts.Gaps.List())),
 		Size:      info.Size(),
-		Retention: new(c.opts.Manager.opts.Retention.InForce()),
-		Lost:      isLost,
+		Retention: before.Retention,
+		Coverage:  &before,
+		History:   held,
 	})
 	if err != nil {
 		return err

@@ -209,7 +209,7 @@ func newCatchUp(t *testing.T, nodes Peers) *CatchUp {
 		t.Fatal(err)
 	}
 	manager := &Manager{opts: Options{Owner: &spool.Spool{}, Retention: retention.Open(retention.Options{Dir: t.TempDir()})}}
-	return NewCatchUp(CatchUpOptions{Self: "b", Peers: nodes, Store: s, Gaps: gaps, Manager: manager, HistoryPath: filepath.Join(t.TempDir(), HistoryFile), Logger: slog.New(slog.DiscardHandler)})
+	return NewCatchUp(CatchUpOptions{Self: "b", Peers: nodes, Store: s, Gaps: gaps, Manager: manager, Logger: slog.New(slog.DiscardHandler)})
 }
 
 func TestStoreOfANodeThatIsDownIsJudgedByItsLastAnswer(t *testing.T) {

@@ -2,51 +2,103 @@ package peers
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
-	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// A database is lost, and the node begins a new one with what the spools have left. Its backups must not replace those that
-// have the history. So the node saves which events its store has: at each start, after a copy, and at each backup.
+// A node that has lost its database, or has gone back to an old image of its disk, can't always know that. Its backups must
+// not replace those that have the history. So a backup records which events it has, and the next one is compared with it.
 
-// HistoryFile is in the data directory, so that it outlives the store's folder.
-const HistoryFile = "stored-events.json"
+// history describes the events of a backup. It is saved in the file, so later versions must be able to read its JSON.
+type history struct {
+	// LastRows stand for the positions, because a store that is rebuilt from an archive knows only those of its rows.
+	LastRows []store.LastRow `json:"last_rows"`
+	Gaps     []ingest.Gap    `json:"gaps,omitempty"`
 
-// lacksHistory describes a store that has lost events.
-const lacksHistory = "events of a lost database; " +
-	"bring them back with `tallygate restore --statistics-only` and the last complete backup, " +
-	"or give them up: stop the analytics nodes, and delete " + HistoryFile + " and analytics/gaps.json in their data directories"
+	KeptSince time.Time      `json:"kept_since"`
+	Expired   []store.Period `json:"expired,omitempty"`
+	Retention time.Duration  `json:"retention"` // zero means forever
+}
 
-// checkHistory reports whether the store lacks events that it has had. If it doesn't, it saves what the store has.
-func (c *CatchUp) checkHistory(ctx context.Context) (isLost bool) {
-	c.historyMu.Lock()
-	defer c.historyMu.Unlock()
-
-	positions, err := c.opts.Store.Positions(ctx)
+// historyOf describes a snapshot of the store. before is the store's coverage from before the snapshot.
+func (c *CatchUp) historyOf(ctx context.Context, before Coverage) (json.RawMessage, error) {
+	lastRows, err := c.opts.Store.LastRows(ctx)
 	if err != nil {
-		return true // the store reports the cause
+		return nil, err
 	}
-	has := Coverage{Positions: positions, Gaps: c.opts.Gaps.List()}
 
-	var had Coverage
-	if err := durable.ReadJSON(c.opts.HistoryPath, &had); err != nil {
-		c.log.Warn("cannot read which events the store has had", "file", c.opts.HistoryPath, "err", err)
-		return true
+	read := map[string]uint64{}
+	for _, p := range before.Positions {
+		read[p.Incarnation] = p.Sequence
+	}
+	for i, p := range lastRows {
+		lastRows[i].Sequence = min(p.Sequence, read[p.Incarnation])
+	}
+
+	return json.Marshal(history{
+		LastRows:  lastRows,
+		Gaps:      before.Gaps,
+		KeptSince: before.KeptSince,
+		Expired:   before.Expired,
+		Retention: *before.Retention,
+	})
+}
+
+// isMissingFrom reports whether a store lacks events of the backup that no retention has ended.
+func (h history) isMissingFrom(has Coverage, now time.Time) bool {
+	limits := []time.Time{h.KeptSince, has.RetainsFrom}
+	if h.Retention > 0 {
+		limits = append(limits, now.Add(-h.Retention))
+	}
+	dueSince := slices.MaxFunc(limits, time.Time.Compare)
+
+	had := Coverage{Gaps: h.Gaps, Expired: h.Expired}
+	for _, row := range h.LastRows {
+		if !row.Time.Before(dueSince) {
+			had.Positions = append(had.Positions, row.Position)
+		}
 	}
 	if has.IsBehind(had) {
 		return true
 	}
 
-	if err := durable.WriteJSON(c.opts.HistoryPath, has); err != nil { // a full disk mustn't make a backup fail
-		c.log.Warn("cannot save which events the store has", "err", err)
-	}
-	return false
+	// A store that was filled from a node with a shorter retention has only the totals of old days.
+	return slices.ContainsFunc(has.Expired, func(deleted store.Period) bool {
+		return deleted.To.After(dueSince) && !had.hasDeleted(deleted)
+	})
 }
 
-// hasLostHistory reports whether a copy is of a store that replaces a lost one. If the whole data directory was lost, only
-// a gap at the beginning of a stream shows that.
-func (h copyHead) hasLostHistory() bool {
-	return h.Lost || slices.ContainsFunc(h.Gaps, func(g ingest.Gap) bool { return g.From <= 1 })
+const (
+	lacksEarlierBackup = "events that %s has; " +
+		"to bring them back, stop the node and run `tallygate restore --statistics-only` with that file, " +
+		"or with --replace if the only node has gone back to an old copy of its disk; " +
+		"to give them up, or if it is of another cluster, move the earlier backups to another folder"
+	lacksLostDatabase = "events of a lost database; " +
+		"bring them back with `tallygate restore --statistics-only` and the last complete backup, " +
+		"or give them up: stop the analytics nodes, and delete analytics/" + GapsFile + " in their data directories"
+)
+
+// lostHistory describes the events that the store of a copy has lost, or returns "". earlier may be nil.
+func (h copyHead) lostHistory(earlier *status.EarlierBackup) (string, error) {
+	if earlier != nil && h.Coverage != nil {
+		var had history
+		if err := json.Unmarshal(earlier.History, &had); err != nil {
+			return "", fmt.Errorf("read which events %s has: %w", earlier.Name, err)
+		}
+		if had.isMissingFrom(*h.Coverage, time.Now()) {
+			return fmt.Sprintf(lacksEarlierBackup, earlier.Name), nil
+		}
+	}
+
+	lacksBeginningOfStream := slices.ContainsFunc(h.Gaps, func(g ingest.Gap) bool { return g.From <= 1 })
+	if lacksBeginningOfStream {
+		return lacksLostDatabase, nil
+	}
+	return "", nil
 }

@@ -172,7 +172,7 @@ func (f fixedResponse) Stream(context.Context, string, string, any) (io.ReadClos
 
 // FuzzCopyHead tests the header that precedes the copy of a store.
 func FuzzCopyHead(f *testing.F) {
-	whole, err := encodeHead(copyHead{status.Contents{Rows: 3, Hash: "x"}, []ingest.Gap{{Node: "n", From: 1, To: 2}}, 4096, nil, true})
+	whole, err := encodeHead(copyHead{Contents: status.Contents{Rows: 3, Hash: "x"}, Gaps: []ingest.Gap{{Node: "n", From: 1, To: 2}}, Size: 4096})
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"encoding/json"
 	"strings"
 	"time"
 )
@@ -14,6 +15,14 @@ type CopyInfo struct {
 
 	// Retention is that of the store; zero means forever. It is nil if an earlier release made the copy.
 	Retention *time.Duration `json:"retention,omitempty"`
+	// History describes which events the copy has, for package peers. It is nil if an earlier release made the copy.
+	History json.RawMessage `json:"history,omitempty"`
+}
+
+// EarlierBackup is a backup whose events a new one must have before it may replace it.
+type EarlierBackup struct {
+	Name    string          `json:"name"`    // of its file
+	History json.RawMessage `json:"history"` // see [CopyInfo]
 }
 
 // Shortfall says which acknowledged events a backup lacks, or may lack. The zero value means none.

@@ -64,7 +64,7 @@ type backupCommand struct {
 	passphrase
 	File              string `arg:"" help:"File to create, which must not exist, or - for standard output."`
 	CatalogOnly       bool   `env:"-" help:"Leave out the statistics."`
-	RequireStatistics bool   `env:"-" help:"Fail if the statistics can't be copied, or are incomplete. Use it in scripts that delete older backups."`
+	RequireStatistics bool   `env:"-" help:"Fail if the statistics can't be copied, are incomplete, or lack events of the previous backup in the folder. Use it in scripts that delete older backups."`
 	NoSalt            bool   `env:"-" help:"Leave out the key of this month's pseudonyms, so that the file can be kept for long. After a restore, this month's visitors are counted again."`
 	NoPassphrase      bool   `env:"-" help:"Don't encrypt the backup. To restore its secrets, you need the current cluster.key."`
 }
@@ -84,11 +84,16 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 		fmt.Fprintln(env.stderr, "warning: the passphrase", config.QuotesKept)
 	}
 
+	var earlier *status.EarlierBackup
+	if c.RequireStatistics && c.File != "-" {
+		earlier = lastCompleteBackup(c.File, secret)
+	}
+
 	f, err := c.create(env)
 	if err != nil {
 		return err
 	}
-	size, copied, err := c.save(ctx, env, f, secret)
+	size, copied, err := c.save(ctx, env, f, secret, earlier)
 	if err != nil {
 		return errors.Join(err, f.discard())
 	}
@@ -100,6 +105,9 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 
 	fmt.Fprintf(f.messages, "%s: %s\n", f.name, bytesText(size))
 	describeBackup(f.messages, copied)
+	if earlier != nil && !complete {
+		fmt.Fprintln(f.messages, "the last complete backup is", earlier.Name)
+	}
 	if c.RequireStatistics && !complete {
 		return errors.New("the backup was saved, but its statistics are incomplete; keep your older backups, and run `tallygate health` for the remedy")
 	}
@@ -107,12 +115,13 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 }
 
 // save writes a backup to a file, and keeps that. copied is nil if it has no statistics.
-func (c *backupCommand) save(ctx context.Context, env *environment, f *outputFile, secret string) (size int64, copied *status.CopyInfo, err error) {
+func (c *backupCommand) save(ctx context.Context, env *environment, f *outputFile, secret string, earlier *status.EarlierBackup) (size int64, copied *status.CopyInfo, err error) {
 	answer, err := c.request(ctx, env, wire.BackupRequest{
 		Passphrase:   secret,
 		NoPassphrase: c.NoPassphrase,
 		Statistics:   !c.CatalogOnly,
 		NoSalt:       c.NoSalt,
+		Earlier:      earlier,
 		Confirm:      true,
 	})
 	if err != nil {
@@ -195,6 +204,10 @@ func (c *backupCommand) request(ctx context.Context, env *environment, r wire.Ba
 	}
 
 	// The node is of an earlier release.
+	if r.Earlier != nil {
+		r.Earlier = nil
+		return c.request(ctx, env, r)
+	}
 	if r.NoSalt && !r.NoPassphrase {
 		return nil, errors.New("the node runs an older version, which can't leave out the salt; upgrade it, or use another node")
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
@@ -19,7 +20,7 @@ import (
 // Backups writes backups.
 type Backups interface {
 	// OpenStatistics returns a copy of the statistics, which may take long to make. The caller must close it.
-	OpenStatistics(ctx context.Context) (*peers.Copy, error)
+	OpenStatistics(ctx context.Context, earlier *status.EarlierBackup) (*peers.Copy, error)
 	// Write writes a backup of the catalog, with the statistics unless they are nil.
 	Write(ctx context.Context, w io.Writer, r wire.BackupRequest, statistics *peers.Copy) error
 	// Saved records that a backup exists.
@@ -43,7 +44,7 @@ func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
 	var statistics *peers.Copy
 	if in.Statistics {
 		var err error
-		if statistics, err = a.openStatistics(w, r); err != nil {
+		if statistics, err = a.openStatistics(w, r, in.Earlier); err != nil {
 			a.opts.Logger.Warn("the backup has only the catalog", "err", err)
 			warnOfBackup(w, "the backup has no statistics: "+err.Error())
 		} else {
@@ -71,17 +72,19 @@ func warnOfBackup(w http.ResponseWriter, text string) {
 }
 
 // openStatistics waits for a copy of the statistics, and describes it in the response's header.
-func (a *API) openStatistics(w http.ResponseWriter, r *api.Call) (*peers.Copy, error) {
+func (a *API) openStatistics(w http.ResponseWriter, r *api.Call, earlier *status.EarlierBackup) (*peers.Copy, error) {
 	var statistics *peers.Copy
 	err := withHeartbeat(w, r, func() (err error) {
-		statistics, err = a.opts.Backups.OpenStatistics(r.Context())
+		statistics, err = a.opts.Backups.OpenStatistics(r.Context(), earlier)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	info, err := json.Marshal(statistics.CopyInfo)
+	brief := statistics.CopyInfo
+	brief.History = nil // it can be long, and proxies limit headers
+	info, err := json.Marshal(brief)
 	if err != nil {
 		return nil, errors.Join(err, statistics.Close())
 	}

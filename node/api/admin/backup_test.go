@@ -22,7 +22,7 @@ type fakeBackups struct {
 
 func (b *fakeBackups) Saved(withStatistics bool) { b.saved = append(b.saved, withStatistics) }
 
-func (b *fakeBackups) OpenStatistics(context.Context) (*peers.Copy, error) {
+func (b *fakeBackups) OpenStatistics(context.Context, *status.EarlierBackup) (*peers.Copy, error) {
 	if b.noStore {
 		return nil, peers.ErrNoStore
 	}

@@ -1,5 +1,7 @@
 package wire
 
+import "github.com/tallygate/tallygate/analytics/status"
+
 // BackupRequest is the body of a request for a backup.
 type BackupRequest struct {
 	Passphrase   string `json:"passphrase"`
@@ -7,6 +9,9 @@ type BackupRequest struct {
 
 	Statistics bool `json:"statistics,omitempty"` // add all events and totals
 	NoSalt     bool `json:"no_salt,omitempty"`    // leave out the key of this month's pseudonyms
+
+	// Earlier makes the statistics count as incomplete if they lack events of that backup.
+	Earlier *status.EarlierBackup `json:"earlier,omitempty"`
 
 	// Confirm is true if the client will tell when it has saved the file. Otherwise, the backup counts when it is sent.
 	Confirm bool `json:"confirm,omitempty"`

@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/backup"
+)
+
+func TestABackupIsComparedWithTheLastCompleteOneOfItsSeries(t *testing.T) {
+	dir := t.TempDir()
+	for _, f := range []struct{ name, description string }{
+		{"gate-01.backup", `{"history": 1}`},
+		{"gate-02.backup", `{"history": 2}`},
+		{"gate-03.backup", `{"history": 3, "lacks": "events"}`},
+		{"gate-04.backup", `{"history": 4, "longer": ["oslo"]}`},
+		{"gate-05.backup", `{}`},
+		{"gate-06.backup", `damaged`},
+		{"gate-07.backup.partial", `{"history": 7}`},
+		{"staging-08.backup", `{"history": 8}`},
+	} {
+		var content bytes.Buffer
+		if err := backup.WriteFull(&content, "", backup.Full{Description: []byte(f.description), Database: strings.NewReader("")}); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, f.name), content.Bytes(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	got := lastCompleteBackup(filepath.Join(dir, "gate-100.backup"), "")
+	if got == nil || got.Name != filepath.Join(dir, "gate-02.backup") || string(got.History) != "2" {
+		t.Errorf("got %+v", got)
+	}
+	if got := lastCompleteBackup(filepath.Join(dir, "new-01.backup"), ""); got != nil {
+		t.Errorf("the first backup of a series is compared with %+v", got)
+	}
+}
