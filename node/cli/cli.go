@@ -186,6 +186,14 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 	if exited >= 0 {
 		return exited
 	}
+
+	args = withHelpFlag(args)
+	if err := checkCommand(parser.Model.Node, args); err != nil {
+		report(stderr, err)
+		fmt.Fprintln(stderr, "Run `tallygate --help` for usage.")
+		return exitUsage
+	}
+
 	args, unknown := takeUnknownFlags(parser.Model, args)
 	parsed, err := parser.Parse(args)
 	if exited >= 0 {

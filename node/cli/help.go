@@ -1,10 +1,15 @@
 package cli
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/config"
 )
 
 // settingGroups are the sections of `run --help`, in their order. A setting is in the first one that has its
@@ -84,4 +89,29 @@ func valueHelp(v *kong.Value) string {
 		help += " ($" + strings.Join(v.Flag.Envs, ", $") + ")"
 	}
 	return strings.TrimSpace(help)
+}
+
+// withHelpFlag turns `help COMMAND` into `COMMAND --help`.
+func withHelpFlag(args []string) []string {
+	if len(args) == 0 || args[0] != "help" {
+		return args
+	}
+	return append(slices.Clone(args[1:]), "--help")
+}
+
+// commandsElsewhere has our commands by the names that other programs have for them.
+var commandsElsewhere = map[string]string{
+	"serve": "run", "server": "run", "start": "run",
+	"init": "setup", "list": "get", "ls": "get", "add": "create", "rm": "delete",
+}
+
+// checkCommand returns an error if the first argument is no command. The parser would suggest leave for serve.
+func checkCommand(root *kong.Node, args []string) error {
+	if len(args) == 0 || strings.HasPrefix(args[0], "-") || commandOf(root, args) != "" {
+		return nil
+	}
+
+	word := cmp.Or(commandsElsewhere[args[0]], args[0])
+	names := slicesx.Map(root.Children, func(command *kong.Node) string { return command.Name })
+	return fmt.Errorf("unknown command %q%s", args[0], config.Suggest(word, names))
 }

@@ -1,0 +1,24 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestHelpIsACommand(t *testing.T) {
+	for _, tt := range []struct {
+		line, want string
+		code       int
+	}{
+		{"help", "Get started:", exitDone},
+		{"help run", "Settings that most people need:", exitDone},
+		{"help domain add", "Usage: tallygate domain add", exitDone},
+		{"help bakup", `did you mean "backup"`, exitUsage},
+		{"serve", `did you mean "run"`, exitUsage},
+	} {
+		var out strings.Builder
+		if code := Main(t.Context(), strings.Fields(tt.line), nil, &out, &out); code != tt.code || !strings.Contains(out.String(), tt.want) {
+			t.Errorf("%s: exit code %d:\n%s", tt.line, code, &out)
+		}
+	}
+}
