@@ -22,24 +22,25 @@ type Stage string
 
 // The stages. A company has at most one.
 const (
-	AnyStage Stage = "all"
-	NewStage Stage = "new"
-	Growing  Stage = "growing"
-	Quiet    Stage = "quiet"
+	AnyStage  Stage = "all"
+	NewStage  Stage = "new"
+	Growing   Stage = "growing"
+	Declining Stage = "declining"
+	Quiet     Stage = "quiet"
 )
 
 // Stages returns the stages in the order of pages and messages.
-func Stages() []Stage { return []Stage{AnyStage, NewStage, Growing, Quiet} }
+func Stages() []Stage { return []Stage{AnyStage, NewStage, Growing, Declining, Quiet} }
 
-// A company is growing if both limits are reached. Smaller changes are mostly chance.
+// A company is growing or declining if both limits are reached. Smaller changes are mostly chance.
 const (
-	minGrowthPercent = 25
-	minGrowth        = 5
+	minChangePercent = 25
+	minChange        = 5
 )
 
 // Label returns the name of a stage.
 func (s Stage) Label() string {
-	return map[Stage]string{AnyStage: "All", NewStage: "New", Growing: "Growing", Quiet: "Gone quiet"}[s]
+	return map[Stage]string{AnyStage: "All", NewStage: "New", Growing: "Growing", Declining: "Declining", Quiet: "Gone quiet"}[s]
 }
 
 // Definition returns the sentence that defines a stage for a query. earlier names the period to compare with, such as "the previous 28 days".
@@ -48,11 +49,15 @@ func (s Stage) Definition(q Query, earlier string, perDay bool) string {
 	switch s {
 	case NewStage:
 		return "Companies seen for the first time in this period."
-	case Growing:
+	case Growing, Declining:
 		if perDay {
 			earlier += ", scaled to the same number of days"
 		}
-		return fmt.Sprintf("Companies seen before, with at least %d%% and at least %d more %s than in %s.", minGrowthPercent, minGrowth, cmp.Or(q.Measure, Downloads), earlier)
+		who, direction := "Companies seen before", "more"
+		if s == Declining {
+			who, direction = "Companies seen in both periods", "fewer"
+		}
+		return fmt.Sprintf("%s, with at least %d%% and at least %d %s %s than in %s.", who, minChangePercent, minChange, direction, cmp.Or(q.Measure, Downloads), earlier)
 	case Quiet:
 		if q.knowsReturns() {
 			return "Companies seen in " + earlier + ", but not since."
@@ -88,28 +93,29 @@ type Companies struct {
 	Results []Company     `json:"results" nullable:"false"`
 	Counts  CompanyCounts `json:"counts" doc:"The number of companies in each stage that match the search"`
 
-	Compared bool `json:"compared" doc:"The previous period could be counted. If not, no company is growing or quiet"`
+	Compared bool `json:"compared" doc:"The previous period could be counted. If not, no company is growing, declining or quiet"`
 	HasPast  bool `json:"has_past" doc:"Anything was counted before the period. If not, no company is new"`
 }
 
 // CompanyCounts has the number of companies in each stage.
 type CompanyCounts struct {
-	All     int64 `json:"all"`
-	New     int64 `json:"new"`
-	Growing int64 `json:"growing"`
-	Quiet   int64 `json:"quiet"`
+	All       int64 `json:"all"`
+	New       int64 `json:"new"`
+	Growing   int64 `json:"growing"`
+	Declining int64 `json:"declining"`
+	Quiet     int64 `json:"quiet"`
 }
 
 // Of returns the number of companies in a stage.
 func (c CompanyCounts) Of(s Stage) int64 {
-	return map[Stage]int64{AnyStage: c.All, NewStage: c.New, Growing: c.Growing, Quiet: c.Quiet}[cmp.Or(s, AnyStage)]
+	return map[Stage]int64{AnyStage: c.All, NewStage: c.New, Growing: c.Growing, Declining: c.Declining, Quiet: c.Quiet}[cmp.Or(s, AnyStage)]
 }
 
 // Company is a company with its counts in two periods.
 type Company struct {
 	Name   string `json:"name"`
 	Domain string `json:"domain,omitempty"`
-	Stage  Stage  `json:"stage,omitempty" enum:"new,growing,quiet" doc:"Absent: none of these"`
+	Stage  Stage  `json:"stage,omitempty" enum:"new,growing,declining,quiet" doc:"Absent: none of these"`
 
 	Count    int64 `json:"count" doc:"The measure in this period"`
 	Previous int64 `json:"previous" doc:"The measure in the previous period. -1: not compared"`
@@ -167,7 +173,7 @@ func SortsDescending(sort string) bool {
 
 // DefaultSort returns the order that puts the most important companies of a stage first.
 func (s Stage) DefaultSort() string {
-	return cmp.Or(map[Stage]string{Growing: "change", Quiet: "previous"}[s], "count")
+	return cmp.Or(map[Stage]string{Growing: "change", Declining: "-change", Quiet: "previous"}[s], "count")
 }
 
 // Companies returns a part of the list of the companies that were seen in the query's period or in an earlier one. It
@@ -245,9 +251,11 @@ func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, li
 			CASE WHEN NOT active THEN if(? AND last > ?::DATE, '', '`+string(Quiet)+`')
 				WHEN NOT known THEN if((SELECT bool_or(known) FROM history), '`+string(NewStage)+`', '')
 				WHEN ? AND gain >= ? AND 100 * gain >= ? * (count - gain) THEN '`+string(Growing)+`'
+				WHEN -gain >= ? AND 100 * -gain >= ? * (count - gain) THEN '`+string(Declining)+`'
 				ELSE '' END AS stage
 			FROM sums JOIN history USING (name) LEFT JOIN group_domains USING (name)`,
-		cmp.Or(list.Scale, 1), p.query.knowsReturns(), list.Earlier.To.Add(-time.Microsecond).UTC(), earlier != nil, minGrowth, minGrowthPercent)
+		cmp.Or(list.Scale, 1), p.query.knowsReturns(), list.Earlier.To.Add(-time.Microsecond).UTC(), earlier != nil,
+		minChange, minChangePercent, minChange, minChangePercent)
 
 	search := strings.TrimSpace(list.Search)
 	if search != "" {
@@ -338,7 +346,8 @@ func selectCompanies(s *Statement, list CompanyList) {
 	s.Add(`, part AS (FROM companies WHERE ? IN (stage, '`+string(AnyStage)+`') ORDER BY `+order+` LIMIT ? OFFSET ?)`,
 		string(list.Stage), rowLimit(list.Limit), max(list.Offset, 0))
 	s.Add(` SELECT to_json({
-		counts: {"all": count(*), "new": ` + inStage(NewStage) + `, growing: ` + inStage(Growing) + `, quiet: ` + inStage(Quiet) + `},
+		counts: {"all": count(*), "new": ` + inStage(NewStage) + `, growing: ` + inStage(Growing) + `,
+			declining: ` + inStage(Declining) + `, quiet: ` + inStage(Quiet) + `},
 		has_past: (SELECT coalesce(bool_or(known), false) FROM history),
 		results: (SELECT coalesce(list({
 			name: name, domain: domain, stage: stage, count: count, previous: if(compared, previous, -1),

@@ -43,18 +43,20 @@ func TestCompanyList(t *testing.T) {
 			filters []report.Filter
 			want    string
 		}{
-			{want: "{7 1 2 1} Big 110/100, Doubled 20/10 growing, Back 6/0 growing, Tiny 4/1, Émile 2/0 new, Left 0/50 quiet, Paused 0/1"},
-			{list: report.CompanyList{Stage: report.NewStage}, want: "{7 1 2 1} Émile 2/0 new"},
-			{list: report.CompanyList{Stage: report.Growing}, want: "{7 1 2 1} Doubled 20/10 growing, Back 6/0 growing"},
-			{list: report.CompanyList{Stage: report.Quiet}, want: "{7 1 2 1} Left 0/50 quiet"},
-			{list: report.CompanyList{Sort: "-change", Limit: 1}, want: "{7 1 2 1} Left 0/50 quiet"},
-			{list: report.CompanyList{Sort: "name", Offset: 2, Limit: 2}, want: "{7 1 2 1} Doubled 20/10 growing, Émile 2/0 new"},
-			{list: report.CompanyList{Offset: 7}, want: "{7 1 2 1} "},
-			{list: report.CompanyList{Search: "EMIL"}, want: "{1 1 0 0} Émile 2/0 new"},
-			{list: report.CompanyList{Search: "twice."}, want: "{1 0 1 0} Doubled 20/10 growing"},
-			{list: report.CompanyList{Search: "%"}, want: "{0 0 0 0} "},
-			{list: report.CompanyList{Stage: report.Growing, Scale: 2}, want: "{7 1 1 1} Back 6/0 growing"},
-			{filters: only(report.ByCountry, "DE"), want: "{1 0 1 0} Doubled 20/10 growing"},
+			{want: "{7 1 2 0 1} Big 110/100, Doubled 20/10 growing, Back 6/0 growing, Tiny 4/1, Émile 2/0 new, Left 0/50 quiet, Paused 0/1"},
+			{list: report.CompanyList{Stage: report.NewStage}, want: "{7 1 2 0 1} Émile 2/0 new"},
+			{list: report.CompanyList{Stage: report.Growing}, want: "{7 1 2 0 1} Doubled 20/10 growing, Back 6/0 growing"},
+			{list: report.CompanyList{Stage: report.Quiet}, want: "{7 1 2 0 1} Left 0/50 quiet"},
+			{list: report.CompanyList{Sort: "-change", Limit: 1}, want: "{7 1 2 0 1} Left 0/50 quiet"},
+			{list: report.CompanyList{Sort: "name", Offset: 2, Limit: 2}, want: "{7 1 2 0 1} Doubled 20/10 growing, Émile 2/0 new"},
+			{list: report.CompanyList{Offset: 7}, want: "{7 1 2 0 1} "},
+			{list: report.CompanyList{Search: "EMIL"}, want: "{1 1 0 0 0} Émile 2/0 new"},
+			{list: report.CompanyList{Search: "twice."}, want: "{1 0 1 0 0} Doubled 20/10 growing"},
+			{list: report.CompanyList{Search: "%"}, want: "{0 0 0 0 0} "},
+			{list: report.CompanyList{Stage: report.Growing, Scale: 2}, want: "{7 1 1 1 1} Back 6/0 growing"},
+			{list: report.CompanyList{Stage: report.Declining, Scale: 2.6}, want: "{7 1 1 1 1} Big 110/100 declining"},                        // Doubled has lost 23%
+			{list: report.CompanyList{Stage: report.Declining, Scale: 8}, want: "{7 1 1 2 1} Big 110/100 declining, Doubled 20/10 declining"}, // Tiny has lost 4
+			{filters: only(report.ByCountry, "DE"), want: "{1 0 1 0 0} Doubled 20/10 growing"},
 		} {
 			q, list := week, tt.list
 			q.Filters, list.Earlier = tt.filters, report.Span{From: november(2), To: november(9)}

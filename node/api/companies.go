@@ -10,9 +10,9 @@ import (
 // CompaniesQuery selects a part of the list of companies. Its period is that of a summary, so that its rows are those of the page.
 type CompaniesQuery struct {
 	SummaryQuery
-	Stage  report.Stage `query:"stage" enum:"all,new,growing,quiet" default:"all" doc:"Which companies to list. The response has the definition"`
+	Stage  report.Stage `query:"stage" enum:"all,new,growing,declining,quiet" default:"all" doc:"Which companies to list. The response has the definition"`
 	Search string       `query:"q" doc:"Part of a company's name or domain"`
-	Sort   string       `query:"sort" enum:"count,previous,change,views,events,packages,first,last,name,-count,-previous,-change,-views,-events,-packages,-first,-last,-name" doc:"Highest first, except for name and last. A minus reverses the order. Default: change for growing, previous for quiet, otherwise count"`
+	Sort   string       `query:"sort" enum:"count,previous,change,views,events,packages,first,last,name,-count,-previous,-change,-views,-events,-packages,-first,-last,-name" doc:"Highest first, except for name and last. A minus reverses the order. Default: change for growing, -change for declining, previous for quiet, otherwise count"`
 	Offset int          `query:"offset" minimum:"0" doc:"Results to skip"`
 	Limit  int          `query:"limit" minimum:"1" maximum:"10000" default:"50" doc:"Most results to return"`
 }

@@ -160,7 +160,7 @@ func (a *API) reports() {
 		return InstallationsReport{Period: periodOf(q), Installations: found}, err
 	})
 	mountReport(a, "summary", "getReportSummary", "Get totals, their explained change, daily counts, and the top versions, countries and companies", a.summary)
-	mountReport(a, "companies", "getReportCompanies", "List all companies, or those that are new, growing or gone quiet", a.companies)
+	mountReport(a, "companies", "getReportCompanies", "List all companies, or those that are new, growing, declining or gone quiet", a.companies)
 	a.telemetryReports()
 }
 

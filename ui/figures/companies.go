@@ -91,6 +91,7 @@ type companiesPage struct {
 	Definition string
 	Missing    string      // why the tab has no companies, if it can't have any
 	Keep       [][2]string // hidden fields of the search
+	Ever       string      // URL of the same search in all periods, those that left first at the top
 	Clear      string      // URL without the search
 
 	Columns  map[string]*column // nil: not shown
@@ -139,6 +140,10 @@ func (s *handler) companies(w http.ResponseWriter, r *http.Request, user *catalo
 		Layout: s.Layout(r, user, "Companies", "companies"), companyListing: l, Bar: s.guestToolbar(st),
 		Relabeled: s.relabeledNotice(st, v), Corrected: st.correctedURL(),
 		Frame: frame{ID: "companies"}, Measure: st.measure, Keep: unsearched.pairs(), Clear: unsearched.href(),
+	}
+	if st.period.Key != allTime {
+		ever := st.withPeriod(presetOf(allTime).ending(st.now, st.period.Zone))
+		data.Ever = ever.ofCompanies(companyListing{Search: l.Search, Sort: "last"}).href()
 	}
 	data.Bar.Files = []file{st.file("This list", "/download/companies")}
 
@@ -241,10 +246,10 @@ func (p *companiesPage) addColumns(st state, compared bool) {
 		}
 		switch c.key {
 		case "name":
-		case "previous": // a phone has room for the change or for this
-			head.Class = "n wide"
-		default:
+		case "count", "change": // a phone has room only for these
 			head.Class = "n"
+		default:
+			head.Class = "n wide"
 		}
 		head.Href = st.ofCompanies(companyListing{Stage: p.Stage, Search: p.Search, Sort: next}).href()
 		p.Columns[c.key] = head
@@ -269,7 +274,10 @@ func (p *companiesPage) addPages(st state, total int64) {
 }
 
 func (p *companiesPage) addTabs(st state, found report.Companies) {
-	known := map[report.Stage]bool{report.AnyStage: p.Frame.ready(), report.NewStage: found.HasPast, report.Growing: found.Compared, report.Quiet: found.Compared}
+	known := map[report.Stage]bool{
+		report.AnyStage: p.Frame.ready(), report.NewStage: found.HasPast,
+		report.Growing: found.Compared, report.Declining: found.Compared, report.Quiet: found.Compared,
+	}
 
 	for _, stage := range report.Stages() {
 		l := companyListing{Stage: stage, Search: p.Search}

@@ -91,7 +91,7 @@ func (s *Service) summary(ctx context.Context, about subject, p period) (Message
 	sum := &Summary{From: p.from.Format(time.DateOnly), To: last.Format(time.DateOnly), Measure: string(q.Measure)}
 
 	m := newMessage(p.kind, about, s.opts.Now())
-	m.Summary = sum
+	m.Summary, m.Path = sum, withPeriod(m.Path, sum.From, sum.To)
 	failed := func(err error) (Message, error) { return m, fmt.Errorf("%s of %s: %w", p.kind, about.name, err) }
 
 	c, err := s.trends().Compare(ctx, q, p.rule)
@@ -121,6 +121,15 @@ func (s *Service) summary(ctx context.Context, about subject, p period) (Message
 	m.Text = count + " from " + p.from.Format("2 January") + " to " + last.Format("2 January 2006") + change(c, sum.Count, sum.Previous, p.before) + "." +
 		averages + top + companies
 	return m, nil
+}
+
+// withPeriod returns the path of a page for some days in UTC.
+func withPeriod(path, from, to string) string {
+	separator := "?"
+	if strings.Contains(path, "?") {
+		separator = "&"
+	}
+	return path + separator + display.EncodeQuery([][2]string{{"from", from}, {"to", to}, {"tz", "UTC"}})
 }
 
 func (s *Service) trends() trend.Reader {

@@ -94,7 +94,7 @@ func (a *API) mountMCP() {
 
 	properties = a.reportParameters("companies")
 	properties["owner"] = text("Organization or user that owns the packages")
-	add("companies", "List the companies that use an owner's packages, compared with the previous period: all, or those that are new, growing or gone quiet.",
+	add("companies", "List the companies that use an owner's packages, compared with the previous period: all, or those that are new, growing, declining or gone quiet.",
 		properties, []string{"owner"}, root,
 		func(in arguments) (string, string, any) {
 			path := "/v1/reports/" + url.PathEscape(in.take("owner")) + "/companies"
