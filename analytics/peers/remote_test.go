@@ -225,6 +225,10 @@ func (echoReports) Preview(_ context.Context, s report.Selection) (report.Previe
 	return echo[report.Preview](s)
 }
 
+func (echoReports) Versions(_ context.Context, q report.Query) ([]string, error) {
+	return []string{q.Owner}, nil
+}
+
 func (echoReports) Networks(_ context.Context, q report.Query, limit int) ([]report.Network, error) {
 	return echo[[]report.Network](q, limit)
 }

@@ -32,6 +32,7 @@ type Reports interface {
 	Pulled(ctx context.Context, q report.Query, limit int) (map[string][]report.Pulled, error)
 	Backlog(ctx context.Context, q report.Query) (report.Backlog, error)
 	Preview(ctx context.Context, s report.Selection) (report.Preview, error)
+	Versions(ctx context.Context, q report.Query) ([]string, error)
 	Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error)
 }
 
@@ -117,6 +118,8 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return r.NetworkOwners(ctx, q.ASNs)
 	case "networks":
 		return r.Networks(ctx, q.Query, q.Limit)
+	case "versions":
+		return r.Versions(ctx, q.Query)
 	case "events":
 		return r.Events(ctx, q.Query, q.Columns, q.Before, q.Limit)
 	}
@@ -258,6 +261,11 @@ func (r *Remote) Preview(ctx context.Context, s report.Selection) (report.Previe
 // Networks implements [Reports].
 func (r *Remote) Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error) {
 	return askReport[[]report.Network](ctx, r, reportRequest{Method: "networks", Query: q, Limit: limit})
+}
+
+// Versions implements [Reports].
+func (r *Remote) Versions(ctx context.Context, q report.Query) ([]string, error) {
+	return askReport[[]string](ctx, r, reportRequest{Method: "versions", Query: q})
 }
 
 // Events implements [Reports].

@@ -22,7 +22,7 @@ type ReportQuery struct {
 	Zone    string         `query:"tz" doc:"Time zone of days, such as Europe/Berlin. Default: UTC"`
 	Package string         `query:"package" doc:"Count only this package: its ID, or its name if it is unique"`
 	Pixel   string         `query:"pixel" doc:"Count only the tracking pixel with this ID"`
-	Filters []string       `query:"filter,explode" doc:"DIMENSION=VALUE to include, DIMENSION!=VALUE to exclude. Several values of one dimension are combined with or. An empty value means unknown. Dimensions are listed under by"`
+	Filters []string       `query:"filter,explode" doc:"DIMENSION=VALUE to include, DIMENSION!=VALUE to exclude. Several values of one dimension are combined with or. An empty value means unknown. A version can be a range, such as <1.6 or 1.*. Dimensions are listed under by"`
 	Bots    bool           `query:"bots" doc:"Include bots"`
 	Measure report.Measure `query:"measure" enum:"downloads,views,events,unique_origins,download_origins" default:"downloads" doc:"Measure to count and to sort by. unique_origins counts all sources, and download_origins those of downloads"`
 	Compare bool           `query:"compare" doc:"Also return the previous period of the same length"`

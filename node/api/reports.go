@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
@@ -28,6 +29,7 @@ type Reports interface {
 	Variables(ctx context.Context, q report.Query) (report.Variables, error)
 	Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error)
 	Preview(ctx context.Context, s report.Selection) (report.Preview, error)
+	Versions(ctx context.Context, q report.Query) ([]string, error)
 }
 
 // reportTimeout is the maximum duration of a report.
@@ -194,6 +196,15 @@ func mountReport[In, Out any](a *API, name, id, summary string, read func(contex
 		if err != nil {
 			return nil, err
 		}
+		ranges, err := filter.ReadRanges(ctx, a.opts.Reports, q)
+		if errors.As(err, new(filter.UnknownTagError)) {
+			return nil, invalidParameter("filter", err.Error())
+		}
+		if err != nil {
+			return nil, c.reportError(err)
+		}
+		q.Filters = ranges.Apply(q.Filters)
+
 		out, err := read(ctx, in, q)
 		switch {
 		case errors.Is(err, report.ErrPoints):

@@ -84,6 +84,10 @@ func (r *reports) Values(_ context.Context, q report.Query, by report.Dimension,
 	return report.Values{Results: []report.Row{{Key: "1.2", Count: int64(4 - 3*len(q.Filters))}}}, r.err
 }
 
+func (r *reports) Versions(context.Context, report.Query) ([]string, error) {
+	return []string{"1.5", "1.10"}, r.err
+}
+
 func (r *reports) Preview(_ context.Context, s report.Selection) (report.Preview, error) {
 	r.selections = append(r.selections, s)
 	return r.preview, r.err
@@ -102,6 +106,9 @@ func TestReportQueryParameters(t *testing.T) {
 			"[{country [DE ] false } {client [curl] true } {variable:plan [a=b] false }] false downloads",
 		"?filter=type=download":  "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{type [download binary-download] false }] false downloads",
 		"?filter=type!=download": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{type [download binary-download] true }] false downloads",
+		"?days=7":                "2026-11-17T00:00:00Z 2026-11-24T00:00:00Z UTC  [] false downloads",
+		"?days=2&to=2026-09-02":  "2026-09-01T00:00:00Z 2026-09-03T00:00:00Z UTC  [] false downloads",
+		"?filter=version=%3C1.6": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{version [<1.6 1.5] false }] false downloads",
 		"?tz=Pacific/Auckland":   "2026-10-29T00:00:00+13:00 2026-11-26T00:00:00+13:00 Pacific/Auckland  [] false downloads",
 		"?filter=package=&filter=package=11111111-1111-4111-8111-111111111111&filter=country=All+others": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  " +
 			"[{package [ 11111111-1111-4111-8111-111111111111] false } {country [All others] false }] false downloads",

@@ -185,7 +185,7 @@ func (s *handler) downloadEvents(w http.ResponseWriter, r *http.Request, st stat
 	}
 	q := exports.Query{
 		Kind: exports.Events, Format: exports.CSV, Owner: st.owner, From: st.period.From, To: st.period.To,
-		NoBots: !st.bots, Filters: st.filters, Columns: append([]string{"time"}, columns...),
+		NoBots: !st.bots, Filters: st.ranges.Apply(st.filters), Columns: append([]string{"time"}, columns...),
 	}
 	if st.pkg != nil {
 		q.PackageIDs = []string{st.pkg.ID}

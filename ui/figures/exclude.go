@@ -278,7 +278,10 @@ func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusi
 	}
 	x.From, x.To = limitText(from, 0), limitText(to, -1)
 
+	rangeErr := filter.RefuseRanges(st.filters)
 	switch {
+	case rangeErr != nil:
+		problem = page.Sentence("", rangeErr.Error())
 	case slices.ContainsFunc(st.filters, filter.HasOthers):
 		problem = "“" + report.Others + "” combines many rare values, and can’t be excluded. Remove that filter, and add the values themselves."
 	case st.wrongFilter != "":

@@ -105,6 +105,7 @@ type Reports interface {
 	ValuesOfEach(ctx context.Context, q report.Query, by []report.Dimension, per report.Unit, limit int) (map[report.Dimension]report.Values, error)
 	Backlog(ctx context.Context, q report.Query) (report.Backlog, error)
 	Preview(ctx context.Context, s report.Selection) (report.Preview, error)
+	Versions(ctx context.Context, q report.Query) ([]string, error)
 }
 
 // Live distributes arriving events.

@@ -1,6 +1,8 @@
 package figures
 
 import (
+	"context"
+	"errors"
 	"maps"
 	"net/url"
 	"slices"
@@ -47,6 +49,22 @@ func (st *state) readFilters(cat *catalog.View, v url.Values) {
 	if len(errs) > 0 {
 		st.wrongFilter = page.Sentence("", errs[0].Error())
 		st.notices = append(st.notices, st.wrongFilter)
+	}
+}
+
+// readRanges resolves the ranges in the filters. It may exceed the page's budget, because no panel is right without them.
+func (s *handler) readRanges(ctx context.Context, st *state) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*s.opts.Budget)
+	defer cancel()
+
+	var err error
+	st.ranges, err = filter.ReadRanges(ctx, s.opts.Reports, st.query())
+	switch {
+	case errors.As(err, new(filter.UnknownTagError)):
+		st.notices = append(st.notices, page.Sentence("", err.Error()))
+	case err != nil:
+		st.rangesErr = err
+		st.notices = append(st.notices, "The versions in this range couldn’t be read, so these figures are wrong. Try again, or filter by minor version.")
 	}
 }
 

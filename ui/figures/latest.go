@@ -217,7 +217,7 @@ func (st state) arrives(e *report.Latest) bool {
 	if st.owner != "" && e.Owner != st.owner || st.pkg != nil && e.PackageID != st.pkg.ID || e.Bot && !st.bots {
 		return false
 	}
-	return matches(st.filters, e)
+	return matches(st.ranges.Apply(st.filters), e)
 }
 
 // data returns text as the data lines of a server-sent event.

@@ -82,6 +82,9 @@ type state struct {
 	per     report.Unit      // what the variables of a package count
 	notices []string
 
+	ranges    filter.Ranges // of versions, in the filters
+	rangesErr error         // why they are unknown
+
 	wrongFilter string // the notice about a value that no event can have; may be empty
 
 	company string      // on a company's page; also one of the filters
@@ -113,6 +116,7 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 	}
 	st.home, st.admin = page.ImpliedOwner(cat, user), s.MayEdit(user, st.owner)
 	st.readFilters(cat, v)
+	s.readRanges(ctx, &st)
 	s.readPeriod(ctx, &st, v)
 	s.checkSources(ctx, &st)
 	s.readSplit(ctx, &st, v)
@@ -159,7 +163,7 @@ func (st state) query() report.Query {
 		From:    st.period.From,
 		To:      st.period.To,
 		Zone:    st.period.Zone,
-		Filters: st.filters,
+		Filters: st.ranges.Apply(st.filters),
 		Bots:    st.bots,
 		Measure: st.measure.Key,
 	}
@@ -408,7 +412,7 @@ func (s *handler) panelState(ctx context.Context, v url.Values, user *catalog.Us
 		st = st.listed(listing{AllLists: true})
 	}
 	s.chooseLines(ctx, &st, wait)
-	return st, nil
+	return st, st.rangesErr
 }
 
 // stateHandler serves a panel, a file or a page with one list.

@@ -164,8 +164,7 @@ func (st state) toolbar(s *handler) toolbar {
 		t.FilterKeep = st.pairs()
 		t.Values = st.at("/panel/values")
 		for _, d := range report.LabeledDimensions {
-			// Users don't know the ids of packages, so they select them in the list.
-			if d.Key != report.ByPackage {
+			if d.Key != report.ByPackage || st.pkg == nil {
 				t.Filterable = append(t.Filterable, d)
 			}
 		}

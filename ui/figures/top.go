@@ -380,7 +380,10 @@ func (s *handler) valuesPanel(w http.ResponseWriter, r *http.Request, user *cata
 		rows, err := s.opts.Reports.Top(ctx, st.query(), d.Key, longList)
 		s.settle(ctx, &p.frame, err)
 		for _, row := range rows {
-			if row.Key != "" {
+			switch pkg := names.pkg(row.Key); {
+			case d.Key == report.ByPackage && pkg != nil: // an image and its files often have the same name
+				p.Labels = append(p.Labels, string(pkg.Type)+"/"+pkg.Name)
+			case row.Key != "":
 				p.Labels = append(p.Labels, names.label(d.Key, row.Key))
 			}
 		}

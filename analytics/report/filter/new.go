@@ -79,6 +79,9 @@ func (r Reader) rewrite(query string) (string, error) {
 	if err != nil {
 		return "", errSyntax
 	}
+	if err := RefuseRanges(readStored(parameters)); err != nil {
+		return "", err
+	}
 
 	var parts []string
 	for part := range strings.SplitSeq(query, "&") {

@@ -78,6 +78,9 @@ func mistakes(filters []report.Filter) (list []Mistake) {
 			if err == nil && !strings.EqualFold(values[0], stored) {
 				err = untranslated(f.Dimension, stored, values[0])
 			}
+			if isMeantAsRange(f.Dimension, stored) {
+				err = storedRange(stored)
+			}
 			if err != nil {
 				list = append(list, Mistake{err, f.Exclude})
 			}

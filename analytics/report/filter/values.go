@@ -23,8 +23,10 @@ func (r Reader) Values(d report.Dimension, text string) ([]string, error) {
 		return nil, notAFilter(d)
 	case !utf8.ValidString(text):
 		return nil, impossible(d, text, "encode it as UTF-8")
-	case text == "" || text == report.Others:
+	case text == "" || text == report.Others || parseRange(d, text) != nil:
 		return []string{text}, nil
+	case isMeantAsRange(d, text):
+		return nil, impossible(d, text, "for a range, filter by version, and write it as 1.*, <1.6 or >=1.2 <1.6")
 	case isWord(d) && listOfNames.MatchString(text):
 		return nil, impossible(d, text, "for several values, repeat the filter")
 	}

@@ -45,3 +45,6 @@ func (r *Reports) Companies(ctx context.Context, q report.Query, list report.Com
 	found.Results = rest[:min(list.Limit, len(rest))]
 	return found, err
 }
+
+// Versions implements figures.Reports.
+func (r *Reports) Versions(context.Context, report.Query) ([]string, error) { return nil, nil }

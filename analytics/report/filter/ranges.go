@@ -1,0 +1,166 @@
+package filter
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/routing/event/variables"
+)
+
+// A range is "1.*", or bounds such as ">=1.2 <1.6". Only the numbers that a bound names are compared, because people
+// ask about whole lines: "<=1.5" has 1.5.3, and "<1.6" doesn't have 1.6.0-rc.1.
+var (
+	meantAsRange = regexp.MustCompile(`^[<>^~≤≥][>=]?\s*v?\d|^v?\d[\d.]*(\*| - )`)
+	boundText    = regexp.MustCompile(`([<>]=?)\s*v?(\d+(?:\.\d+)*)[\s,]*`)
+	lineText     = regexp.MustCompile(`^v?(\d+(?:\.\d+)*)(?:\.\*)+$`)
+
+	// tagOfLine matches 1.x, which is no range, because images have such tags.
+	tagOfLine = regexp.MustCompile(`^v?(\d+(?:\.\d+)*)(?:\.[xX])+$`)
+
+	// versionNumbers doesn't match a commit such as 4f2a9c1.
+	versionNumbers = regexp.MustCompile(`^[vV]?(\d+(?:\.\d+)+|\d+\b)`)
+)
+
+// bound is one condition of a range.
+type bound struct {
+	operator string // <, <=, >, >= or =
+	version  string
+}
+
+// parseRange returns the bounds of a filter's value, or nil if it is no range.
+func parseRange(d report.Dimension, text string) (bounds []bound) {
+	if d != report.ByVersion {
+		return nil
+	}
+	if m := lineText.FindStringSubmatch(text); m != nil {
+		return []bound{{"=", m[1]}}
+	}
+	if boundText.ReplaceAllString(text, "") != "" {
+		return nil
+	}
+
+	for _, m := range boundText.FindAllStringSubmatch(text, -1) {
+		bounds = append(bounds, bound{m[1], m[2]})
+	}
+	return bounds
+}
+
+func isVersion(d report.Dimension) bool {
+	return d == report.ByVersion || d == report.ByMinorVersion || d == report.ByMajorVersion
+}
+
+// isMeantAsRange reports whether a value is clearly no single version.
+func isMeantAsRange(d report.Dimension, text string) bool {
+	return isVersion(d) && meantAsRange.MatchString(text)
+}
+
+// admits reports whether a recorded version meets the condition.
+func (b bound) admits(version string) bool {
+	m := versionNumbers.FindStringSubmatch(version)
+	if m == nil {
+		return false
+	}
+
+	has, named := strings.Split(m[1], "."), strings.Split(b.version, ".")
+	standsForWholeLine := len(has) == 1 && len(named) > 1 && has[0] == named[0] // as the tag 1 does, which isn't before 1.6
+	if standsForWholeLine {
+		return false
+	}
+
+	order := variables.CompareVersions(strings.Join(has[:min(len(has), len(named))], "."), b.version)
+	return strings.Contains(b.operator, map[int]string{-1: "<", 0: "=", 1: ">"}[order])
+}
+
+// RefuseRanges returns an error if the filters of an exclusion or a segment have a range. These compare values literally.
+func RefuseRanges(filters []report.Filter) error {
+	for _, f := range filters {
+		for _, text := range f.Values {
+			if isMeantAsRange(f.Dimension, text) {
+				return storedRange(text)
+			}
+		}
+	}
+	return nil
+}
+
+func storedRange(text string) error {
+	return fmt.Errorf("exclusions and segments can't have a range such as %.60q; list the versions, or filter by minor_version or major_version", text)
+}
+
+// Ranges has the recorded values that ranges stand for. The zero value leaves all filters as they are.
+type Ranges map[string][]string
+
+// UnknownTagError is a version such as 1.x, which was probably meant as a range.
+type UnknownTagError string
+
+func (e UnknownTagError) Error() string {
+	return fmt.Sprintf("no version is named %.60q; for a range, write %s", string(e), tagOfLine.ReplaceAllString(string(e), "$1.*"))
+}
+
+// Versions lists recorded versions. See [report.Reader.Versions].
+type Versions interface {
+	Versions(ctx context.Context, q report.Query) ([]string, error)
+}
+
+// ReadRanges resolves the ranges in a query's filters. Without any, it reads nothing. It returns an
+// [UnknownTagError] for a version such as 1.x that was never recorded.
+func ReadRanges(ctx context.Context, reports Versions, q report.Query) (Ranges, error) {
+	ranges := Ranges{}
+	for _, f := range q.Filters {
+		for _, text := range f.Values {
+			mayBeMistake := f.Dimension == report.ByVersion && tagOfLine.MatchString(text)
+			if parseRange(f.Dimension, text) != nil || mayBeMistake {
+				ranges[text] = nil
+			}
+		}
+	}
+	if len(ranges) == 0 {
+		return ranges, nil
+	}
+
+	recorded, err := reports.Versions(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	for text := range ranges {
+		bounds := parseRange(report.ByVersion, text)
+		switch {
+		case bounds != nil:
+			ranges[text] = within(bounds, recorded)
+		case !slices.Contains(recorded, text):
+			err = UnknownTagError(text)
+		}
+	}
+	return ranges, err
+}
+
+func within(bounds []bound, versions []string) []string {
+	versions = slices.Clone(versions)
+	for _, b := range bounds {
+		versions = slices.DeleteFunc(versions, func(version string) bool { return !b.admits(version) })
+	}
+	return versions
+}
+
+// Apply returns filters with the values of their ranges added. The ranges stay, so that one without versions selects
+// nothing instead of everything.
+func (r Ranges) Apply(filters []report.Filter) []report.Filter {
+	if len(r) == 0 {
+		return filters
+	}
+
+	applied := slices.Clone(filters)
+	for i, f := range filters {
+		if f.Dimension != report.ByVersion {
+			continue
+		}
+		for _, text := range f.Values {
+			applied[i].Values = slices.Concat(applied[i].Values, r[text])
+		}
+	}
+	return applied
+}

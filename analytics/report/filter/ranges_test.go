@@ -1,0 +1,57 @@
+package filter
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/analytics/report"
+)
+
+type recordedVersions string
+
+func (r recordedVersions) Versions(context.Context, report.Query) ([]string, error) {
+	return strings.Fields(string(r)), nil
+}
+
+func TestRangesSelectRecordedVersions(t *testing.T) {
+	const recorded recordedVersions = "0.9 0f2a9c1 1 1.5.0 v1.5.3-alpine 1.6.0-rc.1 1.6.0 1.10 2.0b1 2.x latest"
+	for term, want := range map[string]string{
+		"version=<1.6":        "0.9 1.5.0 v1.5.3-alpine",
+		"version=<= 1.5":      "0.9 1.5.0 v1.5.3-alpine",
+		"version!=>1.6":       "1.10 2.0b1 2.x",
+		"version=>=1.5.1, <2": "v1.5.3-alpine 1.6.0-rc.1 1.6.0 1.10",
+		"version=1.*":         "1 1.5.0 v1.5.3-alpine 1.6.0-rc.1 1.6.0 1.10",
+		"version=1.1.*":       "",
+		"version=1.6.*":       "1.6.0-rc.1 1.6.0",
+		"version=2.x":         "",
+		"page=<1.6":           "",
+	} {
+		filters, err := Reader{}.Terms([]string{term})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ranges, err := ReadRanges(t.Context(), recorded, report.Query{Filters: filters})
+		if got := strings.Join(ranges.Apply(filters)[0].Values[1:], " "); err != nil || got != want {
+			t.Errorf("%s: got %q, %v; want %q", term, got, err, want)
+		}
+	}
+}
+
+func TestUnknownRangesAreRefused(t *testing.T) {
+	for _, text := range []string{"^1.2", "~1.2", "1*", "~>1.5", "1.2 - 1.6", "<1.6-rc.1", "<1 || >2"} {
+		if _, err := (Reader{}).Values(report.ByVersion, text); err == nil {
+			t.Errorf("%s was accepted", text)
+		}
+	}
+}
+
+func TestRangesAreNotStored(t *testing.T) {
+	for query, isRange := range map[string]bool{"version=%3C1.6": true, "version!=1.*": true, "version=1.x": false, "version=%3Cscript": false} {
+		_, exclusionErr := Reader{}.Exclusion(query)
+		_, _, segmentErr := Reader{}.Segment(query, false)
+		if (exclusionErr != nil) != isRange || (segmentErr != nil) != isRange || (len(SegmentMistakes(query)) > 0) != isRange {
+			t.Errorf("%s: got %v, %v and %v", query, exclusionErr, segmentErr, SegmentMistakes(query))
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package report
+
+import (
+	"context"
+	"database/sql"
+	"maps"
+	"slices"
+)
+
+// Versions returns the versions that were ever recorded for the query's owner or package, also by requests that don't
+// count. Of these and of each measure, it has the 10,000 most frequent ones.
+func (r *Reader) Versions(ctx context.Context, q Query) ([]string, error) {
+	q = Query{Owner: q.Owner, PackageID: q.PackageID}
+	found := map[string]bool{}
+
+	// Expired days have only totals.
+	for _, q.Measure = range []Measure{Downloads, Views, Events} {
+		rows, err := r.Top(ctx, q, ByVersion, maxRows)
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			found[row.Key] = true
+		}
+	}
+
+	q.names, q.Bots, q.withExcluded = r.names(ctx), true, true
+	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
+		var s Statement
+		s.Add("SELECT version")
+		s.from(p, q)
+		s.Add(" AND version IS NOT NULL GROUP BY version ORDER BY count(*) DESC LIMIT ?", maxRows)
+
+		return p.each(ctx, &s, func(rows *sql.Rows) error {
+			var version string
+			err := rows.Scan(&version)
+			found[version] = true
+			return err
+		})
+	})
+
+	delete(found, "")
+	return slices.Sorted(maps.Keys(found)), err
+}
