@@ -55,6 +55,7 @@ type Options struct {
 func New(opts Options) http.Handler {
 	opts.Figures.Budget = cmp.Or(opts.Figures.Budget, time.Second)
 	opts.Figures.Address = opts.Manage.Address
+	opts.Manage.Reports = opts.Figures.Reports
 	opts.Operate.AuditTabs = manage.AuditTabs
 	opts.Operate.DescribeExclusion = figures.DescribeExclusion
 	s := page.New(opts.Options, header, cmp.Or(opts.Templates, templates()))

@@ -17,6 +17,7 @@ import (
 
 // ReportQuery selects what a report is about.
 type ReportQuery struct {
+	Days    int            `query:"days" minimum:"1" maximum:"3650" doc:"Length of the period in whole days, unless from is set. It ends with yesterday, unless to is set"`
 	From    string         `query:"from" doc:"First day (2026-11-01) or start time (RFC 3339). Default: the last 28 days, including today"`
 	To      string         `query:"to" doc:"Last day (inclusive) or end time (exclusive). Default: today"`
 	Zone    string         `query:"tz" doc:"Time zone of days, such as Europe/Berlin. Default: UTC"`
@@ -41,6 +42,10 @@ func (in *ReportQuery) query(c *Call, now time.Time) (q report.Query, err error)
 	if q.To, err = report.ParseTime(cmp.Or(in.To, now.Format(time.DateOnly)), time.RFC3339, zone, true); err != nil {
 		return q, invalidParameter("to", "must be a day such as 2026-11-30 or a time such as 2026-11-30T15:00:00Z")
 	}
+	if in.Days > 0 && in.From == "" {
+		q.From, q.To = in.lastDays(q.To.In(zone), now)
+	}
+
 	switch {
 	case !q.From.Before(q.To):
 		return q, invalidParameter("to", "must not be before from")
@@ -59,6 +64,14 @@ func (in *ReportQuery) query(c *Call, now time.Time) (q report.Query, err error)
 		return q, invalidParameter("filter", err.Error())
 	}
 	return q, nil
+}
+
+// lastDays returns the period for the parameter days, which is the same as that of a summary.
+func (in *ReportQuery) lastDays(end, now time.Time) (from, to time.Time) {
+	if in.To == "" {
+		end = report.DaysAfter(now, 0)
+	}
+	return report.DaysAfter(end, -in.Days), end
 }
 
 func invalidParameter(name, message string) error { return invalid("invalid-request", name, message) }

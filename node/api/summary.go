@@ -65,6 +65,8 @@ type SummaryReport struct {
 	Today   *int64         `json:"today,omitempty" doc:"Today's count so far, if the period ends with yesterday"`
 	Days    []report.Point `json:"days" nullable:"false" doc:"One point for each day of the period"`
 
+	Unfiltered *int64 `json:"unfiltered,omitempty" doc:"The measure in the period without the filters. Absent: there are none"`
+
 	Sources        *trend.Average         `json:"daily_origins,omitempty" doc:"All sources on an average day. Unlike unique_origins, it can be compared across the end of a month. Absent: the events have expired"`
 	MonthlySources []trend.MonthlySources `json:"monthly_origins,omitempty" doc:"All unique sources of each calendar month (UTC) that the period touches, from its first day"`
 
@@ -96,6 +98,16 @@ func (a *API) summary(ctx context.Context, in *SummaryQuery, q report.Query) (ou
 	out.Period, out.Measure = periodOf(q), q.Measure
 	if out.Totals, err = reports.Totals(ctx, q); err != nil {
 		return out, err
+	}
+
+	if len(q.Filters) > 0 {
+		all := q
+		all.Filters = nil
+		totals, err := reports.Totals(ctx, all)
+		if err != nil {
+			return out, err
+		}
+		out.Unfiltered = new(totals.Of(q.Measure))
 	}
 
 	points, err := reports.Series(ctx, q, report.Day)

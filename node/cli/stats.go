@@ -143,6 +143,9 @@ func writeSummary(out io.Writer, name string, s *statistics) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s, %s – %s (%s, %s)\n\n", name, first, last, count(len(s.Days), "day"), s.Zone)
 	writeTotals(w, &s.SummaryReport)
+	if all := s.Unfiltered; all != nil && *all > 0 {
+		fmt.Fprintf(w, "\nThe filters select %s of all %s %s.\n", display.Percent(s.Count(), *all), display.Number(*all), s.Measure)
+	}
 	if s.Change != "" {
 		fmt.Fprintf(w, "\n%s\n", oneLine(s.Change))
 	}

@@ -3,16 +3,20 @@ package figures
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/trend"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/page"
 )
 
 // cards are the figures at the top of a page: at most one for each measure, which it selects.
 type cards struct {
 	frame
 	Cards   []card
+	Line    page.Link    // see [handler.meantLine]
 	Senders []senderPart // divide the selected measure, or the first card if sources are selected; none: no sender is known, or a filter selects one
 }
 
@@ -23,6 +27,7 @@ type card struct {
 
 	Figure string // empty: its events have expired
 	Exact  string // the figure in full, with what it counts
+	Share  string // of the figure without filters, such as "12% of 2.4k"; may be empty
 	Change trend.Change
 	PerDay bool   // the periods differ in length, so the change is that of the counts per day
 	Than   string // "from 1.2k", or why there is no change; may be empty
@@ -52,6 +57,7 @@ var senderHints = []struct{ sender, hint string }{
 type cardFigures struct {
 	comparison  trend.Comparison
 	now, before report.Totals
+	unfiltered  report.Totals  // zero without filters, and in shared links, whose readers may see no more
 	lost        bool           // the events of the earlier period have expired
 	sources     *trend.Average // nil: the events have expired
 	sourcesKey  report.Measure // which sources these are
@@ -76,8 +82,28 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 		}
 	}
 
+	if err == nil && f.now.Of(st.additive().measure.Key) == 0 {
+		p.Line = s.meantLine(ctx, st)
+	}
 	p.Senders = f.senderParts(st.additive(), s.namer(st))
 	return p
+}
+
+// meantLine returns a link to 1.5.* if the page filters by the version 1.5, and there are counts for versions such as 1.5.2.
+// Otherwise, it is zero.
+func (s *handler) meantLine(ctx context.Context, st state) page.Link {
+	i := slices.IndexFunc(st.filters, func(f report.Filter) bool { return f.Dimension == report.ByVersion && !f.Exclude && len(f.Values) == 1 })
+	if i < 0 || st.link != nil {
+		return page.Link{}
+	}
+
+	typed := st.filters[i].Values[0]
+	line := catalog.BareVersion(typed) + "."
+	rows, _ := s.opts.Reports.Top(ctx, st.additive().withFilters(without(st.filters, i, typed)).query(), report.ByVersion, longList) // it is only a hint
+	if !slices.ContainsFunc(rows, func(r report.Row) bool { return strings.HasPrefix(catalog.BareVersion(r.Key)+".", line) }) {
+		return page.Link{}
+	}
+	return page.Link{Name: typed, Label: line + "*", Href: st.withFilters(with(st.filters, report.ByVersion, line+"*")).href()}
 }
 
 func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err error) {
@@ -118,10 +144,17 @@ func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err
 		return report.UnlessExpired(err)
 	}
 
+	unfiltered := func(ctx context.Context) (err error) {
+		if len(st.filters) > 0 && st.link == nil {
+			f.unfiltered, err = s.opts.Reports.Totals(ctx, st.withFilters(nil).query())
+		}
+		return report.UnlessExpired(err)
+	}
+
 	if err := parallel(ctx, now, before, sources); err != nil {
 		return f, err
 	}
-	return f, senders(ctx) // afterwards, so that a page doesn't use all database connections
+	return f, parallel(ctx, senders, unfiltered) // afterwards, so that a page doesn't use all database connections
 }
 
 // card returns the card of a measure. than is the name of the earlier period.
@@ -133,6 +166,9 @@ func (f *cardFigures) card(m measure, than string) card {
 	case !m.Key.CountsSources():
 		now, before := f.now.Of(m.Key), f.before.Of(m.Key)
 		c.Figure, c.Exact, c.counted = display.Compact(now), display.Number(now), now+before > 0
+		if all := f.unfiltered.Of(m.Key); all > 0 {
+			c.Share = display.Percent(now, all) + " of " + display.Compact(all)
+		}
 		if f.comparison.OK() && !f.lost {
 			c.Change, c.PerDay = f.comparison.Change(now, before), f.comparison.PerDay()
 			earlier, c.Before = display.Compact(before), display.Number(before)+" in the "+than
@@ -152,16 +188,15 @@ func (f *cardFigures) card(m measure, than string) card {
 		c.Than, c.Before = "No comparison yet", "Counting began too recently to compare with the "+than
 	case earlier == "":
 		c.Than = "No comparison"
-	case c.Change.Kind == trend.Steady && c.PerDay: // the earlier total would look like a change
 	case c.Change.Kind != trend.None && c.Change.Kind != trend.Started:
 		c.compareWith(earlier)
 	}
 	return c
 }
 
-// compareWith names the earlier figure, unless rounding hides the change between the two.
+// compareWith names the earlier figure, unless there is no change, or rounding hides it.
 func (c *card) compareWith(earlier string) {
-	if c.Change.Kind == trend.Steady || earlier != c.Figure {
+	if c.Change.Kind != trend.Steady && earlier != c.Figure {
 		c.Than = "from " + earlier
 	}
 }

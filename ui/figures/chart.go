@@ -244,7 +244,7 @@ func (c *chart) draw(l *line, step report.Bucket, shares bool) {
 	var value string
 	switch {
 	case shares:
-		value = "avg. " + display.Percent(sum(l.Counts), sum(c.Data.All))
+		value = display.Percent(l.Counts[last], c.Data.All[last]) + " at the end"
 	case whole[last] < 0:
 		value = display.Compact(l.Values[last]) + " " + c.Data.Partial[last]
 	case l.IsLevel:

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -39,12 +40,19 @@ type Options struct {
 	Domains *domains.Verifier
 	Badges  http.Handler // public badges, for previews
 	Notify  *notify.Service
+	Reports Reports
 
 	// PixelBase returns the base domain of pixels, with the port unless it is the default.
 	PixelBase func() string
 
 	// Address returns the address of a client, which is never stored.
 	Address func(*http.Request) netip.Addr
+}
+
+// Reports returns the statistics of pixels. See [report.Reader].
+type Reports interface {
+	Totals(ctx context.Context, q report.Query) (report.Totals, error)
+	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
 }
 
 // Editor changes the catalog with the rules of the API.

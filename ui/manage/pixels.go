@@ -2,12 +2,15 @@ package manage
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/pixel"
@@ -25,16 +28,21 @@ type pixelsPage struct {
 
 type pixelRow struct {
 	*catalog.Pixel
-	URL      string // of the image
-	Title    string // name, or the id if the pixel has none
-	PkgName  string // "acme/docs"; empty: no package
-	PkgHref  string // of the package's page
+	URL      string       // of the image
+	Title    string       // name, or the id if the pixel has none
+	PkgName  string       // "acme/docs"; empty: no package
+	PkgHref  string       // of the package's page
+	Views    string       // in the last 28 days; empty: unknown
+	Pages    []report.Row // with the most views
 	Snippets []page.Command
 	Form     *pixelForm // nil: the user may not change it
 }
 
 // pixelsPerPage is small, because each pixel has several snippets.
 const pixelsPerPage = 20
+
+// viewsWait is how long the page waits for the statistics of all its pixels.
+const viewsWait = 10 * time.Second
 
 func (s *handler) pixels(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	return s.showPixels(w, r, user, http.StatusOK, nil)
@@ -65,15 +73,37 @@ func (s *handler) showPixels(w http.ResponseWriter, r *http.Request, user *catal
 		number = slices.IndexFunc(all, func(p *catalog.Pixel) bool { return p.ID == refused.ID })/pixelsPerPage + 1
 	}
 	all, data.pager = pageOf(all, number, pixelsPerPage, "/pixels", [2]string{"owner", owner})
+
+	ctx, cancel := context.WithTimeout(r.Context(), viewsWait)
+	defer cancel()
 	for i, p := range all {
 		row := s.pixelOf(cat, user, p, "pixel-"+strconv.Itoa(i))
 		if row.Form = s.pixelFormOf(user, p.ID); refused != nil && refused.ID == p.ID && row.Form != nil {
 			refused.Packages = row.Form.Packages
 			row.Form = refused
 		}
+		s.addViews(ctx, &row)
 		data.Pixels = append(data.Pixels, row)
 	}
 	return s.Render(w, r, status, "pixels.gohtml", data)
+}
+
+// addViews adds a pixel's statistics, including today's. The page is of use without them.
+func (s *handler) addViews(ctx context.Context, row *pixelRow) {
+	const days, topPages = 28, 3
+	end := report.DaysAfter(s.Now().UTC(), 1)
+	q := report.Query{Owner: row.Owner, PixelID: row.ID, From: report.DaysAfter(end, -days), To: end, Measure: report.Views}
+
+	totals, err := s.opts.Reports.Totals(ctx, q)
+	if err != nil {
+		return
+	}
+	row.Views = display.Number(totals.Views)
+
+	if totals.Views > 0 {
+		pages, _ := s.opts.Reports.Top(ctx, q, report.ByPage, topPages)
+		row.Pages = slices.DeleteFunc(pages, func(r report.Row) bool { return r.Key == "" })
+	}
 }
 
 // pixelOf returns a pixel for the page. id is the prefix of its element ids.

@@ -52,10 +52,9 @@ func isStable(r withdraw.Release) bool {
 	return hasMinor && !r.Pre && !releases.IsPreRelease(r.Version)
 }
 
-// Spread returns a sentence about the share of the newest minor version in the downloads of a query, and one that compares
-// the last seven whole days of its period with the version before at the same age. Either may be empty. downloads are the
-// query's by version, and listed are the releases, highest first.
-func Spread(ctx context.Context, reports Reports, q report.Query, downloads []report.Row, listed []withdraw.Release, now time.Time) (headline, detail string, err error) {
+// Spread returns a sentence about the share of the newest minor version in the last seven whole days of a query's period, and
+// one that compares it with the version before at the same age. Either may be empty. listed are the releases, highest first.
+func Spread(ctx context.Context, reports Reports, q report.Query, listed []withdraw.Release, now time.Time) (headline, detail string, err error) {
 	q.To = timex.Earliest(report.UTCDays(q.Period(), now).To, report.DaysAfter(now.UTC(), 0))
 	q.From = report.DaysAfter(q.To, -year)
 	q.Zone = time.UTC
@@ -73,17 +72,19 @@ func Spread(ctx context.Context, reports Reports, q report.Query, downloads []re
 
 	newest := h.minors[0]
 	var ofNewest, total int64
-	for _, d := range downloads {
-		total += d.Count
-		if Minor(d.Key) == newest {
-			ofNewest += d.Count
-		}
+	for day := year - week; day < year; day++ {
+		ofNewest += h.byMinor[newest][day]
+		total += h.all[day]
 	}
 	if total < minDownloads {
 		return "", "", nil
 	}
 
-	headline = newest + " has " + display.Percent(ofNewest, total) + " of the downloads in this period."
+	days := "the last seven days"
+	if q.To.Before(report.DaysAfter(now.UTC(), -1)) {
+		days += " of this period"
+	}
+	headline = newest + " has " + display.Percent(ofNewest, total) + " of the downloads in " + days + "."
 	return headline, h.comparePace(), nil
 }
 
