@@ -17,7 +17,6 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
@@ -378,48 +377,4 @@ func (s *handler) linesTable(r *http.Request, st state) (*table, error) {
 		}
 	}
 	return t, nil
-}
-
-// picture has the texts around the chart on a slide.
-type picture struct {
-	Title  string `json:"title"`
-	Detail string `json:"detail"` // subject, period and filters
-	Host   string `json:"host"`
-	File   string `json:"file"`
-}
-
-// picture returns the texts for a chart with a heading and a total. Its title is the headline of the change, or else the total.
-func (s *handler) picture(st state, heading string, total int64, change explain.Result) picture {
-	subject := cmp.Or(st.company, st.owner, "All organizations")
-	p := picture{File: st.fileName(string(st.measure.Key)) + ".png"}
-	if st.link != nil {
-		subject = st.link.Name
-	}
-	if st.pkg != nil {
-		subject, p.Host = display.PackageName(st.pkg), s.Gateway.Host(st.pkg)
-	}
-
-	counted := ""
-	if !st.measure.Key.CountsSources() { // they can't be added up
-		counted = display.Number(total) + " " + st.measure.Noun(total)
-	}
-	headline := change.Headline
-	if change.Dimension == explain.Network { // slides are shown to others, and it may name a customer
-		headline = change.Overall
-	}
-
-	p.Title = cmp.Or(strings.TrimSuffix(headline.String(), "."), counted, subject)
-	details := slices.DeleteFunc([]string{subject, counted, heading, st.period.String()}, func(text string) bool { return text == "" || text == p.Title })
-	for _, c := range st.chips(s.namer(st)) {
-		is := ": "
-		if c.Exclude {
-			is = " is not "
-		}
-		details = append(details, c.Name+is+c.Value)
-	}
-	if len(change.Headline) > 0 && (change.Release == nil || change.Dimension != "") { // otherwise, it compares the days around a release
-		details = append(details, "compared with the "+st.than())
-	}
-	p.Detail = strings.Join(details, " · ")
-	return p
 }

@@ -18,7 +18,7 @@ type note struct {
 	Bucket int       `json:"bucket"`
 	X      string    `json:"-"` // in percent of the width
 	Date   time.Time `json:"-"`
-	Shared bool      `json:"-"`
+	Shared bool      `json:"shared"`
 	Edit   string    `json:"-"` // URL of the form; empty: the user may not change the note
 }
 

@@ -21,6 +21,8 @@ type chip struct {
 	Exclude bool
 	Remove  string // URL without the filter
 	Turn    string // URL with the opposite filter; may be empty
+
+	dimension report.Dimension
 }
 
 func (st state) chips(names namer) []chip {
@@ -43,6 +45,8 @@ func (st state) chips(names namer) []chip {
 				Exclude: f.Exclude,
 				Remove:  st.withFilters(without(st.filters, i, value)).href(),
 				Turn:    st.withFilters(turned(st.filters, i, value)).href(),
+
+				dimension: f.Dimension,
 			})
 		}
 	}
@@ -164,9 +168,12 @@ func (st state) toolbar(s *handler) toolbar {
 		t.FilterKeep = st.pairs()
 		t.Values = st.at("/panel/values")
 		for _, d := range report.LabeledDimensions {
-			if d.Key != report.ByPackage || st.pkg == nil {
+			if d.Key != report.ByPackage {
 				t.Filterable = append(t.Filterable, d)
 			}
+		}
+		if st.pkg == nil { // not the first, because many owners have only one
+			t.Filterable = append(t.Filterable, labeled(report.ByPackage))
 		}
 		t.Segments = s.segmentMenu(st)
 	}

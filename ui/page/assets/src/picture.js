@@ -19,10 +19,12 @@ function colours(names) {
   return Object.fromEntries(found);
 }
 
-function draw(host) {
+function draw(host, { withNotes, withNames }) {
   const data = JSON.parse(host.dataset.chart);
   const lines = data.lines ?? [];
-  const notes = (data.notes ?? []).slice(-maxNotes);
+  const notes = (data.notes ?? []).filter((note) => note.shared || withNotes).slice(-maxNotes);
+  const hidesNames = data.picture.hasPrivateLines && !withNames;
+  const hidesPartial = data.labels.filter((_, i) => !data.partial[i]).length > 1; // a partial week would look like a fall
   const family = getComputedStyle(host).fontFamily;
   const colour = colours(["paint-text", "paint-axis", "paint-grid", "paint-note", ...lines.map((l) => `line-${l.slot}`)]);
   const canvas = Object.assign(document.createElement("canvas"), { width, height });
@@ -51,7 +53,7 @@ function draw(host) {
   ctx.fillStyle = "#fff";
   ctx.fillRect(0, 0, width, height);
   text(data.picture.title, margin, 108, { size: 46, weight: 650, fill: "paint-text" });
-  text(data.picture.detail, margin, 156, { size: 24 });
+  text(withNames ? data.picture.privateDetail : data.picture.detail, margin, 156, { size: 24 });
   data.levels.forEach((label, i) => {
     const level = y(i / (data.levels.length - 1));
     stroke([[plot.left, level], [plot.right, level]], "paint-grid", 1);
@@ -69,10 +71,10 @@ function draw(host) {
     ctx.setLineDash(dashed ? [8, 12] : []);
     stroke(whole.map((p) => p.slice(0, 2)), name, 4);
     ctx.setLineDash([]);
-    for (const point of points) if (point === whole.at(-1) || !whole.includes(point)) dot(point[0], point[1], name);
+    for (const point of hidesPartial ? whole.slice(-1) : points) dot(point[0], point[1], name);
     if (!end.value) continue;
     const at = y(1 - end.y / 100);
-    text(end.name, plot.right + 18, at, { size: 24, weight: 600, fill: name, room: 220 });
+    text(hidesNames ? `Company ${slot}` : end.name, plot.right + 18, at, { size: 24, weight: 600, fill: name, room: 220 });
     text(end.value, plot.right + 18, at + 27, { room: 220 });
   }
   notes.forEach((note, i) => {
@@ -81,7 +83,8 @@ function draw(host) {
     text(`${data.labels[note.bucket]}: ${note.text}`, margin + 24, plot.bottom + 76 + 30 * i, { fill: "paint-text" });
   });
   const parts = data.short.filter((_, i) => data.partial[i] && lines.some((l) => l.values[i] >= 0));
-  text([data.picture.host, parts.length && `Single dots are incomplete: ${parts.join(", ")}`].filter(Boolean).join(" · "), margin, 856, { room: 1100 });
+  const aboutParts = hidesPartial ? "Partial periods are in the total, but not in the chart" : `Partial data: ${parts.join(", ")}`;
+  text([data.picture.host, parts.length && aboutParts].filter(Boolean).join(" · "), margin, 856, { room: 1100 });
   text("Counted by Tallygate", width - margin, 856, { align: "right" });
   return { canvas, file: data.picture.file };
 }
@@ -97,7 +100,9 @@ export function offerPicture(host) {
 document.addEventListener("click", async (event) => {
   const button = event.target.closest("[data-picture]");
   if (!button) return;
-  const { canvas, file } = draw(button.closest("section").querySelector("[data-chart]"));
+  const section = button.closest("section");
+  const asked = { withNotes: section.querySelector("#slide-notes")?.checked, withNames: section.querySelector("#slide-names")?.checked };
+  const { canvas, file } = draw(section.querySelector("[data-chart]"), asked);
   const image = new Promise((done) => canvas.toBlob(done, "image/png"));
   if (button.dataset.picture === "copy") {
     const label = button.querySelector("[data-label]");

@@ -1,0 +1,90 @@
+package figures
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/explain"
+)
+
+// picture has the texts around the chart on a slide.
+type picture struct {
+	Title  string `json:"title"`
+	Detail string `json:"detail"` // subject, period and filters
+	Host   string `json:"host"`
+	File   string `json:"file"`
+
+	// Slides are shown to others, so they name customers only on request.
+	PrivateDetail   string `json:"privateDetail"` // Detail with the companies and networks in filters
+	HasPrivateLines bool   `json:"hasPrivateLines"`
+}
+
+// picture returns the texts for a chart with a heading and a total. Its title is the headline of the change, or else the total.
+func (s *handler) picture(st state, heading string, total int64, change explain.Result) picture {
+	subject := cmp.Or(st.company, st.owner, "All organizations")
+	p := picture{File: st.fileName(string(st.measure.Key)) + ".png"}
+	if st.link != nil {
+		subject = st.link.Name
+	}
+	if st.pkg != nil {
+		subject, p.Host = display.PackageName(st.pkg), s.Gateway.Host(st.pkg)
+	}
+
+	counted := ""
+	if !st.measure.Key.CountsSources() { // they can't be added up
+		counted = display.Number(total) + " " + st.measure.Noun(total)
+	}
+	headline := change.Headline
+	if change.Dimension == explain.Network && change.Sender == "" { // it may name a customer
+		headline = change.Overall
+	}
+
+	p.Title = cmp.Or(strings.TrimSuffix(headline.String(), "."), counted, subject)
+	details := slices.DeleteFunc([]string{subject, counted, heading, st.period.String()}, func(text string) bool { return text == "" || text == p.Title })
+	var compared []string
+	if len(change.Headline) > 0 && (change.Release == nil || change.Dimension != "") { // otherwise, it compares the days around a release
+		compared = []string{"compared with the " + st.than()}
+	}
+
+	public, private := describeFilters(st.chips(s.namer(st)))
+	p.Detail = strings.Join(slices.Concat(details, public, compared), " · ")
+	p.PrivateDetail = strings.Join(slices.Concat(details, private, compared), " · ")
+	p.HasPrivateLines = namesCustomers(st.split.By)
+	return p
+}
+
+func namesCustomers(d report.Dimension) bool {
+	return d == report.ByCompany || d == report.ByNetworkOwner
+}
+
+// describeFilters returns filters in words, without and with the names of customers.
+func describeFilters(chips []chip) (public, private []string) {
+	for _, c := range chips {
+		is, anonymous := ": ", "selected companies"
+		if c.Exclude {
+			is, anonymous = " is not ", "without some companies"
+		}
+
+		text := c.Name + is + c.Value
+		private = append(private, text)
+		if namesCustomers(c.dimension) {
+			text = anonymous
+		}
+		public = append(public, text)
+	}
+	return slices.Compact(public), private
+}
+
+// HasPrivateNames reports whether the chart's slide leaves out names of customers, unless the user asks for them.
+func (c *chart) HasPrivateNames() bool {
+	p := c.Data.Picture
+	return p.HasPrivateLines || p.Detail != p.PrivateDetail
+}
+
+// HasPrivateNotes is the same for notes.
+func (c *chart) HasPrivateNotes() bool {
+	return slices.ContainsFunc(c.Data.Notes, func(n note) bool { return !n.Shared })
+}
