@@ -22,25 +22,15 @@ func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header 
 		return append([][2]string{{"owner", owner}}, kept...)
 	}
 	h := page.Header{Home: display.URL("/", of(owner, statistics)), Watch: "overview", Keep: of(owner, others)}
-	h.Nav = []page.Destination{
-		{Here: "overview", Label: "Overview", Href: h.Home},
-		{Here: "companies", Label: "Companies", Href: display.URL("/companies", of(owner, statistics))},
-		{Here: "events", Label: "Activity", Href: display.URL("/events", of(owner, statistics))},
-		{Here: "collections", Label: "Collections", Href: display.URL("/collections", h.Keep)},
-		{Here: "pixels", Label: "Pixels", Href: display.URL("/pixels", h.Keep)},
-		{Here: "domains", Label: "Domains", Href: display.URL("/domains", h.Keep)},
-		{Here: "people", Label: "Team", Href: display.URL("/people", h.Keep)},
-		{Here: "sql", Label: "SQL", Href: display.URL("/sql", h.Keep)},
-	}
+	h.Nav = navigation(user, of(owner, statistics), h.Keep)
 	if user.Operator {
-		h.Watch = "cluster"
-		h.Nav = append(h.Nav, page.Destination{Here: "cluster", Label: "Cluster", Href: display.URL("/cluster", h.Keep)})
+		h.Watch = "settings"
 	}
 
 	// Pages that every organization has stay open when another one is chosen.
 	menu := page.OwnerMenu{Current: owner, Action: "/", Keep: statistics}
 	switch path := r.URL.Path; path {
-	case "/companies", "/events":
+	case "/packages", "/companies", "/events":
 		menu.Action = path
 	case "/collections", "/domains", "/exclusions", "/pixels", "/segments", "/sql":
 		menu.Action, menu.Keep = path, others
@@ -57,6 +47,33 @@ func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header 
 	}
 	h.OwnerMenu = menu
 	return h
+}
+
+// navigation returns the main menu. Pages with statistics get the first URL parameters, and the rest the others.
+func navigation(user *catalog.User, statistics, others [][2]string) []page.Destination {
+	packages := []page.Destination{
+		{Here: "package-list", Label: "Packages", Href: display.URL("/packages", statistics)},
+		{Here: "pixels", Label: "Pixels", Href: display.URL("/pixels", others)},
+		{Here: "collections", Label: "Collections", Href: display.URL("/collections", others)},
+	}
+
+	settings := []page.Destination{
+		{Here: "domains", Label: "Domains", Href: display.URL("/domains", others)},
+		{Here: "people", Label: "Team", Href: display.URL("/people", others)},
+	}
+	if user.Operator {
+		cluster := page.Destination{Here: "cluster", Label: "Cluster", Href: display.URL("/cluster", others)}
+		settings = slices.Insert(settings, 0, cluster) // it lists the problems that the menu counts
+	}
+
+	return []page.Destination{
+		{Here: "overview", Label: "Overview", Href: display.URL("/", statistics)},
+		{Here: "packages", Label: "Packages", Href: packages[0].Href, Tabs: packages},
+		{Here: "companies", Label: "Companies", Href: display.URL("/companies", statistics)},
+		{Here: "events", Label: "Activity", Href: display.URL("/events", statistics)},
+		{Here: "sql", Label: "SQL", Href: display.URL("/sql", others)},
+		{Here: "settings", Label: "Settings", Href: settings[0].Href, Tabs: settings},
+	}
 }
 
 // shownOwner returns the owner that a page is about; empty: all. Addresses name it, or one of its packages.
@@ -84,6 +101,10 @@ func choices(cat *catalog.View, user *catalog.User) (names []string, more bool) 
 	if !user.Operator {
 		return page.OwnersInUse(cat, user), false
 	}
+	if only := cat.OnlyOrganization(); only != "" {
+		return []string{only}, false
+	}
+
 	names = []string{""}
 	for org := range cat.Organizations() {
 		if len(names) > maxOwners {

@@ -296,3 +296,23 @@ func (tx *transaction) setOwner(o owned, name string) {
 	tx.set(o)
 	tx.changeOf(o).renamed = onlyRenamed
 }
+
+// OnlyOrganization returns the name of the organization if there is exactly one, and no user has published anything
+// under their own name. Otherwise, it returns "".
+func (v *View) OnlyOrganization() (name string) {
+	if v.Count(KindOrganization) != 1 {
+		return ""
+	}
+
+	for u := range v.Users() {
+		hasPackages := hasAny(v.PackagesOf(u.Name)) || hasAny(v.CollectionsOf(u.Name))
+		if hasPackages || hasAny(v.PixelsOf(u.Name)) || hasAny(v.DomainsOf(u.Name)) {
+			return ""
+		}
+	}
+
+	for org := range v.Organizations() {
+		name = org.Name
+	}
+	return name
+}

@@ -12,6 +12,8 @@ type Caller struct {
 	Operator      bool                     `json:"operator"`
 	Organizations []OrganizationMembership `json:"organizations" nullable:"false"`
 	Token         *Token                   `json:"token,omitempty" doc:"The token of the request, without its secret"`
+
+	OnlyOrganization string `json:"only_organization,omitempty" doc:"For operators: the gateway's organization, if it has only one and no user owns packages"`
 }
 
 func (a *API) whoami() {
@@ -26,6 +28,9 @@ func (a *API) whoami() {
 			for m := range c.view.MembershipsOfUser(user.ID) {
 				out.Organizations = append(out.Organizations, c.showMembership(m))
 			}
+		}
+		if out.Operator {
+			out.OnlyOrganization = c.view.OnlyOrganization()
 		}
 		if c.Caller.Token != nil {
 			out.Token = new(showToken(c, c.Caller.Token))

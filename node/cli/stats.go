@@ -106,6 +106,8 @@ func (c *statsCommand) onlyOwner(ctx context.Context) (string, error) {
 		return names[0], nil
 	case len(names) > 1:
 		return "", usage("name an organization: %s", display.Enumerate(names, "or"))
+	case caller.OnlyOrganization != "":
+		return caller.OnlyOrganization, nil
 	case caller.Operator:
 		return "", usage("name an organization or a user; `tallygate get organization` lists the organizations")
 	}

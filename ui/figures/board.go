@@ -3,6 +3,7 @@ package figures
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/ranking"
 	"github.com/tallygate/tallygate/analytics/report/trend"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -25,12 +27,13 @@ const (
 	failingWait = 100 * time.Millisecond // for the problems; then the last known ones are used
 )
 
-// listing is how the overview shows its packages.
+// listing is how a page shows its packages.
 type listing struct {
 	Query    string
 	Sort     string // a column's key, after "-" for the opposite order; empty: by count
 	AllLists bool   // the overview also has the lists of versions, clients and so on
 	Offset   int
+	Alone    bool // the list is on the Packages page
 }
 
 func readListing(v url.Values) (l listing) {
@@ -42,19 +45,23 @@ func readListing(v url.Values) (l listing) {
 	}
 	offset, _ := strconv.ParseInt(v.Get("offset"), 10, 32) // invalid: the first page
 	l.Offset, l.AllLists = max(int(offset), 0), v.Has("view")
+	l.Alone = v.Has("alone")
 	return l
 }
 
 // listed returns the state with the parameters of a listing, which always begins with its first page.
 func (st state) listed(l listing) state {
 	st.extra = slices.DeleteFunc([][2]string{{"q", l.Query}, {"sort", l.Sort}}, func(p [2]string) bool { return p[1] == "" })
+	if l.Alone {
+		st.list = packagesPath
+	}
 	if l.AllLists {
 		st.extra = append(st.extra, [2]string{"view", "all"})
 	}
 	return st
 }
 
-// board is the list of packages on the overview.
+// board is the list of packages.
 type board struct {
 	frame
 	listing
@@ -72,6 +79,7 @@ type board struct {
 	Columns    map[string]column
 	Tools      []page.Link
 	Add        string      // URL of the form for a new package; empty: the user may not
+	Action     string      // path of the page
 	Search     string      // URL that the search field loads; empty: no field
 	Keep       [][2]string // hidden fields of its form
 	Clear      string      // URL without the search
@@ -110,6 +118,25 @@ func NewSpark(counts []int64) Spark {
 	}
 	line := "M" + strings.Join(points, "L")
 	return Spark{line, line + "V100H" + x(first) + "z"}
+}
+
+type packagesPage struct {
+	page.Layout
+	Bar   toolbar
+	Board *board
+}
+
+func (s *handler) packages(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
+	v := r.URL.Query()
+	maps.Copy(v, unpacked(v))                // as pages without statistics pass filters on
+	v.Set("q", v.Get("q")+" "+v.Get("type")) // the search also finds types
+	l := readListing(v)
+	l.Alone = true
+
+	st := s.readState(r.Context(), v, user, nil).listed(l)
+	data := packagesPage{Layout: s.Layout(r, user, "Packages", "package-list"), Bar: st.toolbar(s)}
+	s.loadPanels(r.Context(), func(ctx context.Context) { data.Board = s.board(ctx, st, l) })
+	return s.Render(w, r, http.StatusOK, "packages.gohtml", data)
 }
 
 func (s *handler) boardPanel(w http.ResponseWriter, r *http.Request, st state) error {
@@ -179,7 +206,7 @@ func (s *handler) board(ctx context.Context, st state, l listing) *board {
 		b.Rows, b.Folded = b.Rows[:n], b.Rows[n:]
 	}
 	at := func(offset int) string {
-		return display.URL("/", append(st.listed(l).pairs(), [2]string{"offset", strconv.Itoa(offset)}))
+		return display.URL(b.Action, append(st.listed(l).pairs(), [2]string{"offset", strconv.Itoa(offset)}))
 	}
 	if from > 0 {
 		b.Prev = at(max(from-perPage, 0))
@@ -192,11 +219,17 @@ func (s *handler) board(ctx context.Context, st state, l listing) *board {
 
 // newBoard returns a list with its links, but without packages.
 func (s *handler) newBoard(st state, l listing) *board {
-	unsearched := st.listed(listing{Sort: l.Sort, AllLists: l.AllLists})
+	unsearched := st.listed(listing{Sort: l.Sort, AllLists: l.AllLists, Alone: l.Alone})
+	var place [][2]string
+	if l.Alone {
+		place = [][2]string{{"alone", "1"}}
+	}
+	panel := st.listed(l).at("/panel/packages", append(place, [2]string{"offset", strconv.Itoa(l.Offset)})...)
+
 	b := &board{
-		frame:   frame{ID: "packages", URL: st.listed(l).at("/panel/packages", [2]string{"offset", strconv.Itoa(l.Offset)}), Refresh: st.period.current(st.now)},
+		frame:   frame{ID: "packages", URL: panel, Refresh: st.period.current(st.now)},
 		listing: l, Measure: st.additive().measure, Columns: map[string]column{},
-		Search: "/panel/packages", Keep: unsearched.pairs(), Clear: unsearched.href(),
+		Action: unsearched.base(), Search: display.URL("/panel/packages", place), Keep: unsearched.pairs(), Clear: unsearched.href(),
 	}
 	for key, c := range map[string]column{"name": {Label: "Package"}, "count": {Label: b.Measure.Label, Class: "n"}, "change": {Label: "Change", Class: "n"}} {
 		next := key
@@ -211,7 +244,7 @@ func (s *handler) newBoard(st state, l listing) *board {
 		if next == "count" {
 			next = ""
 		}
-		c.Href = st.listed(listing{Query: l.Query, Sort: next, AllLists: l.AllLists}).href()
+		c.Href = st.listed(listing{Query: l.Query, Sort: next, AllLists: l.AllLists, Alone: l.Alone}).href()
 		b.Columns[key] = c
 	}
 	owner := st.ownerPairs()

@@ -3,7 +3,6 @@ package figures
 import (
 	"context"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -112,14 +111,6 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Off = data.Cards.Disabled
 	}
 	return s.Render(w, r, http.StatusOK, "overview.gohtml", data)
-}
-
-// packages redirects from the former list of packages.
-func (s *handler) packages(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {
-	v := r.URL.Query()
-	pairs, _ := Kept(r.URL)
-	pairs = append(pairs, [][2]string{{"owner", v.Get("owner")}, {"q", strings.TrimSpace(v.Get("q") + " " + v.Get("type"))}, {"deleted", v.Get("deleted")}}...)
-	return page.SeeOther(w, r, display.URL("/", slices.DeleteFunc(pairs, func(p [2]string) bool { return p[1] == "" })))
 }
 
 // hasPackages reports whether the page's owner has packages, and whether others share some with them.

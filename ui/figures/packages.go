@@ -187,7 +187,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 		return page.ErrNotFound
 	}
 	st := s.readState(r.Context(), r.URL.Query(), user, p)
-	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "overview"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
+	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "packages"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
 	data.PackageHead = s.packageHead(st, r.URL.Query().Get("saved"))
 	data.Young = st.young
 	data.SharesLimit = data.Edit != "" && container.SharesAnonymousLimit(cat, p)

@@ -91,7 +91,7 @@ func (s *handler) telemetryForm(w http.ResponseWriter, r *http.Request, user *ca
 	}
 
 	data := telemetryPage{
-		Layout:    s.Layout(r, user, "Telemetry", "overview"),
+		Layout:    s.Layout(r, user, "Telemetry", "packages"),
 		Telemetry: p.TelemetrySettings(),
 		Package:   p,
 		Version:   p.Version,

@@ -58,7 +58,7 @@ func (s *handler) badge(w http.ResponseWriter, r *http.Request, user *catalog.Us
 		return err
 	}
 	page := badgePage{
-		Layout:  s.Layout(r, user, "Badge for "+display.PackageName(p), "overview"),
+		Layout:  s.Layout(r, user, "Badge for "+display.PackageName(p), "packages"),
 		Package: p, PackageHref: display.PackagePath(p),
 		Kinds: badgeKinds, Kind: badgeKinds[0], Styles: badge.Styles(), Shape: badge.Flat, Colors: badge.ColorNames(),
 		Color: clean(v, "color"), LabelColor: clean(v, "label-color"),

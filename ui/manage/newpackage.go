@@ -198,7 +198,7 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 			})
 		}
 	}
-	data.Layout = s.Layout(r, user, title, "overview")
+	data.Layout = s.Layout(r, user, title, "packages")
 	if r.Method == http.MethodPost {
 		data.Path = "/"
 	}

@@ -205,7 +205,7 @@ var explainMethods = []string{http.MethodGet, http.MethodHead, http.MethodPost}
 func (s *handler) explain(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	v := r.URL.Query()
 	page := explainPage{
-		Layout:  s.Layout(r, user, "Explain", "overview"),
+		Layout:  s.Layout(r, user, "Explain", "packages"),
 		URL:     strings.TrimSpace(v.Get("url")),
 		Method:  v.Get("method"),
 		Methods: explainMethods,

@@ -106,7 +106,7 @@ func (p *movePage) Logins() bool {
 func (s *handler) layout(r *http.Request, user *catalog.User, owner string, parameters ...[2]string) page.Layout {
 	r = r.Clone(r.Context())
 	r.Method, r.URL.RawQuery = http.MethodGet, display.EncodeQuery(append(parameters, [2]string{"owner", owner}))
-	return s.Layout(r, user, "Move images to another registry", "overview")
+	return s.Layout(r, user, "Move images to another registry", "packages")
 }
 
 // newPage returns the page before a check. Without an owner, it is about the first one that has images.

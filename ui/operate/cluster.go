@@ -58,8 +58,9 @@ type clusterState struct {
 	Complete  bool      // all checks have ended
 	Checked   time.Time // zero: never
 
-	Lead     string
-	Versions string
+	Lead       string
+	Versions   string
+	HasRegions bool // there are at least two
 }
 
 // memberRow is a member with its figures as the page shows them. They are zero if it has no report.
@@ -90,8 +91,15 @@ func (s *handler) clusterState(r *http.Request) (st clusterState) {
 			versions[m.Version] = append(versions[m.Version], m.Name)
 		}
 	}
-	if st.Lead = list.Effect(); len(list) == 0 {
-		st.Lead = display.Plural(nodes, "node", "nodes") + " in " + display.Plural(int64(len(regions)), "region", "regions") + "."
+
+	st.HasRegions = len(regions) > 1
+	switch {
+	case len(list) > 0:
+		st.Lead = list.Effect()
+	case st.HasRegions:
+		st.Lead = display.Plural(nodes, "node", "nodes") + " in " + display.Number(int64(len(regions))) + " regions."
+	default:
+		st.Lead = display.Plural(nodes, "node", "nodes") + "."
 	}
 	st.Versions = describeVersions(versions)
 	return st

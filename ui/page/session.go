@@ -285,10 +285,10 @@ func ImpliedOwner(cat *catalog.View, user *catalog.User) string {
 // all owners, for operators only.
 func ChosenOwner(cat *catalog.View, user *catalog.User, asked string) string {
 	switch {
-	case user.Operator && Readable(asked):
+	case user.Operator && asked != "" && Readable(asked):
 		return asked
 	case user.Operator:
-		return ""
+		return cat.OnlyOrganization()
 	case asked != "" && Readable(asked) && cat.Role(user.ID, asked) != "":
 		return asked
 	}
@@ -339,6 +339,9 @@ func (s *Site) MayChangeAddresses(user *catalog.User, p *catalog.Package) bool {
 // operators, the list is limited to maxListed organizations.
 func (s *Site) EditableOwners(user *catalog.User) []string {
 	cat := s.Catalog()
+	if only := cat.OnlyOrganization(); only != "" && s.MayEdit(user, only) {
+		return []string{only}
+	}
 	if !user.Operator {
 		return append(access.Organizations(cat, user, catalog.RoleAdmin), user.Name)
 	}

@@ -9,6 +9,7 @@ import (
 	"html/template"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -65,7 +66,15 @@ type Options struct {
 }
 
 // Destination is an entry of the navigation. Here is the value that its pages pass to [Site.Layout].
-type Destination struct{ Here, Label, Href string }
+type Destination struct {
+	Here, Label, Href string
+	Tabs              []Destination // the pages below it
+}
+
+// HasTab reports whether a page is one of the tabs.
+func (d Destination) HasTab(here string) bool {
+	return slices.ContainsFunc(d.Tabs, func(tab Destination) bool { return tab.Here == here })
+}
 
 // Header has the menus at the top of a page.
 type Header struct {

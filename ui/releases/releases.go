@@ -89,7 +89,7 @@ func (s *Pages) open(r *http.Request, user *catalog.User, title string, no *page
 		return frame{}, page.ErrNotFound
 	}
 	_, err = s.EditablePackage(user, p.ID)
-	layout := s.Layout(r, user, title+" · "+display.PackageName(p), "overview")
+	layout := s.Layout(r, user, title+" · "+display.PackageName(p), "packages")
 	return frame{
 		Layout: layout, Package: p, MayEdit: err == nil, MaySwitch: err == nil && s.MayChangeAddresses(user, p), MayKeys: s.MayEdit(user, p.Owner),
 		Refused: no, Unreached: s.Manage.Notify.Unreached(p), Presence: s.Presence(r),

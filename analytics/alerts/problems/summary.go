@@ -68,6 +68,9 @@ func (s *Findings) describe(check Check) (text string, unused bool) {
 		return "no vulnerable downloads", false
 	case Changes:
 		all, up := c.voters()
+		if all == 1 {
+			return "can be saved", false
+		}
 		return fmt.Sprintf("%d of %s, %d needed", up, count(all, "voter", "voters"), all/2+1), false
 	case Statistics:
 		if delay == 0 {
