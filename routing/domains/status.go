@@ -80,10 +80,10 @@ func (v *Verifier) Status(view *catalog.View, d *catalog.Domain) Status {
 		s.ServesUntil = &until
 	}
 	if d.State == catalog.Asserted && d.Name == view.Address().Host() {
-		s.Records, s.Summary = []Record{}, "The gateway serves this domain. It is its address, which `tallygate setup` checks."
+		s.Records, s.Summary = []Record{}, "This is the gateway’s address."
 		if seen.Target.Missed() {
 			s.Summary = "This is the gateway's address, but its DNS records don't lead here: " + seen.Target.Text + "."
-			s.Todo = "An operator sees the right record with `tallygate setup`, or under Gateway’s address in the account menu."
+			s.Todo = "An operator sees the right record with `tallygate setup`, or under Settings → Setup."
 		}
 		return s
 	}

@@ -277,7 +277,7 @@ func TestOnlyTheGatewaysAddressMayBeBehindAProxy(t *testing.T) {
 		want    string
 	}{
 		{"own.acme.org", false, "This is the gateway's address, but its DNS records don't lead here"},
-		{"own.acme.org", true, "It is its address"},
+		{"own.acme.org", true, "the gateway’s address"},
 		{"other.acme.org", true, "but its DNS records don't lead here"},
 		{"192.0.2.1", false, "An operator added it"},
 	} {

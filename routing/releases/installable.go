@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/install"
 )
 
@@ -80,6 +81,14 @@ func (k Known) builds(r *Release) releaseBuilds {
 
 	k.List.builds.Store(key, builds)
 	return builds
+}
+
+// TypicalFile returns the name of a file for examples: a program's build for Linux, or else the first download. It may be empty.
+func (r *Release) TypicalFile(program string) string {
+	if name, ok := install.ReadNames(program, r.Names()).Choose(install.System{OS: "linux", Arch: "amd64", Libc: "gnu"}); ok {
+		return name
+	}
+	return slicesx.Find(r.Names(), func(name string) bool { return !IsCompanion(name) })
 }
 
 // hasProgram reports whether the name of a file is that of a program, or begins with it and a separator.

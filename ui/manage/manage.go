@@ -19,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/domains"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/ui/badge"
@@ -41,6 +42,9 @@ type Options struct {
 	Badges  http.Handler // public badges, for previews
 	Notify  *notify.Service
 	Reports Reports
+
+	// Releases returns the newest releases of a pasted project. See [releases.Reader.Peek].
+	Releases func(context.Context, releases.Project) ([]releases.Release, error)
 
 	// PixelBase returns the base domain of pixels, with the port unless it is the default.
 	PixelBase func() string
@@ -285,7 +289,7 @@ var labels = map[string]string{
 	"name": "Name", "owner": "Owner", "type": "Type", "website": "Website", "short_description": "Description", "long_description": "About",
 	"image": "Name", "image.registry": "Registry", "image.repository": "Repository", "image.name": "Name", "image.failover_registries": "Failover registries", "image.mirrors": "Mirrors",
 	"index.repository_url": "Package index", "index.project": "Name", "index.failover_indexes": "Failover indexes", "index.mirrors": "Mirrors",
-	"domain": "Domain", "pattern": "Pattern", "registry": "Registry", "package_id": "Package",
+	"domain": "Domain", "pattern": "Pattern", "registry": "Registry", "package_id": "Package", "telemetry.installation_id": "Installation ID",
 	"incoming_path": "path", "outgoing_url": "redirect URL", "failover_origins": "failover URLs", "mirrors": "mirrors", "kind": "path type", "redirect_status": "redirect status",
 	"latest_version": "newest version", "version": "version", "platform_urls": "URLs for platforms", "always_proxy": "answer",
 }

@@ -52,6 +52,14 @@ func (p *packageEditPage) Filled() bool { return p.Form.Type != "" }
 // Wrong returns the error of a field, or nil.
 func (p *packageEditPage) Wrong(field string) *mistake { return p.Mistakes.At(field) }
 
+// ShowsPublicName reports whether the published name is one of the form's main fields.
+func (p *packageEditPage) ShowsPublicName() bool {
+	if p.Form.Version == 0 {
+		return p.Form.Type == catalog.Docker && p.Form.PulledAs != ""
+	}
+	return p.Form.Type == catalog.Docker || p.Form.Type == catalog.Python
+}
+
 // WrongPublicName returns the error of the published name, or nil.
 func (p *packageEditPage) WrongPublicName() *mistake {
 	return cmp.Or(p.Wrong("image.name"), p.Wrong("image"), p.Wrong("index.project"))
@@ -112,11 +120,13 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 		}
 	}
 	var found *paste.Found
+	var project projectForm
 	if data.Pasted != "" {
 		var err error
 		if found, err = paste.Read(data.Pasted); err != nil {
 			data.Unread = err.Error()
 		} else {
+			found, project = s.readProject(r.Context(), found)
 			data.take(found, 0)
 		}
 	}
@@ -147,6 +157,7 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 			s.takeFree(user, &data, found)
 		}
 	}
+	data.Form.Project = project
 	return s.showPackageForm(w, r, user, http.StatusOK, &data)
 }
 
@@ -270,6 +281,9 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 	}
 
 	err = s.change(r, op)
+	if saved := s.Catalog().PackageByName(p.Owner, p.Type, p.Name); err == nil && saved != nil && f.Project.Newest != "" {
+		return page.SeeOther(w, r, display.URL("/releases/readme", [][2]string{{"package", saved.ID}, {"saved", s.savedAs(base, p, true)}}))
+	}
 	if err == nil {
 		q := [][2]string{{"saved", s.savedAs(base, p, f.Version == 0)}}
 		if f.Version == 0 && s.serves(user, f, p) {
@@ -434,6 +448,9 @@ var authors = regexp.MustCompile(`(?:(?:github|gitlab|codeberg|ghcr|quay|docker)
 func (p *packageEditPage) author() string {
 	if m := authors.FindStringSubmatch(p.Pasted); m != nil {
 		return strings.ToLower(m[1])
+	}
+	if website, err := url.Parse(p.Form.Website); err == nil && website.Path != "" { // a repository on any forge
+		return strings.ToLower(strings.Split(website.Path, "/")[1])
 	}
 	if owner, _, ok := strings.Cut(p.Form.Repository, "/"); ok && owner != "library" {
 		return owner // "docker pull acme/rocket"

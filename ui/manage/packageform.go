@@ -53,6 +53,10 @@ type packageForm struct {
 	Hashes     int64  // number of existing tokens
 
 	Sample string // path to test
+
+	// Only for new packages. Later, these have their own pages.
+	Project        projectForm
+	InstallationID string
 }
 
 // routeForm has the values of a route.
@@ -145,6 +149,7 @@ func readPackageForm(v url.Values) packageForm {
 		Proxied: v.Has("proxied"), Plain: v.Has("plain"), PlainToTell: v.Has("plain_to_tell"), Index: text("index"), Indexes: text("indexes"),
 		Restricted: v.Has("restricted"), Tokens: v.Get("tokens"), Forget: v.Has("forget"), Sample: text("sample"), FirstMatch: v.Has("first_match"),
 	}
+	f.Project, f.InstallationID = readProjectForm(v), text("installation_id")
 	f.Version, _ = strconv.ParseUint(v.Get("version"), 10, 64) // not a number: 0, which no object has
 	for _, name := range v["domain"] {
 		if name = strings.TrimSpace(name); name != "" {
@@ -170,7 +175,7 @@ func readPackageForm(v url.Values) packageForm {
 // packageOf returns the package that the form describes. base is the saved package, whose other
 // fields are kept; nil: new package.
 func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
-	p := &catalog.Package{ID: f.ID, Type: f.Type}
+	p := f.newPackage()
 	if base != nil {
 		p = new(*base)
 	}
@@ -209,6 +214,16 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 			}
 		}
 		p.Events = &events
+	}
+	return p
+}
+
+// newPackage returns a package with the settings that only the form of a new one has.
+func (f *packageForm) newPackage() *catalog.Package {
+	p := &catalog.Package{ID: f.ID, Type: f.Type}
+	f.Project.applyTo(p)
+	if f.InstallationID != "" {
+		p.Telemetry = &catalog.Telemetry{InstallationID: f.InstallationID}
 	}
 	return p
 }

@@ -20,13 +20,14 @@ import (
 // packagePreview is the preview next to a package form: install commands, the matching route, and the
 // result of checking the origin.
 type packagePreview struct {
-	Type     catalog.PackageType
-	Commands []page.Command
-	Unserved []string // domains that still need DNS records
-	Base     string   // host that domains must point to
-	Target   string   // default host of the owner
-	Wildcard bool     // Target is below the gateway's address, whose own record doesn't cover it
-	Ending   *ending  // may be nil
+	Type       catalog.PackageType
+	Commands   []page.Command
+	Unserved   []string // domains that still need DNS records
+	NeedsProof bool     // they also need a TXT record
+	Base       string   // host that domains must point to
+	Target     string   // default host of the owner
+	Wildcard   bool     // Target is below the gateway's address, whose own record doesn't cover it
+	Ending     *ending  // may be nil
 
 	Tried  string // tested URL; may be empty
 	Result *explanation
@@ -59,7 +60,7 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 		base = s.Catalog().Package(f.ID)
 	}
 	p := f.packageOf(base)
-	o.Type = p.Type
+	o.Type, o.NeedsProof = p.Type, !user.Operator
 	o.Commands = s.Gateway.Commands(p)
 	bare := *p
 	bare.Domains = nil
@@ -69,7 +70,10 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 		o.Ending = s.endingOf(r, catalog.Op{Package: p})
 	}
 	for _, d := range p.Domains {
-		if claim := s.Catalog().ServingDomain(d.Name); claim == nil || claim.Owner != p.Owner {
+		claim := s.Catalog().ServingDomain(d.Name)
+		isServed := claim != nil && claim.Owner == p.Owner
+		isGateway := d.Name == o.Base || s.Catalog().Address().Has(d.Name)
+		if !isServed && !isGateway {
 			o.Unserved = append(o.Unserved, d.Name)
 		}
 	}

@@ -55,9 +55,11 @@ func (s *Pages) Register(mux *http.ServeMux) {
 	mux.Handle("POST /releases/confirm", s.Form(s.confirm, s.replacement))
 	mux.Handle("GET /releases/installer", s.Show(s.installer))
 	mux.Handle("POST /releases/installer", s.Form(s.saveInstaller, s.installer))
+	mux.Handle("GET /releases/readme", s.Show(s.readme))
 	mux.Handle("GET /releases/apt", s.Show(s.repositories))
 	for _, kind := range catalog.Repositories {
-		forms := repositoryForms{s, kind}
+		forms, onReadme := repositoryForms{s, kind, "apt"}, repositoryForms{s, kind, "readme"}
+		mux.Handle("POST /releases/readme/"+string(kind)+"/keys", s.Form(onReadme.changeKeys, s.readme))
 		mux.Handle("POST /releases/"+string(kind), s.Form(forms.switchOnOrOff, s.repositories))
 		mux.Handle("POST /releases/"+string(kind)+"/keys", s.Form(forms.changeKeys, s.repositories))
 	}

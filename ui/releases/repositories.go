@@ -83,6 +83,7 @@ func (s *Pages) repository(kind catalog.Repository, p *catalog.Package) (reposit
 type repositoryForms struct {
 	*Pages
 	kind catalog.Repository
+	page string // that has the forms; see [link]
 }
 
 func (s repositoryForms) switchOnOrOff(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
@@ -97,7 +98,7 @@ func (s repositoryForms) switchOnOrOff(_ http.ResponseWriter, r *http.Request, u
 	} else {
 		changed.Apt = on
 	}
-	return link("apt", p), s.save(r, &changed, "Nothing was saved.")
+	return link(s.page, p), s.save(r, &changed, "Nothing was saved.")
 }
 
 // changeKeys makes or replaces the keys of a package's owner, and shows the spare key.
@@ -116,7 +117,7 @@ func (s repositoryForms) changeKeys(w http.ResponseWriter, r *http.Request, user
 	}
 	if err == nil {
 		s.ShowSecret(w, r, page.SecretPage{
-			Title2: "Save the spare key for " + string(s.kind), Token: spare, What: "spare key", Back: link("apt", p),
+			Title2: "Save the spare key for " + string(s.kind), Token: spare, What: "spare key", Back: link(s.page, p),
 			Lead: "It won’t be shown again, and isn’t stored anywhere. Keep it offline: clients accept no other key if the signing key is stolen or lost.",
 		})
 	}

@@ -29,6 +29,9 @@ type Found struct {
 
 	// Forms are possible routes for a file, the best first. The package has the first.
 	Forms []Form
+
+	// Project is set if the text may be the URL of a repository, or of a released file.
+	Project *Project
 }
 
 // Form is a possible route for a file.
@@ -60,7 +63,7 @@ func Read(text string) (*Found, error) {
 	case len(text) > MaxText:
 		return nil, unread("That is too long. Paste only the line that installs the package.")
 	}
-	if u, ok := address(text); ok {
+	if u, ok := address(asRepositoryURL(text)); ok {
 		return fromURL(u)
 	}
 	var first error
@@ -93,7 +96,9 @@ func address(text string) (*url.URL, bool) {
 }
 
 func fromImage(i imageref.Image) *Found {
-	p := &catalog.Package{Type: catalog.Docker, Name: i.Repository, Image: &catalog.Image{Registry: i.Registry, Repository: i.Repository}}
+	// The package's owner takes the place of the namespace. Clients pull the whole name.
+	_, name, _ := strings.Cut(i.Repository, "/")
+	p := &catalog.Package{Type: catalog.Docker, Name: cmp.Or(name, i.Repository), Image: &catalog.Image{Registry: i.Registry, Repository: i.Repository}}
 	found := &Found{Package: p, Sample: i.Tag}
 	found.Sample = cmp.Or(i.Digest, found.Sample)
 	return found
@@ -142,23 +147,16 @@ func fromURL(u *url.URL) (*Found, error) {
 		return named(catalog.NPM, npmName(strings.TrimPrefix(strings.Join(parts, "/"), "package/"))), nil
 	case host == "hackage.haskell.org" && at(0) == "package" && at(1) != "":
 		return named(catalog.Hackage, haskellName(at(1))), nil
-	case host == "github.com" && at(1) != "" && (len(parts) == 2 || at(2) == "releases" && at(3) != "download" && at(4) != "download"):
-		return fromRepository(at(0), strings.TrimSuffix(at(1), ".git")), nil
 	case host == "github.com" && len(parts) < 2:
 		return nil, unread("That is a web page. Open a repository and copy its address.")
 	}
-	return fromFile(u), nil
-}
 
-// fromRepository serves all files of a GitHub repository's releases.
-func fromRepository(owner, name string) *Found {
-	website := "https://github.com/" + owner + "/" + name
-	outgoing := website + "/releases/download/{version}/{file}"
-	form := Form{Route: catalog.Route{IncomingPath: "/" + strings.ToLower(name) + "/{version}/{file}", OutgoingURL: &outgoing}}
-	return &Found{
-		Package: &catalog.Package{Type: catalog.File, Name: strings.ToLower(name), Website: website, Routes: []catalog.Route{form.Route}},
-		Forms:   []Form{form},
+	found := fromFile(u)
+	found.Project = projectAt(u)
+	if found.Project != nil && found.Project.IsCertain {
+		return found.Project.Propose(nil), nil
 	}
+	return found, nil
 }
 
 var (

@@ -25,7 +25,9 @@ import (
 	"github.com/tallygate/tallygate/node/api/admin"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/domains"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
 	"github.com/tallygate/tallygate/routing/tools/draft"
@@ -193,9 +195,10 @@ func Sample() *World {
 		Manage: manage.Options{
 			Editor: api.NewEditor(api.Options{Catalog: w.Store, Table: w.Store.table, BaseDomain: baseDomain, Now: Clock}),
 			Table:  w.Store.table, Origins: Origins{{Origin: "ghcr.io", Asked: "acme/server", Found: true, Text: "Image found, with the tag 1.18.0."}}, Badges: http.HandlerFunc(serveBadge), PixelBase: func() string { return baseDomain },
-			Domains: domains.New(domains.Options{View: w.Store.View, Propose: w.Store.Propose, Base: baseDomain, Now: Clock}),
-			Notify:  w.notifications(),
-			Address: func(*http.Request) netip.Addr { return netip.IPv6Loopback() },
+			Domains:  domains.New(domains.Options{View: w.Store.View, Propose: w.Store.Propose, Base: baseDomain, Now: Clock}),
+			Notify:   w.notifications(),
+			Releases: func(context.Context, releases.Project) ([]releases.Release, error) { return nil, webapi.ErrMissing },
+			Address:  func(*http.Request) netip.Addr { return netip.IPv6Loopback() },
 		},
 		Moves:   moves.Options{Registries: w.Images, Reports: w.Images},
 		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}},

@@ -1,0 +1,67 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
+	"github.com/tallygate/tallygate/routing/tools/paste"
+)
+
+// projectForm is the part of a new package's form that follows from the releases of a pasted repository.
+type projectForm struct {
+	Newest          string // tag of the newest release; empty: unknown
+	Offered, Chosen paste.Offers
+	Notice          string // why the releases are unknown; may be empty
+}
+
+// releasesWait is how long the form waits for a host's list of releases.
+const releasesWait = 10 * time.Second
+
+// readProject improves a proposal with the releases of its project, if it has one.
+func (s *handler) readProject(ctx context.Context, found *paste.Found) (*paste.Found, projectForm) {
+	project := found.Project
+	if project == nil {
+		return found, projectForm{}
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, releasesWait)
+	defer cancel()
+	listed, err := s.opts.Releases(ctx, project.Project)
+
+	var f projectForm
+	switch {
+	case err != nil && !project.IsCertain:
+		f.Notice = "No releases were found at this URL, so it is treated as one file. If it is a repository, check that it is public, or paste the URL of a released file."
+		return found, f
+	case errors.Is(err, webapi.ErrMissing), err == nil && len(listed) == 0:
+		f.Notice = "No public releases were found. Check the URL. If it is right, the route serves your releases once you publish one."
+	case err != nil:
+		s.Logger.Warn("cannot read the releases of a pasted project", "project", project.Project, "err", err)
+		f.Notice = "The host isn’t listing the releases right now. You can create the package, and turn on its installer, apt and rpm later."
+	}
+
+	f.Newest, f.Offered = project.Offers(listed)
+	f.Chosen.Installer = f.Offered.Installer // the others need keys that the user must keep
+	return project.Propose(listed), f
+}
+
+func readProjectForm(v url.Values) projectForm {
+	read := func(field string) paste.Offers {
+		has := func(value string) bool { return slices.Contains(v[field], value) }
+		return paste.Offers{Installer: has("installer"), Apt: has("apt"), RPM: has("rpm")}
+	}
+	return projectForm{Newest: v.Get("newest_release"), Offered: read("offered"), Chosen: read("offer")}
+}
+
+// applyTo turns on in a new package what the user has chosen.
+func (f projectForm) applyTo(p *catalog.Package) {
+	if f.Chosen.Installer {
+		p.Installer = new(catalog.Installer)
+	}
+	p.Apt, p.RPM = f.Chosen.Apt, f.Chosen.RPM
+}

@@ -1,0 +1,107 @@
+package releases
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
+	"github.com/tallygate/tallygate/routing/protocol/install"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/ui/manage"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// readmePage has all ways to install a package.
+type readmePage struct {
+	frame
+	manage.PackageLinks
+	Commands []page.Command
+	Markdown page.Command
+
+	LackKeys []catalog.Repository // are turned on, but aren't served
+	Unread   []catalog.Repository // have no files yet, from which their commands follow
+}
+
+func (s *Pages) readme(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
+	f, err := s.open(r, user, "Lines for your README", no)
+	if err != nil {
+		return err
+	}
+
+	p := f.Package
+	data := readmePage{
+		frame:        f,
+		PackageLinks: manage.LinksOf(s.Site, s.Manage.Table(), user, p, r.FormValue("saved")),
+		Commands:     s.InstallCommands(r.Context(), p),
+	}
+	for _, kind := range p.Repositories() {
+		part, err := s.repository(kind, p)
+		switch {
+		case err != nil:
+			return err
+		case part.Keys.Signing == "":
+			data.LackKeys = append(data.LackKeys, kind)
+		case len(part.Entries) == 0:
+			data.Unread = append(data.Unread, kind)
+		case !part.Taken:
+			data.Commands = append(data.Commands, part.Commands...)
+		}
+	}
+
+	data.Markdown = page.Command{ID: "markdown", Label: "Markdown", Text: markdownOf(data.Commands)}
+	return s.Render(w, r, page.StatusOf(no), "readme.gohtml", data)
+}
+
+func markdownOf(commands []page.Command) string {
+	paragraphs := []string{"## Install"}
+	for _, c := range commands {
+		paragraphs = append(paragraphs, c.Label+":", "```\n"+c.Text+"\n```")
+	}
+	return strings.Join(paragraphs, "\n\n")
+}
+
+// InstallCommands returns commands that download a package. If its releases are known, they name a real file.
+func (s *Pages) InstallCommands(ctx context.Context, p *catalog.Package) []page.Command {
+	if p.Type != catalog.File {
+		return s.Gateway.Commands(p)
+	}
+
+	_, _ = s.Finder.Releases(ctx, p) // has the leader read the list of a new package
+	k := s.Finder.Lists.Of(p)[0]
+	latest := k.Latest(nil)
+	if latest == nil {
+		return s.Gateway.Commands(p)
+	}
+
+	download, ok := s.downloadCommand(k, latest)
+	if !ok {
+		return s.Gateway.Commands(p)
+	}
+
+	installers, _ := s.Gateway.Installer(p)
+	installers = slices.DeleteFunc(installers, func(c page.Command) bool {
+		isForWindows := strings.HasSuffix(c.ID, ".ps1")
+		return !slices.ContainsFunc(install.Systems, func(system install.System) bool {
+			return (system.OS == "windows") == isForWindows && k.Choose(latest, system) != nil
+		})
+	})
+	return append(installers, download)
+}
+
+// downloadCommand returns the command for a typical file of a release. ok is false if no route leads to that.
+func (s *Pages) downloadCommand(k releases.Known, r *releases.Release) (c page.Command, ok bool) {
+	file := r.File(r.TypicalFile(k.Project.Name()))
+	if file == nil {
+		return c, false
+	}
+
+	if !strings.Contains(file.Name, r.Version()) { // then the line stays right after the next release
+		r = &releases.Release{Tag: k.Before + catalog.LatestVersion + k.After}
+	}
+	location := k.Project.URL(r, file)
+	url := s.Gateway.FileURL(k.Package, location)
+	return page.Command{ID: "download", Label: "Download a file", Text: "curl -fLO " + shell.Quote(url)}, url != location
+}
