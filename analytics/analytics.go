@@ -70,7 +70,7 @@ type Options struct {
 	// Country and ASN are network databases in any format that [geo] supports. Either may have no
 	// file, and both may have the same. Those with a URL are updated automatically.
 	Country, ASN geo.Origin
-	GeoUpdate    bool // see [geo.Updater.Free]
+	GeoUpdate    func() bool // see [geo.Updater.Free]
 
 	Logger     *slog.Logger          // nil: discarded
 	Registerer prometheus.Registerer // nil: no metrics

@@ -3,6 +3,8 @@ package node
 import (
 	"net/http"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
@@ -172,8 +174,10 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 		Moves:        moves.Options{Registries: n.images, Reports: n.analytics.Reports()},
 		Releases:     n.withdrawals,
 		Repositories: n.releases.repositories,
-		Operate:      operate.Options{Cluster: n.operations, Problems: n.problems, SQL: n.analytics.SQL()},
+		Operate:      operate.Options{Cluster: n.operations, Problems: n.problems, SQL: n.analytics.SQL(), Steps: n.operations},
 	}
+	opts.Operate.Program, _ = os.Executable()                  // if it fails, the pages name only the command
+	opts.Operate.DataDir, _ = filepath.Abs(n.settings.DataDir) // fails only without a working directory
 
 	// The pages of the admin listener don't depend on the address, so that a wrong one locks nobody out.
 	onListener := ui.New(opts)

@@ -20,6 +20,12 @@ import (
 // first requests.
 var errNotJoined = errors.New("this node has not joined its cluster yet")
 
+// mayFetchDatabases reports whether an operator has agreed to downloads of the free network databases.
+func (n *storageLayer) mayFetchDatabases() bool {
+	c := n.joined.get()
+	return n.settings.GeoUpdate || c != nil && c.View().Setup().FreeDatabases
+}
+
 // openAnalytics opens the spool and, on an analytics node, the store.
 func (n *storageLayer) openAnalytics(nodeID string) (*analytics.Analytics, error) {
 	s := n.settings
@@ -31,7 +37,7 @@ func (n *storageLayer) openAnalytics(nodeID string) (*analytics.Analytics, error
 
 		Country:    s.Geo.Country,
 		ASN:        s.Geo.ASN,
-		GeoUpdate:  s.GeoUpdate,
+		GeoUpdate:  n.mayFetchDatabases,
 		SpoolSync:  s.SpoolSync,
 		SpoolBytes: s.SpoolMaxBytes,
 

@@ -64,6 +64,10 @@ func navigation(user *catalog.User, statistics, others [][2]string) []page.Desti
 	if user.Operator {
 		cluster := page.Destination{Here: "cluster", Label: "Cluster", Href: display.URL("/cluster", others)}
 		settings = slices.Insert(settings, 0, cluster) // it lists the problems that the menu counts
+		settings = append(settings,
+			page.Destination{Here: "backup", Label: "Backup", Href: display.URL("/backup", others)},
+			page.Destination{Here: "setup", Label: "Setup", Href: "/setup"},
+		)
 	}
 
 	return []page.Destination{

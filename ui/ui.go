@@ -70,6 +70,11 @@ func New(opts Options) http.Handler {
 	if opts.Releases != nil {
 		opts.Figures.Lists = opts.Releases.Lists
 	}
+	opts.Operate.InstallCommands = about.InstallCommands
+	opts.Operate.Approve = func(w http.ResponseWriter, r *http.Request, op catalog.Op, nothing string) error {
+		return manage.Approve(s, opts.Manage, w, r, op, nothing)
+	}
+
 	mux := http.NewServeMux()
 	about.Register(mux)
 	about.ForReleases = figures.Register(mux, s, opts.Figures)

@@ -145,8 +145,9 @@ func (c *Control) verifyCurrent(ctx context.Context, v Visit, o own, current str
 	return nil
 }
 
-// Approve applies a [catalog.Approval], [catalog.Erasure] or [catalog.RepositoryKeys]. A session isn't enough for that, because it may be
-// stolen: its user enters the password or, without one, has just signed in. Errors: *[FieldError], *[WaitError], [ErrBusy],
+// Approve applies a [catalog.Approval], [catalog.Erasure] or [catalog.RepositoryKeys], or records a request for a backup.
+// A session isn't enough for that, because it may be stolen:
+// its user enters the password or, without one, has just signed in. Errors: *[FieldError], *[WaitError], [ErrBusy],
 // [ErrNoSession], [catalog.Refusal].
 func (c *Control) Approve(ctx context.Context, v Visit, secret, current string, op catalog.Op) error {
 	o, err := c.own(secret)

@@ -45,6 +45,7 @@ const (
 	KindAddress      Kind = "address"
 	KindExclusion    Kind = "exclusion"
 	KindErasure      Kind = "erasure"
+	KindSetup        Kind = "setup"
 )
 
 // Command is one atomic change of the catalog: all of its operations take
@@ -105,6 +106,7 @@ type Op struct {
 	Address      *Address      `json:"address,omitempty"`
 	Exclusion    *Exclusion    `json:"exclusion,omitempty"`
 	Erasure      *Erasure      `json:"erasure,omitempty"`
+	Setup        *Setup        `json:"setup,omitempty"`
 
 	Delete *Ref `json:"delete,omitempty"`
 

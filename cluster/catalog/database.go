@@ -192,6 +192,7 @@ var kinds = [...]Kind{
 	KindFormerName,
 	KindAddress,
 	KindExclusion, KindErasure,
+	KindSetup,
 }
 
 // kindIndex returns the position of a kind in kinds, or -1.
@@ -211,6 +212,7 @@ var types = func() (all [len(kinds)]reflect.Type) {
 		(*Token)(nil), (*Session)(nil), (*SignInLink)(nil), (*Cluster)(nil), (*Node)(nil), (*DataKey)(nil), (*Secret)(nil),
 		(*Credential)(nil), (*Membership)(nil), (*Permission)(nil), (*Invitation)(nil), (*Login)(nil), (*Network)(nil),
 		(*DomainCheck)(nil), (*Segment)(nil), (*Share)(nil), (*FormerName)(nil), (*Address)(nil), (*Exclusion)(nil), (*Erasure)(nil),
+		(*Setup)(nil),
 	} {
 		all[kindIndex(o.kind())] = reflect.TypeOf(o).Elem()
 	}
@@ -321,6 +323,7 @@ var schema = numbered(map[Kind][]index{
 	KindNetwork:     {of(byName, (*Network).Name)},
 	KindDomainCheck: {},
 	KindAddress:     {},
+	KindSetup:       {},
 	KindSegment:     {of(byOwner, func(s *Segment) string { return join(s.Owner, s.Name) })},
 	KindExclusion:   {of(byOwner, func(x *Exclusion) string { return join(x.Owner, x.ID) })},
 	KindErasure:     {of(byPackage, (*Erasure).objectKey)},

@@ -9,6 +9,7 @@ const (
 	uploadTimeFormat = 4
 	programsFormat   = 9
 	rpmFormat        = 9
+	setupFormat      = 9
 )
 
 // feature is a kind of operation, a field or a value that format 1 doesn't have.
@@ -65,6 +66,8 @@ var features = []feature{
 
 	{rpmFormat, "rpm repository", inPackage(func(p *Package) bool { return p.RPM })},
 	{rpmFormat, "rpm keys", func(op *Op) bool { return op.RPMKeys != nil }},
+
+	{setupFormat, "setup", func(op *Op) bool { return op.Setup != nil || op.deletes(KindSetup) }},
 
 	{ReadyFormat, "ready domain", func(op *Op) bool { return op.Domain != nil && op.Domain.State == Ready }},
 

@@ -23,6 +23,7 @@ func restored(t *testing.T, s *Store) *Store {
 func TestSnapshotHasEachOfTheLastKindsAlone(t *testing.T) {
 	alone := map[Kind]Op{
 		KindAddress:   {Address: &Address{ID: AddressObject, Name: "a.example"}},
+		KindSetup:     {Setup: &Setup{ID: SetupObject, FreeDatabases: true}},
 		KindExclusion: {Exclusion: &Exclusion{ID: "x", Owner: "acme", Query: "version=spam"}},
 		KindErasure:   {Erasure: &Erasure{ID: "e", PackageID: "p", Variable: "email"}},
 	}

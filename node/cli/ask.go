@@ -115,6 +115,8 @@ func (c *statusCommand) Run(ctx context.Context, env *environment) error {
 		mark := "not done yet"
 		if step.Done {
 			mark = "done"
+		} else if step.Dismissed {
+			continue
 		}
 		rows = append(rows, [2]string{"first step", strings.TrimSpace(fmt.Sprintf("%s (%s): %s %s", step.Title, mark, step.Detail, step.Todo))})
 	}

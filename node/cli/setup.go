@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/address"
+	"github.com/tallygate/tallygate/ui/figures/firststeps"
 )
 
 type setupCommand struct {
@@ -71,7 +73,44 @@ func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 	if err := printInstructions(env.stdout, status); err != nil {
 		return err
 	}
-	return c.awaitChecks(ctx, env.stdout, status)
+	if err := c.awaitChecks(ctx, env.stdout, status); err != nil {
+		return err
+	}
+	return c.offerDatabases(ctx, env, prompt)
+}
+
+// offerDatabases asks at a terminal whether the nodes may download the network databases, if they lack them. Scripts get only a
+// hint: they may answer every question with an empty line.
+func (c *setupCommand) offerDatabases(ctx context.Context, env *environment, prompt prompter) error {
+	var node wire.Status
+	if err := c.ask(ctx, "GET", "/v1/status", nil, nil, &node); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(node.Steps, func(s firststeps.Step) bool { return s.Name == firststeps.Networks && s.IsOpen() }) {
+		return nil
+	}
+
+	agrees := false
+	if isTerminal(env.stdin) {
+		answer, ok := prompt.ask("\nCountries and companies need two free databases, and can't be added to earlier downloads.\n" +
+			"Download them from db-ip.com, and keep them up to date? [Y/n]")
+		agrees = ok && isYes(answer)
+	}
+	if !agrees {
+		_, err := fmt.Fprintln(env.stdout, "To know countries and companies, run on each node that has no network databases: tallygate geo update")
+		return err
+	}
+
+	if err := c.ask(ctx, "PATCH", "/v1/setup", nil, firststeps.Change{FreeDatabases: new(true)}, nil); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(env.stdout, "The download begins in a few seconds. To see its progress, run: tallygate status")
+	return err
+}
+
+// isYes reads the answer to a question whose default is yes.
+func isYes(answer string) bool {
+	return slices.Contains([]string{"", "y", "yes"}, strings.ToLower(answer))
 }
 
 // completeSettings returns the settings from the command line, and asks for those that the node doesn't have either.
@@ -97,7 +136,7 @@ func (c *setupCommand) completeSettings(prompt prompter, status address.Status) 
 		if !ok {
 			return address.Answer{}, usage("missing answer: add --lets-encrypt or --no-lets-encrypt")
 		}
-		settings.LetsEncrypt = new(slices.Contains([]string{"", "y", "yes"}, strings.ToLower(answer)))
+		settings.LetsEncrypt = new(isYes(answer))
 	}
 	return settings, nil
 }
@@ -141,8 +180,8 @@ func (c *setupCommand) awaitChecks(ctx context.Context, out io.Writer, status ad
 		}
 
 		if status.Done {
-			_, err := fmt.Fprintf(out, "\nPeople reach this gateway at https://%s. The admin pages are at %s.\nTo sign in, run: tallygate user sign-in-link\n"+
-				"To know countries and companies, run on each node that has no network databases: tallygate geo update\n", status.Name, status.AdminURL)
+			_, err := fmt.Fprintf(out, "\nPeople reach this gateway at https://%s. The admin pages are at %s.\nTo sign in, run: tallygate user sign-in-link\n",
+				status.Name, status.AdminURL)
 			return err
 		}
 		if !time.Now().Before(deadline) {

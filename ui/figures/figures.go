@@ -203,7 +203,6 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) ForReleases {
 	mux.Handle("GET /packages", s.SignedIn(s.packages))
 	mux.Handle("GET /packages/{owner}/{type}/{name...}", s.SignedIn(s.pkg))
 	mux.Handle("GET /panel/steps", s.Operators(catalog.ScopeRead, s.stepsPanel))
-	mux.Handle("POST /steps/networks", s.Operators(catalog.ScopeCluster, s.fetchNetworks))
 	mux.Handle("GET /{$}", s.SignedIn(s.overview))
 	mux.Handle("GET /search", s.SignedIn(s.search))
 	mux.Handle("GET /events", s.SignedIn(s.events))

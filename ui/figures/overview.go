@@ -9,7 +9,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/ranking"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/ui/figures/firststeps"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -178,47 +177,4 @@ func (s *handler) suggestions(st state) []suggestion {
 		}
 	}
 	return suggestions
-}
-
-// Setup shows the steps to the first counted download, for operators.
-type Setup interface {
-	// Steps returns the steps, or nil once all were done.
-	Steps(ctx context.Context) []firststeps.Step
-
-	// FetchNetworks starts to download the missing network databases on all nodes.
-	FetchNetworks(ctx context.Context)
-}
-
-// steps is the panel with the steps to the first counted download.
-type steps struct {
-	frame
-	Steps []firststeps.Step
-	Done  int
-	Busy  bool // a step is in progress, so the browser loads the panel again
-	Fetch bool // the session may download network databases
-}
-
-func (s *handler) steps(ctx context.Context, r *http.Request) *steps {
-	p := &steps{
-		frame: frame{ID: "steps", URL: "/panel/steps"},
-		Steps: s.opts.Setup.Steps(ctx),
-		Fetch: s.Access.May(s.Session(r), catalog.ScopeCluster),
-	}
-	s.settle(ctx, &p.frame, ctx.Err())
-	for _, step := range p.Steps {
-		p.Busy = p.Busy || step.Busy
-		if step.Done {
-			p.Done++
-		}
-	}
-	return p
-}
-
-func (s *handler) stepsPanel(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {
-	return s.servePanel(w, r, "steps", func(ctx context.Context) panel { return s.steps(ctx, r) })
-}
-
-func (s *handler) fetchNetworks(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {
-	s.opts.Setup.FetchNetworks(r.Context())
-	return page.SeeOther(w, r, "/#steps")
 }

@@ -43,6 +43,8 @@ type packagePage struct {
 	Telemetry   *telemetrySummary
 	Corrections corrections
 
+	InSetup bool // see [page.Site.IsInSetup]
+
 	Young bool // recording has just begun, so commands and the latest downloads matter most
 }
 
@@ -189,7 +191,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	st := s.readState(r.Context(), r.URL.Query(), user, p)
 	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "packages"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
 	data.PackageHead = s.packageHead(st, r.URL.Query().Get("saved"))
-	data.Young = st.young
+	data.Young, data.InSetup = st.young, s.IsInSetup(user)
 	data.SharesLimit = data.Edit != "" && container.SharesAnonymousLimit(cat, p)
 	problems := func(ctx context.Context) { data.Attention = s.Attention(ctx, user, "", p) }
 	if r.URL.Query().Get("tab") == "settings" {

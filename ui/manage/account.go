@@ -371,7 +371,8 @@ func accountRefused(w http.ResponseWriter, part string, err error) error {
 
 func (s *handler) changePassword(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	next := "/account?done=password"
-	if user.Operator && s.Presence(r).NeedsPassword() && s.FirstRun != nil && s.FirstRun() {
+	isInSetup := r.PostFormValue("setup") != "" || s.FirstRun != nil && s.FirstRun()
+	if user.Operator && s.Presence(r).NeedsPassword() && isInSetup {
 		next = "/setup" // which has sent the operator here
 	}
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -25,6 +26,19 @@ func SavePackage(s *page.Site, editor Editor, r *http.Request, p *catalog.Packag
 	return ChangeRefused(s, err, nothing)
 }
 
+// Approve checks the password in a form, and applies an operation. nothing is the sentence for a failure.
+func Approve(s *page.Site, opts Options, w http.ResponseWriter, r *http.Request, op catalog.Op, nothing string) error {
+	err := s.Access.Approve(r.Context(), access.Visit{Source: opts.Address(r)}, s.Session(r), r.PostFormValue("current"), op)
+	if err == nil || errors.Is(err, access.ErrNoSession) {
+		return err
+	}
+	status, message := PasswordRefusal(w, err)
+	if message == "" {
+		return ChangeRefused(s, err, nothing)
+	}
+	return &page.Refused{Status: status, Message: nothing + " " + message}
+}
+
 // ChangeRefused returns the message about a change that the catalog or the cluster didn't make.
 func ChangeRefused(s *page.Site, err error, nothing string) *page.Refused {
 	refusal, ok := errors.AsType[catalog.Refusal](err)
@@ -34,7 +48,7 @@ func ChangeRefused(s *page.Site, err error, nothing string) *page.Refused {
 	}
 	switch e := refusal[0]; e.Code {
 	case catalog.CodeVersionMismatch:
-		return &page.Refused{Status: http.StatusConflict, Message: nothing + " Someone changed the package at the same time. Try again."}
+		return &page.Refused{Status: http.StatusConflict, Message: nothing + " Someone made another change at the same time. Try again."}
 	case catalog.CodeForbidden:
 		return &page.Refused{Status: http.StatusForbidden, Message: nothing + " " + page.Sentence("", e.Message)}
 	default:

@@ -72,7 +72,7 @@ var auditKinds = []catalog.Kind{
 	catalog.KindPackage, catalog.KindDomain, catalog.KindPixel, catalog.KindCollection, catalog.KindCredential,
 	catalog.KindExclusion, catalog.KindErasure,
 	catalog.KindOrganization, catalog.KindMembership, catalog.KindInvitation, catalog.KindPermission,
-	catalog.KindUser, catalog.KindLogin, catalog.KindToken, catalog.KindSession, catalog.KindSignInLink, catalog.KindNode,
+	catalog.KindUser, catalog.KindLogin, catalog.KindToken, catalog.KindSession, catalog.KindSignInLink, catalog.KindNode, catalog.KindSetup,
 }
 
 func (s *handler) audit(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
@@ -224,6 +224,9 @@ func (s *handler) describeChange(view *catalog.View, e *catalog.AuditEntry) audi
 		for _, f := range row.Fields {
 			row.Gist = strings.TrimPrefix(row.Gist+", "+strings.ToLower(f.Name), ", ")
 		}
+	}
+	if e.Kind == catalog.KindSetup && after["backup_requested"] != "" {
+		row.Verb, row.Thing, row.Gist = "requested", "backup of the", ""
 	}
 	s.describeCorrection(view, &row)
 	return row

@@ -1,4 +1,4 @@
-// Package operate has the pages of operators: cluster, SQL, audit log and public status page. Members
+// Package operate has the pages of operators: setup, backup, cluster, SQL, audit log and public status page. Members
 // see SQL and the audit log of their organizations.
 package operate
 
@@ -30,6 +30,16 @@ type Options struct {
 	Cluster  Operations
 	Problems *problems.Finder
 	SQL      Statements
+	Steps    Steps
+
+	// Program and DataDir are absolute paths on this node's machine, for commands that run there.
+	Program, DataDir string
+
+	// InstallCommands returns commands that download a package.
+	InstallCommands func(context.Context, *catalog.Package) []page.Command
+
+	// Approve checks the password in a form, and applies an operation. nothing is the sentence for a failure.
+	Approve func(w http.ResponseWriter, r *http.Request, op catalog.Op, nothing string) error
 
 	// AuditTabs returns links to the pages next to the audit log of an organization, or of "".
 	AuditTabs func(user *catalog.User, organization string) []page.Link
@@ -66,6 +76,8 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("GET /panel/cluster/{node}", s.Operators(catalog.ScopeRead, s.nodePanel))
 	mux.Handle("GET /setup", s.Show(s.setupPage))
 	mux.Handle("POST /setup", s.Form(s.setAddress, s.setupPage))
+	s.mountSteps(mux)
+	s.mountBackup(mux)
 	mux.Handle("GET /drain", s.operatorsOnly(catalog.ScopeCluster, s.Show(s.drainPage)))
 	mux.Handle("POST /drain", s.operatorsOnly(catalog.ScopeCluster, s.Form(s.drainNodes, s.drainPage)))
 	mux.Handle("GET /credentials", s.operatorsOnly(catalog.ScopeWrite, s.Show(s.credentialPage)))

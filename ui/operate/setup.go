@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/ui/figures/firststeps"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -19,12 +20,12 @@ type setupPage struct {
 	address.Status
 	Refused  *page.Refused
 	Presence page.Presence
+	Sequence sequence
 
 	ShowForm bool   // shows the question
 	Typed    string // in its field
 	AskTerms bool   // no flag names an issuer
 	Seen     string // identifies the checks that the browser has
-	Packages bool   // the catalog has some
 
 	OpensAdmin bool // no flag keeps the admin pages elsewhere
 }
@@ -33,7 +34,7 @@ func (s *handler) setupPage(w http.ResponseWriter, r *http.Request, user *catalo
 	if !user.Operator {
 		return &page.Error{Status: http.StatusForbidden, Title: "Only an operator can set the gateway’s address", Detail: "Ask one to open this page, or to run: tallygate setup"}
 	}
-	data := setupPage{Layout: s.Layout(r, nil, "Address", ""), Refused: no, Presence: s.Presence(r), Packages: s.Catalog().Count(catalog.KindPackage) > 0}
+	data := setupPage{Layout: s.Layout(r, nil, "Address", ""), Refused: no, Presence: s.Presence(r), Sequence: sequenceAt(firststeps.Domain)}
 	if err := s.Ask(r, http.MethodGet, "/v1/address", nil, &data.Status); err != nil {
 		return err
 	}
@@ -69,9 +70,9 @@ func (s *handler) setAddress(_ http.ResponseWriter, r *http.Request, user *catal
 	switch ip, _ := netip.ParseAddr(source.Host(r.Host)); {
 	case r.PostForm.Has("local"):
 		if s.Catalog().Address() != nil {
-			return "/", nil // somebody has answered meanwhile
+			return sequenceAt(firststeps.Domain).Next, nil // somebody has answered meanwhile
 		}
-		in, then = address.Answer{Local: true}, "/"
+		in, then = address.Answer{Local: true}, sequenceAt(firststeps.Domain).Next
 	case r.PostForm.Has("ip"):
 		part = "ip"
 	default:

@@ -37,6 +37,25 @@ func (e *APIError) Error() string { return strings.TrimPrefix(e.Field+": ", ": "
 //   - [Options.Access] is for signing in and out, and for the user's own account: password, second factor,
 //     sessions, tokens and invitations.
 func (s *Site) Ask(r *http.Request, method, path string, in, out any) error {
+	response := &bufferedResponse{header: http.Header{}}
+	if err := s.call(response, r, method, path, in); err != nil {
+		return err
+	}
+
+	switch {
+	case response.status >= http.StatusBadRequest:
+		return apiError(response.status, response.body.Bytes())
+	case out == nil || response.body.Len() == 0:
+		return nil
+	}
+	if err := json.Unmarshal(response.body.Bytes(), out); err != nil {
+		return fmt.Errorf("%s %s: %w", method, path, err)
+	}
+	return nil
+}
+
+// call has the API answer a request of the signed-in user.
+func (s *Site) call(w http.ResponseWriter, r *http.Request, method, path string, in any) error {
 	var body bytes.Buffer
 	if in != nil {
 		if err := json.NewEncoder(&body).Encode(in); err != nil {
@@ -49,18 +68,7 @@ func (s *Site) Ask(r *http.Request, method, path string, in, out any) error {
 	}
 	request.Header.Set("Content-Type", "application/json")
 
-	response := &bufferedResponse{header: http.Header{}}
-	s.API(s.Session(r)).ServeHTTP(response, request)
-
-	switch {
-	case response.status >= http.StatusBadRequest:
-		return apiError(response.status, response.body.Bytes())
-	case out == nil || response.body.Len() == 0:
-		return nil
-	}
-	if err := json.Unmarshal(response.body.Bytes(), out); err != nil {
-		return fmt.Errorf("%s %s: %w", method, path, err)
-	}
+	s.API(s.Session(r)).ServeHTTP(w, request)
 	return nil
 }
 

@@ -32,10 +32,12 @@ var scopeRules = []scopeRule{
 	{http.MethodGet, "/drain", catalog.ScopeCluster},
 	{http.MethodGet, "/sql", catalog.ScopeSQL},
 
+	{http.MethodPost, "/backup", catalog.ScopeCluster},
 	{http.MethodPost, "/cluster/*/*", catalog.ScopeCluster},
 	{http.MethodPost, "/drain", catalog.ScopeCluster},
 	{http.MethodPost, "/setup", catalog.ScopeCluster},
-	{http.MethodPost, "/steps/networks", catalog.ScopeCluster},
+	{http.MethodPost, "/setup/*", catalog.ScopeCluster},
+	{http.MethodPost, "/steps/*", catalog.ScopeCluster},
 	{http.MethodPost, "/users", catalog.ScopeCluster},
 	{http.MethodPost, "/users/*", catalog.ScopeCluster},
 

@@ -161,6 +161,17 @@ func (s *Site) Operators(scope catalog.Scope, h func(http.ResponseWriter, *http.
 	})
 }
 
+// IsInSetup reports whether the user is an operator, and the gateway's first package is less than a day old. Its pages then
+// lead to the next step.
+func (s *Site) IsInSetup(user *catalog.User) bool {
+	for p := range s.Catalog().Packages() {
+		if s.Now().Sub(p.CreatedAt) > 24*time.Hour {
+			return false
+		}
+	}
+	return user.Operator
+}
+
 // BaseURL returns the URL of these pages for links that people send.
 func (s *Site) BaseURL(r *http.Request) string {
 	switch public := address.AdminURL("", s.Catalog().Address()); {

@@ -20,6 +20,8 @@ type readmePage struct {
 	manage.PackageLinks
 	Commands []page.Command
 	Markdown page.Command
+	Missing  string // why the releases are unknown; may be empty
+	InSetup  bool   // see [page.Site.IsInSetup]
 
 	LackKeys []catalog.Repository // are turned on, but aren't served
 	Unread   []catalog.Repository // have no files yet, from which their commands follow
@@ -34,9 +36,13 @@ func (s *Pages) readme(w http.ResponseWriter, r *http.Request, user *catalog.Use
 	p := f.Package
 	data := readmePage{
 		frame:        f,
+		InSetup:      s.IsInSetup(user),
 		PackageLinks: manage.LinksOf(s.Site, s.Manage.Table(), user, p, r.FormValue("saved")),
 		Commands:     s.InstallCommands(r.Context(), p),
 	}
+	listed, err := s.Finder.Releases(r.Context(), p)
+	data.Missing = whyMissing(p, len(listed), err)
+
 	for _, kind := range p.Repositories() {
 		part, err := s.repository(kind, p)
 		switch {

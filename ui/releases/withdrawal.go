@@ -2,7 +2,6 @@ package releases
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -169,15 +167,7 @@ func (s *Pages) approve(w http.ResponseWriter, r *http.Request, user *catalog.Us
 
 // withPassword checks the password and applies an operation. nothing is the sentence for a failure.
 func (s *Pages) withPassword(w http.ResponseWriter, r *http.Request, op catalog.Op, nothing string) error {
-	err := s.Access.Approve(r.Context(), access.Visit{Source: s.Manage.Address(r)}, s.Session(r), r.PostFormValue("current"), op)
-	if err == nil || errors.Is(err, access.ErrNoSession) {
-		return err
-	}
-	status, message := manage.PasswordRefusal(w, err)
-	if message == "" {
-		return manage.ChangeRefused(s.Site, err, nothing)
-	}
-	return &page.Refused{Status: status, Message: nothing + " " + message}
+	return manage.Approve(s.Site, s.Manage, w, r, op, nothing)
 }
 
 type replacementsPage struct {

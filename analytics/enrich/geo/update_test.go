@@ -371,7 +371,7 @@ func TestFreeDatabasesAreKeptFreshButReplaceNoOthers(t *testing.T) {
 
 		d := Open(Options{Country: from[0].File, ASN: from[1].File})
 		u := NewUpdater(nil, d, from[0], from[1])
-		u.Free = true
+		u.Free = func() bool { return true }
 		go u.Serve(t.Context())
 		web.expect(t, 0, "GET "+country)
 

@@ -17,6 +17,7 @@ import (
 const (
 	updateEvery = 24 * time.Hour
 	firstRetry  = time.Hour        // doubles with each failure, because providers limit the downloads per day
+	askEvery    = 5 * time.Second  // for a change of [Updater.Free]
 	firstAfter  = 10 * time.Minute // if no file is missing, so that a node that restarts repeatedly sends no requests
 )
 
@@ -29,8 +30,8 @@ const (
 
 // Updater keeps the databases that have a URL up to date. It is safe for concurrent use.
 type Updater struct {
-	// Free makes it also keep the files without a URL up to date, as [FreeOrigins] allows. Set it before Serve.
-	Free bool
+	// Free reports whether it may also keep the files without a URL up to date, as [FreeOrigins] allows. Nil: no. Set it before Serve.
+	Free func() bool
 
 	origins   [2]Origin // of countries and of networks
 	databases *Databases
@@ -92,15 +93,26 @@ func (u *Updater) Serve(ctx context.Context) error {
 		wait = firstAfter
 	}
 
-	retry := firstRetry
+	next, retry := time.NewTimer(wait), firstRetry
+	defer next.Stop()
+	asking, wasAllowed := time.NewTicker(askEvery), u.mayUseFree()
+	defer asking.Stop()
+
 	for {
 		select {
-		case <-time.After(wait):
+		case <-next.C:
 			if u.downloadNewer(ctx) == nil {
 				wait, retry = updateEvery, firstRetry
 			} else {
 				wait, retry = retry, min(2*retry, updateEvery)
 			}
+			next.Reset(wait)
+		case <-asking.C:
+			isAllowed := u.mayUseFree()
+			if isAllowed && !wasAllowed && len(u.databases.Missing()) > 0 {
+				next.Reset(0)
+			}
+			wasAllowed = isAllowed
 		case <-u.asked:
 			u.downloadMissing(ctx)
 		case <-ctx.Done():
@@ -109,10 +121,12 @@ func (u *Updater) Serve(ctx context.Context) error {
 	}
 }
 
+func (u *Updater) mayUseFree() bool { return u.Free != nil && u.Free() }
+
 // regularOrigins returns the origins that are checked each day.
 func (u *Updater) regularOrigins() (origins []Origin) {
 	var free []Origin
-	if u.Free {
+	if u.mayUseFree() {
 		free, _ = FreeOrigins(u.origins[0].File, u.origins[1].File) // other databases stay, and are reported once they are old
 	}
 

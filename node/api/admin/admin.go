@@ -137,6 +137,7 @@ func New(opts Options) *API {
 	handle(a, "POST /v1/apt-keys", catalog.ScopeWrite, a.changeAptKeys)
 	handle(a, "POST /v1/rpm-keys", catalog.ScopeWrite, a.changeRPMKeys)
 	a.handleStream("POST /v1/archive/erase-sealed", catalog.ScopeCluster, a.eraseSealed)
+	handle(a, "PATCH /v1/setup", catalog.ScopeCluster, a.changeSetup)
 	a.mountAddress()
 	a.mountCredentials()
 	a.mountCertificates()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/routing/address"
@@ -43,7 +44,7 @@ func (o *Operations) networks() networks {
 	return s
 }
 
-// FetchNetworks implements [figures.Setup].
+// FetchNetworks implements [operate.Steps].
 func (o *Operations) FetchNetworks(ctx context.Context) {
 	o.opts.Analytics.NetworksUpdater().Fetch()
 	_, client := o.opts.Cluster.RPC()
@@ -64,19 +65,38 @@ func (o *Operations) RecentSteps(ctx context.Context) []firststeps.Step {
 	return o.recentSteps.get(stepsAge, func() []firststeps.Step { return o.Steps(ctx) })
 }
 
-// Steps checks what a gateway needs for its first counted download. It returns nil once
-// everything was done.
+// Steps checks the first steps. It returns nil once all were done or dismissed.
 func (o *Operations) Steps(ctx context.Context) []firststeps.Step {
 	if o.complete.Load() {
 		return nil
 	}
 	domain, https := o.reachSteps(ctx)
-	list := []firststeps.Step{domain, https, o.networksStep(ctx), o.packageStep(), o.downloadStep(ctx)}
-	if slices.ContainsFunc(list, func(s firststeps.Step) bool { return !s.Done }) {
+	list := []firststeps.Step{domain, https, o.networksStep(ctx), o.packageStep(), o.downloadStep(ctx), o.backupStep(ctx)}
+
+	dismissed := o.opts.Cluster.View().Setup().DismissedSteps
+	for i := range list {
+		list[i].Dismissed = slices.Contains(dismissed, list[i].Name)
+	}
+	if slices.ContainsFunc(list, firststeps.Step.IsOpen) {
 		return list
 	}
 	o.complete.Store(true)
 	return nil
+}
+
+// Step implements [operate.Steps].
+func (o *Operations) Step(ctx context.Context, name string) firststeps.Step {
+	switch name {
+	case firststeps.Networks:
+		return o.networksStep(ctx)
+	case firststeps.Package:
+		return o.packageStep()
+	case firststeps.Download:
+		return o.downloadStep(ctx)
+	case firststeps.Backup:
+		return o.backupStep(ctx)
+	}
+	return firststeps.Step{Name: name}
 }
 
 // reachSteps returns the steps for the domain and for HTTPS: from the checks of the gateway's address, if it has one.
@@ -85,8 +105,8 @@ func (o *Operations) reachSteps(ctx context.Context) (domain, https firststeps.S
 		domain, host := o.domainStep(ctx)
 		return domain, o.httpsStep(ctx, host)
 	}
-	domain = firststeps.Step{Name: "domain", Title: "Domain", Detail: "The check took too long."}
-	https = firststeps.Step{Name: "https", Title: "HTTPS", Detail: "Certificates are checked once a domain points to this gateway.", Todo: "Set up the domain first."}
+	domain = firststeps.Step{Name: firststeps.Domain, Title: "Domain", Detail: "The check took too long."}
+	https = firststeps.Step{Name: firststeps.HTTPS, Title: "HTTPS", Detail: "Certificates are checked once a domain points to this gateway.", Todo: "Set up the domain first."}
 	status, _ := o.opts.Address.Status(ctx) // only fails if ctx has ended
 	for _, c := range status.Checks {
 		step := &https
@@ -106,7 +126,7 @@ func (o *Operations) reachSteps(ctx context.Context) (domain, https firststeps.S
 
 // domainStep also returns a host that points to the gateway, or "".
 func (o *Operations) domainStep(ctx context.Context) (s firststeps.Step, host string) {
-	s = firststeps.Step{Name: "domain", Title: "Domain"}
+	s = firststeps.Step{Name: firststeps.Domain, Title: "Domain"}
 	view, base := o.opts.Cluster.View(), o.opts.BaseDomain
 	var open *catalog.Domain
 	for d := range view.Domains() {
@@ -153,7 +173,7 @@ func (o *Operations) someOwner() string {
 }
 
 func (o *Operations) httpsStep(ctx context.Context, host string) firststeps.Step {
-	s := firststeps.Step{Name: "https", Title: "HTTPS"}
+	s := firststeps.Step{Name: firststeps.HTTPS, Title: "HTTPS"}
 	if owner := o.someOwner(); owner != "" && host == o.opts.BaseDomain {
 		host = owner + ".docker." + host
 	}
@@ -205,7 +225,7 @@ func (o *Operations) checkTLS(ctx context.Context, host string) error {
 }
 
 func (o *Operations) networksStep(ctx context.Context) firststeps.Step {
-	s := firststeps.Step{Name: "networks", Title: "Network databases"}
+	s := firststeps.Step{Name: firststeps.Networks, Title: "Network databases"}
 	all := o.insights(ctx)
 	var missing []string
 	for _, id := range slices.Sorted(maps.Keys(all)) {
@@ -240,7 +260,7 @@ func (o *Operations) networksStep(ctx context.Context) firststeps.Step {
 }
 
 func (o *Operations) packageStep() firststeps.Step {
-	s := firststeps.Step{Name: "package", Title: "First package", Done: o.someOwner() != "", Detail: "The catalog has packages."}
+	s := firststeps.Step{Name: firststeps.Package, Title: "First package", Done: o.someOwner() != "", Detail: "The catalog has packages."}
 	if !s.Done {
 		s.Detail, s.Todo = "The catalog has no packages.", "Create one on the Overview page, or with `tallygate apply`."
 	}
@@ -248,7 +268,7 @@ func (o *Operations) packageStep() firststeps.Step {
 }
 
 func (o *Operations) downloadStep(ctx context.Context) firststeps.Step {
-	s := firststeps.Step{Name: "download", Title: "First download", Done: o.downloaded.Load(), Detail: "Downloads are counted."}
+	s := firststeps.Step{Name: firststeps.Download, Title: "First download", Done: o.downloaded.Load(), Detail: "Downloads are counted."}
 	if s.Done {
 		return s
 	}
@@ -269,6 +289,21 @@ func (o *Operations) downloadStep(ctx context.Context) firststeps.Step {
 		o.downloaded.Store(true)
 	default:
 		s.Detail, s.Todo = "No downloads have been counted.", "Run the install command that a package's page shows."
+	}
+	return s
+}
+
+func (o *Operations) backupStep(ctx context.Context) firststeps.Step {
+	var last time.Time
+	for _, node := range o.insights(ctx) {
+		last = timex.Latest(last, timex.Latest(node.Observed.Backup, node.Observed.StatisticsBackup))
+	}
+
+	s := firststeps.Step{Name: firststeps.Backup, Title: "Backup", Done: !last.IsZero()}
+	if s.Done {
+		s.Detail = "The last backup is from " + last.UTC().Format("2 Jan 2006, 15:04") + " UTC."
+	} else {
+		s.Detail, s.Todo = "There is no backup yet.", "Download one on the Backup page, or run `tallygate backup FILE`."
 	}
 	return s
 }

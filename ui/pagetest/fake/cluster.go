@@ -43,7 +43,17 @@ func (o *Operations) Steps(context.Context) []firststeps.Step {
 	return slices.Clone(o.First)
 }
 
-// FetchNetworks implements figures.Setup.
+// Step implements operate.Steps. A step that isn't among First is done.
+func (o *Operations) Step(ctx context.Context, name string) firststeps.Step {
+	for _, step := range o.Steps(ctx) {
+		if step.Name == name {
+			return step
+		}
+	}
+	return firststeps.Step{Name: name, Done: true, Detail: "This step is done."}
+}
+
+// FetchNetworks implements operate.Steps.
 func (o *Operations) FetchNetworks(context.Context) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -63,6 +73,7 @@ func SampleSteps() []firststeps.Step {
 		{Name: "networks", Title: "Network databases", Detail: "Without them, the country and company of a download stay unknown forever, because addresses aren’t stored. gw-fra-1 has no country.mmdb or asn.mmdb.", Todo: "Download them on the Overview page, or with `tallygate geo update`."},
 		{Name: "package", Title: "First package", Detail: "The catalog has no packages.", Todo: "Create one on the Overview page, or with `tallygate apply`."},
 		{Name: "download", Title: "First download", Detail: "No downloads have been counted.", Todo: "Run the install command that a package’s page shows."},
+		{Name: "backup", Title: "Backup", Detail: "There is no backup yet."},
 	}
 }
 

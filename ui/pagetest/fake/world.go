@@ -61,6 +61,7 @@ type World struct {
 	Cluster *Operations
 
 	Webhooks Webhooks
+	Backups  Backups
 }
 
 // Store is a catalog in memory.
@@ -201,7 +202,7 @@ func Sample() *World {
 			Address:  func(*http.Request) netip.Addr { return netip.IPv6Loopback() },
 		},
 		Moves:   moves.Options{Registries: w.Images, Reports: w.Images},
-		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}},
+		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}, Steps: w.Cluster, DataDir: "/var/lib/tallygate"},
 
 		Releases:     w.finder(),
 		Repositories: repository.New(w.Secrets()),
@@ -258,7 +259,7 @@ func (w *World) newAPI() *admin.API {
 	return admin.New(admin.Options{
 		Options: api.Options{Catalog: w.Store, BaseDomain: baseDomain, Reports: w.Reports, Counters: w.Figures.Counters, Logger: logger, Now: Clock},
 		Access:  w.Access, Routes: publish.Checker{Table: w.Store.table}, Pages: http.NotFoundHandler(), Sealer: sealer{}, SQL: &sql.Runner{},
-		Address: w.address(), Gatherer: prometheus.NewRegistry(), BaseURL: func() string { return "https://gate.example.org" },
+		Backups: w.Backups, Address: w.address(), Gatherer: prometheus.NewRegistry(), BaseURL: func() string { return "https://gate.example.org" },
 	})
 }
 

@@ -1,0 +1,57 @@
+package catalog
+
+import "time"
+
+// SetupObject is the ID of the only object of kind [KindSetup].
+const SetupObject = "setup"
+
+// maxDismissedSteps is far more than there are steps. The catalog doesn't know their names, which releases may add to.
+const maxDismissedSteps = 32
+
+// Setup has what operators have decided during the first steps. It is in the catalog so that it also holds for nodes that
+// join, and after a restore.
+type Setup struct {
+	ID string `json:"id"` // always [SetupObject]
+
+	// FreeDatabases lets all nodes download the free network databases, and keep them up to date.
+	FreeDatabases bool `json:"free_databases,omitempty"`
+
+	// DismissedSteps are the names of the steps that the overview doesn't list.
+	DismissedSteps []string `json:"dismissed_steps,omitempty"`
+
+	// BackupRequested is when an operator last asked for a backup on the pages. Its changes put that into the audit log.
+	BackupRequested time.Time `json:"backup_requested,omitzero"`
+
+	Meta
+}
+
+func (s *Setup) kind() Kind    { return KindSetup }
+func (s *Setup) id() string    { return s.ID }
+func (s *Setup) label() string { return "gateway" }
+
+func (s *Setup) check(c *checker, _ object) {
+	c.operatorOnly("id", true)
+	if s.ID != SetupObject {
+		c.fail("id", CodeOperationInvalid, "this kind has only one object, with the ID %s", SetupObject)
+	}
+
+	if len(s.DismissedSteps) > maxDismissedSteps {
+		c.fail("dismissed_steps", CodeOperationInvalid, "must have at most %d names", maxDismissedSteps)
+	}
+	for _, name := range s.DismissedSteps {
+		c.text("dismissed_steps", name, MaxNameBytes)
+	}
+}
+
+func (s *Setup) checkDelete(c *checker) { c.operatorOnly("id", true) }
+
+// Setup returns a shallow copy of the decisions, which has the version 0 if there are none.
+func (v *View) Setup() Setup {
+	if s := get[Setup](v, byID, SetupObject); s != nil {
+		return *s
+	}
+	return Setup{ID: SetupObject}
+}
+
+// Op returns the operation that stores a changed copy, unless another change came first.
+func (s *Setup) Op() Op { return Op{Setup: s, IfVersion: new(s.Version)} }

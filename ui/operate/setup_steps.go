@@ -1,0 +1,137 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/figures/firststeps"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// Steps checks the first steps that follow the domain.
+type Steps interface {
+	// Step returns the state of a step, even if it was dismissed.
+	Step(ctx context.Context, name string) firststeps.Step
+
+	// FetchNetworks starts to download the missing network databases on all nodes.
+	FetchNetworks(ctx context.Context)
+}
+
+// setupSteps are the steps that have a page, in their order.
+var setupSteps = []firststeps.Step{
+	{Name: firststeps.Account, Title: "Account"},
+	{Name: firststeps.Domain, Title: "Domain"},
+	{Name: firststeps.Networks, Title: "Countries"},
+	{Name: firststeps.Package, Title: "Package"},
+	{Name: firststeps.Download, Title: "Download"},
+	{Name: firststeps.Backup, Title: "Backup"},
+}
+
+// sequence is the place of a page in the setup.
+type sequence struct {
+	Links []page.Link
+	Title string
+	Next  string // path
+}
+
+func sequenceAt(name string) sequence {
+	at := sequence{Next: "/"}
+	for i, step := range setupSteps {
+		at.Links = append(at.Links, page.Link{Label: step.Title, Href: step.Path(), Current: step.Name == name})
+		if step.Name == name {
+			at.Title = "Setup: " + step.Title
+		}
+		if i > 0 && setupSteps[i-1].Name == name {
+			at.Next = step.Path()
+		}
+	}
+	return at
+}
+
+func (s *handler) mountSteps(mux *http.ServeMux) {
+	mux.Handle("GET /setup/account", s.operatorsOnly(catalog.ScopeRead, s.Show(s.accountStep)))
+	mux.Handle("GET /setup/networks", s.operatorsOnly(catalog.ScopeRead, s.Show(s.networksStep)))
+	mux.Handle("GET /setup/package", s.operatorsOnly(catalog.ScopeRead, s.Show(s.packageStep)))
+	mux.Handle("GET /setup/download", s.operatorsOnly(catalog.ScopeRead, s.Show(s.downloadStep)))
+
+	mux.Handle("POST /steps/networks", s.operatorsOnly(catalog.ScopeCluster, s.Form(s.switchDatabases, s.networksStep)))
+	mux.Handle("POST /steps/dismiss", s.operatorsOnly(catalog.ScopeCluster, s.Form(s.dismissStep, stepNotDismissed)))
+}
+
+// stepPage is what the pages of all steps have.
+type stepPage struct {
+	page.Layout
+	Sequence sequence
+	Step     firststeps.Step
+	Refused  *page.Refused
+	Presence page.Presence
+}
+
+func (s *handler) stepPage(r *http.Request, name string, no *page.Refused) stepPage {
+	at := sequenceAt(name)
+	return stepPage{
+		Layout:   s.Layout(r, nil, at.Title, ""),
+		Sequence: at,
+		Step:     s.opts.Steps.Step(r.Context(), name),
+		Refused:  no,
+		Presence: s.Presence(r),
+	}
+}
+
+func (s *handler) accountStep(w http.ResponseWriter, r *http.Request, _ *catalog.User, no *page.Refused) error {
+	data := s.stepPage(r, firststeps.Account, no)
+	data.Step.Done = !data.Presence.NeedsPassword()
+	return s.Render(w, r, http.StatusOK, "setup-account.gohtml", data)
+}
+
+func (s *handler) networksStep(w http.ResponseWriter, r *http.Request, _ *catalog.User, no *page.Refused) error {
+	data := struct {
+		stepPage
+		Agreed bool
+	}{s.stepPage(r, firststeps.Networks, no), s.Catalog().Setup().FreeDatabases}
+	return s.Render(w, r, page.StatusOf(no), "setup-networks.gohtml", data)
+}
+
+// switchDatabases lets the nodes download the free databases and keep them up to date, or ends that.
+func (s *handler) switchDatabases(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
+	agrees := r.PostFormValue("switch") != "off"
+	if agrees { // this also works while the cluster can't store the consent
+		s.opts.Steps.FetchNetworks(r.Context())
+	}
+
+	err := s.Ask(r, http.MethodPatch, "/v1/setup", firststeps.Change{FreeDatabases: &agrees}, nil)
+	return page.LocalPath(cmp.Or(r.PostFormValue("next"), "/#steps")), page.RefusedAt(err, "networks", "This")
+}
+
+func (s *handler) packageStep(w http.ResponseWriter, r *http.Request, _ *catalog.User, no *page.Refused) error {
+	return s.Render(w, r, http.StatusOK, "setup-package.gohtml", s.stepPage(r, firststeps.Package, no))
+}
+
+func (s *handler) downloadStep(w http.ResponseWriter, r *http.Request, _ *catalog.User, no *page.Refused) error {
+	data := struct {
+		stepPage
+		Commands []page.Command
+		Exclude  string // URL
+	}{stepPage: s.stepPage(r, firststeps.Download, no)}
+
+	for p := range s.Catalog().Packages() {
+		if p.Type == catalog.File || p.Type == catalog.Docker || p.Type == catalog.Python {
+			data.Commands = s.opts.InstallCommands(r.Context(), p)
+			data.Exclude = display.URL("/exclusions/new", [][2]string{{"owner", p.Owner}, {"during", "today"}})
+			break
+		}
+	}
+	return s.Render(w, r, http.StatusOK, "setup-download.gohtml", data)
+}
+
+func (s *handler) dismissStep(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
+	err := s.Ask(r, http.MethodPatch, "/v1/setup", firststeps.Change{Dismiss: []string{r.PostFormValue("step")}}, nil)
+	return "/#steps", page.RefusedAt(err, "steps", "This")
+}
+
+func stepNotDismissed(_ http.ResponseWriter, _ *http.Request, _ *catalog.User, no *page.Refused) error {
+	return &page.Error{Status: page.StatusOf(no), Title: "The step wasn’t dismissed", Detail: no.Message}
+}
