@@ -89,7 +89,7 @@ func TestSignInLinksLeadUsersWithoutAPasswordToTheirAccount(t *testing.T) {
 		catalog.Op{User: &catalog.User{ID: "u8", Name: "second", Operator: true}},
 		catalog.Op{Login: &catalog.Login{ID: "u6", Identity: &catalog.Identity{Issuer: "https://id.example.org", Subject: "7"}}},
 	)))
-	for user, want := range map[string]string{"stranger": "/account", "reader": "/", "second": "/setup", fake.Member: "/", fake.Operator: "/setup"} {
+	for user, want := range map[string]string{"stranger": "/account", "reader": "/", "second": "/setup/account", fake.Member: "/", fake.Operator: "/setup"} {
 		link, _, err := s.opts.Access.NewSignInLink(t.Context(), catalog.Actor{Kind: "local"}, user)
 		if err != nil {
 			t.Fatal(err)

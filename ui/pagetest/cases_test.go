@@ -235,11 +235,6 @@ func TestPagesWithStatistics(t *testing.T) {
 	domains := repeating(9, func(name string) catalog.Op {
 		return catalog.Op{Domain: &catalog.Domain{ID: name, Owner: "orbit", Name: name + ".example", State: catalog.Asserted}}
 	})
-	companies := make([]report.Row, 201)
-	for i := range companies {
-		name := fmt.Sprint("Firm ", i)
-		companies[i] = report.Row{Key: name, Label: name, Count: 1}
-	}
 	totals := func(now, before report.Totals) func(*fake.World) {
 		return func(o *fake.World) {
 			o.Reports.OnTotals = func(_ context.Context, q report.Query) (report.Totals, error) {
@@ -265,9 +260,9 @@ func TestPagesWithStatistics(t *testing.T) {
 		{"variables have no lines", fake.Member, "/?by=variable", nil, []string{"can’t be split"}},
 		{"a package's link drops the lines of packages", fake.Member, "/panel/top/package?by=package&line1=p-cli", nil, []string{"(/packages/acme/python/acme-cli)"}},
 		{"one package is listed by version", fake.Member, "/?view=chart&package=p-cli", nil, []string{"# top-version", "# top-package"}},
-		{"many companies", fake.Member, "/companies", listing(report.ByCompany, companies...), []string{"Firm 49", "!Firm 50", "1–50 of 201", "[Next](/companies?offset=50)"}},
-		{"their last page", fake.Member, "/companies?offset=200", listing(report.ByCompany, companies...), []string{"Firm 200", "201–201 of 201", "!Next"}},
-		{"a page after it", fake.Member, "/companies?offset=900", listing(report.ByCompany, companies...), []string{"(/companies?offset=151)"}},
+		{"many companies", fake.Operator, fake.ManyCompanies, recorded, []string{"Firm 049", "!Firm 050", "1–50 of 201", "[Next](" + fake.ManyCompanies + "&offset=50)"}},
+		{"their last page", fake.Operator, fake.ManyCompanies + "&offset=200", recorded, []string{"Firm 200", "201–201 of 201", "!Next"}},
+		{"a page after it", fake.Operator, fake.ManyCompanies + "&offset=900", recorded, []string{"&offset=151)"}},
 		{"a tab keeps the search", fake.Member, "/companies?q=cern&sort=name&offset=0", nil, []string{"(/companies?stage=quiet&q=cern)", "!Volvo"}},
 		{"a search finds no company", fake.Member, "/companies?q=zzz&stage=new", nil, []string{"[Clear the search](/companies?stage=new)"}},
 		{"none grows without a comparison", fake.Member, "/companies?stage=growing&compare=none", nil, []string{"needs an earlier period"}},

@@ -187,7 +187,7 @@ func TestSetupPageFollowsItsChecks(t *testing.T) {
 	poll := s.submit("/setup", url.Values{"name": {"get.acme.example"}}, http.StatusSeeOther).attr(".first-checks", "hx-get")
 	equal(t, "unchanged checks", s.get(poll, "HX-Request", "true").StatusCode, http.StatusNoContent)
 	equal(t, "changed checks", parsed(t, s.get("/setup?seen=1", "HX-Request", "true")).attr(".first-checks", "hx-get"), poll)
-	s.leadsTo(s.post("/setup", url.Values{"local": {"1"}}), "/") // from a page that was opened before
+	s.leadsTo(s.post("/setup", url.Values{"local": {"1"}}), "/setup/networks") // from a page that was opened before
 	s.see("/setup").want("get.acme.example")
 	s.see("/setup?seen=1").within("h1") // the whole page, unless a script asks
 	refused := s.submit("/setup", url.Values{"name": {"no name"}}, http.StatusUnprocessableEntity).fields("main")

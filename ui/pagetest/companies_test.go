@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 
+	"golang.org/x/net/html"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -161,9 +163,14 @@ func TestOnlyOperatorsCorrectLabels(t *testing.T) {
 }
 
 func TestLinksOfCompaniesWorkWithAnyName(t *testing.T) {
-	for _, name := range []string{"Novo A/S", "a//b/../c", ".", "..", "/", "-", "100% %2F", "a?b#c+d", "شركة النفط (1)"} {
-		s := open(t, listing(report.ByCompany, report.Row{Key: name, Label: name, Count: 5})).as(fake.Member)
-		d := s.see(s.see("/companies").within("tbody").attr("a", "href"))
+	s := open(t, recorded).as(fake.Operator)
+	list := s.see("/companies?owner=comet&from=2025-01-01&to=2025-01-31")
+	checkInert(t, list)
+
+	links := slices.DeleteFunc(list.within("tbody").all("a"), func(a *html.Node) bool { return a.Parent.Data != "th" })
+	equal(t, "companies", len(links), len(fake.OddCompanies))
+	for _, link := range links {
+		name, d := textOf(link), s.see(attr(link, "href"))
 		equal(t, "heading", d.within("h1").text("bdi"), name)
 		equal(t, "heading in another period", s.see(d.link("7 days")).within("h1").text("bdi"), name)
 
@@ -172,6 +179,15 @@ func TestLinksOfCompaniesWorkWithAnyName(t *testing.T) {
 			t.Fatal(err)
 		}
 		equal(t, "filter of a file", file.Query()["company"], []string{name})
+	}
+}
+
+func TestEachCompanyIsInItsTab(t *testing.T) {
+	s := open(t, recorded).as(fake.Member)
+	all := s.see("/companies").want("70% of downloads come from identified companies")
+
+	for tab, want := range map[string]string{"New": "CERN", "Growing": "Stadt Oslo", "Declining": "ETH Zurich", "Gone quiet": "Volvo Group"} {
+		equal(t, tab, s.see(all.link(tab+" 1")).within("tbody").texts("bdi"), []string{want})
 	}
 }
 

@@ -118,7 +118,7 @@ func TestRowsOfferToExcludeTheirEvents(t *testing.T) {
 		"/top/version?in=p-server&client=pip": {"p-server", "version=4.2.1&client=pip"},
 		"/top/platform":                       {"", "platform="},
 		"/top/package?country=DE":             {"p-server", "country=DE"},
-		"/companies?client=pip":               {"", "client=pip&company=Deutsche+Bahn+AG"},
+		"/companies?client=docker":            {"", "client=docker&company=Deutsche+Bahn"},
 		"/panel/packages?client=pip&q=server": {"p-server", "client=pip"},
 	} {
 		v := s.see(s.see(path).attr(".exclude-row", "href")).fields(".fields")

@@ -169,7 +169,6 @@ func TestListsCanBeFetchedSeparately(t *testing.T) {
 	}
 	equal(t, "rows of the whole list", len(s.see("/top/client").within(".bars").all("li")), 500)
 	equal(t, "a late panel stays in its view", s.see("/panel/top/client?view=chart").link("value-i"), "/?client=value-i&view=all")
-	equal(t, "rows of companies", len(s.see("/companies").within("tbody").all("tr")), 50)
 }
 
 func TestPagesRunEachQueryOnce(t *testing.T) {
@@ -388,7 +387,7 @@ func TestOverviewKeepsPeriodAndFiltersAfterOtherPages(t *testing.T) {
 	}
 	for _, links := range [][]string{
 		{"Activity", "Companies", "Overview"},
-		{"Collections", "Pixels", "Domains", "Team", "SQL", "Cluster", "Overview"},
+		{"Packages", "Collections", "Pixels", "Settings", "Domains", "Team", "Cluster", "SQL", "Overview"},
 		{"server", "Overview"},
 	} {
 		at := "/?" + view

@@ -6,14 +6,17 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(withBrowser{m}) }
 
-// withBrowser stops the browser after the tests.
+// withBrowser stops the browser and the store after the tests.
 type withBrowser struct{ *testing.M }
 
 func (m withBrowser) Run() int {
 	defer func() { stopBrowser() }()
+	defer func() { _ = fake.CloseRecorded() }() // what it leaves running fails the tests
 	return m.M.Run()
 }

@@ -350,7 +350,7 @@ func TestTokensOfEventsAreAddedAndRevoked(t *testing.T) {
 func TestPastedFilesCreateTheirOrganization(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	d := s.see("/packages/new?paste=" + url.QueryEscape("https://github.com/umbrella/rocket/releases/download/v1.2/rocket-linux.tgz"))
-	s.submit("/packages/new", d.fields("#package-form"), http.StatusSeeOther).want("curl -fLO https://umbrella.gateway.tallygate.example/dl/1.2/linux.tgz")
+	s.submit("/packages/new", d.fields("#package-form"), http.StatusSeeOther).want("curl -fLO https://umbrella.gateway.tallygate.example/dl/1.2/rocket-linux.tgz")
 	equal(t, "role", s.view().Role(fake.MemberID, "umbrella"), catalog.RoleOwner)
 }
 

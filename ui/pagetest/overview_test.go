@@ -176,7 +176,7 @@ func TestOverviewOfManyPackages(t *testing.T) {
 			t.Errorf("%q finds %q, want %q", search, got, want)
 		}
 	}
-	equal(t, "the former list", s.get("/packages?owner=acme&type=docker&q=ser&period=7d&filters=country%3DDE").Header.Get("Location"), "/?period=7d&country=DE&owner=acme&q=ser+docker")
+	s.see("/packages?owner=acme&q=ser&type=docker&filters=country%3DDE").want("Country Germany").within("#results").want("server").lacks("agent")
 }
 
 func TestOverviewOnTheFirstDay(t *testing.T) {
@@ -205,7 +205,7 @@ func TestOverviewShowsProblems(t *testing.T) {
 	}
 	folded := open(t, nil).as(fake.Operator).see("/").within("#attention")
 	equal(t, "problems, and those that are folded", [2]int{len(folded.all("li")), len(folded.within(".todo-more").all("li"))}, [2]int{6, 3})
-	for user, entry := range map[string]string{fake.Member: "Overview 1 problem", fake.Operator: "Cluster 1 problem"} {
+	for user, entry := range map[string]string{fake.Member: "Overview 1 problem", fake.Operator: "Settings 1 problem"} {
 		d := open(t, change).as(user).see("/")
 		if !d.within("#attention").says("Pulls of server fail") || !d.within(".board").says("server Image failing") || !d.within(".nav").says(entry) {
 			t.Errorf("page of %s: %s", user, textOf(d.root))

@@ -76,6 +76,14 @@ var visits = []struct {
 	{path: "/panel/values?add=country&country=DE&in=p-server", user: fake.Operator, status: sampleOnly},
 	{path: "/panel/values?add=nothing", user: fake.Operator, status: always(http.StatusNotFound)},
 	{path: "/setup", user: fake.Operator},
+	{path: "/packages", user: fake.Operator},
+	{path: "/setup/account", user: fake.Operator},
+	{path: "/setup/networks", user: fake.Operator},
+	{path: "/setup/package", user: fake.Operator},
+	{path: "/setup/download", user: fake.Operator},
+	{path: "/setup/backup", user: fake.Operator},
+	{path: "/backup", user: fake.Operator},
+	{path: "/releases/readme?package=p-agent", user: fake.Member, status: sampleOnly},
 	{path: "/cluster", user: fake.Operator},
 	{path: "/cluster/gw-sin-1", user: fake.Operator, status: exceptHostile},
 	{path: "/cluster/n2?done=drained", user: fake.Operator, status: exceptHostile},
@@ -272,6 +280,7 @@ func TestPages(t *testing.T) {
 	openWith(t, withExclusions, watched).as(fake.Member).see("/")
 	openWith(t, withExclusions, watched).as(fake.Member).see(agentPage + "?saved=transferred")
 	openWith(t, onlyRows(report.Row{Key: "curl", Count: 1}), watched).as(fake.Member).see("/panel/top/client")
+	openWith(t, withSteps, watched).as(fake.Operator).see("/setup/download")
 	lingering(openWith(t, nil, watched)).see("/account")
 	counts := openWith(t, publicCounts, watched).as(fake.Operator)
 	counts.see("/packages/acme/docker/server")

@@ -236,7 +236,7 @@ func addRepository(w *fake.World, index repository.Index) {
 func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	d := s.see(s.see(s.see("/").within(".board").link("agent")).within(".page-tabs").link("Releases"))
-	d.within(".spread").want("4.2 has 53% of the downloads in this period.", "Share of downloads per day by minor version")
+	d.within(".spread").want("4.2 has 37% of the downloads in the last seven days.", "Share of downloads per day by minor version")
 	old := d.within("#old")
 	old.want("Who still uses old versions", "CERN4.1.9 vulnerable")
 	old.lacks("4.2.1")

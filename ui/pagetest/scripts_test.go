@@ -186,3 +186,27 @@ func TestChartInABrowser(t *testing.T) {
 	b.until(`location.search.includes("country=DE") && /from=(2026-11-1.)&to=\1/.test(location.search)`)
 	b.settle()
 }
+
+func TestASlideHasPrivateTextsOnlyOnRequest(t *testing.T) {
+	notes := func(o *fake.World) {
+		p := *o.Store.View().Package("p-server")
+		p.Notes = []catalog.Note{{ID: "a", Date: "2026-11-10", Text: "Our offer"}, {ID: "b", Date: "2026-11-12", Text: "Our talk", Shared: true}}
+		o.Store.Must(catalog.Op{Package: &p})
+	}
+	b := show(t, open(t, with(recorded, notes)), "/packages/acme/docker/server?by=company&company!=Stadt+Oslo", fake.Operator)
+
+	const slide = `(() => {
+		const texts = [];
+		CanvasRenderingContext2D.prototype.fillText = (text) => texts.push(text);
+		HTMLCanvasElement.prototype.toBlob = () => {};
+		document.querySelector("[data-picture=save]").click();
+		return ["Our talk", "Our offer", "CERN", "Oslo"].filter((text) => texts.join().includes(text)).join();
+	})()`
+	equal(t, "texts", eval[string](b, slide), "Our talk")
+
+	b.run(`document.getElementById("slide-names").click()`)
+	equal(t, "texts with names", eval[string](b, slide), "Our talk,CERN,Oslo")
+
+	b.run(`document.getElementById("slide-notes").click()`)
+	equal(t, "texts on request", eval[string](b, slide), "Our talk,Our offer,CERN,Oslo")
+}

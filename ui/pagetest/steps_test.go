@@ -2,16 +2,19 @@ package pagetest
 
 import (
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
+func withSteps(o *fake.World) { o.Cluster.First = fake.SampleSteps() }
+
 func TestFirstStepsAreShownUntilDone(t *testing.T) {
-	s := open(t, func(o *fake.World) { o.Cluster.First = fake.SampleSteps() }).as(fake.Operator)
+	s := open(t, withSteps).as(fake.Operator)
 	d := s.see("/")
-	d.within("#steps").want("2 of 5 done", "Network databases: to do")
+	d.within("#steps").want("4 left", "Network databases").lacks("HTTPS")
 	if len(d.all(".board-panel")) != 1 || strings.Index(d.text("main"), "First steps") < strings.Index(d.text("main"), "Countries") {
 		t.Error("the steps are above the figures")
 	}
@@ -23,9 +26,10 @@ func TestFirstStepsAreShownUntilDone(t *testing.T) {
 	if answer := s.post("/steps/networks", nil); answer.StatusCode != http.StatusSeeOther {
 		t.Fatalf("starting the download: %s", answer.Status)
 	}
+	equal(t, "consent", s.view().Setup().FreeDatabases, true)
 	s.see("/panel/steps").within("#steps").want("1.2 of 4.1 MB").lacks("Download databases")
 	s.opts.Cluster.First = fake.SampleSteps()
-	s.opts.Cluster.First[4].Todo = "Run `curl <URL>`."
+	s.opts.Cluster.First[0].Done, s.opts.Cluster.First[0].Todo = false, "Run `curl <URL>`."
 	equal(t, "command of a step", s.see("/").within("#steps").text("code"), "curl <URL>")
 	s.opts.Cluster.First = nil
 	if d := s.see("/"); len(d.all("#steps")) > 0 {
@@ -43,4 +47,20 @@ func TestMembersSeeOnlyTheirFirstStep(t *testing.T) {
 	if d := s.see("/"); len(d.all("#steps")) > 0 || d.says("tallygate apply") || len(d.all("#paste")) != 1 {
 		t.Errorf("page for a member who can add packages: %q", d.text("main"))
 	}
+}
+
+func TestEachStepCanBeSkippedAndDismissed(t *testing.T) {
+	s := open(t, withSteps).as(fake.Operator)
+	equal(t, "step after the account", s.see("/setup/account").link("Continue"), "/setup")
+
+	d := s.submit("/setup", url.Values{"local": {""}}, http.StatusSeeOther)
+	for _, next := range []string{"/setup/package", "/setup/download", "/setup/backup", "/"} {
+		equal(t, "next step", d.link("Skip this step"), next)
+		d = s.see(next)
+	}
+	equal(t, "consent", s.view().Setup().FreeDatabases, false)
+
+	s.submit("/steps/dismiss", url.Values{"step": {"backup"}}, http.StatusSeeOther)
+	s.submit("/steps/dismiss", url.Values{"step": {"bakup"}}, http.StatusUnprocessableEntity).want("is not a step")
+	equal(t, "dismissed", s.view().Setup().DismissedSteps, []string{"backup"})
 }

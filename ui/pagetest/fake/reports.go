@@ -300,7 +300,7 @@ var dimensionSample = map[report.Dimension][]sampleValue{
 	report.BySender:       {{"automation", .58}, {"person", .24}, {"", .18}},
 	report.ByCountry:      {{"US", .37}, {"DE", .14}, {"CN", .1}, {"IN", .08}, {"FR", .055}, {"GB", .053}, {"NL", .044}, {"SG", .034}, {"JP", .03}, {"BR", .024}, {"CA", .02}, {"AU", .018}, {"", .02}},
 	report.ByDomain:       {{"registry.acme.example", .46}, {"acme.gateway.tallygate.example", .41}, {"images.acme.example", .08}, {"get.orbit.example", .03}, {"orbit.docker.tallygate.example", .02}},
-	report.ByCompany:      {{"Deutsche Bahn AG", .02}, {"CERN", .018}, {"Volvo Group", .016}, {"Stadt Oslo", .011}, {"ETH Zürich", .008}, {"", .7}},
+	report.ByCompany:      {{"Deutsche Bahn", .02}, {"CERN", .018}, {"Volvo Group", .016}, {"Stadt Oslo", .011}, {"ETH Zurich", .008}, {"", .7}},
 	report.ByNetworkOwner: {{"Amazon", .21}, {"Microsoft", .12}, {"Hetzner Online", .08}, {"Deutsche Telekom", .06}},
 	report.ByNetworkType:  {{"hosting", .44}, {"business", .25}, {"isp", .21}, {"education", .05}, {"other", .02}},
 	report.ByRegion:       {{"eu-central", .6}, {"us-east", .4}},

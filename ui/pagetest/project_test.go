@@ -1,0 +1,41 @@
+package pagetest
+
+import (
+	"context"
+	"net/http"
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/ui/pagetest/fake"
+)
+
+const pastedRepository = "/packages/new?paste=https://git.example/acme/rocket"
+
+func withRelease(o *fake.World) {
+	o.Manage.Releases = func(context.Context, releases.Project) ([]releases.Release, error) {
+		return []releases.Release{{Tag: "v1.2", Files: []releases.File{{Name: "rocket-linux-amd64.tgz"}, {Name: "rocket.deb"}}}}, nil
+	}
+}
+
+func TestAPastedRepositoryEndsWithTheLinesForItsReadme(t *testing.T) {
+	s := open(t, withRelease).as(fake.Member)
+	form := s.see(pastedRepository).want("A one-line installer", "An apt repository").lacks("An rpm repository")
+	s.sendIn(form, "#edit", http.StatusSeeOther, "offer", "apt").want("Lines for your README", "needs signing keys")
+
+	p := s.view().PackageByName("acme", catalog.File, "rocket")
+	equal(t, "installer, apt and rpm", []bool{p.Installer != nil, p.Apt, p.RPM}, []bool{false, true, false})
+	equal(t, "path", p.Routes[0].IncomingPath, "/dl/{version}/{file}")
+}
+
+func TestAURLWithoutReleasesIsAFileUnlessItsHostIsAForge(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	equal(t, "path", s.see(pastedRepository).attr("#route-path-0", "value"), "/rocket")
+	s.see("/packages/new?paste=https://github.com/acme/rokcet").want("No public releases")
+}
+
+func TestTheFormForEventsAsksForTheInstallationID(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	s.sendIn(s.see("/packages/new?type=event").want("Installation ID"), "#edit", http.StatusSeeOther, "name", "usage", "installation_id", "instance")
+	equal(t, "ID", s.view().PackageByName("acme", catalog.Event, "usage").TelemetrySettings().InstallationID, "instance")
+}
