@@ -182,8 +182,8 @@ func TestAWrongAddressLocksNobodyOut(t *testing.T) {
 	}
 	listener, public := "http://"+n.AdminAddress(), "https://get.acme.org/admin"
 
-	signIn("url", "Where will people reach this gateway?")
-	open(listener+"/setup", url.Values{"local": {""}}, "Sign out")
+	signIn("url", "Choose a password")
+	open(listener+"/setup", url.Values{"local": {""}}, "Recognize countries")
 	signIn("url", "Sign out") // asked once
 	open(listener+"/setup", url.Values{"name": {"get.acme.org"}}, "What is the public IP address")
 	open(listener+"/setup", url.Values{"name": {"get.acme.org"}, "ip": {"203.0.113.7"}}, ">203.0.113.7</code>")

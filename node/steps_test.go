@@ -42,7 +42,7 @@ func TestFirstSteps(t *testing.T) {
 					return errors.New("in progress")
 				}
 			}
-			if got := strings.Join(got, " "); got != done || len(list) != 5 {
+			if got := strings.Join(got, " "); got != done || len(list) != 6 {
 				return fmt.Errorf("done: %q of %+v", got, list)
 			}
 			return nil
@@ -60,9 +60,14 @@ func TestFirstSteps(t *testing.T) {
 	records.Store(true)
 	n.apply(actorsCatalog)
 	expect("domain https networks package")
-	awaitText(t, "4 of 5 done", func() string { return b.ask(n, http.MethodGet, "/panel/steps", nil).text })
+	awaitText(t, "No downloads have been counted", func() string { return b.ask(n, http.MethodGet, "/panel/steps", nil).text })
 
 	n.get(acmeHost, "/dl/1.tgz").expect(t, http.StatusFound, "")
+	expect("domain https networks package download")
+	if _, err := n.call("PATCH", "/v1/setup", `{"dismiss": ["account", "backup"]}`); err != nil {
+		t.Fatal(err)
+	}
+
 	eventually(t, "the status without first steps", func() error {
 		if text, err := n.call("GET", "/v1/status", ""); err != nil || strings.Contains(text, "first_steps") {
 			return fmt.Errorf("%s %w", text, err)

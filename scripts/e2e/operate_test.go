@@ -111,8 +111,8 @@ func signIn(t *testing.T, ctx context.Context, n *harness.Node, user ...string) 
 	steps(t, ctx,
 		chromedp.Navigate(strings.TrimSpace(n.Run(append([]string{"user", "sign-in-link"}, user...)...))),
 		browser.Press("form button.button-main"),
-		browser.Visible("nav.nav, button[name=local]"),
-		chromedp.Evaluate[chromedp.Void](`document.querySelector("button[name=local]")?.click()`), // an empty cluster asks for its address
+		browser.Visible("nav.nav, .first-mark a"),
+		chromedp.Evaluate[chromedp.Void](`document.querySelector(".first-mark a")?.click()`), // an empty cluster begins with its setup
 		browser.Visible("nav.nav"),
 	)
 }

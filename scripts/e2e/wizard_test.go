@@ -120,10 +120,10 @@ func TestFirstPackageFromAPastedURL(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "curl")
 	ctx := openTab(t)
-	n := harness.StartNode(t)
+	n, forge := harness.StartNode(t), harness.StartGitea(t, "127.0.0.1") // which doesn't list this project
 	signIn(t, ctx, n)
 	steps(t, ctx,
-		browser.Type("#paste", "https://github.com/umbrella/rocket/releases/download/v1.9.0/rocket-1.9.0-linux-amd64.tar.gz\r"),
+		browser.Type("#paste", forge.URL+"/umbrella/rocket/releases/download/v1.9.0/rocket-1.9.0-linux-amd64.tar.gz\r"),
 		browser.Visible("#package-form"),
 		browser.Press(`#package-form .button-main`),
 		browser.Visible("#get-title"),

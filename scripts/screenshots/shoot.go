@@ -27,7 +27,7 @@ type page struct{ name, path, do string }
 
 // operatorPages returns all pages for operators.
 func operatorPages(ids map[string]string) []page {
-	const release = "https://github.com/acme/rocket/releases/download/v1.9.0/rocket-1.9.0-linux-amd64.tar.gz"
+	const release = "https://files.acme.org/v1.9.0/rocket-1.9.0-linux-amd64.tar.gz"
 	const statement = "SELECT time::DATE AS day, count(*) AS downloads\nFROM downloads\nWHERE time::DATE > current_date - 28\nGROUP BY day ORDER BY day"
 	return []page{
 		{"overview", "/?owner=acme", ""},
@@ -40,6 +40,8 @@ func operatorPages(ids map[string]string) []page {
 		{"releases", "/releases?package=" + ids["acme-rocket"], ""},
 		{"search", "/search?q=" + url.QueryEscape("pip install --index-url http://localhost/simple/ acme-rocket"), ""},
 		{"setup", "/setup", ""},
+		{"packages", "/packages", ""},
+		{"backup", "/backup", ""},
 		{"events", "/events", ""},
 		{"companies", "/companies", ""},
 		{"companies-growing", "/companies?stage=growing", `document.getElementById("correction-menu").open = true`},

@@ -38,9 +38,8 @@ func released(version string, ago int) withdraw.Release {
 var dated = []withdraw.Release{released("3.0.0-rc.1", 2), released("2.4.1", 9), released("2.4.0", 28), released("2.3.0", 100), released("2.2.0", 500)}
 
 func TestSpread(t *testing.T) {
-	const share = "2.4 has 60% of the downloads in this period. "
-	q := report.Query{From: report.DaysAfter(now, -28), To: report.DaysAfter(now, 0)}
-	downloads := []report.Row{{Key: "2.3.0", Count: 400}, {Key: "2.4.0", Count: 350}, {Key: "v2.4.1", Count: 250}}
+	const share = "2.4 has 66% of the downloads in the last seven days. "
+	q := report.Query{From: report.DaysAfter(now, -90), To: report.DaysAfter(now, 0)}
 
 	for _, tt := range []struct {
 		counts takeover
@@ -49,17 +48,17 @@ func TestSpread(t *testing.T) {
 	}{
 		{takeover{64, 66}, dated, share + "In its first 4 weeks, it has spread as fast as 2.3 did."},
 		{takeover{30, 66}, dated, share + "In its first 4 weeks, it has spread faster than 2.3 did."},
-		{takeover{70, 60}, dated, share + "In its first 4 weeks, it has spread more slowly than 2.3 did."},
+		{takeover{76, 66}, dated, share + "In its first 4 weeks, it has spread more slowly than 2.3 did."},
 		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0"}, {Version: "2.3.0"}}, share + "In its first 4 weeks, it has spread faster than 2.3 did."},
-		{takeover{30, 66}, []withdraw.Release{{Version: "2.2.0"}}, "2.2 has 0% of the downloads in this period. "},
+		{takeover{30, 66}, []withdraw.Release{{Version: "2.2.0"}}, "2.2 has 0% of the downloads in the last seven days. "},
 		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), {Version: "2.2.0"}}, share},     // 2.2 has no date
 		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), released("2.2.0", 500)}, share}, // and here no counts
 		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), released("2.3.0", 50)}, share},  // 2.3 had less time
 		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 0), released("2.3.0", 100)}, share},  // too few downloads to compare
-		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0", Pre: true}, released("2.3.0", 200)}, "2.3 has 40% of the downloads in this period. "},
+		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0", Pre: true}, released("2.3.0", 200)}, "2.3 has 34% of the downloads in the last seven days. "},
 		{takeover{30, 66}, []withdraw.Release{{Version: "nightly"}}, " "},
 	} {
-		headline, detail, err := Spread(t.Context(), tt.counts, q, downloads, tt.listed, now)
+		headline, detail, err := Spread(t.Context(), tt.counts, q, tt.listed, now)
 		if got := headline + " " + detail; got != tt.want || err != nil {
 			t.Errorf("got %q, %v, want %q", got, err, tt.want)
 		}

@@ -1,4 +1,4 @@
-// Package golive follows the README from an empty server to the first counted download over HTTPS, in a made-up
+// Package golive follows the README, and the pages, from an empty server to the first counted download over HTTPS, in a made-up
 // internet with name servers, a certificate issuer and GitHub.
 package golive
 
@@ -23,9 +23,17 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(harness.MainInSandbox(m)) }
 
-const letsEncrypt = "acme-v02.api.letsencrypt.org"
+const (
+	letsEncrypt = "acme-v02.api.letsencrypt.org"
+	forge       = "git.acme.org"
+	registry    = "images.acme.org"
+	databases   = "download.db-ip.com"
+)
 
-var internet = map[string]string{"resolver": "203.0.113.53", "ns.acme.org": "203.0.113.54", letsEncrypt: "203.0.113.2", "github.com": "203.0.113.3"}
+var internet = map[string]string{
+	"resolver": "203.0.113.53", "ns.acme.org": "203.0.113.54", letsEncrypt: "203.0.113.2", "github.com": "203.0.113.3",
+	forge: "203.0.113.4", registry: "203.0.113.5", databases: "203.0.113.6",
+}
 
 func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 	harness.Needs(t, "pebble", "curl", "setcap", "setpriv")
@@ -188,6 +196,7 @@ func startDNS(t *testing.T, network *harness.Network, dir string) *zone {
 	}
 	must(t, os.WriteFile(dir+"/resolv.conf", []byte("nameserver 203.0.113.53\n"), 0o644))
 	must(t, syscall.Mount(dir+"/resolv.conf", "/etc/resolv.conf", "", syscall.MS_BIND, "")) // only in the sandbox
+	t.Cleanup(func() { _ = syscall.Unmount("/etc/resolv.conf", syscall.MNT_DETACH) })
 	return z
 }
 
