@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,7 +29,7 @@ type history struct {
 
 // historyOf describes a snapshot of the store. before is the store's coverage from before the snapshot.
 func (c *CatchUp) historyOf(ctx context.Context, before Coverage) (json.RawMessage, error) {
-	lastRows, err := c.opts.Store.LastRows(ctx)
+	lastRows, err := c.opts.Store.LastRows(ctx, before.KeptSince)
 	if err != nil {
 		return nil, err
 	}
@@ -58,12 +59,13 @@ func (h history) isMissingFrom(has Coverage, now time.Time) bool {
 	}
 	dueSince := slices.MaxFunc(limits, time.Time.Compare)
 
-	had := Coverage{Gaps: h.Gaps, Expired: h.Expired}
+	due := map[string]store.Position{}
 	for _, row := range h.LastRows {
-		if !row.Time.Before(dueSince) {
-			had.Positions = append(had.Positions, row.Position)
+		if !row.Time.Before(dueSince) && row.Sequence > due[row.Incarnation].Sequence {
+			due[row.Incarnation] = row.Position
 		}
 	}
+	had := Coverage{Positions: slices.Collect(maps.Values(due)), Gaps: h.Gaps, Expired: h.Expired}
 	if has.IsBehind(had) {
 		return true
 	}

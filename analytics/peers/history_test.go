@@ -17,6 +17,7 @@ func TestOnlyARetentionMayEndTheEventsOfABackup(t *testing.T) {
 	}
 
 	read := history{LastRows: []store.LastRow{{Position: at("first", 50), Time: ago(10)}}}
+	imported := history{LastRows: append([]store.LastRow{{Position: at("first", 51), Time: ago(31)}}, read.LastRows...), Retention: 30 * day}
 	forever := history{KeptSince: ago(100)}
 	month := history{KeptSince: ago(32), Expired: expiredUntil(33), Retention: 30 * day}
 	for _, c := range []struct {
@@ -27,6 +28,7 @@ func TestOnlyARetentionMayEndTheEventsOfABackup(t *testing.T) {
 	}{
 		{"new events", read, Coverage{Positions: []store.Position{at("first", 60)}}, false},
 		{"an empty data directory", read, Coverage{}, true},
+		{"an old disk image after an import of old events", imported, Coverage{Positions: []store.Position{at("first", 5)}}, true},
 		{"an archive without an expired stream", read, Coverage{RetainsFrom: ago(9)}, false},
 		{"an old disk image with new events", read, Coverage{Positions: []store.Position{at("first", 5), at("second", 90)}}, true},
 		{"the copy of a node with a shorter retention", forever, Coverage{Expired: expiredUntil(30)}, true},

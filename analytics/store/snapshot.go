@@ -289,20 +289,21 @@ func (s *Store) Positions(ctx context.Context) ([]Position, error) {
 	return positions(ctx, db)
 }
 
-// LastRow is the last row of one incarnation of a stream.
+// LastRow is the last row of one incarnation of a stream in a month.
 type LastRow struct {
 	Position
 	Time time.Time `json:"time"` // of its event
 }
 
-// LastRows returns the last rows of the 20 latest incarnations of each month. It reads all rows.
-func (s *Store) LastRows(ctx context.Context) (list []LastRow, err error) {
+// LastRows returns the last rows of the 20 latest incarnations of each month. It reads all rows since a time.
+func (s *Store) LastRows(ctx context.Context, since time.Time) (list []LastRow, err error) {
 	db := s.instance()
 	if db == nil {
 		return nil, ErrUnavailable
 	}
 
-	const query = `SELECT stream, incarnation::VARCHAR, max(sequence), arg_max(time, sequence) AS ended FROM events_all GROUP BY stream, incarnation
+	query := `SELECT stream, incarnation::VARCHAR, max(sequence), arg_max(time, sequence) AS ended FROM events_all
+		WHERE time >= '` + since.UTC().Format(time.DateOnly) + `' GROUP BY stream, incarnation, date_trunc('month', time)
 		QUALIFY row_number() OVER (PARTITION BY date_trunc('month', ended) ORDER BY ended DESC) <= 20`
 	err = each(ctx, db, query, func(rows *sql.Rows) error {
 		var r LastRow

@@ -85,8 +85,9 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 	}
 
 	var earlier *status.EarlierBackup
+	var notComparable error
 	if c.RequireStatistics && c.File != "-" {
-		earlier = lastCompleteBackup(c.File, secret)
+		earlier, notComparable = lastCompleteBackup(c.File, secret), checkOldest(c.File, secret)
 	}
 
 	f, err := c.create(env)
@@ -111,7 +112,7 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 	if c.RequireStatistics && !complete {
 		return errors.New("the backup was saved, but its statistics are incomplete; keep your older backups, and run `tallygate health` for the remedy")
 	}
-	return nil
+	return notComparable
 }
 
 // save writes a backup to a file, and keeps that. copied is nil if it has no statistics.

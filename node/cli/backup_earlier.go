@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"cmp"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,18 +14,36 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/backup"
+	"github.com/tallygate/tallygate/cluster/keys"
 )
 
 // lastCompleteBackup returns the newest backup of a file's series that has all statistics, or nil.
 func lastCompleteBackup(file, secret string) *status.EarlierBackup {
 	for _, info := range seriesOf(file) {
 		path := filepath.Join(filepath.Dir(file), info.Name())
-		copied, ok := statisticsIn(path, secret)
+		copied, err := statisticsIn(path, secret)
 
-		isComplete := ok && copied.Lacks == "" && len(copied.Longer) == 0
+		isComplete := err == nil && copied.Lacks == "" && len(copied.Longer) == 0
 		if isComplete && copied.History != nil {
 			return &status.EarlierBackup{Name: path, History: copied.History}
 		}
+	}
+	return nil
+}
+
+// checkOldest returns an error if the oldest backup of a file's series, which a script deletes next, has another passphrase.
+// Its events are unknown then. That happens if a lost server is set up again before its backup is restored.
+func checkOldest(file, secret string) error {
+	series := seriesOf(file)
+	if len(series) == 0 {
+		return nil
+	}
+
+	path := filepath.Join(filepath.Dir(file), series[len(series)-1].Name())
+	_, err := statisticsIn(path, secret)
+	if errors.Is(err, keys.ErrPassphrase) || errors.Is(err, backup.ErrUnsealed) {
+		return fmt.Errorf("the backup was saved, but it may lack events of %s, which has another passphrase; "+
+			"restore the earlier backups if you need them, and move them to another folder", path)
 	}
 	return nil
 }
@@ -50,23 +70,23 @@ func seriesOf(file string) (series []fs.FileInfo) {
 	return series
 }
 
-// statisticsIn reads the beginning of a backup. ok is false if it has no statistics, is damaged, or has another passphrase.
-func statisticsIn(path, secret string) (copied status.CopyInfo, ok bool) {
+// statisticsIn reads the beginning of a backup. copied is zero if it has no statistics.
+func statisticsIn(path, secret string) (copied status.CopyInfo, err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return copied, false
+		return copied, err
 	}
 	defer f.Close()
 
 	r := bufio.NewReader(f)
 	if !backup.IsFull(r) {
-		return copied, false
+		return copied, nil
 	}
 	full, err := backup.OpenFull(r, secret)
 	if err != nil {
-		return copied, false
+		return copied, err
 	}
 
 	err = json.Unmarshal(full.Description, &copied)
-	return copied, err == nil
+	return copied, err
 }

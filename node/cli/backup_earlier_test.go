@@ -39,3 +39,22 @@ func TestABackupIsComparedWithTheLastCompleteOneOfItsSeries(t *testing.T) {
 		t.Errorf("the first backup of a series is compared with %+v", got)
 	}
 }
+
+func TestBackupsWithAnotherPassphraseAreNotReplaced(t *testing.T) {
+	const passphrase = "that of the lost server"
+	dir := t.TempDir()
+
+	var content bytes.Buffer
+	if err := backup.WriteFull(&content, passphrase, backup.Full{Description: []byte("{}"), Database: strings.NewReader("")}); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "gate-1.backup"), content.Bytes(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, secret := range []string{passphrase, "that of the new server", ""} {
+		if err := checkOldest(filepath.Join(dir, "gate-2.backup"), secret); (err == nil) != (secret == passphrase) {
+			t.Errorf("with %q: %v", secret, err)
+		}
+	}
+}
