@@ -33,7 +33,7 @@ type recent struct {
 	Total    int64  // downloads of all versions
 	Count    int64  // of all releases
 	All      string // URL of their list
-	Versions *top   // instead of the rest, if the package's host lists no releases
+	Versions *top   // instead of the rest, if the package's host lists no releases, or a filter selects versions
 }
 
 type recentRelease struct {
@@ -47,7 +47,8 @@ const maxRecent = 4
 func (s *handler) recent(ctx context.Context, st state) *recent {
 	p := &recent{frame: frame{ID: "releases", URL: st.at("/panel/releases"), Refresh: st.period.current(st.now)}}
 	all := s.listed(ctx, st.pkg)
-	if len(all) == 0 && ctx.Err() == nil {
+	selectsVersions := slices.ContainsFunc(versions, st.filtersBy) // the highest releases may not be among them
+	if selectsVersions || len(all) == 0 && ctx.Err() == nil {
 		p.Versions = s.top(ctx, st, labeled(report.ByVersion), shortList)
 		return p
 	}

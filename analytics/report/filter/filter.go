@@ -41,7 +41,7 @@ func (r Reader) Terms(terms []string) (filters []report.Filter, err error) {
 	for _, term := range terms {
 		key, text, ok := strings.Cut(term, "=")
 		if !ok {
-			return nil, errors.New("must be DIMENSION=VALUE or DIMENSION!=VALUE")
+			return nil, errors.New("must be DIMENSION=VALUE or DIMENSION!=VALUE, such as country=DE or version=<1.6")
 		}
 
 		d, exclude := parseKey(key)
