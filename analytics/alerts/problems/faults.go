@@ -110,7 +110,7 @@ var faultTexts = map[string]faultText{
 	},
 	ArchiveUnmerged: {
 		check: Backups, title: "The archive of NODES may have events that the node lacks",
-		effect: "Downloads continue, but these events are missing from the archive’s table, and may be missing from reports. In these months, erasures and sealing wait for the merge.",
+		effect: "Downloads continue, but these events are missing from the archive’s table, and may be missing from reports. In these months, expiry, erasures and sealing wait for the merge.",
 		remedy: "Stop the node, run `tallygate restore URL --statistics-only` with its --archive-url, and start it again. Events that it has already count once.",
 	},
 	CatalogOlder: {

@@ -169,7 +169,9 @@ func (r *round) superseded() func(name string) bool {
 			return own
 		}
 
-		return r.hasExpired(monthOf(name)) || r.known[name] || own && rewritten[monthDir(name)]
+		// Totals outlive the rows, but only a store that has had the rows can count them.
+		isCounted := own || r.wasRead(name)
+		return isCounted && r.hasExpired(monthOf(name)) || r.known[name] || own && rewritten[monthDir(name)]
 	}
 }
 

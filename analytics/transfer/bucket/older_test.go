@@ -107,6 +107,16 @@ func TestANewDatabaseInheritsTheRetentionOfItsArchive(t *testing.T) {
 	expectRestored(t, "after a start without the setting", dir, figures(t, lost.Store))
 }
 
+func TestUnmergedFilesDoNotExpire(t *testing.T) {
+	to, dir := newDirectory(t)
+	lost := historyUpTo(t, 0)
+	lost.download("p", daysAgo(900), "") // as after an import, before the day expires
+	syncAt(t, newArchive(t, to, "n1", lost, retention.Default), 0)
+
+	syncAt(t, ofNextDatabase(t, to, historyUpTo(t, 0), retention.Default), oneDay)
+	expectRestored(t, "after a round of the next database", dir, figures(t, lost.Store))
+}
+
 func TestANewerCatalogIsKeptUnderAnotherName(t *testing.T) {
 	to, dir := newDirectory(t)
 	for _, version := range []int{7, 3, 3, 4} {
