@@ -51,7 +51,7 @@ func newTestReader(t *testing.T, packages ...*catalog.Package) *testReader {
 		},
 	}
 	tr.Reader = New(Options{
-		Store: kept, Transport: tr, Logger: kept.Logger, Releases: releases.NewReader(releases.Options{Store: kept}).All,
+		Store: kept, Transport: tr, Logger: kept.Logger, Releases: releases.NewReader(releases.Options{Store: kept, Pages: publicPages{}, Now: time.Now}).All,
 		Now: func() time.Time { return tr.now }, Pace: time.Nanosecond,
 	})
 	tr.begin()
@@ -62,6 +62,17 @@ func (tr *testReader) RoundTrip(r *http.Request) (*http.Response, error) {
 	tr.requests = append(tr.requests, strings.TrimPrefix(r.URL.String(), "https://"))
 	w := httptest.NewRecorder()
 	tr.mux.ServeHTTP(w, r.Clone(r.Context()))
+	resp := w.Result()
+	resp.Request = r
+	return resp, nil
+}
+
+// publicPages stands for GitHub's website, where every repository is public.
+type publicPages struct{}
+
+func (publicPages) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	fmt.Fprint(w, "<feed><entry></entry></feed>")
 	resp := w.Result()
 	resp.Request = r
 	return resp, nil

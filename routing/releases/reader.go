@@ -483,8 +483,16 @@ func (r *Reader) logOmissions(p Project, before, after *List) {
 // All reads all releases of a project with a client, for its public counts. They need the same pages once a day,
 // so the list is brought up to date with them.
 func (r *Reader) All(ctx context.Context, c *webapi.Client, p Project) ([]Release, error) {
+	if c.Token != "" {
+		if err := r.requirePublic(ctx, p); err != nil {
+			return nil, err
+		}
+	}
+
 	began := r.opts.Now()
 	all, whole, err := readReleases(ctx, c, p, nil)
+	all = withoutDrafts(all)
+
 	r.mu.Lock()
 	w := r.projects[p]
 	r.mu.Unlock()

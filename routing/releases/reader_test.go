@@ -446,13 +446,19 @@ func TestAdvisoriesAreRead(t *testing.T) {
 }
 
 // The operator's token may read it, but any owner can name it in a route.
-func TestPeekShowsOnlyPublicReleases(t *testing.T) {
+func TestPeekAndCountsShowOnlyPublicReleases(t *testing.T) {
 	l := newLeader(t, gitHub+"acme/rocket/releases/download/v{version}/{file}")
 	l.release("v1.0", "rocket.tgz")
 
 	for _, l.private = range []bool{false, true} {
 		if list, err := l.Peek(t.Context(), gitHub+"acme/rocket"); (len(list) == 0) != l.private {
 			t.Errorf("private %t: got %v, %v", l.private, list, err)
+		}
+
+		withToken := l.client(gitHub + "acme/rocket")
+		withToken.Token = "s3cret"
+		if list, err := l.All(t.Context(), withToken, gitHub+"acme/rocket"); (len(list) == 0) != l.private {
+			t.Errorf("private %t: counted %v, %v", l.private, list, err)
 		}
 	}
 }
