@@ -85,9 +85,12 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 	}
 
 	var earlier *status.EarlierBackup
+	if !c.CatalogOnly && c.File != "-" { // also without --require-statistics, because the next backup trusts this one
+		earlier = lastCompleteBackup(c.File, secret)
+	}
 	var notComparable error
 	if c.RequireStatistics && c.File != "-" {
-		earlier, notComparable = lastCompleteBackup(c.File, secret), checkOldest(c.File, secret)
+		notComparable = checkOldest(c.File, secret)
 	}
 
 	f, err := c.create(env)

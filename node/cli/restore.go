@@ -116,6 +116,9 @@ func (c *restoreCommand) describeContents(env *environment, b *restore.Contents,
 	default:
 		fmt.Fprintf(env.stdout, "%s: %s; backed up at %s\n", statistics, statisticsText(s.Summary), momentText(s.Time))
 		warnOfLack(env.stderr, s.Shortfall)
+		if s.Lacks != "" {
+			fmt.Fprintln(env.stderr, "warning: if you have an older backup that is complete, restore that too, with --statistics-only, before a daily job deletes it")
+		}
 		if s.MayHaveMore {
 			fmt.Fprintln(env.stdout, "a restore may find more events, because the archive also has files of an earlier database")
 		}

@@ -82,7 +82,7 @@ func (s *handler) sendBackup(w http.ResponseWriter, r *http.Request, _ *catalog.
 	err := s.SendDownload(w, r, page.Download{
 		Path: "/v1/cluster/backup",
 		Body: map[string]any{"passphrase": passphrase, "statistics": true},
-		File: "tallygate-" + now.Format("2006-01-02-150405") + ".backup",
+		File: "manual-" + now.Format("2006-01-02-150405") + ".backup", // not in the series of daily backups, which have another passphrase
 		Check: func(header http.Header) error {
 			if r.PostForm.Has("anyway") {
 				return nil

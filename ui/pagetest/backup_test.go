@@ -26,7 +26,7 @@ func TestABackupNeedsAnOperatorsPasswordAndIsAudited(t *testing.T) {
 	s.submit("/backup", url.Values{"passphrase": form["passphrase"], "repeated": form["repeated"], "current": {"wrong"}}, http.StatusForbidden)
 	s.see("/audit").lacks("backup of the")
 
-	equal(t, "file", s.post("/backup", form).Header.Get("Content-Disposition"), "attachment; filename=tallygate-2026-11-24-150405.backup")
+	equal(t, "file", s.post("/backup", form).Header.Get("Content-Disposition"), "attachment; filename=manual-2026-11-24-150405.backup")
 	s.see("/audit").want("backup of the gateway")
 }
 

@@ -186,7 +186,7 @@ func (w *walk) backUp() (content []byte) {
 	w.do(browser.Type("#passphrase", passphrase), browser.Type("#repeated", passphrase), browser.Type("#current", password+"\n"), shows("The last backup is from"))
 
 	harness.WaitFor(w.t, "the download", func() (err error) {
-		files, _ := filepath.Glob(w.downloads + "/tallygate-*.backup")
+		files, _ := filepath.Glob(w.downloads + "/manual-*.backup")
 		content, err = os.ReadFile(strings.Join(files, ""))
 		return err
 	})
