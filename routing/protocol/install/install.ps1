@@ -58,6 +58,12 @@ function IsOtherProgram($command) {
 	$false
 }
 
+# CommandElsewhere returns the file that a new command would hide, or nothing.
+function CommandElsewhere($command) {
+	foreach ($ending in '.exe', '.cmd') { if ([IO.File]::Exists((Join-Path $dir "$command$ending"))) { return } }
+	Get-Command $command -CommandType Application -ErrorAction Ignore | Select-Object -First 1 -ExpandProperty Path
+}
+
 if ($env:OS -ne 'Windows_NT') { Fail 'this script is for Windows. Use the one that ends in .sh.' }
 $dir = $env:BIN_DIR
 if (-not $dir) {
@@ -149,6 +155,7 @@ try {
 	$isAnotherName = -not $hasOwnName -and $nameInArchive -ne $program -and ($found -replace '.*/', '-') -notmatch "^$build"
 	if ($isAnotherName -and -not ($listed | Where-Object { $_ -ne $program -and $commands[$_] -eq $found }) -and $nameInArchive -match '^[a-z0-9][a-z0-9._+-]*$') {
 		if (IsOtherProgram $nameInArchive) { Write-Host "Warning: $(Join-Path $dir $nameInArchive) is another program or version, so it is kept. To replace it, delete it and install again." }
+		elseif ($hidden = CommandElsewhere $nameInArchive) { Write-Host "Note: the command $nameInArchive remains $hidden. Run this program as $program." }
 		else { $commands[$nameInArchive] = $found }
 	}
 	$names, $paths = @($commands.PSBase.Keys), @($commands.PSBase.Values)

@@ -153,12 +153,27 @@ list_further() {
 	if has_own_name || is_listed "$own" || is_listed "${found##*/}" || ! matches "$own" '^[a-z0-9][a-z0-9._+-]*$'; then return; fi
 	if matches "$own$exe" "^$program\$" || matches "-${found##*/}" "^$build"; then return; fi # as for rocket-musl-x64 and linux-amd64
 
-	# This name is not configured, so it replaces only a copy of the earlier version.
-	if [ ! -e "$dir/$own$exe" ] || { [ -f "$target" ] && [ "$(cksum <"$dir/$own$exe")" = "$(cksum <"$target")" ]; }; then
-		say "$own $found"
+	# This name is not configured, so it replaces only a copy of the earlier version, and hides no other command.
+	if other=$(other_program "$own"); then
+		say "Warning: $other is another program or version, so it is kept. To replace it, delete it and install again." >&2
+	elif [ ! -e "$dir/$own" ] && [ ! -e "$dir/$own$exe" ] && other=$(command -v "$own"); then
+		say "Note: the command $own remains $other. Run this program as $program." >&2
 	else
-		say "Warning: $dir/$own$exe is another program or version, so it is kept. To replace it, delete it and install again." >&2
+		say "$own $found"
 	fi
+}
+
+# other_program NAME prints a file of that command in $dir that is no copy of the installed program, or fails.
+other_program() {
+	for ending in '' ${exe:+.exe} ${exe:+.cmd}; do
+		ours=$dir/${program%.exe}$ending theirs=$dir/$1$ending
+		[ -e "$theirs" ] || [ -L "$theirs" ] || continue
+		if [ -f "$ours" ] && [ -f "$theirs" ] && [ "$(cksum <"$theirs")" = "$(cksum <"$ours")" ]; then continue; fi
+
+		say "$theirs"
+		return 0
+	done
+	return 1
 }
 
 # prepare_further reads the lines of list_further, and puts their commands into $tmp/further.

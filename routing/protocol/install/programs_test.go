@@ -110,6 +110,16 @@ func TestTheNameInAnArchiveReplacesNoOtherProgram(t *testing.T) {
 	})
 }
 
+func TestTheNameInAnArchiveHidesNoOtherCommand(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		f.offer("r.tar", f.pack("r.tar", "sort-3.12*"))
+		out, status := f.run(f.script())
+		if got := commandsIn(filepath.Dir(f.target)); status != 0 || got != "rocket" || !strings.Contains(out, "the command sort remains") {
+			f.Errorf("the commands are %q, and the status %d:\n%s", got, status, out)
+		}
+	})
+}
+
 func TestFormulaInstallsFurtherPrograms(t *testing.T) {
 	inShells(t, []string{"dash"}, func(f *fixture) {
 		for entries, programs := range map[string]string{"rk-1.2.3*": "", "rocket* rk*": "rocket rk later", "bin/rk* bin/other* lib/fuel.so": "rk"} {
