@@ -97,7 +97,7 @@ func (c *setupCommand) offerDatabases(ctx context.Context, env *environment, pro
 		agrees = ok && isYes(answer)
 	}
 	if !agrees {
-		_, err := fmt.Fprintln(env.stdout, "To know countries and companies, run on each node that has no network databases: tallygate geo update")
+		_, err := fmt.Fprintln(env.stdout, "To identify countries and companies, run this on each node that has no network databases yet: tallygate geo update")
 		return err
 	}
 
@@ -125,7 +125,7 @@ func (c *setupCommand) completeSettings(prompt prompter, status address.Status) 
 		settings.Name, _ = prompt.ask("Where will people reach this gateway? Enter a domain that you own, such as get.example.org:")
 	}
 	if settings.Name == "" {
-		return address.Answer{}, usage("missing domain: run `tallygate setup get.example.org` with your own")
+		return address.Answer{}, usage("missing domain: run `tallygate setup get.example.org` with your own domain")
 	}
 	if _, err := address.Parse(settings.Name); err != nil {
 		return address.Answer{}, usage("name: %v", err)

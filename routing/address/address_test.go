@@ -160,7 +160,7 @@ func TestChecksSayWhatToChange(t *testing.T) {
 		states, text string
 		noOrder      bool // one would use up the issuer's limit
 	}{
-		"no record":       {func(w *world) { w.dns = nil }, "waiting", "Waiting for the record", true},
+		"no record":       {func(w *world) { w.dns = nil }, "waiting", "Waiting for the DNS record", true},
 		"another server":  {func(w *world) { w.dns[name] = []string{"198.51.100.1"} }, "failed", "change the record to " + here, true},
 		"private address": {func(w *world) { w.dns[name] = []string{"10.0.0.2"} }, "failed", "public IP address", true},
 		"old AAAA record": {func(w *world) { w.dns[name] = []string{here, "2001:db8::1"} }, "failed", "delete the AAAA record with 2001:db8::1", true},

@@ -298,7 +298,7 @@ func (c *checker) unresolved(found catalog.DomainFinding) Check {
 	check := Check{Name: "name", Title: "Name", State: Failed, Text: found.Text + "."}
 	switch found.Outcome {
 	case catalog.RecordMissing:
-		check.State, check.Text = Waiting, "Waiting for the record. It usually takes a few minutes."
+		check.State, check.Text = Waiting, "Waiting for the DNS record. It usually takes a few minutes."
 	case catalog.RecordUnknown:
 		check.Todo = "Ask your DNS provider whether the domain is active, or start the node with another --dns-resolver."
 	default:

@@ -102,7 +102,7 @@ func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 func TestWithdrawingShowsThePlanFirst(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	path := s.see(agentReleases).link("Withdraw 4.2.1…")
-	s.see(path).want("agent-4.2.1-darwin-arm64.tar.gz", "1,200 in the last 7 days", "4.1.9 takes its place. 4.1.9 has a known vulnerability", "don’t reach the owner acme", "Downloads from the host itself")
+	s.see(path).want("agent-4.2.1-darwin-arm64.tar.gz", "1,200 in the last 7 days", "4.1.9 takes its place. 4.1.9 has a known vulnerability", "don’t reach the account acme", "Downloads from the host itself")
 	s.submit("/releases/withdraw?package=p-agent&version=4.2.7", url.Values{"reason": {"Broken"}}, http.StatusUnprocessableEntity).want("is unknown")
 	s.submit(path, url.Values{"reason": {" "}}, http.StatusUnprocessableEntity).want("Nothing was stopped. The reason")
 	s.opts.Store.Fail = errors.New("no leader")
@@ -244,6 +244,7 @@ func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
 	if line.want("Who uses 3.x", "3.9.22"); line.says("4.1.9") {
 		t.Errorf("users of 3.x: %s", textOf(line.root))
 	}
+	s.see(line.link("3.9.x")).within("#old").want("Who uses 3.9.x", "3.9.22")
 	for _, link := range []string{d.link("Companies with these versions as CSV"), line.link("CERN"), d.link("Who uses 4.2.1?"), d.link("Before and after 4.2.1")} {
 		equal(t, link, s.get(link).StatusCode, http.StatusOK)
 	}

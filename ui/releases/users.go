@@ -34,6 +34,7 @@ type users struct {
 type userRow struct {
 	adoption.User
 	Href, Tag, Day string
+	Moved          string // see [adoption.User.MovedTo]
 }
 
 // users returns who has downloaded the versions of data's package. Versions below established are old.
@@ -50,16 +51,8 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 		}
 		return adoption.None
 	}
-	lines, lineOf := adoption.Lines(downloads)
-	if slices.Contains(lines, line) {
-		u.Line = line
-	}
-	u.Lines = []page.Link{{Label: "Old", Href: data.At("line", ""), Current: u.Line == ""}}
-	for i, l := range lines {
-		if i < maxLines || l == u.Line {
-			u.Lines = append(u.Lines, page.Link{Label: l + ".x", Href: data.At("line", l), Current: l == u.Line})
-		}
-	}
+
+	lineOf := u.chooseLine(data, downloads, line)
 	var versions []string
 	for _, d := range downloads {
 		if u.Line == "" && concern(d.Key) != adoption.None || u.Line != "" && lineOf(d.Key) == u.Line {
@@ -69,9 +62,13 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 	if len(versions) == 0 {
 		return u
 	}
+
+	by := [2]report.Dimension{report.ByCompany, report.ByVersion}
+	ofAllVersions, _ := s.Reports.Pairs(ctx, q, by, maxPairs) // the list is useful without them
 	q.Filters, _ = ofVersions(versions)
-	pairs, err := s.Reports.Pairs(ctx, q, [2]report.Dimension{report.ByCompany, report.ByVersion}, maxPairs)
+	pairs, err := s.Reports.Pairs(ctx, q, by, maxPairs)
 	u.Failed = err != nil
+
 	all, used := adoption.Users(pairs, concern), map[string]int64{}
 	for _, pair := range pairs {
 		used[pair.Keys[1]] += pair.Count
@@ -80,6 +77,7 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 	if u.Count = int64(len(all)); u.Count > 0 {
 		data.AddFile("Companies with these versions", report.ByCompany, filter)
 	}
+
 	for i, user := range all {
 		if user.Concern == adoption.Vulnerable {
 			u.Vulnerable++
@@ -89,12 +87,46 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 			continue
 		}
 		u.Rows = append(u.Rows, userRow{
-			User: user, Day: display.Day(user.Last, s.Now()),
+			User: user, Day: display.Day(user.Last, s.Now()), Moved: user.MovedTo(ofAllVersions),
 			Href: display.URL(display.PackagePath(p), append(data.Period(), [][2]string{{"company", user.Company}, {"by", "version"}}...)),
 			Tag:  map[adoption.Concern]string{adoption.Vulnerable: "vulnerable", adoption.Withdrawn: "withdrawn"}[user.Concern],
 		})
 	}
 	return u
+}
+
+// chooseLine sets the chosen line and the links to others. A chosen major version also offers its minor ones.
+// The result names a version's line.
+func (u *users) chooseLine(data *listPage, downloads []report.Row, chosen string) func(version string) string {
+	all, lineOf := adoption.Lines(downloads)
+	major, _, isMinor := strings.Cut(chosen, ".")
+	if isMinor {
+		lineOf = adoption.Minor
+	}
+
+	lines := firstLines(all, major, chosen)
+	if i := slices.Index(lines, major); i >= 0 {
+		lines = slices.Insert(lines, i+1, firstLines(adoption.MinorLines(downloads, major), chosen)...)
+	}
+	if slices.Contains(lines, chosen) {
+		u.Line = chosen
+	}
+
+	u.Lines = []page.Link{{Label: "Old", Href: data.At("line", ""), Current: u.Line == ""}}
+	for _, l := range lines {
+		u.Lines = append(u.Lines, page.Link{Label: l + ".x", Href: data.At("line", l), Current: l == u.Line})
+	}
+	return lineOf
+}
+
+// firstLines returns as many lines as there is room for, and the chosen ones.
+func firstLines(all []string, chosen ...string) (lines []string) {
+	for i, l := range all {
+		if i < maxLines || slices.Contains(chosen, l) {
+			lines = append(lines, l)
+		}
+	}
+	return lines
 }
 
 // filter returns the URL parameters for the downloads of some versions in the page's period.

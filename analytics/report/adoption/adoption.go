@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -230,6 +231,11 @@ func Lines(downloads []report.Row) (lines []string, of func(version string) stri
 	return downloadedLines(downloads, Minor), Minor
 }
 
+// MinorLines returns the downloaded minor versions of a major one, the highest first.
+func MinorLines(downloads []report.Row, major string) []string {
+	return slices.DeleteFunc(downloadedLines(downloads, Minor), func(line string) bool { return !strings.HasPrefix(line, major+".") })
+}
+
 // downloadedLines returns the lines that have downloads, the highest first.
 func downloadedLines(downloads []report.Row, lineOf func(version string) string) (lines []string) {
 	for _, d := range downloads {
@@ -315,4 +321,16 @@ func Users(pairs []report.Pair, concern func(version string) Concern) (list []Us
 
 	slices.SortStableFunc(list, func(a, b User) int { return cmp.Compare(b.Downloads, a.Downloads) })
 	return list
+}
+
+// MovedTo returns the version that a company has downloaded last, if that was at least a week after its last download of
+// the user's versions, or "". pairs are those of company and version.
+func (u User) MovedTo(pairs []report.Pair) (version string) {
+	last := u.Last.AddDate(0, 0, 6)
+	for _, p := range pairs {
+		if p.Keys[0] == u.Company && p.Last.After(last) && Major(p.Keys[1]) != "" {
+			version, last = p.Keys[1], p.Last
+		}
+	}
+	return version
 }

@@ -107,3 +107,18 @@ func TestLinesAreMinorVersionsIfThereIsOneMajor(t *testing.T) {
 		}
 	}
 }
+
+func TestACompanyHasMovedAfterAWeekWithoutItsOldVersions(t *testing.T) {
+	december := func(day int) time.Time { return time.Date(2026, 12, day, 0, 0, 0, 0, time.UTC) }
+	pairs := []report.Pair{
+		{Keys: [2]string{"Hooli", "2.0.0"}, Last: december(20)},
+		{Keys: [2]string{"Hooli", "2.1.0"}, Last: december(28)},
+		{Keys: [2]string{"Hooli", "latest"}, Last: december(30)},
+		{Keys: [2]string{"Globex", "2.2.0"}, Last: december(30)},
+	}
+	for day, want := range map[int]string{1: "2.1.0", 21: "2.1.0", 22: ""} {
+		if got := (User{Company: "Hooli", Last: december(day)}).MovedTo(pairs); got != want {
+			t.Errorf("last on December %d: got %q, want %q", day, got, want)
+		}
+	}
+}

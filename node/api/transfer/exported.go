@@ -20,7 +20,7 @@ import (
 
 // lacksOwnColumns is the warning about other tables of events.
 const lacksOwnColumns = "the file doesn't say which requests counted, and has no sender, architecture or domain: " +
-	"HEAD requests and checksums in it become downloads, and a log that its rows came from isn't recognized. " +
+	"HEAD requests and checksums in it become downloads, and its requests count twice if you also import the log that they came from. " +
 	"Tallygate's exports as Parquet or JSON lines have all that"
 
 // ownTexts are the columns that are copied to a field as they are.

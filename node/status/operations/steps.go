@@ -252,7 +252,7 @@ func (o *Operations) networksStep(ctx context.Context) firststeps.Step {
 		s.Done, s.Detail = true, "Countries and companies are recognized."
 		return s
 	}
-	s.Detail = "Without them, the country and company of a download stay unknown forever, because addresses aren’t stored. " + strings.Join(missing, ". ") + "."
+	s.Detail = strings.Join(missing, ". ") + ". Without the databases, the country and company of a download stay unknown forever, because addresses aren’t stored."
 	if !s.Busy {
 		s.Todo = "Download them on the Overview page, or with `tallygate geo update`."
 	}

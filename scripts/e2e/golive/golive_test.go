@@ -88,7 +88,7 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 			output(node, "Tallygate is running")
 		case strings.Contains(line, " setup "):
 			setup := server.Start(t, line, nil, shell(line)...)
-			record := output(setup, `(?s)VALUE\n +(\S+) +(\S+) +(\S+)\n.*Waiting for the record`)
+			record := output(setup, `(?s)VALUE\n +(\S+) +(\S+) +(\S+)\n.*Waiting for the DNS record`)
 			zone.add(t, record[2]+".acme.org. "+record[1]+" "+record[3])
 			setup.AwaitExit(0)
 			said = setup.Log.String()
