@@ -16,10 +16,10 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/memory"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/node/api/wire"
-	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/status/probe"
 	"github.com/tallygate/tallygate/node/version"
 )
@@ -151,7 +151,7 @@ func (n *adminLayer) Status() wire.Status {
 		ResidentBytes: residentBytes(),
 		Goroutines:    runtime.NumGoroutine(),
 		Limits: wire.Limits{
-			Memory:    config.MachineMemory(),
+			Memory:    memory.OfMachine().Total,
 			Go:        debug.SetMemoryLimit(-1),
 			Analytics: n.settings.AnalyticsMemory,
 			Spool:     n.settings.SpoolMaxBytes,

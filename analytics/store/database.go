@@ -60,8 +60,8 @@ func (s *Store) dsn(path string) string {
 	// With little memory, a few million rows take gigabytes here. See also watchDisk.
 	q.Set("max_temp_directory_size", strconv.FormatInt(max(8<<30, 8*s.opts.MemoryLimit)>>20, 10)+"MiB")
 
-	// By default, glibc's allocator keeps up to 128 MiB per thread of what DuckDB has freed:
-	// the process grew to several times memory_limit. Each GROUP BY frees a few MiB at once: to return
+	// By default, the allocator keeps up to 128 MiB per thread of what DuckDB has freed:
+	// the process would grow to several times memory_limit. Each GROUP BY frees a few MiB at once: to return
 	// those, too, takes 5 ms, longer than most reports.
 	q.Set("allocator_flush_threshold", "1MiB")
 	q.Set("allocator_bulk_deallocation_flush_threshold", "16MiB")

@@ -162,6 +162,7 @@ type stream struct {
 // unavailable, and [Store.Serve] and each write try again. If another process uses the directory,
 // or the database has a newer version, Open returns an error.
 func Open(o Options) (*Store, error) {
+	tuneAllocators()
 	o.setDefaults()
 	dir, err := filepath.Abs(o.Dir)
 	if err != nil {

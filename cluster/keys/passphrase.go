@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/crypto/argon2"
+
+	"github.com/tallygate/tallygate/cluster/lib/memory"
 )
 
 // What SealForPassphrase writes: format, the parameters of Argon2id (RFC 9106),
@@ -102,8 +104,11 @@ func argonParameters(head []byte) (passes, memory uint32, lanes uint8) {
 }
 
 func passphraseKey(passphrase string, head []byte) cipher.AEAD {
-	passes, memory, lanes := argonParameters(head)
-	return newGCM(argon2.IDKey([]byte(passphrase), head[passphraseHead-passphraseSalt:], passes, memory, lanes, 32))
+	memory.Release() // Argon2 takes 64 MiB
+	defer memory.Release()
+
+	passes, kibibytes, lanes := argonParameters(head)
+	return newGCM(argon2.IDKey([]byte(passphrase), head[passphraseHead-passphraseSalt:], passes, kibibytes, lanes, 32))
 }
 
 func passphraseData(head []byte, purpose string) []byte {

@@ -17,6 +17,7 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/coreos/go-systemd/v22/journal"
 
+	"github.com/tallygate/tallygate/cluster/lib/memory"
 	"github.com/tallygate/tallygate/node"
 	"github.com/tallygate/tallygate/node/config"
 )
@@ -32,7 +33,7 @@ func (c *runCommand) Run(ctx context.Context, parsed *kong.Context, env *environ
 	}
 	settings.Warnings = append(settings.Warnings, mistyped...)
 
-	config.LimitHeap()
+	memory.LimitHeap()
 	logger := node.NewLogger(settings, env.stderr)
 	defer surviveSignals(logger)()
 	n, err := node.New(settings, logger, welcomeOption(settings, env))

@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/memory"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
@@ -165,9 +166,9 @@ func AnalyticsMemory(value string) (int64, error) {
 
 func (v *validator) analyticsMemory(value string) int64 {
 	if value == "auto" {
-		return analyticsShare(MachineMemory())
+		return memory.OfMachine().Analytics
 	}
-	return v.size("analytics-memory", value, leastAnalyticsMemory)
+	return v.size("analytics-memory", value, memory.LeastAnalytics)
 }
 
 // Geo configures the databases that map IP addresses to countries and networks. Their

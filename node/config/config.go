@@ -401,8 +401,7 @@ func (v *validator) sync(field, value string) string {
 
 // The smallest sizes that work, in bytes.
 const (
-	leastSpoolBytes      = 16 << 20
-	leastAnalyticsMemory = 64 << 20
+	leastSpoolBytes = 16 << 20
 )
 
 // sizeText matches sizes as people (512MB, 512 MiB) and Kubernetes (512M, 512Mi) write them.

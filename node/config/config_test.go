@@ -13,6 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/tallygate/tallygate/cluster/lib/memory"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
 )
 
@@ -87,7 +88,7 @@ func TestValidFlags(t *testing.T) {
 		flags, field string // of the settings
 		want         any    // a string is compared with the field as text
 	}{
-		{"", "AnalyticsMemory", analyticsShare(MachineMemory())},
+		{"", "AnalyticsMemory", memory.OfMachine().Analytics},
 		{"", "SpoolMaxBytes", spoolShare(diskSize("."))},
 		{"", "Retention.Node", "<nil>"},
 		{"", "Retention.Delay", 7 * day},
@@ -323,11 +324,6 @@ func TestMemberNeedsNoKeyFileToJoinAgain(t *testing.T) {
 }
 
 func TestDefaultLimits(t *testing.T) {
-	for memory, want := range map[int64]int64{0: 1e9, 128 << 20: 64 << 20, 512 << 20: 128 << 20, 1 << 30: 256 << 20, 64 << 30: 1e9} {
-		if got := analyticsShare(memory); got != want {
-			t.Errorf("%d bytes of memory: got %d for analytics, want %d", memory, got, want)
-		}
-	}
 	for disk, want := range map[int64]int64{0: 10e9, 1 << 20: 16 << 20, 20e9: 5e9, 1e12: 10e9} {
 		if got := spoolShare(disk); got != want {
 			t.Errorf("%d bytes of disk: got %d for the spool, want %d", disk, got, want)

@@ -8,11 +8,12 @@ import (
 	"syscall"
 	_ "time/tzdata" // reports need time zones, also on machines without zoneinfo
 
+	"github.com/tallygate/tallygate/cluster/lib/memory"
 	"github.com/tallygate/tallygate/node/cli"
 )
 
 func main() {
-	collectLess()
+	memory.PaceCollector()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// A second signal terminates the process immediately, even while it shuts down.
 	context.AfterFunc(ctx, stop)

@@ -1,4 +1,4 @@
-package main
+package memory
 
 import (
 	"os"
@@ -7,9 +7,9 @@ import (
 	"runtime/metrics"
 )
 
-// garbageBytes is the minimum that a node can allocate between two garbage collections.
+// garbageBytes is the minimum that a node can allocate between two garbage collections, unless its machine is small.
 // By default, Go collects when the heap has doubled. With the 20 MB heap of a small
-// catalog, that was after every hundred changes or thousand requests, and took up to a
+// catalog, that is after every hundred changes or thousand requests, and takes up to a
 // third of the CPU time.
 const garbageBytes = 64 << 20
 
@@ -17,18 +17,18 @@ const garbageBytes = 64 << 20
 // By default, Go would let it double, and with a million packages it is always 2 GB.
 const largeBytes = 512 << 20
 
-// collectLess adjusts GOGC so that a small heap can grow by garbageBytes between
+// PaceCollector adjusts GOGC so that a small heap can grow by garbageBytes between
 // collections, and a large one by less than its size. It does nothing if GOGC is set.
 // GOMEMLIMIT still applies: Go collects more often when memory use is close to it.
-func collectLess() {
+func PaceCollector() {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	debug.SetGCPercent(percentOf(4 << 20)) // no collection has measured the live heap yet
+	debug.SetGCPercent(OfMachine().percentOf(4 << 20)) // no collection has measured the live heap yet
 	afterEachCollection(func() {
 		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gogc:percent"}}
 		metrics.Read(sample)
-		now, want := int(sample[1].Value.Uint64()), percentOf(sample[0].Value.Uint64())
+		now, want := int(sample[1].Value.Uint64()), OfMachine().percentOf(sample[0].Value.Uint64())
 		if want < now*9/10 || want > now*11/10 { // setting GOGC stops all goroutines, so ignore small changes
 			debug.SetGCPercent(want)
 		}
@@ -36,11 +36,14 @@ func collectLess() {
 }
 
 // percentOf returns the GOGC value for a live heap of the given size in bytes.
-func percentOf(live uint64) int {
+func (s Shares) percentOf(live uint64) int {
 	live = max(live, 4<<20)
 	grow := max(live, garbageBytes)
 	if live > largeBytes {
 		grow = largeBytes + (live-largeBytes)/8
+	}
+	if s.Small {
+		grow = min(grow, max(uint64(s.garbage), live/8))
 	}
 	return int(grow * 100 / live)
 }
@@ -53,4 +56,18 @@ func afterEachCollection(f func()) {
 		f()
 		afterEachCollection(f)
 	}, struct{}{})
+}
+
+// LimitHeap applies [Shares.Heap], unless GOMEMLIMIT is set.
+func LimitHeap() {
+	if limit := OfMachine().Heap; limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(limit)
+	}
+}
+
+// Release returns the heap's garbage to the system if the machine is small. Call it before and after a large, brief allocation.
+func Release() {
+	if OfMachine().Small {
+		debug.FreeOSMemory()
+	}
 }

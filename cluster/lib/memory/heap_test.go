@@ -1,4 +1,4 @@
-package main
+package memory
 
 import (
 	"runtime"
@@ -9,7 +9,7 @@ import (
 
 func TestPercentOf(t *testing.T) {
 	for live, want := range map[uint64]int{0: 1600, 16 << 20: 400, 64 << 20: 100, 512 << 20: 100, 1 << 30: 56, 2 << 30: 34} {
-		if got := percentOf(live); got != want {
+		if got := divide(8 << 30).percentOf(live); got != want {
 			t.Errorf("%d live bytes: got GOGC %d, want %d", live, got, want)
 		}
 	}

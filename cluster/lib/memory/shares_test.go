@@ -1,0 +1,29 @@
+package memory
+
+import "testing"
+
+func TestAnalyticsGetAQuarterWithinLimits(t *testing.T) {
+	for total, want := range map[int64]int64{0: 1e9, 128 << 20: 64 << 20, 512 << 20: 128 << 20, 1 << 30: 256 << 20, 64 << 30: 1e9} {
+		if got := divide(total).Analytics; got != want {
+			t.Errorf("%d bytes of memory: got %d for analytics, want %d", total, got, want)
+		}
+	}
+}
+
+func TestOnlySmallMachinesLimitTheirGarbage(t *testing.T) {
+	for _, tt := range []struct {
+		total   int64
+		live    uint64
+		percent int
+	}{
+		{480 << 20, 20 << 20, 100},
+		{480 << 20, 80 << 20, 25},
+		{480 << 20, 320 << 20, 12},
+		{768 << 20, 80 << 20, 100},
+		{0, 80 << 20, 100},
+	} {
+		if got := divide(tt.total).percentOf(tt.live); got != tt.percent {
+			t.Errorf("%+v: got GOGC %d", tt, got)
+		}
+	}
+}
