@@ -18,9 +18,10 @@ import (
 // This file is the supervision tree of a node, in the order of the start, and the duties of the leader.
 // docs/architecture.md says what each actor owns and receives, and what a restart does.
 
-// startStorageActors starts the spool, the recorder, the salts and, on an analytics node, the readers of all nodes'
-// streams, the writer and the care of the store.
+// startStorageActors starts the watch on memory, the spool, the recorder, the salts and, on an analytics node,
+// the readers of all nodes' streams, the writer and the care of the store.
 func (n *storageLayer) startStorageActors() {
+	n.supervise("memory", n.memory)
 	n.supervise("analytics actors", n.analytics.Services()...)
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -10,9 +11,11 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
@@ -95,6 +98,7 @@ func (n *gatewayLayer) observed(ctx context.Context, recording *status.Recording
 // serviceFaults returns the parts of this node that have stopped working.
 func (n *clusterLayer) serviceFaults() (faults faultList) {
 	faults.addErr(problems.NotReady, n.cluster.Ready(), "")
+	faults.addErr(problems.MemoryLow, n.memory.Lack(time.Now()), "")
 	faults.addErr(problems.LeaderStuck, n.cluster.CommitErr(), "")
 	faults.addErr(problems.CatalogUnsynced, n.cluster.DiskErr(), "")
 	faults.addErr(problems.RecordingStopped, n.analytics.Ready(), "")
@@ -162,24 +166,24 @@ func (n *clusterLayer) eventFaults(ctx context.Context, recording *status.Record
 func storeFaults(recording *status.Recording) (faults faultList) {
 	faults.add(problems.ClockDoubted, recording.Clock, "")
 
-	store := recording.Store
-	if store != nil && store.MissingFiles > 0 {
-		files := display.Plural(int64(store.MissingFiles), "file is", "files are")
-		faults.add(problems.MonthFilesDamaged, files+" missing or damaged, for "+display.Months(store.MissingMonths)+", beginning with "+store.MissingFile, "")
+	stored := recording.Store
+	if stored != nil && stored.MissingFiles > 0 {
+		files := display.Plural(int64(stored.MissingFiles), "file is", "files are")
+		faults.add(problems.MonthFilesDamaged, files+" missing or damaged, for "+display.Months(stored.MissingMonths)+", beginning with "+stored.MissingFile, "")
 	}
-	if store != nil {
-		faults = append(faults, slicesx.Map(store.Shortenings, shorteningFault)...)
+	if stored != nil {
+		faults = append(faults, slicesx.Map(stored.Shortenings, shorteningFault)...)
 	}
-	if store != nil && store.HoldsRows && store.Bucket == nil {
+	if stored != nil && stored.HoldsRows && stored.Bucket == nil {
 		faults.add(problems.RowsHeld, "they are kept for an archive with --archive-retention, but the node has no --archive-url", "")
 	}
-	if store != nil && store.Bucket != nil {
-		faults.add(problems.ArchiveFails, store.Bucket.Error, "")
-		faults.add(problems.TableFails, store.Bucket.TableError, "")
-		if months := store.Bucket.Unmerged; len(months) > 0 {
+	if stored != nil && stored.Bucket != nil {
+		faults.add(problems.ArchiveFails, stored.Bucket.Error, "")
+		faults.add(problems.TableFails, stored.Bucket.TableError, "")
+		if months := stored.Bucket.Unmerged; len(months) > 0 {
 			faults.add(problems.ArchiveUnmerged, "it has files that aren’t in this node’s database, for "+display.Months(months), "")
 		}
-		if file := store.Bucket.NewerCatalog; file != "" {
+		if file := stored.Bucket.NewerCatalog; file != "" {
 			faults.add(problems.CatalogOlder, "the archive keeps the later catalog as "+file, "")
 		}
 	}
@@ -241,7 +245,10 @@ func (n *clusterLayer) destroyedEvents(stream status.Stream) problems.Fault {
 }
 
 // storeRemedy says what to do if the analytics database can't be used.
-func (n *process) storeRemedy() string {
+func (n *storageLayer) storeRemedy() string {
+	if errors.Is(store.MemoryError(n.analytics.StoreErr()), report.ErrMemory) {
+		return "The database has too little memory. Raise --analytics-memory, and restart the node"
+	}
 	return "If the file is damaged, stop the node, and run `tallygate restore --statistics-only` with your backup or archive. " +
 		"If you have neither, or another analytics node has the events, move the folder " + filepath.Join(n.settings.DataDir, "analytics") + " away instead"
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/lib/memory"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/datadir"
 	"github.com/tallygate/tallygate/node/datadir/restore"
@@ -86,6 +87,7 @@ type storageLayer struct {
 
 	id         string         // the node's, from the data directory
 	tracer     *traces.Tracer // nil without traces
+	memory     *memory.Watch
 	analytics  *analytics.Analytics
 	export     *bucket.Export                    // nil without --export-to
 	exportErr  atomic.Pointer[error]             // of the last scheduled export, while this node leads
@@ -93,7 +95,7 @@ type storageLayer struct {
 }
 
 func openStorage(ctx context.Context, p *process) (*storageLayer, error) {
-	n := &storageLayer{process: p}
+	n := &storageLayer{process: p, memory: memory.NewWatch(p.component("memory"))}
 	dir := n.settings.DataDir
 
 	lock, err := datadir.Lock(dir)

@@ -44,6 +44,7 @@ const (
 	RowsHeld          = "events-held"
 	RetentionShortens = "retention-shortens"
 	ExportFails       = "export-fails"
+	MemoryLow         = "memory-low"
 
 	PasswordRefused = "password-refused" // by a registry
 	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
@@ -67,6 +68,10 @@ var faultTexts = map[string]faultText{
 	CertificateFile: {check: Certificates, critical: true, title: "The certificate file of NODES must be replaced", effect: "Downloads over HTTPS fail once it has expired.", remedy: "Replace the file set in --gateway-tls-cert."},
 	DutyHangs:       {check: Changes, title: "A task of the leader hangs on NODES", remedy: "Restart the node."},
 	SignInFails:     {check: Changes, title: "Sign-in with the identity provider is failing on NODES", remedy: "Check the provider and the node’s settings for it."},
+	MemoryLow: {
+		check: Downloads, title: "There is too little memory on NODES", effect: "Downloads may be slow, and the system may kill the node.",
+		remedy: "Give the machine or container more memory, or stop other programs there. If you have raised --analytics-memory or use a city database, undo that.",
+	},
 	LeaderStuck: {
 		check: Changes, title: "The leader, NODES, can’t commit changes", effect: "Downloads continue, but the configuration can’t be changed.",
 		remedy: "If this persists, check the voters’ disks and the network between them.",
