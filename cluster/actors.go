@@ -21,6 +21,7 @@ func (c *Cluster) Services() []suture.Service {
 		actor{"cluster authorities", c.completeAuthorities},
 		actor{"cluster admission", c.keepJoined},
 		actor{"cluster rejoin", c.rejoin},
+		actor{"cluster call-back", c.awaitCallBack},
 		actor{"cluster search", c.searchEmpty},
 	}
 }

@@ -68,17 +68,22 @@ type Cluster struct {
 	diverged    atomic.Bool // whether that has happened since the start
 
 	// Owned by the callbacks of gossip (gossip.go).
-	lostDisk  atomic.Bool // see suspectLostDisk
-	otherKey  atomic.Bool // members have sent gossip that this node's key can't decrypt
-	nameTaken atomic.Bool // gossip of a node was rejected because of its name; findLeader resets it
+	otherGossip sighting    // of another cluster
+	lostDisk    atomic.Bool // see suspectLostDisk
+	otherKey    atomic.Bool // members have sent gossip that this node's key can't decrypt
+	nameTaken   atomic.Bool // gossip of a node was rejected because of its name; findLeader resets it
 
 	// Owned by the service "cluster admission" (join.go).
 	joinAgain    chan struct{} // wakes it
 	joined       joinedState
+	otherAtSeed  sighting      // of another cluster
 	admitted     chan struct{} // closed when the cluster has admitted this node
 	admittedOnce sync.Once
 	replacedBy   chan error // see Replaced; capacity 1
 	failed       chan error // why this node can't continue; capacity 1; the watch sends too
+
+	// Owned by the service "cluster call-back" (callback.go).
+	unreachable atomic.Pointer[error]
 
 	// Owned by the service "cluster watch" (watch.go).
 	woken        chan struct{} // wakes it

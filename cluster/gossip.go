@@ -22,7 +22,7 @@ func (c *Cluster) newGossip() (err error) {
 		ClusterLabel:   key.ClusterID,
 		Meta:           c.meta(),
 		OnStream:       c.mux.ServeConn,
-		OnOtherCluster: c.suspectLostDisk,
+		OnOtherCluster: c.onOtherCluster,
 		OnOtherKey:     func() { c.otherKey.Store(true) },
 		Events:         c.onEvent,
 		Refuse:         c.checkGossip,

@@ -41,6 +41,7 @@ func (c *Cluster) registerHandlers() {
 	m.Handle(pathDepart, rpc.Func(0, c.handleDeparture))
 	m.Handle(pathPromote, rpc.Func(0, c.handlePromotion))
 	m.Handle(pathDemote, rpc.Func(0, c.handleDemotion))
+	m.Handle(pathCallBack, rpc.Func(0, c.handleCallBack))
 	m.Handle(pathReport, rpc.Func(0, func(context.Context, struct{}) (Report, error) {
 		return c.Report(), nil
 	}))

@@ -15,7 +15,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
-	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
+	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -88,7 +89,7 @@ func (c *Cluster) keepJoined(ctx context.Context) error {
 
 // requestAdmission requests this node's admission from one seed after the other until one responds.
 func (c *Cluster) requestAdmission(ctx context.Context) error {
-	logged := false
+	logged := map[bool]bool{} // by whether the members' addresses are the cause
 	for pause := joinFirst; ; pause = min(2*pause, joinMax) {
 		seeds := c.seeds(ctx)
 		switch {
@@ -132,13 +133,14 @@ func (c *Cluster) requestAdmission(ctx context.Context) error {
 		if alone {
 			// After a restore, nodes of the old cluster may still run at these addresses.
 			c.log.Error("another cluster runs at an address in --join, so this node continues alone; stop the node there, or change --join", "err", errors.Join(failed...))
-			return nil
+			return c.watchOtherCluster(ctx)
 		}
 
-		c.joined.setFailed(errors.Join(failed...))
-		if !logged {
-			logged = true
-			c.log.Warn("no member of the cluster has admitted this node yet; retrying", "known", c.Known(), "err", errors.Join(failed...))
+		err := errors.Join(failed...)
+		c.joined.setFailed(err)
+		if unreachable := errors.Is(err, errMembersUnreachable); !logged[unreachable] {
+			logged[unreachable] = true
+			c.log.Warn("this node has not joined the cluster yet; retrying", "known", c.Known(), "err", err)
 		}
 		if loop.Sleep(ctx, pause) != nil {
 			return ctx.Err()
@@ -252,12 +254,22 @@ func (c *Cluster) join(ctx context.Context, seed string) error {
 	}
 	if len(addresses) > 0 {
 		if _, err := c.gossip.Join(ctx, addresses); err != nil {
-			return fmt.Errorf("join the gossip of %s: %w", text.Count(len(addresses), "member", "members"), err)
+			return explainGossipFailure(err)
 		}
 	}
 
 	c.log.Info("joined", "seed", seed, "members", len(answer.Members)+1, "catalog_version", answer.CatalogVersion)
 	return nil
+}
+
+var errMembersUnreachable = errors.New("the cluster admits this node, but no member can be reached at the address that it advertises")
+
+// explainGossipFailure explains why a node that has just been admitted can't join the gossip.
+func explainGossipFailure(err error) error {
+	if errors.Is(err, membership.ErrKey) {
+		return fmt.Errorf("join the gossip: %w", err)
+	}
+	return remedy.Add(fmt.Errorf("%w (%w)", errMembersUnreachable, err), advertiseRemedy)
 }
 
 // joinRequest describes this node to the leader.

@@ -99,6 +99,7 @@ func (n *gatewayLayer) observed(ctx context.Context, recording *status.Recording
 func (n *clusterLayer) serviceFaults() (faults faultList) {
 	faults.addErr(problems.NotReady, n.cluster.Ready(), "")
 	faults.addErr(problems.MemoryLow, n.memory.Lack(time.Now()), "")
+	faults.addErr(problems.OtherCluster, n.cluster.OtherCluster(time.Now()), "")
 	faults.addErr(problems.LeaderStuck, n.cluster.CommitErr(), "")
 	faults.addErr(problems.CatalogUnsynced, n.cluster.DiskErr(), "")
 	faults.addErr(problems.RecordingStopped, n.analytics.Ready(), "")
@@ -107,6 +108,7 @@ func (n *clusterLayer) serviceFaults() (faults faultList) {
 	if err := n.exportErr.Load(); err != nil {
 		faults.addErr(problems.ExportFails, *err, "")
 	}
+	faults.addWithRemedy(problems.Unreachable, n.cluster.Unreachable())
 	faults.addWithRemedy(problems.DutyHangs, n.cluster.StuckDuties())
 	return faults
 }

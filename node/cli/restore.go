@@ -17,6 +17,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/retention"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/datadir/restore"
@@ -138,12 +139,17 @@ func momentText(t time.Time) string {
 }
 
 func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
+	note := func(format string, args ...any) { fmt.Fprintf(env.stderr, "tallygate: "+format+"\n", args...) }
+	if r.Catalog != nil && r.Catalog.View().Count(catalog.KindNode) > 1 {
+		note("if only one member of your cluster was lost, don't start this restored node, which would be a second cluster. " +
+			"The member only has to join again: start it with an empty data directory, --join and the cluster.key of a running member")
+	}
+
 	statistics := "statistics"
 	if r.Merged {
 		statistics = "statistics, merged with those of the data directory"
 	}
 	c.describeContents(env, &r.Contents, statistics)
-	note := func(format string, args ...any) { fmt.Fprintf(env.stderr, "tallygate: "+format+"\n", args...) }
 
 	if r.SetAside != "" {
 		note("the database in the data directory can't be read, and was moved to %s", r.SetAside)

@@ -45,6 +45,8 @@ const (
 	RetentionShortens = "retention-shortens"
 	ExportFails       = "export-fails"
 	MemoryLow         = "memory-low"
+	Unreachable       = "node-unreachable"
+	OtherCluster      = "other-cluster"
 
 	PasswordRefused = "password-refused" // by a registry
 	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
@@ -71,6 +73,15 @@ var faultTexts = map[string]faultText{
 	MemoryLow: {
 		check: Downloads, title: "There is too little memory on NODES", effect: "Downloads may be slow, and the system may kill the node.",
 		remedy: "Give the machine or container more memory, or stop other programs there. If you have raised --analytics-memory or use a city database, undo that.",
+	},
+	Unreachable: {
+		check: Statistics, title: "Other nodes can’t reach NODES",
+		effect: "Downloads continue, but other nodes don’t get its events, and it can’t become a voter.",
+	},
+	OtherCluster: {
+		check: Changes, title: "A second cluster runs on NODES", effect: "Downloads continue, but the two clusters share neither changes nor statistics.",
+		remedy: "If only this node was lost, stop it, move its data directory aside, and start it with --join and the cluster.key of a running member. " +
+			"If the new cluster is the one that you want, stop the nodes of the old one.",
 	},
 	LeaderStuck: {
 		check: Changes, title: "The leader, NODES, can’t commit changes", effect: "Downloads continue, but the configuration can’t be changed.",

@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"bytes"
+	"testing"
+	"time"
+)
+
+func TestARestoredNodeReportsItsFormerCluster(t *testing.T) {
+	t.Parallel()
+	for _, sign := range []string{"in its --join", "still contact it"} {
+		former := start(t, testOptions(t, "n1"))
+		former.write("acme")
+		var file bytes.Buffer
+		_, err := former.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
+		noError(t, err)
+
+		opts := testOptions(t, "n2")
+		_, err = Restore(RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: &file})
+		noError(t, err)
+		if sign == "in its --join" {
+			opts.Join = []string{former.GossipAddress()}
+		}
+		restored := start(t, opts)
+		if opts.Join == nil {
+			_ = former.gossip.Contact(t.Context(), restored.gossip.Address()) // it hangs up
+		}
+
+		eventually(t, "a report", holds(func() bool { return restored.OtherCluster(time.Now()) != nil }))
+		wantError(t, restored.OtherCluster(time.Now()), sign)
+		noError(t, restored.OtherCluster(time.Now().Add(time.Hour)))
+		noError(t, former.OtherCluster(time.Now()))
+		restored.write("later")
+	}
+}
