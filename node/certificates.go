@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/server"
@@ -144,6 +145,9 @@ func (n *gatewayLayer) certificateOf(name string) domains.Certificate {
 	case info.Kind == "files":
 		c.Text = "Valid, from the node's --gateway-tls-cert file."
 		return c // problems with orders don't concern it
+	case n.certs.IsUntrusted(name):
+		c.Text = "Issued, but clients may not trust it, because this node doesn’t know its issuer."
+		c.Todo = untrustedRemedy(name)
 	default:
 		c.Text = "Valid, renewed automatically."
 	}
@@ -221,4 +225,10 @@ func (n *listenerLayer) servedEverywhere(ctx context.Context, domain, serial str
 
 	asking.Wait()
 	return list
+}
+
+// untrustedRemedy says what to do about an issued certificate that this node's roots don't verify.
+func untrustedRemedy(name string) string {
+	return "If it is from a staging directory, set --acme-directory to the real one, restart, and run `tallygate certificate renew " + shell.Quote(name) + "`. " +
+		"If it is from your own authority, add that to the node’s SSL_CERT_FILE."
 }

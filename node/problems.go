@@ -122,6 +122,13 @@ func (n *gatewayLayer) gatewayFaults() (faults faultList) {
 		faults.addWithRemedy(problems.ProxyUntrusted, problem)
 	}
 
+	if names := n.certs.Untrusted(); len(names) > 0 {
+		detail := "the node’s own roots don’t verify the certificate that was issued for " + names[0]
+		if others := int64(len(names) - 1); others > 0 {
+			detail += ", or " + display.Plural(others, "other", "others")
+		}
+		faults.add(problems.CertificateUntrusted, detail, untrustedRemedy(names[0]))
+	}
 	if file, ok := n.certs.ExpiringFile(time.Now()); ok {
 		until := file.NotAfter.Format("2 January 2006, 15:04 MST")
 		faults.add(problems.CertificateFile, "the certificate for "+file.Domain+" is valid until "+until, "")

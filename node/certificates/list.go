@@ -234,17 +234,21 @@ func (s *Store) failing(domain string) string {
 // issued or renewed.
 func (s *Store) Of(name string) (Info, bool) {
 	info := Info{Domain: name, Problem: s.failing(name)}
-	host := name
-	if rest, ok := strings.CutPrefix(name, "*."); ok {
-		host = "any-other-name." + rest
-	}
-	f := s.current(host)
+	f := s.current(sampleHost(name))
 	if f.pair == nil {
 		return info, false
 	}
 	served := infoOf(name, "", f.kind, f.pair, time.Time{})
 	served.Problem = info.Problem
 	return served, true
+}
+
+// sampleHost returns the name itself or, for a wildcard, a host without a certificate of its own.
+func sampleHost(name string) string {
+	if rest, ok := strings.CutPrefix(name, "*."); ok {
+		return "any-other-name." + rest
+	}
+	return name
 }
 
 // MaxPEMBytes is the maximum size of an uploaded certificate chain, and of its key. Chains have a few

@@ -177,9 +177,10 @@ func TestChecksSayWhatToChange(t *testing.T) {
 			delete(w.servers, here+":80")
 			w.opts.Listen = func(port int) error { return map[int]error{80: errors.New("it is in use")}[port] }
 		}, "done failed done waiting", "It is in use.", false},
-		"ordered": {func(*world) {}, "done done done waiting", "Requested", false},
-		"issued":  {func(w *world) { w.cert.State = "valid" }, "done done done done", "", true},
-		"refused": {func(w *world) { w.cert.Failed = true }, "done done done failed", "firewall", false},
+		"ordered":   {func(*world) {}, "done done done waiting", "Requested", false},
+		"issued":    {func(w *world) { w.cert.State = "valid" }, "done done done done", "", true},
+		"refused":   {func(w *world) { w.cert.Failed = true }, "done done done failed", "firewall", false},
+		"untrusted": {func(w *world) { w.cert.State, w.cert.Todo = "valid", "Renew it." }, "done done done done", "Renew it.", true},
 		"behind a CDN": {func(w *world) {
 			w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]server{"198.51.100.1:80": w.plain, "198.51.100.1:443": w.secure}
 		}, "done done done waiting", "", false},

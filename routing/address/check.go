@@ -402,6 +402,7 @@ func (c *checker) certificate(ctx context.Context, replies []reply) Check {
 	}
 	switch check.Text = have.Text; {
 	case have.State == "valid":
+		check.Todo = have.Todo
 	case !c.opts.Issues():
 		check.State, check.Text = Failed, "There is none, and this gateway doesn’t request certificates."
 		check.Todo = "Set the address again and accept the terms of Let’s Encrypt, or upload your own with: tallygate certificate set --domain " + c.name

@@ -54,6 +54,7 @@ type Certificate struct {
 	NotAfter *time.Time `json:"not_after,omitempty"`
 	Text     string     `json:"text" doc:"Status in words, with any problem"`
 	Failed   bool       `json:"-"` // the last order failed
+	Todo     string     `json:"-"` // about a valid certificate
 }
 
 // Status returns the status of a domain as of a view.

@@ -21,32 +21,33 @@ type Fault struct {
 
 // Kinds of faults. They are also those of the problems.
 const (
-	NotReady          = "not-ready"
-	HTTPSClosed       = "https-closed"
-	CertificateFile   = "certificate-file"
-	DutyHangs         = "duty-hangs"
-	LeaderStuck       = "leader-stuck"
-	CatalogUnsynced   = "catalog-unsynced"
-	SignInFails       = "sign-in-fails"
-	RecordingStopped  = "recording-stopped"
-	EventsLost        = "events-lost"
-	StoreFails        = "store-fails"
-	StoreIncomplete   = "store-incomplete"
-	ReportsLack       = "reports-incomplete"
-	MonthFilesDamaged = "archive-damaged" // the API's name, though it refers to month files
-	ProxyUntrusted    = "proxy-untrusted"
-	NetworkDatabase   = "network-database"
-	ClockDoubted      = "clock-doubted"
-	ArchiveFails      = "archive-fails"
-	TableFails        = "table-fails"
-	ArchiveUnmerged   = "archive-unmerged"
-	CatalogOlder      = "catalog-older"
-	RowsHeld          = "events-held"
-	RetentionShortens = "retention-shortens"
-	ExportFails       = "export-fails"
-	MemoryLow         = "memory-low"
-	Unreachable       = "node-unreachable"
-	OtherCluster      = "other-cluster"
+	NotReady             = "not-ready"
+	HTTPSClosed          = "https-closed"
+	CertificateFile      = "certificate-file"
+	DutyHangs            = "duty-hangs"
+	LeaderStuck          = "leader-stuck"
+	CatalogUnsynced      = "catalog-unsynced"
+	SignInFails          = "sign-in-fails"
+	RecordingStopped     = "recording-stopped"
+	EventsLost           = "events-lost"
+	StoreFails           = "store-fails"
+	StoreIncomplete      = "store-incomplete"
+	ReportsLack          = "reports-incomplete"
+	MonthFilesDamaged    = "archive-damaged" // the API's name, though it refers to month files
+	ProxyUntrusted       = "proxy-untrusted"
+	NetworkDatabase      = "network-database"
+	ClockDoubted         = "clock-doubted"
+	ArchiveFails         = "archive-fails"
+	TableFails           = "table-fails"
+	ArchiveUnmerged      = "archive-unmerged"
+	CatalogOlder         = "catalog-older"
+	RowsHeld             = "events-held"
+	RetentionShortens    = "retention-shortens"
+	ExportFails          = "export-fails"
+	MemoryLow            = "memory-low"
+	Unreachable          = "node-unreachable"
+	OtherCluster         = "other-cluster"
+	CertificateUntrusted = "certificate-untrusted"
 
 	PasswordRefused = "password-refused" // by a registry
 	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
@@ -82,6 +83,10 @@ var faultTexts = map[string]faultText{
 		check: Changes, title: "A second cluster runs on NODES", effect: "Downloads continue, but the two clusters share neither changes nor statistics.",
 		remedy: "If only this node was lost, stop it, move its data directory aside, and start it with --join and the cluster.key of a running member. " +
 			"If the new cluster is the one that you want, stop the nodes of the old one.",
+	},
+	CertificateUntrusted: {
+		check: Certificates, title: "Clients may not trust a certificate of NODES",
+		effect: "Downloads over HTTPS fail for clients that don’t know its issuer.",
 	},
 	LeaderStuck: {
 		check: Changes, title: "The leader, NODES, can’t commit changes", effect: "Downloads continue, but the configuration can’t be changed.",
