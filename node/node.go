@@ -50,6 +50,8 @@ type process struct {
 	// may ask for its state, before it serves.
 	joined  *promise[cluster.Cluster]
 	serving *promise[adminLayer]
+
+	foreignFiles error // of [datadir.CheckOwner], at the start
 }
 
 // Option changes a new node, mainly for tests.

@@ -49,9 +49,12 @@ import (
 func (n *Node) Start(ctx context.Context) (err error) {
 	n.started = time.Now()
 	n.stack = lifecycle.New(n.component("lifecycle"))
+
+	// A node that can start despite such files still serves downloads, and reports a problem.
+	n.foreignFiles = datadir.CheckOwner(n.settings.DataDir)
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, n.Stop())
+			err = errors.Join(err, n.foreignFiles, n.Stop())
 		}
 	}()
 

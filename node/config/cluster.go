@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"syscall"
+
+	"github.com/tallygate/tallygate/cluster/lib/fileowner"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
 )
 
 // Cluster configures how nodes find and reach each other.
@@ -93,9 +95,11 @@ func unreadable(err error) string {
 	if !errors.Is(err, fs.ErrPermission) {
 		return message
 	}
-	name := fmt.Sprint("with the ID ", os.Geteuid())
-	if u, err := user.Current(); err == nil {
-		name = u.Username
+
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
+		if owner := fileowner.Other(failed.Path); owner != "" {
+			return fmt.Sprintf("%s; it belongs to the user %s, so run `sudo chown %s %s`", message, owner, fileowner.Self(), shell.Quote(failed.Path))
+		}
 	}
-	return message + "; let the user " + name + " read it, who runs the node"
+	return message + "; let the user " + fileowner.Self() + " read it, who runs the node"
 }

@@ -1,0 +1,63 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tallygate/tallygate/cluster/lib/fileowner"
+	"github.com/tallygate/tallygate/cluster/lib/remedy"
+	"github.com/tallygate/tallygate/cluster/lib/shell"
+)
+
+// What a node must be able to use. The directory may also have files of others, such as lost+found or a backup.
+var (
+	readNames    = []string{idFile, "cluster.key"}
+	writtenNames = []string{lockFile, "keys", "raft", "replica", "spool", "analytics", "salts", "imports", "uptime"}
+)
+
+// CheckOwner returns an error with a remedy if the node can't open one of its files, because that belongs to another user.
+// This happens after somebody has run the node as root.
+func CheckOwner(dir string) error {
+	dir, _ = filepath.Abs(dir) // fails only without a working directory
+	path := firstForeign(dir)
+	if path == "" {
+		return nil
+	}
+
+	self := fileowner.Self()
+	cause := fmt.Errorf("%s belongs to the user %s, but the node runs as %s", path, fileowner.Other(path), self)
+	return remedy.Add(cause, fmt.Sprintf("Run `sudo chown -R %s %s`, and start the node again", self, shell.Quote(dir+"/"))) // the slash follows a link
+}
+
+func firstForeign(dir string) (found string) {
+	isForeign := func(path string, access uint32) bool {
+		return errors.Is(unix.Access(path, access), unix.EACCES) && fileowner.Other(path) != ""
+	}
+	if isForeign(dir, unix.R_OK|unix.W_OK) {
+		return dir
+	}
+
+	for _, name := range slices.Concat(readNames, writtenNames) {
+		access := uint32(unix.R_OK | unix.W_OK)
+		if slices.Contains(readNames, name) {
+			access = unix.R_OK
+		}
+
+		_ = filepath.WalkDir(filepath.Join(dir, name), func(path string, _ fs.DirEntry, _ error) error { // missing files are no fault
+			if filepath.Base(path) == "lost+found" || !isForeign(path, access) {
+				return nil
+			}
+			found = path
+			return fs.SkipAll
+		})
+		if found != "" {
+			break
+		}
+	}
+	return found
+}

@@ -1,0 +1,39 @@
+//go:build linux
+
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestFilesOfAnotherUserAreNamed(t *testing.T) {
+	const service = 54321
+	for file, isNamed := range map[string]bool{"node.lock": true, "spool/1.blk": true, "lost+found": false, "spool/lost+found": false, "my.backup": false} {
+		dir := t.TempDir()
+		if err := os.Chown(dir, service, service); err != nil {
+			t.Skip("needs root")
+		}
+		spool := filepath.Join(dir, "spool")
+		if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(spool, 0o700), os.Chown(spool, service, service),
+			os.WriteFile(filepath.Join(dir, file), nil, 0o600), syscall.Setresuid(service, service, 0)); err != nil {
+			t.Fatal(err)
+		}
+
+		got := CheckOwner(dir)
+		if err := syscall.Setresuid(0, 0, 0); err != nil {
+			t.Fatal(err)
+		}
+
+		said := fmt.Sprint(got)
+		hasAdvice := strings.Contains(said, file+" belongs to the user root") && strings.Contains(said, "chown -R 54321 "+dir)
+		if hasAdvice != isNamed || (got != nil) != isNamed {
+			t.Errorf("%s: got %v", file, got)
+		}
+	}
+}
