@@ -2,13 +2,20 @@
 groups:
   - name: tallygate
     rules:
+      - alert: TallygateAllNodesDown
+        expr: absent(up{job="tallygate"} == 1)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No node is responding
+          description: All downloads probably fail. Check the machines and `journalctl -u tallygate`. If the nodes run, check that Prometheus scrapes them in a job named tallygate.
       - alert: TallygateNodeDown
         expr: up{job="tallygate"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not responding"
-          description: Clients use other nodes. Check the machine and `journalctl -u tallygate`.
+          description: Its downloads fail unless clients find another node. Check the machine and `journalctl -u tallygate`.
       - alert: TallygateNoLeader
         expr: max(tallygate_cluster_leader) == 0
         for: 1m
@@ -23,9 +30,22 @@ groups:
         annotations:
           summary: "Some downloads fail or will within 14 days: {{ $labels.check }}"
           description: "`tallygate health` shows the cause and what to do."
+      - alert: TallygateProblem
+        expr: max by (check) (tallygate_problems{severity="warning"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Something needs attention: {{ $labels.check }}"
+          description: "`tallygate health` shows the cause and what to do."
+      # The kind "base" includes the nodes' own probes, which outnumber the downloads of a small project.
+      # The last two conditions ignore single failures, and one client's quick retries.
       - alert: TallygateServerErrors
-        expr: sum by (instance) (rate(tallygate_routing_requests_total{code="5xx"}[5m])) > 0.01 * sum by (instance) (rate(tallygate_routing_requests_total[5m]))
-        for: 5m
+        expr: |
+          sum by (instance) (rate(tallygate_routing_requests_total{kind!="base",code="5xx"}[10m]))
+            > 0.01 * sum by (instance) (rate(tallygate_routing_requests_total{kind!="base"}[10m]))
+          and on () sum(increase(tallygate_routing_requests_total{kind!="base",code="5xx"}[10m])) > 3
+          and on () sum(increase(tallygate_routing_requests_total{kind!="base",code="5xx"}[5m])) > 0
+        for: 6m
         labels: {severity: critical}
         annotations:
           summary: "More than 1 % of requests fail on {{ $labels.instance }}"

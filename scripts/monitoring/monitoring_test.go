@@ -37,16 +37,7 @@ func TestMetricsExist(t *testing.T) {
 			expressions = append(expressions, target.Expr)
 		}
 	}
-	var alerts struct {
-		Groups []struct {
-			Rules []struct {
-				Alert, Expr string
-				Annotations map[string]string
-			}
-		}
-	}
-	readFile(t, "alerts.yaml", yaml.Unmarshal, &alerts)
-	for _, r := range alerts.Groups[0].Rules {
+	for _, r := range readRules(t) {
 		expressions = append(expressions, r.Expr)
 		if r.Annotations["summary"] == "" || r.Annotations["description"] == "" {
 			t.Errorf("%s needs a summary and a description", r.Alert)
@@ -64,6 +55,18 @@ func TestMetricsExist(t *testing.T) {
 	if seen < 20 {
 		t.Errorf("found only %d metrics in the files, want at least 20", seen)
 	}
+}
+
+type rule struct {
+	Alert, Expr string
+	Annotations map[string]string
+}
+
+func readRules(t *testing.T) []rule {
+	t.Helper()
+	var alerts struct{ Groups []struct{ Rules []rule } }
+	readFile(t, "alerts.yaml", yaml.Unmarshal, &alerts)
+	return alerts.Groups[0].Rules
 }
 
 func readFile(t *testing.T, name string, decode func([]byte, any) error, into any) {

@@ -7,7 +7,7 @@
 #   amd64, arm64  to build a static binary for this architecture
 #   ui            Node.js, to build the styles and scripts of the admin pages
 #   test          clients, registry, web server and browser for the end-to-end tests
-#   clients       the container clients in docs/reference/clients.md that Debian has, and Postfix unless there is another mail server
+#   clients       the container clients in docs/reference/clients.md that Debian has, promtool, and Postfix unless there is another mail server
 #   load          wrk, for benchmarks without other servers
 #   bench         load generators and other servers
 #   logs          GoAccess, to compare imports of access logs
@@ -44,7 +44,8 @@ test)
 	;;
 clients)
 	optional=yes
-	needs=(docker.io=dockerd containerd containerd=ctr runc podman buildah skopeo docker-registry iproute2=ip iptables postfix=sendmail)
+	needs=(docker.io=dockerd containerd containerd=ctr runc podman buildah skopeo docker-registry iproute2=ip iptables postfix=sendmail
+		prometheus=promtool)
 	;;
 load) needs=(wrk util-linux=taskset) ;;
 bench) needs=(wrk nghttp2-client=h2load util-linux=taskset etcd-server=etcd strace dnsperf nginx) ;;
