@@ -75,10 +75,14 @@ type object struct {
 }
 
 type pod struct {
-	ServiceAccountName string `yaml:"serviceAccountName"`
+	ServiceAccountName string                  `yaml:"serviceAccountName"`
+	ImagePullSecrets   []struct{ Name string } `yaml:"imagePullSecrets"`
+	NodeSelector       map[string]any          `yaml:"nodeSelector"`
+	Tolerations        []struct{ Key string }
 	Containers         []struct {
-		Image string
-		Env   []struct {
+		Lifecycle map[string]any
+		Image     string
+		Env       []struct {
 			Name, Value string
 			ValueFrom   struct {
 				FieldRef map[string]string `yaml:"fieldRef"`
@@ -277,9 +281,26 @@ func TestChartSettingsCanUseThePodsName(t *testing.T) {
 	}
 }
 
+func TestChartPlacesItsPods(t *testing.T) {
+	spec := render(t, "{imagePullSecrets: [{name: one}, two], nodeSelector: {spot: true}, tolerations: [{key: edge}]}").set.Spec.Template.Spec
+	got := fmt.Sprintf("%v %q %v", spec.ImagePullSecrets, spec.NodeSelector["spot"], spec.Tolerations)
+	if want := `[{one} {two}] "true" [{edge}]`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestChartDelaysTheStopWhereKubernetesCan(t *testing.T) {
+	for version, want := range map[string]bool{"1.29.9": false, "v1.30.0-eks-036c24b": true, "1.34.1": true} {
+		node := render(t, "", "--kube-version", version).set.Spec.Template.Spec.Containers[0]
+		if got := node.Lifecycle["preStop"] != nil; got != want {
+			t.Errorf("%s: got the hooks %v", version, node.Lifecycle)
+		}
+	}
+}
+
 // With --reuse-values, Helm doesn't add the defaults of a newer chart.
 func TestChartNeedsNoNewValues(t *testing.T) {
-	spec := render(t, "{mountedSecrets: null, serviceAccountName: null, podManagementPolicy: null}").set.Spec.Template.Spec
+	spec := render(t, "{mountedSecrets: null, serviceAccountName: null, podManagementPolicy: null, imagePullSecrets: null, nodeSelector: null, tolerations: null}").set.Spec.Template.Spec
 	if len(spec.Volumes) != 1 || spec.ServiceAccountName != "" {
 		t.Errorf("got volumes %v and service account %q", spec.Volumes, spec.ServiceAccountName)
 	}

@@ -80,7 +80,7 @@ func (c *container) awaitWaiting(t *testing.T) {
 	t.Helper()
 	harness.WaitFor(t, c.name+" to wait for admission", func() error {
 		c.process.Alive()
-		if log := c.process.Log.String(); !strings.Contains(log, "no member of the cluster has admitted this node yet") {
+		if log := c.process.Log.String(); !strings.Contains(log, "this node has not joined the cluster yet") {
 			return errors.New(log)
 		}
 		return nil

@@ -2,4 +2,4 @@ apiVersion: v2
 name: tallygate
 description: "Download gateway: packages and images on your own domain, with downloads by version and country"
 type: application
-version: 0.2.0
+version: 0.3.0

@@ -1,4 +1,5 @@
 image: {repository: "", tag: "", pullPolicy: IfNotPresent} # empty: as in image.env
+imagePullSecrets: [] # such as [{name: registry}]
 
 # Start with one node. Then store its key in a secret and set both clusterKeySecret and replicas.
 # NOTES.txt has the commands.
@@ -19,10 +20,12 @@ mountedSecrets: [] # names of secrets; each field becomes the file /secrets/NAME
 serviceAccountName: "" # an existing service account, such as one with a role for a bucket
 
 service: {type: LoadBalancer, annotations: {}}
-storage: {size: 20Gi, className: ""}
+storage: {size: 20Gi, className: ""} # docs/reference/kubernetes.md says how to grow a volume
 resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 2Gi}
+nodeSelector: {}
+tolerations: []
 
 # Lets Prometheus scrape the admin listener, which then accepts unencrypted connections from the pod
 # network. Needs the Prometheus operator.
