@@ -165,9 +165,7 @@ func TestDocumentedCommandsWork(t *testing.T) {
 		"NEXT_CERT=" + nextCert, "NEXT_KEY=" + nextKey,
 	})
 	reader := network.Host("eu1", "10.77.0.2")
-	network.Host("eu2", "10.77.0.3")
-	network.Host("us1", "10.77.0.4")
-	network.Host("ap1", "10.77.0.5")
+	servers := []*harness.Host{reader, network.Host("eu2", "10.77.0.3"), network.Host("us1", "10.77.0.4"), network.Host("ap1", "10.77.0.5")}
 	try := func(t *testing.T, session, file, commands string) {
 		t.Helper()
 		write(t, file, commands)
@@ -176,7 +174,7 @@ func TestDocumentedCommandsWork(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer os.RemoveAll(home)
-		if _, err := reader.Try(nil, slices.Concat(run, []string{"BASH_ENV=" + dir + "/" + session, "HOME=" + home, "bash", file})...); err != nil {
+		if _, err := reader.TryWithin(3*harness.Patience, nil, slices.Concat(run, []string{"BASH_ENV=" + dir + "/" + session, "HOME=" + home, "bash", file})...); err != nil {
 			t.Error(err)
 		}
 	}
@@ -195,7 +193,7 @@ func TestDocumentedCommandsWork(t *testing.T) {
 			t.Fatal(err)
 		}
 		commands := extractCommands(t, string(text))
-		if strings.TrimSpace(commands) == "" {
+		if strings.TrimSpace(commands) == "" || filepath.Base(page) == onlyInStory {
 			continue
 		}
 
@@ -217,6 +215,12 @@ func TestDocumentedCommandsWork(t *testing.T) {
 			}
 		})
 	}
+
+	t.Run("story", func(t *testing.T) { // last, because it changes the network
+		harness.Long(t, "follows the guides from the last release through an upgrade and two losses")
+		putBehindNAT(t, servers)
+		try(t, "guide", dir+"/story", story(t))
+	})
 }
 
 // sections returns the commands of each section that has any, with the line numbers of the page.

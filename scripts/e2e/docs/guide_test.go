@@ -51,8 +51,18 @@ server() { # go to a server, and install the package there
 rm "$HOME/.curlrc" # guides pass -f, which conflicts with it
 sudo() { [ $1 != -u ] || shift 2; "$@"; }
 curl() { $machine curl "$@"; }
-systemctl() { if [ $1 = stop ]; then stop; else run run --config /etc/tallygate/config.yaml; fi; }
-eventually() { local end=$((SECONDS + 60)); until "$@"; do [ $SECONDS -lt $end ] || return 1; sleep 0.1; done; }
+systemctl() {
+	[ $1 != stop ] || { stop; return; }
+	sed -i "s/^advertise: .*/advertise: $(grep " ${PWD##*/}.example.org" /etc/hosts | cut -d' ' -f1)/" etc/config.yaml # the reader's own address
+	run run --config /etc/tallygate/config.yaml
+}
+lose() { # a server with its disk
+	local pid=$(<"$HOME/$1/node.pid")
+	kill -9 $pid
+	wait $pid || :
+	rm -r "$HOME/$1"/*
+}
+eventually() { local end=$((SECONDS + 120)); until "$@"; do [ $SECONDS -lt $end ] || return 1; sleep 0.1; done; }
 has() { [ "$(tallygate sql --format csv "SELECT count(*) FROM $2" | tail -1)" = $1 ]; } # has 2 downloads
 set_address() { tallygate setup get.acme.org --no-lets-encrypt -o json; }
 add_release() {
@@ -62,7 +72,7 @@ add_release() {
 download() { curl -fsSLO "$@" https://get.acme.org/rocket/1.2/rocket-linux-amd64.tar.gz; }
 
 server eu1
-case $0 in *first-release.md) ;; *)
+case $0 in *first-release.md | *story) ;; *)
 	systemctl start tallygate
 	set_address
 	tallygate create organization name=acme ;;

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // Network is a bridge in the sandbox, with hosts on it. It doesn't use loopback addresses, because
@@ -147,7 +148,12 @@ func (h *Host) command(ctx context.Context, argv ...string) *exec.Cmd {
 // Try runs a program on the host and returns its standard output. env is added to the test's
 // environment.
 func (h *Host) Try(env []string, argv ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	return h.TryWithin(Patience, env, argv...)
+}
+
+// TryWithin is [Host.Try] with another time limit.
+func (h *Host) TryWithin(limit time.Duration, env []string, argv ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	cmd := h.command(ctx, argv...)
 	cmd.Env = append(os.Environ(), env...)
