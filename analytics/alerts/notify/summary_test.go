@@ -24,7 +24,7 @@ func TestTheWeeklySummary(t *testing.T) {
 		"text": "1,140 downloads from 14 December to 20 December 2026, 7% more than in the week before (1,070). An average day (UTC) had 100 sources (steady).\n\n" +
 			"Top packages:\npackage 1: 900\nunknown: 100",
 		"created_at": "2026-12-21T00:00:01Z",
-		"url":        "https://gate.example.org/?owner=acme",
+		"url":        "https://gate.example.org/?owner=acme&from=2026-12-14&to=2026-12-20&tz=UTC",
 		"path":       nil,
 	})
 	wantJSON(t, m["summary"], `{
