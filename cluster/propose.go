@@ -204,7 +204,7 @@ func (c *Cluster) handleProposals(ctx context.Context, p proposals) (decisions, 
 
 // commitEncoded is like commit for a command of another node.
 func (c *Cluster) commitEncoded(ctx context.Context, group *consensus.Consensus, command []byte) decision {
-	c.raiseFormatForAudit(ctx, group, func() (*catalog.Command, error) { return catalog.DecodeCommand(command) })
+	c.raiseFormatIfUseful(ctx, group, func() (*catalog.Command, error) { return catalog.DecodeCommand(command) })
 	result, err := c.proposeRaisingFormat(ctx, group, func() (catalog.Result, error) { return group.ProposeEncoded(ctx, command) })
 
 	return decision{
@@ -234,7 +234,7 @@ func (c *Cluster) commit(ctx context.Context, cmd *catalog.Command) (catalog.Res
 		return catalog.Result{}, consensus.ErrNotLeader
 	}
 
-	c.raiseFormatForAudit(ctx, group, func() (*catalog.Command, error) { return cmd, nil })
+	c.raiseFormatIfUseful(ctx, group, func() (*catalog.Command, error) { return cmd, nil })
 	return c.proposeRaisingFormat(ctx, group, func() (catalog.Result, error) { return group.Propose(ctx, cmd) })
 }
 

@@ -12,12 +12,13 @@ import (
 // format of the catalog raises the format, if every member can read it. Until then, the previous
 // release can be installed again.
 
-// raiseFormatForAudit raises the format before a command whose audit entry is better in a newer one, if every
+// raiseFormatIfUseful raises the format before a command that is recorded better in a newer one, if every
 // member can read that. Otherwise, the command is applied in the present format. cmd is only called
 // if the format can be raised.
-func (c *Cluster) raiseFormatForAudit(ctx context.Context, group *consensus.Consensus, cmd func() (*catalog.Command, error)) {
+func (c *Cluster) raiseFormatIfUseful(ctx context.Context, group *consensus.Consensus, cmd func() (*catalog.Command, error)) {
 	view := c.View()
-	if view.Format() >= catalog.AuditListsFormat || c.CommonFormat() < catalog.AuditListsFormat {
+	canReach := func(format int) bool { return view.Format() < format && c.CommonFormat() >= format }
+	if !canReach(catalog.AuditListsFormat) && !canReach(catalog.PastFormat) {
 		return
 	}
 
@@ -25,8 +26,15 @@ func (c *Cluster) raiseFormatForAudit(ctx context.Context, group *consensus.Cons
 	if leaderID != c.opts.NodeID {
 		return
 	}
-	if decoded, err := cmd(); err != nil || !view.ChangesLists(decoded) {
+	decoded, err := cmd()
+	if err != nil {
 		return // proposing the command returns the error
+	}
+
+	forLists := canReach(catalog.AuditListsFormat) && view.ChangesLists(decoded)
+	forPast := canReach(catalog.PastFormat) && view.WantsPastFormat(decoded)
+	if !forLists && !forPast || decoded.Governs() { // it may change the cluster's record, too
+		return
 	}
 
 	if _, err := c.raiseFormat(ctx, group); err != nil {

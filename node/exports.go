@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"path/filepath"
 	"slices"
 	"time"
@@ -52,8 +51,8 @@ func (n *storageLayer) runExport(ctx context.Context, _ uint64) error {
 }
 
 // owners returns the names of all organizations and users, and those that others have given up. Events of
-// deleted owners from the last days may not be exported yet, and are found as long as the audit log has the
-// names. A name without events gets no file, and no event belongs to two names.
+// deleted owners from the last days may not be exported yet.
+// A name without events gets no file, and no event belongs to two names.
 func (n *process) owners() (names []string) {
 	view := n.joined.get().View()
 	for o := range view.Organizations() {
@@ -64,16 +63,8 @@ func (n *process) owners() (names []string) {
 	}
 
 	oldest := time.Now().Add(-n.settings.Export.Delay).AddDate(0, 0, -n.settings.Export.Days-1)
-	for e := range view.AuditBefore(0) {
-		if e.Time.Before(oldest) {
-			break
-		}
-		if e.Kind != catalog.KindOrganization && e.Kind != catalog.KindUser {
-			continue
-		}
-
-		var was struct{ Name string }
-		if err := json.Unmarshal([]byte(e.Before), &was); err != nil || was.Name == "" {
+	for _, was := range view.FormerOwners() {
+		if was.CreatedAt.Before(oldest) {
 			continue
 		}
 		for _, name := range []string{was.Name, was.Name + catalog.DeletedSuffix} {

@@ -191,6 +191,8 @@ func isAudited(ch Change, actor Actor, before *View) bool {
 		return false // recorded in the owner's entry; otherwise a few renames would displace all other entries
 	case ch.Kind == KindDomainCheck, ch.Kind == KindFormerName:
 		return false // the result of a check is recorded as a change of the domain, and a name with its owner
+	case ch.Kind == KindDeletion, ch.Kind == KindFormerOwner:
+		return false // they follow from other entries
 	case isUpdate && ch.Kind == KindSession:
 		return false // sessions are renewed automatically, not by a user
 	case isUpdate && was.meta().Version == is.meta().Version:
@@ -444,7 +446,7 @@ func (v *View) Audit(q AuditQuery) iter.Seq[*AuditEntry] {
 // ownerFilter selects the entries of [AuditQuery.Owner], from the newest to the oldest.
 type ownerFilter struct {
 	names []string                    // the current and the former ones
-	taken func() map[string]nameClaim // as in [IDs]; the first call reads the whole log
+	taken func() map[string]nameClaim // as in [IDs]
 
 	// mayBeOthers is set if the owner may have got one of its names after the entry, which is then about someone else.
 	mayBeOthers bool
@@ -459,7 +461,7 @@ func (f *ownerFilter) matches(e *AuditEntry) bool {
 		return false
 	}
 
-	return !f.mayBeOthers || e.Version >= f.taken()[name].version
+	return !f.mayBeOthers || e.Version >= f.taken()[name].By.Version
 }
 
 // concernsOwner reports whether an entry is about an organization or a user.

@@ -46,6 +46,8 @@ const (
 	KindExclusion    Kind = "exclusion"
 	KindErasure      Kind = "erasure"
 	KindSetup        Kind = "setup"
+	KindDeletion     Kind = "deletion"
+	KindFormerOwner  Kind = "former-owner"
 )
 
 // Command is one atomic change of the catalog: all of its operations take

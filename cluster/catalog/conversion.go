@@ -80,10 +80,9 @@ func (conv *Conversion) check(c *checker) bool {
 	return true
 }
 
-// ConvertedTo returns the organization to which a user was converted after a time, or nil. The first
-// one counts, because it got what the user owned at that time. It is known while the audit log has the
-// [Conversion].
-func (v *View) ConvertedTo(userID string, after time.Time) (first *Organization) {
+// ConvertedTo returns the organization to which a user was converted after a time, and in which the user still is, or nil.
+// The first one counts, because it got what the user owned at that time.
+func (v *View) ConvertedTo(userID string, after time.Time) *Organization {
 	candidates := map[string]*Organization{} // created by the user, perhaps in a conversion
 	for m := range v.MembershipsOfUser(userID) {
 		org := v.OrganizationByID(m.OrganizationID)
@@ -95,19 +94,10 @@ func (v *View) ConvertedTo(userID string, after time.Time) (first *Organization)
 		return nil
 	}
 
-	var created *AuditEntry // of the first organization after the entry
-	for e := range v.AuditBefore(0) {
-		if e.Kind == KindOrganization && e.Before == "" {
-			created = e
-			continue
-		}
-
-		// Only a conversion changes a user and creates an organization at once.
-		changesUser := e.Kind == KindUser && e.ID == userID && e.Action() == "update"
-		createsCandidate := created != nil && created.Version == e.Version && candidates[created.ID] != nil
-		if changesUser && createsCandidate {
-			first = candidates[created.ID]
+	for _, f := range v.FormerOwners() {
+		if org := candidates[f.Next.By.ID]; org != nil && f.OwnerID == userID && f.Fate == ownerConverted {
+			return org
 		}
 	}
-	return first
+	return nil
 }

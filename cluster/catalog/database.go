@@ -176,6 +176,8 @@ const (
 	byPackage indexName = "package" // package, then pixel
 	byNotes   indexName = "notes"   // owner, then id, of packages with notes
 	byServed  indexName = "served"  // host and image or python project; of a login, issuer and subject
+
+	byExclusion indexName = "exclusion" // ID of an exclusion that a deleted owner has left
 )
 
 // kinds is ordered by dependency: an object refers only to earlier kinds. Snapshots are written in
@@ -193,6 +195,7 @@ var kinds = [...]Kind{
 	KindAddress,
 	KindExclusion, KindErasure,
 	KindSetup,
+	KindDeletion, KindFormerOwner,
 }
 
 // kindIndex returns the position of a kind in kinds, or -1.
@@ -212,7 +215,7 @@ var types = func() (all [len(kinds)]reflect.Type) {
 		(*Token)(nil), (*Session)(nil), (*SignInLink)(nil), (*Cluster)(nil), (*Node)(nil), (*DataKey)(nil), (*Secret)(nil),
 		(*Credential)(nil), (*Membership)(nil), (*Permission)(nil), (*Invitation)(nil), (*Login)(nil), (*Network)(nil),
 		(*DomainCheck)(nil), (*Segment)(nil), (*Share)(nil), (*FormerName)(nil), (*Address)(nil), (*Exclusion)(nil), (*Erasure)(nil),
-		(*Setup)(nil),
+		(*Setup)(nil), (*Deletion)(nil), (*FormerOwner)(nil),
 	} {
 		all[kindIndex(o.kind())] = reflect.TypeOf(o).Elem()
 	}
@@ -330,6 +333,12 @@ var schema = numbered(map[Kind][]index{
 	KindShare: {
 		of(byOwner, func(s *Share) string { return join(s.Owner, s.ID) }),
 		of(byHash, func(s *Share) string { return s.Hash }),
+	},
+	KindDeletion: {},
+	KindFormerOwner: {
+		of(byName, (*FormerOwner).freeName),
+		of(byOwner, func(f *FormerOwner) string { return join(f.Next.By.ID, f.ID) }),
+		ofEach(byExclusion, (*FormerOwner).exclusionKeys),
 	},
 	KindFormerName: {
 		of(byOwner, func(f *FormerName) string { return join(f.OwnerID, f.ID) }),

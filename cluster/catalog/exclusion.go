@@ -159,6 +159,9 @@ func (tx *transaction) restoresExclusion(x *Exclusion) bool {
 		return false
 	}
 
+	if tx.before.recordsPast() {
+		return get[FormerOwner](tx.before, byExclusion, x.ID) != nil
+	}
 	for e := range tx.before.Audit(AuditQuery{Kind: KindExclusion, ID: x.ID}) {
 		return e.Action() == "delete"
 	}

@@ -69,6 +69,8 @@ var features = []feature{
 
 	{setupFormat, "setup", func(op *Op) bool { return op.Setup != nil || op.deletes(KindSetup) }},
 
+	{PastFormat, "records of the past", func(op *Op) bool { return op.deletes(KindDeletion) || op.deletes(KindFormerOwner) }},
+
 	{ReadyFormat, "ready domain", func(op *Op) bool { return op.Domain != nil && op.Domain.State == Ready }},
 
 	{SharingFormat, "link to all packages", func(op *Op) bool { return op.Share != nil && op.Share.AllPackages }},

@@ -32,6 +32,7 @@ var featureExamples = map[string]struct {
 
 	"upload times": {4, []Op{{Package: &Package{Index: &PythonProject{Files: []PythonFile{{}, {UploadTime: "x"}}}}}}},
 
+	"records of the past":           {9, []Op{remove(KindDeletion, "x"), remove(KindFormerOwner, "x")}},
 	"setup":                         {9, []Op{{Setup: &Setup{}}, remove(KindSetup, SetupObject)}},
 	"address":                       {6, []Op{{Address: &Address{}}, remove(KindAddress, AddressObject)}},
 	"approval":                      {6, []Op{{Approve: &Approval{}}}},

@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/json"
 	"slices"
 	"strconv"
 	"time"
@@ -15,62 +14,38 @@ import (
 // that is created again gets its old id, and continues its counts.
 type IDs struct {
 	view    *View
-	deleted map[string]deletion  // the last one, by ID
-	named   map[deletion]string  // the ID of the last one
-	taken   map[string]nameClaim // who got a name that other people had before, by name
+	deleted map[string]Deletion    // by ID; OwnerID is that of today's heir
+	named   map[deletedName]string // the ID of the last one
+	taken   map[string]nameClaim   // who got a name that other people had before, by name
 
-	packages   map[string]string // deleted ones as JSON, by ID
-	exclusions *exclusionHistory
-	orphans    func() map[string][]Orphan // by kind, owner and name; may be nil
+	orphans func() map[string][]Orphan // by kind, owner and name; may be nil
 }
 
-// nameClaim is the creation of an owner, or its renaming.
-type nameClaim struct {
-	id      string // of the owner
-	kind    Kind
-	version uint64
-	time    time.Time
+type deletedName struct {
+	kind          Kind
+	packageType   PackageType
+	ownerID, name string
 }
 
-// deletion describes a deleted package or pixel.
-type deletion struct {
-	kind        Kind
-	packageType PackageType
-	ownerID     string // of the organization or user
-	owner, name string // owner is the name at that time, and empty in keys
-}
-
-// IDs reads the audit log once. Deleted objects are only known while it contains them.
+// IDs reads the records of all that was deleted.
 func (v *View) IDs() *IDs {
-	ids := &IDs{
-		view:       v,
-		deleted:    map[string]deletion{},
-		named:      map[deletion]string{},
-		taken:      map[string]nameClaim{},
-		packages:   map[string]string{},
-		exclusions: newExclusionHistory(),
-	}
-	h := &ownerHistory{
-		ids:     ids,
-		people:  newPeople(v),
-		seen:    map[string]bool{},
-		holders: map[string]string{},
-		heirs:   map[string]string{},
-		claims:  map[string]nameClaim{},
+	ids := &IDs{view: v, deleted: map[string]Deletion{}, named: map[deletedName]string{}, taken: map[string]nameClaim{}}
+	deletions, owners := v.past()
+	heirs := newHeirs(v, owners)
+
+	for _, stored := range deletions {
+		d := *stored
+		d.OwnerID = heirs.before(d.OwnerID, d.Meta)
+		ids.deleted[d.ID] = d
+		if d.OwnerID != "" {
+			ids.named[deletedName{d.Kind, d.Type, d.OwnerID, d.Name}] = d.ID
+		}
 	}
 
-	for e := range v.AuditBefore(0) {
-		switch e.Kind {
-		case KindMembership:
-			h.people.readMembership(e)
-		case KindLogin:
-			h.people.readLogin(e)
-		case KindExclusion:
-			ids.exclusions.read(e, h.holderOf(e.Owner))
-		case KindOrganization, KindUser:
-			h.readOwner(e)
-		case KindPackage, KindPixel:
-			h.readPackageOrPixel(e)
+	for _, f := range owners {
+		isTakenByOthers := f.Next.By.ID != "" && heirs.of(f.Next.By) != heirs.before(f.OwnerID, f.Meta)
+		if isTakenByOthers {
+			ids.taken[f.Name] = f.Next
 		}
 	}
 	return ids
@@ -105,34 +80,38 @@ func (ids *IDs) View() *View { return ids.view }
 // pixel, or "" if they are unknown.
 func (ids *IDs) Deleted(id string) (owner, name string) {
 	d := ids.deleted[id]
-	return ids.nameToday(d.ownerID, d.owner), d.name
+	return ids.view.nameToday(d.OwnerID, d.Owner), d.Name
 }
 
 // nameToday returns the name under which reports show an owner, which may be deleted. was is an earlier name of it.
-func (ids *IDs) nameToday(ownerID, was string) string {
-	if name, ok := ids.view.ownerNameByID(ownerID); ok {
+func (v *View) nameToday(ownerID, was string) string {
+	if name, ok := v.ownerNameByID(ownerID); ok {
 		return name
 	}
-	if ids.view.HasOwner(was) {
+	if v.HasOwner(was) {
 		return was + DeletedSuffix
 	}
 	return was
 }
 
-// DeletedPackage returns a deleted package as the audit log has it, with the owner of [IDs.Deleted], or nil.
+// DeletedPackage returns what a [Deletion] has of a package, with the owner of [IDs.Deleted], or nil.
 func (ids *IDs) DeletedPackage(id string) *Package {
-	p := &Package{ID: id}
-	if err := json.Unmarshal([]byte(ids.packages[id]), p); err != nil {
+	d := ids.deleted[id]
+	if d.Kind != KindPackage {
 		return nil
 	}
 
-	p.Owner, _ = ids.Deleted(id)
+	p := &Package{ID: id, Type: d.Type}
+	p.Owner, p.Name = ids.Deleted(id)
+	for _, path := range d.Paths {
+		p.Routes = append(p.Routes, Route{IncomingPath: path})
+	}
 	return p
 }
 
 // DeletedPixel returns a deleted pixel with only its ID, and the owner and name of [IDs.Deleted], or nil.
 func (ids *IDs) DeletedPixel(id string) *Pixel {
-	if ids.deleted[id].kind != KindPixel || ids.view.Pixel(id) != nil {
+	if ids.deleted[id].Kind != KindPixel || ids.view.Pixel(id) != nil {
 		return nil
 	}
 
@@ -142,7 +121,7 @@ func (ids *IDs) DeletedPixel(id string) *Pixel {
 
 // DeletedPackages returns the deleted packages of an owner, or of all for "", ordered by name.
 func (ids *IDs) DeletedPackages(owner string) (list []*Package) {
-	for id := range ids.packages {
+	for id := range ids.deleted {
 		lastOwner, _ := ids.Deleted(id)
 		if owner != "" && lastOwner != owner {
 			continue
@@ -160,10 +139,10 @@ func (ids *IDs) DeletedPackages(owner string) (list []*Package) {
 // contains these characters.
 const DeletedSuffix = " (deleted)"
 
-// Unknown returns the owner of a package or pixel that is neither in the catalog nor in the audit log, by
+// Unknown returns the owner of a package or pixel that the catalog knows nothing about, by
 // the last known name of its owner. If other people got the name later, it isn't theirs.
 func (ids *IDs) Unknown(owner string) string {
-	if ids.taken[owner].version > 0 && ids.view.HasOwner(owner) {
+	if ids.taken[owner].By.Version > 0 && ids.view.HasOwner(owner) {
 		return owner + DeletedSuffix
 	}
 	return owner
@@ -171,7 +150,7 @@ func (ids *IDs) Unknown(owner string) string {
 
 // Since returns when the people of an owner got its name, if other people had it before. What happened
 // earlier is not theirs.
-func (ids *IDs) Since(owner string) time.Time { return ids.taken[owner].time }
+func (ids *IDs) Since(owner string) time.Time { return ids.taken[owner].Time }
 
 // Pixel returns the ID of a deleted pixel or an orphan with this name, or "".
 func (ids *IDs) Pixel(owner, name string) string { return ids.former(owner, KindPixel, "", name) }
@@ -196,7 +175,7 @@ func (ids *IDs) Package(p *Package) string {
 
 // former returns the ID of a deleted package or pixel with these names, or of an orphan, or "".
 func (ids *IDs) former(owner string, kind Kind, t PackageType, name string) string {
-	key := deletion{kind: kind, packageType: t, ownerID: ids.view.OwnerID(owner), name: name}
+	key := deletedName{kind: kind, packageType: t, ownerID: ids.view.OwnerID(owner), name: name}
 	if id := ids.named[key]; id != "" {
 		return id
 	}
@@ -220,7 +199,7 @@ func (ids *IDs) unused(owner, repository string) string {
 	ownerID := ids.view.OwnerID(owner)
 	for n := 0; ; n++ {
 		id := uuid.NewHash(sha256.New(), uuid.Nil, []byte(join(ownerID, repository, strconv.Itoa(n))), 4).String()
-		if ids.view.Package(id) == nil && ids.deleted[id].kind == "" {
+		if ids.view.Package(id) == nil && ids.deleted[id].Kind == "" {
 			return id // otherwise, it was renamed or transferred with its counts
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Orphan is a package or a pixel that has statistics, but is neither in the catalog nor in its audit log. Usually, the
+// Orphan is a package or a pixel that has statistics, but is neither in the catalog nor recorded as deleted. Usually, the
 // catalog was restored from a backup that is older than the events.
 type Orphan struct {
 	Kind        Kind
@@ -26,7 +26,7 @@ func (ids *IDs) WithOrphans(find func() []Orphan) *IDs {
 		byName := map[string][]Orphan{}
 		for _, o := range find() {
 			// The node that found it may have an older catalog.
-			changedHands := ids.taken[o.Owner].version > 0
+			changedHands := ids.taken[o.Owner].By.Version > 0
 			if !changedHands && !ids.Knows(o.Kind, o.ID) {
 				key := join(string(o.Kind), o.Owner, o.Name)
 				byName[key] = append(byName[key], o)
@@ -37,9 +37,9 @@ func (ids *IDs) WithOrphans(find func() []Orphan) *IDs {
 	return &with
 }
 
-// Knows reports whether a package or a pixel is in the catalog, or its deletion in the audit log.
+// Knows reports whether a package or a pixel is in the catalog, or recorded as deleted.
 func (ids *IDs) Knows(kind Kind, id string) bool {
-	return ids.view.find(kind, id) != nil || ids.deleted[id].kind == kind
+	return ids.view.find(kind, id) != nil || ids.deleted[id].Kind == kind
 }
 
 // Orphans returns the orphans whose counts a new package or pixel may continue. It returns nil if other people had the

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +22,9 @@ import (
 )
 
 var release = flag.String("release", "", "store the fields and values of this commit in testdata/releases")
+
+// fieldOfPast matches the fields of the records that Apply writes from [PastFormat] on.
+var fieldOfPast = regexp.MustCompile(`^(Deletion|FormerOwner|leftExclusion|nameClaim|ownerAt)\.`)
 
 // Members of a released version stop at a command with a field or a value that they don't know. So
 // [FormatOf] must return a newer format for such a command: the leader accepts it only when all
@@ -59,7 +63,8 @@ func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 				if slices.Contains(lines, item) {
 					continue
 				}
-				if len(uses[item]) == 0 {
+				isKeptByPastFormat := format < PastFormat && fieldOfPast.MatchString(item)
+				if len(uses[item]) == 0 && !isKeptByPastFormat {
 					t.Errorf("%s isn't part of commands, so no format keeps it from members with this release, "+
 						"which can't read snapshots with unknown fields", item)
 				}

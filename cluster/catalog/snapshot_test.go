@@ -27,7 +27,7 @@ func TestSnapshotHasEachOfTheLastKindsAlone(t *testing.T) {
 		KindExclusion: {Exclusion: &Exclusion{ID: "x", Owner: "acme", Query: "version=spam"}},
 		KindErasure:   {Erasure: &Erasure{ID: "e", PackageID: "p", Variable: "email"}},
 	}
-	for _, kind := range kinds[kindIndex(KindAddress):] {
+	for _, kind := range kinds[kindIndex(KindAddress):kindIndex(KindDeletion)] { // past_test.go has the rest
 		s := NewStore()
 		mustApply(t, s, org("acme"), Op{Package: &Package{ID: "p", Owner: "acme", Name: "p", Type: NPM}}, alone[kind])
 		if got := restored(t, s).View().Count(kind); got != 1 {

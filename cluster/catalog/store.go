@@ -151,6 +151,7 @@ func (v *View) apply(cmd *Command, encoded []byte, audit bool) (next *View, resu
 		return rejected(sizeError(len(encoded)))
 	}
 
+	tx.recordPast()
 	tx.db.freeze()
 	changes = remaining(tx.changes)
 	next = &View{
@@ -207,12 +208,13 @@ func (v *View) Preview(actor Actor, now time.Time, ops []Op) (next *View, change
 	return &View{db: tx.db, version: tx.next}, remaining(tx.changes)
 }
 
-// With is like [View.Preview] for an operator, but the result has the audit log, which [View.IDs] needs. Only the
-// entries about owners and exclusions are added to that log.
+// With is like [View.Preview] for an operator, but the result has what [View.IDs] needs. Before [PastFormat], that is
+// the audit log, which gets only the entries about owners and exclusions.
 func (v *View) With(ops []Op) *View {
 	cmd := &Command{Format: Format, Actor: Actor{Kind: "local", Operator: true}}
 	tx := newTransaction(v, cmd)
 	tx.run(ops)
+	tx.recordPast()
 	tx.db.freeze()
 
 	// Invalid packages may have values that can't be encoded, and don't decide who inherits.

@@ -148,7 +148,7 @@ func deleteExclusion(c *Call, _ *none) (*none, error) {
 		return nil, c.onlyUndoing()
 	}
 
-	// An inherited exclusion is stored first, so that the audit log gets its deletion.
+	// An inherited exclusion is stored first, which takes it out of the deleted owner's record.
 	steps := []catalog.Op{{Delete: &catalog.Ref{Kind: catalog.KindExclusion, ID: x.ID}}}
 	if c.view.Exclusion(x.ID) == nil {
 		steps = slices.Insert(steps, 0, exclusions.put(x))

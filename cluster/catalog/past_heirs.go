@@ -1,0 +1,89 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+)
+
+// heirs tells to whom the events of a former owner belong today. Those of a deleted owner go to the next owner of its
+// name if that consists of the same people, and are hidden from it otherwise.
+type heirs struct {
+	view   *View
+	former map[string][]*FormerOwner // by OwnerID, the oldest first
+}
+
+func newHeirs(v *View, owners []*FormerOwner) *heirs {
+	h := &heirs{view: v, former: map[string][]*FormerOwner{}}
+	for _, f := range owners {
+		h.former[f.OwnerID] = append(h.former[f.OwnerID], f)
+	}
+	return h
+}
+
+// of returns the ID of the owner that has today what another one had. That may be the same one.
+func (h *heirs) of(owner ownerAt) string {
+	for _, f := range h.former[owner.ID] {
+		if f.Version > owner.Version && h.passesOn(f) {
+			return h.of(f.Next.By)
+		}
+	}
+	return owner.ID
+}
+
+// before is [heirs.of] for what an owner had just before the command of a record.
+func (h *heirs) before(ownerID string, record Meta) string {
+	return h.of(ownerAt{ownerID, record.Version - 1})
+}
+
+// passesOn reports whether the next owner of the name gets the events.
+func (h *heirs) passesOn(f *FormerOwner) bool {
+	isTaken := f.Next.By.ID != ""
+	return isTaken && (f.Fate == ownerConverted || f.Fate == ownerDeleted && h.areSamePeople(f))
+}
+
+// areSamePeople reports whether one of the last owners and admins has owned the next owner of the name. Operators are
+// in many organizations, which they create for others, so they only count if the next one has no other owners.
+func (h *heirs) areSamePeople(f *FormerOwner) bool {
+	before, after := f.Admins, f.Next.Owners
+	if f.Kind == KindUser {
+		before = []string{f.OwnerID}
+	}
+
+	onlyOperatorsAfter := h.areOperators(after...)
+	if onlyOperatorsAfter && h.areOperators(before...) {
+		return true
+	}
+
+	personsAfter := map[string]bool{}
+	for _, id := range after {
+		personsAfter[h.person(id)] = true
+	}
+	return slices.ContainsFunc(before, func(id string) bool {
+		counts := onlyOperatorsAfter || !h.areOperators(id)
+		return counts && personsAfter[h.person(id)]
+	})
+}
+
+// areOperators reports whether all of the users exist and are operators.
+func (h *heirs) areOperators(userIDs ...string) bool {
+	for _, id := range userIDs {
+		if u := h.view.User(id); u == nil || !u.Operator {
+			return false
+		}
+	}
+	return true
+}
+
+// person identifies a user, also after an operator deleted the user and created it again with the same
+// e-mail address.
+func (h *heirs) person(userID string) string {
+	if l := h.view.Login(userID); l != nil && l.Email != "" {
+		return hashEmail(l.Email)
+	}
+
+	person := userID
+	for _, f := range h.former[userID] {
+		person = cmp.Or(f.EmailHash, person)
+	}
+	return person
+}

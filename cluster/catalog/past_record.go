@@ -1,0 +1,207 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+)
+
+// recordPast updates the records of past.go after the operations of a command.
+func (tx *transaction) recordPast() {
+	if !tx.recordsPast() {
+		return
+	}
+
+	changes := tx.changes // without those of the records
+	if !tx.before.recordsPast() {
+		tx.migratePast()
+	}
+
+	// Names are given up first, because the same command may take them again.
+	for i, ch := range changes {
+		if name := ownerName(ch.Before); name != "" && name != ownerName(ch.After) {
+			tx.recordFormerOwner(ch, changes[i:])
+		}
+	}
+	for _, ch := range changes {
+		if name := ownerName(ch.After); name != "" && name != ownerName(ch.Before) {
+			tx.recordClaim(name, ch.ID)
+		}
+	}
+
+	for _, ch := range changes {
+		switch {
+		case ch.Kind == KindPackage || ch.Kind == KindPixel:
+			tx.recordPackageOrPixel(ch)
+		case ch.Kind == KindMembership && ch.After != nil:
+			tx.recordMembership(ch.After.(*Membership))
+		case ch.Kind == KindExclusion && ch.Before == nil && ch.After != nil:
+			tx.recordNewExclusion(ch.After.(*Exclusion))
+		}
+	}
+}
+
+// ownerName returns the name of an organization or a user, and "" for anything else.
+func ownerName(o any) string {
+	switch o := o.(type) {
+	case *Organization:
+		return o.Name
+	case *User:
+		return o.Name
+	}
+	return ""
+}
+
+func newFormerOwner(kind Kind, id, name string, when Meta) *FormerOwner {
+	return &FormerOwner{ID: fmt.Sprintf("%s@%d", name, when.Version), Kind: kind, OwnerID: id, Name: name, Fate: ownerRenamed, Meta: when}
+}
+
+// recordFormerOwner records that an owner gives up its name. The later changes include what is deleted with it.
+func (tx *transaction) recordFormerOwner(ch Change, later []Change) {
+	f := newFormerOwner(ch.Kind, ch.ID, ownerName(ch.Before), tx.newMeta())
+	successor := tx.Organization(f.Name)
+	isConverted := ch.Kind == KindUser && successor != nil && tx.before.OrganizationByID(successor.ID) == nil
+
+	switch {
+	case ch.After == nil:
+		f.Fate = ownerDeleted
+		f.keepRemains(later)
+	case isConverted:
+		f.Fate = ownerConverted
+	}
+	tx.set(f)
+}
+
+// keepRemains keeps what the heir of a deleted owner needs of the objects that were deleted with it.
+func (f *FormerOwner) keepRemains(changes []Change) {
+	for _, ch := range changes {
+		if ch.After != nil {
+			continue
+		}
+
+		switch was := ch.Before.(type) {
+		case *Membership:
+			if was.OrganizationID == f.OwnerID && was.Role.Includes(RoleAdmin) {
+				f.Admins = append(f.Admins, was.UserID)
+			}
+		case *Login:
+			if was.ID == f.OwnerID {
+				f.EmailHash = hashEmail(was.Email)
+			}
+		case *Exclusion:
+			if was.Owner == f.Name {
+				left := leftExclusion{Exclusion: *was}
+				left.Exclusion.Meta = f.Meta
+				f.Exclusions = append(f.Exclusions, left)
+			}
+		}
+	}
+}
+
+// recordClaim records who takes a name that another owner had.
+func (tx *transaction) recordClaim(name, ownerID string) {
+	f := get[FormerOwner](tx.View, byName, name)
+	if f == nil {
+		return
+	}
+
+	returnsToItsName := f.Kind == KindOrganization && f.Fate == ownerRenamed && f.OwnerID == ownerID
+	if returnsToItsName {
+		tx.remove(f)
+		return
+	}
+
+	f = clone(f)
+	f.Next = nameClaim{By: ownerAt{ownerID, tx.next}, Time: tx.now, Owners: tx.usersWhoOwn(ownerID)}
+	tx.set(f)
+}
+
+// usersWhoOwn returns the IDs of an organization's owners, or that of a user.
+func (v *View) usersWhoOwn(ownerID string) (userIDs []string) {
+	if v.User(ownerID) != nil {
+		return []string{ownerID}
+	}
+
+	for m := range v.MembershipsOf(ownerID) {
+		if m.Role == RoleOwner {
+			userIDs = append(userIDs, m.UserID)
+		}
+	}
+	return userIDs
+}
+
+// predecessors returns the records of those whose names an owner has taken.
+func (v *View) predecessors(ownerID string) []*FormerOwner {
+	return slices.Collect(list[FormerOwner](v, byOwner, join(ownerID, "")))
+}
+
+func (tx *transaction) recordMembership(m *Membership) {
+	if m.Role != RoleOwner {
+		return
+	}
+
+	for _, f := range tx.predecessors(m.OrganizationID) {
+		if !slices.Contains(f.Next.Owners, m.UserID) {
+			f = clone(f)
+			f.Next.Owners = append(slices.Clone(f.Next.Owners), m.UserID)
+			tx.set(f)
+		}
+	}
+}
+
+func (tx *transaction) recordPackageOrPixel(ch Change) {
+	if ch.After != nil {
+		if d := get[Deletion](tx.View, byID, ch.ID); d != nil {
+			tx.remove(d)
+		}
+		return
+	}
+
+	if was, existed := ch.Before.(owned); existed {
+		tx.set(newDeletion(was, tx.before.OwnerID(*was.owner()), tx.newMeta()))
+	}
+}
+
+func newDeletion(o owned, ownerID string, when Meta) *Deletion {
+	d := &Deletion{ID: o.id(), Kind: o.kind(), Owner: *o.owner(), OwnerID: ownerID, Meta: when}
+	switch o := o.(type) {
+	case *Pixel:
+		d.Name = o.Name
+	case *Package:
+		d.Name, d.Type, d.Paths = o.Name, o.Type, o.pathsWith("")
+	}
+	return d
+}
+
+// recordNewExclusion records that an exclusion of a deleted owner has returned to the catalog, or was repeated.
+func (tx *transaction) recordNewExclusion(x *Exclusion) {
+	if f := get[FormerOwner](tx.View, byExclusion, x.ID); f != nil {
+		f = clone(f)
+		f.Exclusions = slices.DeleteFunc(slices.Clone(f.Exclusions), func(l leftExclusion) bool { return l.Exclusion.ID == x.ID })
+		tx.set(f)
+	}
+
+	creator := ownerAt{tx.OwnerID(x.Owner), tx.next}
+	mayInherit := len(tx.predecessors(creator.ID)) > 0
+	if !mayInherit {
+		return
+	}
+
+	for _, f := range slices.Collect(list[FormerOwner](tx.View, byID, "")) {
+		if changed := f.withRepetition(x, creator); changed != f {
+			tx.set(changed)
+		}
+	}
+}
+
+// withRepetition returns a copy of the record that notes who has repeated one of its exclusions, or the record itself if x is none of them.
+func (f *FormerOwner) withRepetition(x *Exclusion, creator ownerAt) *FormerOwner {
+	i := slices.IndexFunc(f.Exclusions, func(l leftExclusion) bool { return l.isRepeatedIn(*x) })
+	if i < 0 || slices.ContainsFunc(f.Exclusions[i].RepeatedBy, func(o ownerAt) bool { return o.ID == creator.ID }) {
+		return f
+	}
+
+	f = clone(f)
+	f.Exclusions = slices.Clone(f.Exclusions)
+	f.Exclusions[i].RepeatedBy = append(slices.Clone(f.Exclusions[i].RepeatedBy), creator)
+	return f
+}

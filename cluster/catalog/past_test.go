@@ -1,0 +1,130 @@
+package catalog
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+)
+
+func clusterWithFormat(format int) Op {
+	return Op{Cluster: &Cluster{ID: ClusterObject, ClusterID: "c", Format: format, Authorities: [][]byte{{1}}}}
+}
+
+var pastNames = []string{"acme", "apex", "kim", "eve"}
+
+// randomOwnerOp returns an operation on a few owners, their people, packages and exclusions. It may be invalid.
+func randomOwnerOp(r *rand.Rand, v *View) Op {
+	pick := func(from ...string) string { return from[r.IntN(len(from))] }
+	name, other, id := pick(pastNames...), pick(pastNames...), fmt.Sprint("id", v.Version())
+	ownerID, thing := v.OwnerID(name), pick("p", "q")
+	kind := KindOrganization
+	if v.User(ownerID) != nil {
+		kind = KindUser
+	}
+
+	put := func(kind Kind, id, name string) Op {
+		if kind == KindUser {
+			return Op{User: &User{ID: id, Name: name, Operator: r.IntN(4) == 0}}
+		}
+		return Op{Organization: &Organization{ID: id, Name: name}}
+	}
+	if ownerID == "" {
+		return put(Kind(pick("user", "organization")), id, name)
+	}
+
+	membership := ownerID + "-" + v.OwnerID(other)
+	ops := []Op{
+		put(kind, ownerID, other),
+		remove(kind, ownerID),
+		{Convert: &Conversion{UserID: ownerID, NewName: other, OrganizationID: id, MembershipID: id + "-" + ownerID}},
+		{Login: &Login{ID: ownerID, Email: pick("a", "b") + "@example.org"}},
+		{Membership: &Membership{ID: membership, OrganizationID: ownerID, UserID: v.OwnerID(other), Role: Role(pick("owner", "admin", "member"))}},
+		remove(KindMembership, membership),
+		{Package: &Package{ID: thing + ownerID, Owner: name, Name: thing, Type: NPM}},
+		remove(KindPackage, "p"+ownerID),
+		remove(KindPackage, "q"+ownerID),
+		{Exclusion: &Exclusion{ID: pick(id, "x"), Owner: name, Query: "version=" + thing}},
+		remove(KindExclusion, "x"),
+	}
+	return ops[r.IntN(len(ops))]
+}
+
+// describePast returns all that decides about counts and access.
+func describePast(v *View) string {
+	var b strings.Builder
+	ids := v.IDs()
+	for _, p := range ids.DeletedPackages("") {
+		fmt.Fprintln(&b, "deleted", p.ID, p.Owner, p.Name)
+	}
+	for _, x := range v.ExclusionsInForce("") {
+		fmt.Fprintln(&b, "excluded", x.ID, x.Owner, x.Query)
+	}
+	for _, name := range pastNames {
+		fmt.Fprintln(&b, ids.Unknown(name), ids.Since(name), ids.Package(&Package{Owner: name, Name: "p", Type: NPM}))
+	}
+	return b.String()
+}
+
+// One catalog stays with the audit log. The other migrates at some point, and then loses its log after each command.
+func TestRecordsSayWhatACompleteAuditLogWould(t *testing.T) {
+	const steps = 200
+	for seed := range uint64(40) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		logged, recorded, migration := NewStore(), NewStore(), r.IntN(steps)
+
+		for step := range steps {
+			if step == migration {
+				mustApply(t, logged, clusterWithFormat(PastFormat-1))
+				mustApply(t, recorded, clusterWithFormat(PastFormat))
+			}
+
+			cmd := NewCommand(testTime.Add(time.Duration(step)*time.Hour), operator(), randomOwnerOp(r, logged.View()))
+			logged.Apply(recoded(t, cmd))
+			recorded.Apply(recoded(t, cmd))
+			if step < migration {
+				continue
+			}
+
+			recorded.View().audit = auditTrail{}
+			if got, want := describePast(recorded.View()), describePast(logged.View()); got != want {
+				t.Fatalf("seed %d, step %d: got\n%s\nwant\n%s", seed, step, got, want)
+			}
+		}
+
+		if got, want := describePast(restored(t, recorded).View()), describePast(logged.View()); got != want {
+			t.Fatalf("seed %d, from a snapshot: got\n%s\nwant\n%s", seed, got, want)
+		}
+		if logged.View().recordsPast() {
+			t.Fatalf("seed %d: an earlier release can't read the catalog", seed)
+		}
+	}
+}
+
+func TestRecordsSurviveARestoreAndHaveNoAddress(t *testing.T) {
+	s := NewStore()
+	mustApply(t, s, clusterWithFormat(PastFormat), user("kim"), Op{Login: &Login{ID: "user-kim", Email: "kim@example.org"}},
+		Op{Pixel: &Pixel{ID: "x", Owner: "kim", Name: "docs"}})
+	mustApply(t, s, remove(KindPixel, "x"), remove(KindUser, "user-kim"))
+
+	s.Reset(s.View().Branch(nil, func(o any) any {
+		if _, isCluster := o.(*Cluster); isCluster {
+			return nil
+		}
+		return o
+	}))
+	s.View().audit = auditTrail{}
+	if bytes.Contains(snapshotOf(t, s), []byte("example.org")) {
+		t.Error("the catalog has the address of a deleted user")
+	}
+
+	mustApply(t, s, Op{User: &User{ID: "again", Name: "kim"}})
+	for email, want := range map[string]string{"other@example.org": "kim" + DeletedSuffix, "kim@example.org": "kim"} {
+		mustApply(t, s, Op{Login: &Login{ID: "again", Email: email}})
+		if owner, _ := s.View().IDs().Deleted("x"); owner != want {
+			t.Errorf("%s: the pixel belongs to %q, want %q", email, owner, want)
+		}
+	}
+}
