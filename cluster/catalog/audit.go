@@ -436,11 +436,23 @@ func (v *View) Audit(q AuditQuery) iter.Seq[*AuditEntry] {
 				owner.mayBeOthers = owner.mayBeOthers || e.mayNameOwner()
 			}
 
-			if q.matches(e) && !yield(e) {
+			if q.matches(e) && !yield(e.byRequester()) {
 				return
 			}
 		}
 	}
+}
+
+// byRequester returns the entry with the actor for whom a node has made the change, if it was [Actor.Delegated].
+func (e *AuditEntry) byRequester() *AuditEntry {
+	kind, isDelegated := strings.CutPrefix(e.Actor.Kind, delegatedPrefix)
+	if !isDelegated {
+		return e
+	}
+
+	shown := *e
+	shown.Actor.Kind, shown.Actor.Operator = kind, false
+	return &shown
 }
 
 // ownerFilter selects the entries of [AuditQuery.Owner], from the newest to the oldest.

@@ -80,6 +80,16 @@ type Actor struct {
 	SessionID string `json:"session_id,omitempty"` // of a signed-in user
 }
 
+// delegatedPrefix begins the kind of a delegated actor. Earlier releases accept any kind.
+const delegatedPrefix = "node for "
+
+// Delegated returns the actor of a command that a node proposes with its own rights, at the request of a. The node
+// must have checked that request. [View.Audit] shows a.
+func (a Actor) Delegated() Actor {
+	a.Kind, a.Operator = delegatedPrefix+a.Kind, true
+	return a
+}
+
 // Op puts, deletes or converts one object, or records the use of some. Exactly one of the pointers
 // is set.
 type Op struct {

@@ -33,7 +33,7 @@ type Change struct {
 
 // By is who made a change.
 type By struct {
-	Kind     string `json:"kind" enum:"user,token,local,node" doc:"Who made the change: a signed-in user, an API token, a local command (admin.sock), or the cluster itself"`
+	Kind     string `json:"kind" enum:"user,token,local,node,link" doc:"Who made the change: a signed-in user, an API token, a local command (admin.sock), the cluster itself, or the link in a notification"`
 	Name     string `json:"name,omitempty"`
 	Token    string `json:"token_id,omitempty"`
 	Session  string `json:"session_id,omitempty"`

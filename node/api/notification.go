@@ -59,7 +59,7 @@ func (a *API) notifications() {
 	}, func(c *Call, in *struct{ Body NewNotification }) (*output[Notification], error) {
 		sub, err := c.subscription(&in.Body)
 		if err == nil {
-			err = a.opts.Notifications.Subscribe(c.Context(), sub)
+			err = a.opts.Notifications.Subscribe(c.Context(), c.Actor(), sub)
 		}
 		if err != nil {
 			return nil, notificationError(err)
@@ -76,7 +76,7 @@ func (a *API) notifications() {
 		summary: "Send a test message, or the link to confirm an e-mail address again",
 		codes:   []string{"not-delivered"}, statuses: []int{http.StatusTooManyRequests},
 	}, func(c *Call, _ *none) (*none, error) {
-		return nil, notificationError(a.opts.Notifications.Test(c.Context(), c.user.ID, c.PathValue("notification_id")))
+		return nil, notificationError(a.opts.Notifications.Test(c.Context(), c.Actor(), c.user.ID, c.PathValue("notification_id")))
 	})
 	register(a, operation{method: http.MethodDelete, subject: ofUser, path: path + "/{notification_id}", id: "deleteNotification", summary: "Delete a notification", tag: tag, ours: true},
 		func(c *Call, _ *none) (*none, error) {
@@ -84,7 +84,7 @@ func (a *API) notifications() {
 			if _, err := a.opts.Notifications.Get(c.user.ID, id); err != nil {
 				return nil, notificationError(err)
 			}
-			return nil, a.opts.Notifications.Unsubscribe(c.Context(), c.user.ID, id)
+			return nil, a.opts.Notifications.Unsubscribe(c.Context(), c.Actor(), c.user.ID, id)
 		})
 }
 

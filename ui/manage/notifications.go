@@ -180,7 +180,7 @@ func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request, user *catalo
 			sub.Kinds = append(sub.Kinds, kind)
 		}
 	}
-	if err := s.opts.Notify.Subscribe(r.Context(), sub); err != nil {
+	if err := s.opts.Notify.Subscribe(r.Context(), actorOf(user), sub); err != nil {
 		return "", notificationRefused(err, "new")
 	}
 	done := "subscribed"
@@ -192,15 +192,19 @@ func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request, user *catalo
 	return display.URL("/notifications", [][2]string{{"done", done}, {kind, subject}}), nil
 }
 
+func actorOf(user *catalog.User) catalog.Actor {
+	return catalog.Actor{Kind: "user", ID: user.ID, Name: user.Name}
+}
+
 func (s *handler) testNotification(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
-	if err := s.opts.Notify.Test(r.Context(), user.ID, r.PostFormValue("id")); err != nil {
+	if err := s.opts.Notify.Test(r.Context(), actorOf(user), user.ID, r.PostFormValue("id")); err != nil {
 		return "", notificationRefused(err, "list")
 	}
 	return "/notifications?done=sent", nil
 }
 
 func (s *handler) removeNotification(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
-	if err := s.opts.Notify.Unsubscribe(r.Context(), user.ID, r.PostFormValue("id")); err != nil {
+	if err := s.opts.Notify.Unsubscribe(r.Context(), actorOf(user), user.ID, r.PostFormValue("id")); err != nil {
 		return "", page.Unavailable(err)
 	}
 	return "/notifications?done=removed", nil
@@ -272,13 +276,13 @@ func (s *handler) showNotificationLink(w http.ResponseWriter, r *http.Request, a
 
 func (s *handler) confirmNotification(w http.ResponseWriter, r *http.Request) error {
 	return s.showNotificationLink(w, r, "confirm", func(sub *notify.Subscription) error {
-		return s.opts.Notify.Confirm(r.Context(), sub)
+		return s.opts.Notify.Confirm(r.Context(), notify.Recipient, sub)
 	})
 }
 
 // unsubscribe is also called by mail programs, without a cookie (RFC 8058).
 func (s *handler) unsubscribe(w http.ResponseWriter, r *http.Request) error {
 	return s.showNotificationLink(w, r, "unsubscribe", func(sub *notify.Subscription) error {
-		return s.opts.Notify.Unsubscribe(r.Context(), sub.UserID, sub.ID)
+		return s.opts.Notify.Unsubscribe(r.Context(), notify.Recipient, sub.UserID, sub.ID)
 	})
 }

@@ -88,14 +88,14 @@ func TestGoneWebhookIsTurnedOffUntilATestMessageArrives(t *testing.T) {
 		t.Errorf("got confirmed %t and the problem %q, want it turned off by 410 Gone", got.Confirmed, got.Problem)
 	}
 
-	if err := s.Test(t.Context(), "u-kim", sub.ID); err == nil {
+	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err == nil {
 		t.Error("a refused test message was reported as delivered")
 	}
 	fail("docker.io")
 	hook.wantRequests(t, 2)
 
 	hook.status = http.StatusOK
-	if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil {
+	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err != nil {
 		t.Fatal(err)
 	}
 	fail("gcr.io")
@@ -110,11 +110,11 @@ func TestGoneWebhookIsTurnedOffUntilATestMessageArrives(t *testing.T) {
 func TestTestMessagesAreLimited(t *testing.T) {
 	w, s, _, sub := setup(t, Discord, usualKinds...)
 	for range maxTestsPerHour {
-		if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil {
+		if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := s.Test(t.Context(), "u-kim", sub.ID); !errors.Is(err, ErrTooMany) {
+	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); !errors.Is(err, ErrTooMany) {
 		t.Errorf("beyond the limit: got %v, want %v", err, ErrTooMany)
 	}
 
@@ -124,7 +124,7 @@ func TestTestMessagesAreLimited(t *testing.T) {
 
 	for _, want := range []error{ErrTooMany, nil} {
 		w.now = w.now.Add(59 * time.Minute)
-		if err := s.Test(t.Context(), "u-kim", sub.ID); !errors.Is(err, want) {
+		if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); !errors.Is(err, want) {
 			t.Errorf("at %v: got %v, want %v", w.now, err, want)
 		}
 	}
@@ -143,10 +143,10 @@ func TestDisabledUsersGetNoMessages(t *testing.T) {
 	w.fail("ghcr.io")
 	w.round(s)
 
-	if err := s.Test(t.Context(), "u-kim", sub.ID); !errors.Is(err, errDisabled) {
+	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); !errors.Is(err, errDisabled) {
 		t.Errorf("test message: got %v, want %v", err, errDisabled)
 	}
-	if err := s.Subscribe(t.Context(), kimsSubscription(Webhook, hook.URL, usualKinds...)); !errors.Is(err, errDisabled) {
+	if err := s.Subscribe(t.Context(), byKim, kimsSubscription(Webhook, hook.URL, usualKinds...)); !errors.Is(err, errDisabled) {
 		t.Errorf("new subscription: got %v, want %v", err, errDisabled)
 	}
 	hook.wantRequests(t, 1)

@@ -77,7 +77,7 @@ func TestFailuresAreThoseOfTheSubjectAndKinds(t *testing.T) {
 		}, nil
 	}
 	w.subscribeTo(s, hook, OriginFailure)
-	if err := s.Subscribe(t.Context(), &Subscription{UserID: "u-kim", PackageID: "p-rocket", Channel: Webhook, Address: hook.URL, Kinds: usualKinds}); err != nil {
+	if err := s.Subscribe(t.Context(), byKim, &Subscription{UserID: "u-kim", PackageID: "p-rocket", Channel: Webhook, Address: hook.URL, Kinds: usualKinds}); err != nil {
 		t.Fatal(err)
 	}
 	w.round(s)

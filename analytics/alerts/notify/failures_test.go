@@ -91,7 +91,7 @@ func TestOperatorsGetEachProblemOfTheClusterOnce(t *testing.T) {
 	found := []Failure{{Key: "disk-low on eu2", Title: "The disk of eu2 is almost full."}}
 	s.opts.Cluster = func(context.Context) ([]Failure, error) { return slices.Clone(found), nil }
 
-	if err := s.Subscribe(t.Context(), kimsSubscription(Webhook, hook.URL, Kinds()...)); err == nil {
+	if err := s.Subscribe(t.Context(), byKim, kimsSubscription(Webhook, hook.URL, Kinds()...)); err == nil {
 		t.Error("a user who is no operator has subscribed")
 	}
 	w.must(catalog.Op{User: &catalog.User{ID: "u-kim", Name: "kim", Operator: true}})

@@ -160,7 +160,7 @@ func kimsSubscription(channel Channel, address string, kinds ...Kind) *Subscript
 
 func (w *world) mustSubscribe(s *Service, sub *Subscription) *Subscription {
 	w.t.Helper()
-	if err := s.Subscribe(w.t.Context(), sub); err != nil {
+	if err := s.Subscribe(w.t.Context(), byKim, sub); err != nil {
 		w.t.Fatalf("subscribe: %v", err)
 	}
 	return sub

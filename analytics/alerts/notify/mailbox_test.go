@@ -83,7 +83,7 @@ func wantHeaders(t *testing.T, h mail.Header, want map[string]string) {
 func TestAMailboxThatDoesNotExistGetsNoSubscription(t *testing.T) {
 	_, s, _ := setupMail(t)
 
-	err := s.Subscribe(t.Context(), kimsSubscription(Email, "nobody@example.org", usualKinds...))
+	err := s.Subscribe(t.Context(), byKim, kimsSubscription(Email, "nobody@example.org", usualKinds...))
 	if _, ok := errors.AsType[*DeliveryError](err); !ok || !strings.Contains(err.Error(), "no such mailbox") {
 		t.Errorf("got %v, want a DeliveryError with the server's response", err)
 	}
@@ -95,7 +95,7 @@ func TestAMailboxThatDoesNotExistGetsNoSubscription(t *testing.T) {
 func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
 	w, s, box := setupMail(t)
 	sub := w.subscribe(s, Email, "kim@example.org")
-	if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil { // it asks again, and confirms nothing
+	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err != nil { // it asks again, and confirms nothing
 		t.Fatal(err)
 	}
 
@@ -110,7 +110,7 @@ func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
 	if err != nil {
 		t.Fatalf("got %v, want a link that confirms the subscription in %s", err, bodies[0])
 	}
-	if err := s.Confirm(t.Context(), found); err != nil {
+	if err := s.Confirm(t.Context(), byKim, found); err != nil {
 		t.Fatal(err)
 	}
 
@@ -136,7 +136,7 @@ func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
 func TestSummariesByMailHaveTextAndAChart(t *testing.T) {
 	w, s, box := setupMail(t)
 	sub := w.subscribe(s, Email, "kim@example.org")
-	if err := s.Confirm(t.Context(), w.stored(s, sub)); err != nil {
+	if err := s.Confirm(t.Context(), byKim, w.stored(s, sub)); err != nil {
 		t.Fatal(err)
 	}
 

@@ -182,7 +182,7 @@ const maxTestsPerHour = 10
 // Test sends a test message, or another request to confirm the address. If the message arrives at a
 // webhook that was turned off, it is turned on again. Errors: [*DeliveryError],
 // [ErrTooMany], [ErrNotFound], a [*Mistake] if the user is disabled.
-func (s *Service) Test(ctx context.Context, userID, id string) error {
+func (s *Service) Test(ctx context.Context, by catalog.Actor, userID, id string) error {
 	sub, err := s.Get(userID, id)
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ func (s *Service) Test(ctx context.Context, userID, id string) error {
 	if sub.Channel == Email {
 		return nil // only the recipient can confirm an address
 	}
-	return s.Confirm(ctx, sub)
+	return s.Confirm(ctx, by, sub)
 }
 
 // sendTestOrConfirmation sends a test message or, to an unconfirmed e-mail address, the request to confirm it.

@@ -326,7 +326,12 @@ func (s *Service) command(op catalog.Op) *catalog.Command {
 	return catalog.NewCommand(s.opts.Now(), s.opts.Actor, op)
 }
 
-func (s *Service) propose(ctx context.Context, cmd *catalog.Command) error {
+// Recipient is the actor of changes through the link in a message. Its holder needn't be a user.
+var Recipient = catalog.Actor{Kind: "link", Name: "A recipient"}
+
+// propose makes a change that somebody has asked for. Only nodes may write secrets.
+func (s *Service) propose(ctx context.Context, by catalog.Actor, cmd *catalog.Command) error {
+	cmd.Actor = by.Delegated()
 	result, err := s.opts.Propose(ctx, cmd)
 	return errors.Join(err, result.Err())
 }
@@ -334,7 +339,7 @@ func (s *Service) propose(ctx context.Context, cmd *catalog.Command) error {
 // Subscribe stores a new subscription, and sets its ID. An e-mail address first gets a message
 // that asks for confirmation. Errors: [*Mistake], [*DeliveryError], [ErrTooMany], those of
 // Options.Propose.
-func (s *Service) Subscribe(ctx context.Context, sub *Subscription) error {
+func (s *Service) Subscribe(ctx context.Context, by catalog.Actor, sub *Subscription) error {
 	if err := s.check(sub); err != nil {
 		return err
 	}
@@ -365,7 +370,7 @@ func (s *Service) Subscribe(ctx context.Context, sub *Subscription) error {
 	if err != nil {
 		return err
 	}
-	return s.propose(ctx, cmd)
+	return s.propose(ctx, by, cmd)
 }
 
 // check returns a [*Mistake] if a new subscription is invalid. It trims the address.
@@ -438,12 +443,12 @@ func isWebhookURL(address string) bool {
 }
 
 // Unsubscribe deletes a subscription. It succeeds if none exists.
-func (s *Service) Unsubscribe(ctx context.Context, userID, id string) error {
+func (s *Service) Unsubscribe(ctx context.Context, by catalog.Actor, userID, id string) error {
 	secret := secret(s.opts.View(), userID, id)
 	if secret == nil {
 		return nil
 	}
-	return s.propose(ctx, s.command(deletion(secret.ID)))
+	return s.propose(ctx, by, s.command(deletion(secret.ID)))
 }
 
 func deletion(id string) catalog.Op {
@@ -474,7 +479,7 @@ func (s *Service) BySecret(secret string) (*Subscription, error) {
 }
 
 // Confirm starts the messages of a subscription, if they are off.
-func (s *Service) Confirm(ctx context.Context, sub *Subscription) error {
+func (s *Service) Confirm(ctx context.Context, by catalog.Actor, sub *Subscription) error {
 	if sub.Confirmed {
 		return nil
 	}
@@ -486,5 +491,5 @@ func (s *Service) Confirm(ctx context.Context, sub *Subscription) error {
 	if err != nil {
 		return err
 	}
-	return s.propose(ctx, cmd)
+	return s.propose(ctx, by, cmd)
 }

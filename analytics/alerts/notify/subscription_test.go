@@ -27,7 +27,7 @@ func TestInvalidSubscriptionsNameTheirField(t *testing.T) {
 	subscribe := func(change func(*Subscription)) (field string) {
 		sub := &Subscription{UserID: "u-kim", OwnerID: "o-acme", Channel: Slack, Address: " https://chat.example.org/s3cret ", Kinds: []Kind{WeeklySummary}}
 		change(sub)
-		err := w.node().Subscribe(t.Context(), sub)
+		err := w.node().Subscribe(t.Context(), byKim, sub)
 		if mistake, ok := errors.AsType[*Mistake](err); ok {
 			return cmp.Or(mistake.Field, "none")
 		} else if err != nil || sub.Recipient() != "chat.example.org" {
@@ -130,7 +130,7 @@ func TestNewsGoToThoseWhoCoverThePackage(t *testing.T) {
 func TestARemovedSubscriptionIsNotStoredAgain(t *testing.T) {
 	_, s, _, sub := setup(t, Webhook, OriginFailure)
 	read, err := s.Get("u-kim", sub.ID)
-	if err = errors.Join(err, s.Unsubscribe(t.Context(), "u-kim", sub.ID)); err != nil || s.store(t.Context(), 1, read) || len(s.Of("u-kim")) > 0 {
+	if err = errors.Join(err, s.Unsubscribe(t.Context(), byKim, "u-kim", sub.ID)); err != nil || s.store(t.Context(), 1, read) || len(s.Of("u-kim")) > 0 {
 		t.Errorf("subscriptions: %v, %v", s.Of("u-kim"), err)
 	}
 }
@@ -147,7 +147,7 @@ func TestWhoLosesAccessGetsNoMoreMessages(t *testing.T) {
 		t.Errorf("the old subscription: got %v, want %v", err, ErrNotFound)
 	}
 
-	err := s.Subscribe(t.Context(), kimsSubscription(Webhook, hook.URL, usualKinds...))
+	err := s.Subscribe(t.Context(), byKim, kimsSubscription(Webhook, hook.URL, usualKinds...))
 	if mistake, ok := errors.AsType[*Mistake](err); !ok || mistake.Field != "about" {
 		t.Errorf("a new subscription: got %v, want a mistake in the field about", err)
 	}
@@ -155,7 +155,7 @@ func TestWhoLosesAccessGetsNoMoreMessages(t *testing.T) {
 
 func TestUnsubscribingByTheLinkOfAMessage(t *testing.T) {
 	_, s, hook, sub := setup(t, Webhook, usualKinds...)
-	if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil {
+	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err != nil {
 		t.Fatal(err)
 	}
 	_, secret, _ := strings.Cut(hook.wantRequests(t, 1)[0]["unsubscribe_url"].(string), "?secret=")
@@ -170,7 +170,7 @@ func TestUnsubscribingByTheLinkOfAMessage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Unsubscribe(t.Context(), got.UserID, got.ID); err != nil {
+	if err := s.Unsubscribe(t.Context(), byKim, got.UserID, got.ID); err != nil {
 		t.Fatal(err)
 	}
 	if len(s.Of("u-kim")) != 0 {
@@ -181,14 +181,14 @@ func TestUnsubscribingByTheLinkOfAMessage(t *testing.T) {
 func TestOtherUsersCannotUseASubscription(t *testing.T) {
 	_, s, _, sub := setup(t, Webhook, usualKinds...)
 
-	if err := s.Unsubscribe(t.Context(), "u-eve", sub.ID); err != nil {
+	if err := s.Unsubscribe(t.Context(), byKim, "u-eve", sub.ID); err != nil {
 		t.Fatal(err)
 	}
 	if len(s.Of("u-kim")) != 1 {
 		t.Errorf("after eve has unsubscribed, kim has %d subscriptions, want 1", len(s.Of("u-kim")))
 	}
 
-	if err := s.Test(t.Context(), "u-eve", sub.ID); !errors.Is(err, ErrNotFound) {
+	if err := s.Test(t.Context(), byKim, "u-eve", sub.ID); !errors.Is(err, ErrNotFound) {
 		t.Errorf("eve's test message: got %v, want %v", err, ErrNotFound)
 	}
 }
@@ -262,5 +262,21 @@ func TestSubscriptionFollowsPackagesToTheOrganization(t *testing.T) {
 	w.round(s)
 	if _, err := s.Get("u-eve", first.ID); !errors.Is(err, ErrNotFound) {
 		t.Errorf("after eve left the organization: got %v, want %v", err, ErrNotFound)
+	}
+}
+
+var byKim = catalog.Actor{Kind: "user", ID: "u-kim", Name: "kim"}
+
+func TestTheAuditLogNamesWhoChangedASubscription(t *testing.T) {
+	w := newWorld(t)
+	s := w.node()
+	sub := w.mustSubscribe(s, kimsSubscription(Webhook, "http://127.0.0.1:1/hook", usualKinds...))
+	if err := s.Unsubscribe(t.Context(), Recipient, sub.UserID, sub.ID); err != nil {
+		t.Fatal(err)
+	}
+
+	entries := slices.Collect(s.opts.View().Audit(catalog.AuditQuery{ID: sub.ID}))
+	if len(entries) != 2 || entries[0].Actor != Recipient || entries[1].Actor != byKim {
+		t.Errorf("got %+v", entries)
 	}
 }

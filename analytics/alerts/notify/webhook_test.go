@@ -30,7 +30,7 @@ func TestWebhooksAreSigned(t *testing.T) {
 	t.Cleanup(hook.Close)
 	s := w.node()
 	sub := w.subscribe(s, Webhook, hook.URL)
-	if err := s.Test(t.Context(), "u-kim", sub.ID); err != nil {
+	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err != nil {
 		t.Fatal(err)
 	}
 	want, err := sign(sub.SigningKey, header.Get("Webhook-Id"), header.Get("Webhook-Timestamp"), body)
@@ -81,7 +81,7 @@ func TestOnlyShortReasonsOfWebhooksAreShown(t *testing.T) {
 		}))
 		t.Cleanup(hook.Close)
 		s := w.node()
-		if err := s.Test(t.Context(), "u-kim", w.subscribe(s, Slack, hook.URL).ID); err == nil || !strings.HasSuffix(err.Error(), test.want) {
+		if err := s.Test(t.Context(), byKim, "u-kim", w.subscribe(s, Slack, hook.URL).ID); err == nil || !strings.HasSuffix(err.Error(), test.want) {
 			t.Errorf("got %v, want %s", err, test.want)
 		}
 	}
@@ -91,7 +91,7 @@ func TestErrorsOfWebhooksHideTheirURL(t *testing.T) {
 	w, hook := newWorld(t), newWebhook(t)
 	s := w.node()
 	hook.Close()
-	if err := s.Test(t.Context(), "u-kim", w.subscribe(s, Slack, hook.URL+"/s3cret").ID); err == nil || strings.Contains(err.Error(), "s3cret") {
+	if err := s.Test(t.Context(), byKim, "u-kim", w.subscribe(s, Slack, hook.URL+"/s3cret").ID); err == nil || strings.Contains(err.Error(), "s3cret") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -108,7 +108,7 @@ func TestProgramsMayAnswerAnythingAndGetNoNotice(t *testing.T) {
 	s.opts.BaseURL = func() string { return "http://localhost:8090" }
 	for channel, chat := range map[Channel]bool{Webhook: false, Slack: true} {
 		sub := w.subscribe(s, channel, hook.URL)
-		err := s.Test(t.Context(), "u-kim", sub.ID)
+		err := s.Test(t.Context(), byKim, "u-kim", sub.ID)
 		if (err != nil) != chat || strings.Contains(string(body), "own machine") != chat || (sub.SigningKey == "") != chat {
 			t.Errorf("%s: sent %s, %v; signing key %q", channel, body, err, sub.SigningKey)
 		}
@@ -121,7 +121,7 @@ func TestWebhooksOnPrivateAddressesAreRefused(t *testing.T) {
 	sub := w.subscribe(s, Slack, hook.URL+"/s3cret")
 	s.client.Transport = origin.New(origin.Options{}).Transport()
 
-	err := s.Test(t.Context(), "u-kim", sub.ID)
+	err := s.Test(t.Context(), byKim, "u-kim", sub.ID)
 	if err == nil || !strings.Contains(err.Error(), "--allow-private-origins") || strings.Contains(err.Error(), "s3cret") {
 		t.Errorf("got %v, want an error that names --allow-private-origins, but not the URL", err)
 	}
