@@ -170,8 +170,9 @@ func (r *round) superseded() func(name string) bool {
 		}
 
 		// Totals outlive the rows, but only a store that has had the rows can count them.
-		isCounted := own || r.wasRead(name)
-		return isCounted && r.hasExpired(monthOf(name)) || r.known[name] || own && rewritten[monthDir(name)]
+		_, isListed := r.earlier.Files[name] // sealed files aren't: their totals are in the archive
+		awaitsMerge := isListed && !own && !r.wasRead(name)
+		return !awaitsMerge && r.hasExpired(monthOf(name)) || r.known[name] || own && rewritten[monthDir(name)]
 	}
 }
 

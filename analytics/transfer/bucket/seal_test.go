@@ -204,6 +204,18 @@ func TestOnlyTheSettingShortensTheRetention(t *testing.T) {
 	}
 }
 
+func TestMonthsThatAnEarlierDatabaseSealedExpire(t *testing.T) {
+	h, to, dir := sealedArchive(t)
+	syncAt(t, newArchive(t, to, "n1", h, nodeRetention), 3*oneDay)
+
+	a := keeping(ofNextDatabase(t, to, h, nodeRetention), 300*oneDay)
+	syncAt(t, a, 4*oneDay)
+	syncAt(t, a, 5*oneDay)
+	if files, _ := filepath.Glob(filepath.Join(dir, "owner=*", "month="+daysAgo(400).Format(monthLayout), "*")); len(files) > 0 {
+		t.Errorf("the archive still has %v", files)
+	}
+}
+
 func TestWithoutTheSettingTheNodeDeletesDaysByItself(t *testing.T) {
 	h := oldHistory(t)
 	to, dir := newDirectory(t)
