@@ -25,6 +25,9 @@ type history struct {
 	KeptSince time.Time      `json:"kept_since"`
 	Expired   []store.Period `json:"expired,omitempty"`
 	Retention time.Duration  `json:"retention"` // zero means forever
+
+	// Months are those with rows or totals, and whether any of their events counts. They cover what is beyond the retention.
+	Months map[string]bool `json:"months"`
 }
 
 // historyOf describes a snapshot of the store. before is the store's coverage from before the snapshot.
@@ -42,7 +45,18 @@ func (c *CatchUp) historyOf(ctx context.Context, before Coverage) (json.RawMessa
 		lastRows[i].Sequence = min(p.Sequence, read[p.Incarnation])
 	}
 
+	days, err := c.opts.Store.DayTotals(ctx, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	months := map[string]bool{}
+	for _, d := range days {
+		month := d.Day.Format("2006-01")
+		months[month] = months[month] || d.Events > 0
+	}
+
 	return json.Marshal(history{
+		Months:    months,
 		LastRows:  lastRows,
 		Gaps:      before.Gaps,
 		KeptSince: before.KeptSince,
@@ -76,6 +90,21 @@ func (h history) isMissingFrom(has Coverage, now time.Time) bool {
 	})
 }
 
+// hasMonthsMissingFrom reports whether a later backup lacks a whole month of this one. No retention deletes totals.
+func (h history) hasMonthsMissingFrom(later json.RawMessage) bool {
+	var has history
+	if err := json.Unmarshal(later, &has); err != nil || has.Months == nil {
+		return false // a node of an earlier release has made the copy
+	}
+
+	for month, counts := range h.Months {
+		if _, ok := has.Months[month]; counts && !ok {
+			return true
+		}
+	}
+	return false
+}
+
 const (
 	lacksEarlierBackup = "events that %s has; " +
 		"to bring them back, stop the node and run `tallygate restore --statistics-only` with that file, " +
@@ -93,7 +122,7 @@ func (h copyHead) lostHistory(earlier *status.EarlierBackup) (string, error) {
 		if err := json.Unmarshal(earlier.History, &had); err != nil {
 			return "", fmt.Errorf("read which events %s has: %w", earlier.Name, err)
 		}
-		if had.isMissingFrom(*h.Coverage, time.Now()) {
+		if had.isMissingFrom(*h.Coverage, time.Now()) || had.hasMonthsMissingFrom(h.History) {
 			return fmt.Sprintf(lacksEarlierBackup, earlier.Name), nil
 		}
 	}

@@ -42,3 +42,12 @@ func TestOnlyARetentionMayEndTheEventsOfABackup(t *testing.T) {
 		}
 	}
 }
+
+func TestALaterBackupNeedsEachMonthThatCounted(t *testing.T) {
+	had := history{Months: map[string]bool{"2019-05": true, "2019-06": false}}
+	for later, want := range map[string]bool{`{"months": {"2019-05": false}}`: false, `{"months": {"2019-06": true}}`: true, `{"months": {}}`: true, ``: false} {
+		if got := had.hasMonthsMissingFrom([]byte(later)); got != want {
+			t.Errorf("%s: got %t", later, got)
+		}
+	}
+}
