@@ -233,7 +233,14 @@ func (r *Reader) visit(ctx context.Context, w *watch) {
 		if now.Before(*due) && due.Sub(now) < 2*day { // unless the clock was set back
 			return
 		}
-		err := read()
+
+		var err error
+		if r.client(w.project).Token != "" { // the repository may have become private since the last check
+			err = r.requirePublic(ctx, w.project)
+		}
+		if err == nil {
+			err = read()
+		}
 		if *due = now.Add(day); err != nil {
 			*due = now.Add(time.Hour)
 		}
