@@ -106,11 +106,11 @@ func Write(ctx context.Context, out io.Writer, t *table.Table, o Options) error 
 			fmt.Fprintf(b, "%s%s\n", difference, d)
 		}
 	}
+
 	if o.Format == "nginx" {
-		w.nginx(b)
-	} else {
-		w.caddy(b)
+		return errors.Join(w.nginx(b), b.Flush())
 	}
+	w.caddy(b)
 	return b.Flush()
 }
 
