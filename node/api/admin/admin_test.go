@@ -154,7 +154,7 @@ func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 		},
 		catalog.ScopeSQL: {"POST /v1/sql", "GET /v1/sql", "HEAD /v1/sql"},
 		catalog.ScopeCluster: {
-			"GET /debug/pprof/{name}", "POST /v1/sign-in-links", "POST /v1/tokens", "DELETE /v1/tokens/{id}", "PUT /v1/address",
+			"GET /debug/pprof/{name}", "POST /v1/sign-in-links", "POST /v1/tokens", "DELETE /v1/tokens/{id}", "PUT /v1/address", "PATCH /v1/setup",
 			"POST /v1/users", "PATCH /v1/users/{name}", "POST /v1/users/{name}/reset",
 			"POST /v1/cluster/drain", "POST /v1/cluster/leave", "POST /v1/cluster/remove", "POST /v1/cluster/key/rotate", "POST /v1/cluster/backup",
 			"POST /v1/cluster/backup/saved", "POST /v1/archive/erase-sealed",
