@@ -198,7 +198,7 @@ e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea $(TOOLS)/nfp
 	go test -count=1 -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/e2e)
 	go test -count=1 -timeout 20m -v -run 'TestOperators|TestEachType|TestMailServers' ./scripts/e2e -long
 	go test -count=1 -timeout 20m -v ./scripts/e2e/load -full
-	VERSITYGW=$(TOOLS)/versitygw go test -count=1 -v ./analytics/transfer/bucket
+	VERSITYGW=$(TOOLS)/versitygw go test -count=1 -v ./analytics/archive
 	go test -count=1 -timeout 20m -v ./scripts/e2e/clients -full $(if $(MATRIX),-write $(abspath $(MATRIX)))
 
 .PHONY: chaos

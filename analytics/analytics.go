@@ -17,8 +17,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/thejerf/suture/v4"
 
+	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -31,8 +33,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/store/clock"
 	"github.com/tallygate/tallygate/analytics/store/lookup"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -92,11 +92,11 @@ type Options struct {
 	Fault func(step string)
 }
 
-// Archive configures the continuous backup; see [bucket.ArchiveOptions].
+// Archive configures the continuous backup; see [archive.ArchiveOptions].
 type Archive struct {
-	URL, Credentials string // see [bucket.Open]; without a URL, no copy is made
+	URL, Credentials string // see [archive.Open]; without a URL, no copy is made
 	Passphrase       string
-	Catalog          bucket.Catalog
+	Catalog          archive.Catalog
 	OnRound          func(status.Shortfall)
 }
 
@@ -117,7 +117,7 @@ type Analytics struct {
 	// store is nil if the node has none. Then reports, sql and exports ask another node, or return
 	// errors.
 	store   *store.Store
-	archive *bucket.Archive // nil: no copy in a bucket
+	archive *archive.Archive // nil: no copy in a bucket
 	reports peers.Reports
 	sql     peers.Statements
 	exports peers.Exports
@@ -202,7 +202,7 @@ func Open(o Options) (_ *Analytics, err error) {
 		}
 		return a, nil
 	}
-	database, err := bucket.DatabaseID(storeDir, store.DatabaseFile)
+	database, err := archive.DatabaseID(storeDir, store.DatabaseFile)
 	if err != nil {
 		return nil, err
 	}
@@ -230,16 +230,16 @@ func Open(o Options) (_ *Analytics, err error) {
 	}
 	a.manager = peers.NewManager(managed)
 	if o.Archive.URL != "" {
-		to, err := bucket.Open(o.Archive.URL, o.Archive.Credentials)
+		to, err := archive.Open(o.Archive.URL, o.Archive.Credentials)
 		if err != nil {
 			return nil, err
 		}
-		if bucket.KeepsLonger(a.retention.Planned(), o.Retention.Archive) { // also while the archive can't be reached
+		if archive.KeepsLonger(a.retention.Planned(), o.Retention.Archive) { // also while the archive can't be reached
 			if err := a.store.HoldRows(true); err != nil {
 				return nil, err
 			}
 		}
-		a.archive = bucket.NewArchive(bucket.ArchiveOptions{
+		a.archive = archive.NewArchive(archive.ArchiveOptions{
 			Destination: to,
 			Node:        o.NodeID,
 			Database:    database,
@@ -302,7 +302,7 @@ func (a *Analytics) OpenCopy(ctx context.Context, earlier *status.EarlierBackup)
 	return a.manager.BeginBackup(ctx, a.catchUp, a.caller).OpenCopy(ctx, earlier)
 }
 
-// awaitArchived implements [bucket.ArchiveOptions.Await].
+// awaitArchived implements [archive.ArchiveOptions.Await].
 func (a *Analytics) awaitArchived(ctx context.Context) status.Shortfall {
 	if a.catchUp == nil {
 		return status.Shortfall{}
@@ -310,7 +310,7 @@ func (a *Analytics) awaitArchived(ctx context.Context) status.Shortfall {
 	return a.manager.BeginBackup(ctx, a.catchUp, a.caller).AwaitArchived(ctx)
 }
 
-// unproven implements [bucket.ArchiveOptions.Gaps].
+// unproven implements [archive.ArchiveOptions.Gaps].
 func (a *Analytics) unproven() []ingest.Gap {
 	if a.catchUp == nil {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/status"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
 )
 
 // restartBehind starts a node again, whose readers store nothing until release is called.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/archive"
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/peers"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
 )
 
 // Incomplete returns which of the events recorded until now this node's store lacks. Without a store, that is nothing.
@@ -51,8 +51,8 @@ func (a *Analytics) ExplainReportsLack(ctx context.Context) peers.Lack {
 
 // AwaitRecorded waits until exports include every event that was acknowledged by now, and returns exports
 // that fail rather than lack one of them. It returns an error if the store gets no closer to that. If
-// only nodes that can't be reached may have more, it returns the exports and a [bucket.ErrAway].
-func (a *Analytics) AwaitRecorded(ctx context.Context) (bucket.Exports, error) {
+// only nodes that can't be reached may have more, it returns the exports and a [archive.ErrAway].
+func (a *Analytics) AwaitRecorded(ctx context.Context) (archive.Exports, error) {
 	remote, shared := a.exports.(peers.RemoteExports)
 	if !shared && a.store == nil {
 		return nil, exports.ErrDisabled
@@ -71,12 +71,12 @@ func (a *Analytics) AwaitRecorded(ctx context.Context) (bucket.Exports, error) {
 		return nil, fmt.Errorf("events are missing: %s", lack)
 	}
 
-	from := bucket.Exports(a.exports)
+	from := archive.Exports(a.exports)
 	if shared {
 		from = remote.With(recorded)
 	}
 	if len(recorded.Away) > 0 {
-		return from, fmt.Errorf("%w: %s", bucket.ErrAway, strings.Join(recorded.Away, ", "))
+		return from, fmt.Errorf("%w: %s", archive.ErrAway, strings.Join(recorded.Away, ", "))
 	}
 	return from, nil
 }

@@ -8,10 +8,10 @@ import (
 	mathrand "math/rand/v2"
 	"testing"
 
+	"github.com/tallygate/tallygate/analytics/archive"
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -55,7 +55,7 @@ func TestExportsWaitForAllAcknowledgedEvents(t *testing.T) {
 
 	until(t, "the first node knows that no other one has more events", func() bool { return !a.ReportsLack().Any() })
 	gateway.stop()
-	if _, err := a.AwaitRecorded(t.Context()); !errors.Is(err, bucket.ErrAway) {
+	if _, err := a.AwaitRecorded(t.Context()); !errors.Is(err, archive.ErrAway) {
 		t.Errorf("while a node is off: %v", err)
 	}
 	c.updatePeer("g", func(p *peers.Peer) { p.Removed = true })

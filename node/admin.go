@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/admin"
-	"github.com/tallygate/tallygate/node/api/transfer"
+	"github.com/tallygate/tallygate/node/api/importexport"
 	"github.com/tallygate/tallygate/node/server"
 	"github.com/tallygate/tallygate/node/status/operations"
 	"github.com/tallygate/tallygate/node/version"
@@ -21,8 +21,8 @@ import (
 	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/imagemoves"
 	"github.com/tallygate/tallygate/ui/manage"
-	"github.com/tallygate/tallygate/ui/moves"
 	"github.com/tallygate/tallygate/ui/operate"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -35,11 +35,11 @@ type adminHandlers struct {
 }
 
 // newAdminHandlers returns the API with the admin pages.
-func (n *adminLayer) newAdminHandlers(transfers *transfer.Handler) adminHandlers {
+func (n *adminLayer) newAdminHandlers(importExport *importexport.Handler) adminHandlers {
 	// The API serves the pages, and the pages call the API in the name of their user.
 	var adminAPI *admin.API
 	pages := n.newPages(func(session string) http.Handler { return adminAPI.Session(session) })
-	adminAPI = n.newAPI(pages, transfers)
+	adminAPI = n.newAPI(pages, importExport)
 
 	limited := admin.Limit(n.settings.RequestsPerSource, n.settings.Proxies, adminAPI.Remote())
 	below := func(prefix string) http.Handler {
@@ -57,13 +57,13 @@ func (n *adminLayer) newAdminHandlers(transfers *transfer.Handler) adminHandlers
 }
 
 // newAPI returns the API, with the routes for operators.
-func (n *adminLayer) newAPI(pages http.Handler, transfers *transfer.Handler) *admin.API {
+func (n *adminLayer) newAPI(pages http.Handler, importExport *importexport.Handler) *admin.API {
 	return admin.New(admin.Options{
-		Options:  n.apiOptions(transfers),
-		Pages:    pages,
-		Transfer: transfers,
-		SQL:      n.analytics.SQL(),
-		Routes:   n.routeChecker(),
+		Options:      n.apiOptions(importExport),
+		Pages:        pages,
+		ImportExport: importExport,
+		SQL:          n.analytics.SQL(),
+		Routes:       n.routeChecker(),
 
 		CommonFormat: n.cluster.CommonFormat,
 
@@ -92,7 +92,7 @@ func (n *adminLayer) newAPI(pages http.Handler, transfers *transfer.Handler) *ad
 }
 
 // apiOptions returns the parts of the node that the API for maintainers answers from.
-func (n *adminLayer) apiOptions(transfers *transfer.Handler) api.Options {
+func (n *adminLayer) apiOptions(importExport *importexport.Handler) api.Options {
 	return api.Options{
 		Catalog:              n.cluster,
 		CatchUp:              n.cluster.CatchUp,
@@ -110,14 +110,14 @@ func (n *adminLayer) apiOptions(transfers *transfer.Handler) api.Options {
 
 		Reports:       n.analytics.Reports(),
 		Lookups:       n.analytics.Reports(),
-		RecordedAs:    transfers.RecordedAs,
+		RecordedAs:    importExport.RecordedAs,
 		Counters:      publiccounts.New(n.releases.publicCounts).Of,
 		Problem:       n.cluster.StuckDuties,
 		Problems:      n.problems.List,
 		SealedMonths:  n.problems.SealedMonths,
 		Notifications: n.notify,
 
-		Document:   transfer.Document,
+		Document:   importexport.Document,
 		BaseDomain: n.settings.BaseDomain,
 		AdminURL:   n.settings.SignIn.AdminURL,
 		Site:       n.publicURL,
@@ -171,7 +171,7 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 			PixelBase: n.pixelBase,
 			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },
 		},
-		Moves:        moves.Options{Registries: n.images, Reports: n.analytics.Reports()},
+		ImageMoves:   imagemoves.Options{Registries: n.images, Reports: n.analytics.Reports()},
 		Releases:     n.withdrawals,
 		Repositories: n.releases.repositories,
 		Operate:      operate.Options{Cluster: n.operations, Problems: n.problems, SQL: n.analytics.SQL(), Steps: n.operations},

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/status"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
@@ -107,13 +107,13 @@ func (n *process) archiveOptions() analytics.Archive {
 	}
 }
 
-// archivedCatalog gives the archive the catalog. It implements [bucket.Catalog].
+// archivedCatalog gives the archive the catalog. It implements [archive.Catalog].
 type archivedCatalog struct{ n *process }
 
 // joinPatience is how long the archive waits for the catalog. It starts before the node has joined its cluster.
 const joinPatience = time.Minute
 
-func (a archivedCatalog) State(ctx context.Context) (bucket.CatalogState, error) {
+func (a archivedCatalog) State(ctx context.Context) (archive.CatalogState, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinPatience)
 	defer cancel()
 
@@ -122,11 +122,11 @@ func (a archivedCatalog) State(ctx context.Context) (bucket.CatalogState, error)
 		return c != nil && c.Known() && c.View().Cluster() != nil
 	}
 	if loop.Until(ctx, 50*time.Millisecond, hasCatalog) != nil {
-		return bucket.CatalogState{}, errNotJoined
+		return archive.CatalogState{}, errNotJoined
 	}
 
 	view := a.n.joined.get().View()
-	return bucket.CatalogState{Cluster: view.Cluster().ClusterID, Version: view.Version(), Digest: fmt.Sprintf("%x", view.Digest())}, nil
+	return archive.CatalogState{Cluster: view.Cluster().ClusterID, Version: view.Version(), Digest: fmt.Sprintf("%x", view.Digest())}, nil
 }
 
 func (a archivedCatalog) Backup(ctx context.Context, w io.Writer, passphrase string) error {

@@ -7,24 +7,24 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/analytics/archive"
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // newExport returns the scheduled export, or nil without --export-to.
-func (n *storageLayer) newExport(events *analytics.Analytics) (*bucket.Export, error) {
+func (n *storageLayer) newExport(events *analytics.Analytics) (*archive.Export, error) {
 	s := n.settings.Export
 	if s.To == "" {
 		return nil, nil
 	}
 
-	destination, err := bucket.Open(s.To, s.Credentials)
+	destination, err := archive.Open(s.To, s.Credentials)
 	if err != nil {
 		return nil, err
 	}
 
-	return bucket.NewExport(bucket.ExportOptions{
+	return archive.NewExport(archive.ExportOptions{
 		Destination: destination,
 		Format:      exports.Format(s.Format),
 		Days:        s.Days,

@@ -4,9 +4,9 @@ import (
 	"context"
 	"path/filepath"
 
+	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/peers"
-	"github.com/tallygate/tallygate/analytics/transfer/imports"
-	"github.com/tallygate/tallygate/node/api/transfer"
+	"github.com/tallygate/tallygate/node/api/importexport"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 )
@@ -32,8 +32,8 @@ func (n *storageLayer) countImported(ctx context.Context, importID string) (map[
 	return store.CountImported(ctx, importID)
 }
 
-// newTransfer returns the handler for the API's imports and exports, and lets the nodes see each other's imports.
-func (n *adminLayer) newTransfer(own *imports.Manager) *transfer.Handler {
+// newImportExport returns the handler for the API's imports and exports, and lets the nodes see each other's imports.
+func (n *adminLayer) newImportExport(own *imports.Manager) *importexport.Handler {
 	mux, _ := n.cluster.RPC()
 	for path, handler := range peers.ImportHandlers(own) {
 		mux.Handle(path, handler)
@@ -48,7 +48,7 @@ func (n *adminLayer) newTransfer(own *imports.Manager) *transfer.Handler {
 	}
 	own.Join(all)
 
-	return transfer.New(transfer.Options{
+	return importexport.New(importexport.Options{
 		View:     n.cluster.View,
 		Imports:  own,
 		States:   all,

@@ -12,9 +12,9 @@ import (
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/archive"
+	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/status"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
-	"github.com/tallygate/tallygate/analytics/transfer/imports"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/lib/memory"
@@ -92,7 +92,7 @@ type storageLayer struct {
 	tracer     *traces.Tracer // nil without traces
 	memory     *memory.Watch
 	analytics  *analytics.Analytics
-	export     *bucket.Export                    // nil without --export-to
+	export     *archive.Export                   // nil without --export-to
 	exportErr  atomic.Pointer[error]             // of the last scheduled export, while this node leads
 	halfBackup atomic.Pointer[status.HalfBackup] // the last one since the start
 }
@@ -330,7 +330,7 @@ func buildAdmin(gateway *gatewayLayer) (_ *adminLayer, err error) {
 		return nil, err
 	}
 	n.startImportRecords()
-	n.handlers = n.newAdminHandlers(n.newTransfer(n.imports))
+	n.handlers = n.newAdminHandlers(n.newImportExport(n.imports))
 	return n, nil
 }
 

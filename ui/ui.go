@@ -5,7 +5,7 @@
 // panel is a template that can also be requested alone. The URL of a page contains its whole
 // state: period, filters and measure.
 //
-// This package only connects the pages, which are in packages figures, manage, manual, moves, operate and
+// This package only connects the pages, which are in packages figures, manage, manual, imagemoves, operate and
 // releases. What they share is in package page, which refers to none of them. Pages read the catalog,
 // and change it with the same rules as the API. They decide only who sees which owner: operators see
 // all, others their own. Other packages count the events and interpret the routes.
@@ -27,9 +27,9 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/front"
+	"github.com/tallygate/tallygate/ui/imagemoves"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/manual"
-	"github.com/tallygate/tallygate/ui/moves"
 	"github.com/tallygate/tallygate/ui/operate"
 	"github.com/tallygate/tallygate/ui/page"
 	"github.com/tallygate/tallygate/ui/releases"
@@ -38,10 +38,10 @@ import (
 // Options are what the pages use.
 type Options struct {
 	page.Options
-	Figures figures.Options
-	Manage  manage.Options
-	Moves   moves.Options
-	Operate operate.Options
+	Figures    figures.Options
+	Manage     manage.Options
+	ImageMoves imagemoves.Options
+	Operate    operate.Options
 
 	Releases     *withdraw.Finder
 	Repositories repository.Kinds
@@ -80,7 +80,7 @@ func New(opts Options) http.Handler {
 	about.ForReleases = figures.Register(mux, s, opts.Figures)
 	manage.Register(mux, s, opts.Manage)
 	manual.Register(mux, s)
-	moves.Register(mux, s, opts.Manage.Editor, opts.Moves)
+	imagemoves.Register(mux, s, opts.Manage.Editor, opts.ImageMoves)
 	operate.Register(mux, s, opts.Operate)
 	mux.Handle("GET /panel/problems", s.SignedIn(s.AttentionPanel))
 	mux.HandleFunc("GET /assets/{name}", s.ServeAsset)
@@ -108,7 +108,7 @@ var templates = sync.OnceValue(ParseTemplates)
 
 // ParseTemplates returns a new set of the templates of all pages.
 func ParseTemplates() *template.Template {
-	return page.ParseTemplates(figures.Templates, front.Templates, manage.Templates, manual.Templates, moves.Templates, operate.Templates, releases.Templates)
+	return page.ParseTemplates(figures.Templates, front.Templates, manage.Templates, manual.Templates, imagemoves.Templates, operate.Templates, releases.Templates)
 }
 
 // RegisterStatus registers the public status page and its assets on the base domain's mux.

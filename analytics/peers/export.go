@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
+	"github.com/tallygate/tallygate/analytics/exports"
 )
 
 // Exports writes exports. *exports.Exporter implements it for this node's store.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
 )
 
 // exportFunc adapts a function to [Exports].

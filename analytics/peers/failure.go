@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/tallygate/tallygate/analytics/exports"
+	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
-	"github.com/tallygate/tallygate/analytics/transfer/imports"
 )
 
 // Failure is an error of a handler. On the calling node it wraps the error that the same call

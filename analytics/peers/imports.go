@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/analytics/imports"
 )
 
 // Imports returns the imports of all reachable nodes. An import runs on the node that received

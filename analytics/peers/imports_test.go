@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/routing/event"
 )
 

@@ -15,7 +15,7 @@ var exempt = map[string]bool{
 	"billing-error": true, "max-organization-members-reached": true, "not-a-pro-member": true,
 }
 
-// transferOperations matches the operations that node/api/transfer implements and tests.
+// transferOperations matches the operations that node/api/importexport implements and tests.
 var transferOperations = regexp.MustCompile(`/(events|aggregates|import|company-rollup|imports/.*)$|^[A-Z]+ /v2/imports/`)
 
 // request is a request with the expected response.

@@ -15,7 +15,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/internal/tail"
 	"github.com/tallygate/tallygate/routing/accesslog"

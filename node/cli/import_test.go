@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/analytics/imports"
 )
 
 func key(text string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(text))) }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/transfer/engines"
+	"github.com/tallygate/tallygate/analytics/archive/engines"
 )
 
 type viewsCommand struct {

@@ -3,6 +3,9 @@
 // small steps after each change. An update shares everything that it doesn't change with the
 // previous table.
 //
+// The files compile*.go build a table, and match*.go serve requests. explain*.go and warnings*.go serve none: they tell
+// people what their rules do.
+//
 // # Which rule serves a request
 //
 // The host is matched first; it belongs to one owner. Images and Python projects have paths of their

@@ -1,5 +1,8 @@
 // Package figures has the pages with statistics: overview, events, companies, packages and shared
 // links. It also has the pages that correct them: exclusions, erasures and labels of networks.
+//
+// A file's prefix names its group: state is what the URL selects, a page consists of panels and a chart, and corrections
+// are the forms that change statistics.
 package figures
 
 import (
@@ -13,9 +16,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/ui/manage"

@@ -18,7 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog/history"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/routing/tools/move"
+	"github.com/tallygate/tallygate/routing/tools/imagemove"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -218,7 +218,7 @@ func (s *handler) describeChange(view *catalog.View, e *catalog.AuditEntry) audi
 	for _, name := range e.Secrets {
 		row.Fields = append(row.Fields, auditField{Name: auditLabel(name), Before: "(secret)", After: "(new secret)"})
 	}
-	if direction := move.Direction(e); direction != "" {
+	if direction := imagemove.Direction(e); direction != "" {
 		row.Gist = "moved " + direction
 	} else if e.Action() == "update" && len(row.Fields) <= 3 {
 		for _, f := range row.Fields {

@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/history"
-	"github.com/tallygate/tallygate/routing/tools/move"
+	"github.com/tallygate/tallygate/routing/tools/imagemove"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -128,7 +128,7 @@ func (s *handler) listChanges(view *catalog.View, requests iter.Seq[history.Requ
 
 // summarize says what several changes did together: "Created 12 packages and changed domain get.acme.org".
 func summarize(entries []*catalog.AuditEntry) string {
-	if direction := move.Direction(entries[0]); direction != "" {
+	if direction := imagemove.Direction(entries[0]); direction != "" {
 		return "Moved " + display.Plural(int64(len(entries)), "image", "images") + " " + direction
 	}
 	var alike [][]*catalog.AuditEntry

@@ -20,8 +20,8 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/transfer/exports"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/figures"

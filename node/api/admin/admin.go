@@ -46,8 +46,8 @@ type Options struct {
 	// Session returns the session's secret in a request, or "".
 	Session func(*http.Request) string
 
-	// Transfer serves imports and exports, and forwards all other requests. It may be nil.
-	Transfer Transfer
+	// ImportExport serves imports and exports, and forwards all other requests. It may be nil.
+	ImportExport ImportExport
 
 	Cluster Cluster
 	Backups Backups
@@ -89,8 +89,8 @@ type SQL interface {
 	Write(ctx context.Context, w io.Writer, scope sql.Scope, query string, format sql.Format) (sql.Result, error)
 }
 
-// Transfer is the handler of package transfer.
-type Transfer interface {
+// ImportExport is the handler of package importexport.
+type ImportExport interface {
 	Wrap(next http.Handler, identify func(*http.Request) access.Identity) http.Handler
 }
 
@@ -150,8 +150,8 @@ func New(opts Options) *API {
 	})
 	a.mux.Handle("/", opts.Pages)
 	a.root = a.mux
-	if opts.Transfer != nil {
-		a.root = opts.Transfer.Wrap(a.mux, a.identify)
+	if opts.ImportExport != nil {
+		a.root = opts.ImportExport.Wrap(a.mux, a.identify)
 	}
 	return a
 }

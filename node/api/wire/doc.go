@@ -1,5 +1,5 @@
 // Package wire has the bodies, headers and limits that the command line shares with the handlers in packages admin and
-// transfer. Those handlers import DuckDB. This package doesn't, so a client can use it without linking a database.
+// importexport. Those handlers import DuckDB. This package doesn't, so a client can use it without linking a database.
 //
 // The types of the public API, and the errors of all operations, are in package api. Those that describe analytics
 // are in package status. Neither imports DuckDB.

@@ -3,7 +3,7 @@ package wire
 import (
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/transfer/imports"
+	"github.com/tallygate/tallygate/analytics/imports"
 )
 
 // KeyHeader identifies a body, so that a repeated one is recognized on any node

@@ -16,12 +16,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
@@ -292,7 +292,7 @@ func (r *run) installStatistics() (err error) {
 	}
 
 	// The archive may have events that are newer than the backup. Files of the same names would replace them.
-	if succession.Database, err = bucket.NewDatabaseID(r.storeDir); err != nil {
+	if succession.Database, err = archive.NewDatabaseID(r.storeDir); err != nil {
 		return err
 	}
 	if err := store.Install(r.staged, r.storeDir); err != nil {
@@ -379,7 +379,7 @@ func (r *run) setStoreAside() error {
 }
 
 // succession returns the nodes whose archive the restored one may take over, and the files that it has read there.
-func (r *run) succession() (s bucket.Succession) {
+func (r *run) succession() (s archive.Succession) {
 	if r.backup.archive != nil {
 		s = r.backup.archive.Succession()
 	}
@@ -390,7 +390,7 @@ func (r *run) succession() (s bucket.Succession) {
 	}
 
 	// The catalog and the statistics may be restored one after the other. A damaged file is replaced.
-	earlier, _ := bucket.ReadSuccession(r.storeDir)
+	earlier, _ := archive.ReadSuccession(r.storeDir)
 	s.Nodes = slices.Compact(slices.Sorted(slices.Values(append(s.Nodes, earlier.Nodes...))))
 	if r.staged == "" {
 		earlier.Nodes = s.Nodes

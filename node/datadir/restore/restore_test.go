@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -152,7 +152,7 @@ func TestRefusedBackupsChangeNothing(t *testing.T) {
 func TestEventsOfTheDirectoryAreKept(t *testing.T) {
 	dir := t.TempDir()
 	storeDir := filepath.Join(dir, "analytics")
-	id, err := bucket.DatabaseID(storeDir, store.DatabaseFile)
+	id, err := archive.DatabaseID(storeDir, store.DatabaseFile)
 	must(t, err)
 	s := storeWith(t, storeDir, 2, 3)
 	_, err = s.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0))
@@ -163,7 +163,7 @@ func TestEventsOfTheDirectoryAreKept(t *testing.T) {
 	if summary, err := storeWith(t, storeDir).Summary(t.Context()); err != nil || summary.Downloads != 3 || r.Statistics.Summary != summary {
 		t.Errorf("got %+v, %v, and the result says %+v", summary, err, r.Statistics)
 	}
-	if next, err := bucket.DatabaseID(storeDir, store.DatabaseFile); err != nil || next == id {
+	if next, err := archive.DatabaseID(storeDir, store.DatabaseFile); err != nil || next == id {
 		t.Errorf("the database would replace the files of the earlier one in an archive: %v", err)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/status"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/node/datadir"
@@ -33,7 +33,7 @@ type Source struct {
 	Credentials string // path of the file for a bucket; may be empty
 
 	StatisticsOnly bool // ignore the catalog
-	SkipDamaged    bool // see [bucket.Backup]
+	SkipDamaged    bool // see [archive.Backup]
 
 	// Progress gets how much of a step is done, in bytes or in files. total is -1 if it is unknown. It may be nil.
 	Progress func(step string, done, total int64, inBytes bool)
@@ -49,7 +49,7 @@ type Contents struct {
 
 	// Of an archive:
 	Skipped       []error              // damaged files
-	OtherCatalogs map[string]time.Time // see [bucket.Backup.OtherCatalogs]
+	OtherCatalogs map[string]time.Time // see [archive.Backup.OtherCatalogs]
 }
 
 // Statistics describes the statistics in a backup.
@@ -69,7 +69,7 @@ type opened struct {
 	catalog []byte // as [backup.Read] takes it
 
 	// One of them has the statistics, if there are any.
-	archive  *bucket.Backup
+	archive  *archive.Backup
 	database io.Reader
 	copied   status.CopyInfo // describes database
 
@@ -195,7 +195,7 @@ func (b *opened) openArchive(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if b.archive, err = bucket.OpenBackup(ctx, address, b.Credentials); err != nil {
+	if b.archive, err = archive.OpenBackup(ctx, address, b.Credentials); err != nil {
 		return err
 	}
 	b.archive.SkipDamaged = b.SkipDamaged

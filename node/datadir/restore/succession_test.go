@@ -4,13 +4,13 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/analytics/transfer/bucket"
 )
 
 func TestARestoreOfTheCatalogKeepsTheSuccessionOfTheStatistics(t *testing.T) {
 	r := &run{backup: &opened{}, storeDir: t.TempDir()}
-	want := bucket.Succession{Database: "0000000c", Files: map[string]string{"day": "sum"}, LeftOut: map[string][]store.Position{"day": {{Node: "n2", Sequence: 9}}}}
+	want := archive.Succession{Database: "0000000c", Files: map[string]string{"day": "sum"}, LeftOut: map[string][]store.Position{"day": {{Node: "n2", Sequence: 9}}}}
 	if err := want.Save(r.storeDir); err != nil {
 		t.Fatal(err)
 	}
@@ -18,7 +18,7 @@ func TestARestoreOfTheCatalogKeepsTheSuccessionOfTheStatistics(t *testing.T) {
 	if err := r.installStatistics(); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := bucket.ReadSuccession(r.storeDir); err != nil || !reflect.DeepEqual(got, want) {
+	if got, err := archive.ReadSuccession(r.storeDir); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }

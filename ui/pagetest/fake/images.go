@@ -9,7 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/container"
-	"github.com/tallygate/tallygate/routing/tools/move"
+	"github.com/tallygate/tallygate/routing/tools/imagemove"
 )
 
 // Images has what registries have, and what was pulled.
@@ -22,22 +22,22 @@ type Images struct {
 	Asked report.Query // the last one
 }
 
-// AskDigest implements move.Registries.
+// AskDigest implements imagemove.Registries.
 func (f *Images) AskDigest(_ context.Context, image *catalog.Image, _, reference string) (container.Head, error) {
-	if digest := f.Digests[move.Location(image)][reference]; digest != "" {
+	if digest := f.Digests[imagemove.Location(image)][reference]; digest != "" {
 		return container.Head{Digest: digest, Single: true}, nil
 	}
 	return container.Head{}, container.ErrMissing
 }
 
-// AskPlatforms implements move.Registries. No image has an index.
+// AskPlatforms implements imagemove.Registries. No image has an index.
 func (f *Images) AskPlatforms(context.Context, *catalog.Image, string, string) ([]string, error) {
 	return nil, nil
 }
 
-// AskTags implements move.Registries.
+// AskTags implements imagemove.Registries.
 func (f *Images) AskTags(_ context.Context, image *catalog.Image, _ string) ([]string, error) {
-	return slices.Sorted(maps.Keys(f.Digests[move.Location(image)])), nil
+	return slices.Sorted(maps.Keys(f.Digests[imagemove.Location(image)])), nil
 }
 
 // Pulled implements moves.Reports.

@@ -34,8 +34,8 @@ import (
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/badge"
 	"github.com/tallygate/tallygate/ui/figures"
+	"github.com/tallygate/tallygate/ui/imagemoves"
 	"github.com/tallygate/tallygate/ui/manage"
-	"github.com/tallygate/tallygate/ui/moves"
 	"github.com/tallygate/tallygate/ui/operate"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -201,8 +201,8 @@ func Sample() *World {
 			Releases: func(context.Context, releases.Project) ([]releases.Release, error) { return nil, webapi.ErrMissing },
 			Address:  func(*http.Request) netip.Addr { return netip.IPv6Loopback() },
 		},
-		Moves:   moves.Options{Registries: w.Images, Reports: w.Images},
-		Operate: operate.Options{Cluster: w.Cluster, SQL: Statements{}, Steps: w.Cluster, DataDir: "/var/lib/tallygate"},
+		ImageMoves: imagemoves.Options{Registries: w.Images, Reports: w.Images},
+		Operate:    operate.Options{Cluster: w.Cluster, SQL: Statements{}, Steps: w.Cluster, DataDir: "/var/lib/tallygate"},
 
 		Releases:     w.finder(),
 		Repositories: repository.New(w.Secrets()),

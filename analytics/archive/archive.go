@@ -1,0 +1,243 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/retention"
+	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
+)
+
+const (
+	archiveInterval = recentInterval
+	archiveRetry    = 5 * time.Minute
+	// firstRetry is the pause after a first failure. Most pass by themselves: events have moved to files during the round, or the
+	// database was replaced.
+	firstRetry = 10 * time.Second
+)
+
+// Store has the events. *store.Store is one.
+type Store interface {
+	MonthFilesDir() string
+	MonthFiles() []store.MonthFile
+	VerifyFile(ctx context.Context, path, listed string) error
+	HealFile(ctx context.Context, path string, fetch func(io.Writer) error) error
+	// RecentDays returns the days of owners whose events are in no month file, and WriteDay writes
+	// the events of one to a file in ExportDir.
+	RecentDays(ctx context.Context) ([]store.Day, error)
+	WriteDay(ctx context.Context, day store.Day, file string) (rows int64, err error)
+	ExportDir() string
+
+	Positions(ctx context.Context) ([]store.Position, error)
+	TotalsStamp(ctx context.Context) (string, error)
+	WriteTotals(ctx context.Context) (path string, err error)
+	Summary(ctx context.Context) (status.Summary, error)
+	CurrentNames(ctx context.Context) (map[report.Subject]report.Subject, error)
+
+	// With these, the store deletes only rows that are sealed.
+	HoldRows(hold bool) error
+	HoldFor(archive string) error
+	HeldFor() (archive string, err error)
+	ExpiredPeriods() (list []store.Period, ok bool)
+	DayTotals(ctx context.Context, before time.Time) ([]store.DayTotal, error)
+	MonthHasExpired(month time.Time) bool
+	FinalMonths(ctx context.Context, now time.Time) ([]store.FinalMonth, error)
+	ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) error
+}
+
+// ArchiveOptions configure an [Archive].
+type ArchiveOptions struct {
+	Destination Destination
+	Node        string // whose files they are
+	Database    string // [DatabaseID] of the store
+	Dir         string // of the store, where a [Succession] may be
+	Store       Store
+	Retention   *retention.Keeper
+
+	Now func() time.Time // default: time.Now
+	// Clock returns the time by which data may be deleted, or an error while it is in doubt; see
+	// [clock.Guard]. Default: the clock's.
+	Clock func(now time.Time) (time.Time, error)
+
+	// Passphrase encrypts the catalog and the salts. If it is empty, they aren't copied.
+	Passphrase string
+	Catalog    Catalog                  // required with a passphrase
+	Salts      func() map[string][]byte // those in use, by month; nil: none
+
+	// Await waits until the store has the events that were acknowledged by now, and returns what it still lacks. It may be nil.
+	Await func(ctx context.Context) status.Shortfall
+	// Gaps returns the parts of streams that the store has skipped, or can't prove to have. It may be nil.
+	Gaps func() []ingest.Gap
+	// Wake begins a round early. It may be nil.
+	Wake <-chan struct{}
+	// OnRound is called after a complete round, with what the archive never got or has lost. It may be nil.
+	OnRound func(status.Shortfall)
+
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer // nil: no metrics
+}
+
+// Archive is the continuous backup of a node. It copies all events of the store, with all columns: the
+// Parquet files of old months, with the same names as on disk, and the days that are still in the database.
+// It adds what [OpenBackup] needs to bring the node back, and the log of a table for other engines (table.go).
+//
+// If the database was lost or restored, the archive may have the only copy of some events. So the files of
+// the next database have names of their own, and replace none of the earlier ones.
+type Archive struct {
+	opts    ArchiveOptions
+	log     *slog.Logger
+	metrics struct{ files, bytes, failures prometheus.Counter }
+	started time.Time
+
+	turn     sync.Mutex // one round at a time; guards opts.Database and the next four fields
+	verified time.Time  // when a complete round has last verified a part of the files
+	tables   tables
+	known    map[string]bool   // files that this node's database has had since the start
+	secrets  map[string]string // digests of the catalog and the salts that were written since the start, by name
+
+	mu     sync.Mutex
+	status status.Archive   // Sealed is set by Status
+	sealed map[string]*seal // as last read or saved
+}
+
+// NewArchive returns an archive. It doesn't connect.
+func NewArchive(o ArchiveOptions) *Archive {
+	if o.Clock == nil {
+		o.Clock = func(now time.Time) (time.Time, error) { return now, nil }
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	o.Database = cmp.Or(o.Database, firstDatabase)
+	a := &Archive{opts: o, log: o.Logger.With("component", "ship"), known: map[string]bool{}, secrets: map[string]string{}}
+	a.started = time.Now()
+	a.tables = newTables(o.Destination, o.Store.ExportDir())
+
+	set := metric.NewSet("ship")
+	set.GaugeFunc("pending_files", "Month files not copied to the bucket yet.", func() float64 { return float64(a.Status().Pending) })
+	a.metrics.files = set.Counter("files_total", "Month files copied to the bucket.")
+	a.metrics.bytes = set.Counter("bytes_total", "Bytes of month files copied to the bucket.")
+	a.metrics.failures = set.Counter("failures_total", "Failed attempts to copy month files to the bucket.")
+	set.MustRegister(o.Registerer)
+	return a
+}
+
+// Serve copies until ctx ends.
+func (a *Archive) Serve(ctx context.Context) error {
+	failedBefore := false
+	for {
+		err := a.Sync(ctx)
+		failed := isFailure(err)
+		if failed && ctx.Err() == nil {
+			a.log.Warn("cannot copy events to the archive; retrying", "err", err)
+		}
+
+		pause := archiveInterval
+		switch {
+		case failed && failedBefore:
+			pause = archiveRetry
+		case err != nil:
+			pause = firstRetry
+		}
+		failedBefore = failed
+
+		select {
+		case <-time.After(pause):
+		case <-a.opts.Wake:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// isFailure reports whether a round has failed, and wasn't only too early.
+func isFailure(err error) bool {
+	return err != nil && !errors.Is(err, store.ErrMoved) && !errors.Is(err, errCatchingUp)
+}
+
+// Status returns the present state. Imports depend on its sealed months, so a month is listed as soon as the
+// store has deleted it, even if the round then fails.
+func (a *Archive) Status() status.Archive {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	current := a.status
+	current.Sealed = slices.DeleteFunc(slices.Sorted(maps.Keys(a.sealed)), func(month string) bool { return a.isUnfulfilled(month, a.sealed[month]) })
+	return current
+}
+
+// SealedBefore returns the number of events that only the archive has, of the months before a time.
+func (a *Archive) SealedBefore(t time.Time) (events int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	for month, s := range a.sealed {
+		for _, f := range s.Files {
+			if month < t.Format(monthLayout) && a.wasDeleted(month) {
+				events += f.Rows
+			}
+		}
+	}
+	return events
+}
+
+// reportSeals gives the seals of months to [Archive.Status].
+func (a *Archive) reportSeals(months map[string]*seal) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.sealed = maps.Clone(months)
+}
+
+// Sync brings the archive up to date.
+func (a *Archive) Sync(ctx context.Context) error {
+	a.turn.Lock()
+	defer a.turn.Unlock()
+
+	_, err := a.runRound(ctx)
+	return err
+}
+
+// runRound runs a round, and updates the status. The caller holds turn.
+func (a *Archive) runRound(ctx context.Context) (*round, error) {
+	r := &round{Archive: a, began: time.Now(), dayRows: map[string]int64{}, pending: len(a.opts.Store.MonthFiles())}
+	err := r.run(ctx)
+
+	next := a.Status()
+	next.Files, next.Pending = r.copied, r.pending
+	switch {
+	case err == nil:
+		next.Updated, next.Error = time.Now(), r.loss()
+		next.TableError, next.Unmerged = r.tableProblem(), r.unmergedMonths()
+		next.NewerCatalog = r.newerCatalog()
+		if next.Retention = nil; r.keepsLonger() {
+			next.Retention = new(r.retention())
+		}
+	case isFailure(err) && ctx.Err() == nil:
+		next.Error = err.Error()
+		a.metrics.failures.Inc()
+	}
+	if r.tableErr != nil && ctx.Err() == nil {
+		a.log.Warn("cannot update the table in the archive; retrying", "err", r.tableErr)
+	}
+	if err == nil && a.opts.OnRound != nil {
+		a.opts.OnRound(r.shortfallOfRestore())
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.status = next
+	return r, err
+}

@@ -1,0 +1,249 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+)
+
+var (
+	// ErrFormat is returned for an archive of a newer version.
+	ErrFormat = errors.New("the archive was written by a newer version")
+	// ErrDamaged is returned for an archive that lacks a file, or has a damaged one.
+	ErrDamaged = errors.New("the archive is damaged or incomplete")
+)
+
+// Backup reads what an [Archive] has written. It changes nothing there, and the node may still be writing.
+type Backup struct {
+	// SkipDamaged leaves out files of events and totals that are missing or damaged, and adds them to Skipped.
+	// Otherwise they are an [ErrDamaged].
+	SkipDamaged bool
+	Skipped     []error
+
+	// Progress gets the number of files that a step has done. It may be nil.
+	Progress func(step string, done, total int)
+
+	// StreamsExist is true if the store will read the spools of the archive's node again; see [store.Copies.Until].
+	StreamsExist bool
+
+	from     Destination
+	claim    claim
+	list     *fileList
+	fetched  map[string]listedFile
+	taken    map[string]string           // see [Succession.Files]
+	leftOut  map[string][]store.Position // see [Succession.LeftOut]
+	catalogs map[string]Object
+}
+
+// OpenBackup reads the list of the archive at an address; see [Open].
+func OpenBackup(ctx context.Context, address, credentialsFile string) (*Backup, error) {
+	b := &Backup{from: directory(address), fetched: map[string]listedFile{}, taken: map[string]string{}, leftOut: map[string][]store.Position{}}
+	if !filepath.IsAbs(address) {
+		bucket, err := openBucket(address, credentialsFile)
+		if errors.Is(err, ErrURL) {
+			return nil, errors.New("the URL of an archive must be like s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX?region=REGION")
+		}
+		if err != nil {
+			return nil, err
+		}
+		b.from = bucket
+	}
+
+	// A list is enough, so that a damaged claim costs nothing.
+	var claimErr, err error
+	b.claim, claimErr = readClaim(ctx, b.from)
+	b.list, err = b.readList(ctx)
+	switch {
+	case err == nil:
+		return b, nil
+	case errors.Is(err, fs.ErrNotExist) && errors.Is(claimErr, fs.ErrNotExist):
+		return nil, fmt.Errorf("there is no archive: %s is missing; name a backup file, or the directory or URL that the node had in --archive-url", claimFile)
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("%w: %s is missing, so it was removed, or the node never finished its first copy", ErrDamaged, listFile)
+	case errors.Is(err, errListDamaged):
+		return nil, fmt.Errorf("%w: %w; if its node still runs, that writes it again within 20 minutes", ErrDamaged, err)
+	case errors.Is(err, fs.ErrPermission) && !filepath.IsAbs(address):
+		return nil, fmt.Errorf("read the archive: %w; set --archive-credentials to a file with keys that may read and list it", err)
+	}
+	return nil, fmt.Errorf("read the archive: %w", err)
+}
+
+// readList returns the list, with the files that a round has left outside it. In the archive of an
+// earlier release, these are all.
+func (b *Backup) readList(ctx context.Context) (*fileList, error) {
+	list, err := readList(ctx, b.from)
+	earlierRelease := b.claim.Node != "" && !b.claim.Listed
+	if errors.Is(err, fs.ErrNotExist) && earlierRelease {
+		list, err = &fileList{Files: map[string]listedFile{}}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	objects, err := listObjects(ctx, b.from)
+	if err != nil {
+		return nil, err
+	}
+	b.catalogs = map[string]Object{}
+	for name, object := range objects {
+		if catalogFile.MatchString(name) {
+			b.catalogs[name] = object
+		}
+		if _, listed := list.Files[name]; !listed && isListable(name) && !list.leavesOut(name) {
+			list.Files[name] = listedFile{}
+		}
+	}
+	return list, nil
+}
+
+// Time returns up to when the archive has all events. It is zero if the archive is from an earlier release, which
+// kept neither a list nor the totals of expired days.
+func (b *Backup) Time() time.Time { return b.list.Time }
+
+// Summary returns what the node had at that time.
+func (b *Backup) Summary() status.Summary { return b.list.Summary }
+
+// Shortfall returns what the node lacked at that time.
+func (b *Backup) Shortfall() status.Shortfall { return b.list.Shortfall }
+
+// Retention returns that of the node; see [status.CopyInfo].
+func (b *Backup) Retention() *time.Duration { return b.list.Retention }
+
+// HasEarlierEvents reports whether the archive has files of a database that its node doesn't have. They may have
+// more events than [Backup.Summary] says.
+func (b *Backup) HasEarlierEvents() bool {
+	for name := range b.list.Files {
+		if suffixOf(name) != b.list.Suffix && !b.list.Time.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// OtherCatalogs returns when earlier catalogs were written, by their names. If the archive's node was
+// restored from an old file or disk image, they have changes that its own lacks.
+func (b *Backup) OtherCatalogs() map[string]time.Time {
+	others := map[string]time.Time{}
+	for name, object := range b.catalogs {
+		if name != b.list.Catalog {
+			others[name] = object.Modified
+		}
+	}
+	return others
+}
+
+// Catalog returns the backup of the catalog, and when it was last up to date. It is nil if the archive has none.
+func (b *Backup) Catalog(ctx context.Context) ([]byte, time.Time, error) {
+	if b.list.Catalog == "" {
+		return nil, time.Time{}, nil
+	}
+	var content bytes.Buffer
+	err := b.from.Get(ctx, b.list.Catalog, &content)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: %s is missing; --statistics-only restores the rest", ErrDamaged, b.list.Catalog)
+	}
+	b.taken[b.list.Catalog] = fmt.Sprintf("%x", sha256.Sum256(content.Bytes()))
+	return content.Bytes(), b.list.CatalogTime, err
+}
+
+// Salts returns the salts that belong to the catalog, by month. The passphrase must have opened that.
+func (b *Backup) Salts(ctx context.Context, passphrase string) (map[string][]byte, error) {
+	objects, err := b.from.List(ctx, restoreDir)
+	if err != nil {
+		return nil, fmt.Errorf("list the archive: %w", err)
+	}
+
+	salts := map[string][]byte{}
+	for name := range objects {
+		month, cluster, ok := parseSaltName(name)
+		if !ok || catalogPrefix+cluster+catalogSuffix != b.list.Catalog {
+			continue
+		}
+		sealed, err := b.from.Read(ctx, name)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", name, err)
+		}
+
+		salt, err := keys.OpenWithPassphrase(passphrase, name, sealed)
+		if err != nil {
+			if err := b.damaged(fmt.Errorf("%s can't be decrypted", name)); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		salts[month] = salt
+	}
+	return salts, nil
+}
+
+// Succession returns what the node needs that gets the result of [Backup.Rebuild], except the ID of its database.
+func (b *Backup) Succession() Succession {
+	s := Succession{Files: b.taken, LeftOut: b.leftOut}
+	if b.claim.Node != "" {
+		s.Nodes = []string{b.claim.Node}
+	}
+	return s
+}
+
+// Check reads all files of events and totals, and compares them with the list. That includes sealed files, which a restore
+// doesn't need.
+func (b *Backup) Check(ctx context.Context) error {
+	if err := b.fetch(ctx, func(_ string, write func(io.Writer) error) error { return write(io.Discard) }); err != nil {
+		return err
+	}
+
+	var damage []error
+	for i, month := range slices.Sorted(maps.Keys(b.list.Seals.Months)) {
+		b.progress("reading sealed months", i, len(b.list.Seals.Months))
+		for _, f := range b.list.Seals.Months[month].all() {
+			got, err := describe(func(w io.Writer) error { return b.from.Get(ctx, f.Name, w) })
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("read %s: %w", f.Name, err)
+			}
+			if got.SHA256 != f.SHA256 {
+				damage = append(damage, fmt.Errorf("the sealed file %s is missing or damaged, and no node can write it again", f.Name))
+			}
+		}
+	}
+	return b.damaged(damage...)
+}
+
+// KeepsLonger reports whether the archive keeps rows longer than its node did.
+func (b *Backup) KeepsLonger() bool {
+	return b.list.Retention != nil && KeepsLonger(*b.list.Retention, b.list.Seals.Retention)
+}
+
+// ID returns the ID that the archive has if it keeps rows longer.
+func (b *Backup) ID() string { return b.list.Seals.ID }
+
+// damaged returns the error for damaged files, or nil if there are none or they are skipped.
+func (b *Backup) damaged(damage ...error) error {
+	if len(damage) == 0 || b.SkipDamaged {
+		b.Skipped = append(b.Skipped, damage...)
+		return nil
+	}
+	others := ""
+	if len(damage) > 1 {
+		others = ", and " + text.Count(len(damage)-1, "other file is", "other files are") + " missing or damaged"
+	}
+	return fmt.Errorf("%w: %w%s. If its node still runs, move damaged files out of the archive, and within 20 minutes it writes those again that it has. Otherwise, put intact copies there, or restore the rest with --skip-damaged", ErrDamaged, damage[0], others)
+}
+
+func (b *Backup) progress(step string, done, total int) {
+	if b.Progress != nil {
+		b.Progress(step, done, total)
+	}
+}

@@ -1,0 +1,152 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/durable"
+)
+
+// ErrOther is returned for a prefix that another node uses: the two would double each row and
+// remove each other's files.
+var ErrOther = errors.New("another node uses this archive")
+
+// claimFile says which node writes to a prefix.
+const claimFile = "_tallygate.json"
+
+// claim is the content of claimFile.
+type claim struct {
+	Node     string   `json:"node"`
+	Database string   `json:"database,omitempty"` // whose files have no suffix
+	Former   []string `json:"former,omitempty"`   // nodes from which the prefix was taken over
+	// Listed is true if the archive is incomplete without its list. Earlier releases wrote none.
+	Listed bool `json:"listed,omitempty"`
+	// Sealed is true if the archive has had seals, so that losing them isn't taken for having none.
+	Sealed bool `json:"sealed,omitempty"`
+}
+
+// Succession is what a restore leaves next to the store, for the archive of the restored node.
+type Succession struct {
+	// Nodes are those whose prefix this node may take over, once. Otherwise two nodes that were restored
+	// from one backup would take it from each other for ever.
+	Nodes []string `json:"nodes,omitempty"`
+
+	// Files has the SHA-256 of the archive's files whose content is in the database with the ID Database. They
+	// are deleted when that has written its own.
+	Database string            `json:"database,omitempty"`
+	Files    map[string]string `json:"files,omitempty"`
+
+	// LeftOut has, for some of Files, the positions up to which the database must first read their last rows from the streams.
+	LeftOut map[string][]store.Position `json:"left_out,omitempty"`
+}
+
+const successionFile = "succession.json"
+
+// Save writes the succession to the directory of a store.
+func (s Succession) Save(dir string) error {
+	path := filepath.Join(dir, successionFile)
+	if len(s.Nodes) == 0 && len(s.Files) == 0 {
+		return durable.Remove(path)
+	}
+	return durable.WriteJSON(path, s)
+}
+
+// ReadSuccession returns the succession in the directory of a store. It is zero if there is none.
+func ReadSuccession(dir string) (s Succession, err error) {
+	if err := durable.ReadJSON(filepath.Join(dir, successionFile), &s); err != nil {
+		return s, fmt.Errorf("read %s: %w", filepath.Join(dir, successionFile), err)
+	}
+	return s, nil
+}
+
+// readClaim returns the claim of a prefix. Errors: [fs.ErrNotExist], [ErrOther] if it names no node, and those of from.
+func readClaim(ctx context.Context, from Destination) (c claim, err error) {
+	text, err := from.Read(ctx, claimFile)
+	if err != nil {
+		return c, fmt.Errorf("read bucket: %w", err)
+	}
+	if err := json.Unmarshal(text, &c); err != nil || c.Node == "" {
+		return c, fmt.Errorf("%w: %s there has no node ID", ErrOther, claimFile)
+	}
+	c.Database = cmp.Or(c.Database, firstDatabase)
+	return c, nil
+}
+
+func (c claim) write(ctx context.Context, to Destination) error {
+	text, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	return replaceBytes(ctx, to, claimFile, text)
+}
+
+// check returns an error unless the claim is that of a node.
+func (c claim) check(node string) error {
+	switch {
+	case c.Node == node:
+		return nil
+	case slices.Contains(c.Former, node):
+		return fmt.Errorf("%w: node %s was restored from a backup and has taken it over, so this node has stopped writing. "+
+			"Stop this node; if the other one was only a test, stop that and remove %s from the archive", ErrOther, c.Node, claimFile)
+	}
+	return fmt.Errorf("%w: %s there names node %q; use a different prefix for each node, or run `tallygate restore` with this URL if that node is lost",
+		ErrOther, claimFile, c.Node)
+}
+
+// claim makes sure that the prefix is this node's, and returns the claim.
+func (a *Archive) claim(ctx context.Context, succession *Succession) (claim, error) {
+	c, err := readClaim(ctx, a.opts.Destination)
+	if errors.Is(err, fs.ErrNotExist) {
+		c, err = a.addClaim(ctx)
+	}
+	if err != nil {
+		return c, err
+	}
+
+	writers := append(slices.Clone(c.Former), c.Node)
+	succeeds := slices.ContainsFunc(writers, func(node string) bool { return slices.Contains(succession.Nodes, node) })
+	if c.Node != a.opts.Node && succeeds {
+		a.log.Info("taking over the archive of the node whose backup was restored", "peer", c.Node)
+		c.Node, c.Former = a.opts.Node, writers
+		if err := c.write(ctx, a.opts.Destination); err != nil {
+			return c, err
+		}
+	}
+	if err := c.check(a.opts.Node); err != nil {
+		return c, err
+	}
+
+	if len(succession.Nodes) == 0 {
+		return c, nil
+	}
+	succession.Nodes = nil
+	return c, succession.Save(a.opts.Dir)
+}
+
+// addClaim claims a prefix that has no claim. It reads what it has written: of two nodes that begin at once, the
+// second finds the first.
+func (a *Archive) addClaim(ctx context.Context) (claim, error) {
+	to := a.opts.Destination
+	c := claim{Node: a.opts.Node, Database: a.opts.Database, Listed: true}
+	if list, err := readList(ctx, to); err == nil {
+		c.Database = list.FirstDatabase
+	}
+
+	text, err := json.Marshal(c)
+	if err != nil {
+		return c, err
+	}
+	err = to.Add(ctx, claimFile, bytes.NewReader(text), int64(len(text)))
+	if err != nil && !errors.Is(err, ErrExists) {
+		return c, fmt.Errorf("write bucket: %w", err)
+	}
+	return readClaim(ctx, to)
+}

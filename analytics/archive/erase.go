@@ -1,0 +1,201 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+)
+
+// Eraser removes erased values from local files of events. store.FileEraser is one.
+type Eraser interface {
+	// Erase returns how many rows of a file change. If there are any and to isn't empty, it writes a verified copy there.
+	Erase(ctx context.Context, from, to string) (changed int64, err error)
+}
+
+// EraseSealed replaces the sealed, spare and kept files that have erased values. A dry run only counts them. Both begin with a round.
+//
+// Nothing records which erasures a file has had. Each call reads all these files, so an interrupted one is simply repeated.
+// A file that is damaged or can't be rewritten stays as it is, and doesn't hold up the others.
+func (a *Archive) EraseSealed(ctx context.Context, eraser Eraser, dryRun bool) (status.SealedErasure, error) {
+	a.turn.Lock()
+	defer a.turn.Unlock()
+
+	x := &sealedErasure{archive: a, eraser: eraser, dryRun: dryRun}
+	err := x.run(ctx)
+
+	slices.Sort(x.result.Months)
+	x.result.Months = slices.Compact(x.result.Months)
+	return x.result, err
+}
+
+// sealedErasure is one call of [Archive.EraseSealed].
+type sealedErasure struct {
+	archive *Archive
+	eraser  Eraser
+	dryRun  bool
+
+	round  *round // the last one, which is complete
+	result status.SealedErasure
+}
+
+func (x *sealedErasure) run(ctx context.Context) error {
+	if err := x.nextRound(ctx); err != nil {
+		return err
+	}
+	files := x.round.erasableFiles()
+	x.result.Unmerged = x.round.monthsBesides(files)
+
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		// A large archive takes hours, and backups must continue meanwhile.
+		if time.Since(x.round.began) > archiveInterval {
+			if err := x.nextRound(ctx); err != nil {
+				return err
+			}
+			files = x.round.erasableFiles()
+		}
+
+		listed, ok := files[name]
+		if !ok {
+			continue // its retention has ended meanwhile
+		}
+		if err := x.eraseFile(ctx, name, listed); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+
+	if x.dryRun || x.result.Files == 0 {
+		return nil
+	}
+	return x.nextRound(ctx) // commits the new files
+}
+
+// nextRound runs a round. That must also update the table, so that no seal is left pending.
+func (x *sealedErasure) nextRound(ctx context.Context) (err error) {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+
+	x.round, err = x.archive.runRound(ctx)
+	for errors.Is(err, store.ErrMoved) { // as while the store applies the same erasure
+		if err := loop.Sleep(ctx, firstRetry); err != nil {
+			return err
+		}
+		x.round, err = x.archive.runRound(ctx)
+	}
+
+	if err != nil {
+		return fmt.Errorf("update the archive: %w", err)
+	}
+	if x.round.tableErr != nil {
+		return fmt.Errorf("update the archive's table: %s", x.round.tableProblem())
+	}
+	return nil
+}
+
+// eraseFile replaces a file if it has erased values. After an error, the round may differ from the archive.
+func (x *sealedErasure) eraseFile(ctx context.Context, name string, listed listedFile) (err error) {
+	dir, err := os.MkdirTemp(x.archive.opts.Store.ExportDir(), "export-sealed-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
+	original := filepath.Join(dir, filepath.FromSlash(monthDir(name)), "original.parquet")
+	got, err := x.download(ctx, name, original)
+	isDamaged := errors.Is(err, syscall.EIO) || err == nil && listed.SHA256 != "" && got != listed
+	if isDamaged || errors.Is(err, fs.ErrNotExist) {
+		x.result.Skipped = append(x.result.Skipped, name+" is missing or damaged; put an intact copy there")
+		return ctx.Err()
+	}
+	if err != nil {
+		return err
+	}
+
+	erased := ""
+	if !x.dryRun {
+		erased = filepath.Join(dir, "erased.parquet")
+	}
+	changed, err := x.eraser.Erase(ctx, original, erased)
+	if err != nil {
+		x.result.Skipped = append(x.result.Skipped, fmt.Sprintf("%s can't be rewritten: %v", name, err))
+		return ctx.Err()
+	}
+
+	x.result.Checked++
+	if changed == 0 {
+		return nil
+	}
+
+	if !x.dryRun {
+		if err := x.round.swapFile(ctx, name, got, erased); err != nil {
+			return err
+		}
+		x.archive.log.Info("variables erased from a file of the archive", "file", name, "events", changed)
+	}
+	x.result.Files++
+	x.result.Events += changed
+	x.result.Months = append(x.result.Months, monthOf(name))
+	return nil
+}
+
+// download copies a file of the archive to a local path, and returns its size and checksum.
+func (x *sealedErasure) download(ctx context.Context, name, local string) (listedFile, error) {
+	err := createFile(local, func(w io.Writer) error { return x.archive.opts.Destination.Get(ctx, name, w) })
+	if err != nil {
+		return listedFile{}, err
+	}
+	return describeFile(local)
+}
+
+// erasableFiles returns the sealed, spare and kept files. It leaves out those that wait for a merge: a restore tells the
+// newest version of a row by their names, and the store then applies the erasures.
+func (r *round) erasableFiles() map[string]listedFile {
+	files := map[string]listedFile{}
+	unmerged := r.unmergedMonths()
+	for _, name := range r.list.Kept {
+		if !slices.Contains(unmerged, monthOf(name)) {
+			files[name] = r.list.Files[name]
+		}
+	}
+
+	for _, s := range r.seals.Months {
+		for _, f := range s.all() {
+			files[f.Name] = listedFile{Bytes: f.Bytes, SHA256: f.SHA256}
+		}
+	}
+	return files
+}
+
+// monthsBesides returns the months with files of events that are neither erasable nor the store's, in order.
+func (r *round) monthsBesides(erasable map[string]listedFile) (months []string) {
+	for name := range r.list.Files {
+		_, isErasable := erasable[name]
+		hasEvents := monthFile.MatchString(name) || dayFile.MatchString(name)
+		if hasEvents && !isErasable && !r.current[name] {
+			months = append(months, monthOf(name))
+		}
+	}
+	slices.Sort(months)
+	return slices.Compact(months)
+}
+
+func describeFile(local string) (listedFile, error) {
+	f, err := os.Open(local)
+	if err != nil {
+		return listedFile{}, err
+	}
+	defer f.Close()
+	return describe(copyOf(f))
+}

@@ -1,0 +1,105 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/google/uuid"
+)
+
+// A sealed or kept file is the only copy of its rows, and engines fail if a file changes. So its replacement gets a new name:
+//
+//  1. The list retires the new name, and also the old one if that is sealed. A retired file stays while a seal has it.
+//  2. The new file is written, and read back.
+//  3. It takes the place of the old one: in the seals, or else in the list. That is one write.
+//  4. The next round commits it. The old file is deleted like any retired one.
+//
+// Wherever the node dies, one of the two files is in use, and rounds delete the other. Without step 1, they would keep both,
+// because both have rows that the node has deleted.
+
+// swapFile takes the steps 1 to 3, after a complete round. was describes the old file, and local is the path of the new one.
+func (r *round) swapFile(ctx context.Context, old string, was listedFile, local string) error {
+	id, err := uuid.NewV7()
+	if err != nil {
+		return err
+	}
+	name := withSuffix(monthDir(old)+"/"+id.String()+".parquet", suffixOf(old)) // a day has no second name, so it gets a month's
+	isSealed := r.seals.has(old)
+
+	retired := r.list.Retired
+	r.list.Retired = withNames(retired, name)
+	if isSealed {
+		r.list.Retired = withNames(retired, name, old)
+	}
+	if err := r.saveList(ctx); err != nil {
+		return err
+	}
+
+	content, err := r.uploadAndReadBack(ctx, name, local)
+	if err != nil {
+		return err
+	}
+
+	if isSealed {
+		r.swapSealed(old, name, content)
+	} else if err := r.swapKept(old, was, name, content); err != nil {
+		return err
+	}
+	delete(r.list.Files, old)
+	r.list.Retired = withNames(retired, old)
+	return r.saveSealsAndList(ctx)
+}
+
+// withNames returns a sorted copy of a list with further names.
+func withNames(list []string, names ...string) []string {
+	return slices.Sorted(slices.Values(slices.Concat(list, names)))
+}
+
+func (r *round) uploadAndReadBack(ctx context.Context, name, local string) (listedFile, error) {
+	content, err := r.upload(ctx, name, local)
+	if err != nil {
+		return content, fmt.Errorf("write %s: %w", name, err)
+	}
+
+	got, err := describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, name, w) })
+	if err != nil {
+		return content, fmt.Errorf("read %s: %w", name, err)
+	}
+	if got != content {
+		return content, fmt.Errorf("its replacement %s has a wrong checksum in the archive, and isn't used", name)
+	}
+	return content, nil
+}
+
+// swapSealed gives a month a seal with another file. The status and the saved seals share the earlier one.
+func (r *round) swapSealed(old, name string, content listedFile) {
+	s := *r.seals.Months[monthOf(old)]
+	s.Files, s.Spares = slices.Clone(s.Files), slices.Clone(s.Spares)
+
+	for _, files := range [][]tableFile{s.Files, s.Spares} {
+		for i := range files {
+			if files[i].Name == old {
+				files[i].Name, files[i].Bytes, files[i].SHA256 = name, content.Bytes, content.SHA256
+			}
+		}
+	}
+	r.seals.Months[monthOf(old)] = &s
+}
+
+// swapKept lists another file in the place of a kept one. If a restore has read that, the new one needs no merge either.
+func (r *round) swapKept(old string, was listedFile, name string, content listedFile) error {
+	r.list.Files[name] = content
+	r.list.Kept = slices.DeleteFunc(withNames(r.list.Kept, name), func(kept string) bool { return kept == old })
+
+	if !r.wasRead(old) || r.succession.Files[old] != was.SHA256 {
+		return nil
+	}
+
+	r.succession.Files[name] = content.SHA256
+	if leftOut, ok := r.succession.LeftOut[old]; ok {
+		r.succession.LeftOut[name] = leftOut
+	}
+	return r.succession.Save(r.opts.Dir)
+}

@@ -1,0 +1,377 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net/url"
+	"os"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/tallygate/tallygate/analytics/exports"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/metric"
+)
+
+// ErrAway is returned by [ExportOptions.Complete] if all events are available except those of nodes that
+// can't be reached.
+var ErrAway = errors.New("nodes that can't be reached may have more events")
+
+// awayPatience is how long a day that is due waits for such nodes. Until then, its events stay below
+// _recent. It is shorter than the time in which a day can be exported with [ExportOptions.Days] of 1.
+const awayPatience = 12 * time.Hour
+
+// Exports writes the events of an owner.
+type Exports interface {
+	Write(ctx context.Context, w io.Writer, q exports.Query) (exports.Result, error)
+}
+
+// ExportOptions configure an [Export].
+type ExportOptions struct {
+	Exports     Exports
+	Destination Destination
+	Owners      func() []string // whose events are exported
+	// Ownership returns who has each package and pixel, by ID, and the names of owners by theirs. A
+	// change moves events from one file to another. If nil, there are no changes.
+	Ownership func() map[string]string
+	Format    exports.Format
+	// Complete returns what to use instead of Exports so that no past event is missing, or the reason why
+	// some are not available now, for example while a store catches up. Nothing is exported until then,
+	// except after an [ErrAway], with which it returns both. If nil, all events are always available.
+	Complete func(ctx context.Context) (Exports, error)
+	Dir      string // for temporary files; created and emptied
+
+	Delay time.Duration // how long after its end a day is exported; later events are not in its file
+	Days  int           // how far back days are looked for that were not exported
+
+	Node string           // for the list of a day's files
+	Now  func() time.Time // nil: time.Now
+	// Clock returns the time by which days are over, or an error while the clock may be wrong. Nothing is
+	// exported then. If nil, the clock is right.
+	Clock func(now time.Time) (time.Time, error)
+	// OnResult receives the error of each run, or nil. It may be nil.
+	OnResult func(error)
+
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer // nil: no metrics
+}
+
+// Export writes each finished day once, as one file per owner, in the columns of package exports.
+// The day's list, such as _tallygate/2026-11-23.json, is written last and marks the day as done,
+// even if somebody has moved the files. So any node can do the work.
+//
+// Files that are there never change, but owners get new names, and packages get other owners. So
+// all files of a day are completed below _recent first, and then copied from there. A leader that
+// is interrupted in between leaves a plan, from which the next one continues.
+type Export struct {
+	opts    ExportOptions
+	log     *slog.Logger
+	exports Exports           // of the last [ExportOptions.Complete]
+	owned   map[string]string // at the last run
+	waiting time.Time         // the day that waits for nodes, if one does
+	doubted bool              // at the last run
+	recent  time.Time         // when recent events were written last
+	metrics struct {
+		files, rows, failures prometheus.Counter
+		checked               prometheus.Gauge
+	}
+}
+
+// NewExport returns an export. It doesn't connect.
+func NewExport(o ExportOptions) (*Export, error) {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Clock == nil {
+		o.Clock = func(now time.Time) (time.Time, error) { return now, nil }
+	}
+	if err := errors.Join(os.RemoveAll(o.Dir), os.MkdirAll(o.Dir, 0o700)); err != nil {
+		return nil, fmt.Errorf("export events: %w", err)
+	}
+	e := &Export{opts: o, exports: o.Exports, log: o.Logger.With("component", "schedule")}
+	set := metric.NewSet("schedule")
+	e.metrics.files = set.Counter("files_total", "Files written by scheduled exports on this node.")
+	e.metrics.rows = set.Counter("rows_total", "Rows written by scheduled exports on this node.")
+	e.metrics.failures = set.Counter("failures_total", "Failed runs of scheduled exports.")
+	e.metrics.checked = set.Gauge("checked_timestamp_seconds", "Last time that this node found all days exported, as a Unix timestamp.")
+	set.MustRegister(o.Registerer)
+	return e, nil
+}
+
+// Run exports until ctx ends. The leader does this.
+func (e *Export) Run(ctx context.Context) error {
+	for range loop.NowAndEvery(ctx, time.Minute) {
+		err := e.Once(ctx)
+		if e.opts.OnResult != nil && ctx.Err() == nil {
+			e.opts.OnResult(err)
+		}
+		if err != nil && ctx.Err() == nil {
+			e.metrics.failures.Inc()
+			e.log.Warn("scheduled export failed; retrying", "err", err)
+		}
+	}
+	return ctx.Err()
+}
+
+// listDir is the folder of the lists of days.
+const listDir = "_tallygate/"
+
+// Once exports the days that are due and, if it is time, recent events.
+func (e *Export) Once(ctx context.Context) error {
+	now, doubt := e.opts.Clock(e.opts.Now().UTC())
+	if doubt != nil && !e.doubted {
+		e.log.Warn("events are not exported for now", "err", doubt)
+	}
+	if e.doubted = doubt != nil; e.doubted {
+		return nil
+	}
+	lists, err := e.opts.Destination.List(ctx, listDir)
+	if err != nil {
+		return fmt.Errorf("list exported days: %w", err)
+	}
+	exported := func(date string) bool { _, ok := lists[listDir+date+".json"]; return ok }
+	before := e.owned
+	if e.opts.Ownership != nil {
+		e.owned = e.opts.Ownership()
+	}
+	if before == nil {
+		before = e.owned
+	}
+	open := now.Add(-e.opts.Delay).Truncate(24 * time.Hour) // the first day that isn't due
+	for day := open.AddDate(0, 0, -e.opts.Days); day.Before(open); day = day.AddDate(0, 0, 1) {
+		date := day.Format(time.DateOnly)
+		if exported(date) {
+			continue
+		}
+		err := e.day(ctx, day, before, now.Sub(day.AddDate(0, 0, 1).Add(e.opts.Delay)) < awayPatience)
+		if errors.Is(err, ErrAway) {
+			if !e.waiting.Equal(day) {
+				e.log.Warn("a finished day waits for nodes that can't be reached; start them, or remove them from the cluster", "day", date, "err", err, "at_most", awayPatience)
+			}
+			e.waiting, open = day, day
+			break
+		}
+		if err != nil {
+			return fmt.Errorf("export %s: %w", date, err)
+		}
+		lists[listDir+date+".json"] = Object{}
+	}
+	if !e.waiting.Equal(open) {
+		e.metrics.checked.SetToCurrentTime()
+	}
+	if now.Sub(e.recent).Abs() < recentInterval {
+		return nil
+	}
+	if err := e.complete(ctx, false); err != nil {
+		return err
+	}
+	e.recent = now.Add(recentRetry - recentInterval)
+	var files []recentFile
+	days, names := map[string]bool{}, map[string]bool{}
+	owners := e.opts.Owners()
+	for day := open; day.Before(now); day = day.AddDate(0, 0, 1) {
+		days[day.Format(time.DateOnly)] = true
+		for _, owner := range owners {
+			names[e.name(owner, day)] = true
+			files = append(files, recentFile{e.name(owner, day), func(f *os.File) (int64, error) { return e.write(ctx, f, owner, day) }})
+		}
+	}
+	if err := replaceRecent(ctx, e.opts.Destination, e.opts.Dir, files, func(name string) bool { return exported(dateOf(name)) }); err != nil {
+		return err
+	}
+	// The events of former owners are in the files of the present ones.
+	if _, err := removeRecent(ctx, e.opts.Destination, func(name string) bool {
+		return days[dateOf(name)] && !names[name] && !strings.HasSuffix(name, planSuffix)
+	}); err != nil {
+		return err
+	}
+	e.recent = now
+	return nil
+}
+
+// dateOf returns the date of a file below _recent, or "" if it isn't one of an export.
+func dateOf(name string) string {
+	if date, ok := strings.CutSuffix(name, planSuffix); ok {
+		return date
+	}
+	date, ok := strings.CutPrefix(path.Base(path.Dir(name)), "date=")
+	if !ok || !strings.HasPrefix(path.Base(name), "events.") {
+		return ""
+	}
+	return date
+}
+
+// complete returns why events are missing. Those of nodes that can't be reached are only if wait is true.
+func (e *Export) complete(ctx context.Context, wait bool) error {
+	if e.opts.Complete == nil {
+		return nil
+	}
+	from, err := e.opts.Complete(ctx)
+	if err != nil && (wait || !errors.Is(err, ErrAway)) {
+		return err
+	}
+	e.exports = from
+	return nil
+}
+
+// Done is the list of a day's files.
+type Done struct {
+	Day   string    `json:"day"`
+	Files []File    `json:"files"`
+	Node  string    `json:"node"`
+	At    time.Time `json:"at"`
+}
+
+// File is one of them. One that another leader wrote before it could list it has neither rows nor
+// bytes.
+type File struct {
+	Name  string `json:"name"`
+	Rows  int64  `json:"rows,omitempty"`
+	Bytes int64  `json:"bytes,omitempty"`
+}
+
+func (e *Export) name(owner string, day time.Time) string {
+	return store.OwnerDir(owner) + "/date=" + day.Format(time.DateOnly) + "/events." + string(e.opts.Format)
+}
+
+func (e *Export) write(ctx context.Context, w io.Writer, owner string, day time.Time) (rows int64, err error) {
+	result, err := e.exports.Write(ctx, w, exports.Query{
+		Kind: exports.Events, Format: e.opts.Format, Owner: owner, From: day, To: day.AddDate(0, 0, 1), Scheduled: true,
+	})
+	return result.Rows, err
+}
+
+// planSuffix is the end of the name of a plan, which begins with the date.
+const planSuffix = ".plan"
+
+// day exports a finished day. owned is [ExportOptions.Ownership] some time ago. If wait is true, it returns
+// [ErrAway] while nodes can't be reached.
+func (e *Export) day(ctx context.Context, day time.Time, owned map[string]string, wait bool) error {
+	to, date := e.opts.Destination, day.Format(time.DateOnly)
+	done, err := e.plan(ctx, day, owned, wait)
+	if err != nil {
+		return err
+	}
+	for i := range done.Files {
+		if err := e.copyPlanned(ctx, day, &done.Files[i]); err != nil {
+			return fmt.Errorf("%s: %w", done.Files[i].Name, err)
+		}
+	}
+	done.Node, done.At = e.opts.Node, e.opts.Now().UTC()
+	if err := addJSON(ctx, to, listDir+date+".json", done); err != nil && !errors.Is(err, ErrExists) {
+		return err
+	}
+	_ = to.Remove(ctx, recentDir+date+planSuffix) // if it fails, replaceRecent repeats and reports it
+	e.log.Info("day exported", "day", date, "files", len(done.Files))
+	return nil
+}
+
+func addJSON(ctx context.Context, to Destination, name string, v any) error {
+	text, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	text = append(text, '\n')
+	return to.Add(ctx, name, bytes.NewReader(text), int64(len(text)))
+}
+
+// plan returns the list of a day's files, all of which are complete below _recent or under their final names.
+func (e *Export) plan(ctx context.Context, day time.Time, owned map[string]string, wait bool) (done Done, err error) {
+	to, date := e.opts.Destination, day.Format(time.DateOnly)
+	name := recentDir + date + planSuffix
+	if text, err := to.Read(ctx, name); err == nil {
+		return done, json.Unmarshal(text, &done)
+	} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+		return done, err
+	}
+	if err := e.complete(ctx, wait); err != nil {
+		return done, err
+	}
+	done = Done{Day: date, Files: []File{}}
+	listed := map[string]bool{}
+	for _, owner := range e.opts.Owners() {
+		file := File{Name: e.name(owner, day)}
+		present, err := to.List(ctx, path.Dir(file.Name)+"/")
+		if _, exists := present[file.Name]; err == nil && !exists {
+			file.Rows, file.Bytes, err = put(ctx, to.Replace, e.opts.Dir, recentDir+file.Name, func(f *os.File) (int64, error) { return e.write(ctx, f, owner, day) })
+			if err == nil && file.Rows == 0 {
+				continue
+			}
+			listed[file.Name] = true
+		}
+		if err != nil {
+			return done, fmt.Errorf("%s: %w", owner, err)
+		}
+		done.Files = append(done.Files, file)
+	}
+	if e.opts.Ownership != nil && moved(owned, e.opts.Ownership()) {
+		return done, errors.New("packages have got other owners, or owners other names, in the last minute")
+	}
+	if _, err := removeRecent(ctx, to, func(name string) bool { return dateOf(name) == date && !listed[name] }); err != nil {
+		e.log.Warn("cannot delete recent events that are in other files", "day", date, "err", err)
+	}
+	err = addJSON(ctx, to, name, done)
+	if errors.Is(err, ErrExists) { // of another leader
+		text, err := to.Read(ctx, name)
+		if errors.Is(err, fs.ErrPermission) {
+			return done, nil
+		}
+		var theirs Done
+		return theirs, errors.Join(err, json.Unmarshal(text, &theirs))
+	}
+	return done, err
+}
+
+// moved reports whether something belongs to another owner, or an owner has another name.
+func moved(before, now map[string]string) bool {
+	for id, owner := range before {
+		if is, exists := now[id]; exists && is != owner {
+			return true
+		}
+	}
+	return false
+}
+
+// copyPlanned copies a file of a plan from _recent to its final name, unless that was done before.
+func (e *Export) copyPlanned(ctx context.Context, day time.Time, file *File) error {
+	if file.Rows == 0 {
+		return nil
+	}
+	to, staged := e.opts.Destination, recentDir+file.Name
+	wasCopied := false // the copy may have been deleted since
+	rows, size, err := put(ctx, to.Add, e.opts.Dir, file.Name, func(f *os.File) (int64, error) {
+		err := to.Get(ctx, staged, f)
+		wasCopied = errors.Is(err, fs.ErrNotExist)
+		if errors.Is(err, fs.ErrPermission) { // credentials that can only write
+			owner, err := url.PathUnescape(strings.TrimPrefix(path.Dir(path.Dir(file.Name)), "owner="))
+			if err != nil {
+				return 0, err
+			}
+			return e.write(ctx, f, owner, day)
+		}
+		return file.Rows, err
+	})
+	switch {
+	case wasCopied:
+		return nil
+	case errors.Is(err, ErrExists):
+	case err != nil:
+		return err
+	default:
+		file.Rows, file.Bytes = rows, size
+		e.metrics.files.Inc()
+		e.metrics.rows.Add(float64(rows))
+	}
+	_ = to.Remove(ctx, staged) // if it fails, replaceRecent repeats and reports it
+	return nil
+}

@@ -1,0 +1,196 @@
+package archive
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
+)
+
+const (
+	// restoreDir is the folder with what a restore needs besides the events.
+	restoreDir = "_restore/"
+	// listFile names the files of the archive. It is compressed, because gzip has a checksum.
+	listFile = restoreDir + "files.json.gz"
+	// listFormat increases if earlier versions would restore an archive wrongly, or destroy a part of it. Those of format 1
+	// would delete sealed months, and those of format 2 would overwrite newer files after a return to an old data directory.
+	listFormat = 3
+)
+
+// The names of the files that a list can have.
+var (
+	monthFile   = regexp.MustCompile(`^owner=[^/]+/month=\d{4}-\d{2}/[0-9a-f-]{36}(-[0-9a-f]{8})?\.parquet$`)
+	dayFile     = regexp.MustCompile(`^_(recent|restore)/owner=[^/]+/month=\d{4}-\d{2}/\d{4}-\d{2}-\d{2}(-[0-9a-f]{8})?\.parquet$`)
+	totalsFile  = regexp.MustCompile(`^_restore/totals-[0-9a-f]{16}(-[0-9a-f]{8})?\.duckdb$`)
+	catalogFile = regexp.MustCompile(`^_restore/catalog-[^/]+\.backup$`)
+)
+
+func isListable(name string) bool {
+	return monthFile.MatchString(name) || dayFile.MatchString(name) || totalsFile.MatchString(name)
+}
+
+// fileList is the content of listFile. Its files always exist, and together have all events up to its time:
+// a file is written before it is listed, and deleted after it has left the list.
+type fileList struct {
+	Format  int            `json:"format"`
+	Time    time.Time      `json:"time"`
+	Summary status.Summary `json:"summary"` // of the node's store at that time
+	status.Shortfall
+
+	Retention *time.Duration `json:"retention,omitempty"` // see [status.CopyInfo]
+
+	// The files of the database with this suffix have every event up to these positions.
+	Suffix    string           `json:"suffix,omitempty"`
+	Positions []store.Position `json:"positions,omitempty"`
+
+	// Written has, by suffix, which events the files of each database may have at most; see older.go.
+	Written map[string]reach `json:"written,omitempty"`
+
+	// FirstDatabase is that of the claim, in case the claim is removed.
+	FirstDatabase string `json:"first_database"`
+
+	// Catalog is the name of the catalog's backup, which was up to date at CatalogTime. It has a checksum of its own.
+	Catalog        string    `json:"catalog,omitempty"`
+	CatalogTime    time.Time `json:"catalog_time,omitzero"`
+	CatalogVersion uint64    `json:"catalog_version,omitempty"`
+	CatalogDigest  string    `json:"catalog_digest,omitempty"`
+
+	Files map[string]listedFile `json:"files"`
+
+	// Verified is the file that had the last turn, and Damaged are those that the next round reads again; see verify.go.
+	Verified string   `json:"verified,omitempty"`
+	Damaged  []string `json:"damaged,omitempty"`
+
+	// Kept are those of Files that may have rows which the node has deleted; see kept.go.
+	Kept []string `json:"kept,omitempty"`
+
+	// Retired are obsolete files that queries of the table may still read.
+	Retired []string `json:"retired,omitempty"`
+	Seals   seals    `json:"seals,omitzero"`
+}
+
+// listedFile is what a file must be like. It is zero if that isn't known: the file is about to be replaced, or
+// was written by a node that kept no list.
+type listedFile struct {
+	Bytes  int64  `json:"bytes,omitempty"`
+	SHA256 string `json:"sha256,omitempty"`
+}
+
+// matches reports whether the checksum is known, and is likely to be that of an object.
+func (f listedFile) matches(o Object) bool { return f.SHA256 != "" && f.Bytes == o.Size }
+
+// leavesOut reports whether a file that exists isn't listed on purpose.
+func (l *fileList) leavesOut(name string) bool {
+	return l.Seals.has(name) || slices.Contains(l.Retired, name)
+}
+
+// errListDamaged is returned by readList if the list can't be decoded.
+var errListDamaged = errors.New(listFile + " is damaged")
+
+// readList returns the list of an archive. Errors: [fs.ErrNotExist], errListDamaged, [ErrFormat], and those of from.
+func readList(ctx context.Context, from Destination) (*fileList, error) {
+	list := &fileList{Files: map[string]listedFile{}}
+	err := readPacked(ctx, from, listFile, list)
+	if errors.Is(err, errDamagedFile) {
+		return nil, fmt.Errorf("%w: %w", errListDamaged, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if list.Format > listFormat {
+		return nil, fmt.Errorf("%w: it has format %d, but this version reads up to %d; install a newer version", ErrFormat, list.Format, listFormat)
+	}
+
+	// A restore makes paths of the names.
+	for _, name := range slices.AppendSeq(slices.Clone(list.Retired), maps.Keys(list.Files)) {
+		if !isListable(name) {
+			return nil, fmt.Errorf("%w: it names %q", errListDamaged, name)
+		}
+	}
+	if list.Catalog != "" && !catalogFile.MatchString(list.Catalog) {
+		return nil, fmt.Errorf("%w: it names %q", errListDamaged, list.Catalog)
+	}
+	return list, nil
+}
+
+// errDamagedFile is returned by readPacked.
+var errDamagedFile = errors.New("it can't be decoded")
+
+// readPacked reads a file of compressed JSON. Errors: errDamagedFile, and those of from.
+func readPacked(ctx context.Context, from Destination, name string, into any) error {
+	var packed bytes.Buffer
+	if err := from.Get(ctx, name, &packed); err != nil {
+		return err
+	}
+	if err := unpackJSON(&packed, into); err != nil {
+		return fmt.Errorf("%w: %w", errDamagedFile, err)
+	}
+	return nil
+}
+
+func unpackJSON(packed io.Reader, into any) error {
+	unpacked, err := gzip.NewReader(packed)
+	if err != nil {
+		return err
+	}
+	text, err := io.ReadAll(unpacked) // the checksum is at the end
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, into)
+}
+
+func writePacked(ctx context.Context, to Destination, name string, value any) error {
+	var packed bytes.Buffer
+	packer := gzip.NewWriter(&packed)
+	if err := errors.Join(json.NewEncoder(packer).Encode(value), packer.Close()); err != nil {
+		return err
+	}
+	return replaceBytes(ctx, to, name, packed.Bytes())
+}
+
+func replaceBytes(ctx context.Context, to Destination, name string, content []byte) error {
+	if err := to.Replace(ctx, name, bytes.NewReader(content), int64(len(content))); err != nil {
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	return nil
+}
+
+// listObjects returns the files in the folders of an archive.
+func listObjects(ctx context.Context, from Destination) (map[string]Object, error) {
+	all := map[string]Object{}
+	for _, prefix := range []string{"owner=", recentDir, restoreDir} {
+		some, err := from.List(ctx, prefix)
+		if err != nil {
+			return nil, fmt.Errorf("list the archive: %w", err)
+		}
+		maps.Copy(all, some)
+	}
+	return all, nil
+}
+
+// describe returns the size and checksum of what write writes.
+func describe(write func(io.Writer) error) (listedFile, error) {
+	sum, size := sha256.New(), new(byteCount)
+	err := write(io.MultiWriter(sum, size))
+	return listedFile{Bytes: int64(*size), SHA256: hex.EncodeToString(sum.Sum(nil))}, err
+}
+
+type byteCount int64
+
+func (c *byteCount) Write(b []byte) (int, error) {
+	*c += byteCount(len(b))
+	return len(b), nil
+}

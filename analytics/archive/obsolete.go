@@ -1,0 +1,238 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/ingest"
+	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/text"
+)
+
+// listTheRest decides about the files that the round doesn't write. It returns those that are obsolete, and lists
+// the others: a new database knows no files, and the archive may have the only copy.
+func (r *round) listTheRest(ctx context.Context) (obsolete []string, err error) {
+	superseded, uncopied := r.superseded(), r.uncopiedMonths()
+	whole := !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
+
+	rest := r.theRest()
+	var deleted daySet
+	if len(rest) > 0 {
+		if deleted, err = r.deletedDays(ctx); err != nil {
+			return nil, err
+		}
+	}
+
+	r.list.Kept = nil
+	for name, listed := range rest {
+		remove := false
+		switch {
+		case r.current[name]:
+		case deleted.areIn(name):
+			r.list.Kept = append(r.list.Kept, name)
+		case slices.Contains(uncopied, monthDir(name)):
+			// The lost file was to replace this one.
+		case superseded(name):
+			remove = true
+		case whole:
+			remove, err = r.wasRestored(ctx, name, listed)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if remove {
+			obsolete = append(obsolete, name)
+			continue
+		}
+
+		// A file that is lost stays in the list, so that no restore calls the archive complete.
+		r.list.Files[name] = listed
+		if listed.SHA256 != "" && !listed.matches(r.present[name]) {
+			r.lost = append(r.lost, name)
+		}
+	}
+
+	slices.Sort(r.list.Kept)
+
+	for _, s := range r.seals.Months {
+		for _, f := range s.all() {
+			if r.present[f.Name].Size != f.Bytes {
+				r.lost = append(r.lost, f.Name)
+			}
+		}
+	}
+	return obsolete, nil
+}
+
+// retire gives the list the obsolete files that queries of the table may still read, and returns those that can be deleted.
+func (r *round) retire(obsolete []string) (deletable []string) {
+	for _, name := range r.earlier.Retired {
+		if _, exists := r.present[name]; exists && r.isRetired(name) {
+			obsolete = append(obsolete, name)
+		}
+	}
+
+	// A file stays retired until it is gone, or a restore would read it after a failed deletion.
+	r.list.Retired = nil
+	for _, name := range slices.Sorted(slices.Values(obsolete)) {
+		isNeeded := monthFile.MatchString(name) && r.tables.events.Needs(name, r.opts.Now())
+		if isNeeded || r.isRetired(name) {
+			r.list.Retired = append(r.list.Retired, name)
+		}
+		if !isNeeded {
+			deletable = append(deletable, name)
+		}
+	}
+	return deletable
+}
+
+// isRetired reports whether an earlier round has retired a file, and it is still obsolete.
+func (r *round) isRetired(name string) bool {
+	return slices.Contains(r.earlier.Retired, name) && !r.current[name] && !r.seals.has(name)
+}
+
+// unmergedMonths returns the months in which the archive may have events that the store and the table lack.
+func (r *round) unmergedMonths() (months []string) {
+	for name := range r.list.Files {
+		hasEvents := monthFile.MatchString(name) || dayFile.MatchString(name)
+		mayAdd := suffixOf(name) != r.suffix
+		if slices.Contains(r.list.Kept, name) {
+			mayAdd = !r.wasRead(name) // a second restore would add nothing
+		}
+
+		if hasEvents && mayAdd && r.seals.Months[monthOf(name)] == nil {
+			months = append(months, monthOf(name))
+		}
+	}
+	slices.Sort(months)
+	return slices.Compact(months)
+}
+
+// theRest returns the files that the list lacks so far: those that exist, and those that should. Sealed and retired
+// ones aren't among them.
+func (r *round) theRest() map[string]listedFile {
+	rest := map[string]listedFile{}
+	for name := range r.present {
+		if isListable(name) {
+			rest[name] = listedFile{}
+		}
+	}
+	for name, listed := range r.earlier.Files {
+		if listed.SHA256 != "" {
+			rest[name] = listed
+		}
+	}
+	for name := range r.list.Files {
+		delete(rest, name)
+	}
+	maps.DeleteFunc(rest, func(name string, _ listedFile) bool { return r.seals.has(name) || r.isRetired(name) })
+	return rest
+}
+
+// loss describes the files that the archive has lost and the node can't write again, or returns "".
+func (r *round) loss() string {
+	if len(r.lost) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the archive has lost %s that this node can't write again, such as %s. Put intact copies there. To do without them, move the damaged ones and %s out of the archive, "+
+		"and repeat `tallygate erase-sealed` if you have used it",
+		text.Count(len(r.lost), "file", "files"), slices.Min(r.lost), listFile)
+}
+
+// shortfallOfRestore returns what a restore would lack. The list says nothing about lost files, because they may be put back.
+func (r *round) shortfallOfRestore() status.Shortfall {
+	shortfall := r.list.Shortfall
+	if len(r.lost) > 0 {
+		shortfall.Lacks = cmp.Or(shortfall.Lacks, "files that the archive has lost")
+	}
+	return shortfall
+}
+
+// superseded returns a function that reports whether the content of a file that the database doesn't have is in
+// other files, or has expired.
+func (r *round) superseded() func(name string) bool {
+	rewritten := map[string]bool{} // an owner's month is always rewritten as a whole
+	for _, f := range r.months {
+		month := path.Dir(f.Path)
+		rewritten[month] = rewritten[month] || !f.Missing
+	}
+
+	return func(name string) bool {
+		own := suffixOf(name) == r.suffix
+		if totalsFile.MatchString(name) {
+			return own
+		}
+
+		// Totals outlive the rows, but only a store that has had the rows can count them.
+		_, isListed := r.earlier.Files[name] // sealed files aren't: their totals are in the archive
+		awaitsMerge := isListed && !own && !r.wasRead(name)
+		return !awaitsMerge && r.hasExpired(monthOf(name)) || r.known[name] || own && rewritten[monthDir(name)]
+	}
+}
+
+// monthDir returns the owner's and the month's folder of a file of events.
+func monthDir(name string) string {
+	month := path.Dir(name)
+	return path.Base(path.Dir(month)) + "/" + path.Base(month)
+}
+
+// wasRead reports whether the restore that made this database has read a file.
+func (r *round) wasRead(name string) bool {
+	_, ok := r.succession.Files[name]
+	return ok && r.succession.Database == r.opts.Database
+}
+
+// wasRestored reports whether this database has the content of a file, as it is now, from a restore.
+func (r *round) wasRestored(ctx context.Context, name string, listed listedFile) (_ bool, err error) {
+	if !r.wasRead(name) || !r.hasCaughtUp(r.succession.LeftOut[name]) {
+		return false, nil
+	}
+
+	if listed.SHA256 == "" {
+		listed, err = describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, name, w) })
+	}
+	return err == nil && listed.SHA256 == r.succession.Files[name], err
+}
+
+// hasCaughtUp reports whether the store has all events up to some positions.
+func (r *round) hasCaughtUp(positions []store.Position) bool {
+	for _, needed := range positions {
+		isPassed := slices.ContainsFunc(r.positions, func(p store.Position) bool {
+			return p.Incarnation == needed.Incarnation && p.Sequence >= needed.Sequence
+		})
+		if !isPassed || r.hasSkipped(needed) || r.shortfall.Lacks != "" {
+			return false
+		}
+	}
+	return true
+}
+
+// hasSkipped reports whether the store has passed a message that its stream no longer had.
+func (r *round) hasSkipped(p store.Position) bool {
+	return r.opts.Gaps != nil && slices.ContainsFunc(r.opts.Gaps(), func(g ingest.Gap) bool {
+		return g.Node == p.Node && g.From <= p.Sequence && p.Sequence < g.To
+	})
+}
+
+// removeRestoredCatalog deletes the catalog from which this cluster was restored, once the list names another.
+func (r *round) removeRestoredCatalog(ctx context.Context) error {
+	for name := range r.present {
+		if !catalogFile.MatchString(name) || name == r.list.Catalog {
+			continue
+		}
+		restored, err := r.wasRestored(ctx, name, listedFile{})
+		if err == nil && restored {
+			err = r.opts.Destination.Remove(ctx, name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

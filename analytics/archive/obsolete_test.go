@@ -1,0 +1,155 @@
+package archive
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// failingDay is a destination that refuses the files of one day.
+func failingDay(to Destination, day time.Time) Destination {
+	return &hookedDestination{to, func(name string) error {
+		if strings.Contains(name, day.Format(time.DateOnly)) {
+			return errTest
+		}
+		return nil
+	}}
+}
+
+func TestADayStaysUntilTheOneThatItsEventMovedToIsWritten(t *testing.T) {
+	h := newHistory(t, "n1", store.Options{})
+	h.download("p", daysAgo(40), "moves")
+	h.download("p", daysAgo(0), "")
+	to, dir := newDirectory(t)
+	a := newArchive(t, to, "n1", h, 0)
+	syncAt(t, a, 0)
+	want := rowsOf(t, h.Store)
+
+	h.download("p", daysAgo(2), "moves")
+	a.opts.Destination = failingDay(to, daysAgo(2))
+	if a.Sync(t.Context()) == nil {
+		t.Fatal("the round didn't write the new day")
+	}
+
+	if s, _ := restored(t, dir); rowsOf(t, s) != want {
+		t.Errorf("restored %q, want %q", rowsOf(t, s), want)
+	}
+}
+
+func TestTotalsStayUntilTheRowsThatCameBackAreWritten(t *testing.T) {
+	h := newHistory(t, "n1", store.Options{Retention: 10 * oneDay})
+	peer := newHistory(t, "n1", store.Options{})
+	for _, s := range []*history{h, peer} {
+		s.download("p", daysAgo(15), "")
+		s.download("p", daysAgo(1), "")
+		s.age()
+	}
+	to, dir := newDirectory(t)
+	a := newArchive(t, to, "n1", h, 10*oneDay)
+	syncAt(t, a, 0)
+	want := figures(t, h.Store)
+
+	copyStore(t, h, peer)
+	a.opts.Destination = failingDay(to, daysAgo(15))
+	if a.Sync(t.Context()) == nil {
+		t.Fatal("the round didn't write the day that came back")
+	}
+	expectRestored(t, "after the failed round", dir, want)
+}
+
+// historyThatLoses returns a history, and a function that restarts it without the first month file whose path has a text.
+func historyThatLoses(t *testing.T, o store.Options) (h *history, lose func(inPath string)) {
+	o.Dir = t.TempDir()
+	h = newHistory(t, "n1", o)
+
+	return h, func(inPath string) {
+		files := h.MonthFiles()
+		lost := files[slices.IndexFunc(files, func(f store.MonthFile) bool { return strings.Contains(f.Path, inPath) })]
+		must(t, errors.Join(h.Close(t.Context()), os.Remove(filepath.Join(h.MonthFilesDir(), lost.Path))))
+
+		h.Store = newHistory(t, "n1", o).Store
+	}
+}
+
+func TestDaysStayIfTheirMonthFileIsLostBeforeItIsCopied(t *testing.T) {
+	h, lose := historyThatLoses(t, store.Options{FileRows: 2})
+	month := daysAgo(200).AddDate(0, 0, 1-daysAgo(200).Day())
+	for day := range 4 {
+		h.download("p", month.AddDate(0, 0, day), "")
+	}
+	ofOther := &event.Event{ID: event.NewID(time.Now()), Time: month, Owner: "other", PackageID: "o", Version: "9"}
+	_, err := h.Write(t.Context(), []store.Message{{Node: "n2", Sequence: 1, Events: []*event.Event{ofOther}}})
+	must(t, err)
+
+	to, dir := newDirectory(t)
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+	want := rowsOf(t, h.Store)
+
+	h.age() // into two files of acme
+	lose("owner=acme")
+
+	var reported status.Shortfall
+	a := newArchive(t, to, "n1", h, 0)
+	a.opts.OnRound = func(s status.Shortfall) { reported = s }
+	syncAt(t, a, 0)
+	if reported.Lacks == "" {
+		t.Error("the round counts as a complete backup")
+	}
+
+	s, backup := restored(t, dir)
+	if rowsOf(t, s) != want || backup.Shortfall().Lacks == "" {
+		t.Errorf("restored %q with the shortfall %+v, want %q and a warning", rowsOf(t, s), backup.Shortfall(), want)
+	}
+	if kept, _ := filepath.Glob(filepath.Join(dir, recentDir, "owner=other", "*", "*")); len(kept) > 0 {
+		t.Errorf("erasures wouldn't reach the other owner's %q", kept)
+	}
+}
+
+func TestALateEventDoesNotReplaceTheOnlyCopyOfItsDay(t *testing.T) {
+	h, lose := historyThatLoses(t, store.Options{})
+	h.download("p", daysAgo(200), "")
+	to, dir := newDirectory(t)
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+
+	h.age()
+	h.download("p", daysAgo(200), "")
+	lose("owner=acme")
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+
+	merged, _ := takeOver(t, to, dir, h)
+	if got := rowsOf(t, merged); got != "1 2" {
+		t.Errorf("after the merge, the node has %q, want 1 2", got)
+	}
+}
+
+func TestALostFileHoldsUpOnlyItsOwnMonth(t *testing.T) {
+	h, lose := historyThatLoses(t, store.Options{Retention: nodeRetention, HasArchive: true})
+	for _, ago := range []int{400, 200, 1} {
+		h.download("p", daysAgo(ago), "")
+	}
+	must(t, h.HoldRows(true))
+	h.age()
+	lose(daysAgo(400).Format(monthLayout))
+
+	to, dir := newDirectory(t)
+	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 365*oneDay)
+	syncAt(t, a, afterGrace)
+	if got, want := a.Status().Sealed, []string{daysAgo(200).Format(monthLayout)}; !slices.Equal(got, want) {
+		t.Errorf("sealed %q, want %q", got, want)
+	}
+
+	syncAt(t, a, 60*oneDay)
+	backup, err := OpenBackup(t.Context(), dir, "")
+	must(t, err)
+	if lacks := backup.Shortfall().Lacks; lacks != "" {
+		t.Errorf("after its retention for the lost month, the archive lacks %s", lacks)
+	}
+}

@@ -1,0 +1,89 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"time"
+)
+
+// recentDir is the folder of files that are replaced while their events may still change.
+const recentDir = "_recent/"
+
+const (
+	// recentInterval is how often they are replaced. If one attempt fails, the next still keeps
+	// them less than an hour behind.
+	recentInterval = 20 * time.Minute
+	// recentRetry is when they are replaced again after an error.
+	recentRetry = 5 * time.Minute
+)
+
+// recentFile is a file below _recent.
+type recentFile struct {
+	name  string // as it would be without _recent
+	write func(to *os.File) (rows int64, err error)
+}
+
+// replaceRecent deletes the files that are obsolete, and replaces those of the list.
+func replaceRecent(ctx context.Context, to Destination, dir string, files []recentFile, obsolete func(name string) bool) error {
+	listed := map[string]bool{}
+	for _, f := range files {
+		listed[f.name] = true
+	}
+	present, err := removeRecent(ctx, to, func(name string) bool { return !listed[name] && obsolete(name) })
+	if present == nil {
+		return err
+	}
+	errs := []error{err}
+	for _, f := range files {
+		name := recentDir + f.name
+		_, exists := present[name]
+		rows, _, err := put(ctx, to.Replace, dir, name, f.write)
+		if err == nil && rows == 0 && exists {
+			err = to.Remove(ctx, name)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("write %s: %w", name, err))
+		}
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// removeRecent deletes the files that are obsolete. It returns those that it found, or nil if it can't
+// list them.
+func removeRecent(ctx context.Context, to Destination, obsolete func(name string) bool) (map[string]Object, error) {
+	present, err := to.List(ctx, recentDir)
+	if err != nil {
+		return nil, fmt.Errorf("list recent events: %w", err)
+	}
+	var errs []error
+	for name := range present {
+		if obsolete(name[len(recentDir):]) {
+			errs = append(errs, to.Remove(ctx, name))
+		}
+	}
+	return present, errors.Join(errs...)
+}
+
+// put collects the output of write in a temporary file, because a destination needs the size in
+// advance and must not get incomplete files. Without rows, it stores nothing.
+func put(ctx context.Context, store func(context.Context, string, io.ReaderAt, int64) error, dir, name string, write func(*os.File) (int64, error)) (rows, size int64, err error) {
+	f, err := os.CreateTemp(dir, "export-*"+path.Ext(name))
+	if err != nil {
+		return 0, 0, err
+	}
+	defer func() { err = errors.Join(err, f.Close(), os.Remove(f.Name())) }()
+	if rows, err = write(f); err != nil || rows == 0 {
+		return 0, 0, err
+	}
+	if size, err = f.Seek(0, io.SeekEnd); err != nil {
+		return 0, 0, err
+	}
+	return rows, size, store(ctx, name, f, size)
+}

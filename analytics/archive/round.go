@@ -1,0 +1,392 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/analytics/store"
+)
+
+// round is one attempt to bring the archive up to date. The node may die at any step, so the list is
+// right after each of them:
+//
+//  1. Files that the list lacks are written.
+//  2. The list gets them. It loses the checksums of the days that have changed.
+//  3. The files of those days are replaced.
+//  4. If all days were written, the list loses obsolete files. They are deleted, or retired if the table may need them.
+//     Until they are gone, readers of the folders see their rows twice.
+//  5. The list gets the time at which the round began.
+//  6. The tables are committed (table.go), and final months are sealed (seal.go).
+type round struct {
+	*Archive
+	began time.Time
+
+	claimed    claim
+	succession Succession
+	suffix     string            // of the names of this database's files
+	present    map[string]Object // at the beginning
+	earlier    *fileList         // empty if there was none
+	list       fileList
+
+	storeErr error // why the store may not be copied now
+	wentBack bool  // the database has taken a new ID in this round
+	verifies bool  // a part of the files has its turn
+
+	positions       []store.Position // of the store, before any file was written
+	shortfall       status.Shortfall // at these positions
+	lost            []string         // files that only the archive had
+	months          []store.MonthFile
+	current         map[string]bool // names of the files that the database has now
+	copied, pending int             // files of months
+
+	nodeRetention     time.Duration // in force at the beginning
+	seals, savedSeals seals
+	copies            map[string]Object // of days for the table, at the beginning
+	dayRows           map[string]int64  // of the files of days that were written
+	tableErr          error             // stops the work on the tables, but not the backup
+}
+
+func (r *round) run(ctx context.Context) error {
+	if err := r.begin(ctx); err != nil {
+		return err
+	}
+
+	// Events are copied without these, and the other way round.
+	secretsErr := r.copySecrets(ctx)
+	return errors.Join(r.copyEvents(ctx), secretsErr)
+}
+
+// begin claims the prefix, and reads what it has.
+func (r *round) begin(ctx context.Context) (err error) {
+	if err := r.refuseEmptyPlace(ctx); err != nil {
+		return err
+	}
+	if r.succession, err = ReadSuccession(r.opts.Dir); err != nil {
+		return err
+	}
+	if r.claimed, err = r.claim(ctx, &r.succession); err != nil {
+		return err
+	}
+	if r.claimed.Database != r.opts.Database {
+		r.suffix = "-" + r.opts.Database
+	}
+
+	r.earlier, err = readList(ctx, r.opts.Destination)
+	listErr := err
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errListDamaged) {
+		r.earlier, err = new(fileList), nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the list of the archive: %w", err)
+	}
+	if r.present, err = listObjects(ctx, r.opts.Destination); err != nil {
+		return err
+	}
+
+	r.list = *r.earlier
+	r.list.FirstDatabase = r.claimed.Database
+
+	r.storeErr = r.yieldToNewerFiles(ctx)
+	listIsNewer := r.earlier.Suffix != r.suffix || errors.Is(r.storeErr, errCatchingUp)
+	if listIsNewer && r.earlier.Retention != nil { // or a forgotten setting would delete the files of the predecessor
+		r.opts.Retention.Inherit(*r.earlier.Retention)
+	}
+
+	r.tableErr = r.loadTable(ctx)
+	return r.loadSeals(ctx, listErr)
+}
+
+func (r *round) copyEvents(ctx context.Context) error {
+	if r.storeErr != nil {
+		return r.storeErr
+	}
+	if err := r.verifyFiles(ctx); err != nil {
+		return err
+	}
+	if r.opts.Await != nil {
+		r.shortfall = r.opts.Await(ctx)
+	}
+
+	var err error
+	if r.positions, err = r.opts.Store.Positions(ctx); err != nil {
+		return err
+	}
+
+	days, err := r.copyMonths(ctx)
+	if err != nil {
+		return err // obsolete files stay until their replacements exist
+	}
+	// After the days were listed: one that has expired and is missing there is in the totals.
+	if err := r.copyTotals(ctx); err != nil {
+		return err
+	}
+
+	if err := r.copyChangedDays(ctx, days); err != nil {
+		return err // any obsolete file may have the rows or the totals of a day that wasn't written
+	}
+
+	obsolete, err := r.listTheRest(ctx)
+	if err != nil {
+		return err
+	}
+	obsolete = r.retire(obsolete)
+	if !r.earlier.Time.IsZero() && len(obsolete) > 0 {
+		if err := r.saveList(ctx); err != nil {
+			return err
+		}
+	}
+
+	removeErr := r.remove(ctx, obsolete)
+	if err := r.finish(ctx); err != nil {
+		return errors.Join(err, removeErr)
+	}
+
+	if r.tableErr == nil {
+		r.tableErr = r.updateTables(ctx, days)
+	}
+	return removeErr
+}
+
+// copyChangedDays writes the days that the archive lacks, and then takes the steps 2 and 3. If some fail, the list gets the others.
+func (r *round) copyChangedDays(ctx context.Context, days []store.Day) error {
+	added, changed := r.divide(days)
+	addErr := r.copyDays(ctx, added)
+	if errors.Is(addErr, store.ErrMoved) {
+		return addErr
+	}
+
+	if len(changed) > 0 {
+		if err := r.saveInterimList(ctx); err != nil {
+			return errors.Join(addErr, err)
+		}
+	}
+
+	err := errors.Join(addErr, r.copyDays(ctx, changed))
+	if err == nil || errors.Is(err, store.ErrMoved) {
+		return err
+	}
+	return errors.Join(err, r.saveInterimList(ctx))
+}
+
+// saveInterimList adds the round's files to the earlier list, if there is one.
+func (r *round) saveInterimList(ctx context.Context) error {
+	if r.earlier.Time.IsZero() {
+		return nil
+	}
+
+	interim := r.list
+	interim.Files = maps.Clone(r.earlier.Files)
+	maps.Copy(interim.Files, r.list.Files)
+	return r.writeList(ctx, &interim)
+}
+
+// updateTables commits the files of a complete round.
+func (r *round) updateTables(ctx context.Context, days []store.Day) error {
+	if err := r.commitEvents(ctx, days); err != nil {
+		return err
+	}
+	return errors.Join(r.commitNames(ctx), r.sealMonths(ctx))
+}
+
+// copyTotals copies the totals of expired days, unless the archive has them as they are.
+func (r *round) copyTotals(ctx context.Context) (err error) {
+	stamp, err := r.opts.Store.TotalsStamp(ctx)
+	if err != nil {
+		return err
+	}
+	name := withSuffix(restoreDir+"totals-"+stamp+".duckdb", r.suffix)
+	r.current[name] = true
+	if listed := r.earlier.Files[name]; listed.matches(r.present[name]) {
+		r.list.Files[name] = listed
+		return nil
+	}
+
+	local, err := r.opts.Store.WriteTotals(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(local)) }()
+
+	r.list.Files[name], err = r.upload(ctx, name, local)
+	return err
+}
+
+// divide returns the days without a listed file, and those whose file must be replaced. It lists the files that exist.
+func (r *round) divide(days []store.Day) (added, changed []store.Day) {
+	for _, day := range days {
+		name := r.dayName(day)
+		r.current[name], r.known[name] = true, true
+
+		object, exists := r.present[name]
+		listed, isListed := r.earlier.Files[name]
+		switch {
+		case !exists || !isListed:
+			added = append(added, day)
+		case listed.matches(object) && r.isUpToDate(day, object) && !r.lacksCopy(day, listed):
+			r.list.Files[name] = listed
+		default:
+			r.list.Files[name] = listedFile{}
+			changed = append(changed, day)
+		}
+	}
+	return added, changed
+}
+
+// isUpToDate reports whether a day hasn't changed since its file was written. The list must be newer too, because an old
+// copy of the archive may have been put back with new file times.
+func (r *round) isUpToDate(day store.Day, file Object) bool {
+	return file.writtenAfter(day.Changed) && r.earlier.Time.After(day.Changed)
+}
+
+// clockSkew is how much the clocks of a node and of a service may differ.
+const clockSkew = time.Hour
+
+// writtenAfter reports whether a file is certainly newer than a time. It is false for the zero time.
+func (o Object) writtenAfter(t time.Time) bool {
+	return !t.IsZero() && o.Modified.After(t.Add(clockSkew))
+}
+
+// dayName returns the name of a day's file. Other programs get no day that repeats rows of a month's file.
+func (r *round) dayName(day store.Day) string {
+	if day.Corrects {
+		return restoreDir + withSuffix(day.Path, r.suffix)
+	}
+	return recentDir + withSuffix(day.Path, r.suffix)
+}
+
+// copyDays writes the files of days. A day that fails doesn't hold up the others.
+func (r *round) copyDays(ctx context.Context, days []store.Day) error {
+	var errs []error
+	for _, day := range days {
+		name := r.dayName(day)
+		write := func(f *os.File) (int64, error) { return r.opts.Store.WriteDay(ctx, day, f.Name()) }
+		keep := func(ctx context.Context, name string, from io.ReaderAt, size int64) error {
+			listed, err := r.uploadFrom(ctx, name, from, size)
+			if err == nil {
+				r.list.Files[name] = listed
+				r.copyForTable(ctx, day, from, listed)
+			}
+			return err
+		}
+
+		rows, _, err := put(ctx, keep, r.opts.Store.ExportDir(), name, write)
+		r.dayRows[name] = rows
+		if errors.Is(err, store.ErrMoved) || err != nil && ctx.Err() != nil {
+			return err
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("write %s: %w", name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// upload copies a local file, and returns its entry for the list.
+func (r *round) upload(ctx context.Context, name, local string) (listedFile, error) {
+	f, err := os.Open(local)
+	if err != nil {
+		return listedFile{}, err
+	}
+	defer f.Close()
+
+	info, err := f.Stat()
+	if err != nil {
+		return listedFile{}, err
+	}
+	return r.uploadFrom(ctx, name, f, info.Size())
+}
+
+func (r *round) uploadFrom(ctx context.Context, name string, from io.ReaderAt, size int64) (listedFile, error) {
+	if err := r.opts.Destination.Replace(ctx, name, from, size); err != nil {
+		return listedFile{}, err
+	}
+	r.present[name] = Object{Size: size}
+	return describe(copyOf(io.NewSectionReader(from, 0, size)))
+}
+
+func copyOf(from io.Reader) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := io.Copy(w, from)
+		return err
+	}
+}
+
+// remove deletes files. If that fails, the next round finds them again.
+func (r *round) remove(ctx context.Context, names []string) error {
+	var errs []error
+	for _, name := range names {
+		errs = append(errs, r.opts.Destination.Remove(ctx, name))
+	}
+	return errors.Join(errs...)
+}
+
+// checkClaim returns an error if a restored node has taken the prefix over during the round.
+func (r *round) checkClaim(ctx context.Context) error {
+	c, err := readClaim(ctx, r.opts.Destination)
+	if err != nil {
+		return err
+	}
+	return c.check(r.opts.Node)
+}
+
+// saveList writes the round's list.
+func (r *round) saveList(ctx context.Context) error { return r.writeList(ctx, &r.list) }
+
+// writeList writes a list, if the prefix is still this node's.
+func (r *round) writeList(ctx context.Context, list *fileList) error {
+	if err := r.checkClaim(ctx); err != nil {
+		return err
+	}
+	if err := r.noteReach(ctx, list); err != nil {
+		return err
+	}
+	return writePacked(ctx, r.opts.Destination, listFile, list)
+}
+
+// finish writes the list of a complete round.
+func (r *round) finish(ctx context.Context) (err error) {
+	if r.list.Summary, err = r.opts.Store.Summary(ctx); err != nil {
+		return err
+	}
+	r.list.Time, r.list.Suffix, r.list.Positions = r.began.UTC(), r.suffix, r.positions
+	r.list.Shortfall, r.list.Retention = r.shortfall, &r.nodeRetention
+	if len(r.uncopiedMonths()) > 0 {
+		r.list.Lacks = cmp.Or(r.list.Lacks, "month files of which the archive has no copy")
+	}
+	if err := r.saveList(ctx); err != nil {
+		return err
+	}
+
+	if r.verifies {
+		r.verified = r.opts.Now()
+	}
+	if !r.claimed.Listed {
+		r.claimed.Listed = true
+		if err := r.claimed.write(ctx, r.opts.Destination); err != nil {
+			return err
+		}
+	}
+
+	if err := r.removeRestoredCatalog(ctx); err != nil {
+		return err
+	}
+
+	// The succession stays until a round finds none of its files.
+	for name := range r.succession.Files {
+		if _, left := r.present[name]; left {
+			return nil
+		}
+	}
+	if len(r.succession.Files) == 0 {
+		return nil
+	}
+	return Succession{}.Save(r.opts.Dir)
+}

@@ -1,0 +1,370 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/md5" // S3's check of transfers; nothing is protected by it
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+// partSize is the size in bytes above which objects are uploaded in parts, and maxParts S3's
+// limit for one object.
+const (
+	partSize = 64 << 20
+	maxParts = 10_000
+)
+
+// s3 is a bucket, and the prefix of its keys that an operator chose.
+type s3 struct {
+	client *minio.Client
+	name   string
+	prefix string // empty, or with a slash at its end
+	region string // empty if the service is asked for it
+	signed bool   // whether client has credentials
+
+	// anonymous is set if client has the keys of the AWS_ variables, which may be meant for another service.
+	// See [s3.do].
+	anonymous       *minio.Client
+	preferAnonymous atomic.Bool
+}
+
+// location is what a URL says about a bucket.
+type location struct {
+	endpoint             url.URL // only scheme and host
+	name, prefix, region string
+	lookup               minio.BucketLookupType
+}
+
+// parseHTTP returns the location of https://HOST/BUCKET/PREFIX, which is http only for a service on the same machine.
+func parseHTTP(u *url.URL) (location, error) {
+	name, prefix, _ := strings.Cut(strings.Trim(u.Path, "/"), "/")
+	if u.Scheme != "https" && u.Scheme != "http" || name == "" {
+		return location{}, ErrURL
+	}
+	endpoint := url.URL{Scheme: u.Scheme, Host: u.Host}
+	return location{endpoint, name, prefix, u.Query().Get("region"), minio.BucketLookupPath}, nil
+}
+
+// parseS3 returns the location of s3://BUCKET/PREFIX. The environment may name its service and region.
+func parseS3(u *url.URL) (location, error) {
+	const endpointRemedy = "for a service other than Amazon S3, set AWS_ENDPOINT_URL_S3 or use https://HOST/BUCKET"
+	if err := s3utils.CheckValidBucketName(u.Host); err != nil || u.Port() != "" {
+		return location{}, fmt.Errorf("%q is not a bucket name: use s3://BUCKET/PREFIX; %s", u.Host, endpointRemedy)
+	}
+
+	// Other programs take the endpoint as a parameter. Ignoring it would send the events to Amazon.
+	query, err := url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return location{}, fmt.Errorf("invalid parameters in the s3:// URL: %w", err)
+	}
+	for name := range query {
+		if name != "region" && name != "lookup" {
+			return location{}, fmt.Errorf("unknown parameter %q: an s3:// URL takes region and lookup; %s", name, endpointRemedy)
+		}
+	}
+
+	l := location{
+		name:   u.Host,
+		prefix: strings.Trim(u.Path, "/"),
+		region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+	}
+	for _, variable := range []string{"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"} {
+		if !isSet(variable) {
+			continue
+		}
+		e, err := url.Parse(os.Getenv(variable))
+		valid := err == nil && (e.Scheme == "https" || e.Scheme == "http") && e.Host != ""
+		if !valid || e.User != nil || strings.Trim(e.Path, "/") != "" {
+			return location{}, fmt.Errorf("%s must be a URL without a path or password, such as https://s3.example.org", variable)
+		}
+		l.endpoint, l.lookup = url.URL{Scheme: e.Scheme, Host: e.Host}, minio.BucketLookupPath
+		return l, nil
+	}
+
+	// The client replaces this host with that of the bucket's region.
+	l.endpoint, l.lookup = url.URL{Scheme: "https", Host: "s3.amazonaws.com"}, minio.BucketLookupAuto
+	return l, nil
+}
+
+// openBucket returns the bucket of a URL; see [Open]. With lookup=host in the URL, as always at Alibaba Cloud,
+// requests have the name of the bucket in the host.
+func openBucket(address, credentialsFile string) (*s3, error) {
+	u, err := url.Parse(address)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrURL, err)
+	}
+	if u.Host == "" || u.User != nil {
+		return nil, ErrURL
+	}
+
+	isS3, parse := u.Scheme == "s3", parseHTTP
+	if isS3 {
+		parse = parseS3
+	}
+	l, err := parse(u)
+	if err != nil {
+		return nil, err
+	}
+	l.endpoint.Host = strings.ToLower(l.endpoint.Host) // the client recognizes providers and regions by it
+	if u.Query().Get("lookup") == "host" || s3utils.IsAliyunOSSEndpoint(l.endpoint) {
+		l.lookup = minio.BucketLookupDNS
+	}
+
+	var creds *credentials.Credentials
+	switch {
+	case credentialsFile != "":
+		creds, err = fileCredentials(credentialsFile)
+	case isS3:
+		creds, err = ambientCredentials(l.region)
+	default:
+		creds = variableCredentials()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if isS3 && creds == nil {
+		return nil, fmt.Errorf("bucket credentials: %s has no keys; add aws_access_key_id and aws_secret_access_key to its section [default]", credentialsFile)
+	}
+
+	b := &s3{name: l.name, region: l.region, signed: creds != nil}
+	if l.prefix != "" {
+		b.prefix = l.prefix + "/"
+	}
+	if b.client, err = l.newClient(creds); err != nil {
+		return nil, err
+	}
+	if isS3 {
+		b.client.SetS3EnableDualstack(isTrue("AWS_USE_DUALSTACK_ENDPOINT")) // as in AWS's tools, whose hosts firewalls allow
+	}
+
+	keysMayBeUnrelated := b.signed && !isS3 && credentialsFile == ""
+	if keysMayBeUnrelated {
+		if b.anonymous, err = l.newClient(nil); err != nil {
+			return nil, err
+		}
+	}
+	return b, nil
+}
+
+// newClient returns a client of the service. If creds is nil, its requests are anonymous.
+func (l location) newClient(creds *credentials.Credentials) (*minio.Client, error) {
+	if creds == nil {
+		creds = credentials.NewStatic("", "", "", credentials.SignatureAnonymous)
+	}
+	client, err := minio.New(l.endpoint.Host, &minio.Options{Creds: creds, Secure: l.endpoint.Scheme == "https", Region: l.region, BucketLookup: l.lookup})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrURL, err)
+	}
+	return client, nil
+}
+
+// do runs an operation, and adds the remedy to its error.
+//
+// The AWS_ variables may be set for something else, such as a registry's credential helper, and services reject
+// unknown keys even for a bucket that is open to everybody. So if one of the two clients is denied, the other tries,
+// and comes first from then on.
+func (b *s3) do(operation func(*minio.Client) error) error {
+	if b.anonymous == nil {
+		return b.explain(operation(b.client))
+	}
+
+	clients := []*minio.Client{b.client, b.anonymous}
+	if b.preferAnonymous.Load() {
+		slices.Reverse(clients)
+	}
+
+	var signedErr error
+	for _, client := range clients {
+		err := operation(client)
+		if !denied(err) {
+			b.preferAnonymous.Store(client == b.anonymous)
+			return b.explain(err)
+		}
+		if client == b.client {
+			signedErr = err
+		}
+	}
+	return b.explain(signedErr)
+}
+
+// denied reports whether other credentials might avoid an error. Services differ: some answer unknown or missing
+// keys with 400, and some hide the bucket.
+func denied(err error) bool {
+	var res minio.ErrorResponse
+	if !errors.As(err, &res) {
+		return false
+	}
+	switch res.StatusCode {
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return true
+	case http.StatusBadRequest:
+		return res.Code != minio.NotImplemented
+	}
+	return res.Code == minio.NoSuchBucket
+}
+
+// explain adds the remedy to an error about the region or the credentials.
+func (b *s3) explain(err error) error {
+	var res minio.ErrorResponse
+	if !errors.As(err, &res) {
+		return err
+	}
+
+	wrongRegion := b.region != "" && res.Region != "" && res.Region != b.region
+	forbidden := res.StatusCode == http.StatusUnauthorized || res.StatusCode == http.StatusForbidden
+	switch {
+	case wrongRegion && (res.StatusCode == http.StatusMovedPermanently || res.StatusCode == http.StatusBadRequest):
+		return fmt.Errorf("%w (the bucket is not in %s; put ?region=%s in its URL)", err, b.region, res.Region)
+	case forbidden && !b.signed:
+		return fmt.Errorf("%w (the request had no credentials; %s)", err, keysRemedy)
+	case forbidden && b.anonymous != nil:
+		return fmt.Errorf("%w (tried with the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and without keys)", err)
+	}
+	return err
+}
+
+func (b *s3) Read(ctx context.Context, name string) ([]byte, error) {
+	var text bytes.Buffer
+	err := b.get(ctx, name, &text, 1<<20)
+	return text.Bytes(), err
+}
+
+func (b *s3) Get(ctx context.Context, name string, w io.Writer) error {
+	return b.get(ctx, name, w, math.MaxInt64)
+}
+
+func (b *s3) get(ctx context.Context, name string, w io.Writer, limit int64) error {
+	err := b.do(func(client *minio.Client) error {
+		o, err := client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = o.Close() }() // it was only read
+
+		_, err = io.Copy(w, io.LimitReader(o, limit)) // a denial comes before the first byte
+		return err
+	})
+
+	var res minio.ErrorResponse
+	if errors.As(err, &res) && res.StatusCode == http.StatusNotFound && res.Code != minio.NoSuchBucket {
+		return fs.ErrNotExist
+	}
+	if errors.As(err, &res) && res.StatusCode == http.StatusForbidden {
+		return fmt.Errorf("%w: %w", fs.ErrPermission, err)
+	}
+	return err
+}
+
+func (b *s3) List(ctx context.Context, prefix string) (map[string]Object, error) {
+	files := map[string]Object{}
+	err := b.do(func(client *minio.Client) error {
+		for o := range client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}) {
+			if o.Err != nil {
+				return o.Err
+			}
+			files[strings.TrimPrefix(o.Key, b.prefix)] = Object{o.Size, o.LastModified}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return files, nil
+}
+
+func (b *s3) Remove(ctx context.Context, name string) error {
+	return b.do(func(client *minio.Client) error {
+		return client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+	})
+}
+
+func (b *s3) Replace(ctx context.Context, name string, from io.ReaderAt, size int64) error {
+	return b.put(ctx, name, from, size, minio.PutObjectOptions{})
+}
+
+// mediaTypes are those of the files written here.
+var mediaTypes = map[string]string{
+	".parquet": "application/vnd.apache.parquet", ".csv": "text/csv", ".ndjson": "application/x-ndjson", ".json": "application/json",
+}
+
+// Add has the service check the condition (If-None-Match) when the object appears, so that of
+// two nodes that add one key at once only one succeeds. A service without such conditions, such
+// as Google's, replaces the object. Google's own condition can't be combined with S3's headers.
+func (b *s3) Add(ctx context.Context, name string, from io.ReaderAt, size int64) error {
+	var o minio.PutObjectOptions
+	o.SetMatchETagExcept("*")
+	err := b.put(ctx, name, from, size, o)
+	var res minio.ErrorResponse
+	if errors.As(err, &res) && (res.StatusCode == http.StatusNotImplemented || res.Code == "NotImplemented") { // Alibaba's has status 400
+		return b.Replace(ctx, name, from, size)
+	}
+	if errors.As(err, &res) && (res.StatusCode == http.StatusPreconditionFailed || res.Code == minio.PreconditionFailed) {
+		return ErrExists
+	}
+	return err
+}
+
+// put has the service check what it receives against an MD5 sum.
+func (b *s3) put(ctx context.Context, name string, from io.ReaderAt, size int64, o minio.PutObjectOptions) error {
+	key := b.prefix + name
+	o.ContentType, o.SendContentMd5, o.DisableMultipart = mediaTypes[path.Ext(name)], true, true
+	return b.do(func(client *minio.Client) error {
+		// Google's service doesn't take the parts of this client.
+		if size > partSize && !s3utils.IsGoogleEndpoint(*client.EndpointURL()) {
+			return b.putParts(ctx, minio.Core{Client: client}, key, from, size, o)
+		}
+		_, err := client.PutObject(ctx, b.name, key, io.NewSectionReader(from, 0, size), size, o)
+		return err
+	})
+}
+
+// putParts uploads an object in parts. Client.PutObject would do that too, but it sends
+// the condition when the upload begins, and not when it completes.
+func (b *s3) putParts(ctx context.Context, core minio.Core, key string, from io.ReaderAt, size int64, o minio.PutObjectOptions) (err error) {
+	id, err := core.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{ContentType: o.ContentType})
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil { // parts that are left are paid for
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+			defer cancel()
+			_ = core.AbortMultipartUpload(ctx, b.name, key, id)
+		}
+	}()
+	var parts []minio.CompletePart
+	length := max(int64(partSize), size/maxParts+1)
+	for at := int64(0); at < size; at += length {
+		n := min(length, size-at)
+		sum := md5.New()
+		if _, err := io.Copy(sum, io.NewSectionReader(from, at, n)); err != nil {
+			return err
+		}
+		part, err := core.PutObjectPart(ctx, b.name, key, id, len(parts)+1, io.NewSectionReader(from, at, n), n,
+			minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum.Sum(nil))})
+		if err != nil {
+			return err
+		}
+		parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
+	}
+	_, err = core.CompleteMultipartUpload(ctx, b.name, key, id, parts, o)
+	return err
+}

@@ -1,0 +1,110 @@
+package archive
+
+import (
+	"errors"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestBucketAddresses(t *testing.T) {
+	credentials := filepath.Join(t.TempDir(), "credentials")
+	must(t, os.WriteFile(credentials, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret\n"), 0o600))
+	for url, want := range map[string]string{
+		"https://s3.acme.test/logs?region=eu-1":                              "https://s3.acme.test/logs/day",
+		"https://oss-cn-hangzhou.aliyuncs.com/logs/a?region=oss-cn-hangzhou": "https://logs.oss-cn-hangzhou.aliyuncs.com/a/day",
+		"https://cos.ap-guangzhou.myqcloud.com/logs-1?region=x&lookup=host":  "https://logs-1.cos.ap-guangzhou.myqcloud.com/day",
+	} {
+		b, err := openBucket(url, credentials)
+		must(t, err)
+		signed, err := b.client.PresignedGetObject(t.Context(), b.name, b.prefix+"day", time.Hour, nil)
+		must(t, err)
+		if got, _, _ := strings.Cut(signed.String(), "?"); got != want {
+			t.Errorf("%s: got %s, want %s", url, got, want)
+		}
+	}
+}
+
+func TestFilesAreAddedToServicesWithoutConditions(t *testing.T) {
+	for _, status := range []int{http.StatusNotImplemented, http.StatusBadRequest} {
+		_, credentials, dir := startS3(t, "logs")
+		plain := newServer(filepath.Dir(dir))
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("If-None-Match") != "" {
+				writeError(w, status, "NotImplemented")
+				return
+			}
+			if r.Method == http.MethodGet {
+				writeError(w, http.StatusForbidden, "AccessDenied")
+				return
+			}
+			if h := r.Header; h.Get("Content-Type") != "text/csv" || h.Get("Content-Md5") == "" || !strings.Contains(h.Get("Authorization"), "/eu-1/s3/") {
+				t.Errorf("headers %v, want a type, a checksum and a signature for the region", h)
+			}
+			plain.ServeHTTP(w, r)
+		}))
+		t.Cleanup(s.Close)
+		b, err := openBucket(s.URL+"/logs?region=eu-1", credentials)
+		must(t, err)
+		err = b.Add(t.Context(), "day.csv", strings.NewReader("id"), 2)
+		if data, _ := os.ReadFile(filepath.Join(dir, "day.csv")); err != nil || string(data) != "id" {
+			t.Errorf("status %d: got %q, %v; want the file", status, data, err)
+		}
+		if _, err := b.Read(t.Context(), "day.csv"); !errors.Is(err, fs.ErrPermission) {
+			t.Errorf("got %v for a forbidden read", err)
+		}
+	}
+}
+
+// startS3 starts an S3 server with an empty bucket for the duration of the test: the program in
+// VERSITYGW, as `make e2e-full` does, or [server]. It returns the host and port, a credentials file
+// in the format of the AWS tools, and the directory of the bucket's objects.
+func startS3(t *testing.T, bucket string) (address, credentials, dir string) {
+	t.Helper()
+	root := t.TempDir()
+	dir = filepath.Join(root, bucket)
+	must(t, os.Mkdir(dir, 0o700))
+	credentials = filepath.Join(t.TempDir(), "credentials")
+	must(t, os.WriteFile(credentials, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret-secret\n"), 0o600))
+	program := os.Getenv("VERSITYGW")
+	if program == "" {
+		fake := newServer(root)
+		s := httptest.NewServer(fake)
+		t.Cleanup(func() {
+			if s.Close(); len(fake.uploads) > 0 {
+				t.Error("the parts of an upload are left, and paid for")
+			}
+		})
+		return s.Listener.Addr().String(), credentials, dir
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	address = l.Addr().String()
+	must(t, l.Close())
+	// The sidecar keeps attributes where the file system can't.
+	cmd := exec.Command(program, "--port", address, "--access", "key", "--secret", "secret-secret", "posix", "--sidecar", t.TempDir(), root)
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // it was killed
+	})
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		c, err := net.Dial("tcp", address)
+		if err == nil {
+			c.Close()
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+	return address, credentials, dir
+}

@@ -1,0 +1,116 @@
+package archive
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/keys"
+)
+
+// Catalog is the configuration of the cluster.
+type Catalog interface {
+	State(ctx context.Context) (CatalogState, error)
+	// Backup writes the catalog as an encrypted backup, without salts.
+	Backup(ctx context.Context, w io.Writer, passphrase string) error
+}
+
+// CatalogState identifies a catalog.
+type CatalogState struct {
+	Cluster string // its ID
+	Version uint64
+	Digest  string // changes with the catalog
+}
+
+// A restore creates another cluster, whose catalog may be the older one and whose salts may differ. So these have the
+// ID of their cluster in their names. Each salt is an object of its own, which is deleted when its month ends.
+const (
+	catalogPrefix = restoreDir + "catalog-"
+	catalogSuffix = ".backup"
+	saltPrefix    = restoreDir + "salt-"
+)
+
+func saltName(month, cluster string) string { return saltPrefix + month + "." + cluster }
+
+// parseSaltName is the reverse of saltName.
+func parseSaltName(name string) (month, cluster string, ok bool) {
+	rest, isSalt := strings.CutPrefix(name, saltPrefix)
+	month, cluster, ok = strings.Cut(rest, ".")
+	return month, cluster, isSalt && ok
+}
+
+// copySecrets brings the catalog and the salts up to date. They are written again after each start, because the
+// passphrase may have changed.
+func (r *round) copySecrets(ctx context.Context) error {
+	var salts map[string][]byte
+	if r.opts.Salts != nil {
+		salts = r.opts.Salts()
+	}
+
+	// Also without a passphrase: the node may have had one.
+	var errs []error
+	for name := range r.present {
+		if month, _, ok := parseSaltName(name); ok && salts[month] == nil {
+			errs = append(errs, r.opts.Destination.Remove(ctx, name))
+		}
+	}
+	if r.opts.Passphrase == "" {
+		return errors.Join(errs...)
+	}
+
+	state, err := r.opts.Catalog.State(ctx)
+	if err != nil {
+		return errors.Join(append(errs, fmt.Errorf("copy the catalog: %w", err))...)
+	}
+	errs = append(errs, r.copyCatalog(ctx, state))
+	for month, salt := range salts {
+		errs = append(errs, r.copySalt(ctx, saltName(month, state.Cluster), salt))
+	}
+	return errors.Join(errs...)
+}
+
+// hasSecret reports whether the archive has what this process has written under a name.
+func (r *round) hasSecret(name, digest string) bool {
+	_, exists := r.present[name]
+	return exists && r.secrets[name] == digest
+}
+
+func (r *round) copyCatalog(ctx context.Context, state CatalogState) error {
+	name := catalogPrefix + state.Cluster + catalogSuffix
+	if !r.hasSecret(name, state.Digest) {
+		if err := r.keepNewerCatalog(ctx, name, state); err != nil {
+			return err
+		}
+
+		write := func(f *os.File) (int64, error) { return 1, r.opts.Catalog.Backup(ctx, f, r.opts.Passphrase) }
+		if _, _, err := put(ctx, r.opts.Destination.Replace, r.opts.Store.ExportDir(), name, write); err != nil {
+			return fmt.Errorf("copy the catalog: %w", err)
+		}
+		r.secrets[name] = state.Digest
+	}
+
+	r.list.Catalog, r.list.CatalogTime = name, r.began.UTC()
+	r.list.CatalogVersion, r.list.CatalogDigest = state.Version, state.Digest
+	return nil
+}
+
+func (r *round) copySalt(ctx context.Context, name string, salt []byte) error {
+	digest := fmt.Sprintf("%x", sha256.Sum256(salt))
+	if r.hasSecret(name, digest) {
+		return nil
+	}
+
+	sealed, err := keys.SealForPassphrase(r.opts.Passphrase, name, salt)
+	if err != nil {
+		return err
+	}
+	if err := replaceBytes(ctx, r.opts.Destination, name, sealed); err != nil {
+		return err
+	}
+	r.secrets[name] = digest
+	return nil
+}

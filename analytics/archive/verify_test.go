@@ -1,0 +1,109 @@
+package archive
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// flipBit damages a file without changing its size, and returns its new content. A second call repairs it.
+func flipBit(t *testing.T, name string, at int) []byte {
+	t.Helper()
+	content, err := os.ReadFile(name)
+	must(t, err)
+	content[at] ^= 1
+	must(t, os.WriteFile(name, content, 0o600))
+	return content
+}
+
+func TestStoreAndArchiveHealEachOther(t *testing.T) {
+	h := oldHistory(t)
+	to, dir := newDirectory(t)
+	start := func() *Archive {
+		must(t, h.VerifyFiles(t.Context()))
+		a := newArchive(t, to, "n1", h, 0)
+		syncAt(t, a, 0)
+		return a
+	}
+	start()
+	path := h.MonthFiles()[0].Path
+	local, archived := filepath.Join(h.MonthFilesDir(), path), filepath.Join(dir, path)
+
+	for name, fault := range map[string]func(){
+		"the store's file is damaged":   func() { flipBit(t, local, 20) },
+		"the store's folder is deleted": func() { must(t, os.RemoveAll(h.MonthFilesDir())) },
+		"the archive's file is damaged": func() { flipBit(t, archived, 20) },
+	} {
+		fault()
+		a := start()
+		if err := check(t.Context(), dir); err != nil || rowsOf(t, h.Store) != "1 2 3" || a.Status().Error != "" {
+			t.Errorf("%s: the store has %q; the archive: %v, %s", name, rowsOf(t, h.Store), err, a.Status().Error)
+		}
+	}
+
+	// Neither replaces the other, even if the store hasn't noticed yet.
+	damaged := map[string][]byte{local: flipBit(t, local, 20), archived: flipBit(t, archived, 30)}
+	a := newArchive(t, to, "n1", h, 0)
+	must(t, a.Sync(t.Context()))
+	if !h.Partial() || !strings.Contains(a.Status().Error, path) {
+		t.Errorf("with both damaged: %+v", a.Status())
+	}
+	for name, want := range damaged {
+		if got, err := os.ReadFile(name); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s was replaced or deleted: %v", name, err)
+		}
+	}
+}
+
+func TestADamagedSealedFileIsReportedUntilItIsPutBack(t *testing.T) {
+	h, to, dir := sealedArchive(t)
+	a := newArchive(t, to, "n1", h, nodeRetention)
+	syncAt(t, a, afterGrace)
+	name := a.sealed[daysAgo(400).Format(monthLayout)].Files[0].Name
+
+	flipBit(t, filepath.Join(dir, name), 20)
+	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace + 2*oneDay) }
+	for range 2 {
+		must(t, a.Sync(t.Context()))
+		if !strings.Contains(a.Status().Error, name) {
+			t.Errorf("the file isn't named: %+v", a.Status())
+		}
+	}
+
+	flipBit(t, filepath.Join(dir, name), 20)
+	syncAt(t, a, afterGrace+2*oneDay)
+	if a.Status().Error != "" {
+		t.Errorf("afterwards: %+v", a.Status())
+	}
+}
+
+func TestADamagedDayOfTheTableIsWrittenAgain(t *testing.T) {
+	h := historyUpTo(t, 1)
+	to, dir := newDirectory(t)
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+
+	copies, err := to.List(t.Context(), daysDir)
+	must(t, err)
+	for name, object := range copies {
+		must(t, os.WriteFile(filepath.Join(dir, name), make([]byte, object.Size), 0o600))
+	}
+	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
+	expectTable(t, "after a restart", dir, "1")
+}
+
+func TestFilesThatACrashLeftUnfinishedAreDeleted(t *testing.T) {
+	dir := t.TempDir()
+	left := filepath.Join(dir, unfinished+"1")
+	must(t, os.WriteFile(left, []byte("events"), 0o600))
+
+	a := newArchive(t, directory(dir), "n1", &fakeStore{dir: t.TempDir()}, 0)
+	for _, after := range []time.Duration{0, 2 * oneDay} {
+		syncAt(t, a, after)
+		if _, err := os.Stat(left); (err == nil) != (after == 0) {
+			t.Errorf("after %v: %v", after, err)
+		}
+	}
+}

@@ -1,0 +1,309 @@
+package imports
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// A stream is a body that isn't compared with earlier ones, and has no spans: an access log, whose lines have
+// unique IDs that are the same in each import, or any body in a dry run.
+
+// Stream yields what the lines of a body lead to.
+type Stream interface {
+	// Next returns the next line, or [io.EOF].
+	Next() (Line, error)
+}
+
+// Line is the result of one line of a [Stream]. It has an event, a reason why none is needed, or a problem.
+type Line struct {
+	Number int64
+
+	Event   *event.Event
+	LeftOut string
+	Problem *Log
+
+	// Response is what the server has sent for the event.
+	Response Response
+
+	// Retracted replaces the event of an earlier line, which no longer counts. It may be nil.
+	Retracted *event.Event
+
+	// Unmatched is the request of a line that is left out because no route matches. It may be nil.
+	Unmatched *Unmatched
+}
+
+// Unmatched is a request that no route matches. Only a pattern of its path is kept.
+type Unmatched struct {
+	Host, Path string
+}
+
+// streamBatch is the number of events that are stored at once: one message of the spool.
+const streamBatch = 1024
+
+// RunStream imports an access log. It returns errors like [Manager.Run]. With [Request.DryRun], it stores nothing, and
+// the import has no ID.
+func (m *Manager) RunStream(ctx context.Context, q Request, body Stream) (Import, error) {
+	r, release, err := m.begin(ctx, &q)
+	if err != nil {
+		return Import{}, err
+	}
+	defer release()
+
+	first := &peeked{Stream: body}
+	if err := r.registerStream(first.peek()); err != nil {
+		return Import{ID: r.conflict}, err
+	}
+
+	m.metrics.running.Inc()
+	defer m.metrics.running.Dec()
+	err = r.importStream(first)
+	r.warnOfEvents()
+	r.warnOfTransfers()
+	if s, ok := body.(Summarizer); ok && err == nil {
+		r.addLogs(s.Summary())
+	}
+	return m.finish(r, err), err
+}
+
+// warnOfTransfers tells the follower of a log that no route of the owner matches the lines of a package any more.
+func (r *run) warnOfTransfers() {
+	for id, part := range r.tally.parts {
+		if r.q.IsTransferred != nil && r.q.IsTransferred(id) {
+			message := "the package " + cmp.Or(part.Package, id) + " has another owner, so its new lines are left out; import the log for that owner too"
+			r.addLog(Log{Type: Ignored, Class: Warning, Message: message})
+		}
+	}
+}
+
+// peeked is a stream whose first lines can be looked at.
+type peeked struct {
+	Stream
+	lines []Line
+	err   error // after the lines
+}
+
+// peek returns the unique ID of the first event, if it is among the first lines, or "".
+func (p *peeked) peek() string {
+	for len(p.lines) < headRecords {
+		var line Line
+		if line, p.err = p.Stream.Next(); p.err != nil {
+			break
+		}
+
+		p.lines = append(p.lines, line)
+		if line.Event != nil {
+			return line.Event.UniqueID
+		}
+	}
+	return ""
+}
+
+func (p *peeked) Next() (line Line, err error) {
+	switch {
+	case len(p.lines) > 0:
+		line, p.lines = p.lines[0], p.lines[1:]
+		return line, nil
+	case p.err != nil:
+		return line, p.err
+	}
+	return p.Stream.Next()
+}
+
+// registerStream begins the run's import, or continues one. first is the unique ID of its first event, or "".
+func (r *run) registerStream(first string) error {
+	m := r.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	r.state = Import{Owner: r.q.Owner, Target: r.q.Target, AccessLog: r.q.AccessLog, First: first, CreatedAt: m.opts.Now().UTC()}
+	if r.q.DryRun {
+		return nil
+	}
+
+	if err := r.chooseStreamID(); err != nil {
+		return err
+	}
+	if !r.q.Untraced {
+		r.state.RecordedAs = r.state.ID
+	}
+
+	r.state.Status = Importing
+	return r.announce()
+}
+
+// chooseStreamID gives the run the ID of the import that it appends to or repeats, so that one exclusion undoes both, or
+// else a new one. The caller holds the manager's mu.
+func (r *run) chooseStreamID() error {
+	m, q := r.m, r.q
+
+	known := knownImports{}
+	for _, i := range m.imports {
+		if i.ID == q.Appends || i.First != "" && i.First == r.state.First {
+			known[i.ID] = &Match{Import: *i}
+		}
+	}
+	known.add(q.Records)
+
+	named := known[q.Appends]
+	switch {
+	case q.Appends == "" || slices.Contains(q.Undone, q.Appends):
+	case named == nil: // another node has begun it
+		r.state.ID = q.Appends
+		return nil
+	case named.canBeContinuedBy(q) && m.running[named.ID] != nil:
+		r.conflict = named.ID
+		return ErrRunning
+	case named.canBeContinuedBy(q):
+		r.state, r.earlier = named.Import, named.Summary
+		r.state.Summary, r.state.Errors, r.state.Warnings = nil, nil, nil
+		maps.Copy(r.tally.parts, named.Parts)
+		return nil
+	}
+
+	r.state.ID = uuid.Must(uuid.NewV7()).String() // crypto/rand never fails
+	for _, i := range known {
+		isInterrupted := i.Status == Aborted && m.running[i.ID] == nil
+		if isInterrupted && i.First != "" && i.First == r.state.First && i.canBeContinuedBy(q) {
+			r.becomeRetryOf(i)
+			break
+		}
+	}
+	return nil
+}
+
+func (i *Import) canBeContinuedBy(q *Request) bool {
+	return i.AccessLog && q.hasDestinationOf(i) && !slices.Contains(q.Undone, i.ID)
+}
+
+// importStream stores the events of all lines. It keeps those that it has read before an error.
+func (r *run) importStream(body Stream) error {
+	ids := newEventIDs(r.m.opts.Now())
+
+	for r.ctx.Err() == nil {
+		line, err := body.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return r.storeStream()
+		case err != nil:
+			return errors.Join(cmp.Or(context.Cause(r.ctx), bodyError(err)), r.storeStream())
+		}
+
+		r.addLine(line, ids)
+		if len(r.batch) >= streamBatch || r.pending.Records >= 16*streamBatch {
+			if err := r.storeStream(); err != nil {
+				return err
+			}
+		}
+	}
+	return errors.Join(context.Cause(r.ctx), r.storeStream())
+}
+
+// addLine counts a line, and puts its events into the batch.
+func (r *run) addLine(line Line, ids *eventIDs) {
+	r.body.line = line.Number
+	r.pending.Records++
+
+	if e := line.Retracted; e != nil {
+		ids.setReplacing(e)
+		r.addEntry(entry{Event: e, ownID: true, retracts: true})
+	}
+
+	switch {
+	case line.Event != nil:
+		if r.q.AccessLog {
+			ids.set(line.Event)
+		}
+		r.addEntry(entry{Event: line.Event, ownID: line.Event.UniqueID != "", response: line.Response})
+		r.pending.Imported++
+	case line.Problem != nil:
+		line.Problem.Line = line.Number
+		r.addLog(*line.Problem)
+		r.pending.Failed++
+	default:
+		r.tally.sum.LeftOut[line.LeftOut]++
+	}
+
+	if u := line.Unmatched; u != nil {
+		r.tally.unmatched.Add(u.Host, u.Path, time.Time{})
+	}
+}
+
+// storeStream makes the batch durable.
+func (r *run) storeStream() error {
+	knownParts := len(r.tally.parts)
+	events, err := r.settle()
+	if err != nil {
+		return err
+	}
+
+	// If the node is killed, the state must name each package that has events.
+	if len(r.tally.parts) > knownParts && !r.q.DryRun {
+		if err := r.save(r.snapshot(), false); err != nil {
+			return errors.Join(err, event.ErrUnavailable)
+		}
+	}
+	if err := r.write(events); err != nil {
+		return err
+	}
+
+	r.state.Lines += int64(r.pending.Records)
+	r.state.Imported += r.pending.Imported
+	r.state.Failed += r.pending.Failed
+	r.state.Total = r.state.Lines
+	if !r.q.DryRun {
+		r.m.metrics.events.Add(float64(r.pending.Imported))
+		r.m.metrics.failed.Add(float64(r.pending.Failed))
+	}
+	clear(r.batch)
+	r.batch, r.pending = r.batch[:0], Span{}
+
+	if r.q.DryRun {
+		return nil
+	}
+	i := r.snapshot()
+	r.publish(i)
+	if i.UpdatedAt.Sub(r.saved) >= reportEvery {
+		if err := r.save(i, false); err != nil {
+			return errors.Join(err, event.ErrUnavailable)
+		}
+	}
+	return nil
+}
+
+// Decoded returns the records of a body as a stream, for a dry run.
+func Decoded(records Records, decoder Decoder) Stream {
+	return decoded{newReader(context.Background(), records, decoder)}
+}
+
+type decoded struct{ body *reader }
+
+func (d decoded) Next() (Line, error) {
+	for {
+		next, err := d.body.peek(0)
+		if err != nil {
+			return Line{}, err
+		}
+
+		d.body.consume()
+		if next.problem != Skip {
+			return Line{Number: next.line, Event: next.event, Problem: next.problem}, nil
+		}
+	}
+}
+
+// Summary implements [Summarizer].
+func (d decoded) Summary() []Log {
+	if s, ok := d.body.decoder.(Summarizer); ok {
+		return s.Summary()
+	}
+	return nil
+}

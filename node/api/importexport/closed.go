@@ -1,0 +1,39 @@
+package importexport
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// closedDays knows, for one upload, which days take no more events: those that have expired, and all days of a month that an
+// archive has sealed. Only the archiving node's store refuses the empty days of such a month. Another node would count new
+// events there, and the archive's table would never get them.
+type closedDays struct {
+	expired   func(time.Time) bool
+	sealed    func() []string // asks all nodes, once
+	thisMonth time.Time
+}
+
+func (h *Handler) newClosedDays(ctx context.Context) *closedDays {
+	now := h.opts.Now().UTC()
+	return &closedDays{
+		expired:   h.opts.Expired,
+		sealed:    sync.OnceValue(func() []string { return h.opts.SealedMonths(ctx) }),
+		thisMonth: time.Date(now.Year(), now.Month(), 1, 0, 0, 0, 0, time.UTC),
+	}
+}
+
+// contain reports whether the day of t is closed.
+func (c *closedDays) contain(t time.Time) bool {
+	if c.expired(t) {
+		return true
+	}
+	if !t.Before(c.thisMonth) {
+		return false // so following a log asks no other node
+	}
+
+	sealed := c.sealed()
+	return len(sealed) > 0 && slices.Contains(sealed, t.UTC().Format("2006-01"))
+}

@@ -1,0 +1,127 @@
+package importexport
+
+import (
+	"net/http"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/tallygate/tallygate/analytics/exports"
+	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api/wire"
+)
+
+const (
+	importsTag = "Imports"
+	exportsTag = "Exports"
+	jsonMedia  = "application/json"
+)
+
+// Document adds imports and exports to the API's OpenAPI document, with the schemas of their responses.
+func Document(api *huma.OpenAPI) {
+	d := document{api: api}
+	for _, into := range []struct{ path, id, of string }{
+		{"/v2/packages/{owner}/{id}/import", "importPackageEvents", "of one package"},
+		{"/v2/tracking-pixels/{owner}/{id}/import", "importTrackingPixelEvents", "of one tracking pixel"},
+		{"/v2/{owner}/import", "importEvents", "of several packages and tracking pixels, which each line specifies"},
+	} {
+		op := d.add(http.MethodPost, into.path, into.id, importsTag, "Import events "+into.of, http.StatusOK, reflect.TypeFor[wire.Import](),
+			headerParam(wire.KeyHeader, "Idempotency key. Sending the body again with the same key resumes an interrupted import and never counts events twice"),
+			headerParam(wire.ContinuesHeader, "Keys of earlier bodies that this one begins with, separated by commas: their lines are passed over. A key of a body that ended within a line is followed by "+imports.CutLine),
+			queryParam(progressParam, "true: respond when reports include the events. Until then, responses with status 102 show the progress", []string{"true", "false"}),
+			queryParam(wire.DryRunParam, "true: store nothing, and only return the summary", []string{"true", "false"}),
+			queryParam(wire.LogFormatParam, "nginx's log_format of an access log that isn't recognized", nil),
+			queryParam(wire.FieldsParam, "Fields of an access log in JSON that aren't recognized, such as time=started,path=request.url", nil),
+			queryParam(wire.DomainParam, "Domain whose routes apply to all lines of an access log", nil),
+			queryParam(wire.ServerParam, "Name of the server that wrote an access log, so that equal lines of several servers all count", nil),
+			queryParam(wire.RedirectsParam, "Which redirects in an access log are downloads. Default: temporary ones that don't lead to the same host", []string{"all", "none"}),
+			queryParam(wire.AppendParam, "ID of the import of an access log that the lines are added to. If that was undone, a new one begins", nil),
+			queryParam(wire.ContextParam, "Number of lines at the beginning of an access log that were imported before, and only show what the next ones belong to", nil))
+		op.RequestBody = &huma.RequestBody{
+			Required: true,
+			Description: "One JSON event per line, a CSV export of events, or an access log. Can be compressed with gzip or zstd. " +
+				"Several access logs are the parts of a form, oldest first",
+			Content: map[string]*huma.MediaType{"application/x-ndjson": textBody(), "text/csv": textBody(), "text/plain": textBody(), "multipart/form-data": textBody()},
+		}
+	}
+	d.add(http.MethodGet, "/v2/imports/{owner}", "getImports", importsTag, "List imports, newest first", http.StatusOK, reflect.TypeFor[importPage](),
+		queryParam("status", "Return only imports in this state. Can be repeated", nil), queryParam("after", "Return only imports after this one, to get the next page", nil), queryParam("per_page", "Imports per page", nil),
+		queryParam(wire.AllParam, "true: return all imports as one page", []string{"true", "false"}))
+	d.add(http.MethodGet, "/v2/imports/{owner}/{id}", "getImport", importsTag, "Get an import", http.StatusOK, reflect.TypeFor[wire.Import]())
+	d.add(http.MethodGet, "/v2/imports/{owner}/{id}/log", "getImportLog", importsTag, "Get all errors and warnings of an import", http.StatusOK, nil)
+	d.add(http.MethodPost, "/v2/imports/{owner}/{id}/abort", "abortImport", importsTag, "Stop an import. Events already imported are kept", http.StatusNoContent, nil)
+
+	period := []*huma.Param{
+		queryParam("start_date", "First day, such as 2026-11-24 (UTC)", nil), queryParam("end_date", "Last day (inclusive)", nil),
+		queryParam("format", "Format of the export, instead of the Accept header", []string{string(exports.CSV), string(exports.NDJSON), string(exports.Parquet)}),
+		queryParam("counted", "true: only events that reports count", nil), queryParam("bots", "false: exclude bots", nil),
+	}
+	packages := queryParam("query", "Return only packages that match one of these: an ID, a name with * as a wildcard, or type:TYPE", nil)
+	for _, e := range []struct {
+		path, id, summary string
+		more              []*huma.Param
+	}{
+		{"/v2/packages/{owner}/events", "exportPackagesEvents", "Export the events of an owner's packages", []*huma.Param{packages}},
+		{"/v2/packages/{owner}/{id}/events", "exportEvents", "Export the events of one package or tracking pixel", nil},
+		{"/v2/tracking-pixels/{owner}/events", "exportTrackingPixelsEvents", "Export the events of an owner's tracking pixels", nil},
+		{"/v2/companies/{owner}/{domain}/events", "exportCompanyEvents", "Export the events of one company", nil},
+		{"/v2/packages/{owner}/company-rollup", "exportCompanyRollup", "Export companies with their counts", []*huma.Param{packages}},
+		{"/v2/packages/{owner}/aggregates", "exportAggregates", "Export counts by period and breakdown", []*huma.Param{
+			packages, queryParam("rollup", "One or more periods", slicesx.Strings(exports.Rollups())), queryParam("breakdown", "One or more breakdowns. Default: all", slicesx.Strings(exports.Breakdowns())),
+		}},
+	} {
+		op := d.add(http.MethodGet, e.path, e.id, exportsTag, e.summary, http.StatusOK, nil, append(e.more, period...)...)
+		op.Responses["200"].Content = map[string]*huma.MediaType{}
+		for _, f := range []exports.Format{exports.CSV, exports.NDJSON, exports.Parquet} {
+			op.Responses["200"].Content[f.ContentType()] = textBody()
+		}
+	}
+}
+
+// refusal has the fields of an [api.Error] that these operations set.
+type refusal struct {
+	Code    string `json:"code"`
+	Message string `json:"message"`
+}
+
+type document struct{ api *huma.OpenAPI }
+
+func (d document) add(method, path, id, tag, summary string, status int, answer reflect.Type, params ...*huma.Param) *huma.Operation {
+	op := &huma.Operation{Method: method, Path: path, OperationID: id, Tags: []string{tag}, Summary: summary, Responses: map[string]*huma.Response{}}
+	for scheme := range d.api.Components.SecuritySchemes {
+		op.Security = append(op.Security, map[string][]string{scheme: {}})
+	}
+	for segment := range strings.SplitSeq(path, "/") {
+		if name := strings.Trim(segment, "{}"); name != segment {
+			op.Parameters = append(op.Parameters, &huma.Param{Name: name, In: "path", Required: true, Schema: &huma.Schema{Type: huma.TypeString}})
+		}
+	}
+	op.Parameters = append(op.Parameters, params...)
+	done := &huma.Response{Description: http.StatusText(status)}
+	if answer != nil {
+		done.Content = map[string]*huma.MediaType{jsonMedia: {Schema: d.api.Components.Schemas.Schema(answer, true, id)}}
+	}
+	op.Responses[strconv.Itoa(status)] = done
+	op.Responses["default"] = &huma.Response{Description: "Error", Content: map[string]*huma.MediaType{
+		jsonMedia: {Schema: d.api.Components.Schemas.Schema(reflect.TypeFor[refusal](), true, "Refusal")},
+	}}
+	d.api.AddOperation(op)
+	return op
+}
+
+func textBody() *huma.MediaType { return &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString}} }
+
+func headerParam(name, doc string) *huma.Param {
+	return &huma.Param{Name: name, In: "header", Description: doc, Schema: &huma.Schema{Type: huma.TypeString}}
+}
+
+func queryParam(name, doc string, values []string) *huma.Param {
+	s := &huma.Schema{Type: huma.TypeString}
+	for _, v := range values {
+		s.Enum = append(s.Enum, v)
+	}
+	return &huma.Param{Name: name, In: "query", Description: doc, Schema: s}
+}

@@ -1,0 +1,133 @@
+package importexport
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/wire"
+)
+
+// The command can't tell from the bytes whether these logs end within a line or a row.
+func TestGrownLogsCountOnce(t *testing.T) {
+	utf16 := func(text string) string { return strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
+	const line = `{"$time":"2026-10-05T08:30:00Z"}` + "\n"
+	for name, tt := range map[string]struct{ first, more, suffix string }{
+		"UTF-16":                  {"\xFF\xFE" + utf16(line), utf16(line), imports.CutLine},
+		"a row cut inside quotes": {"id,time,user_agent,version\n1,2026-10-05T08:30:00Z,\"a\nb\n", "c\",1.0\n2,2026-10-05T08:30:00Z,d,1.0\n", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			env := newTestEnv(t)
+			const path = "/v2/packages/acme/rocket/import"
+			env.importBody(path, tt.first, map[string]string{wire.KeyHeader: "monday"})
+			env.importBody(path, tt.first+tt.more, map[string]string{wire.KeyHeader: "tuesday", wire.ContinuesHeader: "monday" + tt.suffix})
+			if got := env.query("SELECT count(*) FROM events"); got != "2" {
+				t.Errorf("%s events are stored, want 2", got)
+			}
+			header := map[string]string{wire.KeyHeader: "wednesday", wire.ContinuesHeader: "tuesday"}
+			status, _, answer := env.ask(http.MethodPost, path, "ada", header, strings.NewReader(strings.ReplaceAll(tt.first+tt.more, "5", "6")))
+			if status != http.StatusUnprocessableEntity || !strings.Contains(answer, "--key") {
+				t.Errorf("another log: got status %d and %s, want 422 with the remedy", status, answer)
+			}
+		})
+	}
+}
+
+// The detection of the format drops the first error.
+func TestBodiesThatBrokeOffStayBroken(t *testing.T) {
+	from := iotest.TimeoutReader(strings.NewReader("{")) // its third read returns io.EOF
+	body := &deadlineReader{r: from, control: http.NewResponseController(httptest.NewRecorder())}
+	for range 2 {
+		if _, err := io.ReadAll(body); !errors.Is(err, iotest.ErrTimeout) {
+			t.Errorf("got error %v, want the first one", err)
+		}
+	}
+}
+
+func TestKeysAndListsOfImports(t *testing.T) {
+	env := newTestEnv(t)
+	env.apply(catalog.Op{Package: &catalog.Package{ID: "p-twin", Owner: "acme", Name: "left-pad", Type: catalog.File}})
+	const path, line = "/v2/packages/acme/rocket/import", `{"$time":"2026-10-05T08:30:00Z","$unique_id":"u"}` + "\n"
+	longest := strings.Repeat("k", maxKey)
+	first, second := env.importBody(path, line, map[string]string{wire.KeyHeader: longest}), env.importBody(path, line, nil)
+	if got := env.query("SELECT count(*) FROM events"); got != "1" || first.Size != int64(len(line)) || first.Target != "package p-file" {
+		t.Errorf("%s events with the same ID are stored after %+v", got, first)
+	}
+	for _, tt := range []struct {
+		method, path, key, body string
+		status                  int
+		want, not               string
+	}{
+		{"POST", path, longest + "k", line, 422, "longer than 255", ""},
+		{"POST", path, longest, strings.Replace(line, "08", "09", 1), 422, "--key", ""},
+		{"POST", "/v2/packages/acme/left-pad/import", "", line, 404, "no package", ""}, // two have the name
+		{"GET", "/v2/imports/acme?per_page=1", "", "", 200, second.ID, first.ID},
+		{"GET", "/v2/imports/acme?status=done&after=" + second.ID, "", "", 200, first.ID, second.ID},
+		{"GET", "/v2/imports/acme?per_page=0", "", "", 422, "per_page", ""},
+		{"GET", "/v2/imports/acme?status=done,lost", "", "", 422, "status must be", ""},
+		{"GET", "/v2/imports/acme?after=1", "", "", 422, "after must be", ""},
+	} {
+		status, _, got := env.ask(tt.method, tt.path, "ada", map[string]string{wire.KeyHeader: tt.key}, strings.NewReader(tt.body))
+		if status != tt.status || !strings.Contains(got, tt.want) || status == http.StatusOK && strings.Contains(got, tt.not) {
+			t.Errorf("%s %s: got %d %s, want %d with %q", tt.method, tt.path, status, got, tt.status, tt.want)
+		}
+	}
+}
+
+func TestImportWaitsForReportsOnlyOnRequest(t *testing.T) {
+	env := newTestEnv(t)
+	env.handler.opts.Reported = func(_ context.Context, progress func(done, total uint64)) bool { progress(1, 2); return true }
+	for query, want := range map[string]bool{"": false, "?progress=true": true} {
+		if i := env.importBody("/v2/packages/acme/rocket/import"+query, `{"$time":"2026-10-05"}`, nil); i.Reported != want {
+			t.Errorf("%q: got %+v", query, i)
+		}
+	}
+	env.handler.opts.Reported = func(context.Context, func(done, total uint64)) bool { return false }
+	if i := env.importBody("/v2/packages/acme/rocket/import?progress=true", "", nil); i.Reported {
+		t.Errorf("with reports that are behind: got %+v", i)
+	}
+}
+
+func TestImportOfASilentClientEnds(t *testing.T) {
+	env := newTestEnv(t)
+	env.handler.opts.IdleTimeout = time.Millisecond
+	body, silent := io.Pipe()
+	defer silent.Close()
+	if status, _, text := env.ask("POST", "/v2/acme/import", "ada", nil, body); status != http.StatusBadRequest {
+		t.Errorf("got %d %s, want 400", status, text)
+	}
+}
+
+func TestRunningImportIsNotStartedAgain(t *testing.T) {
+	env := newTestEnv(t)
+	const path, line = "/v2/packages/acme/rocket/import", `{"$time":"2026-10-05T08:30:00Z"}` + "\n"
+	key := map[string]string{wire.KeyHeader: "october"}
+	body, more := io.Pipe()
+	var first sync.WaitGroup
+	first.Go(func() { env.ask("POST", path, "ada", key, io.MultiReader(strings.NewReader(line), body)) })
+	defer first.Wait()
+	defer more.Close()
+	env.awaitRunning(1)
+	if status, _, text := env.ask("POST", path, "ada", key, strings.NewReader(line)); status != http.StatusConflict {
+		t.Errorf("got %d %s, want 409", status, text)
+	}
+}
+
+func TestNodeThatCannotRecordRefusesImports(t *testing.T) {
+	env := newTestEnv(t)
+	env.handler.opts.Imports = nil
+	for user, want := range map[string]int{"ada": http.StatusServiceUnavailable, "eve": http.StatusNotFound} {
+		if status, _, text := env.ask("POST", "/v2/acme/import", user, nil, nil); status != want {
+			t.Errorf("%s: got %d %s, want %d", user, status, text, want)
+		}
+	}
+}

@@ -1,0 +1,283 @@
+package importexport
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/protocol/telemetry"
+)
+
+// lines decodes lines of JSON to events. It implements [imports.Decoder] for one body, and is not safe for
+// concurrent use.
+type lines struct {
+	h      *Handler
+	owner  string
+	to     artifact // if unknown, each line contains it
+	limits collect.Limits
+	closed *closedDays
+
+	view      *catalog.View
+	overrides map[string]string
+	found     map[string]artifact // by the IDs and names in lines; at most maxFound
+
+	builder  *routing.Builder
+	exported *rows // decodes lines of an export; nil until there is one
+}
+
+func (h *Handler) newLines(owner string, to artifact, closed *closedDays) *lines {
+	return &lines{
+		h: h, owner: owner, to: to, closed: closed,
+		limits:  collect.ImportLimits(imports.MaxRecord),
+		builder: routing.NewBuilder(h.opts.Clients, h.opts.Enricher),
+	}
+}
+
+// maxFound is the maximum number of cached artifacts for one body.
+const maxFound = 4096
+
+func undecodable(why string) *imports.Log {
+	return &imports.Log{Type: imports.FailedToDecode, Class: imports.Failure, Message: why}
+}
+
+const expired = "the event is older than --retention or in a month that the archive has sealed, and the totals of its day are final"
+
+// noObject returns why a line is not exactly one JSON object.
+func noObject(line []byte, objects int, fault *collect.Fault) string {
+	const rule = "each line must be one JSON object"
+	switch line = bytes.TrimSpace(line); {
+	case len(line) == 1 && line[0] == '{':
+		return rule + ", but this one continues on the next line; use `jq -c .` to put each object on one line"
+	case len(line) > 0 && line[0] == '[':
+		return rule + ", not an array; " + splitArray
+	case fault == nil || objects > 1 || len(line) > 0 && line[0] != '{':
+		return rule
+	}
+	return fmt.Sprintf("%s, at byte %d of the line", fault.Reason, fault.At+1)
+}
+
+// element returns the object in a line of an array that has one object per line: without the
+// comma after it, and without the bracket of the array.
+func element(line []byte) []byte {
+	line = bytes.TrimSpace(bytes.TrimSuffix(line, []byte(",")))
+	if bytes.HasPrefix(line, []byte("[")) != bytes.HasSuffix(line, []byte("]")) {
+		line = bytes.TrimSpace(bytes.Trim(line, "[]"))
+	}
+	return line
+}
+
+// Decode implements [imports.Decoder]. Its messages never quote the line.
+func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
+	if line = element(line); len(line) == 0 {
+		return nil, imports.Skip
+	}
+
+	l.refresh()
+	now := l.h.opts.Now()
+	objects, fault := l.parse(line, now)
+	if fault != nil || len(objects) != 1 {
+		// With its variables, a row of our own exports can have more keys than an event.
+		if r := l.exportedRow(line); r != nil && r.own && json.Valid(line) {
+			return r.decode()
+		}
+		return nil, undecodable(noObject(line, len(objects), fault))
+	}
+
+	o := &objects[0]
+	if o.Time.IsZero() {
+		if r := l.exportedRow(line); r != nil {
+			return r.decode()
+		}
+		return nil, undecodable("$time is missing; for an access log in an unknown format, name its fields with --fields")
+	}
+	if l.closed.contain(o.Time) {
+		return nil, undecodable(expired)
+	}
+	if problem := optedOut(append(o.Headers["Dnt"], o.Headers["Sec-Gpc"]...)...); problem != nil {
+		return nil, problem
+	}
+
+	to, rest, problem := l.artifact(o.Variables)
+	if problem != nil {
+		return nil, problem
+	}
+	o.Variables = rest
+
+	e := l.event(to, now)
+	l.builder.Build(e, o, l.entrance(e))
+	return e, nil
+}
+
+// parse parses a line. As on the gateway, the variables that its package doesn't record can't make it too large.
+func (l *lines) parse(line []byte, now time.Time) ([]collect.Object, *collect.Fault) {
+	objects, fault := collect.Parse(line, nil, l.limits, now)
+	if fault == nil || fault.Status != http.StatusRequestEntityTooLarge {
+		return objects, fault
+	}
+
+	// Only the line may name its package.
+	limits := l.limits
+	limits.Needs = func(name string) bool { return name == "$package" }
+	named, _ := collect.Parse(line, nil, limits, now)
+	if len(named) == 0 {
+		return objects, fault
+	}
+
+	to, _, _ := l.artifact(named[0].Variables)
+	needs := telemetry.Needs(to.pkg, l.overrides)
+	if needs == nil {
+		return objects, fault
+	}
+
+	limits.Needs = func(name string) bool { return name == "$package" || needs(name) }
+	return collect.Parse(line, nil, limits, now)
+}
+
+// entrance returns that of an imported event.
+func (l *lines) entrance(e *event.Event) routing.Entrance {
+	return routing.Entrance{Package: l.view.Package(e.PackageID), Overrides: l.overrides, Trusted: true}
+}
+
+// exportedRow returns the decoder of a line that has the columns of an events export: those of the API
+// as NDJSON, or of the view events in SQL. It returns nil for other lines.
+func (l *lines) exportedRow(line []byte) *rows {
+	var object map[string]any
+	dec := json.NewDecoder(bytes.NewReader(line))
+	dec.UseNumber()
+	if dec.Decode(&object) != nil {
+		return nil
+	}
+	header := slices.Sorted(maps.Keys(object))
+	if l.exported == nil || !slices.Equal(header, l.exported.table.Header) {
+		if !isHeader(header) {
+			return nil
+		}
+		l.exported = newRows(l, &imports.Rows{Header: header})
+	}
+	r := l.exported
+	r.fields = r.fields[:0]
+	for _, name := range header {
+		r.fields = append(r.fields, valueText(object[name]))
+	}
+	return r
+}
+
+// Summary implements [imports.Summarizer].
+func (l *lines) Summary() []imports.Log {
+	if l.exported == nil {
+		return nil
+	}
+	return l.exported.Summary()
+}
+
+// optedOut returns why a line isn't imported if its client asked not to be tracked, or may
+// have: these are the values of Do Not Track and Global Privacy Control.
+func optedOut(values ...string) *imports.Log {
+	for _, v := range values {
+		switch out, known := collect.ReadOptOut(v); {
+		case out:
+			l := undecodable("skipped because the client asked not to be tracked")
+			l.Class = imports.Warning
+			return l
+		case !known: // unlike a request, a file can be corrected
+			return undecodable("Do Not Track (DNT) must be true or false")
+		}
+	}
+	return nil
+}
+
+// refresh updates the view of the catalog, and clears cached data if it has changed.
+func (l *lines) refresh() {
+	view := l.h.opts.View()
+	if view == l.view {
+		return
+	}
+	l.view, l.found, l.overrides = view, map[string]artifact{}, nil
+	if org := view.Organization(l.owner); org != nil {
+		l.overrides = org.VariableOverrides
+	}
+}
+
+// artifact returns the artifact of a line's event, and the variables that don't refer to it.
+func (l *lines) artifact(vars []event.Variable) (to artifact, rest []event.Variable, problem *imports.Log) {
+	var pkg, px string
+	rest = vars[:0]
+	for _, v := range vars {
+		switch v.Name {
+		case "$package":
+			pkg = v.Value
+		case "$pixel", "$tracking_pixel":
+			px = v.Value
+		default:
+			rest = append(rest, v)
+		}
+	}
+	switch {
+	case l.to.known():
+		return l.to, rest, nil // given in the path
+	case pkg == "" && px == "":
+		return to, nil, undecodable("$package or $tracking_pixel is required")
+	case pkg != "" && px != "":
+		return to, nil, undecodable("$package and $tracking_pixel can't be used together")
+	}
+	if to = l.lookUp(pkg, px); to.known() {
+		return to, rest, nil
+	}
+	problem = &imports.Log{Type: imports.ArtifactNotFound, Class: imports.Failure}
+	if pkg != "" {
+		problem.Message, problem.PackageID = "the owner has no package with this ID or name", loggableID(pkg)
+	} else {
+		problem.Message, problem.PixelID = "the owner has no tracking pixel with this ID or name", loggableID(px)
+	}
+	return to, nil, problem
+}
+
+// lookUp returns an artifact by its ID or name.
+func (l *lines) lookUp(pkg, px string) artifact {
+	key := "p" + pkg
+	if px != "" {
+		key = "x" + px
+	}
+	to, ok := l.found[key]
+	if ok {
+		return to
+	}
+	if pkg != "" {
+		to.pkg = packageOf(l.view, l.owner, pkg)
+	} else {
+		to.pixel = pixelOf(l.view, l.owner, px)
+	}
+	if len(l.found) < maxFound {
+		l.found[key] = to
+	}
+	return to
+}
+
+// loggableID returns an ID that may be logged: a UUID of a version that can't contain an address.
+// Any other text in a line could contain one.
+func loggableID(id string) string {
+	u, err := uuid.Parse(id)
+	if err != nil || len(id) != 36 || u.Variant() != uuid.RFC4122 || u.Version() != 4 && u.Version() != 7 {
+		return ""
+	}
+	return strings.ToLower(id)
+}
+
+// event returns a new event of an artifact.
+func (l *lines) event(to artifact, now time.Time) *event.Event {
+	e := &event.Event{ID: event.NewID(now), Node: l.h.opts.Node, Region: l.h.opts.Region}
+	to.mark(e, l.view)
+	return e
+}

@@ -1,0 +1,87 @@
+package importexport
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/wire"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+func yesterday() string { return time.Now().UTC().AddDate(0, 0, -1).Format(time.DateOnly) }
+
+func TestEachImportOfAFileIsUndoneByItsOwnID(t *testing.T) {
+	env := newTestEnv(t)
+	send := func(key string) wire.Import {
+		return env.importBody("/v2/packages/acme/rocket/import", `{"$time":"`+yesterday()+`T10:00:00Z"}`+"\n", map[string]string{wire.KeyHeader: key})
+	}
+	expect := func(owner, id, want string) {
+		t.Helper()
+		got, err := env.handler.RecordedAs(t.Context(), owner, id)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("import %s of %s: got %q, want %q", id, owner, got, want)
+		}
+	}
+
+	first := send("sha256:1")
+	expect("acme", first.ID, first.ID)
+	expect("other", first.ID, "tallygate get imports other")
+
+	env.apply(catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Import: first.ID}})
+	second := send("sha256:1")
+	if second.ID == first.ID || second.RecordedAs == first.ID {
+		t.Errorf("got %+v after %+v", second, first)
+	}
+	expect("acme", second.ID, second.RecordedAs)
+	expect("acme", first.ID, first.ID)
+	if got := env.query("SELECT import_id FROM events_all"); strings.TrimSpace(got) != second.RecordedAs {
+		t.Errorf("the events are of %q, want one of %s", got, second.RecordedAs)
+	}
+
+	env.handler.opts.Format = func() int { return catalog.CorrectionsFormat - 1 }
+	expect("acme", send("sha256:2").ID, "by package, from and to")
+}
+
+func TestColumnsOfJudgementsAreImported(t *testing.T) {
+	env := newTestEnv(t)
+	const header = "id,time,package,counted,countable,uncounted,asn,network_type,network_source,exclusion,import_id,recorded\n"
+	row := func(fields string) string { return header + "1," + yesterday() + " 10:00:00,rocket," + fields + "\n" }
+
+	for fields, want := range map[string]struct{ uncounted, exclusion, source string }{
+		`true,true,,64500,,list,,old,`:                      {},
+		`true,true,,64500,isp,list,,,"{""version"":""1""}"`: {source: event.FromImport},
+		`true,true,,,,,query,,`:                             {exclusion: event.ByQuery},
+		`false,true,,,,,cidr,,`:                             {uncounted: event.SamePull, exclusion: event.ByCIDR},
+		`false,,excluded,,,,,,`:                             {uncounted: event.Excluded},
+	} {
+		e := env.decode(row(fields))
+		countsRight := e.Uncounted == want.uncounted && e.Countable == (want.uncounted == "") && e.Exclusion == want.exclusion
+		if !countsRight || e.NetworkSource != want.source || len(e.Variables) > 0 || e.ImportID != "" {
+			t.Errorf("%s: got %+v", fields, e)
+		}
+	}
+
+	for _, warning := range env.importBody("/v2/acme/import", row("true,true,,,,list,query,old,{}"), nil).Warnings {
+		if strings.Contains(warning.Message, "unknown columns") {
+			t.Error(warning.Message)
+		}
+	}
+}
+
+func TestOnlyExportsThatMarkExcludedRowsHaveThem(t *testing.T) {
+	env := newTestEnv(t)
+	at := yesterday() + " 10:00:00"
+	env.importBody("/v2/acme/import", "id,time,package,version,uncounted\n1,"+at+",rocket,honest,\n2,"+at+",rocket,spam,excluded\n", nil)
+
+	for format, hasSpam := range map[string]bool{"csv": false, "ndjson": true, "ndjson&counted=true": false} {
+		_, _, text := env.ask("GET", "/v2/packages/acme/events?start_date="+yesterday()+"&end_date="+yesterday()+"&format="+format, "ada", nil, nil)
+		if !strings.Contains(text, "honest") || strings.Contains(text, "spam") != hasSpam {
+			t.Errorf("%s: got %s", format, text)
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package importexport
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// viewer decides what somebody sees of imports. Like its events, an import follows its packages to their next owner.
+type viewer struct {
+	view  *catalog.View
+	ids   *catalog.IDs
+	owner string
+	names []string // of the owner, the current one first
+
+	shared []string // the packages of somebody who has only some; nil: all
+}
+
+// newViewer returns the viewer for the members of an owner.
+func newViewer(view *catalog.View, owner string) *viewer {
+	return &viewer{view: view, ids: view.IDs(), owner: owner, names: view.NamesOf(owner)}
+}
+
+// viewerOf returns the viewer for a caller who has a scope, and a role for the owner in a request. The admins of
+// single packages can import too, so they see the imports into these.
+func (h *Handler) viewerOf(r *http.Request, scope catalog.Scope, role catalog.Role) (*viewer, error) {
+	view, owner := h.opts.View(), r.PathValue("owner")
+
+	var shared []string
+	err := h.admit(r, nil, scope, role)
+	if user := identityOf(r.Context()).User; err != nil && user != nil {
+		for _, id := range view.SharedPackages(user.ID, owner) {
+			if h.admit(r, view.Package(id), scope, catalog.RoleAdmin) == nil {
+				shared = append(shared, id)
+			}
+		}
+	}
+	if err != nil && shared == nil {
+		return nil, err
+	}
+
+	v := newViewer(view, owner)
+	v.shared = shared
+	return v, nil
+}
+
+// show returns what the viewer may see of an import, if anything.
+func (v *viewer) show(i imports.Import) (_ imports.Import, ok bool) {
+	if v.seesAll(&i) {
+		return i, true
+	}
+
+	subjects := v.subjectsOf(&i)
+	return i.PartFor(subjects), len(subjects) > 0
+}
+
+// seesAll reports whether the owner has made an import, and the viewer has all of its packages.
+func (v *viewer) seesAll(i *imports.Import) bool {
+	mayNameOthers := v.shared != nil && i.Target == ""
+	return v.hasMade(i) && !mayNameOthers && len(v.subjectsOf(i)) == len(i.Subjects())
+}
+
+// hasMade reports whether an import is the owner's, and not that of other people who had its name before.
+func (v *viewer) hasMade(i *imports.Import) bool {
+	return slices.Contains(v.names, i.Owner) && !i.CreatedAt.Before(v.ids.Since(i.Owner))
+}
+
+// subjectsOf returns the packages and pixels of an import that the viewer has.
+func (v *viewer) subjectsOf(i *imports.Import) (list []string) {
+	for _, id := range i.Subjects() {
+		owner := v.ownerOf(id)
+		isOwned := owner == v.owner || owner == "" && v.hasMade(i)
+		if isOwned && (v.shared == nil || slices.Contains(v.shared, id)) {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+// ownerOf returns the present owner of a package or pixel, the last one if it is deleted, or "" if it is unknown.
+func (v *viewer) ownerOf(id string) string {
+	if p := v.view.Package(id); p != nil {
+		return p.Owner
+	}
+	if p := v.view.Pixel(id); p != nil {
+		return p.Owner
+	}
+
+	owner, _ := v.ids.Deleted(id)
+	return owner
+}
