@@ -50,8 +50,6 @@ type process struct {
 	// may ask for its state, before it serves.
 	joined  *promise[cluster.Cluster]
 	serving *promise[adminLayer]
-
-	foreignFiles error // of [datadir.CheckOwner], at the start
 }
 
 // Option changes a new node, mainly for tests.

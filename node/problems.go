@@ -109,7 +109,6 @@ func (n *clusterLayer) serviceFaults() (faults faultList) {
 		faults.addErr(problems.ExportFails, *err, "")
 	}
 	faults.addWithRemedy(problems.Unreachable, n.cluster.Unreachable())
-	faults.addWithRemedy(problems.ForeignFiles, n.foreignFiles)
 	faults.addWithRemedy(problems.DutyHangs, n.cluster.StuckDuties())
 	return faults
 }
@@ -256,10 +255,6 @@ func (n *clusterLayer) destroyedEvents(stream status.Stream) problems.Fault {
 
 // storeRemedy says what to do if the analytics database can't be used.
 func (n *storageLayer) storeRemedy() string {
-	if n.foreignFiles != nil {
-		_, action := remedy.Split(n.foreignFiles)
-		return action
-	}
 	if errors.Is(store.MemoryError(n.analytics.StoreErr()), report.ErrMemory) {
 		return "The database has too little memory. Raise --analytics-memory, and restart the node"
 	}

@@ -49,12 +49,9 @@ import (
 func (n *Node) Start(ctx context.Context) (err error) {
 	n.started = time.Now()
 	n.stack = lifecycle.New(n.component("lifecycle"))
-
-	// A node that can start despite such files still serves downloads, and reports a problem.
-	n.foreignFiles = datadir.CheckOwner(n.settings.DataDir)
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, n.foreignFiles, n.Stop())
+			err = errors.Join(err, n.Stop())
 		}
 	}()
 
@@ -101,6 +98,9 @@ func openStorage(ctx context.Context, p *process) (*storageLayer, error) {
 	n := &storageLayer{process: p, memory: memory.NewWatch(p.component("memory"))}
 	dir := n.settings.DataDir
 
+	if err := datadir.CheckOwner(dir); err != nil {
+		return nil, err
+	}
 	lock, err := datadir.Lock(dir)
 	if err != nil {
 		return nil, err

@@ -21,7 +21,8 @@ var (
 )
 
 // CheckOwner returns an error with a remedy if the node can't open one of its files, because that belongs to another user.
-// This happens after somebody has run the node as root.
+// This happens after somebody has run the node as root. The node must not start then: it would take such files as damaged,
+// and replace them.
 func CheckOwner(dir string) error {
 	dir, _ = filepath.Abs(dir) // fails only without a working directory
 	path := firstForeign(dir)
@@ -43,12 +44,12 @@ func firstForeign(dir string) (found string) {
 	}
 
 	for _, name := range slices.Concat(readNames, writtenNames) {
-		access := uint32(unix.R_OK | unix.W_OK)
-		if slices.Contains(readNames, name) {
-			access = unix.R_OK
-		}
-
 		_ = filepath.WalkDir(filepath.Join(dir, name), func(path string, _ fs.DirEntry, _ error) error { // missing files are no fault
+			access := uint32(unix.R_OK | unix.W_OK)
+			if slices.Contains(readNames, name) || filepath.Ext(path) == ".parquet" {
+				access = unix.R_OK
+			}
+
 			if filepath.Base(path) == "lost+found" || !isForeign(path, access) {
 				return nil
 			}

@@ -16,5 +16,3 @@ admin-listen: 127.0.0.1:8090
 # To join a cluster, set the address of a member and copy its cluster.key:
 # join: [eu1.example.org]
 # cluster-key-file: /etc/tallygate/cluster.key
-# In a cloud, each member also needs the IP address at which the others reach it:
-# advertise: 203.0.113.1

@@ -48,7 +48,6 @@ const (
 	Unreachable          = "node-unreachable"
 	OtherCluster         = "other-cluster"
 	CertificateUntrusted = "certificate-untrusted"
-	ForeignFiles         = "foreign-files"
 
 	PasswordRefused = "password-refused" // by a registry
 	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
@@ -88,10 +87,6 @@ var faultTexts = map[string]faultText{
 	CertificateUntrusted: {
 		check: Certificates, title: "Clients may not trust a certificate of NODES",
 		effect: "Downloads over HTTPS fail for clients that don’t know its issuer.",
-	},
-	ForeignFiles: {
-		check: Disks, title: "Files of NODES belong to another user",
-		effect: "Downloads continue, but statistics or changes may not be saved.",
 	},
 	LeaderStuck: {
 		check: Changes, title: "The leader, NODES, can’t commit changes", effect: "Downloads continue, but the configuration can’t be changed.",
