@@ -29,6 +29,7 @@ const advertiseRemedy = "On each node, set --advertise to an IP address that the
 
 type callBackRequest struct {
 	ID      string `json:"id"`
+	Name    string `json:"name"`
 	Address string `json:"address"`
 }
 
@@ -56,20 +57,15 @@ func (c *Cluster) askForCallBack(ctx context.Context, address string) bool {
 
 	ctx, cancel := context.WithTimeout(ctx, 2*callBackTimeout)
 	defer cancel()
+
+	request := callBackRequest{ID: c.opts.NodeID, Name: c.opts.Name, Address: address}
 	var answer callBackAnswer
-	if err := c.client.Call(ctx, rpc.Peer{ID: members[0].ID}, pathCallBack, callBackRequest{c.opts.NodeID, address}, &answer); err != nil {
+	if err := c.client.Call(ctx, rpc.Peer{ID: members[0].ID}, pathCallBack, request, &answer); err != nil {
 		return false // the member is down, or of an earlier release
 	}
-	if answer.Reached {
-		c.unreachable.Store(nil)
-		return true
-	}
 
-	err := remedy.Add(fmt.Errorf("%s can't reach %s, the address that %s advertises", members[0].Name, address, c.opts.Name), advertiseRemedy)
-	if isNew := c.unreachable.Swap(&err) == nil; isNew {
-		c.log.Error("other nodes can't reach this one", "err", err)
-	}
-	return false
+	c.noteCallBack(members[0].Name, request, answer.Reached)
+	return answer.Reached
 }
 
 func (c *Cluster) handleCallBack(ctx context.Context, in callBackRequest) (callBackAnswer, error) {
@@ -78,16 +74,38 @@ func (c *Cluster) handleCallBack(ctx context.Context, in callBackRequest) (callB
 
 	var report Report
 	err := c.client.Call(ctx, rpc.Peer{ID: in.ID, Address: in.Address}, pathReport, struct{}{}, &report)
-	if errors.Is(err, rpc.ErrRefused) {
-		err = nil // the node has answered, but doesn't know this one yet
-	}
-	return callBackAnswer{Reached: err == nil}, nil
+	reached := err == nil || errors.Is(err, rpc.ErrRefused) // it may not know this node yet
+
+	c.noteCallBack(c.opts.Name, in, reached)
+	return callBackAnswer{Reached: reached}, nil
 }
 
-// Unreachable returns an error with a remedy if members can't reach this node at its advertised address, or nil.
+// failedCall is a call back that didn't arrive. Both nodes keep it, because others can't ask the one that they can't reach.
+type failedCall struct {
+	calleeID string
+	at       time.Time
+	err      error
+}
+
+func (c *Cluster) noteCallBack(caller string, callee callBackRequest, reached bool) {
+	if reached {
+		if last := c.failedCall.Load(); last != nil && last.calleeID == callee.ID {
+			c.failedCall.CompareAndSwap(last, nil)
+		}
+		return
+	}
+
+	err := remedy.Add(fmt.Errorf("node %s can't reach %s, the address that %s advertises", caller, callee.Address, callee.Name), advertiseRemedy)
+	if c.Unreachable() == nil {
+		c.log.Error("a node can't be reached at its address", "err", err)
+	}
+	c.failedCall.Store(&failedCall{calleeID: callee.ID, at: time.Now(), err: err})
+}
+
+// Unreachable returns an error with a remedy if this node or another one can't be reached at its advertised address, or nil.
 func (c *Cluster) Unreachable() error {
-	if err := c.unreachable.Load(); err != nil && !c.Alone() {
-		return *err
+	if last := c.failedCall.Load(); last != nil && time.Since(last.at) < sightingLasts {
+		return last.err
 	}
 	return nil
 }

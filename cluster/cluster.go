@@ -82,8 +82,8 @@ type Cluster struct {
 	replacedBy   chan error // see Replaced; capacity 1
 	failed       chan error // why this node can't continue; capacity 1; the watch sends too
 
-	// Owned by the service "cluster call-back" (callback.go).
-	unreachable atomic.Pointer[error]
+	// Owned by the service "cluster call-back" and its handler (callback.go).
+	failedCall atomic.Pointer[failedCall]
 
 	// Owned by the service "cluster watch" (watch.go).
 	woken        chan struct{} // wakes it

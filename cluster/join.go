@@ -98,7 +98,8 @@ func (c *Cluster) requestAdmission(ctx context.Context) error {
 			return nil // it is the only member
 		case len(c.opts.Join) > 0:
 			c.fail(&Refusal{Reason: fmt.Sprintf("--join %s is the address of this node itself, which has not joined a cluster yet. "+
-				"To join a cluster, use the address of a member. To create a new one, start this node once without --join and without the key file %s",
+				"To join a cluster, use the address of a member, and check that --advertise is this node's own. "+
+				"To create a new one, start this node once without --join and without the key file %s",
 				strings.Join(c.opts.Join, ","), c.keyPath())})
 			return suture.ErrDoNotRestart
 		default:

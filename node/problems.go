@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
@@ -34,6 +35,9 @@ func (n *gatewayLayer) newProblems(nodes *operations.Operations) *problems.Finde
 		Reports:  originReports{n.analytics.Reports(), n.clusterLayer},
 		Releases: n.releases.lists,
 		Cluster: func(ctx context.Context) problems.Cluster {
+			if !n.cluster.Known() {
+				return n.unjoinedCluster()
+			}
 			return problems.Cluster{Nodes: nodes.Nodes(ctx), Leaderless: n.cluster.Leaderless(), Started: n.started}
 		},
 		Reaches:      nodes.Reaches,
@@ -45,6 +49,15 @@ func (n *gatewayLayer) newProblems(nodes *operations.Operations) *problems.Finde
 	n.registry.MustRegister(finder)
 	n.stack.Push("checks for problems", finder.Close)
 	return finder
+}
+
+// unjoinedCluster describes a node that has no catalog yet, and so no list of members.
+func (n *clusterLayer) unjoinedCluster() problems.Cluster {
+	self := problems.Node{
+		Member:   cluster.Member{ID: n.id, Name: n.settings.Name, Self: true, State: cluster.StateAlive, Role: cluster.RoleReplica},
+		Observed: problems.Observed{Faults: n.serviceFaults()},
+	}
+	return problems.Cluster{Nodes: []problems.Node{self}, Started: n.started}
 }
 
 // recentProblems returns the problems for pages.
@@ -80,7 +93,8 @@ func (l *faultList) addWithRemedy(kind string, err error) {
 // observed returns what is wrong with this node, for the list of problems on all nodes.
 func (n *gatewayLayer) observed(ctx context.Context, recording *status.Recording) problems.Observed {
 	o := problems.Observed{
-		Faults: slices.Concat(n.serviceFaults(), n.gatewayFaults(), n.eventFaults(ctx, recording), storeFaults(recording), n.registryFaults()),
+		Faults: slices.Concat(n.serviceFaults(), n.gatewayFaults(), n.eventFaults(ctx, recording), n.streamFaults(recording),
+			storeFaults(recording), n.registryFaults()),
 	}
 
 	o.Backup, o.StatisticsBackup = datadir.LastBackup(n.settings.DataDir)
@@ -167,6 +181,23 @@ func (n *clusterLayer) eventFaults(ctx context.Context, recording *status.Record
 		faults.add(problems.ReportsLack, "missing: "+missing.String(), "Put intact files back, or start an analytics node that has them.")
 	case catchUp != nil && catchUp.Problem+catchUp.Lacks != "":
 		faults.add(problems.StoreIncomplete, cmp.Or(catchUp.Problem, "missing: "+catchUp.Lacks), "")
+	}
+	return faults
+}
+
+// streamFaults returns the running members whose events this node has never been able to read.
+func (n *clusterLayer) streamFaults(recording *status.Recording) (faults faultList) {
+	for _, m := range n.cluster.Roster() {
+		isRunningPeer := !m.Self && m.State == cluster.StateAlive && m.Since != nil
+		hasSettled := isRunningPeer && min(time.Since(*m.Since), time.Since(n.started)) > time.Minute
+		neverOpened := slices.ContainsFunc(recording.Streams, func(s status.Stream) bool {
+			return s.Node == m.ID && s.Segments == nil && s.Error != ""
+		})
+
+		if hasSettled && neverOpened && n.analytics.StoreErr() == nil {
+			faults.add(problems.Unreachable, "node "+n.settings.Name+" can’t read the events of "+m.Name,
+				"Open the port of its --nats-listen, 7948 by default, to the other nodes. If that is open, see the logs of both.")
+		}
 	}
 	return faults
 }

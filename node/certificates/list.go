@@ -48,6 +48,9 @@ func (s *Store) List() (list []Info) {
 			case kind == "acme":
 				listed[domain] = true
 				info.Owner = owner
+				if !s.trusts(p.pair) {
+					info.Warning = "clients may not trust it, because this node doesn't know its issuer"
+				}
 				if !serves && !strings.HasPrefix(domain, "*.") {
 					info.Problem = "is not used: no domain is served at this name any more"
 				} else {

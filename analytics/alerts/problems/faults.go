@@ -76,8 +76,8 @@ var faultTexts = map[string]faultText{
 		remedy: "Give the machine or container more memory, or stop other programs there. If you have raised --analytics-memory or use a city database, undo that.",
 	},
 	Unreachable: {
-		check: Statistics, title: "Other nodes can’t reach NODES",
-		effect: "Downloads continue, but other nodes don’t get its events, and it can’t become a voter.",
+		check: Statistics, title: "Some nodes can’t reach each other",
+		effect: "Downloads continue, but events aren’t copied between these nodes.",
 	},
 	OtherCluster: {
 		check: Changes, title: "A second cluster runs on NODES", effect: "Downloads continue, but the two clusters share neither changes nor statistics.",
