@@ -1,9 +1,10 @@
 # Alert rules for Prometheus. Add this file to rule_files. Each description says what to do.
+# If you run several clusters, give their targets different labels "namespace" or "service", as Kubernetes does.
 groups:
   - name: tallygate
     rules:
       - alert: TallygateAllNodesDown
-        expr: absent(up{job="tallygate"} == 1)
+        expr: max by (namespace, service) (up{job="tallygate"}) == 0 or absent(up{job="tallygate"})
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -17,7 +18,7 @@ groups:
           summary: "{{ $labels.instance }} is not responding"
           description: Its downloads fail unless clients find another node. Check the machine and `journalctl -u tallygate`.
       - alert: TallygateNoLeader
-        expr: max(tallygate_cluster_leader) == 0
+        expr: max by (namespace, service) (tallygate_cluster_leader) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -31,20 +32,24 @@ groups:
           summary: "Some downloads fail or will within 14 days: {{ $labels.check }}"
           description: "`tallygate health` shows the cause and what to do."
       - alert: TallygateProblem
-        expr: max by (check) (tallygate_problems{severity="warning"}) > 0
+        expr: max by (check) (last_over_time(tallygate_problems{severity="warning"}[5m])) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "Something needs attention: {{ $labels.check }}"
           description: "`tallygate health` shows the cause and what to do."
       # The kind "base" includes the nodes' own probes, which outnumber the downloads of a small project.
-      # The last two conditions ignore single failures, and one client's quick retries.
+      # Failures must keep coming, quickly or slowly. That ignores single ones, and one client's retries.
       - alert: TallygateServerErrors
         expr: |
           sum by (instance) (rate(tallygate_routing_requests_total{kind!="base",code="5xx"}[10m]))
             > 0.01 * sum by (instance) (rate(tallygate_routing_requests_total{kind!="base"}[10m]))
-          and on () sum(increase(tallygate_routing_requests_total{kind!="base",code="5xx"}[10m])) > 3
-          and on () sum(increase(tallygate_routing_requests_total{kind!="base",code="5xx"}[5m])) > 0
+          and on () (
+            sum(increase(tallygate_routing_requests_total{kind!="base",code="5xx"}[10m])) > 3
+              and sum(increase(tallygate_routing_requests_total{kind!="base",code="5xx"}[5m])) > 0
+            or sum(increase(tallygate_routing_requests_total{kind!="base",code="5xx"}[30m])) > 1.5
+              and sum(increase(tallygate_routing_requests_total{kind!="base",code="5xx"}[30m] offset 30m)) > 1.5
+          )
         for: 6m
         labels: {severity: critical}
         annotations:
