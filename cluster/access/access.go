@@ -97,10 +97,18 @@ func New(opts Options) *Control {
 	if opts.Confirmed == nil {
 		opts.Confirmed = new(Confirmations)
 	}
+
 	return &Control{
 		confirmed: opts.Confirmed,
-		catalog:   opts.Catalog, refresh: opts.Refresh, sealer: opts.Sealer, now: opts.Now, log: opts.Logger, provider: opts.Provider,
-		passwords: newHasher(presentCost), guard: newGuard(opts.Now), metrics: newMetrics(opts.Registerer),
+		catalog:   opts.Catalog,
+		refresh:   opts.Refresh,
+		sealer:    opts.Sealer,
+		now:       opts.Now,
+		log:       opts.Logger,
+		provider:  opts.Provider,
+		passwords: newHasher(presentCost),
+		guard:     newGuard(opts.Now),
+		metrics:   newMetrics(opts.Registerer),
 	}
 }
 

@@ -70,6 +70,7 @@ func (c *Control) own(secret string) (own, error) {
 	if id.Token != nil {
 		return own{}, ErrByToken
 	}
+
 	view := c.catalog.View()
 	o := own{view: view, user: id.User, session: id.Session, login: view.Login(id.User.ID)}
 	if o.login == nil {
@@ -133,6 +134,7 @@ func (c *Control) verifyCurrent(ctx context.Context, v Visit, o own, current str
 	if err != nil {
 		return err
 	}
+
 	ok, _, err := c.passwords.verify(ctx, true, o.login.Password, current)
 	if err != nil {
 		try.cancel()
@@ -141,6 +143,7 @@ func (c *Control) verifyCurrent(ctx context.Context, v Visit, o own, current str
 	if !ok {
 		return &FieldError{Field: "current", Message: "is not your current password"}
 	}
+
 	try.succeeded()
 	return nil
 }
@@ -163,6 +166,7 @@ func (c *Control) Approve(ctx context.Context, v Visit, secret, current string, 
 	if err != nil {
 		return err
 	}
+
 	return c.propose(ctx, c.Command(o.actor(), op))
 }
 
@@ -172,15 +176,20 @@ func (c *Control) Account(secret string) (Account, error) {
 	if !ok {
 		return Account{}, ErrNoSession
 	}
+
 	view := c.catalog.View()
 	a := Account{User: id.User, Session: id.Session, ByToken: id.Token != nil, Scopes: scopesOf(id.User)}
 	if login := view.Login(id.User.ID); login != nil {
-		a.Email, a.HasPassword = login.Email, login.Password != ""
+		a.Email = login.Email
+		a.HasPassword = login.Password != ""
 		if login.Identity != nil {
 			a.Provider = login.Identity.Issuer
 		}
-		if f := login.Factor; f != nil && f.Confirmed {
-			a.Factor, a.Recovery = true, len(f.Recovery)
+
+		f := login.Factor
+		if f != nil && f.Confirmed {
+			a.Factor = true
+			a.Recovery = len(f.Recovery)
 		} else if f != nil && !a.ByToken {
 			if plain, err := c.factorSecret(view, login); err == nil {
 				e := enrolment(id.User, plain)
@@ -190,12 +199,14 @@ func (c *Control) Account(secret string) (Account, error) {
 		a.NeedsCurrent = c.needsCurrent(own{login: login, session: id.Session})
 	}
 	a.JustSignedIn = !c.expired(id.Session.CreatedAt.Add(freshSignIn))
+
 	for s := range view.SessionsOf(id.User.ID) {
 		if !s.Pending && !c.hasExpired(s) {
 			a.Sessions = append(a.Sessions, s)
 		}
 	}
 	slices.SortFunc(a.Sessions, func(x, y *catalog.Session) int { return y.RotatedAt.Compare(x.RotatedAt) })
+
 	for t := range view.TokensOf(id.User.ID) {
 		a.Tokens = append(a.Tokens, t)
 	}
@@ -213,6 +224,7 @@ func (c *Control) ChangePassword(ctx context.Context, v Visit, secret, current, 
 	if err := c.confirm(ctx, v, o, current); err != nil {
 		return Opened{}, err
 	}
+
 	if err := checkPassword(o.user.Name, next); err != nil {
 		return Opened{}, err
 	}
@@ -220,12 +232,15 @@ func (c *Control) ChangePassword(ctx context.Context, v Visit, secret, current, 
 	if err != nil {
 		return Opened{}, err
 	}
+
 	fresh, _ := NewSecret(sessionPrefix)
 	opened, session := c.rotated(o.session, fresh)
 	session.Previous = "" // invalidate it immediately, because others may have a copy
 	c.knowDevice(o.view, &catalog.Login{ID: o.user.ID, Password: hash}, &opened)
-	return opened, c.settled(c.changeAndEnd(ctx, o.actor(), o.others,
-		o.change(func(l *catalog.Login) { l.Password = hash }), catalog.Op{Session: session}))
+
+	setPassword := o.change(func(l *catalog.Login) { l.Password = hash })
+	err = c.changeAndEnd(ctx, o.actor(), o.others, setPassword, catalog.Op{Session: session})
+	return opened, c.settled(err)
 }
 
 // settled returns a message for the user if err is a conflict with a concurrent change.
@@ -250,6 +265,7 @@ func (c *Control) BeginFactor(ctx context.Context, v Visit, secret, current stri
 	if err := c.confirm(ctx, v, o, current); err != nil {
 		return err
 	}
+
 	if c.sealer == nil {
 		return errNoSealer
 	}
@@ -257,7 +273,9 @@ func (c *Control) BeginFactor(ctx context.Context, v Visit, secret, current stri
 	if err != nil {
 		return err
 	}
-	return c.settled(c.propose(ctx, c.Command(o.actor(), o.change(func(l *catalog.Login) { l.Factor = &catalog.Factor{Sealed: sealed} }))))
+
+	addFactor := o.change(func(l *catalog.Login) { l.Factor = &catalog.Factor{Sealed: sealed} })
+	return c.settled(c.propose(ctx, c.Command(o.actor(), addFactor)))
 }
 
 func enrolment(u *catalog.User, secret []byte) Enrolment {
@@ -271,6 +289,7 @@ func (c *Control) ConfirmFactor(ctx context.Context, secret, typed string) (reco
 	if err != nil {
 		return nil, err
 	}
+
 	f := o.login.Factor
 	if f == nil || f.Confirmed {
 		return nil, &FieldError{Field: "", Message: "No authenticator app is being set up. Reload the page and try again."}
@@ -278,6 +297,7 @@ func (c *Control) ConfirmFactor(ctx context.Context, secret, typed string) (reco
 	if err := c.checkPresent(o); err != nil { // every session sees a setup that another one has begun
 		return nil, err
 	}
+
 	plain, err := c.factorSecret(o.view, o.login)
 	if err != nil {
 		return nil, err
@@ -287,10 +307,14 @@ func (c *Control) ConfirmFactor(ctx context.Context, secret, typed string) (reco
 	if !ok {
 		return nil, &FieldError{Field: "code", Message: "is incorrect. Enter the code that the app shows now. If it is never accepted, check your phone’s clock"}
 	}
+
 	recovery, hashes := newRecoveryCodes()
-	return recovery, c.settled(c.changeAndEnd(ctx, o.actor(), o.others, o.change(func(l *catalog.Login) {
-		l.Factor.Confirmed, l.Factor.Step, l.Factor.Recovery = true, step, hashes
-	})))
+	confirmFactor := o.change(func(l *catalog.Login) {
+		l.Factor.Confirmed = true
+		l.Factor.Step = step
+		l.Factor.Recovery = hashes
+	})
+	return recovery, c.settled(c.changeAndEnd(ctx, o.actor(), o.others, confirmFactor))
 }
 
 // RemoveFactor disables the second factor, or cancels its setup. A user without a password must
@@ -304,6 +328,7 @@ func (c *Control) RemoveFactor(ctx context.Context, v Visit, secret, current, ty
 	if f == nil {
 		return nil
 	}
+
 	fresh := o.session.Method == catalog.SignInByLink && !c.expired(o.session.CreatedAt.Add(freshLink))
 	switch {
 	case !f.Confirmed || fresh:
@@ -311,7 +336,8 @@ func (c *Control) RemoveFactor(ctx context.Context, v Visit, secret, current, ty
 		err = c.confirm(ctx, v, o, current)
 	default:
 		var try *try
-		if _, try, err = c.useCode(o.view, o.user, o.login, v, typed); err == nil {
+		_, try, err = c.useCode(o.view, o.user, o.login, v, typed)
+		if err == nil {
 			try.succeeded()
 		} else if errors.Is(err, ErrRefused) {
 			err = &FieldError{Field: "code", Message: "is incorrect or already used. Wait for the next one"}
@@ -320,7 +346,9 @@ func (c *Control) RemoveFactor(ctx context.Context, v Visit, secret, current, ty
 	if err != nil {
 		return err
 	}
-	return c.settled(c.propose(ctx, c.Command(o.actor(), o.change(func(l *catalog.Login) { l.Factor = nil }))))
+
+	removeFactor := o.change(func(l *catalog.Login) { l.Factor = nil })
+	return c.settled(c.propose(ctx, c.Command(o.actor(), removeFactor)))
 }
 
 // EndSession ends one of the user's own sessions on every node, or all except the current one if the
@@ -330,12 +358,15 @@ func (c *Control) EndSession(ctx context.Context, secret, id string) error {
 	if err != nil {
 		return err
 	}
+
 	var ops []catalog.Op
 	for s := range o.view.SessionsOf(o.user.ID) {
-		if s.ID == id || id == "" && s.ID != o.session.ID {
+		selected := s.ID == id || id == "" && s.ID != o.session.ID
+		if selected {
 			ops = append(ops, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSession, ID: s.ID}})
 		}
 	}
+
 	switch {
 	case len(ops) > 0:
 		return c.settled(c.propose(ctx, c.Command(o.actor(), ops...)))
@@ -361,6 +392,7 @@ func (c *Control) NewOwnToken(ctx context.Context, v Visit, secret, current, nam
 	if err != nil {
 		return "", err
 	}
+
 	switch {
 	case name == "":
 		return "", &FieldError{Field: "token_name", Message: "must not be empty; enter what the token is for"}
@@ -376,15 +408,16 @@ func (c *Control) NewOwnToken(ctx context.Context, v Visit, secret, current, nam
 			return "", &FieldError{Field: "scopes", Message: "include one that your role doesn’t allow"}
 		}
 	}
+
 	if c.expired(o.session.CreatedAt.Add(freshSignIn)) {
 		if err := c.confirm(ctx, v, o, current); err != nil {
 			return "", err
 		}
 	}
+
 	token, hash := NewSecret(tokenPrefix)
-	return token, c.propose(ctx, c.Command(o.actor(), catalog.Op{Token: &catalog.Token{
-		ID: catalog.NewID(), UserID: o.user.ID, Name: name, Hash: hash, Scopes: scopes, ExpiresAt: expires,
-	}}))
+	stored := &catalog.Token{ID: catalog.NewID(), UserID: o.user.ID, Name: name, Hash: hash, Scopes: scopes, ExpiresAt: expires}
+	return token, c.propose(ctx, c.Command(o.actor(), catalog.Op{Token: stored}))
 }
 
 // EndOwnToken revokes one of the user's own tokens on every node.

@@ -21,15 +21,20 @@ func (c *Confirmations) Commit(changes []catalog.Change, now time.Time) {
 		if ch.Kind != catalog.KindSession {
 			continue
 		}
+
 		s, _ := ch.After.(*catalog.Session)
 		c.mu.Lock()
 		if s == nil || !s.Confirmed() {
 			delete(c.received, ch.ID)
-		} else if before, ok := ch.Before.(*catalog.Session); !ok || before.Hash != s.Hash || !before.Confirmed() {
-			if c.received == nil {
-				c.received = make(map[string]time.Time)
+		} else {
+			before, existed := ch.Before.(*catalog.Session)
+			newlyConfirmed := !existed || before.Hash != s.Hash || !before.Confirmed()
+			if newlyConfirmed {
+				if c.received == nil {
+					c.received = make(map[string]time.Time)
+				}
+				c.received[ch.ID] = now
 			}
-			c.received[ch.ID] = now
 		}
 		c.mu.Unlock()
 	}

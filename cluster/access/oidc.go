@@ -88,6 +88,7 @@ func (p *Provider) discover(ctx context.Context) error {
 	if p.discovered.Load() != nil {
 		return nil
 	}
+
 	// The provider keeps the context to fetch keys later.
 	ctx = oidc.ClientContext(context.WithoutCancel(ctx), p.opts.Client)
 	found, err := oidc.NewProvider(ctx, p.opts.Issuer)
@@ -98,20 +99,24 @@ func (p *Provider) discover(ctx context.Context) error {
 	if err != nil {
 		return discoveryFailed(p.opts.Issuer, err)
 	}
+
 	var metadata struct {
 		Methods []string `json:"token_endpoint_auth_methods_supported"`
 	}
 	if err := found.Claims(&metadata); err != nil {
 		return discoveryFailed(p.opts.Issuer, err)
 	}
+
 	endpoint := found.Endpoint()
 	// If both or none are listed, the first sign-in tries them.
-	basic, post := slices.Contains(metadata.Methods, "client_secret_basic"), slices.Contains(metadata.Methods, "client_secret_post")
+	basic := slices.Contains(metadata.Methods, "client_secret_basic")
+	post := slices.Contains(metadata.Methods, "client_secret_post")
 	if basic && !post {
 		endpoint.AuthStyle = oauth2.AuthStyleInHeader
 	} else if post && !basic {
 		endpoint.AuthStyle = oauth2.AuthStyleInParams
 	}
+
 	p.problem.Store(nil)
 	p.discovered.Store(&discovery{found, &oauth2.Config{
 		ClientID: p.opts.ClientID, ClientSecret: p.opts.ClientSecret, Endpoint: endpoint,
@@ -127,14 +132,19 @@ func (p *Provider) exchange(ctx context.Context, config oauth2.Config, code, ver
 	if config.Endpoint.AuthStyle != oauth2.AuthStyleAutoDetect {
 		return config.Exchange(ctx, code, oauth2.VerifierOption(verifier))
 	}
+
 	var failure error
-	for _, config.Endpoint.AuthStyle = range []oauth2.AuthStyle{oauth2.AuthStyleInHeader, oauth2.AuthStyleInParams} {
+	for _, style := range []oauth2.AuthStyle{oauth2.AuthStyleInHeader, oauth2.AuthStyleInParams} {
+		config.Endpoint.AuthStyle = style
 		token, err := config.Exchange(ctx, code, oauth2.VerifierOption(verifier))
 		if err == nil {
 			p.discovered.Store(&discovery{p.discovered.Load().provider, &config})
 			return token, nil
 		}
-		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); failure == nil || !ok || refused.ErrorCode != "invalid_grant" {
+
+		refused, ok := errors.AsType[*oauth2.RetrieveError](err)
+		keepEarlier := failure != nil && ok && refused.ErrorCode == "invalid_grant"
+		if !keepEarlier {
 			failure = err
 		}
 	}
@@ -193,10 +203,12 @@ func (c *Control) BeginProvider(ctx context.Context, next string) (target, kept 
 		return "", "", ErrUnknownSecret
 	}
 	defer func() { c.noteProvider(Visit{}, err) }()
+
 	_, config, err := c.provider.endpoints(ctx)
 	if err != nil {
 		return "", "", err
 	}
+
 	e := pendingSignIn{
 		State: base64of(randomBytes(32)), Nonce: base64of(randomBytes(32)), Verifier: oauth2.GenerateVerifier(),
 		Next: next, Until: c.now().Add(PendingSignInLifetime).Unix(),
@@ -205,7 +217,9 @@ func (c *Control) BeginProvider(ctx context.Context, next string) (target, kept 
 	if err != nil {
 		return "", "", err
 	}
-	return config.AuthCodeURL(e.State, oidc.Nonce(e.Nonce), oauth2.S256ChallengeOption(e.Verifier)), base64of(text), nil
+
+	target = config.AuthCodeURL(e.State, oidc.Nonce(e.Nonce), oauth2.S256ChallengeOption(e.Verifier))
+	return target, base64of(text), nil
 }
 
 // FinishProvider creates a session for a user who returns from the provider. A known subject
@@ -217,23 +231,34 @@ func (c *Control) FinishProvider(ctx context.Context, v Visit, kept string, answ
 		return Opened{}, "", ErrUnknownSecret
 	}
 	defer func() { c.noteProvider(v, err) }()
+
 	var e pendingSignIn
 	text, err := unbase64(kept)
-	if err != nil || json.Unmarshal(text, &e) != nil || e.State == "" || e.Nonce == "" || e.Verifier == "" ||
-		c.now().Unix() >= e.Until || subtle.ConstantTimeCompare([]byte(e.State), []byte(answer.Get("state"))) != 1 {
+	if err == nil {
+		err = json.Unmarshal(text, &e)
+	}
+	isComplete := err == nil && e.State != "" && e.Nonce != "" && e.Verifier != ""
+	isCurrent := isComplete && c.now().Unix() < e.Until
+	matchesAnswer := isCurrent && subtle.ConstantTimeCompare([]byte(e.State), []byte(answer.Get("state"))) == 1
+	if !matchesAnswer {
 		return Opened{}, "", refuse("This sign-in was started in another browser or took too long. Try again, and allow cookies for this site.")
 	}
+
 	// The issuer shows whether the response is from another provider (RFC 9207).
-	if iss := answer.Get("iss"); iss != "" && !sameIssuer(iss, c.provider.opts.Issuer) {
+	issuer := answer.Get("iss")
+	if issuer != "" && !sameIssuer(issuer, c.provider.opts.Issuer) {
 		return Opened{}, "", refuse("The response came from a different identity provider. Try again.")
 	}
-	if code := answer.Get("error"); code != "" {
-		return Opened{}, "", signInRejected(code, answer.Get("error_description"))
+	errorCode := answer.Get("error")
+	if errorCode != "" {
+		return Opened{}, "", signInRejected(errorCode, answer.Get("error_description"))
 	}
+
 	claims, err := c.claims(ctx, e, answer.Get("code"))
 	if err != nil {
 		return Opened{}, "", err
 	}
+
 	c.provider.problem.Store(nil)
 	opened, err = c.recognise(ctx, v, claims)
 	return opened, e.Next, err
@@ -281,27 +306,33 @@ func (c *Control) claims(ctx context.Context, e pendingSignIn, code string) (cla
 	if err != nil {
 		return claims{}, err
 	}
+
 	// The provider accepts a code once, even if the browser has gone.
 	ctx = oidc.ClientContext(context.WithoutCancel(ctx), p.opts.Client)
 	token, err := p.exchange(ctx, *config, code, e.Verifier)
 	if err != nil {
 		return claims{}, exchangeFailed(err)
 	}
+
 	raw, _ := token.Extra("id_token").(string)
 	// Signature, issuer, audience and time are checked here, the nonce below.
-	verified, err := provider.VerifierContext(ctx, &oidc.Config{ClientID: p.opts.ClientID, SupportedSigningAlgs: algorithms}).Verify(ctx, raw)
+	verifier := provider.VerifierContext(ctx, &oidc.Config{ClientID: p.opts.ClientID, SupportedSigningAlgs: algorithms})
+	verified, err := verifier.Verify(ctx, raw)
 	if err != nil {
 		return claims{}, tokenRejected(raw, err)
 	}
 	if subtle.ConstantTimeCompare([]byte(verified.Nonce), []byte(e.Nonce)) != 1 {
 		return claims{}, refuse("The identity provider’s response belongs to a different sign-in. Try again.")
 	}
+
 	var who claims
 	if err := verified.Claims(&who); err != nil {
 		return claims{}, tokenRejected(raw, err)
 	}
+
 	complete := who.Email != "" && (bool(who.EmailVerified) || p.opts.TrustEmail)
-	if !complete && provider.UserInfoEndpoint() != "" && c.catalog.View().LoginByIdentity(who.Issuer, who.Subject) == nil {
+	canLearnMore := !complete && provider.UserInfoEndpoint() != ""
+	if canLearnMore && c.catalog.View().LoginByIdentity(who.Issuer, who.Subject) == nil {
 		who.infoErr = who.addUserInfo(ctx, provider, token)
 	}
 	return who, nil
@@ -316,10 +347,12 @@ func (c *claims) addUserInfo(ctx context.Context, provider *oidc.Provider, token
 	if info.Subject != c.Subject { // section 5.3.2
 		return errors.New("it is about another user")
 	}
+
 	var more claims
 	if err := info.Claims(&more); err != nil {
 		return err
 	}
+
 	// The verification of one address says nothing about another.
 	if c.Email == "" || strings.EqualFold(string(c.Email), string(more.Email)) {
 		c.Email, c.EmailVerified = more.Email, more.EmailVerified
@@ -330,16 +363,20 @@ func (c *claims) addUserInfo(ctx context.Context, provider *oidc.Provider, token
 
 func (c *Control) recognise(ctx context.Context, v Visit, who claims) (Opened, error) {
 	view := c.catalog.View()
-	if login := view.LoginByIdentity(who.Issuer, who.Subject); login != nil {
+	login := view.LoginByIdentity(who.Issuer, who.Subject)
+	if login != nil {
 		user := c.enabled(view, login.ID)
 		if user == nil {
 			return Opened{}, refuse("Your account is disabled. Contact an operator.")
 		}
 		return c.createSession(ctx, view, user, login, v, catalog.SignInByProvider)
 	}
+
 	email := strings.ToLower(string(who.Email))
 	trusted := c.provider.opts.TrustEmail
-	if name := string(cmp.Or(who.Username, who.Principal)); email == "" && trusted && strings.Contains(name, "@") {
+	name := string(cmp.Or(who.Username, who.Principal))
+	useNameAsEmail := email == "" && trusted && strings.Contains(name, "@")
+	if useNameAsEmail {
 		email = strings.ToLower(name)
 	}
 	switch {
@@ -350,7 +387,8 @@ func (c *Control) recognise(ctx context.Context, v Visit, who claims) (Opened, e
 	case !trusted && !bool(who.EmailVerified):
 		return Opened{}, unverifiedAddress(email)
 	}
-	login := view.LoginByEmail(email)
+
+	login = view.LoginByEmail(email)
 	var user *catalog.User
 	if login != nil {
 		user = c.enabled(view, login.ID)
@@ -361,15 +399,18 @@ func (c *Control) recognise(ctx context.Context, v Visit, who claims) (Opened, e
 	if login.Identity != nil {
 		return Opened{}, otherAccount(user.Name, email)
 	}
+
 	next, version := *login, login.Version
 	next.Identity = &catalog.Identity{Issuer: who.Issuer, Subject: who.Subject}
 	// The actor is the node: the link follows from the provider's data, and users may not change it.
-	err := c.propose(ctx, c.Command(catalog.Actor{Kind: "node", Name: user.Name}, catalog.Op{Login: &next, IfVersion: &version}))
-	if err != nil {
+	actor := catalog.Actor{Kind: "node", Name: user.Name}
+	if err := c.propose(ctx, c.Command(actor, catalog.Op{Login: &next, IfVersion: &version})); err != nil {
 		return Opened{}, err
 	}
+
 	view = c.catalog.View()
-	if login = view.LoginByIdentity(who.Issuer, who.Subject); login == nil || login.ID != user.ID { // reset in the meantime
+	login = view.LoginByIdentity(who.Issuer, who.Subject)
+	if login == nil || login.ID != user.ID { // reset in the meantime
 		return Opened{}, ErrRefused
 	}
 	return c.createSession(ctx, view, user, login, v, catalog.SignInByProvider)

@@ -56,10 +56,11 @@ type passwordHash struct {
 // parseHash parses a hash of the form $argon2id$v=19$m=32768,t=3,p=1$SALT$SUM.
 func parseHash(s string) (passwordHash, error) {
 	part := strings.Split(s, "$")
-	if len(part) != 6 || part[0] != "" || part[1] != "argon2id" || part[2] != "v=19" {
+	isArgon2id := len(part) == 6 && part[0] == "" && part[1] == "argon2id" && part[2] == "v=19"
+	if !isArgon2id {
 		return passwordHash{}, errHash
 	}
-	var h passwordHash
+
 	number := func(field, name string, bits int, most uint64) uint64 {
 		text, ok := strings.CutPrefix(field, name+"=")
 		n, err := strconv.ParseUint(text, 10, bits)
@@ -68,18 +69,25 @@ func parseHash(s string) (passwordHash, error) {
 		}
 		return n
 	}
+
 	costs := strings.Split(part[3], ",")
 	if len(costs) != 3 {
 		return passwordHash{}, errHash
 	}
+
+	var h passwordHash
 	h.memory = uint32(number(costs[0], "m", 32, uint64(maxCost.memory)))
 	h.passes = uint32(number(costs[1], "t", 32, uint64(maxCost.passes)))
 	h.threads = uint8(number(costs[2], "p", 8, uint64(maxCost.threads)))
-	var err, err2 error
-	h.salt, err = base64.RawStdEncoding.DecodeString(part[4])
-	h.sum, err2 = base64.RawStdEncoding.DecodeString(part[5])
-	if h.memory == 0 || h.passes == 0 || h.threads == 0 || err != nil || err2 != nil ||
-		len(h.salt) < 8 || len(h.salt) > 64 || len(h.sum) < 16 || len(h.sum) > 64 {
+
+	var saltErr, sumErr error
+	h.salt, saltErr = base64.RawStdEncoding.DecodeString(part[4])
+	h.sum, sumErr = base64.RawStdEncoding.DecodeString(part[5])
+
+	validCost := h.memory != 0 && h.passes != 0 && h.threads != 0
+	validSalt := saltErr == nil && len(h.salt) >= 8 && len(h.salt) <= 64
+	validSum := sumErr == nil && len(h.sum) >= 16 && len(h.sum) <= 64
+	if !validCost || !validSalt || !validSum {
 		return passwordHash{}, errHash
 	}
 	return h, nil
@@ -129,6 +137,7 @@ func (h *hasher) in(ctx context.Context, known bool, f func()) error {
 		}
 		defer h.waiting.Add(-1)
 	}
+
 	patience := time.NewTimer(hashWait)
 	defer patience.Stop()
 	select {
@@ -139,6 +148,7 @@ func (h *hasher) in(ctx context.Context, known bool, f func()) error {
 		return ctx.Err()
 	}
 	defer func() { <-slots }()
+
 	f()
 	return nil
 }
@@ -160,9 +170,11 @@ func (h *hasher) verify(ctx context.Context, known bool, stored, password string
 	if len(password) > MaxPassword {
 		password = "" // never matches either
 	}
+
 	stale = want.cost != h.cost
 	err = h.in(ctx, known, func() {
-		if ok = subtle.ConstantTimeCompare(want.of(password), want.sum) == 1; !ok {
+		ok = subtle.ConstantTimeCompare(want.of(password), want.sum) == 1
+		if !ok {
 			// Earlier releases stored the byte order mark of a password file.
 			ok = subtle.ConstantTimeCompare(want.of("\uFEFF"+password), want.sum) == 1
 			stale = stale || ok
@@ -178,6 +190,7 @@ func checkPassword(userName, password string) error {
 	for _, r := range lower {
 		kinds[r] = true
 	}
+
 	var message string
 	switch {
 	case !utf8.ValidString(password):
@@ -188,13 +201,27 @@ func checkPassword(userName, password string) error {
 		message = fmt.Sprintf("is too short; use at least %d characters, such as a few random words", MinPassword)
 	case len(kinds) < 5:
 		message = "has too few different characters; use a few random words"
-	case userName != "" && len(lower)-len(strings.ReplaceAll(lower, strings.ToLower(userName), "")) > len(lower)/2,
-		strings.HasPrefix(lower, "tallygate"), strings.HasPrefix(lower, "password"), strings.Contains("01234567890123456789 abcdefghijklmnopqrstuvwxyz qwertyuiopasdfghjklzxcvbnm", lower):
+	case isEasyToGuess(userName, lower):
 		message = "is too easy to guess; use a few random words"
 	default:
 		return nil
 	}
 	return &FieldError{Field: "password", Message: message}
+}
+
+// isEasyToGuess expects the password in lower case.
+func isEasyToGuess(userName, password string) bool {
+	if userName != "" {
+		rest := strings.ReplaceAll(password, strings.ToLower(userName), "")
+		isMostlyName := len(password)-len(rest) > len(password)/2
+		if isMostlyName {
+			return true
+		}
+	}
+
+	const sequences = "01234567890123456789 abcdefghijklmnopqrstuvwxyz qwertyuiopasdfghjklzxcvbnm"
+	hasCommonPrefix := strings.HasPrefix(password, "tallygate") || strings.HasPrefix(password, "password")
+	return hasCommonPrefix || strings.Contains(sequences, password)
 }
 
 // FieldError describes an invalid field of a form, and the remedy.

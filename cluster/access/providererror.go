@@ -42,14 +42,17 @@ func (c *Control) noteProvider(v Visit, err error) {
 	if !errors.As(err, &refused) || refused.cause == nil {
 		return
 	}
+
 	text := trust.Explain(refused.cause.Error())
 	// A provider may repeat what it got.
-	if secret := c.provider.opts.ClientSecret; secret != "" {
+	secret := c.provider.opts.ClientSecret
+	if secret != "" {
 		text = strings.ReplaceAll(text, secret, "[secret]")
 	}
 	if v.Source.IsValid() {
 		text = strings.ReplaceAll(text, v.Source.Unmap().String(), "[address]")
 	}
+
 	c.log.Warn("cannot sign in a user with the identity provider", "err", text)
 	if refused.everyone {
 		c.provider.problem.Store(&text)
@@ -114,10 +117,12 @@ func exchangeFailed(err error) error {
 	if !errors.As(err, &refused) {
 		return misconfigured("The identity provider isn’t available.", "cannot get a token from the provider: %s", words(err.Error()))
 	}
+
 	said := words(refused.ErrorCode)
 	if refused.ErrorDescription != "" {
 		said += ": " + words(refused.ErrorDescription)
 	}
+
 	switch {
 	case refused.ErrorCode == "":
 		return misconfigured("The identity provider returned an error.", "the provider returned status %s for a token: %s", refused.Response.Status, words(string(refused.Body)))

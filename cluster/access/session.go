@@ -83,6 +83,7 @@ func (c *Control) deleteExpired(view *catalog.View, userID string, next []catalo
 	drop := func(kind catalog.Kind, id string) {
 		ops = append(ops, catalog.Op{Delete: &catalog.Ref{Kind: kind, ID: id}})
 	}
+
 	live := make(map[bool][]*catalog.Session) // by Pending
 	for s := range view.SessionsOf(userID) {
 		if c.hasExpired(s) {
@@ -91,18 +92,22 @@ func (c *Control) deleteExpired(view *catalog.View, userID string, next []catalo
 			live[s.Pending] = append(live[s.Pending], s)
 		}
 	}
+
 	limit := map[bool]int{false: maxSessions, true: maxSessions}
 	for _, op := range next {
 		if op.Session != nil && view.Session(op.Session.ID) == nil {
 			limit[op.Session.Pending]--
 		}
 	}
+
 	for pending, same := range live {
 		slices.SortFunc(same, func(a, b *catalog.Session) int { return a.RotatedAt.Compare(b.RotatedAt) })
-		for _, s := range same[:max(0, len(same)-limit[pending])] {
+		excess := max(0, len(same)-limit[pending])
+		for _, s := range same[:excess] {
 			drop(catalog.KindSession, s.ID)
 		}
 	}
+
 	for l := range view.SignInLinksOf(userID) {
 		if c.expired(l.ExpiresAt) {
 			drop(catalog.KindSignInLink, l.ID)
@@ -132,6 +137,7 @@ func (c *Control) Redeem(ctx context.Context, secret, userAgent string) (session
 	if !strings.HasPrefix(secret, linkPrefix) {
 		return "", time.Time{}, ErrUnknownSecret
 	}
+
 	view, link := lookup(c, secret, (*catalog.View).SignInLinkByHash)
 	if link == nil || c.expired(link.ExpiresAt) {
 		return "", time.Time{}, ErrUnknownSecret
@@ -140,6 +146,7 @@ func (c *Control) Redeem(ctx context.Context, secret, userAgent string) (session
 	if user == nil {
 		return "", time.Time{}, ErrUnknownSecret
 	}
+
 	version := link.Version
 	opened, session := c.begin(user, Visit{UserAgent: userAgent}, catalog.SignInByLink)
 	err = c.commit(ctx, view, actorOf(user), user.ID,
@@ -240,6 +247,7 @@ func (c *Control) identityBy(view *catalog.View, s *catalog.Session) (Identity, 
 	if user == nil {
 		return Identity{}, false
 	}
+
 	id := Identity{User: user, Session: s}
 	if s.MadeBy != "" {
 		token := view.Token(s.MadeBy)
@@ -277,25 +285,33 @@ func (c *Control) Rotate(ctx context.Context, secret string) (opened Opened, ok 
 	if s == nil || s.Pending {
 		return Opened{}, false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, rotateWait)
 	defer cancel()
 	version := s.Version
 	actor := c.actorOfSession(view, s)
+
 	if s.Hash != Hash(secret) {
 		if c.hasEnded(s) {
 			c.log.Warn("session ended because an old session cookie was used; it may have been stolen", "session", s.ID)
-			c.postponed(c.propose(ctx, c.Command(actor, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSession, ID: s.ID}, IfVersion: &version})))
+			end := catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSession, ID: s.ID}, IfVersion: &version}
+			c.postponed(c.propose(ctx, c.Command(actor, end)))
 			return Opened{}, false
 		}
-		if s.Confirmed() || !c.expired(s.RotatedAt.Add(resendAfter)) {
+
+		resendDue := !s.Confirmed() && c.expired(s.RotatedAt.Add(resendAfter))
+		if !resendDue {
 			return Opened{}, false
 		}
 		next := nextSecret(c.rotationKey(ctx), secret)
 		return Opened{Secret: next, Expires: s.ExpiresAt}, Hash(next) == s.Hash
 	}
-	if c.hasExpired(s) || !c.expired(s.RotatedAt.Add(RotateAfter)) {
+
+	rotationDue := !c.hasExpired(s) && c.expired(s.RotatedAt.Add(RotateAfter))
+	if !rotationDue {
 		return Opened{}, false
 	}
+
 	opened, next := c.rotated(s, nextSecret(c.rotationKey(ctx), secret))
 	cmd := c.Command(actor, catalog.Op{Session: next, IfVersion: &version})
 	next.RotatedAt = cmd.Time // see [catalog.Session.Confirmed]
@@ -323,16 +339,20 @@ func (c *Control) rotationKey(ctx context.Context) []byte {
 	if c.sealer == nil {
 		return key
 	}
+
 	view := c.catalog.View()
 	if view.SecretByName(rotationKeyName) == nil {
-		if sealed, err := c.sealer.Seal(view, rotationKeyName, key); err == nil {
-			c.postponed(c.propose(ctx, c.Command(catalog.Actor{Kind: "node", Operator: true}, catalog.Op{
-				Secret: &catalog.Secret{ID: catalog.NewID(), Name: rotationKeyName, Sealed: sealed}, IfVersion: new(uint64),
-			})))
+		sealed, err := c.sealer.Seal(view, rotationKeyName, key)
+		if err == nil {
+			secret := &catalog.Secret{ID: catalog.NewID(), Name: rotationKeyName, Sealed: sealed}
+			cmd := c.Command(catalog.Actor{Kind: "node", Operator: true}, catalog.Op{Secret: secret, IfVersion: new(uint64)})
+			c.postponed(c.propose(ctx, cmd))
 			view = c.catalog.View() // another node may have been faster
 		}
 	}
-	if stored := view.SecretByName(rotationKeyName); stored != nil {
+
+	stored := view.SecretByName(rotationKeyName)
+	if stored != nil {
 		plain, err := c.sealer.Open(view, rotationKeyName, stored.Sealed)
 		if err == nil {
 			return plain

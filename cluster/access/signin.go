@@ -36,20 +36,25 @@ func userNamed(view *catalog.View, name string) *catalog.User {
 // session is pending until [Control.SecondFactor]. Errors: [ErrRefused], *[WaitError], [ErrBusy].
 func (c *Control) SignIn(ctx context.Context, v Visit, name, password string) (opened Opened, err error) {
 	defer func() { c.metrics.signIn(catalog.SignInByPassword, err) }()
+
 	view := c.catalog.View()
 	user := userNamed(view, name)
-	login, account := &catalog.Login{}, "nobody/"+Hash(strings.ToLower(strings.TrimSpace(name)))
+	login := &catalog.Login{}
+	account := "nobody/" + Hash(strings.ToLower(strings.TrimSpace(name)))
 	if user != nil {
 		account = user.ID
-		if l := view.Login(user.ID); l != nil {
-			login = l
+		stored := view.Login(user.ID)
+		if stored != nil {
+			login = stored
 		}
 	}
+
 	device := c.device(view, user, v.Device)
 	try, err := c.guard.password(account, v.Source, device)
 	if err != nil {
 		return Opened{}, err
 	}
+
 	ok, stale, err := c.passwords.verify(ctx, device != "", login.Password, password)
 	if err != nil {
 		try.cancel()
@@ -63,12 +68,15 @@ func (c *Control) SignIn(ctx context.Context, v Visit, name, password string) (o
 	var ops []catalog.Op
 	if stale {
 		next := *login
-		if next.Password, err = c.passwords.hash(ctx, device != "", password); err != nil {
+		next.Password, err = c.passwords.hash(ctx, device != "", password)
+		if err != nil {
 			return Opened{}, err
 		}
 		version := login.Version
-		ops, login = append(ops, catalog.Op{Login: &next, IfVersion: &version}), &next
+		ops = append(ops, catalog.Op{Login: &next, IfVersion: &version})
+		login = &next
 	}
+
 	return c.createSession(ctx, view, user, login, v, catalog.SignInByPassword, ops...)
 }
 
@@ -78,16 +86,21 @@ func (c *Control) createSession(ctx context.Context, view *catalog.View, user *c
 	if login.Factor != nil && login.Factor.Confirmed {
 		session.Pending = true
 		session.ExpiresAt = c.now().Add(PendingLifetime).UTC()
-		opened.Pending, opened.Expires = true, session.ExpiresAt
+		opened.Pending = true
+		opened.Expires = session.ExpiresAt
 	} else {
 		c.knowDevice(view, login, &opened)
 	}
-	if err := c.commit(ctx, view, actorOf(user), user.ID, append(ops, catalog.Op{Session: session})...); err != nil {
+
+	ops = append(ops, catalog.Op{Session: session})
+	if err := c.commit(ctx, view, actorOf(user), user.ID, ops...); err != nil {
 		return Opened{}, err
 	}
+
 	// A proof is checked for a while. What it is checked against may have changed, which has
 	// ended the sessions that there were.
-	if now := c.catalog.View().Login(user.ID); now == nil || !stillSufficient(login, now) {
+	current := c.catalog.View().Login(user.ID)
+	if current == nil || !stillSufficient(login, current) {
 		return Opened{}, errors.Join(ErrRefused, c.SignOut(ctx, opened.Secret))
 	}
 	return opened, nil
@@ -116,18 +129,22 @@ func (c *Control) Pending(secret string) (*catalog.User, bool) {
 // too long, [ErrRefused], *[WaitError].
 func (c *Control) SecondFactor(ctx context.Context, v Visit, secret, typed string) (opened Opened, err error) {
 	defer func() { c.metrics.signIn(byFactor, err) }()
+
 	view, pending := c.find(secret)
 	if pending == nil || !pending.Pending {
 		return Opened{}, ErrUnknownSecret
 	}
-	user, login := c.enabled(view, pending.UserID), view.Login(pending.UserID)
+	user := c.enabled(view, pending.UserID)
+	login := view.Login(pending.UserID)
 	if user == nil || login == nil || login.Factor == nil {
 		return Opened{}, ErrUnknownSecret
 	}
+
 	next, try, err := c.useCode(view, user, login, v, typed)
 	if err != nil {
 		return Opened{}, err
 	}
+
 	opened, session := c.begin(user, v, pending.Method)
 	c.knowDevice(view, login, &opened)
 	version := login.Version
@@ -143,6 +160,7 @@ func (c *Control) SecondFactor(ctx context.Context, v Visit, secret, typed strin
 		try.cancel()
 		return Opened{}, err
 	}
+
 	try.succeeded()
 	return opened, nil
 }
@@ -152,12 +170,14 @@ func (c *Control) useCode(view *catalog.View, user *catalog.User, login *catalog
 	factor := *login.Factor
 	next := *login
 	next.Factor = &factor
+
 	code, isCode := plainCode(typed)
 	if isCode {
 		try, err := c.guard.code(user.ID, c.device(view, user, v.Device))
 		if err != nil {
 			return nil, nil, err
 		}
+
 		plain, err := c.factorSecret(view, login)
 		if err != nil {
 			try.cancel()
@@ -167,14 +187,18 @@ func (c *Control) useCode(view *catalog.View, user *catalog.User, login *catalog
 		if !ok {
 			return nil, nil, ErrRefused
 		}
+
 		factor.Step = step
 		return &next, try, nil
 	}
+
 	try, err := c.guard.recovery(user.ID, v.Source)
 	if err != nil {
 		return nil, nil, err
 	}
-	left, found := make([]string, 0, len(factor.Recovery)), false
+
+	left := make([]string, 0, len(factor.Recovery))
+	found := false
 	for _, hash := range factor.Recovery {
 		if hash == Hash(code) { // 80 random bits, so the duration reveals nothing
 			found = true
@@ -185,6 +209,7 @@ func (c *Control) useCode(view *catalog.View, user *catalog.User, login *catalog
 	if !found {
 		return nil, nil, ErrRefused
 	}
+
 	factor.Recovery = left
 	return &next, try, nil
 }
@@ -210,6 +235,7 @@ func (c *Control) device(view *catalog.View, user *catalog.User, shown string) s
 	if c.sealer == nil || user == nil || shown == "" || len(shown) > 1024 {
 		return ""
 	}
+
 	sealed, err := unbase64(shown)
 	if err != nil {
 		return ""
@@ -218,8 +244,14 @@ func (c *Control) device(view *catalog.View, user *catalog.User, shown string) s
 	if login == nil {
 		return ""
 	}
+
 	plain, err := c.sealer.Open(view, deviceName(login), sealed)
-	if err != nil || len(plain) != 24 || c.now().Unix() >= int64(binary.BigEndian.Uint64(plain)) {
+	if err != nil || len(plain) != 24 {
+		return ""
+	}
+
+	expired := c.now().Unix() >= int64(binary.BigEndian.Uint64(plain))
+	if expired {
 		return ""
 	}
 	return base64of(plain[8:])

@@ -28,6 +28,7 @@ func (c *Control) CreateUser(ctx context.Context, actor catalog.Actor, in NewUse
 	if err := checkEmail(in.Email); err != nil {
 		return nil, err
 	}
+
 	if in.Email != "" || in.Password != "" {
 		login := &catalog.Login{ID: user.ID, Email: in.Email}
 		if in.Password != "" {
@@ -35,12 +36,14 @@ func (c *Control) CreateUser(ctx context.Context, actor catalog.Actor, in NewUse
 				return nil, err
 			}
 			var err error
-			if login.Password, err = c.passwords.hash(ctx, true, in.Password); err != nil {
+			login.Password, err = c.passwords.hash(ctx, true, in.Password)
+			if err != nil {
 				return nil, err
 			}
 		}
 		ops = append(ops, catalog.Op{Login: login, IfVersion: new(uint64)})
 	}
+
 	return user, c.propose(ctx, c.Command(actor, ops...))
 }
 
@@ -73,24 +76,29 @@ func (c *Control) ChangeLogin(ctx context.Context, actor catalog.Actor, name str
 			return err
 		}
 	}
+
 	hash := ""
 	if in.Password != nil {
 		if err := checkPassword(name, *in.Password); err != nil {
 			return err
 		}
 		var err error
-		if hash, err = c.passwords.hash(ctx, true, *in.Password); err != nil {
+		hash, err = c.passwords.hash(ctx, true, *in.Password)
+		if err != nil {
 			return err
 		}
 	}
+
 	view := c.catalog.View()
 	op, err := loginOp(view, name)
 	if err != nil {
 		return err
 	}
+
 	login := op.Login
 	if in.Email != nil {
-		login.Email, login.Identity = *in.Email, nil
+		login.Email = *in.Email
+		login.Identity = nil
 	}
 	if in.Password != nil {
 		login.Password = hash
@@ -101,7 +109,8 @@ func (c *Control) ChangeLogin(ctx context.Context, actor catalog.Actor, name str
 	if LocksOut(view, actor, op) {
 		return &FieldError{"disabled", "can't be set for the last operator who can sign in; first run `tallygate user create NAME --operator`, and let that user sign in and set a password"}
 	}
-	return c.changeAndEnd(ctx, actor, func(view *catalog.View) (ops []catalog.Op) {
+
+	ending := func(view *catalog.View) (ops []catalog.Op) {
 		if in.Password != nil || login.Disabled { // the catalog ends them too, but only if the user had a login
 			ops = endSessions(view, login.ID, "")
 		}
@@ -109,7 +118,8 @@ func (c *Control) ChangeLogin(ctx context.Context, actor catalog.Actor, name str
 			ops = append(ops, endInvitations(view, login.ID)...)
 		}
 		return ops
-	}, op)
+	}
+	return c.changeAndEnd(ctx, actor, ending, op)
 }
 
 // LocksOut reports whether a user's operations would leave no operator who can sign in. Clients of the
@@ -119,6 +129,7 @@ func LocksOut(view *catalog.View, actor catalog.Actor, ops ...catalog.Op) bool {
 	if self == "" || !actor.Operator {
 		return false
 	}
+
 	operators := make(map[string]bool)        // by ID
 	logins := make(map[string]*catalog.Login) // that the operations store
 	for u := range view.Users() {
@@ -134,9 +145,15 @@ func LocksOut(view *catalog.View, actor catalog.Actor, ops ...catalog.Op) bool {
 			delete(operators, op.Delete.ID)
 		}
 	}
+
 	for id, operator := range operators {
 		login := cmp.Or(logins[id], view.Login(id), &catalog.Login{})
-		if operator && !login.Disabled && (id == self || login.Password != "" || login.Identity != nil || hasLastingToken(view, id)) {
+		if !operator || login.Disabled {
+			continue
+		}
+
+		canSignIn := id == self || login.Password != "" || login.Identity != nil || hasLastingToken(view, id)
+		if canSignIn {
 			return false
 		}
 	}
@@ -175,17 +192,22 @@ func (c *Control) Reset(ctx context.Context, actor catalog.Actor, name string) (
 	if err != nil {
 		return "", time.Time{}, err
 	}
+
 	login := op.Login
 	if c.provider != nil || login.Identity != nil {
 		login.Email = ""
 	}
-	login.Password, login.Factor, login.Identity = "", nil, nil
+	login.Password = ""
+	login.Factor = nil
+	login.Identity = nil
+
 	ops := []catalog.Op{op}
 	secret, link := c.newLink(login.ID)
 	if !login.Disabled {
 		ops = append(ops, catalog.Op{SignInLink: link})
 	}
-	err = c.changeAndEnd(ctx, actor, func(view *catalog.View) []catalog.Op {
+
+	endAll := func(view *catalog.View) []catalog.Op {
 		ending := append(endSessions(view, login.ID, link.ID), endInvitations(view, login.ID)...)
 		for t := range view.TokensOf(login.ID) {
 			if t.MadeBy == "" { // others are deleted with the token that created them
@@ -193,7 +215,9 @@ func (c *Control) Reset(ctx context.Context, actor catalog.Actor, name string) (
 			}
 		}
 		return ending
-	}, ops...)
+	}
+
+	err = c.changeAndEnd(ctx, actor, endAll, ops...)
 	if err == nil && login.Disabled {
 		err = fmt.Errorf("the account was reset, but %w; run `tallygate user enable %s`, then `tallygate user sign-in-link %[2]s`", ErrDisabled, name)
 	}
@@ -258,6 +282,7 @@ func (c *Control) changeAndEnd(ctx context.Context, actor catalog.Actor, left fu
 		all := left(c.catalog.View())
 		return all[:min(len(all), catalog.MaxOps-len(ops))]
 	}
+
 	err := c.propose(ctx, c.Command(actor, append(ending(), ops...)...))
 	if gone(err) { // something has expired in the meantime
 		err = c.propose(ctx, c.Command(actor, ops...))
@@ -277,6 +302,7 @@ func (c *Control) changeAndEnd(ctx context.Context, actor catalog.Actor, left fu
 		}
 		err = c.propose(ctx, c.Command(node, rest...))
 	}
+
 	if self { // an error would withhold the new cookie, recovery codes or link
 		c.log.Warn("cannot end all sessions and tokens after a change of an account; check them under Your account", "user", userID, "err", err)
 		return nil
@@ -307,12 +333,20 @@ func (c *Control) invitation(secret string) (*catalog.View, *catalog.Invitation,
 	if i == nil || c.expired(i.ExpiresAt) {
 		return view, nil, Invited{}
 	}
-	if p := view.Package(i.PackageID); p != nil && view.MayStillInvite(i, p) {
+
+	p := view.Package(i.PackageID)
+	if p != nil && view.MayStillInvite(i, p) {
 		return view, i, Invited{Organization: p.Owner, Package: p, Role: i.Role, Email: i.Email}
 	}
+
 	// The catalog revokes invitations when a membership changes, but operators invite without one.
-	org, inviter := view.OrganizationByID(i.OrganizationID), Identity{User: c.enabled(view, i.InvitedBy)}
-	if org == nil || i.InvitedBy != "" && !catalog.MayAppoint(inviter.Role(view, org.Name), false, "", i.Role) {
+	org := view.OrganizationByID(i.OrganizationID)
+	inviter := Identity{User: c.enabled(view, i.InvitedBy)}
+	if org == nil {
+		return view, nil, Invited{}
+	}
+	mayStillInvite := i.InvitedBy == "" || catalog.MayAppoint(inviter.Role(view, org.Name), false, "", i.Role)
+	if !mayStillInvite {
 		return view, nil, Invited{}
 	}
 	return view, i, Invited{Organization: org.Name, Role: i.Role, Email: i.Email}
@@ -334,6 +368,7 @@ func (c *Control) Accept(ctx context.Context, sessionSecret, secret string) erro
 	if err != nil {
 		return err
 	}
+
 	view, i, to := c.invitation(secret)
 	switch {
 	case i == nil:
@@ -343,6 +378,7 @@ func (c *Control) Accept(ctx context.Context, sessionSecret, secret string) erro
 	case view.MembershipOf(i.OrganizationID, o.user.ID) != nil:
 		return &FieldError{Field: "", Message: "You are already a member of " + to.Organization + ". The invitation can still be used."}
 	}
+
 	return invitationGone(c.propose(ctx, c.Command(o.actor(), accepting(view, i, o.user.ID))))
 }
 
@@ -350,6 +386,7 @@ func (c *Control) Accept(ctx context.Context, sessionSecret, secret string) erro
 // session atomically. Errors: [ErrUnknownSecret], *[FieldError], *[WaitError], [ErrBusy].
 func (c *Control) Join(ctx context.Context, v Visit, secret, name, password string) (opened Opened, err error) {
 	defer func() { c.metrics.signIn(catalog.SignInByInvitation, err) }()
+
 	try, err := c.guard.admitUnknown(v.Source)
 	if err != nil {
 		return Opened{}, err
@@ -359,6 +396,7 @@ func (c *Control) Join(ctx context.Context, v Visit, secret, name, password stri
 		return Opened{}, ErrUnknownSecret
 	}
 	try.cancel() // a link contains a secret that can't be guessed
+
 	name = strings.ToLower(strings.TrimSpace(name))
 	if view.HasOwner(name) {
 		return Opened{}, &FieldError{Field: "name", Message: "is already taken; choose another one, or sign in if it is yours"}
@@ -370,6 +408,7 @@ func (c *Control) Join(ctx context.Context, v Visit, secret, name, password stri
 	if err != nil {
 		return Opened{}, err
 	}
+
 	user := &catalog.User{ID: catalog.NewID(), Name: name}
 	login := &catalog.Login{ID: user.ID, Password: hash}
 	opened, session := c.begin(user, v, catalog.SignInByInvitation)

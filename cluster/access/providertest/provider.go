@@ -57,6 +57,7 @@ func New(t *testing.T) *Provider {
 		"2": {ID: "2", Username: "lou", Password: "pw", Email: "lou@example.org"},
 		"3": {ID: "3", Username: "kim2", Password: "pw", Email: "kim@example.org", EmailVerified: true},
 	}}
+
 	p.Server = httptest.NewUnstartedServer(nil)
 	issuer := "http://" + p.Server.Listener.Addr().String()
 	p.Store = storage.NewStorageWithClients(p.Users, map[string]*storage.Client{ClientID: storage.WebClient(ClientID, ClientSecret, ReturnURL)})
@@ -67,6 +68,7 @@ func New(t *testing.T) *Provider {
 	}
 	p.Server.Config.Handler = provider
 	p.Server.Start()
+
 	p.Client = &http.Client{
 		Transport:     &http.Transport{},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -93,10 +95,12 @@ func (p *Provider) SignIn(target, name string) url.Values {
 		}
 		return to
 	}
+
 	id := follow(target).Query().Get("authRequestID")
 	if err := p.Store.CheckUsernamePassword(name, "pw", id); err != nil {
 		p.T.Fatal(err)
 	}
+
 	back := follow(p.Server.URL + "/authorize/callback?id=" + url.QueryEscape(id))
 	if !strings.HasPrefix(back.String(), ReturnURL+"?") {
 		p.T.Fatalf("sent back to %s", back)
