@@ -168,6 +168,7 @@ func Open(opts Options) (*Consensus, error) {
 	if opts.NodeID == "" || opts.Dir == "" || opts.Store == nil {
 		return nil, errors.New("open consensus: Dir, NodeID and Store must be set")
 	}
+
 	logger := loggerOrDiscard(opts.Logger).With("component", "consensus")
 	c := &Consensus{
 		id:      raft.ServerID(opts.NodeID),
@@ -178,14 +179,19 @@ func Open(opts Options) (*Consensus, error) {
 		closing: make(chan struct{}),
 		ended:   make(chan struct{}),
 	}
+
 	var err error
-	if c.files, err = openFiles(opts.Dir, logger); err != nil {
+	c.files, err = openFiles(opts.Dir, logger)
+	if err != nil {
 		return nil, err
 	}
 	if err := c.start(opts); err != nil {
 		return nil, errors.Join(err, c.files.Close())
 	}
-	if s := c.Servers(); len(s) == 1 && s[0].ID == opts.NodeID && c.joining == 0 {
+
+	group := c.Servers()
+	isAlone := len(group) == 1 && group[0].ID == opts.NodeID && c.joining == 0
+	if isAlone {
 		err = c.electSelf()
 	}
 	if err == nil {
@@ -194,6 +200,7 @@ func Open(opts Options) (*Consensus, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.raft.Shutdown().Error(), c.files.Close())
 	}
+
 	c.fsm.goLive()
 	c.work.Go(c.compact)
 	c.work.Go(c.watchLeader)
@@ -221,8 +228,10 @@ func (c *Consensus) awaitJoined() {
 			return
 		}
 	}
+
 	conf := c.raft.ReloadableConfig()
-	conf.HeartbeatTimeout, conf.ElectionTimeout = c.timeouts.HeartbeatTimeout, c.timeouts.ElectionTimeout
+	conf.HeartbeatTimeout = c.timeouts.HeartbeatTimeout
+	conf.ElectionTimeout = c.timeouts.ElectionTimeout
 	if err := errors.Join(c.files.store.SetUint64(keyJoining, 0), c.raft.ReloadConfig(conf)); err != nil {
 		c.log.Error("this node can't become a voter; the leader will try again", "err", err)
 		return
@@ -237,6 +246,7 @@ const joinCheck = 50 * time.Millisecond
 func (c *Consensus) start(opts Options) (err error) {
 	f := c.files
 	defer recoverDamage(f.path, &err)
+
 	trans := opts.Transport
 	if trans == nil { // it reaches only this node
 		addr, loopback := raft.NewInmemTransport(raft.ServerAddress(c.id))
@@ -247,6 +257,7 @@ func (c *Consensus) start(opts Options) (err error) {
 	if !ok {
 		return errors.New("start raft: the transport must support pre-vote, or a removed node could disrupt the others")
 	}
+
 	if err := f.checkRecovered(opts.recovering); err != nil {
 		return err
 	}
@@ -258,6 +269,7 @@ func (c *Consensus) start(opts Options) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if opts.recovering { // from now on, it is the only member
 		err = f.store.SetUint64(keyJoining, 0)
 	} else {
@@ -266,25 +278,32 @@ func (c *Consensus) start(opts Options) (err error) {
 	if err != nil {
 		return err
 	}
+
 	conf := raftConfig(c.id, c.log)
 	if opts.lease > 0 {
 		timeout := opts.lease + opts.lease/4
-		conf.LeaderLeaseTimeout, conf.HeartbeatTimeout, conf.ElectionTimeout = opts.lease, timeout, timeout
+		conf.LeaderLeaseTimeout = opts.lease
+		conf.HeartbeatTimeout = timeout
+		conf.ElectionTimeout = timeout
 	}
 	c.timeouts = raft.ReloadableConfig{HeartbeatTimeout: conf.HeartbeatTimeout, ElectionTimeout: conf.ElectionTimeout}
 	if c.joining > 0 {
-		conf.HeartbeatTimeout, conf.ElectionTimeout = joinTimeout, joinTimeout
+		conf.HeartbeatTimeout = joinTimeout
+		conf.ElectionTimeout = joinTimeout
 	}
+
 	if bootstrap {
 		self := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: c.id, Address: trans.LocalAddr()}}}
 		if err := raft.BootstrapCluster(conf, f.store, f.store, f.snapshots, trans, self); err != nil {
 			return fmt.Errorf("create a cluster of one node: %w", err)
 		}
 	}
+
 	found, err := f.snapshots.SnapshotStore.List()
 	if err != nil {
 		return fmt.Errorf("list raft snapshots in %s: %w", f.snapshots.dir, err)
 	}
+
 	disk := diskWaiter{log: c.log, closing: c.closing}
 	log := &logStore{
 		LogStore:     f.store,
@@ -299,15 +318,19 @@ func (c *Consensus) start(opts Options) (err error) {
 		log.base.Store(&entryID{found[0].Index, found[0].Term})
 	}
 	state := &stableStore{StableStore: f.store, disk: disk}
-	if conf.NoSnapshotRestoreOnStart, err = c.resume(opts.Known, found); err != nil {
+
+	conf.NoSnapshotRestoreOnStart, err = c.resume(opts.Known, found)
+	if err != nil {
 		return err
 	}
+
 	c.trans = newTransport(trans, preVote, log, c.anyVoter)
 	defer func() {
 		if c.raft == nil {
 			c.trans.stop()
 		}
 	}()
+
 	c.raft, err = raft.NewRaft(conf, c.fsm, log, state, f.snapshots, c.trans)
 	switch {
 	case err != nil && errors.Is(c.fsm.restored, catalog.ErrSnapshotFormat):
@@ -319,6 +342,7 @@ func (c *Consensus) start(opts Options) (err error) {
 	case err != nil:
 		return fmt.Errorf("start raft: %w", err)
 	}
+
 	state.started.Store(true)
 	if !conf.NoSnapshotRestoreOnStart {
 		c.fsm.restoredAt(f.snapshots.opened.Load())
@@ -336,11 +360,13 @@ func (c *Consensus) electSelf() error {
 	if err := errors.Join(c.raft.ReloadConfig(shorter), c.raft.ReloadConfig(conf)); err != nil {
 		return err
 	}
+
 	select {
 	case <-c.raft.LeaderCh():
 	case <-time.After(electTimeout):
 		return fmt.Errorf("no leader after %s in a cluster of one node; check that the disk of %s is writable", electTimeout, c.files.root)
 	}
+
 	if err := c.raft.Barrier(0).Error(); err != nil {
 		return fmt.Errorf("replay the raft log: %w", err)
 	}
@@ -357,6 +383,7 @@ func (c *Consensus) within(ctx context.Context, wait func() error) error {
 		return ErrClosed
 	default:
 	}
+
 	select {
 	case c.slots <- struct{}{}:
 	case <-ctx.Done():
@@ -364,6 +391,7 @@ func (c *Consensus) within(ctx context.Context, wait func() error) error {
 	case <-c.closing:
 		return ErrClosed
 	}
+
 	done := make(chan error, 1)
 	go func() {
 		defer func() { <-c.slots }()
@@ -371,6 +399,7 @@ func (c *Consensus) within(ctx context.Context, wait func() error) error {
 		c.commits.observe(err)
 		done <- err
 	}()
+
 	select {
 	case err := <-done:
 		return raftError(err)
@@ -444,12 +473,14 @@ func (c *Consensus) stop(suspend bool) error {
 		if suspend {
 			c.snapshotBeforeStop()
 		}
+
 		c.fsm.closing.Store(true)
 		stopped := c.raft.Shutdown()
 		err := c.trans.Close() // raft would wait until a snapshot in progress is sent
 		err = errors.Join(err, stopped.Error())
 		close(c.ended)
 		c.work.Wait()
+
 		if suspend && err == nil {
 			err = c.saveStopped()
 		}

@@ -457,7 +457,8 @@ func (c *Consensus) awaitSuccessor(ctx context.Context, candidates []Server) (po
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*c.timeouts.ElectionTimeout, errSilent)
 	defer cancel()
 
-	began, last := time.Now(), c.raft.LastIndex()
+	began := time.Now()
+	last := c.raft.LastIndex()
 	own, _ := c.Leadership()
 	err = c.awaitResponses(ctx, own, func() bool {
 		position = slices.IndexFunc(candidates, func(s Server) bool {
@@ -524,8 +525,10 @@ func (c *Consensus) watchCommits() {
 		now := entryID{c.raft.CommitIndex(), c.raft.CurrentTerm()}
 		waiting := refuses || now.index < c.raft.LastIndex() || c.trans.log.writing.Load() != 0
 		checks++
-		if !waiting || now != before || c.raft.State() != raft.Leader {
-			before, checks = now, 0
+		stalled := waiting && now == before && c.raft.State() == raft.Leader
+		if !stalled {
+			before = now
+			checks = 0
 		}
 
 		switch {

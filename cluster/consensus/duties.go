@@ -87,11 +87,13 @@ const dutyPatience = 5 * time.Second
 func (c *Consensus) RunDuties(ctx context.Context, duties []Duty) error {
 	var running sync.WaitGroup
 	defer c.awaitDuties(&running)
+
 	for {
 		now, changed := c.Leadership()
 		if now.Leader == string(c.id) {
 			c.runTerm(ctx, now, duties, &running)
 		}
+
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -116,6 +118,7 @@ func (c *Consensus) awaitDuties(running *sync.WaitGroup) {
 func (c *Consensus) runTerm(ctx context.Context, own Leadership, duties []Duty, running *sync.WaitGroup) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	running.Go(func() {
 		if !c.awaitApplied(ctx) {
 			return
@@ -125,11 +128,13 @@ func (c *Consensus) runTerm(ctx context.Context, own Leadership, duties []Duty, 
 			running.Go(func() { c.runDuty(ctx, own.Term, &duties[i]) })
 		}
 	})
+
 	for {
 		now, changed := c.Leadership()
 		if now != own {
 			return
 		}
+
 		select {
 		case <-changed:
 		case <-c.closing:
@@ -177,7 +182,9 @@ func (c *Consensus) runDuty(ctx context.Context, term uint64, d *Duty) {
 		return
 	}
 	defer d.end(call)
-	defer context.AfterFunc(ctx, func() { call.toStop.Store(new(time.Now())) })()
+	stopWatching := context.AfterFunc(ctx, func() { call.toStop.Store(new(time.Now())) })
+	defer stopWatching()
+
 	c.metrics.restarts.WithLabelValues(d.Name) // a rate needs a zero to start from
 	pause := dutyMinPause
 	for {
@@ -189,6 +196,7 @@ func (c *Consensus) runDuty(ctx context.Context, term uint64, d *Duty) {
 		if err == nil {
 			err = errors.New("it returned while this node is the leader")
 		}
+
 		if time.Since(started) >= dutySettled {
 			pause = dutyMinPause
 		}

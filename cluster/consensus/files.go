@@ -64,18 +64,22 @@ func openFiles(dir string, logger *slog.Logger) (_ *files, err error) {
 	if err := os.MkdirAll(f.root, 0o700); err != nil {
 		return nil, fmt.Errorf("open consensus: %w", err)
 	}
+
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.Close())
 		}
 	}()
 	defer recoverDamage(f.path, &err)
-	if f.store, err = openStore(f.path); err != nil {
+
+	f.store, err = openStore(f.path)
+	if err != nil {
 		return nil, err
 	}
 	if err := f.migrateLog(logger); err != nil {
 		return nil, err
 	}
+
 	if err := f.removeUnfinishedSnapshots(); err != nil {
 		return nil, err
 	}
@@ -84,6 +88,7 @@ func openFiles(dir string, logger *slog.Logger) (_ *files, err error) {
 		return nil, fmt.Errorf("open raft snapshots in %s: %w", f.root, err)
 	}
 	f.snapshots = &snapshotStore{SnapshotStore: store, dir: filepath.Join(f.root, "snapshots"), log: f.store}
+
 	if err := f.checkComplete(); err != nil {
 		return f, err
 	}
@@ -155,12 +160,14 @@ func recoverDamage(path string, err *error) {
 // become an error here.
 func checkPages(path string) error {
 	info, err := os.Stat(path)
-	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
+	isEmpty := errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0
+	if isEmpty {
 		return nil // a first start, or one that stopped before the first page was written
 	}
 	if err != nil {
 		return fmt.Errorf("open raft state: %w", err)
 	}
+
 	// The file is mapped into memory, so reading beyond its end is a fault.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	options := boltOptions()
@@ -170,8 +177,10 @@ func checkPages(path string) error {
 		return boltError(path, err)
 	}
 	defer db.Close() //nolint:errcheck // read only
+
 	return db.View(func(tx *bbolt.Tx) error {
-		if size := tx.Size(); info.Size() < size {
+		size := tx.Size()
+		if info.Size() < size {
 			return damagedError(path, fmt.Sprintf("the file has %d bytes instead of %d", info.Size(), size))
 		}
 		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
@@ -191,13 +200,18 @@ func (f *files) checkComplete() error {
 	if err != nil {
 		return fmt.Errorf("list raft snapshots in %s: %w", f.root, err)
 	}
+
 	owner, err := f.get(keyNode)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case owner == "" && (first > 0 || len(found) > 0):
+	}
+
+	hasData := first > 0 || len(found) > 0
+	lacksSnapshot := first > 1 && (len(found) == 0 || found[0].Index+1 < first)
+	switch {
+	case owner == "" && hasData:
 		return damagedError(f.path, "it was missing or empty, although a log or snapshots exist")
-	case first > 1 && (len(found) == 0 || found[0].Index+1 < first):
+	case lacksSnapshot:
 		return damagedError(f.snapshots.dir, fmt.Sprintf("the log begins at index %d, but the snapshot of earlier entries is missing", first))
 	}
 	return nil
@@ -231,6 +245,7 @@ func (f *files) identify(id raft.ServerID, join bool, version uint64) (bootstrap
 	if err != nil {
 		return false, damagedError(f.path, err)
 	}
+
 	node, err := f.get(keyNode)
 	if err != nil {
 		return false, err
@@ -238,6 +253,7 @@ func (f *files) identify(id raft.ServerID, join bool, version uint64) (bootstrap
 	if node != "" && node != string(id) {
 		return false, fmt.Errorf("%w: %s belongs to node %s, but this is node %s", ErrOtherNode, f.path, node, id)
 	}
+
 	origin, err := f.get(keyOrigin)
 	if err != nil {
 		return false, err
@@ -254,6 +270,7 @@ func (f *files) identify(id raft.ServerID, join bool, version uint64) (bootstrap
 			return false, fmt.Errorf("mark the raft data as this node's: %w", err)
 		}
 	}
+
 	if origin != originBootstrap || !exists {
 		return origin == originBootstrap, nil
 	}
@@ -308,6 +325,7 @@ func (f *files) begin(id raft.ServerID, address raft.ServerAddress, view *catalo
 	if !empty {
 		return fmt.Errorf("%w: %s", ErrNotEmpty, f.root)
 	}
+
 	_, trans := raft.NewInmemTransport(address) // only to encode the address
 	self := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: id, Address: address}}}
 	sink, err := f.snapshots.Create(raft.SnapshotVersionMax, index, term, self, index, trans)
@@ -328,10 +346,12 @@ func SetAside(dir string) (path string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	path = filepath.Join(dir, prefix+time.Now().UTC().Format("20060102T150405.000Z"))
 	if err := os.Rename(filepath.Join(dir, "raft"), path); err != nil {
 		return "", fmt.Errorf("set damaged raft data aside: %w", err)
 	}
+
 	for _, o := range older {
 		if err := os.RemoveAll(o); err != nil {
 			return path, fmt.Errorf("delete older damaged raft data: %w", err)
@@ -399,6 +419,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	if err != nil || len(found) < 2 {
 		return found, err
 	}
+
 	first, err := s.log.FirstIndex()
 	if err != nil {
 		return nil, err
@@ -407,9 +428,11 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	kept := found[:1]
 	for _, meta := range found[1:] {
-		if first > 0 && first <= meta.Index+1 && last >= found[0].Index {
+		logCoversGap := first > 0 && first <= meta.Index+1 && last >= found[0].Index
+		if logCoversGap {
 			kept = append(kept, meta)
 		}
 	}
@@ -424,11 +447,13 @@ func (s *snapshotStore) deleteDamaged(found []*raft.SnapshotMeta, logger *slog.L
 		if meta.Index <= restored {
 			continue
 		}
+
 		_, r, err := s.SnapshotStore.Open(meta.ID)
 		if err == nil { // intact, but written by a newer version
 			r.Close()
 			continue
 		}
+
 		logger.Warn("deleting a damaged raft snapshot; the previous one was restored instead", "index", meta.Index, "err", err)
 		if err := os.RemoveAll(filepath.Join(s.dir, meta.ID)); err != nil {
 			logger.Error("cannot delete a damaged raft snapshot", "index", meta.Index, "err", err)

@@ -88,6 +88,7 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	responses := make([]any, len(logs))
 	var changes []catalog.Change
 	var applied []Applied
@@ -99,23 +100,29 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			f.bytes.Add(int64(len(l.Data))) // the store started with it
 			continue
 		}
+
 		before := f.store.View().Version()
 		response, made := f.apply(l)
 		responses[i] = response
 		if f.failure() == nil {
 			f.index = l.Index
 		}
-		if view := f.store.View(); view.Version() != before {
+
+		view := f.store.View()
+		if view.Version() != before {
 			changes = append(changes, made...)
 			applied = append(applied, Applied{Version: view.Version(), Digest: view.Digest(), Term: l.Term, Command: l.Data})
 		}
-		if f.bytes.Add(int64(len(l.Data))) >= f.limit.Load() {
+
+		sinceSnapshot := f.bytes.Add(int64(len(l.Data)))
+		if sinceSnapshot >= f.limit.Load() {
 			loop.Wake(f.full)
 		}
 	}
 	if len(applied) == 0 {
 		return responses
 	}
+
 	f.onApplied(applied)
 	if f.live {
 		if len(applied) > 1 {
@@ -132,10 +139,12 @@ func (f *fsm) apply(l *raft.Log) (any, []catalog.Change) {
 	if err := f.failure(); err != nil {
 		return err, nil
 	}
+
 	ok, err := inRequiredTerm(l)
 	if err == nil && !ok {
 		return fmt.Errorf("%w in the term that the proposal was for", ErrNotLeader), nil
 	}
+
 	var cmd *catalog.Command
 	if err == nil {
 		cmd, err = catalog.DecodeCommand(l.Data)
@@ -247,7 +256,9 @@ func (c *Consensus) compact() {
 		if c.fsm.bytes.Load() < c.fsm.limit.Load() || c.fsm.failure() != nil {
 			continue // raft has taken one in the meantime, or none is possible
 		}
-		switch err := c.raft.Snapshot().Error(); {
+
+		err := c.raft.Snapshot().Error()
+		switch {
 		case err == nil, errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
 		default: // the log is complete, only long: the next command tries again
 			c.log.Warn("cannot save a raft snapshot of the catalog", "err", err)
@@ -268,9 +279,16 @@ func (c *Consensus) snapshotBeforeStop() {
 	if c.fsm.bytes.Load() == 0 || c.fsm.failure() != nil {
 		return
 	}
-	if found, err := c.files.snapshots.List(); err != nil || len(found) > 0 && found[0].Size > lastSnapshotBytes {
+
+	found, err := c.files.snapshots.List()
+	if err != nil {
 		return
 	}
+	tooLarge := len(found) > 0 && found[0].Size > lastSnapshotBytes
+	if tooLarge {
+		return
+	}
+
 	done := make(chan struct{})
 	c.work.Go(func() {
 		defer close(done)

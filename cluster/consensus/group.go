@@ -114,6 +114,7 @@ func (c *Consensus) CheckRemoval(ctx context.Context, id string) error {
 	if !votes {
 		return nil
 	}
+
 	callCtx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	responses := make(chan string, len(rest))
@@ -124,11 +125,14 @@ func (c *Consensus) CheckRemoval(ctx context.Context, id string) error {
 			}
 		}()
 	}
+
 	e := &SilentVotersError{Voters: len(rest)}
 	for _, s := range rest {
 		e.Silent = append(e.Silent, s.ID)
 	}
-	for len(e.Silent) > (len(rest)-1)/2 {
+
+	tolerated := (len(rest) - 1) / 2
+	for len(e.Silent) > tolerated {
 		select {
 		case id := <-responses:
 			e.Silent = slices.DeleteFunc(e.Silent, func(silent string) bool { return silent == id })

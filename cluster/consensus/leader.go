@@ -95,6 +95,7 @@ func (c *Consensus) watchLeader() {
 	})
 	c.raft.RegisterObserver(observer)
 	defer c.raft.DeregisterObserver(observer)
+
 	for {
 		now, _ := c.Leadership()
 		c.metrics.setLeadership(now)

@@ -33,6 +33,7 @@ func newMetrics(reg prometheus.Registerer, c *Consensus) (*metrics, error) {
 		changes:  set.Counter("leader_changes_total", "Leader changes seen by this node, including new terms of the same leader."),
 		restarts: set.CounterVec("duty_restarts_total", "Leader duties that failed on this node and were restarted.", "duty"),
 	}
+
 	set.GaugeFunc("leader", "Whether this node is the raft leader (1) or not (0).", func() float64 { return metric.Bool(c.raft.State() == raft.Leader) })
 	set.GaugeFunc("voters", "Raft voters, as known to this node.", func() float64 {
 		return float64(len(slices.DeleteFunc(c.Servers(), func(s Server) bool { return !s.Voter })))
@@ -50,6 +51,7 @@ func newMetrics(reg prometheus.Registerer, c *Consensus) (*metrics, error) {
 		}
 		return time.Since(last).Seconds()
 	})
+
 	set.GaugeFunc("term", "The current raft term.", func() float64 { return float64(c.raft.CurrentTerm()) })
 	set.GaugeFunc("last_index", "The raft index of the last entry in the log.", func() float64 { return float64(c.raft.LastIndex()) })
 	set.GaugeFunc("commit_index", "The raft index up to which entries are committed.", func() float64 { return float64(c.raft.CommitIndex()) })
@@ -63,6 +65,7 @@ func newMetrics(reg prometheus.Registerer, c *Consensus) (*metrics, error) {
 	set.GaugeFunc("stopped", "Whether this node stopped applying commands because it must be upgraded (1) or not (0).", func() float64 {
 		return metric.Bool(c.fsm.failure() != nil)
 	})
+
 	if err := set.Register(reg); err != nil {
 		return nil, fmt.Errorf("register consensus metrics: %w", err)
 	}

@@ -29,9 +29,12 @@ func (f *files) migrateLog(logger *slog.Logger) error {
 	if _, err := os.Stat(old); errors.Is(err, fs.ErrNotExist) {
 		return os.RemoveAll(copied)
 	}
+
 	log, err := raftwal.Open(old, raftwal.WithLogger(NewLogger(logger)))
-	if errno, ok := errors.AsType[syscall.Errno](err); ok && errno != syscall.ENOENT {
-		return fmt.Errorf("migrate the raft log: %w", err) // the disk fails
+	errno, ok := errors.AsType[syscall.Errno](err)
+	diskFails := ok && errno != syscall.ENOENT
+	if diskFails {
+		return fmt.Errorf("migrate the raft log: %w", err)
 	}
 	if err != nil {
 		return damagedError(old, err)
@@ -39,6 +42,7 @@ func (f *files) migrateLog(logger *slog.Logger) error {
 	if err := errors.Join(f.copyLog(old, log), log.Close()); err != nil {
 		return err
 	}
+
 	if err := errors.Join(os.RemoveAll(copied), os.Rename(old, copied), durable.SyncDir(f.root)); err != nil {
 		return fmt.Errorf("migrate the raft log: %w", err)
 	}
@@ -49,20 +53,28 @@ func (f *files) migrateLog(logger *slog.Logger) error {
 func (f *files) copyLog(old string, log *raftwal.WAL) error {
 	first, _ := log.FirstIndex() // fails only when closed
 	last, _ := log.LastIndex()
+
 	// raft-wal silently drops a damaged end of the log, so the file "bounds" has the indexes of
 	// the first and the last acknowledged entry.
-	if bounds, err := os.ReadFile(filepath.Join(old, "bounds")); err != nil || len(bounds) < 16 {
-		if last > 0 {
-			return damagedError(old, "the file bounds is missing or incomplete")
+	bounds, err := os.ReadFile(filepath.Join(old, "bounds"))
+	if err == nil && len(bounds) >= 16 {
+		expectedFirst := binary.BigEndian.Uint64(bounds)
+		expectedLast := binary.BigEndian.Uint64(bounds[8:])
+		if last < expectedLast && expectedFirst <= expectedLast {
+			return damagedError(old, fmt.Sprintf("it ends at entry %d, but should end at %d", last, expectedLast))
 		}
-	} else if expected := binary.BigEndian.Uint64(bounds[8:]); last < expected && binary.BigEndian.Uint64(bounds) <= expected {
-		return damagedError(old, fmt.Sprintf("it ends at entry %d, but should end at %d", last, expected))
+	} else if last > 0 {
+		return damagedError(old, "the file bounds is missing or incomplete")
 	}
-	if done, err := f.store.LastIndex(); err != nil || done > 0 { // of a copy that was interrupted
-		if err = errors.Join(err, f.store.DeleteRange(0, done)); err != nil {
+
+	done, err := f.store.LastIndex() // of a copy that was interrupted
+	if err != nil || done > 0 {
+		err = errors.Join(err, f.store.DeleteRange(0, done))
+		if err != nil {
 			return err
 		}
 	}
+
 	var batch []*raft.Log
 	size := 0
 	for i := first; i <= last && i > 0; i++ {
@@ -73,7 +85,9 @@ func (f *files) copyLog(old string, log *raftwal.WAL) error {
 		if !removeChecksum(entry) {
 			return damagedError(old, fmt.Sprintf("entry %d has a wrong checksum", i))
 		}
-		batch, size = append(batch, entry), size+len(entry.Data)
+
+		batch = append(batch, entry)
+		size += len(entry.Data)
 		if size >= migrateBytes || i == last {
 			if err := f.store.StoreLogs(batch); err != nil {
 				return fmt.Errorf("migrate the raft log: %w", err)

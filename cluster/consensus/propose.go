@@ -46,19 +46,23 @@ func (c *Consensus) propose(ctx context.Context, encoded, fence []byte) (catalog
 	if len(encoded) > catalog.MaxCommandBytes {
 		return catalog.Result{}, fmt.Errorf("%w: %d bytes, but the limit is %d; split it", ErrTooLarge, len(encoded), catalog.MaxCommandBytes)
 	}
+
 	// A command that can't be decoded, for example because its text isn't UTF-8, must not enter
 	// the log.
 	cmd, err := catalog.DecodeCommand(encoded)
 	if err != nil {
 		return catalog.Result{}, err
 	}
+
 	// Members of an older version would stop at a newer format.
-	if view := c.fsm.store.View(); cmd.Format > view.Format() {
+	view := c.fsm.store.View()
+	if cmd.Format > view.Format() {
 		return catalog.Result{Version: view.Version(), Errors: []*catalog.Error{view.CheckFormat(cmd.Format)}}, nil
 	}
 	if result, ok := c.fsm.recent.result(cmd.ID); ok {
 		return result, nil
 	}
+
 	var result catalog.Result
 	err = c.within(ctx, func() error {
 		start := time.Now()
@@ -101,6 +105,7 @@ func (r *recent) add(id string, version uint64) {
 	if _, ok := r.versions[id]; ok {
 		return
 	}
+
 	if len(r.order) < recentCommands {
 		r.order = append(r.order, id)
 	} else {

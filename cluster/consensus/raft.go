@@ -32,13 +32,16 @@ func raftConfig(id raft.ServerID, logger *slog.Logger) *raft.Config {
 	conf.HeartbeatTimeout = heartbeatTimeout
 	conf.ElectionTimeout = electionTimeout
 	conf.LeaderLeaseTimeout = leaderLease
+
 	// Proposals that arrive together are written with one sync.
 	conf.BatchApplyCh = true
 	conf.MaxAppendEntries = 128
+
 	conf.SnapshotThreshold = 8192
 	conf.SnapshotInterval = 2 * time.Minute
 	// A member that was down for a while gets log entries rather than a snapshot.
 	conf.TrailingLogs = 2 * conf.SnapshotThreshold
+
 	// A leader that is removed from the group remains a follower without a leader. Its owner
 	// closes it.
 	conf.ShutdownOnRemove = false
@@ -69,12 +72,15 @@ func (s logSink) Accept(_ string, from hclog.Level, msg string, args ...any) {
 	if !s.log.Enabled(context.Background(), level) {
 		return
 	}
+
 	for i := 0; i+1 < len(args); i += 2 {
-		switch name, _ := args[i].(string); name {
+		name, _ := args[i].(string)
+		switch name {
 		case "error":
 			args[i] = "err"
 			var network *net.OpError
-			if err, _ := args[i+1].(error); errors.As(err, &network) {
+			err, _ := args[i+1].(error)
+			if errors.As(err, &network) {
 				args[i+1] = network.Err // without the addresses, which may be a stranger's
 			}
 		case "server-id":
@@ -84,10 +90,12 @@ func (s logSink) Accept(_ string, from hclog.Level, msg string, args ...any) {
 		default:
 			args[i] = strings.NewReplacer("-", "_", " ", "_").Replace(name)
 		}
+
 		if format, ok := args[i+1].(hclog.Format); ok {
 			args[i+1] = fmt.Sprintf(format[0].(string), format[1:]...)
 		}
 	}
+
 	if level > slog.LevelDebug {
 		s.limited.Log(level, msg, msg, args...)
 		return
@@ -102,8 +110,12 @@ const noLeader = "heartbeat timeout reached, starting election"
 // debug log, and those that report that a peer is down are warnings.
 func logLevel(level hclog.Level, msg string, args []any) slog.Level {
 	failed := func(target error) bool {
-		return slices.ContainsFunc(args, func(a any) bool { err, ok := a.(error); return ok && errors.Is(err, target) })
+		return slices.ContainsFunc(args, func(a any) bool {
+			err, ok := a.(error)
+			return ok && errors.Is(err, target)
+		})
 	}
+
 	switch msg {
 	case "failed to heartbeat to", "failed to appendEntries to", "failed to make requestVote RPC":
 		return slog.LevelWarn
@@ -115,7 +127,9 @@ func logLevel(level hclog.Level, msg string, args []any) slog.Level {
 	case "peer has newer term, stopping replication", "rejecting pre-vote request since we have a leader", "appendEntries rejected, sending older logs":
 		return slog.LevelDebug
 	case noLeader: // at the start, no leader was lost
-		if i := slices.Index(args, any("last-leader-id")); i >= 0 && i+1 < len(args) && args[i+1] == raft.ServerID("") {
+		i := slices.Index(args, any("last-leader-id"))
+		hadNoLeader := i >= 0 && i+1 < len(args) && args[i+1] == raft.ServerID("")
+		if hadNoLeader {
 			return slog.LevelDebug
 		}
 	case "failed to get previous log", "failed to get log": // a new voter has no log yet, and gets a snapshot
@@ -127,6 +141,7 @@ func logLevel(level hclog.Level, msg string, args []any) slog.Level {
 			return slog.LevelDebug
 		}
 	}
+
 	switch level {
 	case hclog.Error:
 		return slog.LevelError

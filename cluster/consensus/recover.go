@@ -98,14 +98,17 @@ func Recover(r Recovery) error {
 	if r.Address == "" || r.Time.IsZero() {
 		return errors.New("recover: Address and Time must be set")
 	}
+
 	files, err := openExisting(r.Dir, r.NodeID, logger)
 	if err != nil {
 		return err
 	}
 	err = r.rewrite(files, logger)
-	if err = errors.Join(err, files.Close()); err != nil {
+	err = errors.Join(err, files.Close())
+	if err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
+
 	if err := r.removeLost(logger); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
@@ -252,6 +255,7 @@ func (r Recovery) check(s LogState) error {
 // rewrite turns the group into a cluster of one.
 func (r Recovery) rewrite(on *files, logger *slog.Logger) (err error) {
 	defer recoverDamage(on.path, &err)
+
 	state, err := on.logState()
 	if err != nil {
 		return err
@@ -259,9 +263,12 @@ func (r Recovery) rewrite(on *files, logger *slog.Logger) (err error) {
 	if err := r.check(state); err != nil {
 		return err
 	}
-	if err := durable.WriteFile(filepath.Join(on.root, recoveringFile), []byte(strings.Join(r.Lost, "\n")+"\n")); err != nil {
+
+	lost := strings.Join(r.Lost, "\n") + "\n"
+	if err := durable.WriteFile(filepath.Join(on.root, recoveringFile), []byte(lost)); err != nil {
 		return err
 	}
+
 	address, trans := raft.NewInmemTransport(raft.ServerAddress(r.Address))
 	group := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(r.NodeID), Address: address}}}
 	f := &renumbering{known: r.Known}
@@ -273,6 +280,7 @@ func (r Recovery) rewrite(on *files, logger *slog.Logger) (err error) {
 	if err != nil {
 		return err
 	}
+
 	logger.Warn("removed all other voters; this node is now the only one", "index", state.LastIndex, "term", state.LastTerm, "lost", r.Lost)
 	return on.store.SetUint64([]byte("CurrentTerm"), (state.Epoch+1)<<epochBits)
 }
@@ -314,18 +322,22 @@ func (r Recovery) removeLost(logger *slog.Logger) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
+
 	var ops []catalog.Op
 	for node := range store.View().Nodes() {
 		if slices.Contains(r.Lost, node.ID) && node.State != catalog.NodeRemoved {
 			removed := *node
-			removed.State, removed.Voter = catalog.NodeRemoved, false
+			removed.State = catalog.NodeRemoved
+			removed.Voter = false
 			ops = append(ops, catalog.Op{Node: &removed})
 		}
 	}
 	if len(ops) == 0 {
 		return nil
 	}
-	result, err := c.Propose(context.Background(), catalog.NewCommand(r.Time, catalog.Actor{Kind: "local", Operator: true}, ops...))
+
+	cmd := catalog.NewCommand(r.Time, catalog.Actor{Kind: "local", Operator: true}, ops...)
+	result, err := c.Propose(context.Background(), cmd)
 	if err != nil {
 		return err
 	}

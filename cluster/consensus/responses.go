@@ -31,8 +31,10 @@ func (r *responses) record(id string, req *raft.AppendEntriesRequest, sent time.
 	if sent.After(latest.accepted) {
 		latest.accepted = sent
 	}
-	if index := lastEntryOf(req); index > 0 {
-		latest.replicated, latest.index = sent, index
+	index := lastEntryOf(req)
+	if index > 0 {
+		latest.replicated = sent
+		latest.index = index
 	}
 	if r.members == nil {
 		r.members = make(map[string]response)

@@ -28,16 +28,19 @@ type suspendedState struct {
 func (c *Consensus) saveStopped() error {
 	c.fsm.mu.Lock()
 	defer c.fsm.mu.Unlock()
+
 	found, err := c.files.snapshots.List()
 	if err != nil || c.fsm.index == 0 {
 		return err
 	}
+
 	view := c.fsm.store.View()
 	digest := view.Digest()
 	value, err := json.Marshal(suspendedState{Index: c.fsm.index, Version: view.Version(), Digest: digest[:], Snapshot: latest(found)})
 	if err != nil {
 		return err
 	}
+
 	if err := c.files.store.Set(keyStopped, value); err != nil {
 		return fmt.Errorf("save the state of the raft log: %w", err)
 	}
@@ -54,10 +57,13 @@ func (c *Consensus) resume(known *catalog.View, found []*raft.SnapshotMeta) (boo
 	if err := json.Unmarshal([]byte(value), &at); err != nil {
 		return false, damagedError(c.files.path, err)
 	}
+
 	digest := known.Digest()
-	if at.Version != known.Version() || string(at.Digest) != string(digest[:]) || at.Snapshot != latest(found) {
+	sameCatalog := at.Version == known.Version() && string(at.Digest) == string(digest[:])
+	if !sameCatalog || at.Snapshot != latest(found) {
 		return false, nil
 	}
+
 	c.fsm.store.Reset(known)
 	c.fsm.index = at.Index
 	return true, nil

@@ -113,7 +113,12 @@ func (m *Manager) Duty() consensus.Duty { return consensus.Duty{Name: "voters", 
 // Run plans and takes steps until ctx ends, whose error it returns.
 func (m *Manager) Run(ctx context.Context, term uint64) error {
 	now := m.now()
-	m.group, m.began, m.changed, m.failures, m.reason = m.opts.Group(), now, now, make(map[string]*failure), ""
+	m.group = m.opts.Group()
+	m.began = now
+	m.changed = now
+	m.failures = make(map[string]*failure)
+	m.reason = ""
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -122,10 +127,12 @@ func (m *Manager) Run(ctx context.Context, term uint64) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		if m.plan(ctx, term) {
 			timer.Reset(afterStep)
 			continue
 		}
+
 		timer.Reset(planEvery)
 		if m.reason != "" && len(m.group.Servers()) == 1 {
 			m.opts.Cluster.AwaitOthers(ctx) // for a single node, time alone changes no plan
@@ -139,6 +146,7 @@ func (m *Manager) plan(ctx context.Context, term uint64) bool {
 	if len(members) == 0 {
 		return false // at the first start, the leader is not in the catalog yet
 	}
+
 	step := m.opts.Planner.Plan(members, m.group.Servers(), m.changed, m.now())
 	if step.Action == Nothing {
 		if step.Reason != m.reason && len(members) > 1 { // a single node has no choice to explain
@@ -147,18 +155,21 @@ func (m *Manager) plan(ctx context.Context, term uint64) bool {
 		}
 		return false
 	}
+
 	m.reason = ""
 	m.log.Info("changing voters", "action", string(step.Action), "peer", step.NodeID, "reason", step.Reason, "term", term)
 	err := m.execute(ctx, term, step, members)
 	if ctx.Err() != nil {
 		return false
 	}
+
 	m.metrics.countStep(step.Action, err)
 	if err != nil {
 		m.log.Warn("cannot change voters", "action", string(step.Action), "peer", step.NodeID, "term", term, "err", err)
 		m.failed(step)
 		return false
 	}
+
 	m.changed = m.now()
 	if step.Action == Promote {
 		delete(m.failures, step.NodeID)
@@ -209,12 +220,14 @@ func (m *Manager) execute(ctx context.Context, term uint64, step Step, members [
 			address = c.Address
 		}
 	}
+
 	id := step.NodeID
 	if step.Action == Promote {
 		if err := m.awaitCaughtUp(ctx, id); err != nil {
 			return err
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	switch step.Action {
@@ -267,23 +280,33 @@ var errStalled = errors.New("the node did not catch up in time")
 func (m *Manager) awaitCaughtUp(ctx context.Context, id string) error {
 	var last, lastBytes uint64
 	started := m.now()
-	progressed, began, target := m.now(), m.now(), m.group.Status().CommitIndex
+	progressed := m.now()
+	began := m.now()
+	target := m.group.Status().CommitIndex
 	var failed error
+
 	for pause := time.Duration(0); loop.Sleep(ctx, pause) == nil; pause = pollEvery {
 		callCtx, cancel := context.WithTimeout(ctx, stepTimeout)
 		index, bytes, err := m.opts.Cluster.Progress(callCtx, id)
 		cancel()
+
 		switch {
 		case err != nil:
 			failed = err
 		case index >= target && m.now().Sub(began) < keepsUp:
 			return nil
 		case index >= target:
-			began, progressed, target = m.now(), m.now(), m.group.Status().CommitIndex
+			began = m.now()
+			progressed = m.now()
+			target = m.group.Status().CommitIndex
 		case index > last || bytes > lastBytes:
-			last, lastBytes, progressed, failed = index, bytes, m.now(), nil
+			last, lastBytes = index, bytes
+			progressed = m.now()
+			failed = nil
 		}
-		if m.now().Sub(progressed) >= stallTimeout || m.now().Sub(started) >= catchUpTimeout {
+
+		stalled := m.now().Sub(progressed) >= stallTimeout
+		if stalled || m.now().Sub(started) >= catchUpTimeout {
 			return errors.Join(fmt.Errorf("%w: it is at index %d of %d", errStalled, last, target), failed)
 		}
 	}

@@ -235,10 +235,13 @@ func (s *survey) replace() (Step, bool) {
 		if step, ok := s.add("it replaces " + v.name() + ": " + s.explainRemoval(v)); ok {
 			return step, true
 		}
+
 		// Without a candidate, it remains a voter, unless it is no longer in the catalog and
 		// only makes a majority harder to reach. A voter without a log is replaced by itself
 		// and starts again.
-		if rest := without(s.voters, v); (v.member == nil || v.lost) && s.live(rest) >= quorum(len(rest)) {
+		rest := without(s.voters, v)
+		cannotVote := v.member == nil || v.lost
+		if cannotVote && s.live(rest) >= quorum(len(rest)) {
 			return s.takeOut(v, rest)
 		}
 	}

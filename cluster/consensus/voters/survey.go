@@ -50,10 +50,12 @@ func (p Planner) survey(members []Candidate, servers []consensus.Server, changed
 	p.Grace = cmp.Or(p.Grace, DefaultGrace)
 	p.Stable = cmp.Or(p.Stable, DefaultStable)
 	p.Settle = cmp.Or(p.Settle, DefaultSettle)
+
 	s := &survey{planner: p, changed: changed, now: now, nodes: make(map[string]*node)}
 	for _, m := range members {
 		s.nodes[m.ID] = &node{id: m.ID, member: &m}
 	}
+
 	inGroup := make(map[string]bool)
 	for _, server := range servers {
 		n := s.nodes[server.ID]
@@ -69,11 +71,13 @@ func (p Planner) survey(members []Candidate, servers []consensus.Server, changed
 			s.followers = append(s.followers, n)
 		}
 	}
+
 	for id, n := range s.nodes {
 		if !inGroup[id] {
 			s.outside = append(s.outside, n)
 		}
 	}
+
 	for _, list := range [][]*node{s.voters, s.followers, s.outside} {
 		slices.SortFunc(list, func(a, b *node) int { return cmp.Compare(a.id, b.id) })
 	}
@@ -94,6 +98,7 @@ func (s *survey) setTarget() {
 	for _, v := range s.voters {
 		votes[v.id] = true
 	}
+
 	all := 0 // members that are ready, plus all voters, dead or alive
 	capacity := make(map[string]int)
 	regions := make(map[string]bool)
@@ -105,7 +110,9 @@ func (s *survey) setTarget() {
 		if !votes[id] && !s.ready(n) {
 			continue
 		}
-		if m.Alive || s.now.Sub(m.Since) < s.planner.Grace {
+
+		recentlyAlive := m.Alive || s.now.Sub(m.Since) < s.planner.Grace
+		if recentlyAlive {
 			regions[m.Region] = true
 		}
 		all++
@@ -114,12 +121,14 @@ func (s *survey) setTarget() {
 			s.eligible++
 		}
 	}
+
 	s.spreads = len(regions) >= 3
 	s.target = Target(all)
 	if len(s.voters) < s.target {
 		odd := len(s.voters) - 1 + len(s.voters)%2
 		s.target = max(Target(s.eligible), odd)
 	}
+
 	if s.spreads && s.target == 5 {
 		fit := 0 // voters that leave no region a majority of five
 		for _, n := range capacity {
@@ -210,6 +219,7 @@ func (s *survey) cost(set []*node, size int) cost {
 	for size > 0 && len(set) > size {
 		set = without(set, s.worst(set))
 	}
+
 	var c cost
 	regions := make(map[string]int)
 	for _, n := range set {
@@ -218,6 +228,7 @@ func (s *survey) cost(set []*node, size int) cost {
 			regions[n.region()]++
 		}
 	}
+
 	for _, n := range regions {
 		c.uneven += n * n
 		if s.spreads {
@@ -243,6 +254,7 @@ func (s *survey) worst(set []*node) *node {
 			return 2
 		}
 	}
+
 	return slices.MinFunc(set, func(a, b *node) int {
 		return cmp.Or(
 			s.cost(without(set, a), 0).compare(s.cost(without(set, b), 0)),
@@ -269,17 +281,19 @@ func (s *survey) best() *node {
 
 // successor returns the voter that should become the leader next, or nil.
 func (s *survey) successor(voters []*node) *node {
-	alive := slices.DeleteFunc(slices.Clone(voters), func(v *node) bool { return !v.alive() || v.member.Resting || s.removalReason(v) != none })
+	unfit := func(v *node) bool { return !v.alive() || v.member.Resting || s.removalReason(v) != none }
+	alive := slices.DeleteFunc(slices.Clone(voters), unfit)
 	if len(alive) == 0 {
 		return nil
 	}
-	return slices.MinFunc(alive, func(a, b *node) int {
-		draining := func(n *node) int {
-			if n.member.Draining {
-				return 1
-			}
-			return 0
+
+	draining := func(n *node) int {
+		if n.member.Draining {
+			return 1
 		}
+		return 0
+	}
+	return slices.MinFunc(alive, func(a, b *node) int {
 		return cmp.Or(cmp.Compare(draining(a), draining(b)), cmp.Compare(a.id, b.id))
 	})
 }
