@@ -15,6 +15,7 @@ import (
 func (m *Membership) SetMeta(change func(*Meta)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	next := m.meta.clone()
 	change(&next)
 	next.ID = m.opts.NodeID
@@ -22,6 +23,7 @@ func (m *Membership) SetMeta(change func(*Meta)) error {
 	if err != nil {
 		return err
 	}
+
 	if !equalExceptHead(m.meta, next) {
 		m.urgent = true
 	}
@@ -38,25 +40,30 @@ func (m *Membership) announce() {
 	var last time.Time
 	announced := m.opts.Head()
 	for {
-		wait := time.NewTimer(max(headGap, time.Duration(m.present.Load())*30*time.Millisecond))
+		interval := max(headGap, time.Duration(m.present.Load())*30*time.Millisecond)
+		wait := time.NewTimer(interval)
 		select {
 		case <-m.ctx.Done():
 			wait.Stop()
 			return
 		case <-m.metaChanged:
 			wait.Stop()
-			if gap := time.Until(last.Add(metaGap)); gap > 0 && loop.Sleep(m.ctx, gap) != nil {
+			gap := time.Until(last.Add(metaGap))
+			if gap > 0 && loop.Sleep(m.ctx, gap) != nil {
 				return
 			}
 		case <-wait.C:
 		}
+
 		head := m.refreshHead()
 		m.mu.Lock()
 		due := m.urgent || head != announced
 		m.mu.Unlock()
+
 		if due {
 			m.update(time.Nanosecond)
-			last, announced = time.Now(), head
+			last = time.Now()
+			announced = head
 		}
 	}
 }

@@ -92,13 +92,17 @@ func (o *outbox) send(msg Message) error {
 		return fmt.Errorf("%w: key and payload have %d bytes, but the limit is %d", ErrTooLarge, msg.size(), o.limit)
 	}
 	b := msg.encode()
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if n := o.queue.NumQueued(); n >= maxQueued {
+
+	n := o.queue.NumQueued()
+	if n >= maxQueued {
 		// Drop those that were sent most often, because other nodes already have them.
 		o.queue.Prune(maxQueued - 1)
 		o.dropped.Add(uint64(n - maxQueued + 1))
 	}
+
 	if msg.Key == "" {
 		o.queue.QueueBroadcast(singleBroadcast(b))
 	} else {
@@ -159,7 +163,8 @@ func (m *Membership) received(b []byte) {
 	case err != nil:
 		m.metrics.messages.WithLabelValues("unreadable").Inc()
 	case msg.Kind == kindObservation:
-		if o, err := decodeObservation(msg.Payload); err == nil && m.observe(o) {
+		o, err := decodeObservation(msg.Payload)
+		if err == nil && m.observe(o) {
 			m.outbox.send(msg) //nolint:errcheck // it arrived in a packet of the same size
 		}
 	case m.inbox.put(msg):
@@ -201,6 +206,7 @@ func (b *mailbox[T]) put(item T) bool {
 	if b.size != nil {
 		size = b.size(item)
 	}
+
 	b.mu.Lock()
 	fits := len(b.items) < b.limit && (b.sizeLimit == 0 || b.bytes+size <= b.sizeLimit)
 	if fits {
@@ -208,6 +214,7 @@ func (b *mailbox[T]) put(item T) bool {
 		b.bytes += size
 	}
 	b.mu.Unlock()
+
 	if fits {
 		b.wake()
 	}
@@ -235,6 +242,7 @@ func (b *mailbox[T]) run(ctx context.Context, f func(T)) {
 			return
 		case <-b.woken:
 		}
+
 		for _, item := range b.takeAll() {
 			if ctx.Err() != nil {
 				return

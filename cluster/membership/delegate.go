@@ -69,14 +69,18 @@ func (d delegate) AckPayload() []byte { return encodeAck(d.m.opts.Head()) }
 func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
 	now := time.Now()
 	h, err := decodeAck(payload)
+
 	d.m.mu.Lock()
 	defer d.m.mu.Unlock()
 	r := d.m.table[n.Name]
 	if r == nil {
 		return
 	}
-	r.rtt, r.contact = rtt, now
-	if r.clearSuspicion() && r.present {
+
+	r.rtt = rtt
+	r.contact = now
+	wasSuspect := r.clearSuspicion()
+	if wasSuspect && r.present {
 		d.m.event(EventUpdated, r, now)
 	}
 	if err == nil {
@@ -105,27 +109,36 @@ func (d delegate) admit(n *memberlist.Node) error {
 	if meta.ID != n.Name {
 		return fmt.Errorf("%w: id %q", errOtherID, meta.ID)
 	}
-	if at := addressOf(n); !at.IsValid() || at.Addr().IsUnspecified() || at.Addr().IsMulticast() {
+
+	at := addressOf(n)
+	isUnicast := at.IsValid() && !at.Addr().IsUnspecified() && !at.Addr().IsMulticast()
+	if !isUnicast {
 		return fmt.Errorf("%w: %x", errAddress, []byte(n.Addr))
 	}
+
 	if d.m.opts.Refuse != nil {
 		if err := d.m.opts.Refuse(meta.clone()); err != nil {
 			return err
 		}
 	}
+
 	now := time.Now()
 	d.m.mu.Lock()
 	defer d.m.mu.Unlock()
-	if r := d.m.table[n.Name]; r != nil {
-		if r.clearSuspicion() && r.present {
+	r := d.m.table[n.Name]
+	if r != nil {
+		wasSuspect := r.clearSuspicion()
+		if wasSuspect && r.present {
 			d.m.event(EventUpdated, r, now) // probably a response to the suspicion
 		}
 		if r.present && r.meta.Name == meta.Name {
 			return nil
 		}
 	}
+
 	// A present member keeps its name. Later, Refuse applies the catalog's decision.
-	if id, taken := d.m.names[meta.Name]; taken && id != n.Name {
+	id, taken := d.m.names[meta.Name]
+	if taken && id != n.Name {
 		return fmt.Errorf("%w: %q is the name of node %s; start one of them with another --name", errNameTaken, meta.Name, id)
 	}
 	return nil
@@ -137,6 +150,7 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 	if err != nil || meta.ID != n.Name {
 		return // NotifyAlive refused it
 	}
+
 	now := time.Now()
 	d.m.mu.Lock()
 	defer d.m.mu.Unlock()
@@ -145,17 +159,27 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 		r = &record{meta: Meta{ID: n.Name}}
 		d.m.table[n.Name] = r
 	}
+
 	if !r.present {
 		d.m.present.Add(1)
 	}
 	if !r.present && !r.since.IsZero() {
 		d.m.logs.Log(slog.LevelInfo, "back "+n.Name, "member is back", "peer", n.Name, "away", now.Sub(r.since).Round(time.Second))
 	}
+
 	d.setName(r, meta.Name)
-	r.meta, r.addr = meta, addressOf(n)
-	r.present, r.left, r.since = true, false, now
-	r.deathBy, r.deathSeen, r.tries, r.nextTry = "", time.Time{}, 0, time.Time{}
+	r.meta = meta
+	r.addr = addressOf(n)
+	r.present = true
+	r.left = false
+	r.since = now
+
+	r.deathBy = ""
+	r.deathSeen = time.Time{}
+	r.tries = 0
+	r.nextTry = time.Time{}
 	r.clearSuspicion()
+
 	d.m.event(EventJoined, r, now)
 	d.m.setHead(r, meta.Head())
 }
@@ -177,6 +201,7 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) {
 	if err != nil || meta.ID != n.Name {
 		return
 	}
+
 	now := time.Now()
 	d.m.mu.Lock()
 	defer d.m.mu.Unlock()
@@ -184,12 +209,16 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) {
 	if r == nil {
 		return
 	}
+
 	was := r.meta
 	d.setName(r, meta.Name)
-	r.meta, r.addr = meta, addressOf(n)
-	if (was.Flags^meta.Flags)&(FlagDraining|FlagLeaving) != 0 {
-		r.since = now // of another state
+	r.meta = meta
+	r.addr = addressOf(n)
+	stateChanged := (was.Flags^meta.Flags)&(FlagDraining|FlagLeaving) != 0
+	if stateChanged {
+		r.since = now
 	}
+
 	if meta.CatalogVersion > r.head.Version {
 		d.m.setHead(r, meta.Head())
 	}
@@ -207,13 +236,17 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	if r == nil || !r.present {
 		return
 	}
+
 	d.m.present.Add(-1)
 	d.setName(r, "")
-	r.present, r.left, r.since = false, r.meta.Flags.Has(FlagLeaving), now
+	r.present = false
+	r.left = r.meta.Flags.Has(FlagLeaving)
+	r.since = now
 	if now.Sub(r.deathSeen) > observationFresh {
 		r.deathBy = ""
 	}
 	r.clearSuspicion()
+
 	d.m.event(EventGone, r, now)
 }
 
@@ -297,25 +330,31 @@ func (m *Membership) observe(o observation) bool {
 	if o.id == m.opts.NodeID {
 		return false // memberlist refutes it
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.table[o.id]
 	if r == nil {
 		return false
 	}
+
 	now := time.Now()
 	switch o.state {
 	case StateSuspect:
 		if !r.present || r.suspicious(now) {
 			return false
 		}
-		r.suspect, r.suspectUntil, r.suspectBy = now, now.Add(m.suspicionTime()), o.by
+		r.suspect = now
+		r.suspectUntil = now.Add(m.suspicionTime())
+		r.suspectBy = o.by
 		m.event(EventSuspect, r, now)
 	case StateDead:
-		if r.deathBy != "" && now.Sub(r.deathSeen) < observationFresh {
+		alreadyKnown := r.deathBy != "" && now.Sub(r.deathSeen) < observationFresh
+		if alreadyKnown {
 			return false
 		}
-		r.deathBy, r.deathSeen = o.by, now
+		r.deathBy = o.by
+		r.deathSeen = now
 	}
 	return true
 }

@@ -40,18 +40,25 @@ type encryptedConn struct {
 func (g *encryptedConn) Read(b []byte) (int, error) {
 	if !g.passed {
 		header := make([]byte, streamHeader)
-		if n, err := io.ReadFull(g.Conn, header); err != nil {
+		n, err := io.ReadFull(g.Conn, header)
+		if err != nil {
 			if n > 0 {
 				err = errForm
 			}
 			return 0, err
 		}
+
 		length := binary.BigEndian.Uint32(header[1:5])
-		if header[0] != encryptedMessage || header[5] != encryptedVersion || length <= leastEncrypted || length > mostEncrypted {
+		isEncrypted := header[0] == encryptedMessage && header[5] == encryptedVersion
+		validLength := length > leastEncrypted && length <= mostEncrypted
+		if !isEncrypted || !validLength {
 			return 0, errForm
 		}
-		g.header, g.passed = header, true
+
+		g.header = header
+		g.passed = true
 	}
+
 	if len(g.header) > 0 {
 		n := copy(b, g.header)
 		g.header = g.header[n:]

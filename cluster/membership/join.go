@@ -52,10 +52,12 @@ func (m *Membership) Join(ctx context.Context, addrs []string) (int, error) {
 		met     = make(map[netip.AddrPort]bool)
 		group   errgroup.Group
 	)
+
 	group.SetLimit(joinAtOnce)
 	for _, addr := range addrs {
 		group.Go(func() error {
 			at, err := m.joinSeed(ctx, addr)
+
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -69,12 +71,14 @@ func (m *Membership) Join(ctx context.Context, addrs []string) (int, error) {
 		})
 	}
 	group.Wait() //nolint:errcheck // no function returns an error
+
 	if reached == 0 {
 		if len(errs) == 0 {
 			return 0, nil
 		}
 		return 0, errors.Join(errs...)
 	}
+
 	m.syncAgain(ctx, met)
 	return reached, nil
 }
@@ -85,13 +89,15 @@ func (m *Membership) joinSeed(ctx context.Context, seed string) (netip.AddrPort,
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
+
 	var errs []error
 	for _, at := range addrs {
 		if at == m.address {
 			errs = append(errs, ErrOwnAddress)
 			continue
 		}
-		if err = m.Contact(ctx, at); err == nil {
+		err = m.Contact(ctx, at)
+		if err == nil {
 			return at, nil
 		}
 		errs = append(errs, err)
@@ -108,13 +114,15 @@ func Resolve(ctx context.Context, seed string) ([]netip.AddrPort, error) {
 	if ip, err := netip.ParseAddr(seed); err == nil {
 		return []netip.AddrPort{netip.AddrPortFrom(ip.Unmap(), DefaultPort)}, nil
 	}
+
 	host, port := seed, uint64(DefaultPort)
 	if strings.Contains(seed, ":") {
 		h, p, err := net.SplitHostPort(seed)
 		if err != nil {
 			return nil, err
 		}
-		if port, err = strconv.ParseUint(p, 10, 16); err != nil || port == 0 {
+		port, err = strconv.ParseUint(p, 10, 16)
+		if err != nil || port == 0 {
 			return nil, fmt.Errorf("invalid port %q; use a number from 1 to 65535", p)
 		}
 		host = h
@@ -122,6 +130,7 @@ func Resolve(ctx context.Context, seed string) ([]netip.AddrPort, error) {
 	if host == "" {
 		return nil, errors.New("missing host")
 	}
+
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
 		return nil, err
@@ -132,12 +141,14 @@ func Resolve(ctx context.Context, seed string) ([]netip.AddrPort, error) {
 // Contact makes memberlist sync its state with the node at an address, which may not know any member yet.
 func (m *Membership) Contact(ctx context.Context, at netip.AddrPort) error {
 	done := make(chan error, 1)
-	if !m.spawn(func() {
+	join := func() {
 		_, err := m.list.Join([]string{at.String()})
 		done <- err
-	}) {
+	}
+	if !m.spawn(join) {
 		return ErrClosed
 	}
+
 	select {
 	case err := <-done:
 		return translateError(err)
@@ -159,6 +170,7 @@ func translateError(err error) error {
 	case strings.HasSuffix(strings.TrimSpace(err.Error()), io.EOF.Error()), strings.Contains(err.Error(), syscall.ECONNRESET.Error()):
 		return ErrHungUp
 	}
+
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	if _, after, ok := strings.Cut(text, "* "); ok { // multierror's bullet
 		text = after
@@ -174,6 +186,7 @@ func (m *Membership) syncAgain(ctx context.Context, met map[netip.AddrPort]bool)
 	m.mu.Lock()
 	m.syncs = append(m.syncs, now.Add(followUp), now.Add(3*followUp))
 	m.mu.Unlock()
+
 	for _, at := range peers {
 		if !met[at] && m.Contact(ctx, at) == nil {
 			return
@@ -182,6 +195,7 @@ func (m *Membership) syncAgain(ctx context.Context, met map[netip.AddrPort]bool)
 			return
 		}
 	}
+
 	for at := range met {
 		m.Contact(ctx, at) //nolint:errcheck // state syncs make up for it
 		return
@@ -261,7 +275,9 @@ func (m *Membership) rejoinRound(now time.Time) {
 	for _, s := range seeds {
 		m.spawn(func() { m.retrySeed(s) })
 	}
-	if m.moved.Swap(false) || sync {
+
+	moved := m.moved.Swap(false)
+	if moved || sync {
 		m.spawn(func() {
 			for _, at := range m.presentPeers() {
 				if m.Contact(m.ctx, at) == nil && !m.moved.Load() {
@@ -284,26 +300,34 @@ func (m *Membership) due(now time.Time) (peers []deadPeer, seeds []string, sync 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.forgetOld(now)
+
 	taken := make(map[netip.AddrPort]bool, len(m.table))
 	for _, r := range m.table {
 		if r.present {
 			taken[r.addr] = true
 		}
 	}
+
 	for id, r := range m.table { // in random order
 		if len(peers) == rejoinAtOnce {
 			break
 		}
+
 		// A suspect is contacted too, so that it learns of the suspicion and refutes it before its
 		// next probe.
 		suspect := r.suspicious(now) && now.Sub(r.suspect) >= probeTimeout
 		gone := !r.present && !r.left && !taken[r.addr]
-		if !suspect && !gone || id == m.opts.NodeID || !r.addr.IsValid() || now.Before(r.nextTry) {
+		if !suspect && !gone {
+			continue
+		}
+		mayTry := id != m.opts.NodeID && r.addr.IsValid() && !now.Before(r.nextTry)
+		if !mayTry {
 			continue
 		}
 		if m.opts.Refuse != nil && m.opts.Refuse(r.meta.clone()) != nil {
 			continue
 		}
+
 		wait := rejoinMin / 2 // the interval of the rounds determines the pause
 		if now.Sub(r.since) > longGone {
 			wait = rejoinMax
@@ -312,18 +336,22 @@ func (m *Membership) due(now time.Time) (peers []deadPeer, seeds []string, sync 
 		r.tries++
 		r.nextTry = now.Add(wait)
 	}
+
 	for addr, s := range m.seeds {
 		if now.Sub(s.since) > remember && m.present.Load() > 1 {
 			delete(m.seeds, addr) // the cluster was found without it
 			continue
 		}
-		if !s.trial && !now.Before(s.next) && len(seeds) < rejoinAtOnce {
+		isDue := !s.trial && !now.Before(s.next)
+		if isDue && len(seeds) < rejoinAtOnce {
 			s.trial = true
 			seeds = append(seeds, addr)
 		}
 	}
+
 	for len(m.syncs) > 0 && !now.Before(m.syncs[0]) {
-		m.syncs, sync = m.syncs[1:], true
+		m.syncs = m.syncs[1:]
+		sync = true
 	}
 	return peers, seeds, sync
 }
@@ -333,7 +361,9 @@ func (m *Membership) due(now time.Time) (peers []deadPeer, seeds []string, sync 
 func (m *Membership) retryPeer(p deadPeer) {
 	ok := false
 	defer func() { m.countRejoin(ok) }()
-	if p.tries%pingsFirst != pingsFirst-1 {
+
+	needsPing := p.tries%pingsFirst != pingsFirst-1
+	if needsPing {
 		if _, err := m.list.Ping(p.id, net.UDPAddrFromAddrPort(p.addr)); err != nil {
 			return
 		}
@@ -342,9 +372,11 @@ func (m *Membership) retryPeer(p deadPeer) {
 		return
 	}
 	ok = true
+
 	// In the first state sync, each learns that the other considered it dead, and refutes that. In
 	// the second, each learns that the other did.
 	m.Contact(m.ctx, p.addr) //nolint:errcheck // retried while the peer is dead
+
 	m.mu.Lock()
 	m.syncs = append(m.syncs, time.Now().Add(followUp))
 	m.mu.Unlock()
@@ -355,16 +387,19 @@ func (m *Membership) retrySeed(addr string) {
 	defer cancel()
 	_, err := m.joinSeed(ctx, addr)
 	m.countRejoin(err == nil)
+
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch s := m.seeds[addr]; {
+	s := m.seeds[addr]
+	switch {
 	case s == nil:
 	case err == nil:
 		delete(m.seeds, addr)
 		m.syncs = append(m.syncs, now, now.Add(followUp), now.Add(3*followUp))
 	default:
-		s.trial, s.next = false, now.Add(rejoinMin+rand.N(rejoinMax-rejoinMin+1))
+		s.trial = false
+		s.next = now.Add(rejoinMin + rand.N(rejoinMax-rejoinMin+1))
 	}
 }
 

@@ -53,6 +53,7 @@ func parseLine(line []byte) (slog.Level, string) {
 			}
 		}
 	}
+
 	text := strings.TrimSpace(string(line))
 	return level, strings.TrimPrefix(text, linePrefix)
 }

@@ -103,13 +103,17 @@ func (r *record) member(self string, now time.Time) Member {
 		RTT: r.rtt, LastContact: r.contact, Self: r.meta.ID == self,
 	}
 	mem.CatalogVersion, mem.Digest = r.head.Version, r.head.Digest
+
 	switch {
 	case !r.present && r.left:
 		mem.State = StateLeft
 	case !r.present:
-		mem.State, mem.SeenBy = StateDead, r.deathBy
+		mem.State = StateDead
+		mem.SeenBy = r.deathBy
 	case r.suspicious(now):
-		mem.State, mem.Since, mem.SeenBy = StateSuspect, r.suspect, r.suspectBy
+		mem.State = StateSuspect
+		mem.Since = r.suspect
+		mem.SeenBy = r.suspectBy
 	case r.meta.Flags&(FlagDraining|FlagLeaving) != 0:
 		mem.State = StateDraining
 	default:

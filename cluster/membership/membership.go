@@ -150,26 +150,38 @@ func New(opts Options) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m := &Membership{
-		opts: opts, logs: loglimit.New(opts.Logger, 1), metaChanged: make(chan struct{}, 1),
-		meta: opts.Meta.clone(), encoded: encoded,
-		inbox:  newMailbox(maxInbox, maxInboxBytes, Message.size),
-		events: newMailbox[Event](MaxPendingEvents, 0, nil),
-		table:  make(map[string]*record), names: make(map[string]string), heads: make(map[string]Head),
-		handlers: make(map[byte]func(Message)), seeds: make(map[string]*seed),
+		opts:        opts,
+		logs:        loglimit.New(opts.Logger, 1),
+		metaChanged: make(chan struct{}, 1),
+		meta:        opts.Meta.clone(),
+		encoded:     encoded,
+		inbox:       newMailbox(maxInbox, maxInboxBytes, Message.size),
+		events:      newMailbox[Event](MaxPendingEvents, 0, nil),
+		table:       make(map[string]*record),
+		names:       make(map[string]string),
+		heads:       make(map[string]Head),
+		handlers:    make(map[byte]func(Message)),
+		seeds:       make(map[string]*seed),
 	}
 	m.outbox = newOutbox(opts.ClusterLabel, func() int { return int(m.present.Load()) })
 	m.metrics = newMetrics(m)
-	if m.ring, err = newRing(opts.Key.Gossip()); err != nil {
+
+	m.ring, err = newRing(opts.Key.Gossip())
+	if err != nil {
 		return nil, err
 	}
+
 	transport := opts.Transport
 	if transport == nil {
-		if transport, err = newSockets(opts.Bind, opts.Advertise, opts.ClusterLabel, opts.OnStream, m.rejected); err != nil {
+		transport, err = newSockets(opts.Bind, opts.Advertise, opts.ClusterLabel, opts.OnStream, m.rejected)
+		if err != nil {
 			return nil, err
 		}
 	}
 	m.gate = &closableTransport{Transport: transport}
+
 	ip, port, err := transport.FinalAdvertiseAddr("", 0)
 	if err == nil {
 		addr, _ := netip.AddrFromSlice(ip)
@@ -187,6 +199,7 @@ func New(opts Options) (*Membership, error) {
 		}
 		return nil, fmt.Errorf("start gossip: %w", err)
 	}
+
 	m.wg.Go(func() { m.inbox.run(m.ctx, m.handleMessage) })
 	m.wg.Go(m.callBack)
 	m.wg.Go(m.announce)
@@ -198,17 +211,31 @@ func New(opts Options) (*Membership, error) {
 func (m *Membership) config(port int) *memberlist.Config {
 	d := delegate{m}
 	c := memberlist.DefaultLANConfig()
-	c.Name, c.BindPort, c.AdvertisePort = m.opts.NodeID, port, port
-	c.Transport, c.Keyring, c.Label = m.gate, m.ring, m.opts.ClusterLabel
+	c.Name = m.opts.NodeID
+	c.BindPort, c.AdvertisePort = port, port
+	c.Transport = m.gate
+	c.Keyring = m.ring
+	c.Label = m.opts.ClusterLabel
 	c.Delegate, c.Events, c.Alive, c.Conflict, c.Merge, c.Ping = d, d, d, d, d, d
 	c.Logger = log.New(logWriter{m}, "", 0)
 
-	c.GossipInterval, c.GossipNodes, c.RetransmitMult = gossipInterval, gossipNodes, retransmit
-	c.ProbeInterval, c.ProbeTimeout, c.IndirectChecks = probeInterval, probeTimeout, 3
-	c.SuspicionMult, c.SuspicionMaxTimeoutMult = suspicionMult, suspicionMaxMult
-	c.PushPullInterval, c.TCPTimeout = syncInterval, streamTimeout
-	c.GossipToTheDeadTime, c.DeadNodeReclaimTime = deadGossip, reclaim
-	c.UDPBufferSize, c.HandoffQueueDepth = packetBytes, 4096
+	c.GossipInterval = gossipInterval
+	c.GossipNodes = gossipNodes
+	c.RetransmitMult = retransmit
+
+	c.ProbeInterval = probeInterval
+	c.ProbeTimeout = probeTimeout
+	c.IndirectChecks = 3
+	c.SuspicionMult = suspicionMult
+	c.SuspicionMaxTimeoutMult = suspicionMaxMult
+
+	c.PushPullInterval = syncInterval
+	c.TCPTimeout = streamTimeout
+	c.GossipToTheDeadTime = deadGossip
+	c.DeadNodeReclaimTime = reclaim
+
+	c.UDPBufferSize = packetBytes
+	c.HandoffQueueDepth = 4096
 	// Deltas are signed and small; LZW costs more time than the bytes that it saves.
 	c.EnableCompression = false
 	return c
@@ -234,6 +261,7 @@ func (m *Membership) SetKeys(primary []byte, all [][]byte) error {
 	if _, err := newRing(primary, all); err != nil {
 		return err
 	}
+
 	keep := append([][]byte{primary}, all...)
 	for _, key := range keep {
 		if err := m.ring.AddKey(slices.Clone(key)); err != nil {
@@ -243,11 +271,13 @@ func (m *Membership) SetKeys(primary []byte, all [][]byte) error {
 	if err := m.ring.UseKey(primary); err != nil {
 		return fmt.Errorf("gossip key: %w", err)
 	}
+
 	// From the end: memberlist moves what follows a removed key within the slice that
 	// receivers may be reading.
 	keys := slices.Clone(m.ring.GetKeys())
 	for _, key := range slices.Backward(keys) {
-		if !slices.ContainsFunc(keep, func(k []byte) bool { return string(k) == string(key) }) {
+		kept := slices.ContainsFunc(keep, func(k []byte) bool { return string(k) == string(key) })
+		if !kept {
 			if err := m.ring.RemoveKey(key); err != nil {
 				return fmt.Errorf("gossip key: %w", err)
 			}
@@ -269,6 +299,7 @@ func (m *Membership) Leave(ctx context.Context) error {
 	if closed {
 		return ErrClosed
 	}
+
 	done := make(chan error, 1)
 	left := func() {
 		// memberlist doesn't tell others whether a node left or died, so announce it in the
@@ -282,6 +313,7 @@ func (m *Membership) Leave(ctx context.Context) error {
 	if !m.spawn(left) {
 		return ErrClosed
 	}
+
 	select {
 	case err := <-done:
 		if err != nil {
@@ -303,6 +335,7 @@ func (m *Membership) Close() error {
 	}
 	m.closed = true
 	m.mu.Unlock()
+
 	m.cancel()
 	m.gate.dialed.closeAll()
 	m.wg.Wait() // a leave may still be in progress, and memberlist panics if it ends later
@@ -346,9 +379,11 @@ func (m *Membership) callBack() {
 			return
 		case <-m.events.woken:
 		}
+
 		for _, e := range m.events.takeAll() {
 			m.opts.Events(e)
 		}
+
 		m.mu.Lock()
 		heads := m.heads
 		m.heads = make(map[string]Head)

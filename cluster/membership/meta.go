@@ -131,11 +131,13 @@ func (m Meta) encode() ([]byte, error) {
 			b = append(b, v...)
 		}
 	}
+
 	for _, n := range []int{m.Formats[0], m.Formats[1], m.KeyGeneration, m.KeyInUse} {
 		if n < 0 {
 			return nil, fmt.Errorf("%w: a negative number", ErrMeta)
 		}
 	}
+
 	text(fieldID, m.ID)
 	text(fieldName, m.Name)
 	text(fieldRegion, m.Region)
@@ -158,10 +160,12 @@ func (m Meta) encode() ([]byte, error) {
 	for _, fact := range slices.Sorted(maps.Keys(m.Extra)) {
 		number(fieldExtra+uint64(fact), m.Extra[fact])
 	}
+
 	if len(b) > MaxMetaBytes {
 		return nil, fmt.Errorf("%w: %d bytes, but the limit is %d; shorten --name or --region", ErrMeta, len(b), MaxMetaBytes)
 	}
-	if !utf8.ValidString(m.ID) || !utf8.ValidString(m.Name) || !utf8.ValidString(m.Region) || !utf8.ValidString(m.Version) {
+	validText := utf8.ValidString(m.ID) && utf8.ValidString(m.Name) && utf8.ValidString(m.Region) && utf8.ValidString(m.Version)
+	if !validText {
 		return nil, fmt.Errorf("%w: not valid UTF-8", ErrMeta)
 	}
 	return b, nil
@@ -176,21 +180,27 @@ func decodeMeta(b []byte) (Meta, error) {
 	if len(b) == 0 || b[0] != metaVersion {
 		return m, fmt.Errorf("%w: version is not %d; another program or a newer version is using this cluster's key", ErrMeta, metaVersion)
 	}
-	for b = b[1:]; len(b) > 0; {
+
+	b = b[1:]
+	for len(b) > 0 {
 		tag, n := binary.Uvarint(b)
 		if n <= 0 {
 			return m, fmt.Errorf("%w: truncated", ErrMeta)
 		}
 		b = b[n:]
+
 		v, n := binary.Uvarint(b)
 		if n <= 0 {
 			return m, fmt.Errorf("%w: truncated", ErrMeta)
 		}
 		b = b[n:]
-		if tag&1 == 0 {
+
+		isNumber := tag&1 == 0
+		if isNumber {
 			m.setNumber(tag>>1, v)
 			continue
 		}
+
 		if v > uint64(len(b)) {
 			return m, fmt.Errorf("%w: truncated", ErrMeta)
 		}
@@ -199,6 +209,7 @@ func decodeMeta(b []byte) (Meta, error) {
 		}
 		b = b[v:]
 	}
+
 	if m.ID == "" {
 		return m, fmt.Errorf("%w: missing node ID", ErrMeta)
 	}
@@ -232,7 +243,9 @@ func (m *Meta) setNumber(field, v uint64) {
 	case fieldStarted:
 		m.Started = int64(v & math.MaxInt64)
 	default:
-		if fact := field - fieldExtra; field >= fieldExtra && fact <= math.MaxUint16 && v != 0 {
+		fact := field - fieldExtra
+		isExtra := field >= fieldExtra && fact <= math.MaxUint16
+		if isExtra && v != 0 {
 			if m.Extra == nil {
 				m.Extra = make(map[uint16]uint64)
 			}
@@ -261,6 +274,7 @@ func (m *Meta) setText(field uint64, b []byte) error {
 	default:
 		return nil
 	}
+
 	if !utf8.Valid(b) {
 		return fmt.Errorf("%w: not valid UTF-8", ErrMeta)
 	}

@@ -25,6 +25,7 @@ func newMetrics(m *Membership) *metrics {
 		func() float64 { return float64(m.outbox.dropped.Load()) })
 	set.GaugeFunc("health_score", "Lifeguard health score of this node's gossip: 0 is healthy, higher is worse.",
 		func() float64 { return float64(m.list.GetHealthScore()) })
+
 	return &metrics{
 		Set: set,
 		messages: set.Counters("broadcasts_received_total", "Gossip broadcasts received, by result: taken, dropped (the receiver was too slow) or unreadable.",

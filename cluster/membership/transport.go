@@ -58,6 +58,7 @@ func newSockets(bind string, advertise netip.Addr, label string, onStream func(n
 	if err != nil {
 		return nil, fmt.Errorf("gossip address %q: %w", bind, err)
 	}
+
 	bound := addr.AddrPort().Addr().Unmap()
 	if !advertise.IsValid() {
 		advertise = bound
@@ -65,12 +66,18 @@ func newSockets(bind string, advertise netip.Addr, label string, onStream func(n
 	if !advertise.IsValid() || advertise.IsUnspecified() {
 		return nil, fmt.Errorf("gossip address %q: an address to advertise is required", bind)
 	}
+
 	t := &sockets{
-		advertise: advertise, onStream: onStream, reject: reject,
-		prefix:  append([]byte{labelHeader, byte(len(label))}, label...),
-		packets: make(chan *memberlist.Packet, packetQueue), streams: make(chan net.Conn),
-		accepted: connSet{limit: maxStreams}, done: make(chan struct{}),
+		advertise: advertise,
+		onStream:  onStream,
+		reject:    reject,
+		prefix:    append([]byte{labelHeader, byte(len(label))}, label...),
+		packets:   make(chan *memberlist.Packet, packetQueue),
+		streams:   make(chan net.Conn),
+		accepted:  connSet{limit: maxStreams},
+		done:      make(chan struct{}),
 	}
+
 	config := &memberlist.NetTransportConfig{BindAddrs: []string{""}, BindPort: addr.Port, Logger: log.New(socketLog(reject), "", 0)}
 	if bound.IsValid() {
 		config.BindAddrs[0] = bound.WithZone("").String()
@@ -82,6 +89,7 @@ func newSockets(bind string, advertise netip.Addr, label string, onStream func(n
 	if err != nil {
 		return nil, fmt.Errorf("listen for gossip: %w", err)
 	}
+
 	t.wg.Go(t.filter)
 	return t, nil
 }
@@ -126,10 +134,12 @@ func (t *sockets) filter() {
 	for {
 		select {
 		case p := <-t.NetTransport.PacketCh():
-			if reason := t.check(p.Buf); reason != "" {
+			reason := t.check(p.Buf)
+			if reason != "" {
 				t.reject(reason)
 				continue
 			}
+
 			p.Buf = bytes.Clone(p.Buf) // the queue must not keep 64 KiB for each packet
 			select {
 			case t.packets <- p:
@@ -137,7 +147,8 @@ func (t *sockets) filter() {
 				t.reject(reasonOverload) // gossip makes up for lost packets
 			}
 		case conn := <-t.NetTransport.StreamCh():
-			if c := t.accepted.add(conn); c != nil {
+			c := t.accepted.add(conn)
+			if c != nil {
 				t.wg.Go(func() { t.route(c) })
 			} else {
 				t.reject(reasonOverload)
@@ -166,6 +177,7 @@ func (t *sockets) route(c *trackedConn) {
 	start := make([]byte, len(t.prefix))
 	c.SetReadDeadline(time.Now().Add(firstByteWait)) //nolint:errcheck // the read returns the error
 	n, err := io.ReadAtLeast(c, start[:1], 1)
+
 	reason := ""
 	switch {
 	case err != nil:
@@ -178,19 +190,22 @@ func (t *sockets) route(c *trackedConn) {
 	case start[0] != labelHeader:
 		reason = reasonGarbage
 	default:
-		if n, err = io.ReadFull(c, start[1:]); err != nil || !bytes.Equal(start, t.prefix) {
+		n, err = io.ReadFull(c, start[1:])
+		if err != nil || !bytes.Equal(start, t.prefix) {
 			reason = reasonOtherCluster
 			if n == 0 || start[1] == 0 {
 				reason = reasonGarbage
 			}
 			break
 		}
+
 		select {
 		case t.streams <- &prefixedConn{Conn: &encryptedConn{Conn: c}, first: start}:
 			return
 		case <-t.done:
 		}
 	}
+
 	_ = c.Close()
 	if reason != "" {
 		t.reject(reason)

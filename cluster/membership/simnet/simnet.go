@@ -107,12 +107,15 @@ func (n *Network) route(from *Transport, address string) (to *Transport, delay t
 	if n.delay != nil {
 		delay = n.delay(from.addr.Addr(), ap.Addr())
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.group[from.addr.Addr()] == n.group[ap.Addr()] && ap.Port() == Port {
+	reachable := n.group[from.addr.Addr()] == n.group[ap.Addr()] && ap.Port() == Port
+	if reachable {
 		to = n.nodes[ap.Addr()]
 	}
-	return to, delay, n.loss > 0 && n.rand.Float64() < n.loss, nil
+	lost = n.loss > 0 && n.rand.Float64() < n.loss
+	return to, delay, lost, nil
 }
 
 // Stats are counts of one node. Bytes don't include IP, UDP and TCP headers.
@@ -164,11 +167,13 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	if err != nil {
 		return now, err
 	}
+
 	t.traffic.packetsOut.Add(1)
 	t.traffic.bytesOut.Add(uint64(len(b)))
 	if to == nil || lost {
 		return now, nil
 	}
+
 	p := &memberlist.Packet{Buf: append([]byte(nil), b...), From: net.UDPAddrFromAddrPort(t.addr)}
 	if delay == 0 {
 		to.deliver(p)
@@ -208,11 +213,13 @@ func (t *Transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
+
 	deadline := time.NewTimer(timeout)
 	defer deadline.Stop()
 	failed := func(err error) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(t.addr), Err: err}
 	}
+
 	if to == nil || 2*delay >= timeout {
 		select {
 		case <-deadline.C:
@@ -221,10 +228,12 @@ func (t *Transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 			return failed(errDown)
 		}
 	}
+
 	time.Sleep(2 * delay) // the handshake
 	here, there := net.Pipe()
 	here.SetDeadline(time.Now().Add(timeout)) //nolint:errcheck // a pipe accepts any deadline
 	t.traffic.streams.Add(1)
+
 	select {
 	case to.streams <- &conn{there, to, t}:
 		return &conn{here, t, to}, nil
