@@ -54,6 +54,7 @@ func (i *Issuer) account() (*account, error) {
 	if a := i.read.Load(); a != nil && a.version == secret.Version {
 		return a, nil
 	}
+
 	a := &account{version: secret.Version}
 	if _, err := unseal(view, i.store.opts.Sealer, accountName, &a.accountSecret); err != nil {
 		return nil, err
@@ -64,23 +65,29 @@ func (i *Issuer) account() (*account, error) {
 			a.Cluster = "restored"
 		}
 	}
+
 	var err error
-	if a.key, err = certmagic.PEMDecodePrivateKey([]byte(a.Key)); err != nil {
+	a.key, err = certmagic.PEMDecodePrivateKey([]byte(a.Key))
+	if err != nil {
 		return nil, err
 	}
 	if a.Next != "" {
-		if a.next, err = certmagic.PEMDecodePrivateKey([]byte(a.Next)); err != nil {
+		a.next, err = certmagic.PEMDecodePrivateKey([]byte(a.Next))
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	// While the issuers know different keys, HTTP-01 only works for the first one.
 	key := a.key
 	if list := i.directories(); len(list) > 0 { // other nodes also ask a leader without issuers
 		key = a.at(list[0])
 	}
-	if a.thumbprint, err = (&acme.Account{PrivateKey: key}).Thumbprint(); err != nil {
+	a.thumbprint, err = (&acme.Account{PrivateKey: key}).Thumbprint()
+	if err != nil {
 		return nil, err
 	}
+
 	i.read.Store(a)
 	return a, nil
 }
@@ -110,7 +117,7 @@ func (t *term) makeAccount() error {
 
 // putAccount stores the account's keys if the stored version is still the given one.
 func (t *term) putAccount(a accountSecret, version uint64) error {
-	op, err := sealOp(t.i.store.opts.View(), t.i.store.opts.Sealer, accountName, a)
+	op, err := sealOp(t.view(), t.i.store.opts.Sealer, accountName, a)
 	if err != nil {
 		return err
 	}
@@ -121,7 +128,7 @@ func (t *term) putAccount(a accountSecret, version uint64) error {
 
 // cluster returns the cluster's ID and the generation of its key, which is 0 while it is being rotated.
 func (t *term) cluster() (id string, generation int) {
-	cluster := t.i.store.opts.View().Cluster()
+	cluster := t.view().Cluster()
 	switch {
 	case cluster == nil:
 		return "", 0
@@ -140,31 +147,39 @@ func (t *term) moveAccount() error {
 	if a == nil || err != nil || generation == 0 {
 		return err
 	}
+
 	// While the key changes, Generation is still that of the old key: in a restored cluster, the original
 	// cluster's, which may be higher.
-	if a.next == nil && a.Cluster == id && generation <= max(a.Generation, 1) {
+	isCurrent := a.next == nil && a.Cluster == id && generation <= max(a.Generation, 1)
+	if isCurrent {
 		return nil
 	}
+
 	if a.next == nil {
 		changed := a.accountSecret
 		changed.Cluster, changed.NextGeneration = id, generation
-		if _, changed.Next, err = newKey(); err != nil {
+		_, changed.Next, err = newKey()
+		if err != nil {
 			return err
 		}
 		if err := t.putAccount(changed, a.version); err != nil {
 			return err
 		}
 	}
+
 	for _, issuer := range t.authorities {
-		if a, err = t.i.account(); err != nil {
+		a, err = t.i.account()
+		if err != nil {
 			return err
 		}
 		if slices.Contains(a.Moved, issuer.directory) {
 			continue
 		}
+
 		if err := issuer.move(t.ctx, a.key, a.next); err != nil {
 			return fmt.Errorf("%s: %w", issuer.host(), err)
 		}
+
 		changed := a.accountSecret
 		changed.Moved = append(slices.Clone(a.Moved), issuer.directory)
 		if err := t.putAccount(changed, a.version); err != nil {
@@ -172,7 +187,9 @@ func (t *term) moveAccount() error {
 		}
 		issuer.forget()
 	}
-	if a, err = t.i.account(); err != nil {
+
+	a, err = t.i.account()
+	if err != nil {
 		return err
 	}
 	// If the backup of another cluster had the new key, or the cluster's key was replaced meanwhile, the next
@@ -189,6 +206,7 @@ func (a *authority) move(ctx context.Context, from, to crypto.Signer) error {
 	if _, err := a.client.GetAccount(ctx, acme.Account{PrivateKey: to}); err == nil {
 		return nil // an earlier leader changed the key but could not store that
 	}
+
 	account, err := a.client.GetAccount(ctx, acme.Account{PrivateKey: from})
 	if isFinal(err) || err == nil && account.Status != acme.StatusValid {
 		return nil // unknown or deactivated: the next order creates an account with the new key

@@ -17,7 +17,8 @@ import (
 
 // get orders a certificate if it is still due when a slot is free.
 func (t *term) get(name string) error {
-	if _, _, urgent, _ := t.next(name); !urgent && t.failedBefore(name) {
+	_, _, urgent, _ := t.next(name)
+	if !urgent && t.failedBefore(name) {
 		// Others don't wait for names whose validation fails slowly, however many there are.
 		if !t.acquire(t.retries) {
 			return errNotLeader
@@ -28,24 +29,29 @@ func (t *term) get(name string) error {
 		return errNotLeader
 	}
 	defer func() { <-t.slots }()
+
 	view, at, urgent, needed := t.next(name)
 	if !needed {
 		return errNotServed
 	}
-	if !at.After(t.i.opts.now()) && !urgent && t.askIssuer(name) {
+	isDue := !at.After(t.i.opts.now())
+	if isDue && !urgent && t.askIssuer(name) {
 		at, _, _ = t.due(view, name)
 	}
 	now := t.i.opts.now()
 	if at.After(now) {
 		return nil
 	}
+
 	before, until := t.paused(view, name)
-	switch ahead := before.At.Sub(now); {
+	ahead := before.At.Sub(now)
+	switch {
 	case ahead > 0 && !urgent:
 		return errors.Join(errLater, t.store(view, name, before.earlier(ahead)))
 	case now.Before(until) && !urgent:
 		return fmt.Errorf("%w: %s", errLater, before.Error)
 	}
+
 	log := t.i.store.opts.Logger
 	version := versionOf(view, acmePrefix+name)
 	o, started := t.begin(view, name, before)
@@ -54,9 +60,10 @@ func (t *term) get(name string) error {
 		log.Warn("cannot store an attempt, so no certificate is ordered", "domain", name, "err", err)
 		return err
 	}
-	if versionOf(t.i.store.opts.View(), acmePrefix+name) != version {
+	if versionOf(t.view(), acmePrefix+name) != version {
 		return nil // the last leader stored one in the meantime
 	}
+
 	ctx, cancel := context.WithTimeout(t.ctx, jobTime)
 	defer cancel()
 	result := "issued"
@@ -67,22 +74,26 @@ func (t *term) get(name string) error {
 	if t.ctx.Err() != nil {
 		return errNotLeader
 	}
-	if err == nil || versionOf(t.i.store.opts.View(), acmePrefix+name) != version { // the answer to the write was lost
+
+	isStored := err == nil || versionOf(t.view(), acmePrefix+name) != version // the answer to the write may have been lost
+	if isStored {
 		t.i.metrics.issued.WithLabelValues(result).Inc()
 		log.Info("certificate in use", "how", result, "domain", name, "elapsed", t.i.opts.now().Sub(now))
 		return nil
 	}
+
 	if urgent { // the operator gets the error; the next attempt is made as after any failure
 		t.renewEarly(name, version, false)
 	}
 	t.i.metrics.issued.WithLabelValues("failed").Inc()
+
 	if o.answered {
 		before.Validations = started.Validations
 	}
 	before.Orders = o.state.Orders
 	s := t.failed(view, name, before, err)
 	log.Warn("certificate was not issued", "domain", name, "attempts", s.Attempts, "next", s.Next, "err", err)
-	if storing := t.store(t.i.store.opts.View(), name, s); storing != nil {
+	if storing := t.store(t.view(), name, s); storing != nil {
 		log.Warn("cannot save the failed attempt", "domain", name, "err", storing)
 	}
 	return err
@@ -90,13 +101,13 @@ func (t *term) get(name string) error {
 
 // next returns the newest catalog and what [term.due] returns for it.
 func (t *term) next(name string) (view *catalog.View, at time.Time, urgent, needed bool) {
-	view = t.i.store.opts.View()
+	view = t.view()
 	at, urgent, needed = t.due(view, name)
 	return view, at, urgent, needed
 }
 
 func (t *term) failedBefore(name string) bool {
-	return t.i.store.opts.View().SecretByName(statePrefix+name) != nil
+	return t.view().SecretByName(statePrefix+name) != nil
 }
 
 // acquire waits for a free slot. It returns false if the term ends first.
@@ -152,6 +163,7 @@ func (t *term) begin(view *catalog.View, name string, before state) (*attempt, s
 	// One failure is often due to the type, such as a closed port. More are not, and several attempts
 	// are then more useful than several types.
 	o.types = max((maxValidations-len(recent))/2, 1)
+
 	s := before
 	s.Attempts++
 	s.At, s.Next = now, now
@@ -162,10 +174,12 @@ func (t *term) begin(view *catalog.View, name string, before state) (*attempt, s
 	if s.Error == "" {
 		s.Error = "the order was interrupted"
 	}
+
 	s.Resume = now // the first leader may have been stopped by chance
 	if before.Attempts > 0 {
 		s.Resume = t.retry(view, name, s, before.Attempts-1)
 	}
+
 	s.Orders = make(map[string]validatedOrder)
 	maps.Copy(s.Orders, before.Orders)
 	o.state = s
@@ -191,10 +205,12 @@ func (t *term) issue(ctx context.Context, o *attempt) error {
 	if err != nil {
 		return err
 	}
-	view := t.i.store.opts.View()
+
+	view := t.view()
 	if t.revocationOf(view, o.name) != o.revocation {
 		return errors.New("the new certificate's key is older than the request to revoke the old one")
 	}
+
 	put, err := sealOp(view, t.i.store.opts.Sealer, acmePrefix+o.name, cert)
 	if err != nil {
 		return err
@@ -203,6 +219,7 @@ func (t *term) issue(ctx context.Context, o *attempt) error {
 	if state, ok := deleteOp(view, statePrefix+o.name); ok {
 		ops = append(ops, state)
 	}
+
 	result, err := t.i.propose(ctx, t.number, ops...)
 	if err = errors.Join(err, result.Err()); err != nil {
 		return fmt.Errorf("the certificate was issued but could not be stored: %w", err)
@@ -212,7 +229,7 @@ func (t *term) issue(ctx context.Context, o *attempt) error {
 
 // order gets a certificate from the issuers in turn.
 func (t *term) order(ctx context.Context, o *attempt) (stored, error) {
-	old, _ := t.i.store.open(t.i.store.opts.View(), acmePrefix+o.name)
+	old, _ := t.i.store.open(t.view(), acmePrefix+o.name)
 	var failed []error
 	for _, a := range t.authorities {
 		chain, key, err := t.orderFrom(ctx, a, o, old)
@@ -223,8 +240,10 @@ func (t *term) order(ctx context.Context, o *attempt) (stored, error) {
 			failed = append(failed, fmt.Errorf("%s: %w", a.host(), err))
 			continue
 		}
+
 		cert := stored{Issuer: a.key(), Certificate: string(chain), Key: key, Meta: "{}", SetAt: t.i.opts.now().UTC()}
-		if old.pair != nil && cert.SetAt.Before(old.set.Add(old.life()/2)) {
+		isEarly := old.pair != nil && cert.SetAt.Before(old.set.Add(old.life()/2))
+		if isEarly {
 			cert.Early = old.early
 			if !o.requested { // only repetitions without a person are a fault
 				cert.Early++
@@ -247,12 +266,14 @@ const (
 func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old parsed) (chain []byte, key string, err error) {
 	now := t.i.opts.now()
 	wait, replaces := downloadTime, old.issuedBy(a)
-	if o.requested || old.pair == nil || !now.Before(old.latest()) {
+	isNeededSoon := o.requested || old.pair == nil || !now.Before(old.latest())
+	if isNeededSoon {
 		wait = shortDownloadTime
 		if o.state.Attempts%2 == 0 {
 			replaces = nil // it may be the reason for the failures, whatever the issuer reports
 		}
 	}
+
 	if earlier, ok := o.state.Orders[a.key()]; ok {
 		chain, failure := a.download(ctx, earlier.URL)
 		pair, _ := parsePair(chain, []byte(earlier.Key))
@@ -274,6 +295,7 @@ func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old pars
 			return nil, "", failure
 		} // or else it is kept until the issuer accepts another order
 	}
+
 	signer, key, err := newKey()
 	if err != nil {
 		return nil, "", err
@@ -282,9 +304,10 @@ func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old pars
 	if err != nil {
 		return nil, "", err
 	}
+
 	chain, err = a.order(ctx, o, csr, replaces, func(url string) error {
 		o.state.Orders[a.key()] = validatedOrder{URL: url, Key: key, At: t.i.opts.now().UTC(), Revocation: o.revocation}
-		return t.store(t.i.store.opts.View(), o.name, o.state)
+		return t.store(t.view(), o.name, o.state)
 	})
 	return chain, key, err
 }
@@ -313,6 +336,7 @@ func (t *term) retry(view *catalog.View, name string, s state, failures int) tim
 		}
 		window = min(window, f.life()/4) // issuers of certificates for minutes have other limits
 	}
+
 	next := s.At.Add(pause)
 	if n := len(s.Validations) - maxValidations; n >= 0 {
 		if free := s.Validations[n].Add(window); free.After(next) {
@@ -356,6 +380,7 @@ func (t *term) paused(view *catalog.View, name string) (s state, until time.Time
 	if !failed || s.At.After(t.i.opts.now()) { // the clock was wrong then; see [term.get]
 		return s, time.Time{}
 	}
+
 	until = s.Next
 	if s.Resume.After(until) {
 		until = s.Resume
@@ -382,6 +407,7 @@ func (t *term) limitedUntil(view *catalog.View, name string) (first time.Time) {
 	if first.IsZero() {
 		return first
 	}
+
 	now := t.i.opts.now()
 	return now.Add(first.Sub(now)) // the difference is monotonic, so this is right after the clock was set
 }

@@ -76,6 +76,7 @@ func (a *authority) order(ctx context.Context, at *attempt, csr *x509.Certificat
 	if l := a.limited(at.name, old != nil); !l.until.IsZero() {
 		return nil, fmt.Errorf("rate limited until %s: %w", l.until.UTC().Format(time.RFC3339), l.err)
 	}
+
 	account, err := a.account(ctx)
 	if err != nil {
 		return nil, err
@@ -84,15 +85,18 @@ func (a *authority) order(ctx context.Context, at *attempt, csr *x509.Certificat
 	if err := a.i.orders.Wait(ctx); err != nil {
 		return nil, err
 	}
+
 	params, err := acmez.OrderParametersFromCSR(account, csr)
 	if err != nil {
 		return nil, err
 	}
 	params.Replaces = old
 	params.CSR = csrFunc(func() (*x509.CertificateRequest, error) { return csr, validated(seen.created) })
+
 	client := acmez.Client{Client: a.client, ChallengeSolvers: at.solvers(a.i.solvers(a.term, csr.DNSNames))}
 	chains, err := client.ObtainCertificate(ctx, params)
 	at.answered = at.answered || seen.answered
+
 	if old != nil && !seen.placed && refusesReplacement(err) {
 		return a.order(ctx, at, csr, nil, validated)
 	}
@@ -120,10 +124,12 @@ func (a *authority) download(ctx context.Context, orderURL string) ([]byte, erro
 	if orderURL == "" { // the issuer didn't name it
 		return nil, nil
 	}
+
 	account, err := a.account(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, seen := withResponses(ctx)
 	order, err := a.client.GetOrder(ctx, account, acme.Order{Location: orderURL})
 	var chains []acme.Certificate
@@ -134,6 +140,7 @@ func (a *authority) download(ctx context.Context, orderURL string) ([]byte, erro
 	case order.Status == acme.StatusValid:
 		chains, err = a.client.GetCertificateChain(ctx, account, order.Certificate)
 	}
+
 	switch {
 	case err != nil && !isFinal(err) && !seen.gone:
 		return nil, fmt.Errorf("download the certificate of the last order: %w", err)
@@ -191,6 +198,7 @@ func (a *authority) account(ctx context.Context) (acme.Account, error) {
 	if a.known != nil {
 		return *a.known, nil
 	}
+
 	keys, err := a.i.account()
 	if err != nil {
 		return acme.Account{}, err
@@ -198,9 +206,10 @@ func (a *authority) account(ctx context.Context) (acme.Account, error) {
 	if keys == nil {
 		return acme.Account{}, errors.New("the cluster has no ACME account key yet")
 	}
-	if now := a.i.opts.now(); now.Before(a.retry) {
+	if a.i.opts.now().Before(a.retry) {
 		return acme.Account{}, a.down
 	}
+
 	ctx, seen := withResponses(ctx)
 	candidates := []crypto.Signer{keys.at(a.directory)}
 	if keys.next != nil {
@@ -212,14 +221,17 @@ func (a *authority) account(ctx context.Context) (acme.Account, error) {
 			a.known = &account
 			return account, nil
 		}
+
 		// Some issuers report an unknown key in their own way. After other errors, don't send the external
 		// account binding: it may be valid only once.
 		if !isFinal(err) {
-			a.down, a.retry = fmt.Errorf("ACME account: %w", err), a.i.opts.now().Add(downTime)
+			a.down = fmt.Errorf("ACME account: %w", err)
+			a.retry = a.i.opts.now().Add(downTime)
 			a.learnLimit(a.down, seen, "", true)
 			return acme.Account{}, a.down
 		}
 	}
+
 	account := acme.Account{TermsOfServiceAgreed: true, PrivateKey: keys.at(a.directory)}
 	if a.i.opts.Email != "" {
 		account.Contact = []string{"mailto:" + a.i.opts.Email}
@@ -229,7 +241,9 @@ func (a *authority) account(ctx context.Context) (acme.Account, error) {
 			return acme.Account{}, fmt.Errorf("ACME account: %w", err)
 		}
 	}
-	if account, err = a.client.NewAccount(ctx, account); err != nil {
+
+	account, err = a.client.NewAccount(ctx, account)
+	if err != nil {
 		err = fmt.Errorf("ACME account: %w", err)
 		if problem, _ := errors.AsType[acme.Problem](err); problem.Type == acme.ProblemTypeUnauthorized {
 			err = fmt.Errorf("%w; if the account is deactivated, run `tallygate key rotate` to get a new one", err)
@@ -289,16 +303,19 @@ func (a *authority) limited(name string, replaces bool) (longest limit) {
 	if len(a.limits) == 0 {
 		return limit{}
 	}
+
 	scopes := []string{"", name}
 	for at, c := range "." + name {
 		if c == '.' {
 			scopes = append(scopes, ("." + name)[at:])
 		}
 	}
+
 	now := a.i.opts.now()
 	for _, scope := range scopes {
 		l := a.limits[scope]
-		if now.Before(l.until) && (l.renewals || !replaces) && l.until.After(longest.until) {
+		applies := now.Before(l.until) && (l.renewals || !replaces)
+		if applies && l.until.After(longest.until) {
 			longest = l
 		}
 	}
@@ -335,6 +352,7 @@ func (t observer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	seen, ok := r.Context().Value(responsesKey{}).(*responses)
 	switch {
 	case !ok:
@@ -356,9 +374,12 @@ func (t observer) RoundTrip(r *http.Request) (*http.Response, error) {
 // limit.
 func (r *responses) pause(err error, now time.Time) time.Duration {
 	var problem acme.Problem
-	if errors.As(err, &problem) && !isRateLimit(problem) || problem.Type == "" && r.status != http.StatusTooManyRequests {
+	isOtherProblem := errors.As(err, &problem) && !isRateLimit(problem)
+	isOtherError := problem.Type == "" && r.status != http.StatusTooManyRequests
+	if isOtherProblem || isOtherError {
 		return 0
 	}
+
 	pause := usualLimit
 	if seconds, err := strconv.Atoi(r.retryAfter); err == nil {
 		pause = time.Duration(min(seconds, int(maxLimit/time.Second))) * time.Second

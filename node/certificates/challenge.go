@@ -31,7 +31,8 @@ var token = regexp.MustCompile(`^[A-Za-z0-9_-]{1,256}$`)
 // depends on the token and the account's key, so every node can send it, even if its catalog is
 // outdated. It reveals nothing, because only the holder of the account's key can use it.
 func (i *Issuer) Challenge(r *http.Request) http.Handler {
-	if !strings.HasPrefix(r.URL.Path, challengePath) || r.Method != http.MethodGet && r.Method != http.MethodHead || !i.Issues() {
+	isChallenge := strings.HasPrefix(r.URL.Path, challengePath) && (r.Method == http.MethodGet || r.Method == http.MethodHead)
+	if !isChallenge || !i.Issues() {
 		return nil
 	}
 	return http.HandlerFunc(i.serveChallenge)
@@ -43,11 +44,13 @@ func (i *Issuer) serveChallenge(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
+
 	thumbprint, err := i.thumbprint(r.Context())
 	if err != nil {
 		http.Error(w, "no account", http.StatusServiceUnavailable)
 		return
 	}
+
 	i.metrics.challenges.WithLabelValues("http-01").Inc()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Write([]byte(text + "." + thumbprint)) //nolint:errcheck // the issuer has disconnected
@@ -99,10 +102,14 @@ func (p *pending) remove(name, authorization string) {
 // solvers returns the solvers for the challenges of an order for these names.
 func (i *Issuer) solvers(term uint64, names []string) map[string]acmez.Solver {
 	all := make(map[string]acmez.Solver)
-	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "*.") }) {
-		all[acme.ChallengeTypeHTTP01], all[acme.ChallengeTypeTLSALPN01] = stateless{}, alpn{&i.pending}
+	hasWildcard := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "*.") })
+	if !hasWildcard {
+		all[acme.ChallengeTypeHTTP01] = stateless{}
+		all[acme.ChallengeTypeTLSALPN01] = alpn{&i.pending}
 	}
-	if !slices.ContainsFunc(names, func(name string) bool { return !i.byDNS(name) }) {
+
+	allByDNS := !slices.ContainsFunc(names, func(name string) bool { return !i.byDNS(name) })
+	if allByDNS {
 		all[acme.ChallengeTypeDNS01] = i.dnsSolver(term)
 	}
 	return all
@@ -149,6 +156,7 @@ func (i *Issuer) challenge(ctx context.Context, name string) (*tls.Certificate, 
 	if authorization == "" {
 		return nil, nil
 	}
+
 	i.metrics.challenges.WithLabelValues("tls-alpn-01").Inc()
 	return acmez.TLSALPN01ChallengeCert(acme.Challenge{
 		Type: acme.ChallengeTypeTLSALPN01, KeyAuthorization: authorization,
@@ -229,11 +237,14 @@ func (r record) CleanUp(ctx context.Context, c acme.Challenge) error {
 // Record returns the DNS record that an issuer expects for a host. A node with an outdated
 // catalog asks the leader. It returns an error if the record is unknown.
 func (i *Issuer) Record(ctx context.Context, host string) ([]string, error) {
-	if known, err := i.localRecord(host); known != "" {
+	known, err := i.localRecord(host)
+	if known != "" {
 		return []string{known}, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
+
 	if !i.Issues() || !i.validated(host) {
 		return nil, nil
 	}
@@ -244,6 +255,7 @@ func (i *Issuer) Record(ctx context.Context, host string) ([]string, error) {
 	if !i.questions.Allow() { // anyone can send queries
 		return nil, errTooOften
 	}
+
 	var answer dnsRecord
 	if err := i.ask(ctx, pathRecord, nameRequest{Name: host}, &answer); err != nil {
 		return nil, err
@@ -251,6 +263,7 @@ func (i *Issuer) Record(ctx context.Context, host string) ([]string, error) {
 	if answer.Value == "" {
 		return nil, nil
 	}
+
 	i.metrics.challenges.WithLabelValues("dns-01").Inc()
 	return []string{answer.Value}, nil
 }

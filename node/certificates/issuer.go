@@ -122,17 +122,24 @@ func NewIssuer(store *Store, opts IssuerOptions) *Issuer {
 	if opts.Client == nil {
 		opts.Client = &http.Client{Timeout: requestTime}
 	}
+
 	client := *opts.Client
 	client.Transport = observer{cmp.Or(client.Transport, http.DefaultTransport)}
 	i := &Issuer{
-		opts: issuerOptions{opts, store.opts.Now}, store: store, client: &client, orders: rate.NewLimiter(opts.Orders, opts.Burst),
+		opts:      issuerOptions{opts, store.opts.Now},
+		store:     store,
+		client:    &client,
+		orders:    rate.NewLimiter(opts.Orders, opts.Burst),
 		questions: rate.NewLimiter(20, 20),
-		wake:      make(chan struct{}, 1), waiting: make(map[string]*wait),
+		wake:      make(chan struct{}, 1),
+		waiting:   make(map[string]*wait),
 	}
+
 	set := metric.NewSet("certificates")
 	i.metrics.issued = set.CounterVec("orders_total", "Certificates ordered by this node as the leader, by result: issued, renewed or failed.", "result")
 	i.metrics.challenges = set.CounterVec("challenges_total", "ACME challenges answered by this node, by type.", "type")
 	set.MustRegister(store.opts.Registerer)
+
 	store.issuer = i
 	return i
 }
@@ -190,7 +197,8 @@ func Certifiable(name string) bool {
 func (i *Issuer) need(view *catalog.View, name string) (at time.Time, needed bool) {
 	now := i.opts.now()
 	if rest, wild := strings.CutPrefix(name, "*."); wild {
-		if !Certifiable(rest) || !i.byDNS(name) || !slices.Contains(i.store.names().wildcards(), name) {
+		canOrder := Certifiable(rest) && i.byDNS(name) && slices.Contains(i.store.names().wildcards(), name)
+		if !canOrder {
 			return time.Time{}, false
 		}
 	} else {
@@ -200,15 +208,19 @@ func (i *Issuer) need(view *catalog.View, name string) (at time.Time, needed boo
 		if i.store.opts.Names.ReadyDomain(view, name) != nil {
 			return time.Time{}, false
 		}
-		if w := wildcard(name); now.Before(i.coveredUntil(view, w)) {
+		if now.Before(i.coveredUntil(view, wildcard(name))) {
 			return time.Time{}, false
 		}
 	}
+
 	for _, n := range covering(name) {
-		if f, ok := i.store.about(view, ownPrefix+n); ok && now.Before(f.handover()) && i.store.mayServe(view, f, name) {
+		f, ok := i.store.about(view, ownPrefix+n)
+		hasUpload := ok && now.Before(f.handover()) && i.store.mayServe(view, f, name)
+		if hasUpload {
 			return time.Time{}, false
 		}
 	}
+
 	f, ok := i.store.about(view, acmePrefix+name)
 	if !ok {
 		return time.Time{}, true
@@ -301,19 +313,23 @@ func (i *Issuer) obtain(ctx context.Context, name string) error {
 	if s, ok := i.failure(view, name); ok && s.pauses(i.opts.now()) {
 		return fmt.Errorf("%w: %s", errLater, s.Error)
 	}
+
 	i.mu.Lock()
 	w := i.waiting[name]
 	if w == nil {
 		w = &wait{done: make(chan struct{})}
 		i.waiting[name] = w
+
 		// Continue if the first client disconnects, because others may wait, too.
 		ctx := context.WithoutCancel(ctx)
 		go func() {
 			ctx, cancel := context.WithTimeout(ctx, patience)
 			defer cancel()
-			if w.err = i.ask(ctx, pathObtain, nameRequest{name, versionOf(view, acmePrefix+name)}, nil); w.err == nil {
+			w.err = i.ask(ctx, pathObtain, nameRequest{name, versionOf(view, acmePrefix+name)}, nil)
+			if w.err == nil {
 				w.err = i.awaitCatalog(ctx, func(*catalog.View) bool { return i.store.find(name).valid() })
 			}
+
 			i.mu.Lock()
 			delete(i.waiting, name)
 			i.mu.Unlock()
@@ -321,6 +337,7 @@ func (i *Issuer) obtain(ctx context.Context, name string) error {
 		}()
 	}
 	i.mu.Unlock()
+
 	select {
 	case <-w.done:
 		return w.err

@@ -47,14 +47,22 @@ func (j *job) wait(ctx context.Context) error {
 
 func newTerm(ctx context.Context, i *Issuer, number uint64) *term {
 	t := &term{
-		i: i, number: number, ctx: ctx,
-		slots: make(chan struct{}, i.opts.Workers), retries: make(chan struct{}, max(i.opts.Workers/2, 1)), jobs: make(map[string]*job), renewals: make(map[string]renewal),
+		i:        i,
+		number:   number,
+		ctx:      ctx,
+		slots:    make(chan struct{}, i.opts.Workers),
+		retries:  make(chan struct{}, max(i.opts.Workers/2, 1)),
+		jobs:     make(map[string]*job),
+		renewals: make(map[string]renewal),
 	}
 	for _, d := range i.directories() {
 		t.authorities = append(t.authorities, newAuthority(i, d, number))
 	}
 	return t
 }
+
+// view returns this node's newest catalog. Two calls may return different versions.
+func (t *term) view() *catalog.View { return t.i.store.opts.View() }
 
 // Run performs the leader's duties until the context ends, and then waits for active orders.
 func (i *Issuer) Run(ctx context.Context, number uint64) error {
@@ -65,6 +73,7 @@ func (i *Issuer) Run(ctx context.Context, number uint64) error {
 			return context.Cause(ctx)
 		}
 	}
+
 	t := newTerm(ctx, i, number)
 	if err := t.makeAccount(); err != nil {
 		return err
@@ -77,14 +86,18 @@ func (i *Issuer) Run(ctx context.Context, number uint64) error {
 		i.mu.Lock()
 		i.term = nil
 		i.mu.Unlock()
+
 		t.mu.Lock()
 		t.ended = true
 		t.mu.Unlock()
+
 		t.work.Wait()
 	}()
+
 	t.work.Go(t.askIssuers)
 	t.work.Go(func() { t.repeat("change the ACME account key", t.moveAccount) })
 	t.work.Go(func() { t.repeat("revoke certificates", t.finishRevocations) })
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -110,6 +123,7 @@ func (t *term) repeat(name string, task func() error) {
 			timer.Stop()
 			return
 		}
+
 		if err := task(); err != nil && t.ctx.Err() == nil {
 			pause = min(2*pause, time.Hour)
 			t.i.store.opts.Logger.Warn("a task of the leader failed; retrying", "task", name, "err", err, "pause", pause)
@@ -129,12 +143,14 @@ func (t *term) want(name string) *job {
 	if j := t.jobs[name]; j != nil {
 		return j
 	}
+
 	j := &job{done: make(chan struct{})}
 	if t.ended {
 		j.err = errNotLeader
 		close(j.done)
 		return j
 	}
+
 	t.jobs[name] = j
 	t.work.Go(func() {
 		j.err = t.get(name)
@@ -148,11 +164,12 @@ func (t *term) want(name string) *job {
 
 // scan starts jobs for due certificates, and deletes obsolete ones.
 func (t *term) scan() {
-	view, now := t.i.store.opts.View(), t.i.opts.now()
+	view, now := t.view(), t.i.opts.now()
 	t.scanAt = now.Add(t.i.opts.Scan)
 	if !t.i.Issues() {
 		return // the operator no longer accepts the terms
 	}
+
 	for d := range view.Domains() {
 		if view.Address().Has(d.Name) && t.i.store.find(d.Name).pair == nil {
 			continue // its record may not exist yet; the check of the address or a first visit orders it
@@ -161,45 +178,57 @@ func (t *term) scan() {
 			t.want(d.Name)
 		}
 	}
+
 	for _, name := range append(t.i.store.names().wildcards(), t.i.store.names().Base) {
 		if t.i.byDNS(name) && t.isDue(view, name, now) {
 			t.want(name)
 		}
 	}
+
 	for secret := range view.Secrets(ownPrefix) { // also of hosts that aren't custom domains
 		name := strings.TrimPrefix(secret.Name, ownPrefix)
 		if _, _, serves := t.i.store.opts.Names.Owner(view, name); serves && t.isDue(view, name, now) {
 			t.want(name)
 		}
 	}
+
+	t.scanBelowWildcards(view, now)
+
 	var changed []catalog.Op
 	obsolete := func(secret *catalog.Secret) { // unless it changes in the meantime
 		changed = append(changed, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSecret, ID: secret.ID}, IfVersion: &secret.Version})
 	}
-	t.scanBelowWildcards(view, now)
+
 	issued := t.lastIssued(view)
 	for secret := range view.Secrets(acmePrefix) {
 		name := strings.TrimPrefix(secret.Name, acmePrefix)
-		switch _, _, serves := t.i.store.opts.Names.Owner(view, name); {
+		_, _, serves := t.i.store.opts.Names.Owner(view, name)
+		switch {
 		case !serves: // or a wildcard, which hosts may still use
 			// This node's clock may be wrong, so an issuer's must agree that the certificate has expired.
-			if f, ok := t.i.store.about(view, secret.Name); ok && now.Sub(f.to) > obsoleteTime && issued.After(f.to) {
+			f, ok := t.i.store.about(view, secret.Name)
+			expiredLongAgo := ok && now.Sub(f.to) > obsoleteTime && issued.After(f.to)
+			if expiredLongAgo {
 				obsolete(secret)
 			}
 		case t.isDue(view, name, now):
 			t.want(name)
 		}
 	}
+
 	for secret := range view.Secrets(statePrefix) {
 		name := strings.TrimPrefix(secret.Name, statePrefix)
 		at, _, needed := t.due(view, name)
-		switch s, _ := t.i.failure(view, name); {
+		s, _ := t.i.failure(view, name)
+
+		switch {
 		case !needed && len(s.recent(now)) > 0:
 			// The issuer still counts the failed validations if the domain is added again. It then
 			// gets another attempt as soon as they permit.
 			if s.Attempts == 0 || s.active(now) {
 				break
 			}
+
 			s.Attempts, s.Resume = 0, time.Time{}
 			s.Next = t.retry(view, name, s, 0)
 			if op, err := sealOp(view, t.i.store.opts.Sealer, secret.Name, s); err == nil {
@@ -210,11 +239,15 @@ func (t *term) scan() {
 			obsolete(secret)
 		}
 	}
+
 	for secret := range view.Secrets(lockPrefix) {
 		obsolete(secret)
 	}
+
 	if len(changed) > 0 {
-		if result, err := t.i.propose(t.ctx, t.number, changed[:min(len(changed), 500)]...); err != nil || len(result.Errors) > 0 {
+		batch := changed[:min(len(changed), 500)]
+		result, err := t.i.propose(t.ctx, t.number, batch...)
+		if err != nil || len(result.Errors) > 0 {
 			t.i.store.opts.Logger.Debug("cannot delete obsolete certificates; retrying later", "err", errors.Join(err, result.Err()))
 		}
 	}
@@ -240,9 +273,14 @@ func (t *term) scanBelowWildcards(view *catalog.View, now time.Time) {
 		for secret := range view.Secrets(prefix + "*.") {
 			parent := strings.TrimPrefix(secret.Name, prefix+"*.")
 			f, ok := t.i.store.about(view, secret.Name)
-			if !ok || !t.i.store.names().Parent(parent) || now.Before(f.renewal()) || !now.Before(f.to) {
+			if !ok || !t.i.store.names().Parent(parent) {
 				continue
 			}
+			expiresSoon := !now.Before(f.renewal()) && now.Before(f.to)
+			if !expiresSoon {
+				continue
+			}
+
 			for host, used := range hostsBelow(view, parent) {
 				if !used {
 					if f.to.Sub(now) <= f.life()/12 {
@@ -250,6 +288,7 @@ func (t *term) scanBelowWildcards(view *catalog.View, now time.Time) {
 					}
 					continue
 				}
+
 				own, _ := t.i.store.about(view, acmePrefix+host)
 				if _, needed := t.i.need(view, host); needed && !now.Before(own.to) {
 					waiting = true
@@ -260,6 +299,7 @@ func (t *term) scanBelowWildcards(view *catalog.View, now time.Time) {
 			}
 		}
 	}
+
 	for _, host := range unused {
 		if !waiting && t.isDue(view, host, now) {
 			t.want(host)
@@ -278,11 +318,14 @@ func hostsBelow(view *catalog.View, parent string) map[string]bool {
 			hosts[host] = images
 		}
 		for p := range view.PackagesOf(owner) {
-			if hosts[host] = hosts[host] || images == (p.Type == catalog.Docker); hosts[host] {
+			hasHostType := images == (p.Type == catalog.Docker)
+			hosts[host] = hosts[host] || hasHostType
+			if hosts[host] {
 				return
 			}
 		}
 	}
+
 	for o := range view.Organizations() {
 		hosts[o.Name+"."+parent] = false
 		add(o.Name)
@@ -299,12 +342,14 @@ func (t *term) isDue(view *catalog.View, name string, now time.Time) bool {
 	if !needed {
 		return false
 	}
+
 	if !at.After(now) {
 		if t.i.subject(view, name) != name {
 			return false // its wildcard hasn't failed, however old it looks by this node's clock
 		}
 		_, at = t.paused(view, name)
 	}
+
 	if at.After(now) && at.Before(t.scanAt) {
 		t.scanAt = at
 	}
@@ -388,9 +433,11 @@ func (i *Issuer) take(ctx context.Context, in nameRequest) error {
 	if t == nil {
 		return errNotLeader
 	}
+
 	// A member received the name from a client, so it isn't trusted.
 	view := i.store.opts.View()
-	if at, _, needed := t.due(view, name); !needed || at.After(i.opts.now()) {
+	at, _, needed := t.due(view, name)
+	if !needed || at.After(i.opts.now()) {
 		switch {
 		case !needed:
 			return errNotServed
@@ -399,7 +446,9 @@ func (i *Issuer) take(ctx context.Context, in nameRequest) error {
 		}
 		return nil // the node will receive it
 	}
-	if w := i.subject(view, name); w != name && t.want(w).wait(ctx) == nil {
+
+	subject := i.subject(view, name)
+	if subject != name && t.want(subject).wait(ctx) == nil {
 		if !i.store.find(name).valid() {
 			return errClock
 		}
@@ -429,9 +478,15 @@ func (i *Issuer) ask(ctx context.Context, path string, in, out any) error {
 		default:
 			err = i.opts.Call(ctx, leader, path, in, out)
 		}
-		if err == nil || !errors.Is(err, errNotLeader) && !errors.Is(err, rpc.ErrUnreachable) && rpc.CodeOf(err) != codeNotLeader {
+		if err == nil {
+			return nil
+		}
+
+		missedLeader := errors.Is(err, errNotLeader) || errors.Is(err, rpc.ErrUnreachable) || rpc.CodeOf(err) == codeNotLeader
+		if !missedLeader {
 			return err
 		}
+
 		timer := time.NewTimer(askPause)
 		select {
 		case <-timer.C:

@@ -24,6 +24,7 @@ func (s *Store) List() (list []Info) {
 	view, now := s.opts.View(), s.opts.Now()
 	listed := make(map[string]bool)
 	expiring, report := s.ExpiringFile(now)
+
 	for kind, prefix := range map[string]string{"own": ownPrefix, "acme": acmePrefix} {
 		for secret := range view.Secrets(prefix) {
 			domain := strings.TrimPrefix(secret.Name, prefix)
@@ -32,12 +33,14 @@ func (s *Store) List() (list []Info) {
 				list = append(list, Info{Domain: domain, Kind: kind, UpdatedAt: secret.UpdatedAt, Problem: "can't be decrypted on this node; upload it again"})
 				continue
 			}
+
 			info := infoOf(domain, p.owner, kind, p.pair, secret.UpdatedAt)
 			owner, _, serves := s.opts.Names.Owner(view, domain)
 			claim := view.Domain(p.claim)
 			if claim != nil {
 				info.Owner = claim.Owner // whose name may have changed
 			}
+
 			switch {
 			case kind == "own" && claim != nil && !serves:
 				info.Problem = "is not served: the domain is " + string(claim.State) + "; run `tallygate domain check`"
@@ -57,13 +60,17 @@ func (s *Store) List() (list []Info) {
 					info.Problem = s.failing(domain)
 				}
 			}
-			if file, covers := s.file(domain); info.Problem == "" && covers && now.Before(file.Leaf.NotAfter) {
+
+			file, covers := s.file(domain)
+			hiddenByFile := info.Problem == "" && covers && now.Before(file.Leaf.NotAfter)
+			if hiddenByFile {
 				info.Problem = "is not served by this node, whose --gateway-tls-cert file also covers the domain"
 				if report {
 					info.Problem += " and " + expiring.Problem
 					report = false
 				}
 			}
+
 			if info.Problem == "" && info.ExpiresSoon(now) {
 				switch {
 				case kind == "own":
@@ -72,19 +79,24 @@ func (s *Store) List() (list []Info) {
 					info.Problem = "expires soon, and this gateway doesn't request certificates; set --acme-directory, or upload a new one"
 				}
 			}
+
 			list = append(list, info)
 		}
 	}
+
 	for secret := range view.Secrets(statePrefix) {
 		domain := strings.TrimPrefix(secret.Name, statePrefix)
-		if problem := s.failing(domain); problem != "" && !listed[domain] {
+		problem := s.failing(domain)
+		if problem != "" && !listed[domain] {
 			owner, _, _ := s.opts.Names.Owner(view, domain)
 			list = append(list, Info{Domain: domain, Owner: owner, Kind: "acme", UpdatedAt: secret.UpdatedAt, Problem: problem})
 		}
 	}
+
 	if report {
 		list = append(list, expiring)
 	}
+
 	slices.SortStableFunc(list, func(a, b Info) int {
 		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(b.Kind, a.Kind))
 	})
@@ -100,10 +112,12 @@ func (s *Store) ExpiringFile(now time.Time) (Info, bool) {
 	if pair == nil {
 		return Info{}, false
 	}
+
 	name := pair.Leaf.Subject.CommonName
 	if len(pair.Leaf.DNSNames) > 0 {
 		name = pair.Leaf.DNSNames[0]
 	}
+
 	info := infoOf(name, "", "files", pair, time.Time{})
 	info.Problem = "expires soon; replace the file of this node's --gateway-tls-cert"
 	return info, info.ExpiresSoon(now)
@@ -115,10 +129,12 @@ func (s *Store) Failing() []string {
 	view, now := s.opts.View(), s.opts.Now()
 	failing := make(map[string]bool)
 	for secret := range view.Secrets(statePrefix) {
-		if name := strings.TrimPrefix(secret.Name, statePrefix); s.failing(name) != "" {
+		name := strings.TrimPrefix(secret.Name, statePrefix)
+		if s.failing(name) != "" {
 			failing[name] = true
 		}
 	}
+
 	prefixes := []string{ownPrefix}
 	if !s.renews() { // or else a failed renewal has a state
 		prefixes = append(prefixes, acmePrefix)
@@ -129,12 +145,14 @@ func (s *Store) Failing() []string {
 			if !ok || !(Info{NotBefore: f.from, NotAfter: f.to}).ExpiresSoon(now) {
 				continue
 			}
+
 			name := strings.TrimPrefix(secret.Name, prefix)
 			if served, ok := s.Of(name); ok && served.ExpiresSoon(now) { // another one may have replaced it
 				failing[name] = true
 			}
 		}
 	}
+
 	if file, ok := s.ExpiringFile(now); ok {
 		failing[file.Domain] = true
 	}
@@ -161,20 +179,29 @@ func (s *Store) Troubled() (list []Info, valid int) {
 			}
 		}
 	}
+
 	for secret := range view.Secrets(statePrefix) {
-		if name := strings.TrimPrefix(secret.Name, statePrefix); s.failing(name) != "" {
+		name := strings.TrimPrefix(secret.Name, statePrefix)
+		if s.failing(name) != "" {
 			suspects[name] = true
 		}
 	}
+
 	for name := range suspects {
 		info, ok := s.Of(name)
 		if info.Kind == "expired" && view.SecretByName(ownPrefix+name) != nil {
 			info.Kind = "own"
 		}
-		if info.Kind != "files" && (info.Problem != "" || ok && info.ExpiresSoon(now)) { // another one may have replaced it
+		if info.Kind == "files" {
+			continue
+		}
+
+		isTroubled := info.Problem != "" || ok && info.ExpiresSoon(now) // another one may have replaced it
+		if isTroubled {
 			list = append(list, info)
 		}
 	}
+
 	slices.SortStableFunc(list, func(a, b Info) int { return cmp.Compare(a.Domain, b.Domain) })
 	return list, valid
 }
@@ -186,7 +213,12 @@ func (s *Store) firstUploaded() (first time.Time) {
 	for secret := range view.Secrets(ownPrefix) {
 		name := strings.TrimPrefix(secret.Name, ownPrefix)
 		f, ok := s.about(view, secret.Name)
-		if !ok || !s.mayServe(view, f, name) || !first.IsZero() && !f.to.Before(first) {
+		if !ok || !s.mayServe(view, f, name) {
+			continue
+		}
+
+		expiresFirst := first.IsZero() || f.to.Before(first)
+		if !expiresFirst {
 			continue
 		}
 		if now.Before(f.to) || !s.current(name).valid() { // or else another one has replaced it
@@ -219,6 +251,7 @@ func (s *Store) failing(domain string) string {
 	if st.Attempts == 1 && st.active(s.opts.Now()) {
 		return "" // the first order is in progress
 	}
+
 	if st.Resume.After(st.Next) {
 		st.Next = st.Resume
 	}
@@ -226,6 +259,7 @@ func (s *Store) failing(domain string) string {
 	if st.Next.After(s.opts.Now()) {
 		next = "at " + st.Next.Format(time.RFC3339)
 	}
+
 	if st.Attempts == 0 {
 		return fmt.Sprintf("no certificate since the domain was added again; next attempt %s: %s", next, st.Error)
 	}
@@ -296,6 +330,7 @@ func (s *Store) Put(domain string, certPEM, keyPEM []byte) (catalog.Op, Info, er
 			return catalog.Op{}, Info{}, &Mistake{Field: field, Message: fmt.Sprintf("has %d bytes; the limit is %d", len(data), MaxPEMBytes)}
 		}
 	}
+
 	pair, err := server.CheckPair("certificate", "key", certPEM, keyPEM, s.opts.Now())
 	if err != nil {
 		var wrong *server.FileError
@@ -307,14 +342,18 @@ func (s *Store) Put(domain string, certPEM, keyPEM []byte) (catalog.Op, Info, er
 	if !covers(pair.Leaf, name) {
 		return catalog.Op{}, Info{}, &Mistake{Field: "certificate", Message: fmt.Sprintf("is for %s, so clients would reject it for %s; use a certificate that includes this name", strings.Join(pair.Leaf.DNSNames, ", "), name)}
 	}
+
 	view := s.opts.View()
-	if certPEM, keyPEM, err = server.EncodePair(pair); err != nil {
+	certPEM, keyPEM, err = server.EncodePair(pair)
+	if err != nil {
 		return catalog.Op{}, Info{}, err
 	}
 	st := stored{Certificate: string(certPEM), Key: string(keyPEM), SetAt: s.opts.Now().UTC()}
-	if st.Owner, st.Claim, err = s.holder(view, name); err != nil {
+	st.Owner, st.Claim, err = s.holder(view, name)
+	if err != nil {
 		return catalog.Op{}, Info{}, err
 	}
+
 	op, err := sealOp(view, s.opts.Sealer, ownPrefix+name, st)
 	if err != nil {
 		return catalog.Op{}, Info{}, err
@@ -336,10 +375,13 @@ func (s *Store) holder(view *catalog.View, name string) (owner, claim string, er
 	if s.opts.Names.isAdmin(view, name) {
 		return "", "", nil // anyone can claim it
 	}
+
 	var owners []string
 	for d := range view.Claims(name) {
-		owners, claim = append(owners, d.Owner), d.ID
+		owners = append(owners, d.Owner)
+		claim = d.ID
 	}
+
 	switch len(owners) {
 	case 0:
 		owner, _, _ := s.opts.Names.Owner(view, name)
@@ -382,7 +424,8 @@ func parseStored(plain []byte) (p parsed, err error) {
 	if err := json.Unmarshal(plain, &st); err != nil {
 		return p, fmt.Errorf("stored certificate: %w", err)
 	}
-	p.owner, p.claim, p.issuer, p.set, p.early = st.Owner, st.Claim, st.Issuer, st.SetAt, st.Early
+
+	p.facts = facts{owner: st.Owner, claim: st.Claim, issuer: st.Issuer, set: st.SetAt, early: st.Early}
 	p.pair, err = parsePair([]byte(st.Certificate), []byte(st.Key))
 	return p, err
 }
@@ -392,8 +435,10 @@ func parsePair(certPEM, keyPEM []byte) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("stored certificate: %w", err)
 	}
+
 	if pair.Leaf == nil { // GODEBUG=x509keypairleaf=0
-		if pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0]); err != nil {
+		pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0])
+		if err != nil {
 			return nil, fmt.Errorf("stored certificate: %w", err)
 		}
 	}

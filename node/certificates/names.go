@@ -27,19 +27,24 @@ func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serve
 	if n.isAdmin(view, host) {
 		return "", true, true
 	}
+
 	if under, ok := n.In(view).under(host); ok {
-		switch label, rest, nested := strings.Cut(under, "."); {
+		label, rest, nested := strings.Cut(under, ".")
+		isOwnerHost := nested && (rest == dockerLabel || rest == gatewayLabel) && label != "*"
+		switch {
 		case under == "", under == staticLabel:
 			return "", true, true
-		case nested && (rest == dockerLabel || rest == gatewayLabel) && label != "*":
+		case isOwnerHost:
 			label = currentName(view, label) // its former hosts are still served
 			return label, false, view.HasOwner(label)
 		}
+
 		// An owner may have had a domain here before the base domain changed.
 		if view.ServingDomain(host) == nil {
 			return "", true, false // also *.docker.BASE and the like, which are for all owners
 		}
 	}
+
 	if d := view.ServingDomain(host); d != nil {
 		return d.Owner, false, true
 	}
@@ -91,12 +96,16 @@ func (n Names) under(host string) (labels string, ok bool) {
 	if n.Base == "" {
 		return "", false
 	}
+
 	for _, base := range append([]string{n.Base}, n.Former...) {
 		if host == base {
 			return "", true
 		}
-		if before, below := strings.CutSuffix(host, "."+base); below && (!ok || len(before) < len(labels)) {
-			labels, ok = before, true // the longest base, because one may be below another
+
+		before, below := strings.CutSuffix(host, "."+base)
+		isLongestBase := below && (!ok || len(before) < len(labels)) // one may be below another
+		if isLongestBase {
+			labels, ok = before, true
 		}
 	}
 	return labels, ok

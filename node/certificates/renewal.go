@@ -32,6 +32,7 @@ type renewal struct {
 // urgent is true if an operator is waiting for it. needed is false if the name needs none.
 func (t *term) due(view *catalog.View, name string) (at time.Time, urgent, needed bool) {
 	at, needed = t.i.need(view, name)
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.renewals[name]
@@ -42,6 +43,7 @@ func (t *term) due(view *catalog.View, name string) (at time.Time, urgent, neede
 	case !r.at.IsZero():
 		at = r.at
 	}
+
 	if f, ok := t.i.store.about(view, acmePrefix+name); ok && !f.set.After(t.i.opts.now()) {
 		if earliest := f.earliest(at); earliest.After(at) {
 			at = earliest
@@ -91,21 +93,25 @@ func (s *Store) Renew(ctx context.Context, domain string, leaked bool) (Info, er
 	if i == nil || !i.Issues() {
 		return Info{}, &Mistake{Field: "domain", Message: "this gateway doesn't request certificates; set --acme-directory"}
 	}
+
 	in := renewRequest{Name: name, Version: versionOf(view, acmePrefix+name), Leaked: leaked}
 	if old, ok := s.open(view, acmePrefix+name); ok && leaked {
 		in.Revoke = old.pair.Leaf.Raw
 	}
+
 	if s.opts.Names.ReadyDomain(view, name) != nil && in.Revoke == nil {
 		return Info{}, &Mistake{Field: "domain", Message: name + " doesn't point to this gateway yet, so an issuer can't validate it; switch its DNS record, or upload its current certificate with `tallygate certificate set`"}
 	}
 	if _, needed := i.need(view, name); !needed && in.Revoke == nil {
 		return Info{}, &Mistake{Field: "domain", Message: name + " needs no certificate from an issuer: it is not served, has an uploaded certificate, or is covered by a wildcard; run `tallygate certificate list`"}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, renewTime)
 	defer cancel()
 	if err := i.ask(ctx, pathRenew, in, nil); err != nil {
 		return Info{}, err
 	}
+
 	err = i.awaitCatalog(ctx, func(view *catalog.View) bool {
 		version := versionOf(view, acmePrefix+name)
 		return version > in.Version || version == 0 && in.Revoke != nil
@@ -113,6 +119,7 @@ func (s *Store) Renew(ctx context.Context, domain string, leaked bool) (Info, er
 	if err != nil {
 		return Info{}, err
 	}
+
 	p, ok := s.open(s.opts.View(), acmePrefix+name)
 	if !ok {
 		served, _ := s.Of(name)
@@ -128,10 +135,12 @@ func (i *Issuer) renew(ctx context.Context, in renewRequest) error {
 	if t == nil {
 		return errNotLeader
 	}
+
 	var leaked *x509.Certificate
 	if len(in.Revoke) > 0 {
 		var err error
-		if leaked, err = t.scheduleRevocation(ctx, in.Revoke); err != nil {
+		leaked, err = t.scheduleRevocation(ctx, in.Revoke)
+		if err != nil {
 			return err
 		}
 	}
@@ -140,6 +149,7 @@ func (i *Issuer) renew(ctx context.Context, in renewRequest) error {
 			return err
 		}
 	}
+
 	done := "the certificate was replaced"
 	switch err := t.renewNow(ctx, in.Name, in.Version); {
 	case leaked == nil:
@@ -149,6 +159,7 @@ func (i *Issuer) renew(ctx context.Context, in renewRequest) error {
 	case err != nil:
 		return fmt.Errorf("the certificate is not replaced or revoked yet; the leader keeps trying: %w", err)
 	}
+
 	// Earlier requests for the name may have failed, and success must mean that no leaked key is valid.
 	for _, leaf := range t.revocations() {
 		if !leaf.Equal(leaked) && !slices.Contains(leaf.DNSNames, in.Name) {
@@ -164,12 +175,14 @@ func (i *Issuer) renew(ctx context.Context, in renewRequest) error {
 // renewNow replaces a version of a certificate, also during the pause after a failure.
 func (t *term) renewNow(ctx context.Context, name string, version uint64) (err error) {
 	for range 2 { // the current attempt may have started before this request
-		if versionOf(t.i.store.opts.View(), acmePrefix+name) != version {
+		if versionOf(t.view(), acmePrefix+name) != version {
 			return nil
 		}
+
 		t.renewEarly(name, version, true)
 		err = t.want(name).wait(ctx)
-		if _, _, unseen, _ := t.next(name); err != nil && !unseen {
+		_, _, unseen, _ := t.next(name)
+		if err != nil && !unseen {
 			break
 		}
 	}
@@ -199,16 +212,19 @@ func (t *term) askIssuers() {
 	limit := rate.NewLimiter(askRate, 1)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
 		select {
 		case <-timer.C:
 		case <-t.ctx.Done():
 			return
 		}
-		view := t.i.store.opts.View()
+
+		view := t.view()
 		t.mu.Lock()
 		maps.DeleteFunc(t.renewals, func(name string, r renewal) bool { return r.version != versionOf(view, acmePrefix+name) })
 		t.mu.Unlock()
+
 		for secret := range view.Secrets(acmePrefix) {
 			name := strings.TrimPrefix(secret.Name, acmePrefix)
 			if !t.asksAbout(name, secret.Version) {
@@ -221,6 +237,7 @@ func (t *term) askIssuers() {
 				t.i.Wake()
 			}
 		}
+
 		timer.Reset(askPeriod)
 	}
 }
@@ -236,7 +253,7 @@ func (t *term) asksAbout(name string, version uint64) bool {
 // askIssuer asks the issuer when to renew a name's certificate, if such a request is due. It reports
 // whether the renewal time has changed.
 func (t *term) askIssuer(name string) bool {
-	store, view := t.i.store, t.i.store.opts.View()
+	store, view := t.i.store, t.view()
 	secret := view.SecretByName(acmePrefix + name)
 	if secret == nil || !t.asksAbout(name, secret.Version) {
 		return false
@@ -245,6 +262,7 @@ func (t *term) askIssuer(name string) bool {
 	if !ok {
 		return false
 	}
+
 	now := t.i.opts.now()
 	r := renewal{version: cert.version, nextCheck: now.Add(askMost)}
 	for _, a := range t.authorities {
@@ -252,6 +270,7 @@ func (t *term) askIssuer(name string) bool {
 		if leaf == nil {
 			continue
 		}
+
 		ctx, cancel := context.WithTimeout(t.ctx, askTime) // the next requests wait for this one
 		info, err := a.client.GetRenewalInfo(ctx, leaf)
 		cancel()
@@ -261,6 +280,7 @@ func (t *term) askIssuer(name string) bool {
 			}
 			break
 		}
+
 		if info.RetryAfter != nil {
 			r.nextCheck = now.Add(min(max(time.Until(*info.RetryAfter), askLeast), askMost))
 		}
@@ -270,6 +290,7 @@ func (t *term) askIssuer(name string) bool {
 		}
 		break
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	before := t.renewals[name]

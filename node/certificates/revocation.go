@@ -29,7 +29,8 @@ func (t *term) scheduleRevocation(ctx context.Context, der []byte) (*x509.Certif
 	if err != nil {
 		return nil, err
 	}
-	op, err := sealOp(t.i.store.opts.View(), t.i.store.opts.Sealer, revocationName(leaf), revocation{der})
+
+	op, err := sealOp(t.view(), t.i.store.opts.Sealer, revocationName(leaf), revocation{der})
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +49,7 @@ func (t *term) revocationOf(view *catalog.View, name string) uint64 {
 
 // dropOrders forgets a name's unfinished orders, whose keys may have leaked, where [term.revocationOf] can't show that.
 func (t *term) dropOrders(name string) error {
-	view := t.i.store.opts.View()
+	view := t.view()
 	s, _ := t.i.failure(view, name)
 	if len(s.Orders) == 0 {
 		return nil
@@ -59,7 +60,7 @@ func (t *term) dropOrders(name string) error {
 
 // revocations returns the certificates that must be revoked.
 func (t *term) revocations() (list []*x509.Certificate) {
-	store, view := t.i.store, t.i.store.opts.View()
+	store, view := t.i.store, t.view()
 	for secret := range view.Secrets(revokePrefix) {
 		var r revocation
 		var leaf *x509.Certificate
@@ -80,7 +81,7 @@ func (t *term) revocations() (list []*x509.Certificate) {
 // use replaced, and revokes the others.
 func (t *term) finishRevocations() (err error) {
 	for _, leaf := range t.revocations() {
-		name, version, used := t.storedAs(t.i.store.opts.View(), leaf)
+		name, version, used := t.storedAs(t.view(), leaf)
 		if !used {
 			err = errors.Join(err, t.revoke(t.ctx, leaf))
 		} else if !t.requested(name, version) {
@@ -105,17 +106,19 @@ func (t *term) storedAs(view *catalog.View, leaf *x509.Certificate) (name string
 
 // revoke has a certificate revoked that isn't in use, and removes it from the catalog.
 func (t *term) revoke(ctx context.Context, leaf *x509.Certificate) error {
-	if name, _, used := t.storedAs(t.i.store.opts.View(), leaf); used {
+	if name, _, used := t.storedAs(t.view(), leaf); used {
 		return fmt.Errorf("it is used by %s", name)
 	}
 	if err := t.askToRevoke(ctx, leaf); err != nil {
 		return fmt.Errorf("serial %s of %s: %w", leaf.SerialNumber.Text(16), strings.Join(leaf.DNSNames, ", "), err)
 	}
-	view := t.i.store.opts.View()
+
+	view := t.view()
 	done, ok := deleteOp(view, revocationName(leaf))
 	if !ok {
 		return nil
 	}
+
 	ops := []catalog.Op{done}
 	if name, version, _ := t.storedAs(view, leaf); name != "" { // it would be served if its domain returned
 		if err := t.dropOrders(name); err != nil {
@@ -125,7 +128,9 @@ func (t *term) revoke(ctx context.Context, leaf *x509.Certificate) error {
 		op.IfVersion = &version
 		ops = append(ops, op)
 	}
-	if result, err := t.i.propose(ctx, t.number, ops...); err != nil || len(result.Errors) > 0 {
+
+	result, err := t.i.propose(ctx, t.number, ops...)
+	if err != nil || len(result.Errors) > 0 {
 		t.i.store.opts.Logger.Debug("cannot save a revocation; repeating it later", "err", errors.Join(err, result.Err()))
 	}
 	return nil
@@ -141,16 +146,20 @@ func (t *term) askToRevoke(ctx context.Context, leaf *x509.Certificate) error {
 		if err == nil {
 			err = a.client.RevokeCertificate(ctx, account, leaf, nil, acme.ReasonKeyCompromise)
 		}
+
 		var problem acme.Problem
-		if err == nil || errors.As(err, &problem) && problem.Type == acme.ProblemTypeAlreadyRevoked {
+		isRevoked := err == nil || errors.As(err, &problem) && problem.Type == acme.ProblemTypeAlreadyRevoked
+		if isRevoked {
 			t.i.store.opts.Logger.Info("certificate revoked", "domain", strings.Join(leaf.DNSNames, ", "), "serial", leaf.SerialNumber.Text(16))
 			return nil
 		}
+
 		a.checkAccount(err)
 		obsolete = obsolete && isFinal(err)
 		failed = append(failed, fmt.Errorf("%s: %w", a.host(), err))
 	}
-	if obsolete || t.lastIssued(t.i.store.opts.View()).After(leaf.NotAfter) {
+
+	if obsolete || t.lastIssued(t.view()).After(leaf.NotAfter) {
 		return nil
 	}
 	return errors.Join(failed...)

@@ -26,15 +26,20 @@ func (s *Store) Redirects(sources *source.Resolver, port func() string, next htt
 			next.ServeHTTP(w, r)
 			return
 		}
+
 		given := (&url.URL{Host: client.Authority}).Port()
 		host := strings.TrimSuffix(client.Authority, ":"+given)
-		if p := port(); given != "" && given != "80" && p != "443" {
-			host += ":" + p
+		httpsPort := port()
+		needsPort := given != "" && given != "80" && httpsPort != "443"
+		if needsPort {
+			host += ":" + httpsPort
 		}
+
 		uri := r.RequestURI // as it was sent, because an origin may distinguish "%2F" from "/"
 		if !strings.HasPrefix(uri, "/") {
 			uri = r.URL.RequestURI()
 		}
+
 		w.Header().Set("Access-Control-Allow-Origin", "*") // otherwise scripts of web pages can't follow the redirect
 		// Browsers cache permanent redirects, which would break the name if its certificate is lost.
 		http.Redirect(w, r, "https://"+host+uri, http.StatusFound)

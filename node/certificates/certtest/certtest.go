@@ -25,11 +25,13 @@ func New(tb testing.TB, expires time.Time, names ...string) (certPEM, keyPEM []b
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	template := &x509.Certificate{SerialNumber: serial, DNSNames: names, NotBefore: time.Now().Add(-48 * time.Hour), NotAfter: expires}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
 		tb.Fatal(err)
