@@ -70,6 +70,7 @@ func (s *handler) packageAccess(w http.ResponseWriter, r *http.Request, user *ca
 	if err != nil {
 		return err
 	}
+
 	view, of := s.Catalog(), p.Owner+" "+shell.Quote(p.Name)
 	data := packageAccessPage{
 		Layout: s.Layout(r, user, "Access to "+display.PackageName(p), "packages"), Package: p, Href: display.PackagePath(p), Refused: no,
@@ -81,17 +82,20 @@ func (s *handler) packageAccess(w http.ResponseWriter, r *http.Request, user *ca
 		},
 	}
 	data.Path = accessPath(p)
+
 	switch {
 	case data.OfUser && (user.Operator || view.PackageRole(user.ID, p) == catalog.RoleOwner):
 		data.Roles = allRoles
 	case !data.OfUser && (user.Operator || view.Role(user.ID, p.Owner) != ""):
 		data.Members = organizationPath(p.Owner)
 	}
+
 	for i := range view.InvitationsTo(p.ID) {
 		if s.Now().Before(i.ExpiresAt) && view.MayStillInvite(i, p) {
 			data.Invitations = append(data.Invitations, i)
 		}
 	}
+
 	return s.Render(w, r, page.StatusOf(no), "package-access.gohtml", data)
 }
 
@@ -101,6 +105,7 @@ func (s *handler) grant(_ http.ResponseWriter, r *http.Request, user *catalog.Us
 	if err != nil {
 		return "", err
 	}
+
 	name := strings.ToLower(strings.TrimSpace(r.PostFormValue("member")))
 	err = s.Ask(r, http.MethodPost, apiPath(p)+"/permissions", map[string]string{"username": name, "permission_level": r.PostFormValue("role")}, nil)
 	err = page.RefusedAt(err, "access", "The user")
@@ -116,6 +121,7 @@ func (s *handler) revoke(_ http.ResponseWriter, r *http.Request, user *catalog.U
 	if err != nil {
 		return "", err
 	}
+
 	path, done := "/permissions/"+url.PathEscape(r.PostFormValue("member")), "removed"
 	if id := r.PostFormValue("invitation"); id != "" {
 		path, done = "/invitations/"+url.PathEscape(id), "revoked"
@@ -123,6 +129,7 @@ func (s *handler) revoke(_ http.ResponseWriter, r *http.Request, user *catalog.U
 	if err := s.Ask(r, http.MethodDelete, apiPath(p)+path, nil, nil); err != nil {
 		return "", page.RefusedAt(err, "people", "The access")
 	}
+
 	if _, err := s.EditablePackage(user, p.ID); err != nil {
 		return "/", nil // the user gave up their own access
 	}

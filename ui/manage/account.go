@@ -62,6 +62,7 @@ func (s *handler) code(w http.ResponseWriter, r *http.Request) error {
 	if len(code) > maxCode {
 		code = ""
 	}
+
 	opened, err := s.Access.SecondFactor(r.Context(), s.visit(r), page.CookieValue(r, s.CookieName(r, page.PendingCookie)), code)
 	if err == nil {
 		return s.StartSession(w, r, opened, next)
@@ -69,6 +70,7 @@ func (s *handler) code(w http.ResponseWriter, r *http.Request) error {
 	if errors.Is(err, access.ErrUnknownSecret) {
 		return page.SeeOther(w, r, page.SignInURL(next))
 	}
+
 	status, message, err := refusal(w, err)
 	if err != nil {
 		return err
@@ -83,10 +85,12 @@ func (s *handler) toProvider(w http.ResponseWriter, r *http.Request) error {
 	if s.Access.ProviderName() == "" {
 		return page.ErrNotFound
 	}
+
 	next := page.LocalPath(r.FormValue("next"))
 	if len(next) > maxNext {
 		next = "/"
 	}
+
 	// The cookie must be set on the host to which the browser returns. A proxy may replace the Host header, so
 	// the browser is sent there only once.
 	back, err := url.Parse(s.Access.ProviderReturnURL())
@@ -97,6 +101,7 @@ func (s *handler) toProvider(w http.ResponseWriter, r *http.Request) error {
 		start := back.ResolveReference(&url.URL{Path: "../openid", RawQuery: url.Values{"moved": {"1"}, "next": {next}}.Encode()})
 		return page.SeeOther(w, r, start.String())
 	}
+
 	target, kept, err := s.Access.BeginProvider(r.Context(), next)
 	if err != nil {
 		return s.providerFailed(w, r, next, err)
@@ -105,6 +110,7 @@ func (s *handler) toProvider(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	s.limitSignIns(w, r)
 	s.SetCookie(w, r, providerCookie(to.Query()), kept, s.Now().Add(access.PendingSignInLifetime))
 	return page.SeeOther(w, r, target)
@@ -139,11 +145,13 @@ func (s *handler) fromProvider(w http.ResponseWriter, r *http.Request) error {
 	if s.Access.ProviderName() == "" {
 		return page.ErrNotFound
 	}
+
 	cookie := providerCookie(r.URL.Query())
 	kept := page.CookieValue(r, s.CookieName(r, cookie))
 	if _, signedIn := s.User(r); signedIn && kept == "" { // the browser's Back button led to the provider's form
 		return page.SeeOther(w, r, "/")
 	}
+
 	s.ClearCookie(w, r, cookie)
 	opened, next, err := s.Access.FinishProvider(r.Context(), s.visit(r), kept, r.URL.Query())
 	if err == nil {
@@ -180,8 +188,10 @@ func (s *handler) invitationPage(w http.ResponseWriter, r *http.Request) error {
 func (s *handler) showInvitation(w http.ResponseWriter, r *http.Request, status int, page invitationPage) error {
 	user, _ := s.User(r)
 	page.Layout = s.Layout(r, user, "Invitation", "")
+
 	var err error
-	if page.Invitation, err = s.Access.Invitation(page.Secret); err != nil {
+	page.Invitation, err = s.Access.Invitation(page.Secret)
+	if err != nil {
 		page.Gone = true
 		if status == http.StatusOK && r.Method == http.MethodPost {
 			status = http.StatusForbidden
@@ -197,21 +207,26 @@ func (s *handler) acceptInvitation(w http.ResponseWriter, r *http.Request) error
 	if invited, err := s.Access.Invitation(data.Secret); err == nil && invited.Package != nil {
 		next = display.PackagePath(invited.Package)
 	}
+
 	var err error
 	if _, ok := s.User(r); ok {
-		if err = s.Access.Accept(r.Context(), s.CookieSession(r), data.Secret); err == nil {
+		err = s.Access.Accept(r.Context(), s.CookieSession(r), data.Secret)
+		if err == nil {
 			return page.SeeOther(w, r, next)
 		}
 	} else {
 		var opened access.Opened
-		if opened, err = s.Access.Join(r.Context(), s.visit(r), data.Secret, data.Name, r.PostFormValue("password")); err == nil {
+		opened, err = s.Access.Join(r.Context(), s.visit(r), data.Secret, data.Name, r.PostFormValue("password"))
+		if err == nil {
 			return s.StartSession(w, r, opened, next)
 		}
 	}
+
 	if field := fieldError(err); field != nil {
 		data.Wrong, data.Message = field.Field, fieldText(field)
 		return s.showInvitation(w, r, http.StatusUnprocessableEntity, data)
 	}
+
 	status, message, err := refusal(w, err)
 	if err != nil {
 		return err
@@ -283,27 +298,33 @@ func (s *handler) account(w http.ResponseWriter, r *http.Request, user *catalog.
 		s.AskToSignIn(w, r)
 		return nil
 	}
+
 	data := accountPage{Layout: s.Layout(r, user, "Your account", "account"), Refused: cmp.Or(no, &page.Refused{}), Own: page.Presence{Account: a}}
 	data.Path = "/account"
 	if no == nil {
 		data.Done = done[r.URL.Query().Get("done")]
 	}
+
 	if a.Enrol != nil {
-		if data.Picture, err = picture(a.Enrol.URI); err != nil {
+		data.Picture, err = picture(a.Enrol.URI)
+		if err != nil {
 			return err
 		}
 		for group := range slices.Chunk([]byte(a.Enrol.Secret), 4) {
 			data.Grouped = strings.TrimSpace(data.Grouped + " " + string(group))
 		}
 	}
+
 	for _, one := range a.Sessions {
 		data.Sessions = append(data.Sessions, sessionRow{one, browserName(one.UserAgent), methods[one.Method], one.ID == a.Session.ID})
 	}
+
 	for _, t := range a.Tokens {
 		expired := !t.ExpiresAt.IsZero() && !s.Now().Before(t.ExpiresAt)
 		data.Tokens = append(data.Tokens, tokenRow{t, strings.Join(slicesx.Strings(t.Scopes), ", "), expired})
 	}
 	data.Lives = []page.Choice{{Value: "30", Text: "30 days"}, {Value: "90", Text: "90 days"}, {Value: "365", Text: "1 year"}, {Value: "0", Text: "No expiration"}}
+
 	return s.RenderSecret(w, r, page.StatusOf(no), "account.gohtml", data)
 }
 
@@ -332,6 +353,7 @@ func picture(text string) (template.HTML, error) {
 	if err != nil {
 		return "", err
 	}
+
 	const quiet = 4 // margin in modules
 	var path strings.Builder
 	for y := range code.Size {
@@ -339,6 +361,7 @@ func picture(text string) (template.HTML, error) {
 			if !code.Black(x, y) {
 				continue
 			}
+
 			from := x
 			for x < code.Size && code.Black(x, y) {
 				x++
@@ -346,6 +369,7 @@ func picture(text string) (template.HTML, error) {
 			path.WriteString("M" + strconv.Itoa(from+quiet) + " " + strconv.Itoa(y+quiet) + "h" + strconv.Itoa(x-from) + "v1h-" + strconv.Itoa(x-from) + "z")
 		}
 	}
+
 	size := strconv.Itoa(code.Size + 2*quiet)
 	return template.HTML(`<svg class="qr" viewBox="0 0 ` + size + ` ` + size + `" role="img" aria-label="The key as a QR code, for the app’s camera" shape-rendering="crispEdges"><rect class="qr-back" width="` + // only numbers are inserted
 		size + `" height="` + size + `"/><path class="qr-lines" d="` + path.String() + `"/></svg>`), nil
@@ -354,7 +378,8 @@ func picture(text string) (template.HTML, error) {
 // accountRefused converts the error of a change to a *[page.Refused] for a part of the account page.
 func accountRefused(w http.ResponseWriter, part string, err error) error {
 	no := &page.Refused{Part: part}
-	switch field := fieldError(err); {
+	field := fieldError(err)
+	switch {
 	case err == nil, errors.Is(err, access.ErrNoSession):
 		return err
 	case field != nil:
@@ -362,7 +387,8 @@ func accountRefused(w http.ResponseWriter, part string, err error) error {
 	case errors.Is(err, access.ErrUnknown):
 		no.Message = "This session or token no longer exists."
 	default:
-		if no.Status, no.Message, err = refusal(w, err); err != nil {
+		no.Status, no.Message, err = refusal(w, err)
+		if err != nil {
 			return err
 		}
 	}
@@ -424,6 +450,7 @@ func (s *handler) endSession(w http.ResponseWriter, r *http.Request, _ *catalog.
 func (s *handler) newToken(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	name := strings.TrimSpace(r.PostFormValue("token_name"))
 	scopes := slicesx.Map(r.PostForm["scope"], func(scope string) catalog.Scope { return catalog.Scope(scope) })
+
 	days, err := strconv.Atoi(r.PostFormValue("days"))
 	if err != nil || days < 0 || days > 3650 {
 		return "", accountRefused(w, "tokens", &access.FieldError{Field: "expires", Message: "is not one of the choices"})
@@ -432,10 +459,12 @@ func (s *handler) newToken(w http.ResponseWriter, r *http.Request, _ *catalog.Us
 	if days > 0 {
 		expires = s.Now().Add(time.Duration(days) * 24 * time.Hour).UTC()
 	}
+
 	token, err := s.Access.NewOwnToken(r.Context(), s.visit(r), s.Session(r), r.PostFormValue("current"), name, scopes, expires)
 	if err != nil {
 		return "", accountRefused(w, "tokens", err)
 	}
+
 	s.ShowSecret(w, r, page.SecretPage{
 		Title2: "Save this token", Token: token,
 		Call: s.TokenCall(r, token, scopes),

@@ -57,6 +57,7 @@ func (s *handler) badge(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	if err != nil {
 		return err
 	}
+
 	page := badgePage{
 		Layout:  s.Layout(r, user, "Badge for "+display.PackageName(p), "packages"),
 		Package: p, PackageHref: display.PackagePath(p),
@@ -69,6 +70,7 @@ func (s *handler) badge(w http.ResponseWriter, r *http.Request, user *catalog.Us
 		page.Shape = style
 	}
 	page.checkColors()
+
 	path := page.address()
 	page.Preview = previewPath + path
 	page.Snippets = snippets(s.Gateway.URL(path), page.Kind.Alt, p.Website)
@@ -85,6 +87,7 @@ func (p *badgePage) address() string {
 			pairs = append(pairs, [2]string{name, value})
 		}
 	}
+
 	add("sender", p.Kind.Sender)
 	if p.Shape != badge.Flat {
 		add("style", string(p.Shape))
@@ -95,6 +98,7 @@ func (p *badgePage) address() string {
 	if p.Logo != "" {
 		add("logo-color", p.LogoColor)
 	}
+
 	return display.URL("/package/"+p.Kind.Path+"/"+url.PathEscape(p.Package.ID), pairs)
 }
 
@@ -106,6 +110,7 @@ func (p *badgePage) checkColors() {
 			p.Unknown = append(p.Unknown, "The "+c.what+" “"+c.value+"” is not valid, so the default is used. Try a name, #07c or hsl(210, 90%, 40%).")
 		}
 	}
+
 	if p.Logo != "" {
 		if _, ok := badge.FindLogo(p.Logo); !ok {
 			p.Unknown = append(p.Unknown, "There is no logo “"+p.Logo+"”. Use a name from simpleicons.org.")
@@ -126,6 +131,7 @@ func snippets(image, alt, website string) []page.Command {
 		html = `<a href="` + htmlText(website) + `">` + html + "</a>"
 		rest += "\n   :target: " + website
 	}
+
 	return []page.Command{
 		{ID: "badge-markdown", Label: "Markdown", Text: markdown},
 		{ID: "badge-html", Label: "HTML", Text: html},

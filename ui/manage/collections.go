@@ -74,6 +74,7 @@ func (s *handler) collections(w http.ResponseWriter, r *http.Request, user *cata
 	case "deleted":
 		data.Done = "Collection deleted. Packages that it created are kept."
 	}
+
 	holdings := s.Catalog()
 	add := func(c *catalog.Collection) {
 		row := collectionRow{Collection: c, Host: s.Gateway.ImageHost(c.Owner, c.Domain)}
@@ -87,6 +88,7 @@ func (s *handler) collections(w http.ResponseWriter, r *http.Request, user *cata
 		}
 		data.Rows = append(data.Rows, row)
 	}
+
 	if user.Operator {
 		for c := range holdings.Collections() {
 			if len(data.Rows) == page.MaxListed {
@@ -101,6 +103,7 @@ func (s *handler) collections(w http.ResponseWriter, r *http.Request, user *cata
 			}
 		}
 	}
+
 	return s.Render(w, r, http.StatusOK, "collections.gohtml", data)
 }
 
@@ -135,7 +138,9 @@ func (s *handler) showCollection(w http.ResponseWriter, r *http.Request, user *c
 	if r.Method == http.MethodPost {
 		data.Path = "/collections"
 	}
-	if data.Owners = s.EditableOwners(user); len(data.Owners) == 0 {
+
+	data.Owners = s.EditableOwners(user)
+	if len(data.Owners) == 0 {
 		return page.ErrReadOnly
 	}
 	if f.Owner == "" || !s.MayEdit(user, f.Owner) {
@@ -144,10 +149,12 @@ func (s *handler) showCollection(w http.ResponseWriter, r *http.Request, user *c
 	if f.Version == 0 && r.Method == http.MethodGet {
 		f.Domain = s.Catalog().DefaultDomain(f.Owner, user.Operator)
 	}
+
 	data.Owners = withCurrent(data.Owners, f.Owner)
 	for d := range s.Catalog().DomainsOf(f.Owner) {
 		data.Claimed = append(data.Claimed, d.Name)
 	}
+
 	c := f.collectionOf(nil)
 	if f.Pattern != "" {
 		for p := range s.Catalog().PackagesOf(f.Owner) {
@@ -159,15 +166,19 @@ func (s *handler) showCollection(w http.ResponseWriter, r *http.Request, user *c
 				data.Taken = append(data.Taken, p.Image.PublicName())
 			}
 		}
-		for _, name := range strings.Fields(f.Names)[:min(maxShown, len(strings.Fields(f.Names)))] {
+
+		names := strings.Fields(f.Names)
+		for _, name := range names[:min(maxShown, len(names))] {
 			data.Results = append(data.Results, tried{name, table.PatternTakes(f.Pattern, name)})
 		}
+
 		image := exampleImage(f.Pattern)
 		data.Command.Text = "docker pull " + shell.Quote(s.Gateway.ImageHost(f.Owner, c.Domain)+"/"+image)
 		if strings.Contains(image, "IMAGE") {
 			data.Command.Hint = "Replace IMAGE with the name of an image."
 		}
 	}
+
 	return s.Render(w, r, status, "collection.gohtml", data)
 }
 
@@ -190,7 +201,11 @@ func (f *collectionForm) collectionOf(base *catalog.Collection) *catalog.Collect
 	if base != nil {
 		c = new(*base)
 	}
-	c.Owner, c.Pattern, c.Registry, c.AlwaysProxy = f.Owner, f.Pattern, f.Registry, f.Proxied
+
+	c.Owner = f.Owner
+	c.Pattern = f.Pattern
+	c.Registry = f.Registry
+	c.AlwaysProxy = f.Proxied
 	c.Domain = document.CanonicalDomain(f.Domain)
 	return c
 }
@@ -200,6 +215,7 @@ func (s *handler) saveCollection(w http.ResponseWriter, r *http.Request, user *c
 	if err := r.ParseForm(); err != nil {
 		return errTooLong(err)
 	}
+
 	v := r.PostForm
 	text := func(name string) string { return strings.TrimSpace(v.Get(name)) }
 	data := collectionEditPage{Form: collectionForm{
@@ -208,12 +224,14 @@ func (s *handler) saveCollection(w http.ResponseWriter, r *http.Request, user *c
 	}}
 	f := &data.Form
 	f.Version, _ = strconv.ParseUint(v.Get("version"), 10, 64) // not a number: 0, which no object has
+
 	if !s.MayEdit(user, f.Owner) {
 		return page.ErrReadOnly
 	}
 	if v.Get("do") == "preview" {
 		return s.showCollection(w, r, user, http.StatusOK, &data)
 	}
+
 	var base *catalog.Collection
 	if f.Version != 0 {
 		base = s.Catalog().Collection(f.ID)
@@ -230,6 +248,7 @@ func (s *handler) saveCollection(w http.ResponseWriter, r *http.Request, user *c
 	if err == nil {
 		return page.SeeOther(w, r, "/collections?done=saved")
 	}
+
 	refused := s.readRefusal(err)
 	data.Mistakes = refused.Mistakes
 	if refused.Conflict {
@@ -254,11 +273,13 @@ func (s *handler) deleteCollection(w http.ResponseWriter, r *http.Request, user 
 	if c == nil || !s.MayEdit(user, c.Owner) {
 		return page.ErrNotFound
 	}
+
 	version, _ := strconv.ParseUint(r.PostFormValue("version"), 10, 64)
 	err := s.change(r, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindCollection, ID: c.ID}, IfVersion: &version})
 	if err == nil {
 		return page.SeeOther(w, r, "/collections?done=deleted")
 	}
+
 	refused := s.readRefusal(err)
 	page := collectionEditPage{Mistakes: refused.Mistakes}
 	page.Form = collectionForm{ID: c.ID, Version: c.Version, Owner: c.Owner, Pattern: c.Pattern, Registry: c.Registry, Domain: c.Domain, Proxied: c.AlwaysProxy}

@@ -89,11 +89,13 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 		Owners: s.EditableOwners(user), New: typed, Base: s.Gateway.Base(),
 	}
 	data.Path = "/domains"
+
 	owner := page.ChosenOwner(cat, user, v.Get("owner"))
 	data.New.Owner = cmp.Or(data.New.Owner, owner)
 	if owner == v.Get("owner") {
 		data.Owner = owner
 	}
+
 	var all []domains.Status
 	add := func(claims iter.Seq[*catalog.Domain]) {
 		for d := range claims {
@@ -110,22 +112,28 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 			add(cat.DomainsOf(own))
 		}
 	}
+
 	if data.Query != "" {
 		all = slices.DeleteFunc(all, func(d domains.Status) bool {
 			return !strings.Contains(d.Name, strings.ToLower(data.Query)) && !strings.Contains(d.Shown, data.Query)
 		})
 	}
+
 	slices.SortStableFunc(all, func(a, b domains.Status) int { // domains that need action come first
 		return cmp.Compare(min(len(b.Todo), 1), min(len(a.Todo), 1))
 	})
+
 	changed := v.Get("id") // the domain that was just changed comes first
 	if refused != nil {
 		changed = refused.ID
 	}
-	if i := slices.IndexFunc(all, func(d domains.Status) bool { return d.ID == changed }); i > 0 {
-		d := all[i]
-		all = slices.Insert(slices.Delete(all, i, i+1), 0, d)
+	at := slices.IndexFunc(all, func(d domains.Status) bool { return d.ID == changed })
+	if at > 0 {
+		d := all[at]
+		all = slices.Delete(all, at, at+1)
+		all = slices.Insert(all, 0, d)
 	}
+
 	number, _ := strconv.Atoi(v.Get("page")) // none: the first
 	all, data.pager = pageOf(all, number, domainsPerPage, "/domains", [2]string{"owner", data.Owner}, [2]string{"q", data.Query})
 	for i, d := range all {
@@ -135,6 +143,7 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 		}
 		data.Rows = append(data.Rows, card)
 	}
+
 	return s.Render(w, r, status, "domains.gohtml", data)
 }
 
@@ -143,20 +152,23 @@ func (s *handler) domainCard(user *catalog.User, d domains.Status, anchor string
 	if claim := s.Catalog().Domain(d.ID); claim != nil {
 		card.Version = claim.Version
 	}
+
 	for i, record := range d.Records {
 		id := anchor + "-" + strconv.Itoa(i)
 		card.Copied = append(card.Copied,
 			page.Command{ID: id + "-name", Label: "the name of the " + record.Type + " record", Text: record.Name},
 			page.Command{ID: id + "-value", Label: "the value of the " + record.Type + " record", Text: record.Value})
 	}
+
 	for p := range s.Catalog().PackagesOf(d.Owner) {
 		served := slices.ContainsFunc(p.Domains, func(on catalog.PackageDomain) bool { return on.Name == d.Name })
+		usesDomains := p.Type != catalog.NPM && p.Type != catalog.Hackage
 		switch {
 		case served && len(card.Packages) < packagesPerCard:
 			card.Packages = append(card.Packages, domainPackage{p.Name, display.PackagePath(p)})
 		case served:
 			card.More++
-		case card.Change && len(card.Free) < page.MaxListed && p.Type != catalog.NPM && p.Type != catalog.Hackage:
+		case card.Change && len(card.Free) < page.MaxListed && usesDomains:
 			card.Free = append(card.Free, p)
 		}
 	}
@@ -179,6 +191,7 @@ func (s *handler) addDomain(w http.ResponseWriter, r *http.Request, user *catalo
 	if !s.MayEdit(user, typed.Owner) {
 		return page.ErrReadOnly
 	}
+
 	d := &catalog.Domain{ID: catalog.NewID(), Owner: typed.Owner, Name: document.CanonicalDomain(typed.Name)}
 	err := s.change(r, catalog.Op{Domain: d, IfVersion: new(uint64)})
 	if err == nil {
@@ -188,6 +201,7 @@ func (s *handler) addDomain(w http.ResponseWriter, r *http.Request, user *catalo
 		}
 		return page.SeeOther(w, r, domainHref(done, d.ID))
 	}
+
 	refused := s.readRefusal(err)
 	typed.Mistakes = refused.Mistakes
 	return s.showDomains(w, r, user, refused.Status, typed, nil)
@@ -196,8 +210,9 @@ func (s *handler) addDomain(w http.ResponseWriter, r *http.Request, user *catalo
 // domainOf returns a domain that the user may change.
 func (s *handler) domainOf(user *catalog.User, id string) (*catalog.Domain, error) {
 	d := s.Catalog().Domain(id)
+	isVisible := d != nil && (user.Operator || s.Catalog().Role(user.ID, d.Owner) != "")
 	switch {
-	case d == nil || !user.Operator && s.Catalog().Role(user.ID, d.Owner) == "":
+	case !isVisible:
 		return nil, page.ErrNotFound
 	case !s.MayEdit(user, d.Owner):
 		return nil, page.ErrReadOnly
@@ -211,6 +226,7 @@ func (s *handler) checkDomain(w http.ResponseWriter, r *http.Request, user *cata
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), checkTime)
 	defer cancel()
 	err = s.opts.Domains.Check(ctx, d.ID)
@@ -232,10 +248,12 @@ func (s *handler) attachDomain(w http.ResponseWriter, r *http.Request, user *cat
 	if err != nil {
 		return err
 	}
+
 	was := s.Catalog().Package(r.PostFormValue("package"))
 	if was == nil || was.Owner != d.Owner {
 		return s.showDomains(w, r, user, http.StatusUnprocessableEntity, newDomain{}, &refusedDomain{d.ID, "Choose a package."})
 	}
+
 	p := *was
 	p.Domains = append(slices.Clone(p.Domains), catalog.PackageDomain{ID: catalog.NewID(), Name: d.Name})
 	err = s.change(r, catalog.Op{Package: &p, IfVersion: &was.Version})

@@ -33,13 +33,16 @@ func Lookup(ctx context.Context, site *page.Site, opts Options, user *catalog.Us
 	if len(urls) == 0 && found == nil {
 		return nil
 	}
+
 	e, err := s.likeliest(http.MethodGet, urls, nil)
-	switch {
-	case err != nil:
+	if err != nil {
 		return unsure(e, "This download can’t be checked.", page.Sentence("", err.Error()))
-	case e.Owner == "" && (e.Fails || len(urls) == 0) && !s.isClaimed(e.Host):
+	}
+	isElsewhere := e.Owner == "" && (e.Fails || len(urls) == 0) && !s.isClaimed(e.Host)
+	if isElsewhere {
 		return s.elsewhere(user, text, e, found)
 	}
+
 	a := s.answer(ctx, user, e)
 	a.Links = append(a.Links, page.Link{Label: "Why this route?", Href: display.URL("/explain", [][2]string{{"url", e.URL}})})
 	return a
@@ -80,13 +83,16 @@ func (s *handler) elsewhere(user *catalog.User, text string, e table.Explanation
 	if found == nil {
 		return a
 	}
+
 	cat := s.Catalog()
 	for p := range cat.Packages() {
 		if !found.IsOriginOf(p, e.URL) || !cat.MaySee(user, p) {
 			continue
 		}
+
 		a.Package = p
-		if commands := s.Gateway.Commands(p); p.Type == catalog.NPM || p.Type == catalog.Hackage {
+		commands := s.Gateway.Commands(p)
+		if p.Type == catalog.NPM || p.Type == catalog.Hackage {
 			a.Detail = "It is counted only when it is reported or imported."
 		} else if len(commands) > 0 {
 			a.Detail = "It isn’t counted. Use this instead: " + commands[0].Text
@@ -96,29 +102,38 @@ func (s *handler) elsewhere(user *catalog.User, text string, e table.Explanation
 		}
 		return a
 	}
+
 	a.Links = []page.Link{{Label: "Create a package for it", Href: display.URL("/packages/new", [][2]string{{"paste", text}})}}
 	return a
 }
 
 // answer says whether a request to one of the gateway's hosts works.
 func (s *handler) answer(ctx context.Context, user *catalog.User, e table.Explanation) *Answer {
-	if cat := s.Catalog(); !mayExplain(cat, user, &e) || e.Package != nil && !cat.MaySee(user, e.Package) {
+	cat := s.Catalog()
+	hasAccess := mayExplain(cat, user, &e) && (e.Package == nil || cat.MaySee(user, e.Package))
+	if !hasAccess {
 		return unsure(e, "This download can’t be checked.", "You don’t have access to this host’s routes.")
 	}
+
 	a := &Answer{URL: withoutScheme(e.URL), Package: e.Package, Verdict: draft.Judge(ctx, e, s.opts.Origins.Check, withdraw.Of)}
 	if e.Package == nil {
 		return a
 	}
+
 	// This node's own request doesn't show origins that other nodes can't reach, or the host's certificate and DNS records.
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for _, p := range s.Attention(ctx, user, "", e.Package).List {
-		origin := p.Check == problems.Origins && strings.HasPrefix(a.LeadsTo, p.Host+"/") && (a.Outcome != draft.Works || len(p.Nodes) > 0)
-		if !origin && (p.Host != e.Host || p.Check != problems.Certificates && p.Check != problems.Domains) {
+		affectsOrigin := p.Check == problems.Origins && strings.HasPrefix(a.LeadsTo, p.Host+"/") && (a.Outcome != draft.Works || len(p.Nodes) > 0)
+		affectsHost := p.Host == e.Host && (p.Check == problems.Certificates || p.Check == problems.Domains)
+		if !affectsOrigin && !affectsHost {
 			continue
 		}
+
 		if a.Outcome == draft.Works {
-			a.Outcome, a.Title, a.Detail = draft.Unsure, "The origin responds to this node, but there is a problem.", p.Title+". "+p.Cause
+			a.Outcome = draft.Unsure
+			a.Title = "The origin responds to this node, but there is a problem."
+			a.Detail = p.Title + ". " + p.Cause
 		}
 		if p.Action.Path != "" {
 			a.Links = append(a.Links, page.Link{Label: p.Action.Label, Href: p.Action.Path})

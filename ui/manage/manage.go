@@ -88,30 +88,36 @@ type handler struct {
 // Register registers the pages.
 func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	s := &handler{site, opts}
+
 	mux.Handle("GET /sign-in", s.Handler(s.signInPage))
 	mux.Handle("POST /sign-in", s.Handler(s.signIn))
 	mux.Handle("GET /sign-in/link", s.Handler(s.signInLinkPage))
 	mux.Handle("POST /sign-in/link", s.Handler(s.signInLink))
 	mux.Handle("POST /sign-out", s.Handler(s.signOut))
 	mux.Handle("POST /theme", s.Handler(s.setTheme))
+
 	s.mountAccounts(mux)
 	s.mountPeople(mux)
 	s.mountAccess(mux)
 	s.mountDomains(mux)
 	s.mountNotifications(mux)
+
 	mux.Handle("GET /packages/new", s.SignedIn(s.newPackage))
 	mux.Handle("POST /packages/new", s.SignedIn(s.savePackage))
 	mux.Handle("GET /packages/edit", s.SignedIn(s.editPackage))
 	mux.Handle("POST /packages/edit", s.SignedIn(s.savePackage))
 	mux.Handle("POST /packages/delete", s.SignedIn(s.deletePackage))
 	mux.Handle("POST /packages/outlook", s.SignedIn(s.previewPart))
+
 	mux.Handle("GET /collections", s.SignedIn(s.collections))
 	mux.Handle("GET /collections/edit", s.SignedIn(s.editCollection))
 	mux.Handle("POST /collections/edit", s.SignedIn(s.saveCollection))
 	mux.Handle("POST /collections/delete", s.SignedIn(s.deleteCollection))
+
 	mux.Handle("GET /pixels", s.SignedIn(s.pixels))
 	mux.Handle("POST /pixels", s.SignedIn(s.savePixel))
 	mux.Handle("POST /pixels/delete", s.SignedIn(s.deletePixel))
+
 	mux.Handle("GET /badge", s.SignedIn(s.badge))
 	mux.Handle("GET "+previewPath+"/package/{kind}/{id...}", s.SignedIn(s.badgePreview))
 	mux.Handle("GET /explain", s.SignedIn(s.explain))
@@ -152,10 +158,12 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 		Notify: display.URL("/notifications", [][2]string{{"package", p.ID}}),
 		Saved:  savedMessage(p, saved),
 	}
+
 	if links.Saved != "" && routes != nil {
 		var warnings []string
 		for _, c := range routes.ConflictsWithOthers(p) {
-			if other := s.Catalog().Package(c.Other.PackageID); other != nil && s.Catalog().MaySee(user, other) {
+			other := s.Catalog().Package(c.Other.PackageID)
+			if other != nil && s.Catalog().MaySee(user, other) {
 				warnings = append(warnings, page.Sentence("", c.String()))
 			}
 		}
@@ -165,6 +173,7 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 				strings.Join(warnings[:min(len(warnings), maxWarnings)], " ")
 		}
 	}
+
 	if links.Saved != "" && !links.Hidden {
 		warnings := table.RouteWarnings(p)
 		for _, c := range routes.HiddenBuiltIns(p) {
@@ -180,11 +189,13 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 			links.Saved = "Package saved, but check its routes. " + slicesx.Join(warnings[:min(len(warnings), maxWarnings)], " ", sentence)
 		}
 	}
+
 	if p.Type != catalog.Event { // badges don't show events
 		links.Badge = display.URL("/badge", [][2]string{{"package", p.ID}})
 		plain := badgePage{Package: p, Kind: badgeKinds[0], Shape: badge.Flat}
 		links.BadgeImage = previewPath + plain.address()
 	}
+
 	if _, err := s.EditablePackage(user, p.ID); err == nil {
 		links.Edit = display.URL("/packages/edit", [][2]string{{"package", p.ID}})
 		links.Access = accessPath(p)
@@ -225,8 +236,10 @@ func pageOf[T any](all []T, number, size int, path string, parameters ...[2]stri
 	at := func(number int) string {
 		return display.URL(path, append(slices.Clip(parameters), [2]string{"page", strconv.Itoa(number)}))
 	}
+
 	last := max(1, (len(all)+size-1)/size)
-	if number = min(max(number, 1), last); number > 1 {
+	number = min(max(number, 1), last)
+	if number > 1 {
 		links.Prev = at(number - 1)
 	}
 	if number < last {
@@ -305,10 +318,12 @@ func fieldLabel(field string) string {
 		}
 		return labels[field]
 	}
+
 	number, _ := strconv.Atoi(m[2]) // the pattern has digits
 	if m[1] == "domains" {
 		return "Domain " + strconv.Itoa(number+1)
 	}
+
 	label := "Route " + strconv.Itoa(number+1)
 	if part := labels[m[3]]; part != "" {
 		label += ", " + part
@@ -334,6 +349,7 @@ func (s *handler) readRefusal(err error) refusedForm {
 		out.Mistakes.add("", "The cluster can’t be changed right now, so nothing was saved. Your input is still here: try again in a moment")
 		return out
 	}
+
 	for _, e := range refusal {
 		switch e.Code {
 		case catalog.CodeVersionMismatch:

@@ -109,28 +109,34 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 	if len(owners) == 0 {
 		return page.ErrReadOnly
 	}
+
 	owner := v.Get("owner")
 	if owner != "" && s.MayEdit(user, owner) {
 		data.Asked = owner
 	} else {
 		owner = owners[0]
 		// The author at github.com/acme is probably also called acme here.
-		if i := slices.IndexFunc(owners, func(name string) bool { return strings.Contains(data.Pasted, "/"+name+"/") }); i >= 0 {
+		i := slices.IndexFunc(owners, func(name string) bool { return strings.Contains(data.Pasted, "/"+name+"/") })
+		if i >= 0 {
 			owner = owners[i]
 		}
 	}
+
 	var found *paste.Found
 	var project projectForm
 	if data.Pasted != "" {
 		var err error
-		if found, err = paste.Read(data.Pasted); err != nil {
+		found, err = paste.Read(data.Pasted)
+		if err != nil {
 			data.Unread = err.Error()
 		} else {
 			found, project = s.readProject(r.Context(), found)
 			data.take(found, 0)
 		}
 	}
-	if typ := catalog.PackageType(v.Get("type")); data.Form.Type == "" && slices.Contains(display.PackageTypes, typ) {
+
+	typ := catalog.PackageType(v.Get("type"))
+	if data.Form.Type == "" && slices.Contains(display.PackageTypes, typ) {
 		data.Form.Type = typ
 		switch typ {
 		case catalog.File:
@@ -141,22 +147,30 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 			data.Form.Index = catalog.PyPI
 		}
 	}
+
 	if s.mayAddOwner(user) && data.Asked == "" {
 		if name := data.author(); s.freeName(name) {
 			owner = name
 		}
 	}
 	data.Form.Owner, data.Form.ID = owner, catalog.NewID()
-	if domain := s.Catalog().DefaultDomain(owner, user.Operator); domain != "" && data.Form.Type != catalog.NPM && data.Form.Type != catalog.Hackage {
+
+	domain := s.Catalog().DefaultDomain(owner, user.Operator)
+	usesDomains := data.Form.Type != catalog.NPM && data.Form.Type != catalog.Hackage
+	if domain != "" && usesDomains {
 		data.Form.Domains = []string{domain}
 	}
+
 	if found != nil && len(found.Forms) > 1 {
-		if chosen, err := strconv.Atoi(v.Get("form")); err == nil && chosen >= 0 && chosen < len(found.Forms) {
+		chosen, err := strconv.Atoi(v.Get("form"))
+		isOffered := err == nil && chosen >= 0 && chosen < len(found.Forms)
+		if isOffered {
 			data.take(found, chosen)
 		} else {
 			s.takeFree(user, &data, found)
 		}
 	}
+
 	data.Form.Project = project
 	return s.showPackageForm(w, r, user, http.StatusOK, &data)
 }
@@ -167,12 +181,15 @@ func (p *packageEditPage) take(found *paste.Found, chosen int) {
 		found.Package.Routes = []catalog.Route{found.Forms[chosen].Route}
 		found.Sample = found.Forms[chosen].Sample
 	}
+
 	owner, id, domains := p.Form.Owner, p.Form.ID, p.Form.Domains
 	p.Form = formOf(found.Package)
-	p.Form.Owner, p.Form.ID, p.Form.Domains, p.Form.Sample = owner, id, domains, found.Sample
+	p.Form.Owner, p.Form.ID, p.Form.Domains = owner, id, domains
+	p.Form.Sample = found.Sample
 	if len(found.Forms) < 2 {
 		return
 	}
+
 	p.Forms = nil
 	for i, form := range found.Forms {
 		q := [][2]string{{"paste", p.Pasted}, {"form", strconv.Itoa(i)}}
@@ -209,20 +226,26 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 			})
 		}
 	}
+
 	data.Layout = s.Layout(r, user, title, "packages")
 	if r.Method == http.MethodPost {
 		data.Path = "/"
 	}
+
 	data.Owners = withCurrent(s.EditableOwners(user), data.Form.Owner)
-	if p := s.Catalog().Package(data.Form.ID); p != nil && !user.Operator && !s.Catalog().MayGiveAway(user.ID, p) {
+	saved := s.Catalog().Package(data.Form.ID)
+	mustKeepOwner := saved != nil && !user.Operator && !s.Catalog().MayGiveAway(user.ID, saved)
+	if mustKeepOwner {
 		data.Owners = nil
 	}
 	data.MayAddOwner = data.Form.Version == 0 && s.mayAddOwner(user)
+
 	for d := range s.Catalog().DomainsOf(data.Form.Owner) {
 		if s.MayEdit(user, d.Owner) { // not for admins of only this package
 			data.Claimed = append(data.Claimed, d.Name)
 		}
 	}
+
 	if data.Filled() {
 		data.Preview = s.previewPackage(r, user, &data.Form, data.Preview)
 	}
@@ -234,13 +257,16 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 	if err := parsePackageForm(w, r); err != nil {
 		return errTooLong(err)
 	}
+
 	data := packageEditPage{Action: r.URL.Path, Form: readPackageForm(r.PostForm)}
 	f := &data.Form
 	base, err := s.baseOf(user, f)
 	if err != nil {
 		return err
 	}
-	switch do := r.PostFormValue("do"); {
+
+	do := r.PostFormValue("do")
+	switch {
 	case do == "add-route":
 		f.Routes = append(f.Routes, routeForm{Fresh: true})
 		return s.showPackageForm(w, r, user, http.StatusOK, &data)
@@ -248,12 +274,14 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 		f.Routes = append(f.Routes, routeForm{Fresh: true, Kind: string(catalog.CheckRoute), Path: s.checkPath(f, base)})
 		return s.showPackageForm(w, r, user, http.StatusOK, &data)
 	case strings.HasPrefix(do, "drop-route-"):
-		if i, err := strconv.Atoi(strings.TrimPrefix(do, "drop-route-")); err == nil && i >= 0 && i < len(f.Routes) {
+		i, err := strconv.Atoi(strings.TrimPrefix(do, "drop-route-"))
+		if err == nil && i >= 0 && i < len(f.Routes) {
 			f.Routes = slices.Delete(f.Routes, i, i+1)
 		}
 		return s.showPackageForm(w, r, user, http.StatusOK, &data)
 	case strings.HasPrefix(do, "raise-route-"):
-		if i, err := strconv.Atoi(strings.TrimPrefix(do, "raise-route-")); err == nil && i > 0 && i < len(f.Routes) {
+		i, err := strconv.Atoi(strings.TrimPrefix(do, "raise-route-"))
+		if err == nil && i > 0 && i < len(f.Routes) {
 			f.Routes[i-1], f.Routes[i] = f.Routes[i], f.Routes[i-1]
 		}
 		return s.showPackageForm(w, r, user, http.StatusOK, &data)
@@ -261,6 +289,7 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 		data.Preview.Check = do == "check"
 		return s.showPackageForm(w, r, user, http.StatusOK, &data)
 	}
+
 	p := f.packageOf(base)
 	if org := s.newOwner(user, f); org != nil {
 		if err := s.Ask(r, http.MethodPost, "/v2/organizations", map[string]string{"name": org.Name}, nil); err != nil {
@@ -281,7 +310,9 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 	}
 
 	err = s.change(r, op)
-	if saved := s.Catalog().PackageByName(p.Owner, p.Type, p.Name); err == nil && saved != nil && f.Project.Newest != "" {
+	saved := s.Catalog().PackageByName(p.Owner, p.Type, p.Name)
+	savedWithReleases := err == nil && saved != nil && f.Project.Newest != ""
+	if savedWithReleases {
 		return page.SeeOther(w, r, display.URL("/releases/readme", [][2]string{{"package", saved.ID}, {"saved", s.savedAs(base, p, true)}}))
 	}
 	if err == nil {
@@ -316,12 +347,17 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 
 // checkPath returns a path for update checks that no other route on the package's hosts has.
 func (s *handler) checkPath(f *packageForm, base *catalog.Package) string {
-	p, path, routes := f.packageOf(base), "/check", s.opts.Table()
+	p := f.packageOf(base)
+	path := "/check"
+	routes := s.opts.Table()
 	taken := func() bool {
 		p.Routes = []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: path}}
-		return slices.ContainsFunc(f.Routes, func(r routeForm) bool { return r.Path == path }) ||
-			routes != nil && slices.ContainsFunc(routes.ConflictsWithOthers(p), func(c table.Conflict) bool { return c.Other.Pattern == path })
+		if slices.ContainsFunc(f.Routes, func(r routeForm) bool { return r.Path == path }) {
+			return true
+		}
+		return routes != nil && slices.ContainsFunc(routes.ConflictsWithOthers(p), func(c table.Conflict) bool { return c.Other.Pattern == path })
 	}
+
 	for f.Name != "" && taken() {
 		path = "/" + url.PathEscape(f.Name) + path
 	}
@@ -372,6 +408,7 @@ func (s *handler) baseOf(user *catalog.User, f *packageForm) (*catalog.Package, 
 		}
 		return nil, nil
 	}
+
 	p, err := s.EditablePackage(user, f.ID)
 	if err != nil {
 		return nil, err
@@ -379,6 +416,7 @@ func (s *handler) baseOf(user *catalog.User, f *packageForm) (*catalog.Package, 
 	if f.Owner != p.Owner && !s.MayEdit(user, f.Owner) {
 		return nil, page.ErrReadOnly
 	}
+
 	f.Type = p.Type
 	if p.Events != nil {
 		f.Hashes = int64(len(p.Events.TokenHashes))
@@ -397,16 +435,19 @@ func (s *handler) deletePackage(w http.ResponseWriter, r *http.Request, user *ca
 	if err != nil {
 		return err
 	}
+
 	data := packageEditPage{Action: "/packages/edit", Form: formOf(p), Deleting: strings.TrimSpace(r.PostFormValue("confirm"))}
 	if data.Deleting != p.Name {
 		data.Mistakes.add("confirm", "type "+p.Name+" to delete the package")
 		return s.showPackageForm(w, r, user, http.StatusUnprocessableEntity, &data)
 	}
+
 	version, _ := strconv.ParseUint(r.PostFormValue("version"), 10, 64)
 	err = s.change(r, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}, IfVersion: &version})
 	if err == nil {
 		return page.SeeOther(w, r, display.URL("/", [][2]string{{"owner", p.Owner}, {"deleted", display.PackageName(p)}}))
 	}
+
 	refused := s.readRefusal(err)
 	data.Mistakes = refused.Mistakes
 	if refused.Conflict {
@@ -425,9 +466,11 @@ func (s *handler) mayAddOwner(user *catalog.User) bool {
 // newOwner returns the organization that must be created before the new package can be saved, or
 // nil if the owner exists.
 func (s *handler) newOwner(user *catalog.User, f *packageForm) *catalog.Organization {
-	if f.Version != 0 || f.Owner == user.Name || s.Catalog().Role(user.ID, f.Owner) != "" || !s.mayAddOwner(user) {
+	hasOwner := f.Version != 0 || f.Owner == user.Name || s.Catalog().Role(user.ID, f.Owner) != ""
+	if hasOwner || !s.mayAddOwner(user) {
 		return nil
 	}
+
 	view := s.Catalog()
 	if user.Operator && (view.Organization(f.Owner) != nil || view.UserByName(f.Owner) != nil) {
 		return nil

@@ -104,15 +104,18 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 		data.About = "owner:" + owner
 	}
 	sub := s.subscription(user, data.About)
+
 	if p := cat.Package(sub.PackageID); p != nil && cat.MaySee(user, p) {
 		data.Subjects = append(data.Subjects, page.Choice{Value: data.About, Text: display.PackageName(p)})
 	}
+
 	owners := page.OwnersOf(cat, user)
 	if user.Operator {
 		owners = s.EditableOwners(user)
 	}
-	if segment := cat.Segment(sub.SegmentID); user.Operator && segment != nil {
-		owners = withCurrent(owners, segment.Owner)
+	chosen := cat.Segment(sub.SegmentID)
+	if user.Operator && chosen != nil {
+		owners = withCurrent(owners, chosen.Owner)
 	} else if user.Operator && sub.OwnerID != "" {
 		owners = withCurrent(owners, s.opts.Notify.About(sub))
 	}
@@ -122,15 +125,19 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 			data.Subjects = append(data.Subjects, page.Choice{Value: "segment:" + segment.ID, Text: "Segment " + segment.Name + " of " + owner})
 		}
 	}
-	if data.AboutName = s.opts.Notify.About(sub); data.AboutName == "" {
+
+	data.AboutName = s.opts.Notify.About(sub)
+	if data.AboutName == "" {
 		data.About = data.Subjects[0].Value
 		sub = s.subscription(user, data.About)
 		data.AboutName = s.opts.Notify.About(sub)
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), previewBudget)
 	defer cancel()
 	preview, err := s.opts.Notify.Preview(ctx, sub)
-	if data.NoStatistics = err != nil; err != nil {
+	if err != nil {
+		data.NoStatistics = true
 		s.Logger.Debug("cannot preview a notification", "err", err)
 	}
 	for _, m := range preview {
@@ -140,6 +147,7 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 		}
 		data.Preview = append(data.Preview, notificationPreview{m, heading})
 	}
+
 	for _, c := range notify.Channels() {
 		if c != notify.Email || data.SendsMail {
 			data.Channels = append(data.Channels, page.Choice{Value: string(c), Text: channelNames[c]})
@@ -151,11 +159,13 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 	if a, err := s.Access.Account(s.Session(r)); err == nil && data.SendsMail {
 		data.Email = a.Email
 	}
+
 	for _, sub := range s.opts.Notify.Of(user.ID) {
 		row := subscriptionRow{Subscription: sub, About: s.opts.Notify.About(sub), To: channelNames[sub.Channel]}
 		row.What = slicesx.Join(sub.Kinds, ", ", func(kind notify.Kind) string { return kindNames[kind] })
 		data.Rows = append(data.Rows, row)
 	}
+
 	return s.RenderSecret(w, r, page.StatusOf(no), "notifications.gohtml", data)
 }
 
@@ -180,9 +190,11 @@ func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request, user *catalo
 			sub.Kinds = append(sub.Kinds, kind)
 		}
 	}
+
 	if err := s.opts.Notify.Subscribe(r.Context(), actorOf(user), sub); err != nil {
 		return "", notificationRefused(err, "new")
 	}
+
 	done := "subscribed"
 	if !sub.Confirmed {
 		done = "confirm"
@@ -256,6 +268,7 @@ func (s *handler) showNotificationLink(w http.ResponseWriter, r *http.Request, a
 	user, _ := s.User(r)
 	data := notificationLinkPage{Layout: s.Layout(r, user, "Notifications", ""), Action: action, Secret: r.FormValue("secret")}
 	data.Unlisted = true
+
 	sub, err := s.opts.Notify.BySecret(data.Secret)
 	switch {
 	case errors.Is(err, notify.ErrNotFound):
@@ -271,6 +284,7 @@ func (s *handler) showNotificationLink(w http.ResponseWriter, r *http.Request, a
 			data.Done = true
 		}
 	}
+
 	return s.RenderSecret(w, r, http.StatusOK, "notification-link.gohtml", data)
 }
 

@@ -77,23 +77,27 @@ func (s *handler) organization(w http.ResponseWriter, r *http.Request, user *cat
 	if err != nil {
 		return err
 	}
+
 	data := organizationPage{
 		Layout: s.Layout(r, user, org.Name, "people"), Tabs: organizationTabs(org.Name, role, organizationPath(org.Name)),
 		Refused: no, Done: peopleDone[r.URL.Query().Get("done")], Org: org, Role: role,
 		ByHand: membersByHand(org.Name, user.Name, role),
 	}
 	data.Path = organizationPath(org.Name)
+
 	owners := 0
 	for m := range view.MembershipsOf(org.ID) {
 		if m.Role == catalog.RoleOwner {
 			owners++
 		}
 	}
+
 	for m := range view.MembershipsOf(org.ID) {
 		u := view.User(m.UserID)
 		if u == nil {
 			continue
 		}
+
 		row := personRow{Name: u.Name, Role: m.Role, Since: m.CreatedAt, You: u.ID == user.ID}
 		row.Last = m.Role == catalog.RoleOwner && owners == 1
 		if !row.Last {
@@ -107,11 +111,13 @@ func (s *handler) organization(w http.ResponseWriter, r *http.Request, user *cat
 		if len(row.Roles) < 2 {
 			row.Roles = nil
 		}
+
 		if !row.You {
 			data.OtherMembers = append(data.OtherMembers, u.Name)
 		}
 		data.Members = append(data.Members, row)
 	}
+
 	slices.SortFunc(data.Members, func(a, b personRow) int {
 		return cmp.Or(b.Role.Level()-a.Role.Level(), strings.Compare(a.Name, b.Name))
 	})
@@ -120,6 +126,7 @@ func (s *handler) organization(w http.ResponseWriter, r *http.Request, user *cat
 	if view.Role(user.ID, org.Name) != catalog.RoleOwner {
 		data.OtherMembers = nil // only owners can transfer it
 	}
+
 	if role.Includes(catalog.RoleAdmin) {
 		for _, to := range allRoles {
 			if catalog.MayAppoint(role, false, "", to) {
@@ -135,6 +142,7 @@ func (s *handler) organization(w http.ResponseWriter, r *http.Request, user *cat
 			}
 		}
 	}
+
 	return s.Render(w, r, page.StatusOf(no), "organization.gohtml", data)
 }
 
@@ -165,17 +173,27 @@ func membersPath(org, member string) string {
 
 // setRole changes the role of a member, or adds a user.
 func (s *handler) setRole(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
-	org, member, role := r.PathValue("organization"), strings.ToLower(strings.TrimSpace(r.PostFormValue("member"))), r.PostFormValue("role")
-	part, method, path, in := "members", http.MethodPut, membersPath(org, member), map[string]string{"role": role}
+	org := r.PathValue("organization")
+	member := strings.ToLower(strings.TrimSpace(r.PostFormValue("member")))
+	role := r.PostFormValue("role")
+
+	part := "members"
+	method, path := http.MethodPut, membersPath(org, member)
+	in := map[string]string{"role": role}
 	if r.PostFormValue("add") != "" {
-		part, method, path, in = "add", http.MethodPost, membersPath(org, ""), map[string]string{"username": member, "role": role}
+		part = "add"
+		method, path = http.MethodPost, membersPath(org, "")
+		in["username"] = member
 	}
 	if member == "" {
 		return "", &page.Refused{Part: part, Wrong: "member", Message: "Enter the name of a user."}
 	}
+
 	if err := s.Ask(r, method, path, in, nil); err != nil {
 		err = page.RefusedAt(err, part, member)
-		if no, ok := errors.AsType[*page.Refused](err); ok && part == "add" && s.Catalog().UserByName(member) == nil {
+		no, ok := errors.AsType[*page.Refused](err)
+		isUnknownUser := ok && part == "add" && s.Catalog().UserByName(member) == nil
+		if isUnknownUser {
 			no.Message = "There is no user “" + member + "”. Invite them with a link, so that they can create an account."
 		}
 		return "", err
@@ -202,6 +220,7 @@ func (s *handler) transferOwnership(_ http.ResponseWriter, r *http.Request, user
 	if r.PostFormValue("typed") != org {
 		return "", &page.Refused{Part: "owner", Wrong: "typed", Message: "Type the organization’s name, " + org + ", to confirm. Nothing was changed."}
 	}
+
 	for _, step := range []struct{ member, role string }{{heir, "owner"}, {user.Name, "admin"}} {
 		err := s.Ask(r, http.MethodPut, membersPath(org, step.member), map[string]string{"role": step.role}, nil)
 		if err != nil {
@@ -222,10 +241,12 @@ func (s *handler) createInvitation(w http.ResponseWriter, r *http.Request, path,
 		Secret    string    `json:"secret"`
 		ExpiresAt time.Time `json:"expires_at"`
 	}
-	err := s.Ask(r, http.MethodPost, path+"/invitations", map[string]string{"role": r.PostFormValue("role"), "email": strings.TrimSpace(r.PostFormValue("email"))}, &made)
+	in := map[string]string{"role": r.PostFormValue("role"), "email": strings.TrimSpace(r.PostFormValue("email"))}
+	err := s.Ask(r, http.MethodPost, path+"/invitations", in, &made)
 	if err != nil {
 		return page.RefusedAt(err, "invite", "That")
 	}
+
 	s.ShowSecret(w, r, page.SecretPage{
 		Title2: "Send this link", Token: s.BaseURL(r) + "/invitation?" + url.Values{"secret": {made.Secret}}.Encode(), What: "link", Back: back,
 		Lead: "It lets one person " + to + " as " + r.PostFormValue("role") + ", until " + made.ExpiresAt.UTC().Format("2 January 2006, 15:04 UTC") + ". Copy the link now: it won’t be shown again. Anyone who has it can use it, so send it privately.",
@@ -307,6 +328,7 @@ func (s *handler) organizationSettings(w http.ResponseWriter, r *http.Request, u
 	if !role.Includes(catalog.RoleAdmin) {
 		return &page.Error{Status: http.StatusForbidden, Title: "These settings are for admins", Detail: "Ask an owner or an admin of " + org.Name + "."}
 	}
+
 	api := "/v2/organizations/" + org.Name
 	data := settingsPage{
 		Layout: s.Layout(r, user, org.Name+" settings", "people"), Tabs: organizationTabs(org.Name, role, organizationPath(org.Name)+"/settings"),
@@ -319,19 +341,26 @@ func (s *handler) organizationSettings(w http.ResponseWriter, r *http.Request, u
 		},
 	}
 	data.Path = organizationPath(org.Name) + "/settings"
+
 	if no != nil && no.Part == "settings" {
 		typed := *org
 		fields := fieldsOf(r)
-		typed.Name, typed.Description, typed.Website, typed.BillingEmail = fields["name"], fields["description"], fields["website"], fields["billing_email"]
+		typed.Name = fields["name"]
+		typed.Description = fields["description"]
+		typed.Website = fields["website"]
+		typed.BillingEmail = fields["billing_email"]
 		typed.HideFrontPage = r.PostForm.Has("hide_front_page")
 		data.Org = &typed
 	}
+
 	data.Counts = aliasesOf(org.VariableOverrides)
 	for i, line := range data.Counts {
-		if field := "as_" + line.Variable; no.At("settings") && r.PostForm.Has(field) {
+		field := "as_" + line.Variable
+		if no.At("settings") && r.PostForm.Has(field) {
 			data.Counts[i].Names = r.PostFormValue(field)
 		}
 	}
+
 	return s.Render(w, r, page.StatusOf(no), "organization-settings.gohtml", data)
 }
 
@@ -378,6 +407,7 @@ func (s *handler) editOrganization(_ http.ResponseWriter, r *http.Request, _ *ca
 		if no != nil {
 			return "", no
 		}
+
 		if saved := s.Catalog().Organization(org); saved != nil {
 			for name, as := range saved.VariableOverrides {
 				if strings.ContainsFunc(name, separates) {
@@ -385,12 +415,14 @@ func (s *handler) editOrganization(_ http.ResponseWriter, r *http.Request, _ *ca
 				}
 			}
 		}
+
 		in["variable_overrides"] = overrides
 		in["hide_front_page"] = r.PostForm.Has("hide_front_page")
 	}
 	for name, value := range fields {
 		in[name] = value
 	}
+
 	err := s.Ask(r, http.MethodPatch, "/v2/organizations/"+url.PathEscape(org), in, nil)
 	return organizationPath(fields["name"]) + "/settings?done=saved", page.RefusedAt(err, "settings", "The name", organizationFields)
 }

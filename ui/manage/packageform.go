@@ -79,10 +79,21 @@ func formOf(p *catalog.Package) packageForm {
 	for _, d := range p.Domains {
 		f.Domains = append(f.Domains, d.Name)
 	}
+
 	for i := range p.Routes {
 		r := &p.Routes[i]
-		row := routeForm{ID: r.ID, Kind: string(r.Kind), Path: r.IncomingPath, Others: strings.Join(r.FailoverOrigins, "\n"), Mirrors: mirrorLines(r.Mirrors), Domain: r.Domain, Newest: r.LatestVersion}
-		row.Proxied, row.Version, row.Platforms = r.AlwaysProxy, r.Version, platformLines(r)
+		row := routeForm{
+			ID:        r.ID,
+			Kind:      string(r.Kind),
+			Path:      r.IncomingPath,
+			Others:    strings.Join(r.FailoverOrigins, "\n"),
+			Mirrors:   mirrorLines(r.Mirrors),
+			Domain:    r.Domain,
+			Newest:    r.LatestVersion,
+			Proxied:   r.AlwaysProxy,
+			Version:   r.Version,
+			Platforms: platformLines(r),
+		}
 		if r.OutgoingURL != nil {
 			row.URL = *r.OutgoingURL
 		}
@@ -94,16 +105,25 @@ func formOf(p *catalog.Package) packageForm {
 		}
 		f.Routes = append(f.Routes, row)
 	}
+
 	hasOwnName := p.Image != nil && p.PublishedName() != p.Name
-	if saved := p.Version != 0; saved || hasOwnName {
+	isSaved := p.Version != 0
+	if isSaved || hasOwnName {
 		f.PulledAs = p.PublishedName()
 	}
+
 	if p.Image != nil {
-		f.Registry, f.Repository, f.Proxied, f.Plain = p.Image.Registry, p.Image.Repository, p.Image.AlwaysProxy, p.Image.PlainHTTP
-		f.Registries, f.Mirrors = strings.Join(p.Image.FailoverRegistries, " "), mirrorLines(p.Image.Mirrors)
+		f.Registry = p.Image.Registry
+		f.Repository = p.Image.Repository
+		f.Proxied = p.Image.AlwaysProxy
+		f.Plain = p.Image.PlainHTTP
+		f.Registries = strings.Join(p.Image.FailoverRegistries, " ")
+		f.Mirrors = mirrorLines(p.Image.Mirrors)
 	}
 	if p.Index != nil {
-		f.Index, f.Indexes, f.Plain = p.Index.RepositoryURL, strings.Join(p.Index.FailoverIndexes, " "), p.Index.PlainHTTP
+		f.Index = p.Index.RepositoryURL
+		f.Indexes = strings.Join(p.Index.FailoverIndexes, " ")
+		f.Plain = p.Index.PlainHTTP
 		f.Mirrors = mirrorLines(p.Index.Mirrors)
 	}
 	if p.Events != nil {
@@ -122,10 +142,12 @@ func parsePackageForm(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	fields := strings.SplitN(string(body), "&", maxPackageFields+1)
 	if len(fields) > maxPackageFields {
 		return errors.New("too many fields")
 	}
+
 	r.PostForm = url.Values{}
 	for _, field := range fields {
 		parsed, err := url.ParseQuery(field)
@@ -151,11 +173,14 @@ func readPackageForm(v url.Values) packageForm {
 	}
 	f.Project, f.InstallationID = readProjectForm(v), text("installation_id")
 	f.Version, _ = strconv.ParseUint(v.Get("version"), 10, 64) // not a number: 0, which no object has
+
 	for _, name := range v["domain"] {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			f.Domains = append(f.Domains, name)
 		}
 	}
+
 	at := func(name string, i int) string {
 		if list := v[name]; i < len(list) {
 			return strings.TrimSpace(list[i])
@@ -180,29 +205,41 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 		p = new(*base)
 	}
 	published := cmp.Or(f.PulledAs, p.PublishedName(), f.Name)
-	p.Owner, p.Name, p.ShortDescription, p.LongDescription, p.Website = f.Owner, f.Name, f.Description, f.About, f.Website
+
+	p.Owner = f.Owner
+	p.Name = f.Name
+	p.ShortDescription = f.Description
+	p.LongDescription = f.About
+	p.Website = f.Website
 	p.Domains = f.domains(p.Domains)
+
 	p.Routes = nil
 	switch p.Type {
 	case catalog.File, catalog.Event:
 		p.Routes, p.FirstMatch = f.routes(), f.FirstMatch
 	case catalog.Docker:
 		image := *cmp.Or(p.Image, &catalog.Image{})
-		image.Registry, image.Repository, image.AlwaysProxy = f.Registry, f.Repository, f.Proxied
-		image.FailoverRegistries, image.Mirrors = strings.Fields(f.Registries), readMirrors(f.Mirrors)
+		image.Registry = f.Registry
+		image.Repository = f.Repository
+		image.AlwaysProxy = f.Proxied
+		image.FailoverRegistries = strings.Fields(f.Registries)
+		image.Mirrors = readMirrors(f.Mirrors)
 		if f.PlainToTell {
 			image.PlainHTTP = f.Plain
 		}
 		p.Image = &image
 	case catalog.Python:
 		index := *cmp.Or(p.Index, &catalog.PythonProject{})
-		index.RepositoryURL, index.FailoverIndexes, index.Mirrors = f.Index, strings.Fields(f.Indexes), readMirrors(f.Mirrors)
+		index.RepositoryURL = f.Index
+		index.FailoverIndexes = strings.Fields(f.Indexes)
+		index.Mirrors = readMirrors(f.Mirrors)
 		if f.PlainToTell {
 			index.PlainHTTP = f.Plain
 		}
 		p.Index = &index
 	}
 	p.SetPublishedName(published)
+
 	if p.Type == catalog.Event {
 		events := catalog.EventAccess{Restricted: f.Restricted}
 		if p.Events != nil && f.Restricted && !f.Forget {
@@ -251,12 +288,24 @@ func (f *packageForm) routes() []catalog.Route {
 		if row.ID == "" {
 			row.ID = catalog.NewID()
 		}
-		r := catalog.Route{ID: row.ID, Kind: catalog.RouteKind(row.Kind), IncomingPath: row.Path, Domain: row.Domain, FailoverOrigins: strings.Fields(row.Others), Mirrors: readMirrors(row.Mirrors), LatestVersion: row.Newest}
-		r.AlwaysProxy, r.Version, r.PlatformURLs = row.Proxied, row.Version, readPlatformURLs(row.Platforms)
+
+		r := catalog.Route{
+			ID:              row.ID,
+			Kind:            catalog.RouteKind(row.Kind),
+			IncomingPath:    row.Path,
+			Domain:          row.Domain,
+			FailoverOrigins: strings.Fields(row.Others),
+			Mirrors:         readMirrors(row.Mirrors),
+			LatestVersion:   row.Newest,
+			AlwaysProxy:     row.Proxied,
+			Version:         row.Version,
+			PlatformURLs:    readPlatformURLs(row.Platforms),
+		}
 		if row.URL != "" {
 			r.OutgoingURL = new(row.URL)
 		}
 		r.RedirectStatus, _ = strconv.Atoi(row.Status) // the form offers numbers
+
 		// The path type may have changed after the form was shown with the fields of another one.
 		if r.Kind != catalog.CheckRoute {
 			r.LatestVersion = ""
@@ -310,10 +359,12 @@ func packageFacts(p *catalog.Package) []fact {
 		{"Owner", p.Owner}, {"Name", p.Name}, {"Description", p.ShortDescription}, {"About", p.LongDescription}, {"Website", p.Website},
 	}
 	add := func(label string, lines ...string) { facts = append(facts, fact{label, strings.Join(lines, "\n")}) }
+
 	var domains, routes []string
 	for _, d := range p.Domains {
 		domains = append(domains, d.Name)
 	}
+
 	for i := range p.Routes {
 		r := &p.Routes[i]
 		line := r.Domain + r.IncomingPath
@@ -340,10 +391,14 @@ func packageFacts(p *catalog.Package) []fact {
 		}
 		routes = append(routes, line)
 	}
+
 	add("Domains", domains...)
 	add("Routes", routes...)
 	add("Routes are tried in their order", text.YesNo(p.FirstMatch))
-	image, index, events := cmp.Or(p.Image, &catalog.Image{}), cmp.Or(p.Index, &catalog.PythonProject{}), cmp.Or(p.Events, &catalog.EventAccess{})
+
+	image := cmp.Or(p.Image, &catalog.Image{})
+	index := cmp.Or(p.Index, &catalog.PythonProject{})
+	events := cmp.Or(p.Events, &catalog.EventAccess{})
 	add("Registry", append([]string{image.Registry}, image.FailoverRegistries...)...)
 	add("Repository", image.Repository)
 	add("Public name", p.PublishedName())

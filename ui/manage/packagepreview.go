@@ -62,13 +62,16 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 	p := f.packageOf(base)
 	o.Type, o.NeedsProof = p.Type, !user.Operator
 	o.Commands = s.Gateway.Commands(p)
+
 	bare := *p
 	bare.Domains = nil
 	o.Base, o.Target = s.Gateway.Base(), s.Gateway.HostName(&bare)
 	o.Wildcard = s.Catalog().Address().Has(o.Base)
+
 	if base != nil {
 		o.Ending = s.endingOf(r, catalog.Op{Package: p})
 	}
+
 	for _, d := range p.Domains {
 		claim := s.Catalog().ServingDomain(d.Name)
 		isServed := claim != nil && claim.Owner == p.Owner
@@ -77,6 +80,7 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 			o.Unserved = append(o.Unserved, d.Name)
 		}
 	}
+
 	o.MayCheck = p.Type == catalog.Docker || p.Type == catalog.Python || p.Type == catalog.File
 	s.try(user, &o, f, p)
 	if o.Check && o.MayCheck {
@@ -87,9 +91,11 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 
 // try sets the result of testing the sample URL.
 func (s *handler) try(user *catalog.User, o *packagePreview, f *packageForm, p *catalog.Package) {
-	if p.Type != catalog.File && p.Type != catalog.Event || f.Sample == "" {
+	hasRoutes := p.Type == catalog.File || p.Type == catalog.Event
+	if !hasRoutes || f.Sample == "" {
 		return
 	}
+
 	target := f.Sample
 	switch {
 	case strings.HasPrefix(target, "/"):
@@ -98,30 +104,38 @@ func (s *handler) try(user *catalog.User, o *packagePreview, f *packageForm, p *
 		target = s.Gateway.URLScheme() + "://" + target
 	}
 	o.Tried = target
-	if !user.Operator && s.Catalog().HasOwner(p.Owner) && s.Catalog().Role(user.ID, p.Owner) == "" {
+
+	isOutsider := !user.Operator && s.Catalog().HasOwner(p.Owner) && s.Catalog().Role(user.ID, p.Owner) == ""
+	if isOutsider {
 		o.Why = "You don’t have access to this host’s routes." // conflicts would name the other packages
 		return
 	}
+
 	method := http.MethodGet
 	if p.Type == catalog.Event {
 		method = http.MethodPost
 	}
-	ops, viewer := []catalog.Op{{Package: p}}, user
+	ops := []catalog.Op{{Package: p}}
 	org := s.newOwner(user, f)
 	if org != nil {
 		ops = []catalog.Op{{Organization: org}, {Package: p}}
 	}
 	found, err := s.route(method, target, nil, ops...)
+
+	viewer := user
 	if org != nil && found.Owner == org.Name {
 		// The new organization has only these routes, and its future owner has no role yet.
 		all := *user
-		all.Operator, viewer = true, &all
+		all.Operator = true
+		viewer = &all
 	}
+
 	var refusal catalog.Refusal
 	switch {
 	case errors.As(err, &refusal):
 		o.Why = "The form isn’t complete yet."
-		if e := refusal[0]; fieldLabel(e.Field) != "" {
+		e := refusal[0]
+		if fieldLabel(e.Field) != "" {
 			o.Why += " " + fieldLabel(e.Field) + ": " + page.Sentence("", e.Message)
 		} else {
 			o.Why += " " + page.Sentence("", e.Message)
@@ -139,14 +153,17 @@ func (s *handler) try(user *catalog.User, o *packagePreview, f *packageForm, p *
 func (s *handler) checkOrigins(ctx context.Context, o *packagePreview, f *packageForm, p *catalog.Package) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
+
 	sample := f.Sample
 	if p.Type == catalog.File {
 		if u, err := url.Parse(sample); err == nil && u.Host != "" {
 			sample = u.RequestURI()
 		}
 	}
+
 	var err error
 	o.Findings, err = s.opts.Origins.Check(ctx, p, sample)
+
 	var refusal catalog.Refusal
 	switch {
 	case errors.As(err, &refusal):
@@ -173,7 +190,8 @@ func (s *handler) serves(user *catalog.User, f *packageForm, p *catalog.Package)
 // with the best one if all are used.
 func (s *handler) takeFree(user *catalog.User, page *packageEditPage, found *paste.Found) {
 	for i := range found.Forms {
-		if page.take(found, i); s.serves(user, &page.Form, page.Form.packageOf(nil)) {
+		page.take(found, i)
+		if s.serves(user, &page.Form, page.Form.packageOf(nil)) {
 			return
 		}
 	}
@@ -218,27 +236,32 @@ func (s *handler) explain(w http.ResponseWriter, r *http.Request, user *catalog.
 	if !slices.Contains(explainMethods, page.Method) {
 		page.Method = http.MethodGet
 	}
+
 	if page.URL != "" {
 		urls, _ := paste.Requests(page.URL)
 		if len(urls) == 0 {
 			urls = []string{s.Gateway.URLScheme() + "://" + page.URL}
 		}
+
 		var found table.Explanation
 		client, err := catalog.PlaceOf(page.Client, s.opts.Locate)
 		if err == nil {
 			found, err = s.likeliest(page.Method, urls, client)
 		}
+
 		switch {
 		case err != nil:
 			page.Error = err.Error()
 		case !mayExplain(s.Catalog(), user, &found):
 			page.Error = "You don’t have access to this host’s routes."
 		default:
-			if page.Result = s.explanation(user, found); page.Method == http.MethodGet {
+			page.Result = s.explanation(user, found)
+			if page.Method == http.MethodGet {
 				page.Answer = s.answer(r.Context(), user, found)
 			}
 		}
 	}
+
 	return s.Render(w, r, http.StatusOK, "explain.gohtml", page)
 }
 
@@ -258,7 +281,11 @@ func (s *handler) route(method, target string, client *catalog.Place, ops ...cat
 // host or of the matching route. Everyone may see that no route matches, because a request shows
 // the same.
 func mayExplain(cat *catalog.View, user *catalog.User, e *table.Explanation) bool {
-	if user.Operator || cat.Role(user.ID, e.Owner) != "" || len(e.Candidates) == 0 || e.Package != nil && cat.MaySee(user, e.Package) {
+	seesHost := user.Operator || cat.Role(user.ID, e.Owner) != ""
+	if seesHost || len(e.Candidates) == 0 {
+		return true
+	}
+	if e.Package != nil && cat.MaySee(user, e.Package) {
 		return true
 	}
 	return slices.ContainsFunc(e.Candidates, func(c table.Candidate) bool { return c.Wins && cat.Role(user.ID, c.Owner) != "" })
@@ -267,9 +294,11 @@ func mayExplain(cat *catalog.View, user *catalog.User, e *table.Explanation) boo
 func (s *handler) explanation(user *catalog.User, e table.Explanation) *explanation {
 	cat := s.Catalog()
 	out := &explanation{Explanation: e}
-	if e.Package != nil && !user.Operator && cat.Role(user.ID, e.Owner) == "" && cat.Role(user.ID, e.Package.Owner) == "" {
+	isOutsider := e.Package != nil && !user.Operator && cat.Role(user.ID, e.Owner) == "" && cat.Role(user.ID, e.Package.Owner) == ""
+	if isOutsider {
 		out.Summary = "" // it may name routes of packages that aren't shared with the user
 	}
+
 	for _, c := range e.Candidates {
 		// Routes of other owners on a shared host stay hidden.
 		shown := candidate{Candidate: c}
@@ -278,6 +307,7 @@ func (s *handler) explanation(user *catalog.User, e table.Explanation) *explanat
 		} else if !user.Operator && cat.Role(user.ID, c.Owner) == "" {
 			continue
 		}
+
 		if c.Wins {
 			out.Winner = &shown
 		} else {

@@ -73,6 +73,7 @@ func (s *handler) people(w http.ResponseWriter, r *http.Request, user *catalog.U
 		},
 	}
 	data.Path = "/people"
+
 	part := strings.ToLower(data.Query)
 	add := func(org *catalog.Organization) bool {
 		if !strings.Contains(org.Name, part) {
@@ -82,6 +83,7 @@ func (s *handler) people(w http.ResponseWriter, r *http.Request, user *catalog.U
 			data.More = true
 			return false
 		}
+
 		row := organizationRow{Organization: org, Role: string(view.Role(user.ID, org.Name))}
 		for range view.MembershipsOf(org.ID) {
 			row.Members++
@@ -89,6 +91,7 @@ func (s *handler) people(w http.ResponseWriter, r *http.Request, user *catalog.U
 		data.Organizations = append(data.Organizations, row)
 		return true
 	}
+
 	if user.Operator {
 		for org := range view.Organizations() {
 			if !add(org) {
@@ -100,11 +103,14 @@ func (s *handler) people(w http.ResponseWriter, r *http.Request, user *catalog.U
 			add(view.Organization(name))
 		}
 	}
+
 	for range view.PackagesOf(user.Name) {
-		if data.Owns++; data.Owns == maxOwned {
+		data.Owns++
+		if data.Owns == maxOwned {
 			break
 		}
 	}
+
 	return s.Render(w, r, page.StatusOf(no), "people.gohtml", data)
 }
 

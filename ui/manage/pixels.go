@@ -56,18 +56,22 @@ func (s *handler) showPixels(w http.ResponseWriter, r *http.Request, user *catal
 	if refused != nil {
 		owner = refused.Owner
 	}
-	if data.Owners = s.EditableOwners(user); len(data.Owners) > 0 {
+
+	data.Owners = s.EditableOwners(user)
+	if len(data.Owners) > 0 {
 		data.New = &pixelForm{Owner: owner}
 		if refused != nil && refused.Version == 0 {
 			data.New = refused
 		}
 	}
+
 	cat := s.Catalog()
 	found := cat.Pixels()
 	if owner != "" {
 		found = cat.PixelsOf(owner)
 	}
 	all := slices.Collect(found)
+
 	number, _ := strconv.Atoi(r.URL.Query().Get("page")) // none: the first
 	if refused != nil && refused.ID != "" {
 		number = slices.IndexFunc(all, func(p *catalog.Pixel) bool { return p.ID == refused.ID })/pixelsPerPage + 1
@@ -78,13 +82,16 @@ func (s *handler) showPixels(w http.ResponseWriter, r *http.Request, user *catal
 	defer cancel()
 	for i, p := range all {
 		row := s.pixelOf(cat, user, p, "pixel-"+strconv.Itoa(i))
-		if row.Form = s.pixelFormOf(user, p.ID); refused != nil && refused.ID == p.ID && row.Form != nil {
+		row.Form = s.pixelFormOf(user, p.ID)
+		wasRefused := refused != nil && refused.ID == p.ID
+		if wasRefused && row.Form != nil {
 			refused.Packages = row.Form.Packages
 			row.Form = refused
 		}
 		s.addViews(ctx, &row)
 		data.Pixels = append(data.Pixels, row)
 	}
+
 	return s.Render(w, r, status, "pixels.gohtml", data)
 }
 
@@ -145,6 +152,7 @@ func (s *handler) pixelFormOf(user *catalog.User, id string) *pixelForm {
 	if p == nil || !s.MayEdit(user, p.Owner) {
 		return nil
 	}
+
 	f := &pixelForm{ID: p.ID, Version: p.Version, Owner: p.Owner, Name: p.Name, PackageID: p.PackageID}
 	if chosen := s.Catalog().Package(p.PackageID); chosen != nil {
 		f.Packages = append(f.Packages, chosen)
@@ -174,6 +182,7 @@ func (s *handler) savePixel(w http.ResponseWriter, r *http.Request, user *catalo
 		ID: r.PostFormValue("id"), Owner: r.PostFormValue("owner"), Name: strings.TrimSpace(r.PostFormValue("name")), PackageID: r.PostFormValue("package"),
 	}
 	f.Version, _ = strconv.ParseUint(r.PostFormValue("version"), 10, 64) // not a number: 0, which no object has
+
 	p := &catalog.Pixel{ID: f.ID, Owner: f.Owner}
 	done := "made"
 	if f.Version != 0 {
@@ -181,17 +190,22 @@ func (s *handler) savePixel(w http.ResponseWriter, r *http.Request, user *catalo
 		if was == nil {
 			return page.ErrNotFound
 		}
-		p, f.Owner, done = new(*was), was.Owner, "saved"
+		p = new(*was)
+		f.Owner = was.Owner
+		done = "saved"
 	} else if f.ID == "" {
 		p.ID = catalog.NewID()
 	}
 	if !s.MayEdit(user, f.Owner) {
 		return page.ErrReadOnly
 	}
-	if domain := s.Catalog().DefaultDomain(f.Owner, false); domain != "" && f.Version == 0 {
+
+	domain := s.Catalog().DefaultDomain(f.Owner, false)
+	if domain != "" && f.Version == 0 {
 		p.Domains = []string{domain}
 	}
 	p.Name, p.PackageID = f.Name, f.PackageID
+
 	if f.Name == "" {
 		f.Mistakes.add("name", "give it a name, such as docs")
 		return s.showPixels(w, r, user, http.StatusUnprocessableEntity, &f)
@@ -212,11 +226,13 @@ func (s *handler) deletePixel(w http.ResponseWriter, r *http.Request, user *cata
 func (s *handler) changePixel(w http.ResponseWriter, r *http.Request, user *catalog.User, f *pixelForm, done string, op catalog.Op) error {
 	err := s.change(r, op)
 	if err == nil {
-		if gotEarlierID := done == "made" && s.Catalog().Pixel(op.Pixel.ID) == nil; gotEarlierID {
+		gotEarlierID := done == "made" && s.Catalog().Pixel(op.Pixel.ID) == nil
+		if gotEarlierID {
 			done = "continued"
 		}
 		return page.SeeOther(w, r, "/pixels?"+url.Values{"owner": {f.Owner}, "done": {done}}.Encode())
 	}
+
 	refused := s.readRefusal(err)
 	f.Mistakes = refused.Mistakes
 	if now := s.Catalog().Pixel(f.ID); refused.Conflict && now != nil {

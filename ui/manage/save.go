@@ -46,7 +46,9 @@ func ChangeRefused(s *page.Site, err error, nothing string) *page.Refused {
 		s.Logger.Warn("cannot save a change", "err", err)
 		return &page.Refused{Status: http.StatusServiceUnavailable, Message: nothing + " The cluster has no leader that this node can reach. Try again in a moment."}
 	}
-	switch e := refusal[0]; e.Code {
+
+	e := refusal[0]
+	switch e.Code {
 	case catalog.CodeVersionMismatch:
 		return &page.Refused{Status: http.StatusConflict, Message: nothing + " Someone made another change at the same time. Try again."}
 	case catalog.CodeForbidden:

@@ -38,6 +38,7 @@ func (s *handler) signIn(w http.ResponseWriter, r *http.Request) error {
 	next := page.LocalPath(r.PostFormValue("next"))
 	data := s.newSignInPage(r, next)
 	data.Name = r.PostFormValue("name")
+
 	var opened access.Opened
 	var err error
 	if r.PostForm.Has("password") {
@@ -52,6 +53,7 @@ func (s *handler) signIn(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		return s.StartSession(w, r, opened, next)
 	}
+
 	status, message, err := refusal(w, err)
 	if err != nil {
 		return err
@@ -70,6 +72,7 @@ func (s *handler) tokenRefusal(secret string) string {
 	view := s.Catalog()
 	token := view.TokenByHash(access.Hash(secret))
 	id, valid := s.Access.Token(secret)
+
 	switch {
 	case valid && !id.User.Operator:
 		return "This token works in the API and the command line, but only an operator’s token can sign in here. Sign in with your password, or ask an operator for a sign-in link."
@@ -91,6 +94,7 @@ func refusal(w http.ResponseWriter, err error) (status int, message string, _ er
 	if errors.Is(err, access.ErrBusy) {
 		wait, tooMany = &access.WaitError{After: 5 * time.Second}, true
 	}
+
 	switch {
 	case tooMany:
 		w.Header().Set("Retry-After", strconv.Itoa(int((wait.After+time.Second-1)/time.Second)))
@@ -176,9 +180,12 @@ func (s *handler) signInLink(w http.ResponseWriter, r *http.Request) error {
 	case err != nil:
 		return page.Unavailable(err)
 	}
+
 	next := "/"
 	// Users without a password should set one. Operators can create another link.
-	if a, err := s.Access.Account(opened.Secret); err == nil && !a.User.Operator && !a.HasPassword && a.Provider == "" {
+	a, err := s.Access.Account(opened.Secret)
+	needsPassword := err == nil && !a.User.Operator && !a.HasPassword && a.Provider == ""
+	if needsPassword {
 		next = "/account"
 	}
 	return s.StartSession(w, r, opened, next)
@@ -203,6 +210,7 @@ func (s *handler) setTheme(w http.ResponseWriter, r *http.Request) error {
 	if theme != "dark" && theme != "light" {
 		return &page.Error{Status: http.StatusBadRequest, Title: "Themes are dark and light"}
 	}
+
 	http.SetCookie(w, &http.Cookie{
 		Name:     "theme",
 		Value:    theme,

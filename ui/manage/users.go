@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -36,6 +37,7 @@ func (s *handler) users(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	if !user.Operator {
 		return page.ErrOperatorsOnly
 	}
+
 	view := s.Catalog()
 	data := usersPage{
 		Layout: s.Layout(r, user, "Users", "people"), Tabs: peopleTabs(user, "/users"),
@@ -49,6 +51,7 @@ func (s *handler) users(w http.ResponseWriter, r *http.Request, user *catalog.Us
 		},
 	}
 	data.Path = "/users"
+
 	part := strings.ToLower(data.Query)
 	for u := range view.Users() {
 		row := userRow{User: u, You: u.ID == user.ID}
@@ -62,6 +65,7 @@ func (s *handler) users(w http.ResponseWriter, r *http.Request, user *catalog.Us
 		}
 		data.Users = append(data.Users, row)
 	}
+
 	return s.Render(w, r, page.StatusOf(no), "users.gohtml", data)
 }
 
@@ -79,9 +83,8 @@ func (row *userRow) describe(view *catalog.View) {
 			ways = append(ways, "identity provider")
 		}
 	}
-	if row.Ways = strings.Join(ways, ", "); row.Ways == "" {
-		row.Ways = "sign-in link"
-	}
+	row.Ways = cmp.Or(strings.Join(ways, ", "), "sign-in link")
+
 	for session := range view.SessionsOf(row.ID) {
 		if !session.Pending {
 			row.Sessions++
@@ -125,6 +128,7 @@ func (s *handler) signInLinkFor(w http.ResponseWriter, r *http.Request, part, na
 	if err := s.Ask(r, method, path, in, &made); err != nil {
 		return "", page.RefusedAt(err, part, name, userFields)
 	}
+
 	s.ShowSecret(w, r, page.SecretPage{
 		Title2: "Send this link to " + name, Token: made.URL, What: "link", Back: "/users",
 		Lead: "With this link, " + name + " can sign in once within one day, and set a password. Copy it now: it won’t be shown again. Anyone who has it can use it, so send it privately.",
