@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -101,4 +102,16 @@ func medianOf(laps []lap, figure func(lap) float64) float64 {
 func median(values []float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
+
+// pair is one round of a comparison under load.
+type pair struct{ ours, theirs sample }
+
+func (p pair) rateRatio() float64 { return p.ours.PerSecond / p.theirs.PerSecond }
+func (p pair) cpuRatio() float64  { return float64(p.ours.CPU) / float64(p.theirs.CPU) }
+
+// medianPair returns the round with the median ratio of rates, so that a printed ratio is that of the figures beside it.
+func medianPair(rounds []pair) pair {
+	slices.SortFunc(rounds, func(a, b pair) int { return cmp.Compare(a.rateRatio(), b.rateRatio()) })
+	return rounds[len(rounds)/2]
 }

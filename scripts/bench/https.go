@@ -131,6 +131,7 @@ func takeTurns(servers []*httpsServer, rounds int, duration time.Duration) ([]tu
 		slices.Reverse(order)
 	}
 
+	time.Sleep(3 * time.Second) // for the checkpoint after the last turn
 	for server, last := range previous {
 		used, err := server.cpu()
 		if err != nil {

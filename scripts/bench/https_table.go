@@ -18,19 +18,20 @@ func sum(list []turn) turn {
 		total.Redirects += t.Redirects
 		total.Elapsed += t.Elapsed
 		total.cpu += t.cpu
+		total.untilNext += t.untilNext
 	}
 	return total
 }
 
-// microseconds returns the CPU time per redirect.
+// microseconds returns the CPU time per redirect, with what the server does later.
 func (t turn) microseconds() float64 {
-	return float64(t.cpu) / float64(time.Microsecond) / float64(t.Redirects)
+	return float64(t.untilNext) / float64(time.Microsecond) / float64(t.Redirects)
 }
 
 // perSecond returns the rate that the server can keep up on one core. A node answers faster for a
 // while, by storing events later: then its CPU time is longer than the load lasted, and sets the rate.
 func (t turn) perSecond() float64 {
-	return float64(t.Redirects) / max(t.Elapsed, t.cpu).Seconds()
+	return float64(t.Redirects) / max(t.Elapsed, t.untilNext).Seconds()
 }
 
 // printHTTPSTable prints a row for each server, and three figures for each workload.
@@ -67,15 +68,13 @@ func printHTTPSTable(servers *httpsServers, results []turns) error {
 		return err
 	}
 
-	fmt.Println("\nCPU: per redirect, including its event or log line. ratio: of that CPU time to the bare server's.")
+	fmt.Println("\nCPU: per redirect, including its event or log line, and later checkpoints. ratio: of that CPU time to the bare server's.")
 	fmt.Printf("*: the server used less than %.0f%% of its core; the load generator or another program limited the rate.\n", 100*saturated)
 	return nil
 }
 
 // printMedianRatios compares the node with each server that records its requests, round by round.
 func printMedianRatios(servers *httpsServers, results []turns) {
-	withPause := func(t turn) float64 { return float64(t.untilNext) / float64(t.Redirects) }
-
 	for _, other := range servers.all {
 		if other == servers.node || other == servers.bare {
 			continue
@@ -84,8 +83,7 @@ func printMedianRatios(servers *httpsServers, results []turns) {
 		fmt.Printf("\nCPU time per redirect, divided by that of %s: median and range of the rounds\n", other.name)
 		for i, work := range workloads {
 			ours, theirs := results[i][servers.node], results[i][other]
-			fmt.Printf("  %-16s %s; with checkpoints and timers until the next turn %s\n",
-				work.name, pairedRatio(ours, theirs, turn.microseconds), pairedRatio(ours, theirs, withPause))
+			fmt.Printf("  %-16s %s\n", work.name, pairedRatio(ours, theirs, turn.microseconds))
 		}
 	}
 }

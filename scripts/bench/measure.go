@@ -25,7 +25,7 @@ func (b *bench) redirects() error {
 		if _, err := load(node, path, "", time.Second); err != nil { // warm up
 			return err
 		}
-		var wall, cpu, tail []float64
+		var rounds []pair
 		var last, lastBare sample
 		total := 0
 		for range b.rounds {
@@ -39,12 +39,12 @@ func (b *bench) redirects() error {
 				return fmt.Errorf("%d requests failed", last.Errors)
 			}
 			total += last.Requests
-			wall = append(wall, last.PerSecond/lastBare.PerSecond)
-			cpu = append(cpu, float64(last.CPU)/float64(lastBare.CPU))
-			tail = append(tail, float64(last.P99)/float64(lastBare.P99))
+			rounds = append(rounds, pair{last, lastBare})
 		}
+
+		m := medianPair(rounds)
 		fmt.Printf("redirects, %s: %.0f/s (bare %.0f/s), wall ratio %.2f, CPU per request %v (bare %v), ratio %.2f, p99 ratio %.2f\n",
-			kind.name, last.PerSecond, lastBare.PerSecond, median(wall), last.CPU, lastBare.CPU, median(cpu), median(tail))
+			kind.name, m.ours.PerSecond, m.theirs.PerSecond, m.rateRatio(), m.ours.CPU, m.theirs.CPU, m.cpuRatio(), float64(m.ours.P99)/float64(m.theirs.P99))
 		if kind.args == nil {
 			if err := b.awaitRecorded(node, total); err != nil {
 				return err

@@ -120,7 +120,7 @@ func (b *bench) proxies() error {
 	}
 
 	const path = "/v2/rocket/manifests/1.2"
-	var wall, cpu []float64
+	var rounds []pair
 	var ours, theirs sample
 	for range b.rounds {
 		if theirs, err = load(reverse, path, "", b.duration); err != nil {
@@ -132,14 +132,15 @@ func (b *bench) proxies() error {
 		if ours.Errors+theirs.Errors > 0 {
 			return fmt.Errorf("manifests: %d and %d requests failed", ours.Errors, theirs.Errors)
 		}
-		wall = append(wall, ours.PerSecond/theirs.PerSecond)
-		cpu = append(cpu, float64(ours.CPU)/float64(theirs.CPU))
+		rounds = append(rounds, pair{ours, theirs})
 	}
+
+	m := medianPair(rounds)
 	fmt.Printf("manifests by tag, compared with a reverse proxy: %.0f/s and %.0f/s, wall ratio %.2f; CPU per request %v and %v, ratio %.2f\n",
-		ours.PerSecond, theirs.PerSecond, median(wall), ours.CPU, theirs.CPU, median(cpu))
+		m.ours.PerSecond, m.theirs.PerSecond, m.rateRatio(), m.ours.CPU, m.theirs.CPU, m.cpuRatio())
 
 	blob := fmt.Sprintf("/v2/rocket/blobs/sha256:%x", sha256.Sum256(make([]byte, blobSize)))
-	var rates []float64
+	rounds = nil
 	var mine, other float64
 	for range b.rounds {
 		if other, err = stream(reverse, blob, b.duration); err != nil {
@@ -148,14 +149,16 @@ func (b *bench) proxies() error {
 		if mine, err = stream(node, blob, b.duration); err != nil {
 			return err
 		}
-		rates = append(rates, mine/other)
+		rounds = append(rounds, pair{sample{PerSecond: mine}, sample{PerSecond: other}})
 	}
 	memory, err := node.resident()
 	if err != nil {
 		return err
 	}
+
+	m = medianPair(rounds)
 	fmt.Printf("blobs of %d MiB, 8 concurrent downloads: %.0f MB/s and %.0f MB/s, ratio %.2f; %.0f MB resident\n",
-		blobSize>>20, mine/1e6, other/1e6, median(rates), float64(memory)/1e6)
+		blobSize>>20, m.ours.PerSecond/1e6, m.theirs.PerSecond/1e6, m.rateRatio(), float64(memory)/1e6)
 	return nil
 }
 
