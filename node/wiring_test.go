@@ -398,7 +398,7 @@ func (w *world) hiddenWires() []wiring {
 		// Events are deleted a day after their totals were computed, at the earliest.
 		{first, "retention", "123d", inside(first, "analytics.retention.state.InForce"), fmt.Sprint(int64(123 * 24 * time.Hour))},
 		// It asks DB-IP. This node doesn't, because both of its databases have a URL.
-		{first, "geo-update", "true", inside(first, "analytics.updater.Free"), "true"},
+		{first, "geo-update", "true", func() string { return fmt.Sprint(first.mayFetchDatabases()) }, "true"},
 		// A mail server on this machine can have any certificate.
 		{first, "smtp-ca", w.privateCA, inside(first, "notify.mailer.CAs"), "&{"},
 		// It is only sent to GitHub.

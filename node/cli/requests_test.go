@@ -123,17 +123,17 @@ func TestRequestsOfCommands(t *testing.T) {
 		{args: "notifications test n1", requests: "POST " + notifications + "/n1/test"},
 		{args: "notifications delete n1", requests: "DELETE " + notifications + "/n1"},
 
-		{args: "setup get.acme.org", stdin: "n\n", answer: fmt.Sprintf(address, true), requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org"…:false…; GET /v1/address`, output: "People reach"},
-		{args: "setup get.acme.org --ip 192.0.2.7", stdin: "\n", answer: fmt.Sprintf(address, true), requests: `GET /v1/address; PUT …"192.0.2.7"…:true…; GET /v1/address`},
+		{args: "setup get.acme.org", stdin: "n\n", answer: fmt.Sprintf(address, true), requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org"…:false…; GET /v1/address; GET /v1/status`, output: "People reach"},
+		{args: "setup get.acme.org --ip 192.0.2.7", stdin: "\n", answer: fmt.Sprintf(address, true), requests: `GET /v1/address; PUT …"192.0.2.7"…:true…; GET /v1/address; GET /v1/status`},
 		{args: "setup get.acme.org", requests: "GET /v1/address", output: "missing answer", code: exitUsage}, // nobody has accepted the terms
 		{args: "setup --wait 0s", answer: fmt.Sprintf(address, false), requests: "GET /v1/address", output: "not all checks pass", code: exitRefused},
 		{args: "setup --local", requests: `PUT /v1/address …"local":true…`},
 		{args: "setup --local get.acme.org", code: exitUsage},
-		{args: "setup", stdin: "get.acme.org\ny\n", answer: `{"done":true,"checks":[{"state":"done"}]}`, requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","lets_encrypt":true}; GET /v1/address`},
+		{args: "setup", stdin: "get.acme.org\ny\n", answer: `{"done":true,"checks":[{"state":"done"}]}`, requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","lets_encrypt":true}; GET /v1/address; GET /v1/status`},
 		{args: "setup get.acme.org --no-lets-encrypt -o json", requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","lets_encrypt":false}; GET /v1/address`},
 		{args: "setup get.acme.org -o json", answer: `{"issues":true}`, requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org"}; GET /v1/address`},
-		{args: "setup --ip 192.0.2.7", answer: fmt.Sprintf(address, true), requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","ip":"192.0.2.7"}; GET /v1/address`},
-		{args: "setup", stdin: "192.0.2.7\n", answer: `{"name":"a.org","done":true,"checks":[{}]}`, requests: `GET /v1/address; PUT /v1/address {"name":"a.org","ip":"192.0.2.7"}; GET /v1/address`},
+		{args: "setup --ip 192.0.2.7", answer: fmt.Sprintf(address, true), requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","ip":"192.0.2.7"}; GET /v1/address; GET /v1/status`},
+		{args: "setup", stdin: "192.0.2.7\n", answer: `{"name":"a.org","done":true,"checks":[{}]}`, requests: `GET /v1/address; PUT /v1/address {"name":"a.org","ip":"192.0.2.7"}; GET /v1/address; GET /v1/status`},
 		{
 			args: "setup --wait 0s", answer: `{"name":"get.a.org","zone":"a.org","records":[{"type":"A","name":"get","value":"192.0.2.7"}],"checks":[{"name":"name","title":"Name","todo":"Add it."}]}`,
 			requests: "GET /v1/address", output: "domain a.org, add: TYPE NAME VALUE A get 192.0.2.7 Name: Add it.", code: exitRefused,
