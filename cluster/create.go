@@ -84,6 +84,9 @@ func (c *Cluster) clusterRecordOps(view *catalog.View) []catalog.Op {
 		KeyGeneration: c.ring.Key().Generation(),
 		Authorities:   c.ring.Authorities(),
 	}
+	if view.Count(catalog.KindDeletion)+view.Count(catalog.KindFormerOwner) > 0 { // restored, and earlier releases can't read these
+		record.Format = catalog.PastFormat
+	}
 	ops := []catalog.Op{{Cluster: record, IfVersion: new(uint64)}}
 
 	if view.Count(catalog.KindDataKey) == 0 { // later, a duty creates it

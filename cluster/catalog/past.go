@@ -22,7 +22,7 @@ type Deletion struct {
 	Name    string      `json:"name"`
 	Owner   string      `json:"owner"` // the name at that time
 	OwnerID string      `json:"owner_id"`
-	Paths   []string    `json:"paths,omitempty"` // see [Erasure.Paths]
+	Paths   []string    `json:"paths,omitempty"` // those with variables; see [Erasure.Paths]
 
 	Meta // of the deletion
 }
@@ -42,8 +42,9 @@ type FormerOwner struct {
 	Name    string `json:"name"`
 	Fate    fate   `json:"fate"`
 
-	// Only deleted owners have these three.
+	// Only deleted owners have these.
 	Admins     []string        `json:"admins,omitempty"`                    // IDs of an organization's last owners and admins
+	Operators  []string        `json:"operators,omitempty"`                 // those of them who were operators then
 	EmailHash  string          `json:"email_hash,omitempty" audit:"secret"` // of a user, to recognize the person in a new account
 	Exclusions []leftExclusion `json:"exclusions,omitempty"`                // that aren't in the catalog again
 
@@ -124,7 +125,7 @@ func hashEmail(address string) string {
 }
 
 // recordsPast reports whether the catalog has the records. Otherwise, they are derived from the audit log when they are needed.
-// A restored catalog keeps its records, although its new cluster begins with the first format.
+// A restored catalog keeps its records, also before it has the record of its new cluster.
 func (v *View) recordsPast() bool {
 	if cl := v.Cluster(); cl != nil && cl.Format >= PastFormat {
 		return true

@@ -49,8 +49,10 @@ func (h *heirs) areSamePeople(f *FormerOwner) bool {
 		before = []string{f.OwnerID}
 	}
 
-	onlyOperatorsAfter := h.areOperators(after...)
-	if onlyOperatorsAfter && h.areOperators(before...) {
+	// An operator who steps down must not turn strangers into heirs.
+	isOrdinary := func(id string) bool { return !h.view.isOperator(id) && !slices.Contains(f.Operators, id) }
+	onlyOperatorsAfter := !slices.ContainsFunc(after, isOrdinary)
+	if onlyOperatorsAfter && !slices.ContainsFunc(before, isOrdinary) {
 		return true
 	}
 
@@ -59,19 +61,14 @@ func (h *heirs) areSamePeople(f *FormerOwner) bool {
 		personsAfter[h.person(id)] = true
 	}
 	return slices.ContainsFunc(before, func(id string) bool {
-		counts := onlyOperatorsAfter || !h.areOperators(id)
+		counts := onlyOperatorsAfter || isOrdinary(id)
 		return counts && personsAfter[h.person(id)]
 	})
 }
 
-// areOperators reports whether all of the users exist and are operators.
-func (h *heirs) areOperators(userIDs ...string) bool {
-	for _, id := range userIDs {
-		if u := h.view.User(id); u == nil || !u.Operator {
-			return false
-		}
-	}
-	return true
+func (v *View) isOperator(userID string) bool {
+	u := v.User(userID)
+	return u != nil && u.Operator
 }
 
 // person identifies a user, also after an operator deleted the user and created it again with the same

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strings"
 )
 
 // Before [PastFormat], only the audit log knows what is gone. The command that raises the format stores what the log
@@ -31,12 +32,13 @@ func (tx *transaction) migratePast() {
 // pastInAuditLog derives the records from the audit log.
 func pastInAuditLog(v *View) ([]*Deletion, []*FormerOwner) {
 	r := &auditReader{
-		view:    v,
-		seen:    map[Ref]bool{},
-		holders: map[string]string{},
-		claims:  map[string]nameClaim{},
-		members: map[string]Membership{},
-		owners:  map[string][]string{},
+		view:      v,
+		seen:      map[Ref]bool{},
+		holders:   map[string]string{},
+		claims:    map[string]nameClaim{},
+		members:   map[string]Membership{},
+		owners:    map[string][]string{},
+		operators: map[string]bool{},
 	}
 
 	var version uint64
@@ -73,6 +75,7 @@ type auditReader struct {
 	claims     map[string]nameClaim  // who took a name next
 	members    map[string]Membership // by ID
 	owners     map[string][]string   // IDs of the users who have owned an organization, by its ID
+	operators  map[string]bool       // whether users were operators at the time of the entry, if that has changed
 	exclusions []createdExclusion
 
 	// What later entries of the same command have told.
@@ -108,11 +111,21 @@ func (r *auditReader) holderOf(name string) string {
 	return r.view.OwnerID(name)
 }
 
+func (r *auditReader) wasOperator(userID string) bool {
+	if was, ok := r.operators[userID]; ok {
+		return was
+	}
+	return r.view.isOperator(userID)
+}
+
 func (r *auditReader) readOwner(e *AuditEntry) {
-	var was, is struct{ Name string }
+	var was, is User // or the name of an organization
 	decodeAudited(e.Before, &was)
 	decodeAudited(e.After, &is)
 
+	if was.Operator || is.Operator {
+		r.operators[e.ID] = was.Operator
+	}
 	if was.Name != "" {
 		r.former = append(r.former, r.formerOwner(e, was.Name))
 		r.holders[was.Name] = e.ID
@@ -141,7 +154,7 @@ func (r *auditReader) formerOwner(e *AuditEntry, name string) *FormerOwner {
 	switch {
 	case e.After == "":
 		f.Fate = ownerDeleted
-		f.keepRemains(r.remains)
+		f.keepRemains(r.remains, r.wasOperator)
 		for _, created := range slices.Backward(r.exclusions) {
 			f = f.withRepetition(&created.Exclusion, created.by)
 		}
@@ -188,7 +201,8 @@ func (r *auditReader) readMembership(e *AuditEntry) {
 }
 
 func (r *auditReader) readExclusion(e *AuditEntry) {
-	if r.isLast(e) {
+	isShortened := strings.Contains(e.Before, `"omitted_bytes":`) // without its query, it would exclude everything
+	if r.isLast(e) && !isShortened {
 		r.readRemains(e, &Exclusion{ID: e.ID})
 	}
 

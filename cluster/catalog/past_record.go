@@ -64,7 +64,7 @@ func (tx *transaction) recordFormerOwner(ch Change, later []Change) {
 	switch {
 	case ch.After == nil:
 		f.Fate = ownerDeleted
-		f.keepRemains(later)
+		f.keepRemains(later, tx.before.isOperator)
 	case isConverted:
 		f.Fate = ownerConverted
 	}
@@ -72,7 +72,7 @@ func (tx *transaction) recordFormerOwner(ch Change, later []Change) {
 }
 
 // keepRemains keeps what the heir of a deleted owner needs of the objects that were deleted with it.
-func (f *FormerOwner) keepRemains(changes []Change) {
+func (f *FormerOwner) keepRemains(changes []Change, wasOperator func(userID string) bool) {
 	for _, ch := range changes {
 		if ch.After != nil {
 			continue
@@ -82,6 +82,9 @@ func (f *FormerOwner) keepRemains(changes []Change) {
 		case *Membership:
 			if was.OrganizationID == f.OwnerID && was.Role.Includes(RoleAdmin) {
 				f.Admins = append(f.Admins, was.UserID)
+				if wasOperator(was.UserID) {
+					f.Operators = append(f.Operators, was.UserID)
+				}
 			}
 		case *Login:
 			if was.ID == f.OwnerID {
@@ -167,7 +170,7 @@ func newDeletion(o owned, ownerID string, when Meta) *Deletion {
 	case *Pixel:
 		d.Name = o.Name
 	case *Package:
-		d.Name, d.Type, d.Paths = o.Name, o.Type, o.pathsWith("")
+		d.Name, d.Type, d.Paths = o.Name, o.Type, o.pathsWith("{")
 	}
 	return d
 }

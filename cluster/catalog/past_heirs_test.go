@@ -35,7 +35,10 @@ func TestCountsOfADeletedOwnerContinueForTheSamePeople(t *testing.T) {
 		"only operators":                   {[]Op{boss, bossOwned, remove(KindMembership, "m-owner"), remove(KindMembership, "m-admin")}, []Op{again}, true},
 		"nobody yet":                       {nil, []Op{again}, false},
 		"an operator for others":           {[]Op{boss, bossOwned}, []Op{again, owned("boss"), owned("user-other")}, false},
-		"an operator who owned it":         {[]Op{boss, bossOwned}, []Op{again, owned("boss")}, true},
+		"an operator for others, who steps down": {[]Op{boss, bossOwned}, []Op{
+			again, owned("boss"), owned("user-other"), {User: &User{ID: "next", Name: "next", Operator: true}}, {User: &User{ID: "boss", Name: "boss"}},
+		}, false},
+		"an operator who owned it": {[]Op{boss, bossOwned}, []Op{again, owned("boss")}, true},
 		"the same people, twice": {nil, []Op{
 			again, owned("user-owner"), remove(KindOrganization, "org-2"),
 			{Organization: &Organization{ID: "org-3", Name: "acme"}},
@@ -53,7 +56,7 @@ func TestCountsOfADeletedOwnerContinueForTheSamePeople(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := withMembers(t)
-			mustApply(t, s, Op{Package: &Package{ID: "old", Owner: "acme", Name: "rocket", Type: NPM}})
+			mustApply(t, s, clusterWithFormat(PastFormat), Op{Package: &Package{ID: "old", Owner: "acme", Name: "rocket", Type: NPM}})
 			for _, op := range tt.before {
 				mustApply(t, s, op)
 			}
