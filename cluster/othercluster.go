@@ -51,7 +51,7 @@ func (c *Cluster) OtherCluster(now time.Time) error {
 	switch {
 	case c.otherAtSeed.isRecent(now):
 		return errors.New("the node has a cluster of its own, as after a restore, but another cluster runs at an address in its --join")
-	case c.otherGossip.isRecent(now) && len(restoredFrom(c.opts.Dir)) > 0:
+	case c.otherGossip.isRecent(now) && c.Alone() && len(restoredFrom(c.opts.Dir)) > 0:
 		return errors.New("the node was restored from a backup, which creates a new cluster, but members of another cluster still contact it")
 	}
 	return nil

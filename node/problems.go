@@ -196,7 +196,7 @@ func (n *clusterLayer) streamFaults(recording *status.Recording) (faults faultLi
 
 		if hasSettled && neverOpened && n.analytics.StoreErr() == nil {
 			faults.add(problems.Unreachable, "node "+n.settings.Name+" can’t read the events of "+m.Name,
-				"Open the port of its --nats-listen, 7948 by default, to the other nodes. If that is open, see the logs of both.")
+				"Open the port of its --nats-listen, 7948 by default, to the other nodes. If that is open, check its --advertise, and see the logs of both.")
 		}
 	}
 	return faults

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -16,8 +17,8 @@ import (
 
 // What a node must be able to use. The directory may also have files of others, such as lost+found or a backup.
 var (
-	readNames    = []string{idFile, "cluster.key"}
-	writtenNames = []string{lockFile, "keys", "raft", "replica", "spool", "analytics", "salts", "imports", "uptime"}
+	readNames    = []string{idFile, "cluster.key", "restored", "peers.json", "first-pulls.json"}
+	writtenNames = []string{lockFile, "keys", "raft", "replica", "spool", "analytics", "salts", "imports", "export", "uptime"}
 )
 
 // CheckOwner returns an error with a remedy if the node can't open one of its files, because that belongs to another user.
@@ -25,26 +26,33 @@ var (
 // and replace them.
 func CheckOwner(dir string) error {
 	dir, _ = filepath.Abs(dir) // fails only without a working directory
-	path := firstForeign(dir)
+	path, root := firstForeign(dir)
 	if path == "" {
 		return nil
 	}
 
 	self := fileowner.Self()
 	cause := fmt.Errorf("%s belongs to the user %s, but the node runs as %s", path, fileowner.Other(path), self)
-	return remedy.Add(cause, fmt.Sprintf("Run `sudo chown -R %s %s`, and start the node again", self, shell.Quote(dir+"/"))) // the slash follows a link
+	return remedy.Add(cause, fmt.Sprintf("Run `sudo chown -R %s %s`, and start the node again", self, shell.Quote(root+"/"))) // the slash follows a link
 }
 
-func firstForeign(dir string) (found string) {
+// firstForeign returns such a file, and the folder from which `chown -R` reaches it.
+func firstForeign(dir string) (found, root string) {
 	isForeign := func(path string, access uint32) bool {
 		return errors.Is(unix.Access(path, access), unix.EACCES) && fileowner.Other(path) != ""
 	}
 	if isForeign(dir, unix.R_OK|unix.W_OK) {
-		return dir
+		return dir, dir
 	}
 
 	for _, name := range slices.Concat(readNames, writtenNames) {
-		_ = filepath.WalkDir(filepath.Join(dir, name), func(path string, _ fs.DirEntry, _ error) error { // missing files are no fault
+		start := filepath.Join(dir, name)
+		root = dir
+		if isLinkToFolder(start) { // such as another disk
+			root, start = start, start+"/"
+		}
+
+		_ = filepath.WalkDir(start, func(path string, _ fs.DirEntry, _ error) error { // missing files are no fault
 			access := uint32(unix.R_OK | unix.W_OK)
 			if slices.Contains(readNames, name) || filepath.Ext(path) == ".parquet" {
 				access = unix.R_OK
@@ -60,5 +68,10 @@ func firstForeign(dir string) (found string) {
 			break
 		}
 	}
-	return found
+	return found, root
+}
+
+func isLinkToFolder(path string) bool {
+	_, err := os.Readlink(path)
+	return err == nil && exists(path+"/")
 }

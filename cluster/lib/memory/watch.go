@@ -18,8 +18,8 @@ const (
 	lackShown   = time.Hour // a node that lacks memory may not respond until that is over
 
 	// Without free memory, Linux drops a program's code or swaps, and reads the same pages again and again.
-	// A start needs a few hundred such reads in all.
-	mostFaults = 1500 // between two samples
+	// An import that just fits into 512 MB needs up to 700 such reads between two samples, and more with less readahead.
+	mostFaults = 3000
 
 	mostPercent = 90 // of the machine's memory
 )
