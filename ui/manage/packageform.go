@@ -380,6 +380,12 @@ func packageFacts(p *catalog.Package) []fact {
 		if r.Version != "" {
 			line += " (version " + r.Version + ")"
 		}
+		if r.Counts != nil {
+			line += " (counts: " + text.YesNo(*r.Counts) + ")"
+		}
+		if r.Kind == catalog.RegexpRoute {
+			line += " (regular expression)"
+		}
 		if r.AlwaysProxy {
 			line += " (sends the file)"
 		}
@@ -403,6 +409,7 @@ func packageFacts(p *catalog.Package) []fact {
 	add("Repository", image.Repository)
 	add("Public name", p.PublishedName())
 	add("Always proxied", text.YesNo(image.AlwaysProxy))
+	add("Plain HTTP", text.YesNo(image.PlainHTTP))
 	add("Package index", append([]string{index.RepositoryURL}, index.FailoverIndexes...)...)
 	add("Mirrors", mirrorLines(image.Mirrors)+mirrorLines(index.Mirrors))
 	add("Requires a token", text.YesNo(events.Restricted))
