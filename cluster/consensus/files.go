@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -342,7 +343,7 @@ func (f *files) begin(id raft.ServerID, address raft.ServerAddress, view *catalo
 // its group. It keeps only the latest damaged ones, and returns their path.
 func SetAside(dir string) (path string, err error) {
 	const prefix = "raft.damaged-"
-	older, err := filepath.Glob(filepath.Join(dir, prefix+"*"))
+	older, err := fs.Glob(os.DirFS(dir), prefix+"*")
 	if err != nil {
 		return "", err
 	}
@@ -353,7 +354,7 @@ func SetAside(dir string) (path string, err error) {
 	}
 
 	for _, o := range older {
-		if err := os.RemoveAll(o); err != nil {
+		if err := os.RemoveAll(filepath.Join(dir, o)); err != nil {
 			return path, fmt.Errorf("delete older damaged raft data: %w", err)
 		}
 	}
