@@ -47,7 +47,11 @@ func (g *Gateway) serveRepository(rq *request) {
 	}
 
 	index, err := g.opts.Repositories[kind].Index(rq.host.Owner(), rq.host.Domain())
-	if err != nil || index.Date.IsZero() {
+	if err != nil {
+		rq.sendMessage(http.StatusServiceUnavailable, "The index of this "+string(kind)+" repository can't be read. Try again later.")
+		return
+	}
+	if index.Date.IsZero() {
 		rq.sendMessage(http.StatusServiceUnavailable, "This "+string(kind)+" repository isn't ready: it needs keys, "+
 			"and a release with "+kind.Extension()+" files. Its maintainers see more on the package's page.")
 		return
