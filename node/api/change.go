@@ -353,8 +353,11 @@ func (c *Call) warnIgnored(kind string, names []string) {
 	if n := len(names); n > maxIgnored {
 		names = append(names[:maxIgnored], fmt.Sprintf("and %d more", n-maxIgnored))
 	}
-	if len(names) > 0 {
-		c.response.Set("Warning", "299 - "+strconv.QuoteToASCII("ignored unknown "+kind+": "+strings.Join(names, ", ")))
+
+	warning := "299 - " + strconv.QuoteToASCII("ignored unknown "+kind+": "+strings.Join(names, ", "))
+	isRepeated := slices.Contains(c.response.Values("Warning"), warning) // a change may be attempted several times
+	if len(names) > 0 && !isRepeated {
+		c.response.Add("Warning", warning)
 	}
 }
 
