@@ -49,7 +49,7 @@ func (c *Cluster) handleJoin(ctx context.Context, in rpc.JoinRequest) (rpc.JoinA
 	}
 
 	var out rpc.JoinAnswer
-	err := c.askLeader(ctx, func() (err error) {
+	err := c.retryOnLeader(ctx, func() (err error) {
 		out, err = c.admit(ctx, in, offset)
 		return err
 	}, func(ctx context.Context, peer rpc.Peer) error {

@@ -11,9 +11,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
-// askLeader calls local if this node is the leader, and otherwise remote with the leader. During an
+// retryOnLeader calls local if this node is the leader, and otherwise remote with the leader. During an
 // election, it repeats that until ctx ends.
-func (c *Cluster) askLeader(ctx context.Context, local func() error, remote func(context.Context, rpc.Peer) error) error {
+func (c *Cluster) retryOnLeader(ctx context.Context, local func() error, remote func(context.Context, rpc.Peer) error) error {
 	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
 		_, _, changed := c.leader.current()
 		var err error
@@ -90,7 +90,7 @@ func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, loca
 	ctx, cancel := c.whileElectable(ctx)
 	defer cancel()
 
-	err := c.askLeader(ctx, local, func(ctx context.Context, peer rpc.Peer) error {
+	err := c.retryOnLeader(ctx, local, func(ctx context.Context, peer rpc.Peer) error {
 		err := c.client.Call(ctx, peer, path, in, out)
 		if !c.leaving.Load() {
 			return err

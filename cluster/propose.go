@@ -101,7 +101,7 @@ func (c *Cluster) ProposeAs(ctx context.Context, term uint64, cmd *catalog.Comma
 // decide proposes a command to the leader, and repeats that during an election.
 func (c *Cluster) decide(ctx context.Context, cmd *catalog.Command) (result catalog.Result, err error) {
 	var encoded []byte
-	err = c.askLeader(ctx, func() (err error) {
+	err = c.retryOnLeader(ctx, func() (err error) {
 		result, err = c.commit(ctx, cmd)
 		return err
 	}, func(ctx context.Context, peer rpc.Peer) (err error) {
@@ -205,7 +205,7 @@ func (c *Cluster) handleProposals(ctx context.Context, p proposals) (decisions, 
 // commitEncoded is like commit for a command of another node.
 func (c *Cluster) commitEncoded(ctx context.Context, group *consensus.Consensus, command []byte) decision {
 	c.raiseFormatIfUseful(ctx, group, func() (*catalog.Command, error) { return catalog.DecodeCommand(command) })
-	result, err := c.proposeRaisingFormat(ctx, group, func() (catalog.Result, error) { return group.ProposeEncoded(ctx, command) })
+	result, err := c.proposeRaisingFormat(ctx, group, func() (catalog.Result, error) { return group.ProposeFromMember(ctx, command) })
 
 	return decision{
 		Version: result.Version,

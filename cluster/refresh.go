@@ -25,7 +25,7 @@ func (c *Cluster) CatchUp(ctx context.Context) error {
 	defer cancel()
 
 	var version uint64
-	err := c.askLeader(waiting, func() (err error) {
+	err := c.retryOnLeader(waiting, func() (err error) {
 		version, err = c.confirmedVersion(waiting)
 		return err
 	}, func(ctx context.Context, peer rpc.Peer) (err error) {

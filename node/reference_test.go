@@ -44,7 +44,7 @@ func everyPart(t *testing.T, c *config.Config) {
 
 const sqlIntro = "The dialect is [DuckDB's](https://duckdb.org/docs/stable/sql/introduction). Queries can only read, and times are in UTC.\n" +
 	"Run them under **SQL** on the admin pages, with [`tallygate sql`](commands.md#tallygate-sql), or with `POST` or `GET /v1/sql`.\n" +
-	"[Reports](reports.md) says what counts as a download."
+	"[What counts](what-counts.md) says which requests are downloads."
 
 func sqlPage(views []sql.View) *reference.Page {
 	p := reference.New("SQL tables", "analytics/sql/schema.go, or SQLViews in analytics/report")

@@ -66,7 +66,7 @@ func New(opts Options) (*Gateway, error) {
 // ServeHTTP serves a request. The status for a malformed request is never 5xx.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	rq := g.begin(w, r)
-	// Deferred, because a handler aborts a response that has started with a panic.
+	// Deferred, because a handler may panic to abort its response.
 	defer g.finish(rq)
 
 	rq.read()

@@ -41,7 +41,8 @@ func (g *Gateway) redirect(rq *request) {
 	g.recordDownload(rq, location, host)
 }
 
-// avoidWithdrawn returns a location that leads to the host's latest release, or to an earlier one if that is withdrawn.
+// avoidWithdrawn returns the location unchanged, unless it leads to the host's latest release and that is withdrawn.
+// The result then leads to an earlier release.
 func (g *Gateway) avoidWithdrawn(rq *request, location string) string {
 	if p := rq.match.Rule.Package; p != nil && len(p.Withdrawn) > 0 {
 		return g.opts.Releases.AvoidWithdrawn(p, location)

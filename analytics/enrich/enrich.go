@@ -14,7 +14,6 @@ import (
 	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
-	"encoding/binary"
 	"hash"
 	"iter"
 	"net/netip"
@@ -90,27 +89,6 @@ func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 	}
 }
 
-func (n *Enricher) setPseudonyms(e *event.Event, addr netip.Addr, src event.Source) {
-	key := n.salts.key.Load()
-	if now := time.Now(); !key.covers(now) {
-		key = n.salts.current(now)
-	}
-
-	h := key.hashes.Get().(*hasher)
-	switch {
-	case src.Installation != "":
-		e.SourceID = h.sum(appendInstallationID(key.prefix(h, 'd', e.Time), e.PackageID, src.Installation))
-		e.EndpointID = e.SourceID
-	case e.Type == event.UpdateCheck:
-		e.SourceID = h.sum(appendInstallation(key.prefix(h, 'i', e.Time), addr, e))
-		e.EndpointID = h.sum(appendEndpoint(key.prefix(h, 'e', e.Time), addr))
-	default:
-		e.SourceID = h.sum(appendSource(key.prefix(h, 'o', e.Time), addr, e, src))
-		e.EndpointID = h.sum(appendEndpoint(key.prefix(h, 'e', e.Time), addr))
-	}
-	key.hashes.Put(h)
-}
-
 // SetRules sets the exclusions and erasures for future events.
 func (n *Enricher) SetRules(r *judge.Rules) { n.judge.Store(r) }
 
@@ -154,50 +132,8 @@ func addLookup(e *event.Event, r *geo.Result) {
 	}
 }
 
-// appendEndpoint appends an IPv4 address or the /64 network of an IPv6 address, because households and
-// hosts have a /64 of their own and change addresses within it.
-func appendEndpoint(b []byte, addr netip.Addr) []byte {
-	if addr.Is4() {
-		a := addr.As4()
-		return append(b, a[:]...)
-	}
-	a := addr.As16()
-	return append(b, a[:8]...)
-}
-
-func appendSource(b []byte, addr netip.Addr, e *event.Event, src event.Source) []byte {
-	a := addr.As16()
-	b = append(b, a[:]...)
-	for i, name := range identifyingHeaders {
-		values := src.Header[name]
-		if i == 0 && values == nil && e.UserAgent != "" {
-			values = []string{e.UserAgent} // an import has the field only
-		}
-		b = binary.AppendUvarint(b, uint64(len(values)))
-		for _, v := range values {
-			b = binary.AppendUvarint(b, uint64(len(v)))
-			b = append(b, v...)
-		}
-	}
-	return b
-}
-
 // agentVersions matches the versions in a User-Agent, such as "rocket/1.1 (linux) lib/2".
 var agentVersions = regexp.MustCompile(`/[^\s;()]*`)
-
-// appendInstallation appends what stays the same while a program checks for updates: not its version,
-// and of an IPv6 address only the network, because many computers change the rest every day.
-func appendInstallation(b []byte, addr netip.Addr, e *event.Event) []byte {
-	b = append(appendEndpoint(b, addr), e.Platform...)
-	return append(append(b, 0), agentVersions.ReplaceAllString(e.UserAgent, "")...)
-}
-
-// appendInstallationID appends an ID with its package. Programs of different owners may use the same ID, such as that of
-// the machine, and must not be linked by it.
-func appendInstallationID(b []byte, packageID, id string) []byte {
-	b = binary.AppendUvarint(b, uint64(len(packageID)))
-	return append(append(b, packageID...), id...)
-}
 
 // key hashes under one salt.
 type key struct {

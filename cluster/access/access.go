@@ -209,27 +209,6 @@ func (c *Control) holder(userName string) (*catalog.User, []catalog.Op, error) {
 	return user, []catalog.Op{{User: user, IfVersion: new(uint64)}}, nil
 }
 
-// NewSignInLink creates a one-time secret that signs in the named user without a password or a
-// second factor, so that users can set new ones. A missing operator is created; other users must
-// exist. Errors: [ErrDisabled].
-func (c *Control) NewSignInLink(ctx context.Context, actor catalog.Actor, userName string) (secret string, expires time.Time, err error) {
-	user, ops, err := c.holder(userName)
-	if err != nil {
-		return "", time.Time{}, err
-	}
-	if c.catalog.View().IsDisabled(user.ID) {
-		return "", time.Time{}, fmt.Errorf("%w; first run `tallygate user enable %s`", ErrDisabled, userName)
-	}
-	secret, link := c.newLink(user.ID)
-	ops = append(ops, catalog.Op{SignInLink: link})
-	return secret, link.ExpiresAt, c.propose(ctx, c.Command(actor, ops...))
-}
-
-func (c *Control) newLink(userID string) (secret string, link *catalog.SignInLink) {
-	secret, hash := NewSecret(linkPrefix)
-	return secret, &catalog.SignInLink{ID: catalog.NewID(), UserID: userID, Hash: hash, ExpiresAt: c.now().Add(LinkLifetime).UTC()}
-}
-
 // NewToken creates an API token for the named user and returns its secret, of which only the hash
 // is stored. A token with a zero expiry doesn't expire.
 func (c *Control) NewToken(ctx context.Context, actor catalog.Actor, userName, name string, scopes []catalog.Scope, expires time.Time) (secret string, err error) {

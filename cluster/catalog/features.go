@@ -2,14 +2,16 @@ package catalog
 
 import "slices"
 
+// UploadTimeFormat is the format that introduced the upload times of Python files.
+const UploadTimeFormat = 4
+
 // Formats that have no exported name.
 const (
-	notesFormat      = 2
-	countsFormat     = 3 // public counts, update checks and mirrors
-	uploadTimeFormat = 4
-	programsFormat   = 9
-	rpmFormat        = 9
-	setupFormat      = 9
+	notesFormat    = 2
+	countsFormat   = 3 // public counts, update checks and mirrors
+	programsFormat = 9
+	rpmFormat      = 9
+	setupFormat    = 9
 )
 
 // feature is a kind of operation, a field or a value that format 1 doesn't have.
@@ -35,7 +37,7 @@ var features = []feature{
 	// The audit log has no entries for their updates, which older nodes would add.
 	{countsFormat, "data from other services", func(op *Op) bool { return op.Secret != nil && isFetchedData(op.Secret.Name) }},
 
-	{uploadTimeFormat, "upload times", inPackage(hasUploadTimes)},
+	{UploadTimeFormat, "upload times", inPackage(hasUploadTimes)},
 
 	{AddressFormat, "address", func(op *Op) bool { return op.Address != nil || op.deletes(KindAddress) }},
 

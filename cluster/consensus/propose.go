@@ -24,10 +24,10 @@ func (c *Consensus) Propose(ctx context.Context, cmd *catalog.Command) (catalog.
 	return c.propose(ctx, encoded, nil)
 }
 
-// ProposeEncoded is like Propose for a command of another member, encoded by
+// ProposeFromMember is like Propose for a command of another member, encoded by
 // [catalog.EncodeCommand]. It rejects commands that change the cluster itself
 // ([catalog.Command.Governs]): with them, a member could make itself a voter or undo its removal.
-func (c *Consensus) ProposeEncoded(ctx context.Context, encoded []byte) (catalog.Result, error) {
+func (c *Consensus) ProposeFromMember(ctx context.Context, encoded []byte) (catalog.Result, error) {
 	if cmd, err := catalog.DecodeCommand(encoded); err == nil && cmd.Governs() {
 		return catalog.Result{Version: c.fsm.store.View().Version(), Errors: []*catalog.Error{{
 			Code: catalog.CodeForbidden, Message: "only the leader can change the cluster's nodes and keys",
@@ -86,7 +86,7 @@ func (c *Consensus) propose(ctx context.Context, encoded, fence []byte) (catalog
 }
 
 // recentCommands is more than a group commits while a proposal is repeated, about 15 s. The
-// catalog itself remembers [catalog.RememberedCommands], which many writers exceed in two.
+// catalog itself remembers [catalog.RememberedCommands], which many writers exceed in two seconds.
 const recentCommands = 1 << 16
 
 // recent contains the results of recently applied commands by ID, so that a repeated command is

@@ -2,23 +2,14 @@ package api
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
-	"maps"
 	"net/http"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
-	"github.com/tallygate/tallygate/cluster/lib/syntax"
-	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -76,7 +67,7 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 		if err != nil {
 			return err
 		}
-		if err := c.checkRepeated(show()); err != nil || len(list) == 0 {
+		if err := c.checkExtraFields(show()); err != nil || len(list) == 0 {
 			return err
 		}
 
@@ -114,7 +105,7 @@ func (c *Call) tryChange(ops []catalog.Op) (conflicts bool, err error) {
 	}
 	cmd := catalog.NewCommand(a.opts.Now(), c.Actor(), complete...)
 	cmd.Format = before.FormatFor(cmd.Actor, cmd.Ops)
-	if errs := a.unservable(before, cmd); errs != nil {
+	if errs := a.rejectionErrors(before, cmd); errs != nil {
 		return false, refused(c.op, errs)
 	}
 	addressWarnings := AddressWarnings(a.table(), before, cmd, maxEndedInHeader, func(p *catalog.Package) bool {
@@ -200,8 +191,8 @@ func (c *Call) Warn(texts ...string) {
 	}
 }
 
-// Unserved returns an error for each change that is valid in the catalog but can't be served.
-func (a *API) Unserved(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
+// CheckServable returns an error for each change that is valid in the catalog but can't be served.
+func (a *API) CheckServable(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
 	errs := catalog.CheckReserved(view, cmd, a.opts.BaseDomain)
 	if a.opts.Check != nil {
 		errs = append(errs, a.opts.Check(view, cmd)...)
@@ -221,9 +212,9 @@ func WithoutRepeats(unserved, known []*catalog.Error) []*catalog.Error {
 	})
 }
 
-// unservable returns all errors of a command that the gateway can't serve, and nil for others.
-func (a *API) unservable(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
-	unserved := a.Unserved(view, cmd)
+// rejectionErrors returns all errors of a command that the gateway can't serve, and nil for others.
+func (a *API) rejectionErrors(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
+	unserved := a.CheckServable(view, cmd)
 	if len(unserved) == 0 {
 		return nil
 	}
@@ -271,104 +262,5 @@ func (a *API) await(ctx context.Context, rejected *catalog.Op) error {
 	return loop.Until(ctx, 5*time.Millisecond, func() bool {
 		meta := metaOf(a.opts.Catalog.View(), rejected)
 		return meta == nil || rejected.IfVersion == nil || meta.Version != *rejected.IfVersion || time.Now().After(deadline)
-	})
-}
-
-// keepBody keeps a copy of the body while the operation reads it.
-func (c *Call) keepBody(schema *huma.Schema) {
-	c.schema = schema
-	c.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.TeeReader(text.SkipMark(c.Body), &c.sent), c.Body}
-}
-
-// checkFields finds fields that the operation doesn't have. Updates may contain other fields of the object,
-// because clients send back what they have read. [Call.checkRepeated] compares them.
-func (c *Call) checkFields() error {
-	if c.schema == nil || json.Unmarshal(c.sent.Bytes(), &c.repeated) != nil {
-		return nil
-	}
-	c.fields = slices.Sorted(maps.Keys(c.api.resolve(c.schema).Properties))
-	for _, name := range c.fields {
-		delete(c.repeated, name)
-	}
-	if c.op.method == http.MethodPost {
-		return c.checkRepeated(nil)
-	}
-	return nil
-}
-
-// volatile are fields that may differ between two answers about the same object. Most are the results
-// of a domain's checks.
-var volatile = []string{"_links", "updated_at", "checked_at", "next_check_at", "records", "certificate", "summary", "todo"}
-
-// resolve returns the schema to which s may refer.
-func (a *API) resolve(s *huma.Schema) *huma.Schema {
-	if s.Ref != "" {
-		return a.huma.OpenAPI().Components.Schemas.SchemaFromRef(s.Ref)
-	}
-	return s
-}
-
-// checkRepeated rejects fields that the operation can't change, unless they have the object's
-// current value. shown is the object as in responses.
-//
-// Unknown fields are ignored and named in the header Warning, because programs also send fields of other
-// services and versions. They are rejected if they may be misspelled, or if the caller asks for that with
-// Prefer: handling=strict (RFC 7240, section 4.4).
-func (c *Call) checkRepeated(shown any) error {
-	if len(c.repeated) == 0 {
-		return nil
-	}
-	encoded, err := json.Marshal(shown)
-	if err != nil {
-		return err
-	}
-	var object map[string]any
-	if err := json.Unmarshal(encoded, &object); err != nil {
-		return err
-	}
-	var ignored []string
-	for _, name := range slices.Sorted(maps.Keys(c.repeated)) {
-		value, known := object[name]
-		switch {
-		case !known && !c.strict() && syntax.Nearest(name, c.fields) == "":
-			ignored = append(ignored, name)
-		case !known:
-			return invalid("unknown-field", name, name+" is not a field of this request; "+syntax.DidYouMean(name, c.fields))
-		case !slices.Contains(volatile, name) && !reflect.DeepEqual(value, c.repeated[name]):
-			return invalid(catalog.CodeFieldNotForType, name, name+" can't be changed by this request; leave it out")
-		}
-	}
-	c.warnIgnored("fields", ignored)
-	return nil
-}
-
-// maxIgnored limits the names in a header.
-const maxIgnored = 10
-
-// warnIgnored names ignored fields or parameters in the response.
-func (c *Call) warnIgnored(kind string, names []string) {
-	if n := len(names); n > maxIgnored {
-		names = append(names[:maxIgnored], fmt.Sprintf("and %d more", n-maxIgnored))
-	}
-
-	warning := "299 - " + strconv.QuoteToASCII("ignored unknown "+kind+": "+strings.Join(names, ", "))
-	isRepeated := slices.Contains(c.response.Values("Warning"), warning) // a change may be attempted several times
-	if len(names) > 0 && !isRepeated {
-		c.response.Add("Warning", warning)
-	}
-}
-
-// strict reports whether the caller prefers an error to ignored fields.
-func (c *Call) strict() bool { return c.prefers("handling=strict") }
-
-// prefers reports whether the header Prefer has a preference.
-func (c *Call) prefers(preference string) bool {
-	return slices.ContainsFunc(c.Header.Values("Prefer"), func(v string) bool {
-		return slices.ContainsFunc(strings.Split(v, ","), func(p string) bool {
-			return strings.EqualFold(strings.TrimSpace(p), preference)
-		})
 	})
 }

@@ -39,7 +39,7 @@ func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string,
 	if err != nil {
 		return err
 	}
-	if errs := e.api.unservable(view, cmd); errs != nil {
+	if errs := e.api.rejectionErrors(view, cmd); errs != nil {
 		return refusal(errs, from)
 	}
 	result, err := e.api.opts.Catalog.Propose(ctx, cmd)
@@ -64,7 +64,7 @@ func (e *Editor) Refused(id access.Identity, ops ...catalog.Op) error {
 	if err != nil {
 		return err
 	}
-	errs := e.api.unservable(view, cmd)
+	errs := e.api.rejectionErrors(view, cmd)
 	if errs == nil {
 		errs = catalog.Validate(view, cmd)
 	}

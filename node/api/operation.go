@@ -318,7 +318,7 @@ func (a *API) failure(c *Call, err error) *Error {
 	var e *Error
 	if !errors.As(err, &e) {
 		e = clusterError(err)
-		if e != nil && public {
+		if e != nil && public { // its clients know only this code, so the message tells the causes apart
 			e = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: e.Message}
 		}
 	}

@@ -82,7 +82,7 @@ func (c *Call) filterReader() filter.Reader {
 	return filter.Reader{Packages: &filter.Packages{View: c.view, Owner: c.owner, Visible: visible}}
 }
 
-// checkParameters treats unknown parameters like unknown fields of a body: see [Call.checkRepeated].
+// checkParameters treats unknown parameters like unknown fields of a body: see [Call.checkExtraFields].
 func (c *Call) checkParameters(names []string) error {
 	query := c.URL.Query()
 	var ignored []string

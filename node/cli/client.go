@@ -44,7 +44,7 @@ type remote struct {
 func (c *remote) AfterApply(parsed *kong.Context, env *environment) error {
 	c.warnings = env.stderr
 	c.namedData = namesDataDir(parsed)
-	c.unselected = c.useLogin()
+	c.unselected = c.selectGateway()
 	return nil
 }
 

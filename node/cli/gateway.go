@@ -54,8 +54,8 @@ func namesDataDir(parsed *kong.Context) bool {
 	return byFlag || os.Getenv("TALLYGATE_DATA_DIR") != ""
 }
 
-// useLogin completes Addr and Token from the stored logins. Flags, variables and a node's data come first.
-func (c *remote) useLogin() error {
+// selectGateway completes Addr and Token from the stored logins. Flags, variables and a node's data come first.
+func (c *remote) selectGateway() error {
 	complete := c.Addr != "" && c.Token != ""
 	local := c.Addr == "" && (c.namedData || localNode() != "")
 	if complete || local {

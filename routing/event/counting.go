@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// The reasons why reports exclude a recorded request. They are also listed in docs/reference/reports.md.
+// The reasons why reports exclude a recorded request. They are also listed in docs/reference/what-counts.md.
 const (
 	Head      = "head"      // asked whether it exists
 	Method    = "method"    // a method that downloads nothing, such as OPTIONS or POST

@@ -6,6 +6,8 @@ import (
 	"strings"
 )
 
+// A unique ID names one event, so that its repetition replaces it. It doesn't identify a source.
+//
 // A unique ID that contains something private is stored as its hash. Stores take the two for the same ID, because a row may
 // be from before an erasure, and its repetition from after it. The hash is MD5, by which they list IDs anyway. Nothing
 // relies on its resistance to collisions.

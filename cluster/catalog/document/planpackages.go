@@ -104,13 +104,10 @@ func (p *planner) inherit(current, desired *catalog.Package) {
 	}
 }
 
-// uploadTimeFormat is the first format of commands with upload times, as in package catalog.
-const uploadTimeFormat = 4
-
 // setUploadTimes dates the files of a new or changed Python project: see [PlanOptions.Format]. current may be nil.
 func (p *planner) setUploadTimes(current, desired *catalog.Package) {
 	hasFiles := desired.Index != nil && len(desired.Index.Files) > 0
-	if !hasFiles || p.opts.Format < uploadTimeFormat {
+	if !hasFiles || p.opts.Format < catalog.UploadTimeFormat {
 		return
 	}
 

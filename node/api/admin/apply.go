@@ -400,7 +400,7 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 	ops, _, errs := catalog.Transfers(view, cmd.Ops)
 	cmd.Ops, cmd.Format = ops, catalog.FormatOf(ops)
 	refused = append(refused, errs...)
-	refused = append(refused, a.public.Unserved(view, cmd)...)
+	refused = append(refused, a.public.CheckServable(view, cmd)...)
 	if len(refused) > 0 {
 		return out, api.Rejected(refused)
 	}

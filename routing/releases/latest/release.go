@@ -24,7 +24,7 @@ type release struct {
 }
 
 const (
-	uploadTime  = time.Hour // after which a release is used even if it lacks files
+	uploadTime  = time.Hour // after which a release is used even if it lacks files, as in List.settle of package releases
 	maxSiblings = 8         // files that a release must have
 )
 

@@ -25,6 +25,9 @@ const (
 	// immediately.
 	maxFirst = 256
 
+	recountEvery     = 5 * time.Minute
+	recountCompanies = time.Hour
+
 	queryTimeout = 30 * time.Second
 	retryAfter   = 30 * time.Second
 	saveEvery    = time.Minute

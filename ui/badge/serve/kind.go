@@ -57,9 +57,9 @@ func (k kind) fresh(r *reading, now time.Time) bool {
 		return false
 	}
 	if k == companies {
-		return !r.At.Before(month(now)) && now.Sub(r.At) < time.Hour
+		return !r.At.Before(month(now)) && now.Sub(r.At) < recountCompanies
 	}
-	return now.Sub(r.At) < 5*time.Minute
+	return now.Sub(r.At) < recountEvery
 }
 
 // count queries the number for a package.

@@ -1,0 +1,30 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// NewSignInLink creates a one-time secret that signs in the named user without a password or a
+// second factor, so that users can set new ones. A missing operator is created; other users must
+// exist. Errors: [ErrDisabled].
+func (c *Control) NewSignInLink(ctx context.Context, actor catalog.Actor, userName string) (secret string, expires time.Time, err error) {
+	user, ops, err := c.holder(userName)
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	if c.catalog.View().IsDisabled(user.ID) {
+		return "", time.Time{}, fmt.Errorf("%w; first run `tallygate user enable %s`", ErrDisabled, userName)
+	}
+	secret, link := c.newLink(user.ID)
+	ops = append(ops, catalog.Op{SignInLink: link})
+	return secret, link.ExpiresAt, c.propose(ctx, c.Command(actor, ops...))
+}
+
+func (c *Control) newLink(userID string) (secret string, link *catalog.SignInLink) {
+	secret, hash := NewSecret(linkPrefix)
+	return secret, &catalog.SignInLink{ID: catalog.NewID(), UserID: userID, Hash: hash, ExpiresAt: c.now().Add(LinkLifetime).UTC()}
+}
