@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -42,6 +43,9 @@ type Options struct {
 	Badges  http.Handler // public badges, for previews
 	Notify  *notify.Service
 	Reports Reports
+
+	// ReportsWait is how long a page waits for statistics. Zero means a few seconds.
+	ReportsWait time.Duration
 
 	// Releases returns the newest releases of a pasted project. See [releases.Reader.Peek].
 	Releases func(context.Context, releases.Project) ([]releases.Release, error)

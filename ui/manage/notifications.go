@@ -133,7 +133,7 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 		data.AboutName = s.opts.Notify.About(sub)
 	}
 
-	ctx, cancel := context.WithTimeout(r.Context(), previewBudget)
+	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(s.opts.ReportsWait, previewBudget))
 	defer cancel()
 	preview, err := s.opts.Notify.Preview(ctx, sub)
 	if err != nil {

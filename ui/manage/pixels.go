@@ -78,7 +78,7 @@ func (s *handler) showPixels(w http.ResponseWriter, r *http.Request, user *catal
 	}
 	all, data.pager = pageOf(all, number, pixelsPerPage, "/pixels", [2]string{"owner", owner})
 
-	ctx, cancel := context.WithTimeout(r.Context(), viewsWait)
+	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(s.opts.ReportsWait, viewsWait))
 	defer cancel()
 	for i, p := range all {
 		row := s.pixelOf(cat, user, p, "pixel-"+strconv.Itoa(i))
