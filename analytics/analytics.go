@@ -92,7 +92,7 @@ type Options struct {
 	Fault func(step string)
 }
 
-// Archive configures the continuous backup; see [archive.ArchiveOptions].
+// Archive configures the continuous backup; see [archive.Options].
 type Archive struct {
 	URL, Credentials string // see [archive.Open]; without a URL, no copy is made
 	Passphrase       string
@@ -239,7 +239,7 @@ func Open(o Options) (_ *Analytics, err error) {
 				return nil, err
 			}
 		}
-		a.archive = archive.NewArchive(archive.ArchiveOptions{
+		a.archive = archive.NewArchive(archive.Options{
 			Destination: to,
 			Node:        o.NodeID,
 			Database:    database,
@@ -302,7 +302,7 @@ func (a *Analytics) OpenCopy(ctx context.Context, earlier *status.EarlierBackup)
 	return a.manager.BeginBackup(ctx, a.catchUp, a.caller).OpenCopy(ctx, earlier)
 }
 
-// awaitArchived implements [archive.ArchiveOptions.Await].
+// awaitArchived implements [archive.Options.Await].
 func (a *Analytics) awaitArchived(ctx context.Context) status.Shortfall {
 	if a.catchUp == nil {
 		return status.Shortfall{}
@@ -310,7 +310,7 @@ func (a *Analytics) awaitArchived(ctx context.Context) status.Shortfall {
 	return a.manager.BeginBackup(ctx, a.catchUp, a.caller).AwaitArchived(ctx)
 }
 
-// unproven implements [archive.ArchiveOptions.Gaps].
+// unproven implements [archive.Options.Gaps].
 func (a *Analytics) unproven() []ingest.Gap {
 	if a.catchUp == nil {
 		return nil

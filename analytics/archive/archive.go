@@ -58,8 +58,8 @@ type Store interface {
 	ExpireMonth(ctx context.Context, m store.FinalMonth, now time.Time) error
 }
 
-// ArchiveOptions configure an [Archive].
-type ArchiveOptions struct {
+// Options configure an [Archive].
+type Options struct {
 	Destination Destination
 	Node        string // whose files they are
 	Database    string // [DatabaseID] of the store
@@ -97,7 +97,7 @@ type ArchiveOptions struct {
 // If the database was lost or restored, the archive may have the only copy of some events. So the files of
 // the next database have names of their own, and replace none of the earlier ones.
 type Archive struct {
-	opts    ArchiveOptions
+	opts    Options
 	log     *slog.Logger
 	metrics struct{ files, bytes, failures prometheus.Counter }
 	started time.Time
@@ -114,7 +114,7 @@ type Archive struct {
 }
 
 // NewArchive returns an archive. It doesn't connect.
-func NewArchive(o ArchiveOptions) *Archive {
+func NewArchive(o Options) *Archive {
 	if o.Clock == nil {
 		o.Clock = func(now time.Time) (time.Time, error) { return now, nil }
 	}

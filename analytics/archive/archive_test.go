@@ -119,7 +119,7 @@ func (h *hookedDestination) Replace(ctx context.Context, name string, from io.Re
 }
 
 func newArchive(t *testing.T, to Destination, node string, s Store, kept time.Duration) *Archive {
-	a := NewArchive(ArchiveOptions{
+	a := NewArchive(Options{
 		Destination: to, Node: node, Dir: t.TempDir(), Store: s, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})
 	return withNodeRetention(a, kept)

@@ -60,7 +60,7 @@ func TestAnOldCopyOfTheArchiveWithNewFileTimesIsUpdated(t *testing.T) {
 
 func TestSkippedMessagesDoNotReplaceRowsThatARestoreLeftOut(t *testing.T) {
 	gaps := func() []ingest.Gap { return []ingest.Gap{{Node: "n1", From: 3, To: 6}} }
-	r := &round{Archive: &Archive{opts: ArchiveOptions{Gaps: gaps}}, positions: []store.Position{{Node: "n1", Sequence: 9}}}
+	r := &round{Archive: &Archive{opts: Options{Gaps: gaps}}, positions: []store.Position{{Node: "n1", Sequence: 9}}}
 
 	for sequence, want := range map[uint64]bool{2: true, 4: false, 10: false} {
 		if got := r.hasCaughtUp([]store.Position{{Node: "n1", Sequence: sequence}}); got != want {
