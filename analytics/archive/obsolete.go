@@ -170,8 +170,9 @@ func (r *round) superseded() func(name string) bool {
 		}
 
 		// Totals outlive the rows, but only a store that has had the rows can count them.
-		_, isListed := r.earlier.Files[name] // sealed files aren't: their totals are in the archive
-		awaitsMerge := isListed && !own && !r.wasRead(name)
+		_, isListed := r.earlier.Files[name]
+		wasSealed := !isListed && r.wasDeleted(monthOf(name))
+		awaitsMerge := !own && !wasSealed && !r.wasRead(name)
 		return !awaitsMerge && r.hasExpired(monthOf(name)) || r.known[name] || own && rewritten[monthDir(name)]
 	}
 }

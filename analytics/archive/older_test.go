@@ -113,8 +113,13 @@ func TestUnmergedFilesDoNotExpire(t *testing.T) {
 	lost.download("p", daysAgo(900), "") // as after an import, before the day expires
 	syncAt(t, newArchive(t, to, "n1", lost, retention.Default), 0)
 
-	syncAt(t, ofNextDatabase(t, to, historyUpTo(t, 0), retention.Default), oneDay)
+	next := ofNextDatabase(t, to, historyUpTo(t, 0), retention.Default)
+	syncAt(t, next, oneDay)
 	expectRestored(t, "after a round of the next database", dir, figures(t, lost.Store))
+
+	must(t, os.Remove(filepath.Join(dir, listFile)))
+	syncAt(t, next, 2*oneDay)
+	expectRestored(t, "after the loss of the list", dir, figures(t, lost.Store))
 }
 
 func TestANewerCatalogIsKeptUnderAnotherName(t *testing.T) {
