@@ -492,7 +492,7 @@ func (p *packageEditPage) author() string {
 	if m := authors.FindStringSubmatch(p.Pasted); m != nil {
 		return strings.ToLower(m[1])
 	}
-	if website, err := url.Parse(p.Form.Website); err == nil && website.Path != "" { // a repository on any forge
+	if website, err := url.Parse(p.Form.Website); err == nil && strings.HasPrefix(website.Path, "/") { // a repository on any forge
 		return strings.ToLower(strings.Split(website.Path, "/")[1])
 	}
 	if owner, _, ok := strings.Cut(p.Form.Repository, "/"); ok && owner != "library" {
