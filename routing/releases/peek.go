@@ -2,7 +2,6 @@ package releases
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -22,8 +21,17 @@ func (r *Reader) Peek(ctx context.Context, p Project) ([]Release, error) {
 
 // requirePublic returns [webapi.ErrMissing] unless everybody can see a project's releases. The operator's token may see more.
 func (r *Reader) requirePublic(ctx context.Context, p Project) error {
-	_, _, _, err := r.look(ctx, p)
-	if errors.Is(err, errNoReleases) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+
+	tags, _, err := p.Feed(ctx, r.opts.Pages, r.opts.Now())
+	if err != nil || tags != nil {
+		return err
+	}
+
+	// A host may have its feeds switched off.
+	marked, err := p.Marked(ctx, r.opts.Pages)
+	if err == nil && marked == "" {
 		return webapi.ErrMissing
 	}
 	return err
