@@ -83,6 +83,7 @@ func failing(err error) func(*fake.World) {
 // slow makes every report block until its context ends.
 func slow(o *fake.World) {
 	o.Figures.Budget = 1 // one nanosecond
+	o.Manage.ReportsWait = 1
 	hang := func(ctx context.Context) error {
 		<-ctx.Done()
 		return ctx.Err()
