@@ -98,9 +98,20 @@ func TestRestoredClusterWithoutPackagesContinuesBesideTheOldOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	restored := nodes[0].restart(func(o *Options) { o.Join = []string{nodes[1].GossipAddress()} })
-	if err := restored.requestAdmission(testContext(t)); err != nil {
-		t.Errorf("the restored node stops: %v", awaitFailure(t, restored))
+	expectToContinueAlone(t, restored)
+}
+
+// expectToContinueAlone waits until a node has found another cluster at its seeds, and checks that it still works.
+func expectToContinueAlone(t *testing.T, n *node) {
+	t.Helper()
+	eventually(t, "another cluster to be found at the seed", holds(func() bool { return n.otherAtSeed.isRecent(time.Now()) }))
+
+	select {
+	case err := <-n.Failed():
+		t.Errorf("the restored node stops: %v", err)
+	default:
 	}
+	n.write("after-the-restore")
 }
 
 // expectSecrets waits until a node can decrypt the data keys of its catalog.

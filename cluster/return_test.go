@@ -146,15 +146,7 @@ func TestRestoredNodeStartsWithJoin(t *testing.T) {
 	}
 	restored := old.restart(func(o *Options) { o.Join = []string{nodes[1].GossipAddress()} })
 	noError(t, restored.Joined(testContext(t)))
-	if err := restored.requestAdmission(testContext(t)); err != nil {
-		t.Errorf("the old cluster's node keeps the new one from running: %v", err)
-	}
-	select {
-	case err := <-restored.Failed():
-		t.Errorf("the restored node stops: %v", err)
-	default:
-	}
-	restored.write("after-the-restore")
+	expectToContinueAlone(t, restored)
 }
 
 // A node that returns may ask twice, and become a voter before the second answer arrives.
