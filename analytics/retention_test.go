@@ -44,6 +44,7 @@ func TestABackupHasTheOtherOldEventsOfAStoreThatLostAFile(t *testing.T) {
 		return err == nil && len(a.store.MonthFiles()) > 0
 	})
 
+	until(t, "both are complete", func() bool { return c.peer("a").Complete && c.peer("s").Complete })
 	a.stop()
 	if err := os.Remove(filepath.Join(a.store.MonthFilesDir(), a.store.MonthFiles()[0].Path)); err != nil {
 		t.Fatal(err)
