@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -18,7 +17,7 @@ const onlyInStory = "upgrade.md"
 func story(t *testing.T) string {
 	t.Helper()
 	return strings.Join([]string{
-		"old=" + shell.Quote(harness.Released(t, "d301c647")),
+		"old='" + harness.Released(t, "d301c647") + "'",
 		storySetup,
 
 		guide(t, "first-release.md"),
