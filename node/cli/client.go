@@ -43,7 +43,12 @@ type remote struct {
 // AfterApply is called before the command runs.
 func (c *remote) AfterApply(parsed *kong.Context, env *environment) error {
 	c.warnings = env.stderr
+
 	c.namedData = namesDataDir(parsed)
+	if dir := localNode(); dir != "" && !c.namedData {
+		c.DataDir = dir // many projects have a ./data that isn't a node's
+	}
+
 	c.unselected = c.selectGateway()
 	return nil
 }

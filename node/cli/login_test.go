@@ -134,6 +134,22 @@ func TestWhatComesBeforeALogin(t *testing.T) {
 	expect(t, "whoami", exitRefused, "admin.sock")
 }
 
+func TestUnrelatedDataFolderDoesNotHideThePackagedNode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	previous := packagedData
+	packagedData = "packaged"
+	t.Cleanup(func() { packagedData = previous })
+
+	noError(t, os.Mkdir("data", 0o700))
+	noError(t, os.Mkdir("packaged", 0o700))
+	noError(t, os.WriteFile("packaged/node.id", nil, 0o600))
+	expect(t, "whoami", exitRefused, "packaged/admin.sock")
+	expect(t, "whoami --data-dir data", exitRefused, "data/admin.sock")
+
+	noError(t, os.WriteFile("data/node.id", nil, 0o600))
+	expect(t, "whoami", exitRefused, "data/admin.sock")
+}
+
 func TestLoginBelongsToOneGateway(t *testing.T) {
 	stored := logins{Gateways: []login{{URL: "https://xn--bcher-kva.test/admin"}, {URL: "https://tools.test/a"}, {URL: "https://tools.test/b"}}}
 	for gateway, want := range map[string]string{
