@@ -174,3 +174,32 @@ func TestADamagedIDIsReplaced(t *testing.T) {
 		t.Errorf("got %q, %v", id, err)
 	}
 }
+
+func TestAStoreThatNeverCatchesUpIsArchivedUnderANewID(t *testing.T) {
+	to, _ := newDirectory(t)
+	syncAt(t, newArchive(t, to, "n1", historyUpTo(t, 2), 0), 0)
+
+	a := newArchive(t, to, "n1", historyUpTo(t, 1), 0)
+	a.opts.Await = func(context.Context) status.Shortfall { return status.Shortfall{Lacks: "events of node n1"} }
+	a.started = a.started.Add(-catchUpTime)
+	syncAt(t, a, 0)
+	if a.opts.Database == firstDatabase {
+		t.Error("the store kept its ID")
+	}
+}
+
+func TestAnOldImageKeepsTheArchivesCatalogEvenWithAHigherVersion(t *testing.T) {
+	to, _ := newDirectory(t)
+	start := func(downloads, version int) *Archive {
+		a := newArchive(t, to, "n1", historyUpTo(t, downloads), 0)
+		a.opts.Passphrase, a.opts.Catalog = "long enough", &fakeCatalog{cluster: "c1", version: version}
+		syncAt(t, a, 0)
+		return a
+	}
+	start(2, 7)
+
+	image := start(1, 9) // its catalog was changed before the first round
+	if kept, err := to.Read(t.Context(), image.Status().NewerCatalog); err != nil || string(kept) != "version 7 for long enough" {
+		t.Errorf("kept: %q, %v", kept, err)
+	}
+}

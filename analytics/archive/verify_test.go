@@ -2,9 +2,12 @@ package archive
 
 import (
 	"bytes"
+	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -106,4 +109,44 @@ func TestFilesThatACrashLeftUnfinishedAreDeleted(t *testing.T) {
 			t.Errorf("after %v: %v", after, err)
 		}
 	}
+}
+
+// badSector is a destination that fails to read one file.
+type badSector struct {
+	Destination
+	name string
+}
+
+func (b badSector) Get(ctx context.Context, name string, w io.Writer) error {
+	if name == b.name {
+		return syscall.EIO
+	}
+	return b.Destination.Get(ctx, name, w)
+}
+
+func TestAFileOnABadSectorIsWrittenAgain(t *testing.T) {
+	months := &fakeStore{dir: t.TempDir()}
+	months.add(t, 0, 80)
+	to, dir := newDirectory(t)
+	syncAt(t, newArchive(t, to, "n1", months, 0), 0)
+
+	name := months.list[0].Path
+	flipBit(t, filepath.Join(dir, name), 20)
+	syncAt(t, newArchive(t, badSector{to, name}, "n1", months, 0), 0)
+	months.check(t, to)
+}
+
+func TestVerificationContinuesWithTheNextFileAfterARestart(t *testing.T) {
+	const dailyBytes = 64_000_000 // see [store.NextToVerify]
+	months := &fakeStore{dir: t.TempDir()}
+	months.add(t, 0, dailyBytes)
+	months.add(t, 1, 80)
+	to, dir := newDirectory(t)
+	syncAt(t, newArchive(t, to, "n1", months, 0), 0)
+
+	flipBit(t, filepath.Join(dir, months.list[1].Path), 20)
+	for range months.list {
+		syncAt(t, newArchive(t, to, "n1", months, 0), 0)
+	}
+	months.check(t, to)
 }
