@@ -175,3 +175,19 @@ func TestADamagedFileThatNoBackupReplacesIsNotGivenUp(t *testing.T) {
 		t.Errorf("got %+v, %v", loss, err)
 	}
 }
+
+func TestAReadableCopyWithAWrongChecksumReplacesNothing(t *testing.T) {
+	s := openWithMonthFiles(t, Options{}, 1)
+	path, copied := damageFile(t, s, "a sector of the rows")
+	succeed(t, s.VerifyFiles(t.Context()))
+	before, err := checksumOf(s.fileName(path))
+	succeed(t, err)
+
+	damages["a bit that DuckDB doesn't notice"](copied)
+	if err := s.HealFile(t.Context(), path, fetching(copied)); !errors.Is(err, ErrDamaged) {
+		t.Errorf("got %v, want %v", err, ErrDamaged)
+	}
+	if after, err := checksumOf(s.fileName(path)); err != nil || after != before {
+		t.Errorf("the file was replaced: %v", err)
+	}
+}
