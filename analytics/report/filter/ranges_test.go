@@ -55,3 +55,18 @@ func TestRangesAreNotStored(t *testing.T) {
 		}
 	}
 }
+
+func TestRangesChangeNeitherEachOtherNorTheQuery(t *testing.T) {
+	filters := []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.*", "3.*"}}}
+	ranges, err := ReadRanges(t.Context(), recordedVersions("1.0 2.0 3.0"), report.Query{Filters: filters})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got := strings.Join(ranges.Apply(filters)[0].Values, " "); got != "1.* 3.* 1.0 3.0" {
+		t.Errorf("the ranges select %q", got)
+	}
+	if got := strings.Join(filters[0].Values, " "); got != "1.* 3.*" {
+		t.Errorf("the query now has %q", got)
+	}
+}
