@@ -413,6 +413,7 @@ func TestListOfTheLeaderComesFirst(t *testing.T) {
 		"a project that clients choose": {site + "/acme/{name}", "linux", "1.4", "", false, "1.4"},
 		"outdated":                      {project, "linux", "1.4", "", true, "1.4"},
 		"outdated, but not behind":      {project, "linux", "1.0", "", true, "1.2"},
+		"outdated, the new a candidate": {project, "linux", "2.0-rc.1", "", true, "1.2"},
 		"outdated, the new withdrawn":   {project, "linux", "1.4", "1.4", true, "1.2"},
 		"outdated, and the host hangs":  {project, "linux", "", "", true, "1.2"},
 	} {
