@@ -59,6 +59,7 @@ func TestHeadersDescribeOnlyTheirOwnFile(t *testing.T) {
 		want string
 	}{
 		{rpmWith(nil), `<version epoch="0" ver="1.0" rel="1">`},
+		{rpmWith(tags{rpmutils.EPOCH: []uint32{2}}), `<version epoch="2" ver="1.0" rel="1">`},
 		{rpmWith(tags{rpmutils.VERSION: "2.0~rc1^git"}), `href="pool/sum/rocket-2.0_rc1_git-1.x86_64.rpm"`},
 		{rpmWith(tags{rpmutils.SUMMARY: "</package>\n\x01\xff|übersetzt"}), "<summary>&lt;/package&gt;&#xA;\uFFFD\uFFFD</summary>"},
 		{rpmWith(requires), `<rpm:requires><rpm:entry name="fuel" flags="GE" epoch="2" ver="1.4" rel="1.el9" pre="1"></rpm:entry><rpm:entry name="(a &gt;= 1 or b)">`},
