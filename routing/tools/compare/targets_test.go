@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -109,5 +110,18 @@ func TestAScriptIsNoPage(t *testing.T) {
 	const script = "#!/bin/sh\n"
 	if got := compareHandlers(t, http.MethodGet, sends("text/html", script, false), sends("text/plain", script, false)); got.Verdict != Same {
 		t.Errorf("got %q", got.Verdict)
+	}
+}
+
+func TestAnEndOmitsTheSignedURLsOnItsWay(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.Handle("/hop", http.RedirectHandler("/file?signature=secret", http.StatusFound))
+	mux.Handle("/file", sends("application/gzip", "rocket", false))
+
+	request := Request{Method: http.MethodGet, URL: "https://get.acme.test/"}
+	redirect := Answer{Status: http.StatusFound, Location: "https://storage.test/hop"}
+	end := followOutside(t.Context(), otherHosts(mux.ServeHTTP), request, redirect)
+	if !end.isContent() || strings.Contains(end.String(), "secret") {
+		t.Errorf("got %s", end)
 	}
 }
