@@ -27,3 +27,11 @@ func TestOnlySmallMachinesLimitTheirGarbage(t *testing.T) {
 		}
 	}
 }
+
+func TestHeapAndAnalyticsLeaveAQuarterOfTheMachine(t *testing.T) {
+	for _, total := range []int64{256 << 20, 512 << 20, 64 << 30} {
+		if s := divide(total); s.Heap == 0 || total-s.Heap-s.Analytics < total/4 {
+			t.Errorf("got %+v", s)
+		}
+	}
+}
