@@ -1,7 +1,11 @@
 package certificates
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -36,6 +40,7 @@ func TestIssuedCertificatesAreVerifiedWithTheNodesRoots(t *testing.T) {
 		do   func()
 		want string
 	}{
+		{"a real issuer", func() { issue(true) }, ""},
 		{"a staging issuer", func() { issue(false) }, name},
 		{"renewed by a real one", func() { issue(true) }, ""},
 		{"the staging issuer again", func() { issue(false) }, name},
@@ -45,5 +50,41 @@ func TestIssuedCertificatesAreVerifiedWithTheNodesRoots(t *testing.T) {
 		if got := strings.Join(tc.store.Untrusted(), " "); got != step.want {
 			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
 		}
+	}
+}
+
+func TestACertificateIsTrustedThroughItsIntermediate(t *testing.T) {
+	tc := newTestCluster(t)
+	issue := func(name string, issuer *tls.Certificate) *tls.Certificate {
+		public, private, _ := ed25519.GenerateKey(nil)
+		template := &x509.Certificate{
+			Subject: pkix.Name{CommonName: name}, NotBefore: tc.now, NotAfter: tc.now.Add(time.Hour),
+			BasicConstraintsValid: true, IsCA: name != "leaf",
+		}
+		if issuer == nil {
+			issuer = &tls.Certificate{Leaf: template, PrivateKey: private}
+		}
+
+		der, err := x509.CreateCertificate(rand.Reader, template, issuer.Leaf, public, issuer.PrivateKey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		leaf, err := x509.ParseCertificate(der)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &tls.Certificate{Certificate: append([][]byte{der}, issuer.Certificate...), Leaf: leaf, PrivateKey: private}
+	}
+	root := issue("root", nil)
+	chain := issue("leaf", issue("intermediate", root))
+
+	tc.store.opts.Roots = x509.NewCertPool()
+	if tc.store.trusts(chain) {
+		t.Error("a chain that brings its own root is trusted")
+	}
+
+	tc.store.opts.Roots.AddCert(root.Leaf)
+	if !tc.store.trusts(chain) {
+		t.Error("a chain to a root of the node isn't trusted")
 	}
 }
