@@ -7,9 +7,16 @@ func TestANodeLearnsWhetherMembersReachIt(t *testing.T) {
 	member, other := newPair(t)
 
 	eventually(t, "a call that fails", holds(func() bool {
-		other.askForCallBack(t.Context(), "127.0.0.1:1")
+		if other.askForCallBack(t.Context(), "127.0.0.1:1") {
+			t.Error("the node would stop asking, although nobody has reached it")
+		}
 		return other.Unreachable() != nil && member.Unreachable() != nil
 	}))
+
+	member.noteCallBack(member.opts.Name, callBackRequest{ID: "third"}, true)
+	if member.Unreachable() == nil {
+		t.Error("a call to a third node has ended the problem")
+	}
 
 	eventually(t, "a call that arrives", holds(func() bool { return other.askForCallBack(t.Context(), other.address) }))
 	noError(t, other.Unreachable())
