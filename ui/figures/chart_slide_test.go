@@ -1,9 +1,11 @@
 package figures
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -24,6 +26,27 @@ func TestASlideKeepsAutomationAsTheCauseButNoCompany(t *testing.T) {
 		}
 		if got := s.picture(st, "Downloads per day", 10, change).Title; got != tt.want {
 			t.Errorf("got %q, want %q", got, tt.want)
+		}
+	}
+}
+
+func TestASlideNamesCustomersOnlyOnRequest(t *testing.T) {
+	s := &handler{Site: &page.Site{Options: page.Options{Catalog: catalog.NewStore().View}}}
+	st := state{owner: "acme", measure: measures[0], now: time.Date(2026, 11, 24, 15, 0, 0, 0, time.UTC)}
+	st.period, _ = parsePeriod(nil, st.now)
+
+	for dimension, isPrivate := range map[report.Dimension]bool{report.ByCompany: true, report.ByNetworkOwner: true, report.ByVersion: false} {
+		for _, exclude := range []bool{false, true} {
+			st.split.By = dimension
+			st.filters = []report.Filter{{Dimension: dimension, Values: []string{"Initech"}, Exclude: exclude}}
+
+			p := s.picture(st, "Downloads per day", 10, explain.Result{})
+			if strings.Contains(p.Detail, "Initech") == isPrivate || !strings.Contains(p.PrivateDetail, "Initech") {
+				t.Errorf("%s: the slide says %q, and on request %q", dimension, p.Detail, p.PrivateDetail)
+			}
+			if p.HasPrivateLines != isPrivate {
+				t.Errorf("%s: the lines are private: %t, want %t", dimension, p.HasPrivateLines, isPrivate)
+			}
 		}
 	}
 }
