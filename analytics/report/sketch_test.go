@@ -79,6 +79,21 @@ func TestMergeRecognizesIDsOfEarlierVersions(t *testing.T) {
 	}
 }
 
+func TestUnionCountsASharedIDOnce(t *testing.T) {
+	var first, second, empty DayUniques
+	for i := range 3 {
+		first.Add(idOf(i))
+		second.Add(idOf(i + 2))
+	}
+
+	// The second union shows that the first has left its parts unchanged.
+	for range 2 {
+		if n, _ := UnionOf([]*DayUniques{&first, &empty, &second}).Count(); n != 5 {
+			t.Errorf("the union has %d IDs, want 5", n)
+		}
+	}
+}
+
 func TestDamagedUniquesAreErrors(t *testing.T) {
 	for _, stored := range [][]byte{nil, {formIDs, 1, 2}, {formIDs + 1, 1, 2, 3, 4, 5}, {formSketch}} {
 		if NewMerged().Merge(stored) == nil {

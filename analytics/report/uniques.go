@@ -41,8 +41,14 @@ type DayUniques struct{ ids []uint64 } // without the bits that aren't kept; may
 // Add adds an ID.
 func (d *DayUniques) Add(id [16]byte) { d.ids = append(d.ids, shortID(id)) }
 
-// Include adds the IDs of another collection.
-func (d *DayUniques) Include(other *DayUniques) { d.ids = append(d.ids, other.sorted()...) }
+// UnionOf returns a collection with the IDs of all parts.
+func UnionOf(parts []*DayUniques) *DayUniques {
+	lists := make([][]uint64, len(parts))
+	for i, part := range parts {
+		lists[i] = part.sorted()
+	}
+	return &DayUniques{ids: slices.Concat(lists...)}
+}
 
 // sorted returns each ID once, in ascending order.
 func (d *DayUniques) sorted() []uint64 {

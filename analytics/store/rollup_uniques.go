@@ -57,34 +57,43 @@ func appendUniques(conn *sql.Conn, table string, list [][]driver.Value) error {
 
 // uniquesOfDays returns the rows of the table rollup_uniques for the days [first, end).
 func uniquesOfDays(ctx context.Context, conn *sql.Conn, first, end int64) ([][]driver.Value, error) {
-	groups, err := readPackageUniques(ctx, conn, first, end)
+	packages, err := readPackageUniques(ctx, conn, first, end)
 	if err != nil {
 		return nil, err
 	}
 
 	// Each package also counts for its owner and for all events.
-	for key, u := range maps.Clone(groups) {
-		for _, wider := range [...]group{{name: "all"}, {name: "owner", owner: key.owner}} {
-			sum := groups.of(dayGroup{key.day, wider})
-			sum.sources.Include(&u.sources)
-			sum.endpoints.Include(&u.endpoints)
-			sum.downloadSources.Include(&u.downloadSources)
+	packagesOf := map[dayGroup][]*groupUniques{}
+	for key, u := range packages {
+		for _, g := range [...]group{key.group, {name: "owner", owner: key.owner}, {name: "all"}} {
+			onDay := dayGroup{key.day, g}
+			packagesOf[onDay] = append(packagesOf[onDay], u)
 		}
 	}
 
 	// Sorted, so that DuckDB can skip the days that a report doesn't need.
-	keys := slices.SortedFunc(maps.Keys(groups), func(a, b dayGroup) int { return cmp.Compare(a.day, b.day) })
+	keys := slices.SortedFunc(maps.Keys(packagesOf), func(a, b dayGroup) int { return cmp.Compare(a.day, b.day) })
 	var list [][]driver.Value
 	for _, key := range keys {
-		u := groups[key]
-		row, err := key.row(key.day*microDay, &u.sources, &u.endpoints, &u.downloadSources)
+		row, err := key.rowOfPackages(packagesOf[key])
 		if err != nil {
 			return nil, err
 		}
 		list = append(list, row)
-		delete(groups, key) // to free its memory
+		delete(packagesOf, key) // to free its memory
 	}
 	return list, nil
+}
+
+// rowOfPackages returns the group's row of the table rollup_uniques, from the packages that count for it.
+func (g dayGroup) rowOfPackages(packages []*groupUniques) ([]driver.Value, error) {
+	var sources, endpoints, downloadSources []*report.DayUniques
+	for _, u := range packages {
+		sources = append(sources, &u.sources)
+		endpoints = append(endpoints, &u.endpoints)
+		downloadSources = append(downloadSources, &u.downloadSources)
+	}
+	return g.row(g.day*microDay, report.UnionOf(sources), report.UnionOf(endpoints), report.UnionOf(downloadSources))
 }
 
 // readPackageUniques returns the sources and endpoints of each package on each day in [first, end).
