@@ -138,8 +138,9 @@ func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err
 	}
 	senders := func(ctx context.Context) (err error) {
 		if _, chosen := st.chosenSender(); !chosen {
-			st.share = ""
-			f.senders, err = s.list(ctx, st.additive(), report.BySender, shortList)
+			counts := st.additive()
+			counts.share = ""
+			f.senders, err = s.list(ctx, counts, report.BySender, shortList)
 		}
 		return report.UnlessExpired(err)
 	}
@@ -154,7 +155,8 @@ func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err
 	if err := parallel(ctx, now, before, sources); err != nil {
 		return f, err
 	}
-	return f, parallel(ctx, senders, unfiltered) // afterwards, so that a page doesn't use all database connections
+	err = parallel(ctx, senders, unfiltered) // afterwards, so that a page doesn't use all database connections
+	return f, err
 }
 
 // card returns the card of a measure. than is the name of the earlier period.
