@@ -20,7 +20,9 @@ func TestDrainAnswersOrRefusesEveryConnection(t *testing.T) {
 		t.Skip("a drain waits for connections in the accept queue only on Linux")
 	}
 
-	probe, err := net.Listen("tcp", "127.0.0.1:0")
+	var config net.ListenConfig
+	config.SetMultipathTCP(false) // as in Server.listen
+	probe, err := config.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	noError(t, err)
 	defer probe.Close()
 	if !quiesce(probe) {
