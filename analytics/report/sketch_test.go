@@ -86,10 +86,15 @@ func TestUnionCountsASharedIDOnce(t *testing.T) {
 		second.Add(idOf(i + 2))
 	}
 
-	// The second union shows that the first has left its parts unchanged.
-	for range 2 {
-		if n, _ := UnionOf([]*DayUniques{&first, &empty, &second}).Count(); n != 5 {
-			t.Errorf("the union has %d IDs, want 5", n)
+	parts := []*DayUniques{&first, &empty, &second}
+	if n, _ := UnionOf(parts).Count(); n != 5 {
+		t.Errorf("the union has %d IDs, want 5", n)
+	}
+
+	// The same parts go into the unions of a package, of its owner and of all owners.
+	for i, want := range []int64{3, 0, 3} {
+		if n, _ := parts[i].Count(); n != want {
+			t.Errorf("part %d has %d IDs after the union, want %d", i, n, want)
 		}
 	}
 }
