@@ -253,7 +253,7 @@ type answers struct {
 	calls sync.Map
 }
 
-// once returns the answer to a query, which key identifies.
+// once returns the answer to a query, which key identifies. Concurrent panels share the answer, and must not change it.
 func once[T any](ctx context.Context, key string, read func(context.Context) (T, error)) (T, error) {
 	page, ok := ctx.Value(answersKey{}).(*answers)
 	if !ok { // a panel that is requested alone
