@@ -59,7 +59,7 @@ func (n *process) checkLostData(ctx context.Context) error {
 // hasRestoredStatistics reports whether a restore has prepared a data directory to continue an archive.
 func hasRestoredStatistics(dir string) bool {
 	succession, _ := archive.ReadSuccession(filepath.Join(dir, "analytics")) // the next restore replaces a damaged file
-	return len(succession.Nodes)+len(succession.Files) > 0
+	return !succession.IsEmpty()
 }
 
 // lostDataError returns the refusal, with a line for each remedy.

@@ -199,6 +199,15 @@ func (b *Backup) Succession() Succession {
 	return s
 }
 
+// SuccessionOfMerge is [Backup.Succession] for a node that doesn't get the archive's catalog.
+func (b *Backup) SuccessionOfMerge() Succession {
+	s := Succession{Files: b.taken, LeftOut: b.leftOut}
+	if b.claim.Node != "" {
+		s.Merged = []string{b.claim.id()}
+	}
+	return s
+}
+
 // Check reads all files of events and totals, and compares them with the list. That includes sealed files, which a restore
 // doesn't need.
 func (b *Backup) Check(ctx context.Context) error {

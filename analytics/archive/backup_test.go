@@ -377,26 +377,31 @@ func TestRestoredNodeTakesTheArchiveOver(t *testing.T) {
 func TestAMergedArchiveCanBeTakenOverLaterButOnlyFromItsWriter(t *testing.T) {
 	_, dir, _ := archiveOfEachKind(t)
 	s, b := restored(t, dir)
-	succession := b.Succession()
-	succession.Merged = "n1"
+	succession := b.SuccessionOfMerge()
+	if succession.inherits(claim{Node: "n3", Former: []string{"n1"}}) {
+		t.Error("the node may take the archive from a later writer")
+	}
 
-	// The node first writes to another prefix, which it has taken over from the same node.
-	interim := successor(t, t.TempDir(), "n2", s, succession)
-	must(t, claim{Node: "n2", Former: []string{"n1"}}.write(t.Context(), interim.opts.Destination))
+	otherDir := t.TempDir()
+	settle(t, successor(t, otherDir, "n1", &fakeStore{dir: t.TempDir()}, Succession{}))
+	if err := successor(t, otherDir, "n2", s, succession).Sync(t.Context()); !errors.Is(err, ErrOther) {
+		t.Errorf("at another prefix of the same writer: got %v, want %v", err, ErrOther)
+	}
+
+	// With the writer's catalog from a file, the node first takes that other prefix over.
+	succession.Nodes = []string{"n1"}
+	interim := successor(t, otherDir, "n2", s, succession)
 	settle(t, interim)
 	left, err := ReadSuccession(interim.opts.Dir)
 	must(t, err)
 	if len(left.Files) != len(succession.Files) {
 		t.Errorf("the node knows of the restored files %v, want %v", left.Files, succession.Files)
 	}
-	if left.inherits(claim{Node: "n3", Former: []string{"n1"}}) {
-		t.Error("the node may take the archive from a later writer")
-	}
 
 	a := successor(t, dir, "n2", s, left)
 	settle(t, a)
 	expectRestored(t, "after the takeover", dir, figures(t, s))
-	if left, err := ReadSuccession(a.opts.Dir); err != nil || left.inherits(claim{Node: "n1"}) {
+	if left, err := ReadSuccession(a.opts.Dir); err != nil || left.inherits(b.claim) {
 		t.Errorf("after the takeover: got %+v, %v, want no further right", left, err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -42,6 +43,7 @@ const claimFile = "_tallygate.json"
 // claim is the content of claimFile.
 type claim struct {
 	Node     string   `json:"node"`
+	Nonce    string   `json:"nonce,omitempty"`    // drawn when Node got the prefix; earlier releases wrote none
 	Database string   `json:"database,omitempty"` // whose files have no suffix
 	Former   []string `json:"former,omitempty"`   // nodes from which the prefix was taken over
 	// Listed is true if the archive is incomplete without its list. Earlier releases wrote none.
@@ -56,9 +58,9 @@ type Succession struct {
 	// from one backup would take it from each other for ever. The first round ends this, wherever it writes.
 	Nodes []string `json:"nodes,omitempty"`
 
-	// Merged is the node whose archive was restored without its catalog. Its prefix may be taken over as long as it is
-	// that node's. Rounds elsewhere don't end this, because they begin before anybody can change the catalog's archive.
-	Merged string `json:"merged,omitempty"`
+	// Merged has the IDs of the claims whose archives were restored without their catalog. Exactly these claims may be
+	// replaced. Rounds elsewhere don't end this, because they begin before anybody can change the catalog's archive.
+	Merged []string `json:"merged_claims,omitempty"`
 
 	// Files has the SHA-256 of the archive's files whose content is in the database with the ID Database. They
 	// are deleted when that has written its own.
@@ -71,10 +73,13 @@ type Succession struct {
 
 const successionFile = "succession.json"
 
+// IsEmpty reports whether no restore has left anything to continue.
+func (s Succession) IsEmpty() bool { return len(s.Nodes)+len(s.Merged)+len(s.Files) == 0 }
+
 // Save writes the succession to the directory of a store.
 func (s Succession) Save(dir string) error {
 	path := filepath.Join(dir, successionFile)
-	if len(s.Nodes) == 0 && s.Merged == "" && len(s.Files) == 0 {
+	if s.IsEmpty() {
 		return durable.Remove(path)
 	}
 	return durable.WriteJSON(path, s)
@@ -117,13 +122,16 @@ func (c claim) check(node string) error {
 	return &ClaimError{Node: c.Node, TookOver: slices.Contains(c.Former, node)}
 }
 
+// id differs between the prefixes of one node, and changes with each takeover.
+func (c claim) id() string { return c.Node + "/" + c.Nonce }
+
 // writers returns all nodes that have had the prefix.
 func (c claim) writers() []string { return append(slices.Clone(c.Former), c.Node) }
 
 // inherits reports whether the restored node may take a prefix over.
 func (s Succession) inherits(c claim) bool {
 	isRestored := func(node string) bool { return slices.Contains(s.Nodes, node) }
-	return c.Node == s.Merged || slices.ContainsFunc(c.writers(), isRestored)
+	return slices.Contains(s.Merged, c.id()) || slices.ContainsFunc(c.writers(), isRestored)
 }
 
 // claim makes sure that the prefix is this node's, and returns the claim.
@@ -136,10 +144,11 @@ func (a *Archive) claim(ctx context.Context, succession *Succession) (claim, err
 		return c, err
 	}
 
-	isMergedPrefix := c.Node == succession.Merged
+	found := c.id()
 	if c.Node != a.opts.Node && succession.inherits(c) {
 		a.log.Info("taking over the archive of the node whose backup was restored", "peer", c.Node)
-		c.Node, c.Former = a.opts.Node, c.writers()
+		c.Former = c.writers()
+		c.Node, c.Nonce = a.opts.Node, rand.Text()
 		if err := c.write(ctx, a.opts.Destination); err != nil {
 			return c, err
 		}
@@ -148,12 +157,10 @@ func (a *Archive) claim(ctx context.Context, succession *Succession) (claim, err
 		return c, err
 	}
 
-	if len(succession.Nodes) == 0 && !isMergedPrefix {
+	if len(succession.Nodes) == 0 && !slices.Contains(succession.Merged, found) {
 		return c, nil
 	}
-	if isMergedPrefix {
-		succession.Merged = ""
-	}
+	succession.Merged = slices.DeleteFunc(succession.Merged, func(id string) bool { return id == found })
 	succession.Nodes = nil
 	return c, succession.Save(a.opts.Dir)
 }
@@ -162,7 +169,7 @@ func (a *Archive) claim(ctx context.Context, succession *Succession) (claim, err
 // second finds the first.
 func (a *Archive) addClaim(ctx context.Context) (claim, error) {
 	to := a.opts.Destination
-	c := claim{Node: a.opts.Node, Database: a.opts.Database, Listed: true}
+	c := claim{Node: a.opts.Node, Nonce: rand.Text(), Database: a.opts.Database, Listed: true}
 	if list, err := readList(ctx, to); err == nil {
 		c.Database = list.FirstDatabase
 	}

@@ -44,10 +44,6 @@ func Probe(ctx context.Context, o Options) error {
 		}
 	}
 
-	if err := probeClaim(ctx, o); err != nil {
-		return err
-	}
-
 	list, err := readList(ctx, o.Destination)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errListDamaged) {
 		list, err = new(fileList), nil
@@ -56,7 +52,11 @@ func Probe(ctx context.Context, o Options) error {
 		return err
 	}
 
+	// Before the claim: its remedy is a restore, after which the node would hold rows for an archive that is refused here.
 	if err := probeRetention(ctx, o, list); err != nil {
+		return err
+	}
+	if err := probeClaim(ctx, o); err != nil {
 		return err
 	}
 	if err := probePassphrase(ctx, o, list); err != nil {

@@ -25,6 +25,7 @@ func TestAProbeJudgesAPrefixAndLeavesItAsItWas(t *testing.T) {
 		"foreign":     {writer: "n2", restoredFrom: "n3", want: ErrOther},
 		"predecessor": {writer: "n2", restoredFrom: "n2"},
 		"export":      {file: "owner=acme/date=2026-11-23/events.parquet", want: ErrExportPlace},
+		"both":        {writer: "n2", kept: new(time.Duration), want: errKeepsLonger},
 		"forever":     {writer: "n1", kept: new(time.Duration), want: errKeepsLonger},
 	} {
 		t.Run(name, func(t *testing.T) {

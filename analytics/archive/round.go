@@ -399,7 +399,7 @@ func (r *round) finish(ctx context.Context) (err error) {
 
 // endSuccession removes the succession once none of the restored files is left, unless they are at a prefix that the node may still take over.
 func (r *round) endSuccession() error {
-	if r.succession.Merged != "" || len(r.succession.Files) == 0 {
+	if len(r.succession.Merged) > 0 || len(r.succession.Files) == 0 {
 		return nil
 	}
 

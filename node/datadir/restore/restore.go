@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -463,30 +462,6 @@ func (r *run) setStoreAside() error {
 		}
 	}
 	return nil
-}
-
-// succession returns the nodes whose archive the restored one may take over, and the files that it has read there.
-func (r *run) succession() (s archive.Succession) {
-	if r.backup.archive != nil {
-		s = r.backup.archive.Succession()
-	}
-	if !r.replacesCatalog() && len(s.Nodes) > 0 {
-		s.Merged = s.Nodes[0] // the archive's writer
-	}
-	if r.backup.Catalog != nil {
-		for node := range r.backup.Catalog.View().Nodes() {
-			s.Nodes = append(s.Nodes, node.ID)
-		}
-	}
-
-	// The catalog and the statistics may be restored one after the other. A damaged file is replaced.
-	earlier, _ := archive.ReadSuccession(r.storeDir)
-	s.Nodes = slices.Compact(slices.Sorted(slices.Values(append(s.Nodes, earlier.Nodes...))))
-	if r.staged == "" {
-		earlier.Nodes = s.Nodes
-		return earlier
-	}
-	return s
 }
 
 func exists(path string) bool {

@@ -22,3 +22,15 @@ func TestARestoreOfTheCatalogKeepsTheSuccessionOfTheStatistics(t *testing.T) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }
+
+func TestALaterMergeKeepsTheRightOfAnEarlierOneButNotItsFiles(t *testing.T) {
+	r := &run{backup: &opened{}, storeDir: t.TempDir(), staged: t.TempDir()}
+	earlier := archive.Succession{Merged: []string{"n1/A"}, Files: map[string]string{"day": "sum"}}
+	if err := earlier.Save(r.storeDir); err != nil {
+		t.Fatal(err)
+	}
+
+	if got, want := r.succession(), (archive.Succession{Merged: earlier.Merged}); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -1,0 +1,43 @@
+package restore
+
+import (
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/archive"
+)
+
+// succession returns the archives that the restored node may take over, and the files that it has read there.
+func (r *run) succession() archive.Succession {
+	added := r.successionOfBackup()
+
+	// Several backups may be restored one after the other. A damaged file is replaced.
+	s, _ := archive.ReadSuccession(r.storeDir)
+	s.Nodes = union(s.Nodes, added.Nodes)
+	s.Merged = union(s.Merged, added.Merged)
+
+	if r.staged != "" {
+		s.Files, s.LeftOut = added.Files, added.LeftOut
+	}
+	return s
+}
+
+func (r *run) successionOfBackup() (s archive.Succession) {
+	b := r.backup
+	if b.archive != nil && !r.replacesCatalog() {
+		return b.archive.SuccessionOfMerge()
+	}
+
+	if b.archive != nil {
+		s = b.archive.Succession()
+	}
+	if b.Catalog != nil {
+		for node := range b.Catalog.View().Nodes() {
+			s.Nodes = append(s.Nodes, node.ID)
+		}
+	}
+	return s
+}
+
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
