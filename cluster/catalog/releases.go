@@ -401,7 +401,7 @@ func (in *Installer) checked(c *checker, p *Package, before *Installer) *Install
 		checked.Main = before.Main
 	}
 	if checked.Main == nil {
-		checked.Main = new(!c.tx.hasInstallerOnHostsOf(p))
+		checked.Main = new(!c.tx.HasInstallerOnHostsOf(p))
 	}
 
 	for _, domain := range p.DomainNames() {
@@ -414,8 +414,8 @@ func (in *Installer) checked(c *checker, p *Package, before *Installer) *Install
 	return &checked
 }
 
-// hasInstallerOnHostsOf reports whether any installer, main or not, is served on a host of the package.
-func (v *View) hasInstallerOnHostsOf(p *Package) bool {
+// HasInstallerOnHostsOf reports whether any installer, main or not, is served on a host of the package.
+func (v *View) HasInstallerOnHostsOf(p *Package) bool {
 	return slices.ContainsFunc(p.DomainNames(), func(domain string) bool {
 		return hasAny(list[Package](v, byServed, installerKey(p.Owner, domain, "")))
 	})

@@ -95,16 +95,9 @@ func (s *handler) withInstallerPath(p *catalog.Package) *catalog.Package {
 		return p
 	}
 
-	isOwnHost := func(domain string) bool { return slices.Contains(p.DomainNames(), domain) }
-	for other := range s.Catalog().PackagesOf(p.Owner) {
-		if other.Installer != nil && slices.ContainsFunc(other.DomainNames(), isOwnHost) {
-			return p
-		}
-	}
-
 	completed := *p
 	completed.Installer = new(*p.Installer)
-	completed.Installer.Main = new(true)
+	completed.Installer.Main = new(!s.Catalog().HasInstallerOnHostsOf(p))
 	return &completed
 }
 
