@@ -220,6 +220,8 @@ func failureOfComparison(r *compare.Report) error {
 	switch {
 	case r.Unreadable > r.Readable:
 		errs = append(errs, errors.New("most lines are neither a URL nor a logged request: "+oneLine(r.FirstUnreadable)))
+	case r.FirstLostRow != "":
+		errs = append(errs, errors.New("not all URLs were compared: "+oneLine(r.FirstLostRow)))
 	case r.Requests == 0:
 		errs = append(errs, errors.New("nothing was compared, because the file has no requests; give a list with one URL on each line, or an access log"))
 	case r.Requests == r.NotCompared && len(errs) == 0:

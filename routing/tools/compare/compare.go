@@ -142,13 +142,16 @@ func (c *Comparison) add(ctx context.Context, l line, d details) error {
 	return c.compareWindow(ctx)
 }
 
-// withSuggestion adds the log format that reads a line to the first error, which is the only one that is reported.
+// withSuggestion adds what would make a line readable to the first error, which is the only one that is reported.
 func withSuggestion(err error, content string, earlier int64) error {
 	if earlier > 0 {
 		return err
 	}
 	if server, format := accesslog.Suggest(content); server != "" {
 		return fmt.Errorf("%w; for %s: --log-format '%s'", err, server, format)
+	}
+	if looksLikeRow(content) && !errors.Is(err, errNoHeading) {
+		return fmt.Errorf("%w; for CSV: begin with a heading that names every column, with url for the requested URLs", err)
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -49,7 +50,7 @@ func (c *Comparison) addRows(ctx context.Context, cols *columns, rows *csv.Reade
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.Is(err, csv.ErrBareQuote):
-			c.AddUnreadable(int64(cols.line+syntax.StartLine), errBareQuote)
+			c.addLostRow(cols.line+syntax.StartLine, errBareQuote)
 			continue
 		case isSyntax: // the cell may have swallowed any number of rows
 			return fmt.Errorf("%s:%d: %w; correct the row's quotes", c.file, cols.line+syntax.StartLine, syntax.Err)
@@ -57,12 +58,16 @@ func (c *Comparison) addRows(ctx context.Context, cols *columns, rows *csv.Reade
 			return fmt.Errorf("read %s: %w", c.file, err)
 		}
 
-		l, d, err := c.parseRow(cols, trimCells(cells))
-		if errors.Is(err, accesslog.ErrNoRequest) {
+		cells = trimCells(cells)
+		number, _ := rows.FieldPos(0)
+		l, d, err := c.parseRow(cols, cells)
+		switch {
+		case errors.Is(err, accesslog.ErrNoRequest):
 			continue
-		}
-		if err != nil {
-			number, _ := rows.FieldPos(0)
+		case err != nil && slices.ContainsFunc(cells, namesFile):
+			c.addLostRow(cols.line+number, err)
+			continue
+		case err != nil: // such as "(not set)"
 			c.AddUnreadable(int64(cols.line+number), err)
 			continue
 		}
@@ -73,6 +78,12 @@ func (c *Comparison) addRows(ctx context.Context, cols *columns, rows *csv.Reade
 		}
 	}
 	return ctx.Err()
+}
+
+// addLostRow counts an unreadable row that may have a request.
+func (c *Comparison) addLostRow(number int, err error) {
+	c.AddUnreadable(int64(number), err)
+	c.report.FirstLostRow = cmp.Or(c.report.FirstLostRow, fmt.Sprintf("%s:%d: %v", c.file, number, err))
 }
 
 // parseRow is [Comparison.parse] for a row under a heading.
@@ -91,7 +102,7 @@ func (c *Comparison) parseRow(cols *columns, cells []string) (line, details, err
 	}
 
 	if query := cell(cells, cols.query); query != "" && !strings.Contains(address, "?") {
-		address += "?" + strings.ReplaceAll(strings.TrimPrefix(query, "?"), " ", "%20")
+		address += "?" + spaceEscaper.Replace(strings.TrimPrefix(query, "?"))
 	}
 
 	l, d, err := c.listedLine(address, parseCount(cell(cells, cols.count)))
@@ -102,13 +113,18 @@ func (c *Comparison) parseRow(cols *columns, cells []string) (line, details, err
 // anyFileName matches the key of a bucket with any characters, which only a cell can delimit.
 var anyFileName = regexp.MustCompile(`^[^:\n]+\.\pL\w*$`)
 
+// namesFile reports whether a cell has a URL, a path or the key of a bucket.
+func namesFile(content string) bool { return isURL(content) || anyFileName.MatchString(content) }
+
+var spaceEscaper = strings.NewReplacer(" ", "%20", "\t", "%09", "\n", "%0A")
+
 // urlInCell is [Comparison.listedURL] for a cell, which may contain spaces. host may be empty.
 func (c *Comparison) urlInCell(content, host string) (address string, ok bool) {
 	hasHost := withHost.MatchString(host)
 	switch {
 	case strings.HasPrefix(content, "./"):
-	case isURL(strings.ReplaceAll(content, " ", "%20")):
-		content = strings.ReplaceAll(content, " ", "%20")
+	case isURL(spaceEscaper.Replace(content)):
+		content = spaceEscaper.Replace(content)
 	case !strings.ContainsFunc(content, unicode.IsLetter): // a number or a date
 		return "", false
 	case hasHost, anyFileName.MatchString(content) && !withHost.MatchString(content):
@@ -137,6 +153,12 @@ func parseCount(content string) int64 {
 
 	requests, _ := strconv.ParseInt(nonDigit.ReplaceAllString(m[1], ""), 10, 64) // at most 12 digits
 	return requests
+}
+
+// looksLikeRow reports whether a line could be a row of a table that is wider than a list.
+func looksLikeRow(content string) bool {
+	cells, err := newCSVReader(strings.NewReader(content), ',').Read()
+	return err == nil && len(cells) > 2
 }
 
 func newCSVReader(from io.Reader, separator rune) *csv.Reader {

@@ -27,13 +27,15 @@ var (
 	urlName    = regexp.MustCompile(`^(request|object|file|page)?(ur[li]|path|key)s?$|^(object|file)(name)?$`)
 	queryName  = regexp.MustCompile(`query(string|params|parameters)?$|^args$`)
 	methodName = regexp.MustCompile(`(^|^cs|http|request)method$`)
+	sizeName   = regexp.MustCompile(`^(total|file|object|content)?(bytes|size|bandwidth|length)(sent|bytes|[kmg]b)?$`)
 	hostNames  = []*regexp.Regexp{
 		regexp.MustCompile(`^host$`),
 		regexp.MustCompile(`(^|^cs|^v|http|request)(host|hostname|domain)$`),
 	}
 	countNames = []*regexp.Regexp{
 		regexp.MustCompile(`^(total|edge|sumof|numberof)?(requests|requestcount)(days)?$`),
-		regexp.MustCompile(`^(total|edge|sumof|numberof)?(hit|download|view|pageview|visit)(s|count)$|^count$`),
+		regexp.MustCompile(`^(total|edge|sumof|numberof|nb)?(hit|download|view|pageview)(s|count)$|^count$`),
+		regexp.MustCompile(`^(total|edge|sumof|numberof|nb)?(visit|click|event)(s|count)$`),
 	}
 
 	neverURL   = regexp.MustCompile(`refer|(host|hostname|domain)$`)
@@ -92,7 +94,10 @@ func readHeading(head string, start int, separator rune) *columns {
 	r := newCSVReader(strings.NewReader(head[start:]), separator)
 	cells, err := r.Read()
 	names := trimCells(cells)
-	if err != nil || len(names) < 2 || isComment(names[0]) || hasURL(names) {
+	if err != nil || len(names) < 2 || isComment(names[0]) {
+		return nil
+	}
+	if isData := hasURL(names) || wholeNumber.MatchString(names[0]); isData {
 		return nil
 	}
 
@@ -123,13 +128,17 @@ func isTable(keys []string, rows [][]string) bool {
 	// Only totals may come between a heading and the first URL.
 	first := slices.IndexFunc(rows, func(row []string) bool { return hasURL(row) || !hasNumber(row) })
 	precedesURL := first >= 0 && hasURL(rows[first])
+	hasURLs := precedesURL || bestColumn(keys, urlName) >= 0
 
+	if len(keys) == 2 && bestColumn(keys, sizeName) >= 0 { // a list would take the size for a count
+		return hasURLs
+	}
 	if len(keys) == 2 { // a list would take the second cell for a part of the URL
 		return precedesURL && len(rows[first]) == 2 && !hasNumber(rows[first]) && bestColumn(keys, countNames...) < 0
 	}
 
 	isWide := len(rows) == 0 || slices.ContainsFunc(rows, func(row []string) bool { return len(row) > 2 })
-	return isWide && (precedesURL || bestColumn(keys, urlName) >= 0)
+	return isWide && hasURLs
 }
 
 func hasURL(row []string) bool    { return slices.ContainsFunc(row, isURL) }
@@ -154,7 +163,7 @@ func firstRows(content string, separator rune) (rows [][]string) {
 func urlColumn(keys []string, rows [][]string) int {
 	var exact, possible []int
 	for i, key := range keys {
-		hasFile := func(row []string) bool { return isURL(cell(row, i)) || anyFileName.MatchString(cell(row, i)) }
+		hasFile := func(row []string) bool { return namesFile(cell(row, i)) }
 		switch {
 		case key == "url":
 			exact = append(exact, i)

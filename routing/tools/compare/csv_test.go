@@ -36,6 +36,11 @@ func TestReportsOfCDNsAndSpreadsheets(t *testing.T) {
 		"tabs and empty cells":      {"note\turl\tbytes\tcount\n\t/a\t\t12", "/a 12"},
 		"commas and spaces":         {"url, hits, bytes\n\"/a b?ids=1,2\", \"12\", 9", "/a%20b?ids=1,2 12"},
 		"bytes are no count":        {"url,bytes,status\n/a,5600,200", "/a 1"},
+		"only a size":               {"url,bytes\n/a,5600", "/a 1"},
+		"only the size of a key":    {"Size,Key\n5600,a.tgz", "/a.tgz 1"},
+		"clicks":                    {"Top pages,Clicks,Impressions\n/a,12,90", "/a 12"},
+		"hits before visits":        {"label,nb_visits,nb_hits\n/a,3,12", "/a 12"},
+		"a line break in a URL":     {"url,hits,x\n\"/a\nb\",12,9", "/a%0Ab 12"},
 		"shares are no count":       {"url,% of requests,Request bytes,Requests (30 days)\n/a,50,9,12", "/a 12"},
 		"a referrer":                {"Referrer URL,Request,Count\nhttps://blog.test/,/a,12", "/a 12"},
 		"a name beside the URL":     {"Name,Address,Downloads\nRocket,/a,12", "/a 12"},
@@ -61,6 +66,19 @@ func TestReportsOfCDNsAndSpreadsheets(t *testing.T) {
 		got, err := readCSV(t, "get.acme.test", tt.content)
 		if err != nil || got != tt.want {
 			t.Errorf("%s: got %q, %v, want %q", name, got, err, tt.want)
+		}
+	}
+}
+
+func TestAnUnreadableRowIsLostOnlyIfItMayHaveARequest(t *testing.T) {
+	for row, want := range map[string]bool{
+		"/b,1,200,9": true, "b.tgz,1,200,9": true, `/b"c,1,9`: true, "1,/b,9": true,
+		"(not set),1,9": false, "Page URL not defined,1,9": false, "1/2/26,3": false,
+	} {
+		c := newComparison(t, "")
+		err := c.AddCSV(t.Context(), bufio.NewReader(strings.NewReader("url,hits,x\n/a,1,9\n"+row)))
+		if isLost := c.report.FirstLostRow != ""; err != nil || c.report.Unreadable != 1 || isLost != want {
+			t.Errorf("%s: got %+v, %v, want one unreadable row, lost: %t", row, c.report, err, want)
 		}
 	}
 }
@@ -98,6 +116,7 @@ func TestListsAndLogsAreNotTakenForCSV(t *testing.T) {
 		"", "url\n/a,b", "file,5\n/a,7", "# path, then count\n/a 7", "/a,1\nurl,hits\n/b,2", "a,b.key\nc.tgz", "dl/a,dl/url\nc.tgz",
 		"a.zip\nkeys/signing key, old\ndl/b.tgz", "a.zip\ndocs/Keys, tokens, URLs\ndl/b.tgz", "Old downloads, all URLs\n/a 10",
 		"url,count\n\"/a\",3\n\"/b\" # new", "Adresse;Abrufe\n/a;12", "3 /a,b\n/c,d", "3 /a,b,c\n/d,e,f",
+		"\"0\",,\"visitors\",\"9\"\n\"0\",,\"requests\",\"/a\"", // GoAccess writes no heading
 		"#Fields: date cs-uri-stem\n2026-01-01\t/a\n2026-01-01\t/b",
 		strings.Join(logLines("/a 200, /b 200"), "\n"),
 	} {

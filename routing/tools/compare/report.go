@@ -15,6 +15,7 @@ type Report struct {
 
 	Unreadable      int64  `json:"unreadable_lines"`
 	FirstUnreadable string `json:"first_unreadable_line,omitempty"` // its file and number, and the reason
+	FirstLostRow    string `json:"-"`                               // the same for an unreadable row of CSV that may have a request
 	Readable        int64  `json:"-"`                               // lines; one with a count has many requests
 	OldServerError  string `json:"old_server_error,omitempty"`      // the first one, after its URL
 }
