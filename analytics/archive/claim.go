@@ -122,7 +122,7 @@ func (c claim) check(node string) error {
 	return &ClaimError{Node: c.Node, TookOver: slices.Contains(c.Former, node)}
 }
 
-// id differs between the prefixes of one node, and changes with each takeover.
+// id changes with each takeover. It differs between the prefixes of one node, unless an earlier release claimed both.
 func (c claim) id() string { return c.Node + "/" + c.Nonce }
 
 // writers returns all nodes that have had the prefix.

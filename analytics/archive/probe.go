@@ -18,7 +18,8 @@ import (
 var ErrExportPlace = errors.New("the daily export (--export-to) writes to this place, so each event would be there twice; choose another prefix")
 
 var (
-	errKeepsLonger     = errors.New("this archive keeps events longer than the node; start the node with --archive-url to continue it, or choose an empty prefix")
+	errKeepsLonger = errors.New("this archive keeps events longer than the node; " +
+		"choose an empty prefix, or continue it with --archive-url on the node that wrote it or was restored from it")
 	errOtherPassphrase = errors.New("the passphrase doesn't open the catalog in this archive, so it may have been changed after your backup was made; " +
 		"save the archive with its current passphrase, or choose an empty prefix")
 	errOtherBytes = errors.New("the bucket didn't return the test file as it was written; check that the URL is that of the service's S3 API, without a cache")

@@ -111,7 +111,7 @@ func (c *Comparison) AddLine(ctx context.Context, number int64, content string, 
 	case errors.Is(err, accesslog.ErrNoRequest):
 		return nil
 	case err != nil:
-		c.AddUnreadable(number, withSuggestion(err, content, c.report.Unreadable))
+		c.AddUnreadable(number, c.withSuggestion(err, content))
 		return nil
 	}
 	return c.add(ctx, l, d)
@@ -143,14 +143,16 @@ func (c *Comparison) add(ctx context.Context, l line, d details) error {
 }
 
 // withSuggestion adds what would make a line readable to the first error, which is the only one that is reported.
-func withSuggestion(err error, content string, earlier int64) error {
-	if earlier > 0 {
+func (c *Comparison) withSuggestion(err error, content string) error {
+	if c.report.Unreadable > 0 {
 		return err
 	}
 	if server, format := accesslog.Suggest(content); server != "" {
 		return fmt.Errorf("%w; for %s: --log-format '%s'", err, server, format)
 	}
-	if looksLikeRow(content) && !errors.Is(err, errNoHeading) {
+
+	mayBeCSV := looksLikeRow(content) && !c.opts.Format.Given()
+	if mayBeCSV && !errors.Is(err, errNoHeading) {
 		return fmt.Errorf("%w; for CSV: begin with a heading that names every column, with url for the requested URLs", err)
 	}
 	return err

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -20,7 +19,10 @@ import (
 // ErrNotCSV is returned by [Comparison.AddCSV] for a list or a log.
 var ErrNotCSV = errors.New("not a CSV file with a heading")
 
-var errBareQuote = errors.New(`a cell has a quote inside; put the cell in quotes, and write "" for that quote`)
+var (
+	errNoURL     = errors.New("has no URL or path")
+	errBareQuote = errors.New(`a cell has a quote inside; put the cell in quotes, and write "" for that quote`)
+)
 
 // separators are those that spreadsheets write, depending on their language.
 const separators = ",;\t"
@@ -58,17 +60,16 @@ func (c *Comparison) addRows(ctx context.Context, cols *columns, rows *csv.Reade
 			return fmt.Errorf("read %s: %w", c.file, err)
 		}
 
-		cells = trimCells(cells)
 		number, _ := rows.FieldPos(0)
-		l, d, err := c.parseRow(cols, cells)
+		l, d, err := c.parseRow(cols, trimCells(cells))
 		switch {
 		case errors.Is(err, accesslog.ErrNoRequest):
 			continue
-		case err != nil && slices.ContainsFunc(cells, namesFile):
-			c.addLostRow(cols.line+number, err)
-			continue
-		case err != nil: // such as "(not set)"
+		case errors.Is(err, errNoURL): // such as "(not set)"
 			c.AddUnreadable(int64(cols.line+number), err)
+			continue
+		case err != nil:
+			c.addLostRow(cols.line+number, err)
 			continue
 		}
 
@@ -98,7 +99,7 @@ func (c *Comparison) parseRow(cols *columns, cells []string) (line, details, err
 
 	address, ok := c.urlInCell(cell(cells, cols.url), cell(cells, cols.host))
 	if !ok {
-		return line{}, details{}, fmt.Errorf("column %d has no URL or path", cols.url+1)
+		return line{}, details{}, fmt.Errorf("column %d %w", cols.url+1, errNoURL)
 	}
 
 	if query := cell(cells, cols.query); query != "" && !strings.Contains(address, "?") {
@@ -112,9 +113,6 @@ func (c *Comparison) parseRow(cols *columns, cells []string) (line, details, err
 
 // anyFileName matches the key of a bucket with any characters, which only a cell can delimit.
 var anyFileName = regexp.MustCompile(`^[^:\n]+\.\pL\w*$`)
-
-// namesFile reports whether a cell has a URL, a path or the key of a bucket.
-func namesFile(content string) bool { return isURL(content) || anyFileName.MatchString(content) }
 
 var spaceEscaper = strings.NewReplacer(" ", "%20", "\t", "%09", "\n", "%0A")
 

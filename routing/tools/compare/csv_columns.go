@@ -94,10 +94,7 @@ func readHeading(head string, start int, separator rune) *columns {
 	r := newCSVReader(strings.NewReader(head[start:]), separator)
 	cells, err := r.Read()
 	names := trimCells(cells)
-	if err != nil || len(names) < 2 || isComment(names[0]) {
-		return nil
-	}
-	if isData := hasURL(names) || wholeNumber.MatchString(names[0]); isData {
+	if err != nil || len(names) < 2 || isComment(names[0]) || hasURL(names) {
 		return nil
 	}
 
@@ -105,6 +102,11 @@ func readHeading(head string, start int, separator rune) *columns {
 	for _, name := range names {
 		keys = append(keys, notInName.ReplaceAllString(strings.ToLower(name), ""))
 	}
+	isNumberedRow := wholeNumber.MatchString(names[0]) && bestColumn(keys, urlName) < 0
+	if isNumberedRow {
+		return nil
+	}
+
 	end := start + int(r.InputOffset())
 	rows := firstRows(head[end:], separator)
 	if !isTable(keys, rows) {
@@ -131,7 +133,7 @@ func isTable(keys []string, rows [][]string) bool {
 	hasURLs := precedesURL || bestColumn(keys, urlName) >= 0
 
 	if len(keys) == 2 && bestColumn(keys, sizeName) >= 0 { // a list would take the size for a count
-		return hasURLs
+		return hasURLs && slices.ContainsFunc(rows, func(row []string) bool { return len(row) > 1 })
 	}
 	if len(keys) == 2 { // a list would take the second cell for a part of the URL
 		return precedesURL && len(rows[first]) == 2 && !hasNumber(rows[first]) && bestColumn(keys, countNames...) < 0
@@ -163,7 +165,7 @@ func firstRows(content string, separator rune) (rows [][]string) {
 func urlColumn(keys []string, rows [][]string) int {
 	var exact, possible []int
 	for i, key := range keys {
-		hasFile := func(row []string) bool { return namesFile(cell(row, i)) }
+		hasFile := func(row []string) bool { return isURL(cell(row, i)) || anyFileName.MatchString(cell(row, i)) }
 		switch {
 		case key == "url":
 			exact = append(exact, i)

@@ -38,6 +38,7 @@ func TestReportsOfCDNsAndSpreadsheets(t *testing.T) {
 		"bytes are no count":        {"url,bytes,status\n/a,5600,200", "/a 1"},
 		"only a size":               {"url,bytes\n/a,5600", "/a 1"},
 		"only the size of a key":    {"Size,Key\n5600,a.tgz", "/a.tgz 1"},
+		"a year first":              {"2025,url,hits\n3,/a,12", "/a 12"},
 		"clicks":                    {"Top pages,Clicks,Impressions\n/a,12,90", "/a 12"},
 		"hits before visits":        {"label,nb_visits,nb_hits\n/a,3,12", "/a 12"},
 		"a line break in a URL":     {"url,hits,x\n\"/a\nb\",12,9", "/a%0Ab 12"},
@@ -72,8 +73,8 @@ func TestReportsOfCDNsAndSpreadsheets(t *testing.T) {
 
 func TestAnUnreadableRowIsLostOnlyIfItMayHaveARequest(t *testing.T) {
 	for row, want := range map[string]bool{
-		"/b,1,200,9": true, "b.tgz,1,200,9": true, `/b"c,1,9`: true, "1,/b,9": true,
-		"(not set),1,9": false, "Page URL not defined,1,9": false, "1/2/26,3": false,
+		"/b,1,200,9": true, "b.tgz,1,200,9": true, `/b"c,1,9`: true,
+		"(not set),1,https://blog.test/": false, "Page URL not defined,1,9": false, "1/2/26,3": false,
 	} {
 		c := newComparison(t, "")
 		err := c.AddCSV(t.Context(), bufio.NewReader(strings.NewReader("url,hits,x\n/a,1,9\n"+row)))
@@ -117,6 +118,7 @@ func TestListsAndLogsAreNotTakenForCSV(t *testing.T) {
 		"a.zip\nkeys/signing key, old\ndl/b.tgz", "a.zip\ndocs/Keys, tokens, URLs\ndl/b.tgz", "Old downloads, all URLs\n/a 10",
 		"url,count\n\"/a\",3\n\"/b\" # new", "Adresse;Abrufe\n/a;12", "3 /a,b\n/c,d", "3 /a,b,c\n/d,e,f",
 		"\"0\",,\"visitors\",\"9\"\n\"0\",,\"requests\",\"/a\"", // GoAccess writes no heading
+		"Top files, total bytes\n/a 10",
 		"#Fields: date cs-uri-stem\n2026-01-01\t/a\n2026-01-01\t/b",
 		strings.Join(logLines("/a 200, /b 200"), "\n"),
 	} {
