@@ -35,6 +35,10 @@ func printComparison(w io.Writer, report *compare.Report) error {
 	if report.Unreadable > 0 {
 		fmt.Fprintf(&b, "%s can't be read, such as %s\n", text.Count(report.Unreadable, "line", "lines"), oneLine(report.FirstUnreadable))
 	}
+	if report.WithoutCount > 0 {
+		rows := text.Count(report.WithoutCount, "row was counted as one request", "rows were counted as one request each")
+		fmt.Fprintf(&b, "%s: %s\n", rows, oneLine(report.WhyWithoutCount))
+	}
 	fmt.Fprintf(&b, "%s: %d the same, %d different, %d not compared\n",
 		text.Count(report.Requests, "request", "requests"), report.Same, report.Different, report.NotCompared)
 

@@ -43,6 +43,7 @@ func TestComparisonExitsWithOneUnlessAllIsTheSame(t *testing.T) {
 		{`{"host":"get.acme.test","uri":"/a","status":200}`, "weren't requested", exitRefused},
 		{`{"host":"get.acme.test","uri":"/a","status":200}`, "is  302 https://files.acme.test/a\n", exitRefused},
 		{"url,hits,x\nget.acme.test/a,1,9\nget.acme.test/b,1,200,9\n", "not all URLs were compared: standard input:3", exitRefused},
+		{"Adresse;Abrufe;Größe\nget.acme.test/a;12;9\n", "1 row was counted as one request: no column of counts", exitRefused},
 		{"Page title,Views,Users\nOur team,3,2\n", "for CSV: begin with a heading", exitRefused},
 		{"", "the file has no requests", exitRefused},
 	} {

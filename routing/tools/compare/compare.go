@@ -69,6 +69,8 @@ type Comparison struct {
 	sizesLackHeaders bool // a line of the file has shown that
 	hasColumns       bool // the same for a list with counts
 
+	listHeading *columns // of a list with a URL and a count; may be nil
+
 	// The window has the distinct lines that wait for their answers.
 	window     map[line]*entry
 	windowSize int // roughly in bytes
@@ -98,13 +100,18 @@ func New(opts Options) *Comparison {
 // StartFile begins a new input file.
 func (c *Comparison) StartFile(name string) {
 	c.file, c.parser = name, accesslog.NewParser(c.opts.Format)
-	c.sizesLackHeaders, c.hasColumns = false, false
+	c.sizesLackHeaders, c.hasColumns, c.listHeading = false, false, nil
 }
 
 // AddLine adds a line that isn't empty. cut is true for a last line without a line break. The error is that of
 // Options.Preview.
 func (c *Comparison) AddLine(ctx context.Context, number int64, content string, cut bool) error {
 	c.countLine()
+
+	isTitleOrHeading := c.listHeading != nil && number <= int64(c.listHeading.line)
+	if isTitleOrHeading {
+		return nil
+	}
 
 	l, d, err := c.parse(content, cut)
 	switch {
@@ -113,6 +120,10 @@ func (c *Comparison) AddLine(ctx context.Context, number int64, content string, 
 	case err != nil:
 		c.AddUnreadable(number, c.withSuggestion(err, content))
 		return nil
+	}
+
+	if d.lacksCount && c.listHeading != nil {
+		c.addWithoutCount(c.listHeading.whyNoCount(c.file, int(number)))
 	}
 	return c.add(ctx, l, d)
 }
@@ -164,6 +175,14 @@ func (c *Comparison) AddUnreadable(number int64, err error) {
 		c.report.FirstUnreadable = fmt.Sprintf("%s:%d: %v", c.file, number, err)
 	}
 	c.report.Unreadable++
+}
+
+// addWithoutCount counts a row that counts as one request. Users must hear of it, because counts choose the sample.
+func (c *Comparison) addWithoutCount(why string) {
+	if c.report.WithoutCount == 0 {
+		c.report.WhyWithoutCount = why
+	}
+	c.report.WithoutCount++
 }
 
 func (c *Comparison) addToWindow(l line, d details) {

@@ -40,6 +40,11 @@ func (c *Comparison) AddCSV(ctx context.Context, file *bufio.Reader) error {
 		return err
 	}
 
+	if cols.isList {
+		c.listHeading, c.hasColumns = cols, true
+		return ErrNotCSV
+	}
+
 	_, _ = file.Discard(cols.end) // never fails: it is in the buffer
 	return c.addRows(ctx, cols, newCSVReader(file, cols.separator))
 }
@@ -71,6 +76,10 @@ func (c *Comparison) addRows(ctx context.Context, cols *columns, rows *csv.Reade
 		case err != nil:
 			c.addLostRow(cols.line+number, err)
 			continue
+		}
+
+		if d.lacksCount {
+			c.addWithoutCount(cols.whyNoCount(c.file, cols.line+number))
 		}
 
 		c.countLine()
@@ -106,7 +115,7 @@ func (c *Comparison) parseRow(cols *columns, cells []string) (line, details, err
 		address += "?" + spaceEscaper.Replace(strings.TrimPrefix(query, "?"))
 	}
 
-	l, d, err := c.listedLine(address, parseCount(cell(cells, cols.count)))
+	l, d, err := c.listedLine(address, cell(cells, cols.count))
 	l.Method = cmp.Or(strings.ToUpper(cell(cells, cols.method)), l.Method)
 	return l, d, err
 }
@@ -138,7 +147,7 @@ func (c *Comparison) urlInCell(content, host string) (address string, ok bool) {
 
 // wholeNumber matches 1200 as spreadsheets format it. Requests have no fractions, so 1.200 is the same as 1,200.
 var (
-	wholeNumber = regexp.MustCompile(`^(\d{1,12}|\d{1,3}(?:[,.'’\p{Zs}]\d{2,3}){0,2}[,.'’\p{Zs}]\d{3})(?:[.,]00?)?$`)
+	wholeNumber = regexp.MustCompile(`^(\d{1,12}|[1-9]\d{0,2}(?:[,.'’\p{Zs}]\d{2,3}){0,2}[,.'’\p{Zs}]\d{3})(?:[.,]00?)?$`)
 	nonDigit    = regexp.MustCompile(`\D`)
 )
 

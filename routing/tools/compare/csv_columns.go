@@ -20,6 +20,8 @@ type columns struct {
 	line, end int // the number of the heading's last line, and the offset after it
 
 	url, host, query, method, count int // -1: none
+
+	isList bool // it has only a URL and a count, so its lines needn't be valid CSV
 }
 
 // These match the names of columns, in lower case and with only their letters and %. In a list, the first is the best.
@@ -33,14 +35,15 @@ var (
 		regexp.MustCompile(`(^|^cs|^v|http|request)(host|hostname|domain)$`),
 	}
 	countNames = []*regexp.Regexp{
+		regexp.MustCompile(`^count$`),
 		regexp.MustCompile(`^(total|edge|sumof|numberof)?(requests|requestcount)(days)?$`),
-		regexp.MustCompile(`^(total|edge|sumof|numberof|nb)?(hit|download|view|pageview)(s|count)$|^count$`),
+		regexp.MustCompile(`^(total|edge|sumof|numberof|nb)?(hit|download|view|pageview)(s|count)$`),
 		regexp.MustCompile(`^(total|edge|sumof|numberof|nb)?(visit|click|event)(s|count)$`),
 	}
 
 	neverURL   = regexp.MustCompile(`refer|(host|hostname|domain)$`)
 	targetName = regexp.MustCompile(`target|destination|redirect|location|final`)
-	notInName  = regexp.MustCompile(`[^\pL%]`)
+	notInName  = regexp.MustCompile(`\+ query.*|[^\pL%]`) // Google Analytics has URLs under "Page path + query string"
 )
 
 var (
@@ -60,6 +63,7 @@ const (
 
 // findColumns returns the first heading in the beginning of a file, or [ErrNotCSV].
 func (c *Comparison) findColumns(head string) (*columns, error) {
+	var ofList *columns // the last one before a URL; earlier ones are titles
 	number, start, lastListed := 0, 0, 0
 	for content := range strings.Lines(head) {
 		number++
@@ -76,7 +80,9 @@ func (c *Comparison) findColumns(head string) (*columns, error) {
 		switch {
 		case c.isListed(strings.TrimSpace(content)):
 			lastListed = number
-		case cols == nil:
+		case cols == nil, cols.isList && lastListed > 0:
+		case cols.isList:
+			ofList = cols
 		case lastListed > 0:
 			return nil, fmt.Errorf("%s:%d: can't tell whether this is a title or a file; remove the lines above the heading in line %d", c.file, lastListed, cols.line)
 		case cols.url < 0:
@@ -86,7 +92,11 @@ func (c *Comparison) findColumns(head string) (*columns, error) {
 		}
 		start += len(content)
 	}
-	return nil, ErrNotCSV
+
+	if ofList == nil {
+		return nil, ErrNotCSV
+	}
+	return ofList, nil
 }
 
 // readHeading returns the columns if a table begins at an offset, or else nil.
@@ -109,11 +119,8 @@ func readHeading(head string, start int, separator rune) *columns {
 
 	end := start + int(r.InputOffset())
 	rows := firstRows(head[end:], separator)
-	if !isTable(keys, rows) {
-		return nil
-	}
 
-	return &columns{
+	cols := &columns{
 		separator: separator, names: names, width: len(cells),
 		line: strings.Count(head[:end], "\n"), end: end,
 
@@ -123,6 +130,28 @@ func readHeading(head string, start int, separator rune) *columns {
 		method: bestColumn(keys, methodName),
 		count:  bestColumn(keys, countNames...),
 	}
+
+	mayHeadList := len(names) == 2 && !hasNumber(names) && cols.url >= 0
+	switch {
+	case isTable(keys, rows):
+		return cols
+	case mayHeadList && arePairs(rows, 1-cols.url):
+		cols.isList, cols.count = true, 1-cols.url
+		return cols
+	}
+	return nil
+}
+
+// arePairs reports whether most rows have two cells, and some have a count in a column.
+func arePairs(rows [][]string, count int) bool {
+	pairs, hasCount := 0, false
+	for _, row := range rows {
+		if isPair(row) {
+			pairs++
+			hasCount = hasCount || wholeNumber.MatchString(row[count])
+		}
+	}
+	return hasCount && 2*pairs > len(rows)
 }
 
 // isTable reports whether keys are the heading of rows that have more than a list has: a URL and its count.
@@ -143,6 +172,7 @@ func isTable(keys []string, rows [][]string) bool {
 	return isWide && hasURLs
 }
 
+func isPair(row []string) bool    { return len(row) >= 2 && len(trimCells(row)) <= 2 }
 func hasURL(row []string) bool    { return slices.ContainsFunc(row, isURL) }
 func hasNumber(row []string) bool { return slices.ContainsFunc(row, beginsAsNumber.MatchString) }
 
@@ -203,6 +233,14 @@ func (cols *columns) hasNoRequest(cells []string) bool {
 	address := cell(cells, cols.url)
 	isTotal := totalLabel.MatchString(address) || address == "" && slices.ContainsFunc(cells, totalLabel.MatchString)
 	return isTotal || isComment(cells[0])
+}
+
+// whyNoCount explains why the row in a line has no count.
+func (cols *columns) whyNoCount(file string, number int) string {
+	if cols.count < 0 {
+		return fmt.Sprintf(`no column of counts was found in %s; if it has one, name it "count"`, file)
+	}
+	return fmt.Sprintf("%s:%d has no whole number under %q", file, number, cols.names[cols.count])
 }
 
 // rank matches the name and the cells of a column of ranks.

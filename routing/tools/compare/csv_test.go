@@ -18,13 +18,16 @@ func readCSV(t *testing.T, domain, content string) (string, error) {
 	if err := c.AddCSV(t.Context(), bufio.NewReader(strings.NewReader(content))); err != nil {
 		return "", err
 	}
+	return urlsOf(c), nil
+}
 
+func urlsOf(c *Comparison) string {
 	var found []string
 	for _, e := range c.window {
-		found = append(found, fmt.Sprint(strings.TrimPrefix(e.URL, "https://"+domain), " ", e.requests))
+		found = append(found, fmt.Sprint(strings.TrimPrefix(e.URL, "https://"+c.opts.Domain), " ", e.requests))
 	}
 	slices.Sort(found)
-	return strings.Join(found, ", ") + c.report.FirstUnreadable, nil
+	return strings.Join(found, ", ") + c.report.FirstUnreadable
 }
 
 func TestReportsOfCDNsAndSpreadsheets(t *testing.T) {
@@ -80,6 +83,25 @@ func TestAnUnreadableRowIsLostOnlyIfItMayHaveARequest(t *testing.T) {
 		err := c.AddCSV(t.Context(), bufio.NewReader(strings.NewReader("url,hits,x\n/a,1,9\n"+row)))
 		if isLost := c.report.FirstLostRow != ""; err != nil || c.report.Unreadable != 1 || isLost != want {
 			t.Errorf("%s: got %+v, %v, want one unreadable row, lost: %t", row, c.report, err, want)
+		}
+	}
+}
+
+func TestRowsWithoutACountAreReported(t *testing.T) {
+	for _, tt := range []struct {
+		content, why string
+		rows         int64
+	}{
+		{"Adresse;Abrufe;Größe\n/a;12;9\n/b;3;9", `no column of counts was found in top.csv; if it has one, name it "count"`, 2},
+		{"Adresse;requests;count\n/a;1.2k;1234", "", 0},
+		{"url,hits,x\n/a,12,9\n/b,1.2k,9\n/c,,9", `top.csv:3 has no whole number under "hits"`, 2},
+		{"url,hits,x\n/a,12 ,9\n/b,0,9\n(not set),,9\nTotal,,27", "", 0},
+	} {
+		c := newComparison(t, "")
+		c.StartFile("top.csv")
+		err := c.AddCSV(t.Context(), bufio.NewReader(strings.NewReader(tt.content)))
+		if err != nil || c.report.WithoutCount != tt.rows || c.report.WhyWithoutCount != tt.why {
+			t.Errorf("%q: got %+v, %v, want %d rows and %q", tt.content, c.report, err, tt.rows, tt.why)
 		}
 	}
 }

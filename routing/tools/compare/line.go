@@ -38,7 +38,8 @@ type details struct {
 	at   time.Time // zero: unknown
 	body loggedBody
 
-	requests int64 // the count in a list; zero: none
+	requests   int64 // the count in a list; zero: none
+	lacksCount bool  // a line of a list has no whole number, not even 0
 }
 
 // parse returns what a line says. If it has no domain, the URL is only a path.

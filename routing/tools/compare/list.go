@@ -41,6 +41,10 @@ var (
 
 // parseListed is [Comparison.parse] for a line of a list.
 func (c *Comparison) parseListed(content string) (line, details, error) {
+	if l, d, err := c.parsePair(content); !errors.Is(err, errNoURL) {
+		return l, d, err
+	}
+
 	if heading.MatchString(content) {
 		c.hasColumns = true
 		return line{}, details{}, accesslog.ErrNoRequest
@@ -59,7 +63,21 @@ func (c *Comparison) parseListed(content string) (line, details, error) {
 		return line{}, details{}, errNoHeading
 	}
 
-	return c.listedLine(address, parseCount(count))
+	return c.listedLine(address, count)
+}
+
+// parsePair reads a line as a row of CSV, if the list has a heading. It returns errNoURL for the lines that only lists
+// allow, such as those with bare commas or quotes in the URL.
+func (c *Comparison) parsePair(content string) (line, details, error) {
+	if c.listHeading == nil {
+		return line{}, details{}, errNoURL
+	}
+
+	cells, err := newCSVReader(strings.NewReader(withoutComment(content)), c.listHeading.separator).Read()
+	if err != nil || !isPair(cells) {
+		return line{}, details{}, errNoURL
+	}
+	return c.parseRow(c.listHeading, trimCells(cells))
 }
 
 // isListed reports whether a list would have a request in a line.
@@ -69,13 +87,15 @@ func (c *Comparison) isListed(content string) bool {
 	return err == nil
 }
 
-// listedLine returns the line for a result of [Comparison.listedURL].
-func (c *Comparison) listedLine(address string, requests int64) (line, details, error) {
+// listedLine returns the line for a result of [Comparison.listedURL] and its count, which may be empty.
+func (c *Comparison) listedLine(address, count string) (line, details, error) {
 	u, err := c.requested(address)
 	if err != nil {
 		return line{}, details{}, err
 	}
-	return line{Request: Request{Method: c.opts.Method, URL: urlText(u), UserAgent: c.opts.UserAgent}}, details{requests: requests}, nil
+
+	l := line{Request: Request{Method: c.opts.Method, URL: urlText(u), UserAgent: c.opts.UserAgent}}
+	return l, details{requests: parseCount(count), lacksCount: !wholeNumber.MatchString(count)}, nil
 }
 
 // withoutComment returns a line without its comment. In the output of find, "./build #1.tgz" is the name of a file.

@@ -1,6 +1,8 @@
 package compare
 
 import (
+	"bufio"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -46,6 +48,37 @@ func TestListsAsPeopleMakeThem(t *testing.T) {
 		}
 		if got := fmt.Sprint(r.Routes[0].Results[0].Examples[0].URL, " ", r.Requests); got != "https://get.acme.test"+want {
 			t.Errorf("%q: got %s, want %s", list, got, want)
+		}
+	}
+}
+
+func TestAListWithAHeadingHasRowsOfCSV(t *testing.T) {
+	for _, tt := range []struct {
+		list, want   string
+		withoutCount int64
+	}{
+		{"Page;Clics\n/a;38.992\n/b;38 992\n/c;38,992", "/a 38992, /b 38992, /c 38992", 0},
+		{"count(*)\tPage + query\n1.200\t/a b", "/a%20b 1200", 0},
+		{"Name;Top files\nurl;hits;\nTotal;1.200;\n/a;1.200;", "/a 1200", 0},
+		{"url,hits\n/a,0\n/b,\n/c,1.2k\n/d,N/A\n/e,0.250", "/a 1, /b 1, /c 1, /d 1, /e 1", 4},
+		{"url,hits\n/a,3\n/b,4 # new\n/c?ids=1,2,5\n/d?\"x,6", "/a 3, /b 4, /c?ids=1,2 5, /d?%22x 6", 0},
+		{"hits,key\n3,a.tgz\n12,1.2.3", "/1.2.3 12, /a.tgz 3", 0},
+		{"/a;38.992\n/b;3", "/a;38.992 1, /b 3", 0},
+	} {
+		c := newComparison(t, "")
+		c.opts.Domain = "get.acme.test"
+		c.StartFile("top.csv")
+		if err := c.AddCSV(t.Context(), bufio.NewReader(strings.NewReader(tt.list))); !errors.Is(err, ErrNotCSV) {
+			t.Fatalf("%q: got %v, want a list", tt.list, err)
+		}
+
+		for i, content := range strings.Split(tt.list, "\n") {
+			if err := c.AddLine(t.Context(), int64(i+1), content, false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := urlsOf(c); got != tt.want || c.report.WithoutCount != tt.withoutCount {
+			t.Errorf("%q: got %q and %d without a count, want %q and %d", tt.list, got, c.report.WithoutCount, tt.want, tt.withoutCount)
 		}
 	}
 }

@@ -18,6 +18,9 @@ type Report struct {
 	FirstLostRow    string `json:"-"`                               // the same for an unreadable row of CSV that may have a request
 	Readable        int64  `json:"-"`                               // lines; one with a count has many requests
 	OldServerError  string `json:"old_server_error,omitempty"`      // the first one, after its URL
+
+	WithoutCount    int64  `json:"rows_without_count,omitempty"` // rows under a heading that count as one request
+	WhyWithoutCount string `json:"why_without_count,omitempty"`  // for the first of them
 }
 
 // Totals are numbers of requests.
