@@ -61,7 +61,7 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 	}
 	p := f.packageOf(base)
 	o.Type, o.NeedsProof = p.Type, !user.Operator
-	o.Commands = s.Gateway.Commands(s.withInstallerPath(p))
+	o.Commands = s.Gateway.DraftCommands(s.withInstallerPath(p), f.Project.Files)
 
 	bare := *p
 	bare.Domains = nil

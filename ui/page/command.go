@@ -110,7 +110,16 @@ func (g Gateway) URLScheme() string {
 const maxCommands = 3
 
 // Commands returns commands that install a package through the gateway, the best first.
-func (g Gateway) Commands(p *catalog.Package) []Command {
+func (g Gateway) Commands(p *catalog.Package) []Command { return g.DraftCommands(p, LatestFiles{}) }
+
+// DraftCommands is [Gateway.Commands] for a new package, whose releases only its form knows. files may be zero.
+func (g Gateway) DraftCommands(p *catalog.Package, files LatestFiles) []Command {
+	// A saved package keeps both installers: after a release for only one system, the other installs an older version.
+	installers := g.installersWithBuilds(p, files)
+	if !files.areKnown() {
+		files = LatestFilesOf(g.Lists.Of(p)[0])
+	}
+
 	host := g.Host(p)
 	base := g.URLScheme() + "://" + host
 	var cs []Command
@@ -144,7 +153,7 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 	default:
 		for _, route := range readableFirst(p.Routes) {
 			if route.Kind != catalog.CheckRoute {
-				cs = append(cs, g.downloads(p, route)...)
+				cs = append(cs, g.downloads(p, route, files)...)
 			}
 		}
 	}
@@ -153,8 +162,7 @@ func (g Gateway) Commands(p *catalog.Package) []Command {
 		checks = checks[:1]
 		checks[0].Label = "Check for updates"
 	}
-	installer, _ := g.Installer(p)
-	cs = slices.Concat(installer, cs[:min(len(cs), maxCommands-len(checks))], checks)
+	cs = slices.Concat(installers, cs[:min(len(cs), maxCommands-len(checks))], checks)
 	for i := range cs {
 		cs[i].ID = CommandID(i)
 	}
@@ -175,7 +183,7 @@ func (g Gateway) InstallCommand(p *catalog.Package) Command {
 
 // downloads returns the command that requests a route of a file package. If the route's host lists releases, a command
 // for the latest one follows.
-func (g Gateway) downloads(p *catalog.Package, route catalog.Route) []Command {
+func (g Gateway) downloads(p *catalog.Package, route catalog.Route, files LatestFiles) []Command {
 	base := g.routeBase(p, route)
 	path, hint := example(route, nil)
 	if route.OutgoingURL == nil {
@@ -183,7 +191,7 @@ func (g Gateway) downloads(p *catalog.Package, route catalog.Route) []Command {
 	}
 
 	cs := []Command{{Label: "Download the file", Text: download(base + path), Hint: hint}}
-	newest, hint := g.latestExample(p, route)
+	newest, hint := files.latestExample(route)
 	if newest != path && latest.HasReleases(*route.OutgoingURL) {
 		cs = append(cs, Command{Label: latestLabel, Text: download(base + newest), Hint: hint})
 	}

@@ -23,6 +23,8 @@ type LatestFiles struct {
 	Windows bool `json:"windows"`
 }
 
+func (files LatestFiles) areKnown() bool { return files.Typical != "" }
+
 // LatestFilesOf returns the files of the latest release.
 func LatestFilesOf(k releases.Known) LatestFiles {
 	r, file := typicalFile(k)
@@ -50,23 +52,30 @@ func LatestFilesOf(k releases.Known) LatestFiles {
 func (g Gateway) LatestCommands(p *catalog.Package, files LatestFiles) []Command {
 	download, ok := g.typicalDownload(p, files)
 	if !ok {
-		return g.Commands(p)
+		return g.DraftCommands(p, files)
+	}
+	return append(g.installersWithBuilds(p, files), download)
+}
+
+// installersWithBuilds returns the commands of [Gateway.Installer], without those that are known to find no build.
+func (g Gateway) installersWithBuilds(p *catalog.Package, files LatestFiles) []Command {
+	installers, _ := g.Installer(p)
+	if !files.areKnown() {
+		return installers
 	}
 
-	installers, _ := g.Installer(p)
-	installers = slices.DeleteFunc(installers, func(c Command) bool {
+	return slices.DeleteFunc(installers, func(c Command) bool {
 		if strings.HasSuffix(c.ID, ".ps1") {
 			return !files.Windows
 		}
 		return !files.Unix
 	})
-	return append(installers, download)
 }
 
 // typicalDownload returns the command for a typical file of a package's latest release. If possible, it also follows later
 // releases; otherwise its label names the version. ok is false if no route leads to such a file.
 func (g Gateway) typicalDownload(p *catalog.Package, files LatestFiles) (c Command, ok bool) {
-	if files.Typical == "" {
+	if !files.areKnown() {
 		return c, false
 	}
 
@@ -82,9 +91,9 @@ func (g Gateway) typicalDownload(p *catalog.Package, files LatestFiles) (c Comma
 
 // latestExample is [example] for the latest version. Visitors can fill in a platform, but can't guess the whole name of a
 // file, so that is a real one if the releases are known.
-func (g Gateway) latestExample(p *catalog.Package, route catalog.Route) (path, hint string) {
+func (files LatestFiles) latestExample(route catalog.Route) (path, hint string) {
 	if hasVariable(route, "file") {
-		if path = LatestFilesOf(g.Lists.Of(p)[0]).lastingPath(route); path != "" {
+		if path = files.lastingPath(route); path != "" {
 			return path, ""
 		}
 	}

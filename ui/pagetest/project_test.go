@@ -18,6 +18,30 @@ func withRelease(o *fake.World) {
 	}
 }
 
+func TestANewPackageOffersOnlyInstallersWithABuild(t *testing.T) {
+	for _, tt := range []struct{ file, offered, missing string }{
+		{"rocket-linux-amd64.tgz", "On Linux or macOS", "In PowerShell"},
+		{"rocket-windows-amd64.zip", "In PowerShell", "On Linux or macOS"},
+	} {
+		list := &releases.List{Releases: []releases.Release{{Tag: "v1.2", Files: []releases.File{{Name: tt.file}}}}}
+		var storeList func() error
+		s := open(t, func(o *fake.World) {
+			o.Manage.Releases = func(_ context.Context, p releases.Project, _ func([]releases.Release) bool) ([]releases.Release, error) {
+				storeList = func() error { return o.Secrets().Save(t.Context(), 1, catalog.ReleaseLists+string(p), list) }
+				return list.Releases, nil
+			}
+		}).as(fake.Member)
+
+		form := s.see(pastedRepository).want(tt.offered, "/latest/"+tt.file).lacks(tt.missing)
+		form = s.sendIn(form, "#edit", http.StatusOK, "do", "try").want(tt.offered).lacks(tt.missing)
+
+		if err := storeList(); err != nil { // as the leader does for a saved package
+			t.Fatal(err)
+		}
+		s.sendIn(form, "#edit", http.StatusSeeOther).want(tt.offered).lacks(tt.missing)
+	}
+}
+
 func TestAPastedRepositoryEndsWithTheLinesForItsReadme(t *testing.T) {
 	s := open(t, withRelease).as(fake.Member)
 	form := s.see(pastedRepository).want("A one-line installer", "An apt repository").lacks("An rpm repository")
