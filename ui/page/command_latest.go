@@ -48,7 +48,7 @@ func LatestFilesOf(k releases.Known) LatestFiles {
 }
 
 // LatestCommands returns the installers that have a build, and the download of a real file. If no route leads to that file,
-// it returns [Gateway.Commands].
+// it returns [Gateway.DraftCommands].
 func (g Gateway) LatestCommands(p *catalog.Package, files LatestFiles) []Command {
 	download, ok := g.typicalDownload(p, files)
 	if !ok {

@@ -177,7 +177,7 @@ func (c *Comparison) AddUnreadable(number int64, err error) {
 	c.report.Unreadable++
 }
 
-// addWithoutCount counts a row that counts as one request. Users must hear of it, because counts choose the sample.
+// addWithoutCount records a row without a count. Users must hear of it, because counts choose the sample.
 func (c *Comparison) addWithoutCount(why string) {
 	if c.report.WithoutCount == 0 {
 		c.report.WhyWithoutCount = why

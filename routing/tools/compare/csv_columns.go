@@ -63,7 +63,7 @@ const (
 
 // findColumns returns the first heading in the beginning of a file, or [ErrNotCSV].
 func (c *Comparison) findColumns(head string) (*columns, error) {
-	var ofList *columns // the last one before a URL; earlier ones are titles
+	var ofList *columns // a list's heading, unless a later one shows that it is a title
 	number, start, lastListed := 0, 0, 0
 	for content := range strings.Lines(head) {
 		number++
@@ -74,7 +74,9 @@ func (c *Comparison) findColumns(head string) (*columns, error) {
 
 		var cols *columns
 		for _, separator := range separators {
-			cols = cmp.Or(cols, readHeading(head, start, separator))
+			if cols == nil || cols.isList { // a decimal comma makes a row look like a pair
+				cols = cmp.Or(readHeading(head, start, separator), cols)
+			}
 		}
 
 		switch {

@@ -36,6 +36,7 @@ func TestReportsOfCDNsAndSpreadsheets(t *testing.T) {
 		"any order":                 {"#,Bytes,Edge Hits,Path\r\n#1,5600,12,/a\r\n", "/a 12"},
 		"formatted counts":          {"url,hits,x\n/a,\"1,200\"\n/b,1.200\n/c,1\u202f200\n/d,1200.0\n/e,,x", "/a 1200, /b 1200, /c 1200, /d 1200, /e 1"},
 		"semicolons":                {"sep=;\nURL;Size, MB;Requests\n/a,b;5,6;12", "/a,b 12"},
+		"a decimal comma":           {"URL;Requests;Size, MB\n/a;12;5,6", "/a 12"},
 		"tabs and empty cells":      {"note\turl\tbytes\tcount\n\t/a\t\t12", "/a 12"},
 		"commas and spaces":         {"url, hits, bytes\n\"/a b?ids=1,2\", \"12\", 9", "/a%20b?ids=1,2 12"},
 		"bytes are no count":        {"url,bytes,status\n/a,5600,200", "/a 1"},
