@@ -33,6 +33,9 @@ var guidePrograms = []struct {
 	{language: "sh", file: "main.sh", command: []string{"sh"}, before: "set -eu\n", after: `beat "$@"; echo done`},
 }
 
+// guideTimeLimit matches the 2 of each function's limit of two seconds.
+var guideTimeLimit = regexp.MustCompile(`(Timeout: |timeout[=(]|-m )2`)
+
 func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
 	t.Parallel()
 	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guides", "telemetry.md"))
@@ -51,8 +54,14 @@ func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
 			function := regexp.MustCompile("(?s)```" + p.language + "\n(.*?)```").FindStringSubmatch(functions)[1]
 			dir := t.TempDir()
 
+			// A busy machine can need more than two seconds for a request that must arrive.
+			patient := guideTimeLimit.ReplaceAllString(function, "${1}120")
+			if patient == function {
+				t.Fatal("the function has no limit of two seconds")
+			}
+
 			// run fails the test unless the program ends as usual, and prints nothing else.
-			run := func(gateway, idFile, version, doNotTrack string) {
+			run := func(function, gateway, idFile, version, doNotTrack string) {
 				t.Helper()
 				file := filepath.Join(dir, p.file)
 				source := p.before + strings.ReplaceAll(function, "https://get.acme.org", gateway) + p.after
@@ -72,10 +81,10 @@ func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
   installation_id: instance, variables: [nodes]}]}`)
 			_, port, _ := net.SplitHostPort(n.Gateway)
 			gateway := "http://localhost:" + port
-			run(gateway, "a", "1.1", "")
-			run(gateway, "a", "1.2+7", "")
-			run(gateway, "b", "1.2+7", "")
-			run(gateway, "missing/c", "1.0", "")
+			run(patient, gateway, "a", "1.1", "")
+			run(patient, gateway, "a", "1.2+7", "")
+			run(patient, gateway, "b", "1.2+7", "")
+			run(patient, gateway, "missing/c", "1.0", "")
 
 			n.AwaitEvents()
 			var got installationsReport
@@ -91,14 +100,14 @@ func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
 				<-r.Context().Done()
 			}))
 			defer hanging.Close()
-			run(hanging.URL, "d", "1.2", "true")
+			run(function, hanging.URL, "d", "1.2", "true")
 			if _, err := os.Stat(filepath.Join(dir, "d")); err == nil || requests.Load() > 0 {
 				t.Error("with DO_NOT_TRACK, an ID was created or a request was sent")
 			}
-			run(hanging.URL, "a", "1.2", "")
+			run(function, hanging.URL, "a", "1.2", "")
 
 			n.Stop()
-			run(gateway, "a", "1.2", "")
+			run(function, gateway, "a", "1.2", "")
 		})
 	}
 }
