@@ -54,7 +54,7 @@ func openTwoOwners(t testing.TB, o sql.Options) *fixture {
 			break
 		}
 	}
-	if moved, err := f.store.MoveMonth(t.Context(), time.Date(2027, 1, 2, 0, 0, 0, 0, time.UTC)); err != nil || !moved {
+	if moved, err := f.store.MoveMonth(t.Context(), time.Now().AddDate(2, 0, 0)); err != nil || !moved {
 		t.Fatal(moved, err)
 	}
 	return f
