@@ -118,7 +118,17 @@ func (h *hookedDestination) Replace(ctx context.Context, name string, from io.Re
 	return h.Destination.Replace(ctx, name, from, size)
 }
 
+// withoutSummary spares a round its most expensive query. The summary is only shown to people, and decides nothing.
+type withoutSummary struct{ Store }
+
+func (withoutSummary) Summary(context.Context) (status.Summary, error) { return status.Summary{}, nil }
+
+// newArchive returns an archive whose lists have an empty summary.
 func newArchive(t *testing.T, to Destination, node string, s Store, kept time.Duration) *Archive {
+	return newArchiveWithSummary(t, to, node, withoutSummary{s}, kept)
+}
+
+func newArchiveWithSummary(t *testing.T, to Destination, node string, s Store, kept time.Duration) *Archive {
 	a := NewArchive(Options{
 		Destination: to, Node: node, Dir: t.TempDir(), Store: s, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})

@@ -305,7 +305,7 @@ func TestArchiveOfARunningNodeCanBeChecked(t *testing.T) {
 	must(t, err)
 	b.from = &syncingDestination{b.from, func() {
 		h.download("p", daysAgo(3), "")
-		must(t, newArchive(t, directory(dir), "n1", h, 0).Sync(t.Context()))
+		must(t, newArchiveWithSummary(t, directory(dir), "n1", h, 0).Sync(t.Context()))
 	}}
 	if err := b.Check(t.Context()); err != nil || b.Summary().Downloads != 4 {
 		t.Errorf("got %v, %+v", err, b.Summary())
@@ -478,7 +478,7 @@ func TestArchiveRecordsRetentionAndShortfall(t *testing.T) {
 	const retention = 90 * 24 * time.Hour
 	h := newHistory(t, "n1", store.Options{})
 	to, dir := newDirectory(t)
-	a := newArchive(t, to, "n1", h, retention)
+	a := newArchiveWithSummary(t, to, "n1", h, retention)
 	a.opts.Await = func(context.Context) status.Shortfall {
 		h.download("p", daysAgo(1), "")
 		return status.Shortfall{Away: []string{"quito"}}
