@@ -1,0 +1,98 @@
+package tour
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/tallygate/tallygate/scripts/e2e/harness"
+)
+
+func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
+
+func TestDownloadsAreServedCountedAndShown(t *testing.T) {
+	t.Parallel()
+	n := harness.StartNode(t)
+	n.Apply(startOrigins(t))
+
+	downloadFile(t, n, "1.0.0")
+	downloadFile(t, n, "1.1.0")
+	pullImage(t, n)
+	downloadWheel(t, n)
+
+	n.AwaitEvents()
+	awaitDownloads(t, n, "archive 1.0.0", "archive 1.1.0", "image 2.0.0", "rocket 3.0.0")
+
+	// On a busy machine, a page is sent before its figures are ready.
+	session := signIn(t, n)
+	want := map[string]string{"archive": "2", "image": "1", "rocket": "1"}
+	harness.WaitFor(t, "the page to show the downloads", func() error {
+		page := get(t, session, "http://"+n.Admin+"/top/package?owner=acme&period=24h")
+		if got := barsOf(page); !maps.Equal(got, want) {
+			return fmt.Errorf("got %v, want %v, in:\n%s", got, want, page)
+		}
+		return nil
+	})
+}
+
+// signIn returns a client with the session of the operator.
+func signIn(t *testing.T, n *harness.Node) *http.Client {
+	t.Helper()
+	_, secret, _ := strings.Cut(strings.TrimSpace(n.Run("user", "sign-in-link")), "secret=")
+
+	jar, _ := cookiejar.New(nil) // never fails
+	session := &http.Client{Jar: jar, Timeout: harness.Patience}
+	resp, err := session.PostForm("http://"+n.Admin+"/sign-in/link", url.Values{"secret": {secret}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("sign in: %s", resp.Status)
+	}
+	return session
+}
+
+var bar = regexp.MustCompile(`class="bar-label"><bdi>(.*?)</bdi>.*?class="bar-count">(\d+)`)
+
+// barsOf returns the counts of a page's list by their labels.
+func barsOf(page string) map[string]string {
+	counts := map[string]string{}
+	for _, match := range bar.FindAllStringSubmatch(page, -1) {
+		counts[match[1]] = match[2]
+	}
+	return counts
+}
+
+func TestRestoredBackupServesAndKeepsCounting(t *testing.T) {
+	t.Parallel()
+	lost := harness.StartNode(t)
+	lost.Apply(startOrigins(t))
+	downloadFile(t, lost, "1.0.0")
+	awaitDownloads(t, lost, "archive 1.0.0")
+
+	dir := t.TempDir()
+	backup, passphrase := filepath.Join(dir, "backup"), filepath.Join(dir, "passphrase")
+	if err := os.WriteFile(passphrase, []byte("a passphrase for the tour\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	lost.Run("backup", backup, "--passphrase-file", passphrase)
+	lost.Kill()
+
+	empty := &harness.Node{Dir: t.TempDir()}
+	if _, err := empty.Try("restore", backup, "--passphrase-file", passphrase); err != nil {
+		t.Fatal(err)
+	}
+	restored := harness.StartNodeWith(t, harness.NodeOptions{Dir: empty.Dir})
+
+	downloadFile(t, restored, "1.1.0")
+	awaitDownloads(t, restored, "archive 1.0.0", "archive 1.1.0")
+}
