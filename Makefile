@@ -8,7 +8,7 @@ SHELL := /bin/bash -eu -o pipefail
 export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 # The compiler needs a third less time if it collects less garbage. An exported GOGC would also reach tests and nodes.
 # `make build` and `make run` do without it, because they also run on machines with little memory.
-check test race race-quick e2e e2e-full: export GOFLAGS := $(GOFLAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=1500MiB'
+check check-static test test-integration race race-quick e2e e2e-full: export GOFLAGS := $(GOFLAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=1500MiB'
 # On Linux, Go looks only for GCC.
 ifeq ($(origin CC)$(shell command -v gcc),default)
 ifneq ($(shell command -v clang++),)
@@ -26,7 +26,6 @@ HAS_SPACE     := $(word 2,$(CURDIR))
 TOOLS         := $(if $(HAS_SPACE),,$(CURDIR)/).tools
 GOLANGCI_LINT := v2.15.0
 ACTIONLINT    := v1.7.12
-GOTESTSUM     := v1.13.0
 GOVULNCHECK   := v1.9.0
 GREMLINS      := v0.6.0
 BENCHSTAT     := v0.0.0-20260908200009-22c9c6c9d4da
@@ -63,7 +62,7 @@ MOLD       = $(shell $(C_COMPILER) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 &
 TEST_FLAGS = -vet=off -ldflags='-w $(MOLD)'
 # More packages run at once than there are processors, because many tests mostly wait. The time limit is for a very busy machine.
 QUICK_TESTS = -short $(TEST_FLAGS) -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
-TEST_EVENTS := bin/test.json
+LONG_TESTS  = -count=1 $(TEST_FLAGS)
 
 # macOS has shasum, and older versions lack sha256sum.
 SHA256 := $(if $(shell command -v sha256sum),sha256sum,shasum -a 256)
@@ -96,7 +95,7 @@ ARCH     := $(shell go env GOARCH 2>/dev/null)
 
 .PHONY: help
 help: ## List these targets
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  \033[1m%-11s\033[0m %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  \033[1m%-16s\033[0m %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: run
 run: build bin/demo ## Build and start a node with a year of made-up downloads, in .demo. PORT=8080, ADDRESS=127.0.0.1; DATA=DIR gets no made-up events
@@ -109,7 +108,8 @@ demo: run ## The same as run
 build: bin/tallygate ## Build bin/tallygate. VERSION=v1.2.0 for sources without git
 
 bin/tallygate: $(SOURCES) | setup-build
-	CGO_ENABLED=1 go build -buildvcs=auto -ldflags '$(GO_LDFLAGS)' -o $@ ./node/tallygate
+	@[ -e $@ ] || echo "The first build takes several minutes, because it downloads and compiles all dependencies."
+	CGO_ENABLED=1 go build -v -buildvcs=auto -ldflags '$(GO_LDFLAGS)' -o $@ ./node/tallygate 2>&1 | scripts/setup/progress.sh ./node/tallygate
 
 # Without cgo, the same program is only the client. It needs no C compiler, for any system.
 CLIENTS := $(foreach arch,amd64 arm64,bin/client/linux-$(arch)/tallygate bin/client/darwin-$(arch)/tallygate bin/client/windows-$(arch)/tallygate.exe)
@@ -145,7 +145,7 @@ $(SETUPS): setup-%:
 	@scripts/setup/packages.sh $*
 
 # End-to-end tests use the binary that was built, instead of linking one for each package.
-check-client test e2e e2e-full chaos soak life conformance: export TALLYGATE_E2E_BINARY := $(CURDIR)/bin/tallygate
+check-client test test-integration e2e e2e-full chaos soak life conformance: export TALLYGATE_E2E_BINARY := $(CURDIR)/bin/tallygate
 
 # Without npm, the tests that need axe-core are skipped.
 .PHONY: test-modules
@@ -157,27 +157,57 @@ test-modules: setup-test
 on-linux:
 	@[ "$$(uname)" = Linux ] || { echo "The tests need Linux. Run them in a container or a virtual machine; make run works without one." >&2; exit 1; }
 
-TEST_TOOLS := setup-test test-modules $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv
+.PHONY: test-tools
+test-tools: on-linux setup-test test-modules $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv
 
-# The slowest packages start first. Long tests, and those with helm or Caddy, which take minutes to build, are left to e2e-full.
+# The tests have two tiers. The tests of these packages start whole nodes, clusters, browsers or shells, or fill many stores.
+# The slowest come first. All other packages are light, and so is the tour.
+HEAVY := ./ui/pagetest ./scripts/e2e/... ./analytics/archive ./analytics/store ./node ./analytics ./analytics/peers ./analytics/report \
+	./cluster ./node/api/importexport ./node/cli ./node/datadir/restore ./routing/protocol/install ./scripts/...
+TOUR  := ./scripts/e2e/tour
+
+packages             = $(or $(shell go list -e -find $(1)),$(error go list finds no packages for $(1)))
+INTEGRATION_PACKAGES = $(filter-out $(call packages,$(TOUR)),$(call packages,$(HEAVY)))
+LIGHT_PACKAGES       = $(filter-out $(INTEGRATION_PACKAGES),$(call packages,$(TOUR) ./...))
+
+# run_tests runs the quick tests of some packages, and keeps their events in bin/NAME.json: $(call run_tests,NAME,PACKAGES).
+run_tests = TALLYGATE_E2E_BUILD=$$([ ! -e bin/tallygate ] || $(SHA256) <bin/tallygate) \
+	go test -json $(QUICK_TESTS) $(2) | tee bin/$(1).json | bin/testreport follow
+
+bin/testreport: FORCE | setup-build
+	@go build -buildvcs=false -o $@ ./scripts/testreport
+
+PACKAGE_PATTERNS := $(addprefix ./,$(PACKAGE:./%=%))
+
 .PHONY: test
-test: on-linux build $(TEST_TOOLS) $(TOOLS)/gotestsum ## Unit and end-to-end tests, with the real binary and real clients
-	@echo "The tests take up to half an hour on two slow cores."
+ifeq ($(PACKAGE),)
+test: on-linux build bin/testreport ## The light tests, and a tour with the real binary. PACKAGE=ui/... tests one part, of either tier; ARGS='-run NAME' goes to go test
+	@echo "Testing the light packages and the tour. The first run takes several minutes."
+	@$(call run_tests,test,$(LIGHT_PACKAGES) $(ARGS))
+	@echo "make test-integration adds the store, whole nodes, clusters and pages, with real clients and a browser, which it installs."
+else
+# Only the tests in scripts start the binary.
+test: on-linux $(if $(filter ./scripts% ./...,$(PACKAGE_PATTERNS)),build) bin/testreport
+	@$(call run_tests,test-package,$(PACKAGE_PATTERNS) $(ARGS))
+endif
+
+# Long tests, and those with helm or Caddy, which take minutes to build, are left to e2e-full.
+.PHONY: test-integration
+test-integration: on-linux build test-tools bin/testreport ## All other packages: the store, whole nodes, clusters and pages. It installs real clients and a browser
+	@echo "The integration tests take up to half an hour on two slow cores."
 	@status=0; \
-	TALLYGATE_E2E_BUILD=$$($(SHA256) <bin/tallygate) $(TOOLS)/gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg \
-		--hide-summary skipped --jsonfile $(TEST_EVENTS) -- $(QUICK_TESTS) ./ui/pagetest ./scripts/e2e/... ./... || status=$$?; \
-	go run ./scripts/testreport skipped $(TEST_EVENTS); \
+	$(call run_tests,test-integration,$(INTEGRATION_PACKAGES)) || status=$$?; \
 	scripts/setup/packages.sh --advise test; \
 	exit $$status
 
 .PHONY: slowest
-slowest: ## The ten slowest tests of the last make test
-	@go run ./scripts/testreport slowest $(TEST_EVENTS)
+slowest: bin/testreport ## The ten slowest tests of the last make test and make test-integration
+	@bin/testreport slowest bin/test.json bin/test-integration.json
 
 .PHONY: e2e
 e2e: export TALLYGATE_E2E_CLIENT := $(CURDIR)/$(CLIENT)
-e2e: build $(CLIENT) $(TEST_TOOLS) ## Only the end-to-end tests, also the long ones; the client sends their commands
-	go test -count=1 -timeout 60m -v ./scripts/e2e/...
+e2e: build $(CLIENT) test-tools ## Only the end-to-end tests, also the long ones; the client sends their commands
+	go test $(LONG_TESTS) -timeout 60m -v ./scripts/e2e/...
 
 .PHONY: screenshots
 screenshots: build setup-pictures ## The pictures that the docs use, of a real node with made-up requests. ALL=1 takes every page, into bin/screenshots
@@ -193,30 +223,32 @@ bin/released/%/tallygate: | setup-build
 
 ENGINES := $(TOOLS)/versitygw $(TOOLS)/trino-server $(TOOLS)/deltalake-python $(patsubst %,bin/released/%/tallygate,9c62e965 d301c647 b2a4959e)
 
+FULL_TOOLS := $(addprefix $(TOOLS)/,helm caddy gitea nfpm powershell/pwsh conformance regctl oras containerd-2/ctr moby-2/dockerd imagecopy mailpit)
+
+# e2e comes after the tools, so that it runs the tests that need them. The last three lines run what needs a flag.
 .PHONY: e2e-full
-e2e-full: setup-clients $(TOOLS)/helm $(TOOLS)/caddy $(TOOLS)/gitea $(TOOLS)/nfpm $(TOOLS)/powershell/pwsh $(ENGINES) e2e conformance $(TOOLS)/regctl $(TOOLS)/oras $(TOOLS)/containerd-2/ctr $(TOOLS)/moby-2/dockerd $(TOOLS)/imagecopy $(TOOLS)/mailpit ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, PowerShell, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
-	go test -count=1 -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/e2e)
-	go test -count=1 -timeout 20m -v -run 'TestOperators|TestEachType|TestMailServers' ./scripts/e2e -long
-	go test -count=1 -timeout 20m -v ./scripts/e2e/load -full
-	VERSITYGW=$(TOOLS)/versitygw go test -count=1 -v ./analytics/archive
-	go test -count=1 -timeout 20m -v ./scripts/e2e/clients -full $(if $(MATRIX),-write $(abspath $(MATRIX)))
+e2e-full: setup-clients $(FULL_TOOLS) $(ENGINES) e2e ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, PowerShell, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
+	VERSITYGW=$(TOOLS)/versitygw go test $(LONG_TESTS) -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/e2e)
+	go test $(LONG_TESTS) -timeout 20m -v -run 'TestOperators|TestEachType' ./scripts/e2e -long
+	go test $(LONG_TESTS) -timeout 20m -v ./scripts/e2e/load -full
+	go test $(LONG_TESTS) -timeout 20m -v ./scripts/e2e/clients -full $(if $(MATRIX),-write $(abspath $(MATRIX)))
 
 .PHONY: chaos
 chaos: build setup-test $(RELEASED) ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run
-	go test -count=1 -timeout 60m -v ./scripts/e2e/cluster -long -seed $(SEED) -artifacts -outputdir $(CURDIR)/bin
+	go test $(LONG_TESTS) -timeout 60m -v ./scripts/e2e/cluster -long -seed $(SEED) -artifacts -outputdir $(CURDIR)/bin
 
 .PHONY: soak
 soak: build setup-test ## Half an hour of load with a fault every minute: does anything grow, get lost or count twice? As root. DURATION=2h, SEED=N
-	go test -count=1 -timeout 0 -v ./scripts/e2e/soak -duration $(DURATION) -seed $(SEED) -curves $(CURDIR)/bin/soak.csv
+	go test $(LONG_TESTS) -timeout 0 -v ./scripts/e2e/soak -duration $(DURATION) -seed $(SEED) -curves $(CURDIR)/bin/soak.csv
 
 # Nodes often wait for their timers, so more sequences run at once than there are processors.
 .PHONY: life
 life: build ## Random sequences of imports, corrections, transfers, restores and more: do the figures stay true? SEEDS=20 of STEPS=40; SEED=N or PLAY=STEP,... repeats one; KINDS=NAME,... selects steps
-	go test -count=1 -timeout 0 -v -parallel $$(($$(getconf _NPROCESSORS_ONLN) * 2)) ./scripts/e2e/life -seeds $(SEEDS) -steps $(STEPS) -seed $(SEED) -play '$(PLAY)' -kinds '$(KINDS)' $(if $(PATIENCE),-patience $(PATIENCE)) -artifacts -outputdir $(CURDIR)/bin
+	go test $(LONG_TESTS) -timeout 0 -v -parallel $$(($$(getconf _NPROCESSORS_ONLN) * 2)) ./scripts/e2e/life -seeds $(SEEDS) -steps $(STEPS) -seed $(SEED) -play '$(PLAY)' -kinds '$(KINDS)' $(if $(PATIENCE),-patience $(PATIENCE)) -artifacts -outputdir $(CURDIR)/bin
 
 .PHONY: conformance
 conformance: build setup-test $(TOOLS)/conformance ## The OCI conformance suite, at a registry and through the gateway
-	go test -count=1 -timeout 10m -v -run Conformance ./scripts/e2e
+	go test $(LONG_TESTS) -timeout 10m -v -run Conformance ./scripts/e2e
 
 .PHONY: package
 package: bin/linux-$(ARCH)/tallygate $(TOOLS)/nfpm ## A Debian package, into bin/
@@ -253,7 +285,7 @@ geo: build ## Download the free databases of countries and networks for the node
 
 .PHONY: race
 race: test-modules ## Unit tests under the race detector
-	go test -race -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/)
+	go test -race $(LONG_TESTS) -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/)
 
 # Packages that start goroutines, with `go` or with a method Go. `make race` also has those whose actors others start.
 CONCURRENT = $(sort $(dir $(shell grep -lE '^\s+go [a-zA-Z]|\.Go\b' $(filter-out %_test.go scripts/%,$(shell git ls-files -co --exclude-standard '*.go')))))
@@ -300,7 +332,7 @@ bench: build $(foreach part,$(BENCH_PARTS),$(or $(BENCH_NEEDS_$(part)),$(BENCH_N
 
 .PHONY: guard
 guard: $(TOOLS)/benchstat ## What the hot paths allocate and events take on disk, compared with BASE (main); fails where it grew by more than 5%
-	scripts/guard.sh $(BASE) $(TOOLS)/benchstat
+	scripts/guard.sh $(BASE) $(TOOLS)/benchstat $(TEST_FLAGS)
 
 .PHONY: profile
 profile: build setup-bench ## Flame graphs and profiles of a node under load, into bin/profiles
@@ -311,15 +343,17 @@ bench-cluster: build setup-bench ## Writes of a cluster of three against etcd's,
 	go build -C scripts/bench/etcdload -o $(CURDIR)/bin/etcdload .
 	go run ./scripts/bench/cluster -tallygate bin/tallygate -etcdload bin/etcdload
 
+# e2e-full runs the tests of both tiers and of `make check` in their long form, so these are no steps of their own.
 .PHONY: verify
 verify: export REQUIRE_PACKAGES := 1
 verify: setup-build ## All that a release needs, with a line for each step; takes hours, as root. It continues where it stopped on the same commit
-	@go run ./scripts/verify -logs bin/verify check other-clients test race life chaos e2e-full package-test 'guard BASE=$(lastword $(RELEASES))'
+	@go run ./scripts/verify -logs bin/verify check-static other-clients race life chaos e2e-full package-test 'guard BASE=$(lastword $(RELEASES))'
 
-.PHONY: check
-check: format-check vet lint workflows check-client generated check-reference check-licenses vulnerabilities ## Format, vet, lint, workflows, the client, generated files, known vulnerabilities
+.PHONY: check check-static
+check-static: format-check vet lint workflows generated check-licenses vulnerabilities
+check: check-static check-client check-reference ## Format, vet, lint, workflows, the client, generated files, known vulnerabilities
 
-# Each client compiles all dependencies again. So `make test` builds none, `make check` one, and `make verify` one for each
+# Each client compiles all dependencies again. So the two tiers of tests build none, `make check` one, and `make verify` one for each
 # other system: our code doesn't differ by architecture.
 .PHONY: check-client other-clients
 check-client: build $(CLIENT)
@@ -384,8 +418,6 @@ $(TOOLS)/actionlint: $(PINNED)/actionlint@$(ACTIONLINT) | setup-build
 	GOBIN=$(TOOLS) go install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT)
 $(TOOLS)/golangci-lint: $(PINNED)/golangci-lint@$(GOLANGCI_LINT) | setup-build
 	GOBIN=$(TOOLS) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT)
-$(TOOLS)/gotestsum: $(PINNED)/gotestsum@$(GOTESTSUM) | setup-build
-	GOBIN=$(TOOLS) go install gotest.tools/gotestsum@$(GOTESTSUM)
 $(TOOLS)/gremlins: $(PINNED)/gremlins@$(GREMLINS) | setup-build
 	GOBIN=$(TOOLS) go install github.com/go-gremlins/gremlins/cmd/gremlins@$(GREMLINS)
 $(TOOLS)/conformance: $(PINNED)/conformance@$(CONFORMANCE) | setup-build

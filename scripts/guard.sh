@@ -3,9 +3,10 @@
 # another commit, and fails if one of them grew by more than LIMIT percent. These don't depend on the
 # machine or its load. Times do, so they are only shown.
 set -euo pipefail
-base=${1:?usage: guard.sh BASE BENCHSTAT [LIMIT]}
-benchstat=${2:?usage: guard.sh BASE BENCHSTAT [LIMIT]}
-limit=${3:-5}
+base=${1:?usage: guard.sh BASE BENCHSTAT [FLAGS OF GO TEST]}
+benchstat=${2:?usage: guard.sh BASE BENCHSTAT [FLAGS OF GO TEST]}
+test_flags=("${@:3}")
+limit=${LIMIT:-5}
 cd "$(dirname "$0")/.."
 
 if [ "$(git rev-parse "$base^{commit}")" = "$(git rev-parse HEAD)" ] && git diff --quiet HEAD; then
@@ -20,7 +21,7 @@ git archive "$base" | tar -x -C "$dir/tree"
 measure() { # FOLDER FILE PACKAGE PATTERN TIMES
 	local output
 	# A benchmark may be missing on one side, if it was added or removed.
-	if ! output=$(cd "$1" && go test -run '^$' -bench "$4" -benchmem -benchtime "$5" -count 6 "./$3"); then
+	if ! output=$(cd "$1" && go test "${test_flags[@]}" -run '^$' -bench "$4" -benchmem -benchtime "$5" -count 6 "./$3"); then
 		printf '%s\nguard: the benchmarks of %s failed (%s)\n' "$output" "$3" "${2##*/}" >&2
 		exit 1
 	fi

@@ -28,4 +28,19 @@ jobs:
           fetch-depth: 0 # tests build earlier releases
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - id: go
+        run: |
+          {
+            echo "version=$(go env GOVERSION)"
+            echo "build=$(go env GOCACHE)"
+            echo "modules=$(go env GOMODCACHE)"
+          } >>"$GITHUB_OUTPUT"
+      # The build cache holds no test results, because .ci/run passes -count=1. The Makefile has the flags and the versions of tools.
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ${{ steps.go.outputs.build }}
+            ${{ steps.go.outputs.modules }}
+          key: ${{ steps.go.outputs.version }}-${{ runner.arch }}-${{ hashFiles('go.sum', 'Makefile') }}
+          restore-keys: ${{ steps.go.outputs.version }}-${{ runner.arch }}-
       - run: .ci/run

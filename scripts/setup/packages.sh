@@ -6,7 +6,7 @@
 #   build         for `make run`, in addition to Go
 #   amd64, arm64  to build a static binary for this architecture
 #   ui            Node.js, to build the styles and scripts of the admin pages
-#   test          clients, registry, web server and browser for the end-to-end tests
+#   test          clients, registry, web server and browser for `make test-integration`
 #   clients       the container clients in docs/reference/clients.md that Debian has, promtool, and Postfix unless there is another mail server
 #   load          wrk, for benchmarks without other servers
 #   bench         load generators and other servers
@@ -135,6 +135,7 @@ fi
 
 if [[ -n $attempted ]]; then
 	scripts/setup/apt.sh $attempted || true # the programs are checked again
+	go clean -testcache 2>/dev/null || true # or Go would repeat the results of tests that were skipped without these programs
 	find_missing
 	[[ -n $missing ]] || exit 0
 fi

@@ -1,20 +1,15 @@
 // Command testreport summarizes the events of `go test -json` for people.
 //
-//	testreport skipped FILE   why tests were skipped, and how to run them
-//	testreport slowest FILE   the ten slowest tests
+//	testreport follow            reads standard input: a line for each package, the output of failures, and the counts
+//	testreport slowest FILE...   the ten slowest tests in those of the files that exist
 package main
 
 import (
 	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"os"
 )
-
-var reports = map[string]func(io.Writer, []result){
-	"skipped": writeSkipped,
-	"slowest": writeSlowest,
-}
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
@@ -24,21 +19,38 @@ func main() {
 }
 
 func run(args []string) error {
-	if len(args) != 2 || reports[args[0]] == nil {
-		return errors.New("usage: testreport skipped|slowest FILE")
+	switch {
+	case len(args) == 1 && args[0] == "follow":
+		return follow(os.Stdout, os.Stdin)
+	case len(args) > 1 && args[0] == "slowest":
+		return printSlowest(args[1:])
 	}
-	write, path := reports[args[0]], args[1]
+	return errors.New("usage: testreport follow | slowest FILE [FILE]")
+}
 
+func printSlowest(paths []string) error {
+	var all []result
+	for _, path := range paths {
+		results, err := readFile(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("read %s: %w", path, err)
+		}
+		all = append(all, results...)
+	}
+	if len(all) == 0 {
+		return errors.New("no test has run yet; run `make test` or `make test-integration` first")
+	}
+
+	writeSlowest(os.Stdout, all)
+	return nil
+}
+
+func readFile(path string) ([]result, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return fmt.Errorf("%w; `make test` writes it", err)
+		return nil, err
 	}
 	defer file.Close()
 
-	results, err := readResults(file)
-	if err != nil {
-		return fmt.Errorf("read %s: %w", path, err)
-	}
-	write(os.Stdout, results)
-	return nil
+	return readResults(file, func(event) {})
 }

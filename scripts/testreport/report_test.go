@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,21 +30,27 @@ func TestPrograms(t *testing.T) {
 }
 `
 
-func TestSkippedTestsAreCountedByReason(t *testing.T) {
+// eventsOf runs a test file, which may fail, and returns the output of `go test -json`.
+func eventsOf(t *testing.T, source string) io.Reader {
+	t.Helper()
 	dir := t.TempDir()
-	for name, text := range map[string]string{"go.mod": "module " + module + "sample\ngo 1.26\n", "sample_test.go": skippingTests} {
+	for name, text := range map[string]string{"go.mod": "module " + module + "sample\ngo 1.26\n", "sample_test.go": source} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	goTest := exec.CommandContext(t.Context(), "go", "test", "-json", "-vet=off")
 	goTest.Dir = dir
 	events, err := goTest.Output()
-	if err != nil {
-		t.Fatalf("%v: %s", err, events)
+	if len(events) == 0 {
+		t.Fatalf("go test printed nothing: %v", err)
 	}
+	return bytes.NewReader(events)
+}
 
-	results, err := readResults(bytes.NewReader(events))
+func TestSkippedTestsAreCountedByReason(t *testing.T) {
+	results, err := readResults(eventsOf(t, skippingTests), func(event) {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ type result struct {
 	testID
 	seconds float64 // without its parallel subtests
 	skipped bool
+	failed  bool
 	message string // the first line of the last message that it logged; for a skipped test, the reason
 }
 
@@ -36,8 +37,8 @@ type event struct {
 // logged matches the first line of a message of t.Log or t.Skip.
 var logged = regexp.MustCompile(`^\s+\S+\.go:\d+: (.*)`)
 
-// readResults returns the tests in the order in which they ended.
-func readResults(r io.Reader) ([]result, error) {
+// readResults returns the tests in the order in which they ended. It passes each event to observe as soon as it arrives.
+func readResults(r io.Reader, observe func(event)) ([]result, error) {
 	var results []result
 	messages := map[testID]string{}
 
@@ -51,6 +52,8 @@ func readResults(r io.Reader) ([]result, error) {
 		if err != nil {
 			return nil, err
 		}
+
+		observe(e)
 		if e.Test == "" {
 			continue // about a whole package
 		}
@@ -62,7 +65,9 @@ func readResults(r io.Reader) ([]result, error) {
 				messages[id] = match[1]
 			}
 		case "pass", "fail", "skip":
-			results = append(results, result{testID: id, seconds: e.Elapsed, skipped: e.Action == "skip", message: messages[id]})
+			results = append(results, result{
+				testID: id, seconds: e.Elapsed, skipped: e.Action == "skip", failed: e.Action == "fail", message: messages[id],
+			})
 		}
 	}
 }

@@ -32,8 +32,8 @@ var remedies = map[string]string{
 	"gitea": fromConda,
 	"pwsh":  fromConda,
 
-	"uv":                 "make test installs it if you have pip or micromamba",
-	"axe-core":           "make test installs it if you have npm",
+	"uv":                 "make test-integration installs it if you have pip or micromamba",
+	"axe-core":           "make test-integration installs it if you have npm",
 	"unattended-upgrade": "install unattended-upgrades only where it may upgrade the system",
 }
 

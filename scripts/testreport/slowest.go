@@ -25,7 +25,7 @@ func writeSlowest(w io.Writer, results []result) {
 		return cmp.Or(cmp.Compare(seconds[b], seconds[a]), cmp.Compare(a.name, b.name))
 	})
 
-	fmt.Fprintln(w, "The slowest tests of make test, including the time that they waited:")
+	fmt.Fprintln(w, "The slowest tests, including the time that they waited:")
 	for _, test := range tests[:min(len(tests), slowestShown)] {
 		fmt.Fprintf(w, "%5.0f s  %s %s\n", seconds[test], test.folder, test.name)
 	}

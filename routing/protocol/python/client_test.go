@@ -199,7 +199,7 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 }
 
 func TestUvInstallsThroughTheGateway(t *testing.T) {
-	uv, err := exec.LookPath("../../../.tools/uv") // from `make test`
+	uv, err := exec.LookPath("../../../.tools/uv") // from `make test-integration`
 	if err != nil {
 		uv, err = exec.LookPath("uv")
 	}

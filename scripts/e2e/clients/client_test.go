@@ -15,7 +15,7 @@ import (
 // client is a program that pulls images.
 type client struct {
 	name     string
-	quick    bool     // part of `make test`
+	quick    bool     // part of `make test-integration`
 	programs []string // the first is the client itself
 	version  []string // arguments that print the version
 

@@ -16,7 +16,7 @@ const tag = "1.2"
 // pullCase is a test case with one or more images.
 type pullCase struct {
 	name   string
-	quick  bool // part of `make test`
+	quick  bool // part of `make test-integration`
 	images []*image
 }
 

@@ -45,7 +45,7 @@ func withBinary(run func() int) int {
 	return run()
 }
 
-// Binary returns the path of the binary under test. `make test` sets TALLYGATE_E2E_BUILD to the
+// Binary returns the path of the binary under test. The Makefile sets TALLYGATE_E2E_BUILD to the
 // binary's hash. Reading it makes go test discard cached results when the binary changes.
 func Binary() string {
 	_ = os.Getenv("TALLYGATE_E2E_BUILD")

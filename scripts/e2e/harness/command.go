@@ -71,7 +71,7 @@ func Needs(t *testing.T, commands ...string) {
 	}
 }
 
-// Long skips the test in `make test`. The reason completes "it ...".
+// Long skips the test in `make test-integration`. The reason completes "it ...".
 func Long(t *testing.T, reason string) {
 	t.Helper()
 	if testing.Short() {

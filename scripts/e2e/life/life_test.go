@@ -193,7 +193,7 @@ func selectedKinds(t *testing.T) (selected []kind) {
 	return selected
 }
 
-// isShortRun reports whether no flag chooses the sequences, as in `make test`.
+// isShortRun reports whether no flag chooses the sequences, as in `make test-integration`.
 func isShortRun() bool {
 	isChosen := false
 	flag.Visit(func(f *flag.Flag) { isChosen = isChosen || slices.Contains([]string{"seed", "seeds", "steps"}, f.Name) })
