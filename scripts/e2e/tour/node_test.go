@@ -32,7 +32,7 @@ func TestDownloadsAreServedCountedAndShown(t *testing.T) {
 
 	// On a busy machine, a page is sent before its figures are ready.
 	session := signIn(t, n)
-	want := map[string]string{"archive": "2", "image": "1", "rocket": "1"}
+	want := map[string]string{"acme/archive": "2", "acme/image": "1", "acme/rocket": "1"}
 	harness.WaitFor(t, "the page to show the downloads", func() error {
 		page := get(t, session, "http://"+n.Admin+"/top/package?owner=acme&period=24h")
 		if got := barsOf(page); !maps.Equal(got, want) {

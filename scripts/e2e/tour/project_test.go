@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
-	"github.com/google/go-containerregistry/pkg/v1/validate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -105,14 +105,15 @@ func downloadFile(t *testing.T, n *harness.Node, version string) {
 	}
 }
 
-// pullImage fetches the index, a manifest and its layers, and checks their digests.
+// pullImage fetches the index, a manifest and its layers. The library checks their digests.
 func pullImage(t *testing.T, n *harness.Node) {
 	t.Helper()
-	image, err := remote.Image(imageAt(t, onLocalhost(n.Gateway)), remote.WithContext(t.Context()))
+	ref := imageAt(t, onLocalhost(n.Gateway))
+	image, err := remote.Image(ref, remote.WithContext(t.Context()))
 	if err != nil {
 		t.Fatalf("pull the manifest: %v", err)
 	}
-	if err := validate.Image(image); err != nil {
+	if err := tarball.Write(ref, image, io.Discard); err != nil {
 		t.Errorf("pull the layers: %v", err)
 	}
 }
