@@ -101,6 +101,7 @@ func TestFilesThatACrashLeftUnfinishedAreDeleted(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, unfinished+"1")
 	must(t, os.WriteFile(left, []byte("events"), 0o600))
+	must(t, os.Chtimes(left, time.Now(), time.Now()))
 
 	a := newArchive(t, directory(dir), "n1", &fakeStore{dir: t.TempDir()}, 0)
 	for _, after := range []time.Duration{0, 2 * oneDay} {

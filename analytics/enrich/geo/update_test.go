@@ -179,9 +179,10 @@ func TestUpdateRemovesWhatKilledDownloadsLeft(t *testing.T) {
 	serve(t, map[string][]byte{"/x": build(t, "x", time.Now(), dutch)}, time.Now())
 	o := Origin{URL: site + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}
 	abandoned, running := o.File+partSuffix+"1", o.File+partSuffix+"2"
-	yesterday := time.Now().AddDate(0, 0, -1)
-	if err := errors.Join(os.WriteFile(abandoned, nil, 0o600), os.WriteFile(running, nil, 0o600), os.Chtimes(abandoned, yesterday, yesterday)); err != nil {
-		t.Fatal(err)
+	for file, written := range map[string]time.Time{abandoned: time.Now().AddDate(0, 0, -1), running: time.Now()} {
+		if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Chtimes(file, written, written)); err != nil {
+			t.Fatal(err)
+		}
 	}
 
 	_, _, err := o.Update(t.Context(), time.Now())
