@@ -158,9 +158,9 @@ on-linux:
 	@[ "$$(uname)" = Linux ] || { echo "The tests need Linux. Run them in a container or a virtual machine; make run works without one." >&2; exit 1; }
 
 .PHONY: test-tools
-test-tools: on-linux setup-test test-modules $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv
+test-tools: on-linux setup-test test-modules $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv ## Install the clients and the browser that tests use
 
-# The tests have two tiers. The tests of these packages start whole nodes, clusters, browsers or shells, or fill many stores.
+# The tests have two tiers. HEAVY lists the packages whose tests start whole nodes, clusters, browsers or shells, or fill many stores.
 # The slowest come first. All other packages are light, and so is the tour.
 HEAVY := ./ui/pagetest ./scripts/e2e/... ./analytics/archive ./analytics/store ./node ./analytics ./analytics/peers ./analytics/report \
 	./cluster ./node/api/importexport ./node/cli ./node/datadir/restore ./routing/protocol/install ./scripts/...
@@ -183,12 +183,12 @@ PACKAGE_PATTERNS := $(addprefix ./,$(PACKAGE:./%=%))
 ifeq ($(PACKAGE),)
 test: on-linux build bin/testreport ## The light tests, and a tour with the real binary. PACKAGE=ui/... tests one part, of either tier; ARGS='-run NAME' goes to go test
 	@echo "Testing the light packages and the tour. The first run takes several minutes."
-	@$(call run_tests,test,$(LIGHT_PACKAGES) $(ARGS))
+	@$(call run_tests,test,$(LIGHT_PACKAGES) $(value ARGS))
 	@echo "make test-integration adds the store, whole nodes, clusters and pages, with real clients and a browser, which it installs."
 else
 # Only the tests in scripts start the binary.
 test: on-linux $(if $(filter ./scripts% ./...,$(PACKAGE_PATTERNS)),build) bin/testreport
-	@$(call run_tests,test-package,$(PACKAGE_PATTERNS) $(ARGS))
+	@$(call run_tests,test-package,$(PACKAGE_PATTERNS) $(value ARGS))
 endif
 
 # Long tests, and those with helm or Caddy, which take minutes to build, are left to e2e-full.
@@ -196,7 +196,7 @@ endif
 test-integration: on-linux build test-tools bin/testreport ## All other packages: the store, whole nodes, clusters and pages. It installs real clients and a browser
 	@echo "The integration tests take up to half an hour on two slow cores."
 	@status=0; \
-	$(call run_tests,test-integration,$(INTEGRATION_PACKAGES)) || status=$$?; \
+	$(call run_tests,test-integration,$(INTEGRATION_PACKAGES) $(value ARGS)) || status=$$?; \
 	scripts/setup/packages.sh --advise test; \
 	exit $$status
 

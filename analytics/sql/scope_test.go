@@ -35,8 +35,9 @@ func openTwoOwners(t testing.TB, o sql.Options) *fixture {
 			Variables: []event.Variable{{Name: name, Value: name}},
 		})
 	}
+	first := time.Date(time.Now().Year()-1, time.August, 1, 0, 0, 0, 0, time.UTC)
 	for month := range 3 { // the first one moves to files
-		at := time.Date(2026, time.Month(8+month), 1, 0, 0, 0, 0, time.UTC)
+		at := first.AddDate(0, month, 0)
 		for i := range 5 {
 			at := at.Add(time.Duration(i) * time.Hour)
 			add("acme", "p-rocket", "rocket", at)
@@ -48,7 +49,7 @@ func openTwoOwners(t testing.TB, o sql.Options) *fixture {
 		t.Fatal(err)
 	}
 	for {
-		if rolled, err := f.store.Roll(t.Context(), time.Date(2026, 10, 1, 6, 0, 0, 0, time.UTC)); err != nil {
+		if rolled, err := f.store.Roll(t.Context(), first.AddDate(0, 2, 0).Add(6*time.Hour)); err != nil {
 			t.Fatal(err)
 		} else if !rolled {
 			break

@@ -29,7 +29,7 @@ type logResult struct {
 // for commands of the old format, and add a log of the new format. Only before the first release
 // may the results be updated:
 //
-//	go test ./cluster/catalog -run TestStoredLogGivesTheSameResults -update
+//	make test PACKAGE=cluster/catalog ARGS='-run TestStoredLogGivesTheSameResults -update'
 func TestStoredLogGivesTheSameResults(t *testing.T) {
 	const path = "testdata/format-1.jsonl"
 	stored, err := os.ReadFile(path)

@@ -35,7 +35,7 @@ var fieldOfKept = regexp.MustCompile(`^(Deletion\.kept$|Kept\.)`)
 //
 // testdata/releases lists the fields and values of each release. Add a release with
 //
-//	go test ./cluster/catalog -run TestNewFieldsAndValuesNeedANewFormat -release COMMIT
+//	make test PACKAGE=cluster/catalog ARGS='-run TestNewFields -release COMMIT'
 func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 	if *release != "" {
 		storeRelease(t, *release)

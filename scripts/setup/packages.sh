@@ -134,9 +134,12 @@ if [[ -z $optional ]] && command -v apt-get >/dev/null; then
 fi
 
 if [[ -n $attempted ]]; then
+	missing_before=$missing
 	scripts/setup/apt.sh $attempted || true # the programs are checked again
-	go clean -testcache 2>/dev/null || true # or Go would repeat the results of tests that were skipped without these programs
 	find_missing
+
+	# Go would repeat the cached results of tests that were skipped without the new programs.
+	[[ $missing == "$missing_before" ]] || go clean -testcache 2>/dev/null || true
 	[[ -n $missing ]] || exit 0
 fi
 

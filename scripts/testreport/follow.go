@@ -53,7 +53,7 @@ func (p *progress) observe(e event) {
 	folder := strings.TrimPrefix(e.Package, module)
 	switch {
 	case e.Test == "" && e.Action == "pass":
-		fmt.Fprintf(p.out, "ok  %s (%.1f s)\n", folder, e.Elapsed)
+		writeSuccess(p.out, p.running[folder])
 		delete(p.running, folder)
 	case e.Test == "" && e.Action == "fail":
 		writeFailure(p.out, p.running[folder])
@@ -64,24 +64,36 @@ func (p *progress) observe(e event) {
 	}
 }
 
-// writeFailure prints the output of a failed package, without its passed and skipped tests.
-// That leaves the tests that never ended, whose output has the stacks of a crash or a timeout.
-func writeFailure(w io.Writer, events []event) {
-	hidden := map[string]bool{}
-	failed := map[string]bool{} // with -count, a test can both pass and fail
+// writeSuccess prints Go's own line about a package, which also says if the result is cached or no test has matched.
+func writeSuccess(w io.Writer, events []event) {
 	for _, e := range events {
-		switch e.Action {
-		case "run":
-			hidden[e.Test] = false
-		case "fail":
-			failed[e.Test] = true
-		case "pass", "skip":
-			hidden[e.Test] = !failed[e.Test]
+		if e.Test == "" && strings.HasPrefix(e.Output, "ok ") {
+			fmt.Fprint(w, strings.Replace(e.Output, module, "", 1))
 		}
 	}
+}
 
-	for _, e := range events {
-		if !hidden[e.Test] {
+// writeFailure prints the output of a failed package, without the logs of its passed and skipped tests. Go may attribute the
+// stacks of a crash or a timeout to the test that passed last, so whatever follows a test's result is printed too.
+func writeFailure(w io.Writer, events []event) {
+	hidden := make([]bool, len(events))
+	logs := map[string][]int{} // the indexes of each test's events after its last result
+
+	for i, e := range events {
+		logs[e.Test] = append(logs[e.Test], i)
+
+		verdict, isResult := strings.CutPrefix(strings.TrimSpace(e.Output), "--- ")
+		if !isResult || e.Test == "" {
+			continue
+		}
+		for _, logged := range logs[e.Test] {
+			hidden[logged] = strings.HasPrefix(verdict, "PASS: "+e.Test) || strings.HasPrefix(verdict, "SKIP: "+e.Test)
+		}
+		delete(logs, e.Test)
+	}
+
+	for i, e := range events {
+		if !hidden[i] {
 			fmt.Fprint(w, e.Output)
 		}
 	}

@@ -20,7 +20,7 @@ func TestSkips(t *testing.T)  { t.Log("chatter"); t.Skip("needs root") }
 	}{
 		{
 			name: "all pass",
-			want: []string{"ok  sample", "1  need root", "Tests: 1 passed, 1 skipped, 0 failed."},
+			want: []string{"ok  \tsample", "1  need root", "Tests: 1 passed, 1 skipped, 0 failed."},
 		},
 		{
 			name:   "a test fails",
@@ -54,5 +54,21 @@ func TestSkips(t *testing.T)  { t.Log("chatter"); t.Skip("needs root") }
 				t.Errorf("the output has the log of a test that didn't fail:\n%s", &got)
 			}
 		})
+	}
+}
+
+func TestFollowShowsATimeoutThatGoAttributesToAPassedTest(t *testing.T) {
+	const events = `
+		{"Action":"output","Package":"sample","Test":"TestPasses","Output":"--- PASS: TestPasses (0.00s)\n"}
+		{"Action":"output","Package":"sample","Test":"TestPasses","Output":"panic: test timed out after 1h0m0s\n"}
+		{"Action":"pass","Package":"sample","Test":"TestPasses"}
+		{"Action":"fail","Package":"sample"}`
+
+	var got strings.Builder
+	if err := follow(&got, strings.NewReader(events)); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(got.String(), "test timed out") {
+		t.Errorf("the output lacks the timeout:\n%s", &got)
 	}
 }

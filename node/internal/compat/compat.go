@@ -17,7 +17,7 @@ const file = "testdata/offered.txt"
 
 // Keep checks that now, which has a line for each interface of this build, contains all lines of
 // testdata/offered.txt. Additions are allowed. Before a release, add them to the file with
-// `go test ./node ./node/cli -run InterfacesAreCompatible -release`.
+// `make test PACKAGE='node node/cli' ARGS='-run InterfacesAreCompatible -release'`.
 func Keep(t *testing.T, now []string) {
 	t.Helper()
 	data, err := os.ReadFile(file)
