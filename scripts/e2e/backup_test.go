@@ -215,6 +215,7 @@ func startS3(t *testing.T) (address, credentials string) {
 
 func TestAYearComesBackFromEachKindOfBackup(t *testing.T) {
 	t.Parallel()
+	harness.NeedsOneDay(t)
 	passphrase, today := writeTemp(t, "passphrase", "correct horse battery\n"), time.Now().UTC()
 	original := startYearNode(t)
 	want := answers(t, original, today)

@@ -61,7 +61,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 			days = 35
 		}
 		client := []string{"curl/8.5.0", "Wget/1.21.3"}[i%2]
-		fmt.Fprintf(&past, `{"$time":%d,"$remote_address":"198.51.100.%d","$user_agent":%q,"$version":"1.%d"}`+"\n", time.Now().AddDate(0, 0, -days).Unix(), i%7, client, i%3)
+		fmt.Fprintf(&past, `{"$time":%d,"$remote_address":"198.51.100.%d","$user_agent":%q,"$version":"1.%d"}`+"\n", time.Now().UTC().AddDate(0, 0, -days).Unix(), i%7, client, i%3)
 	}
 	file := filepath.Join(t.TempDir(), "past.ndjson")
 	if err := os.WriteFile(file, []byte(past.String()), 0o600); err != nil {

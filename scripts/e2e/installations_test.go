@@ -52,7 +52,7 @@ packages:
 	}
 
 	now := time.Now().UTC()
-	month := time.Date(now.Year(), now.Month()+1, 1, 12, 0, 0, 0, time.UTC)
+	month := time.Date(now.Year(), now.Month()+2, 1, 12, 0, 0, 0, time.UTC) // the four days before it are in the future too
 	first := month.AddDate(0, 0, -4)
 	for day := range 7 {
 		n.StepClock(t, time.Until(first.AddDate(0, 0, day)))

@@ -34,6 +34,7 @@ type walk struct {
 
 func TestPagesLeadFromAnEmptyNodeToARestoredBackup(t *testing.T) {
 	harness.Needs(t, "pebble", "curl", "chroot", "skopeo", "apt", "dnf", "zypper", "rpmbuild")
+	harness.NeedsOneDay(t)
 	network, authority := harness.NewNetwork(t, internet), harness.NewAuthority(t)
 	w := &walk{zone: startDNS(t, network, t.TempDir())}
 	trusted := startIssuer(t, network, authority).roots

@@ -18,6 +18,7 @@ import (
 func TestTheOwnerHearsOfEachFailureAndRestoresALostServer(t *testing.T) {
 	harness.Long(t, "lets three months pass")
 	harness.Needs(t, "pebble", "versitygw", "chroot")
+	harness.NeedsOneDay(t)
 	network, authority := harness.NewNetwork(t, internet), harness.NewAuthorityFor(t, 365*day)
 
 	g := &gateway{t: t, walk: &walk{zone: startDNS(t, network, t.TempDir()), tab: openTab(t)}}
