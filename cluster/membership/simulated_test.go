@@ -173,7 +173,8 @@ func TestCrashedNodeRejoinsAtANewAddress(t *testing.T) {
 		if _, err := nodes[3].Join(t.Context(), []string{nodes[0].Address().String()}); err != nil {
 			t.Fatal(err)
 		}
-		took := eventually(t, 20*time.Second, "all nodes to know its new address", func() bool {
+		// A node that misses the announcement waits for a state sync with a peer that memberlist picks at random.
+		took := eventually(t, time.Minute, "all nodes to know its new address", func() bool {
 			for _, n := range nodes {
 				if m, _ := n.Member("node-3"); m.State != membership.StateAlive || m.Address == old {
 					return false
