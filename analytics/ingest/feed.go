@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -20,6 +21,7 @@ type Feed struct {
 	mu          sync.Mutex // guards the fields below
 	subscribers map[chan report.Latest]struct{}
 	closed      bool
+	pulls       []sentPull // the newest ones
 }
 
 // Subscribe returns events as they are stored. A reader that doesn't keep up misses some. The
@@ -66,6 +68,9 @@ func (f *Feed) send(rows []store.Row) {
 	// The channels can't hold more than the last feedLength events.
 	for i := max(0, len(rows)-feedLength); i < len(rows); i++ {
 		latest := toLatest(&rows[i])
+		if latest.Counted && latest.Type == event.ManifestFetch {
+			latest.Counted = f.notePull(rows[i].Event)
+		}
 		for c := range f.subscribers {
 			select {
 			case c <- latest:
@@ -73,6 +78,31 @@ func (f *Feed) send(rows []store.Row) {
 			}
 		}
 	}
+}
+
+// sentPull is a pull that was sent as counted.
+type sentPull struct {
+	source             [16]byte
+	packageID, version string
+	time               time.Time
+}
+
+// notePull reports whether a counted row is the first that is sent for its pull. The event of an image index arrives after
+// the manifest that followed it, and counts in its place. Subscribers can't take a row back, so they would show two pulls.
+// The caller holds mu.
+func (f *Feed) notePull(e *event.Event) (isFirst bool) {
+	for _, sent := range f.pulls {
+		samePull := sent.source == e.SourceID && sent.packageID == e.PackageID && sent.version == e.Version
+		if samePull && sent.time.Sub(e.Time).Abs() < time.Minute {
+			return false
+		}
+	}
+
+	if e.SourceID != [16]byte{} {
+		f.pulls = append(f.pulls, sentPull{e.SourceID, strings.Clone(e.PackageID), strings.Clone(e.Version), e.Time})
+		f.pulls = f.pulls[max(0, len(f.pulls)-feedLength):]
+	}
+	return true
 }
 
 // toLatest copies the fields that pages show. The event's strings are parts of a whole batch, which

@@ -98,6 +98,7 @@ type Recorder struct {
 	metrics *metrics
 	scratch sync.Pool     // of *[]byte: events are encoded outside the lock
 	wake    chan struct{} // capacity 1; a batch may be due earlier
+	held    heldIndexes
 
 	turn   chan struct{} // capacity 1; guards the fields below
 	batch  batch
@@ -163,9 +164,21 @@ func New(o Options) *Recorder {
 	return r
 }
 
-// Record queues one event, and retains only its encoding. It never blocks: if the queue is
-// full, the event is dropped and counted.
+// Record queues one event, which the caller may then reuse. It never blocks: if the queue is
+// full, the event is dropped and counted. The event of an image index first waits for its platform (held.go).
 func (r *Recorder) Record(e *event.Event) {
+	switch e.Manifest {
+	case event.ImageIndex:
+		if held := r.holdIndex(e); held {
+			return
+		}
+	case event.PlatformManifest:
+		r.held.notePlatform(e)
+	}
+	r.enqueue(e)
+}
+
+func (r *Recorder) enqueue(e *event.Event) {
 	r.complete(e)
 	buf := r.scratch.Get().(*[]byte)
 	defer r.release(buf)
@@ -312,6 +325,8 @@ func (r *Recorder) Serve(ctx context.Context) error {
 
 // step tries to append a batch, or waits until one may be due. The caller holds turn.
 func (r *Recorder) step(ctx context.Context) {
+	indexDue := r.held.release(time.Now(), r.enqueue)
+
 	var due <-chan time.Time
 	if r.batch.id == "" {
 		due = r.nextBatch()
@@ -322,6 +337,7 @@ func (r *Recorder) step(ctx context.Context) {
 	}
 	select {
 	case <-due:
+	case <-indexDue:
 	case <-r.wake:
 	case <-ctx.Done():
 	}
@@ -456,6 +472,7 @@ func (r *Recorder) finish(err error) {
 // Flush returns once all events recorded so far are durable. It appends them if [Recorder.Serve]
 // isn't running. Call it after the listeners are drained, and before the spool is closed.
 func (r *Recorder) Flush(ctx context.Context) error {
+	r.held.release(time.Now().Add(holdTime), r.enqueue)
 	if r.Stats().Waiting == 0 {
 		return nil
 	}
@@ -504,9 +521,13 @@ func (r *Recorder) Close() {
 
 // Stats returns the current counts.
 func (r *Recorder) Stats() Stats {
+	held := r.held.count() // first, or an event that moves to the queue in between would be missed
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.stats
+	stats := r.stats
+	stats.Waiting += held
+	return stats
 }
 
 type metrics struct {

@@ -38,6 +38,7 @@ func full(t testing.TB) *Event {
 			*f = true
 		case *[]Variable:
 			*f = []Variable{{"a", "1"}, {"version", "ü"}}
+		case *ManifestKind: // it only goes as far as the recorder
 		default:
 			t.Fatalf("field %s has a type that the encoding doesn't know", v.Type().Field(i).Name)
 		}

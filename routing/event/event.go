@@ -107,7 +107,10 @@ type Event struct {
 	CompanyDomain string
 	Confidence    string
 	NetworkSource string // where the type and the company are from, such as [FromList]
-	ASN           uint32 // placed next to the two flags, to share a machine word with them
+	ASN           uint32 // placed next to the small fields, to share a machine word with them
+
+	// Manifest tells the recorder which part of an image for several platforms was fetched. It isn't stored.
+	Manifest ManifestKind
 
 	Bot bool
 
@@ -136,6 +139,15 @@ type Event struct {
 	// one is no request, and becomes no row.
 	ImportRecord string
 }
+
+// ManifestKind is the type of [Event.Manifest]. Its zero value stands for all other events.
+type ManifestKind uint8
+
+// The values of [Event.Manifest].
+const (
+	ImageIndex       ManifestKind = iota + 1 // a list of manifests
+	PlatformManifest                         // one of them; the event has the platform from that list
+)
 
 // The values of [Event.NetworkSource]. Events of earlier releases have none.
 const (

@@ -46,6 +46,9 @@ func (p *pull) record(status int, digest string, ep endpoint) {
 		if known.companion {
 			e.Uncounted = event.Companion
 		}
+		if p.r.Method == http.MethodGet {
+			e.Manifest = known.kind()
+		}
 
 		e.Version = p.versionOf(ep, digest, known)
 		if !p.target.byDigest() {

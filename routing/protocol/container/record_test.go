@@ -26,8 +26,13 @@ func TestMemoryKnowsPlatformAndTagOfChildren(t *testing.T) {
 		child(5, "<b>", "amd64"), `{"digest":"nonsense","platform":{"os":"linux","architecture":"amd64"}}`, `{"digest":"`+digestNumber(6)+`"}`,
 	))
 	for i, want := range map[int]manifestMetadata{
-		1: {"linux", "amd64", "1.2", digestNumber(0), false}, 2: {"linux", "arm64", "1.2", digestNumber(0), false}, 3: {"macos", "arm64", "1.2", digestNumber(0), false},
-		4: {"", "", "1.2", digestNumber(0), true}, 5: {"", "amd64", "1.2", digestNumber(0), false}, 6: {"", "", "1.2", digestNumber(0), false}, 7: {},
+		1: {os: "linux", arch: "amd64", tag: "1.2", index: digestNumber(0)},
+		2: {os: "linux", arch: "arm64", tag: "1.2", index: digestNumber(0)},
+		3: {os: "macos", arch: "arm64", tag: "1.2", index: digestNumber(0)},
+		4: {tag: "1.2", index: digestNumber(0), companion: true},
+		5: {arch: "amd64", tag: "1.2", index: digestNumber(0)},
+		6: {tag: "1.2", index: digestNumber(0)},
+		7: {},
 	} {
 		if got := m.get(ep, digestNumber(i)); got != want {
 			t.Errorf("child %d: got %+v, want %+v", i, got, want)
@@ -54,12 +59,12 @@ func TestMemoryFollowsTagsThroughDigests(t *testing.T) {
 	m.setTag(ep, digestNumber(0), "1.2")
 	m.add(ep, digestNumber(0), "1.2", imageIndex, indexOf(child(1, "linux", "amd64")))
 	m.add(ep, digestNumber(9), "", imageIndex, indexOf(child(1, "linux", "amd64")))
-	if got := m.get(ep, digestNumber(1)); got != (manifestMetadata{"linux", "amd64", "1.2", digestNumber(9), false}) {
+	if got := m.get(ep, digestNumber(1)); got != (manifestMetadata{os: "linux", arch: "amd64", tag: "1.2", index: digestNumber(9)}) {
 		t.Errorf("got %+v", got)
 	}
 	// A tag that points to the child itself keeps its platform.
 	m.setTag(ep, digestNumber(1), "1.2-amd64")
-	if got := m.get(ep, digestNumber(1)); got != (manifestMetadata{"linux", "amd64", "1.2-amd64", digestNumber(9), false}) {
+	if got := m.get(ep, digestNumber(1)); got != (manifestMetadata{os: "linux", arch: "amd64", tag: "1.2-amd64", index: digestNumber(9)}) {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -72,7 +77,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		children = append(children, child(i, "linux", "amd64"))
 	}
 	m.add(ep, digestNumber(1<<20), "1", imageIndex, indexOf(children...))
-	if n := m.cache.Len(); n != maxChildren {
+	if n := m.cache.Len() - 1; n != maxChildren { // one entry is the index itself
 		t.Errorf("%d children are cached, want %d", n, maxChildren)
 	}
 	for i := range maxMetadata + 10 {

@@ -1,0 +1,140 @@
+package recorder
+
+import (
+	"sync"
+	"time"
+
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// A client fetches an image index, and then the manifest of its platform. The first request counts as the pull, but only
+// the second shows the platform. So the event of the index waits here, and takes the platform of the manifests that follow.
+//
+// The event keeps its time, so the store counts the same rows as without the wait. The events of manifests are recorded
+// at once, and one of them counts if a crash loses the index.
+
+const (
+	holdTime = 5 * time.Second
+	maxHeld  = 10_000 // further events are recorded at once
+)
+
+// heldIndexes are the events of image indexes that wait for their platform. The zero value is ready for use.
+type heldIndexes struct {
+	mu     sync.Mutex  // guards all fields; it is taken before Recorder.mu
+	queue  []heldIndex // oldest first
+	pulls  map[pullKey]*heldPulls
+	serial uint64 // of the newest index
+}
+
+type heldIndex struct {
+	event  *event.Event
+	serial uint64
+	due    time.Time
+}
+
+// pullKey identifies the requests that the store folds into one pull.
+type pullKey struct {
+	source             [16]byte
+	packageID, version string
+}
+
+func pullKeyOf(e *event.Event) pullKey { return pullKey{e.SourceID, e.PackageID, e.Version} }
+
+type platform struct{ os, arch string }
+
+// heldPulls is the state that the held indexes with one key share.
+type heldPulls struct {
+	indexes int
+	fetched map[platform]uint64 // the value of heldIndexes.serial at the platform's last request
+}
+
+// hold keeps a copy of an index's event. It returns the number of held events, or 0 if there is no room for this one.
+func (h *heldIndexes) hold(e *event.Event) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.queue) >= maxHeld {
+		return 0
+	}
+
+	if h.pulls == nil {
+		h.pulls = map[pullKey]*heldPulls{}
+	}
+	key := pullKeyOf(e)
+	if h.pulls[key] == nil {
+		h.pulls[key] = &heldPulls{fetched: map[platform]uint64{}}
+	}
+	h.pulls[key].indexes++
+
+	h.serial++
+	h.queue = append(h.queue, heldIndex{event: e.Clone(), serial: h.serial, due: time.Now().Add(holdTime)})
+	return len(h.queue)
+}
+
+// notePlatform remembers the platform of a manifest's event for the held indexes of the same pull.
+func (h *heldIndexes) notePlatform(e *event.Event) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if pulls := h.pulls[pullKeyOf(e)]; pulls != nil {
+		pulls.fetched[platform{e.Platform, e.Arch}] = h.serial
+	}
+}
+
+// release passes the events that are due by a time to record. It returns a timer for the next one, or nil if none is left.
+func (h *heldIndexes) release(by time.Time, record func(*event.Event)) <-chan time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	for len(h.queue) > 0 {
+		oldest := h.queue[0]
+		if oldest.due.After(by) {
+			return time.After(time.Until(oldest.due))
+		}
+		h.queue[0] = heldIndex{} // frees the event
+		h.queue = h.queue[1:]
+
+		key := pullKeyOf(oldest.event)
+		pulls := h.pulls[key]
+		pulls.indexes--
+		if pulls.indexes == 0 {
+			delete(h.pulls, key)
+		}
+
+		if fetched := pulls.fetchedAfter(oldest.serial); len(fetched) == 1 {
+			oldest.event.Platform, oldest.event.Arch = fetched[0].os, fetched[0].arch
+		}
+		record(oldest.event)
+	}
+	return nil
+}
+
+// fetchedAfter returns the platforms whose manifests were requested after an index.
+func (p *heldPulls) fetchedAfter(index uint64) (list []platform) {
+	for fetched, serial := range p.fetched {
+		if serial >= index {
+			list = append(list, fetched)
+		}
+	}
+	return list
+}
+
+func (h *heldIndexes) count() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.queue)
+}
+
+// holdIndex reports whether it has kept the event of an image index for later.
+func (r *Recorder) holdIndex(e *event.Event) bool {
+	r.mu.Lock()
+	isEnding := r.closed || r.refusing > 0
+	r.mu.Unlock()
+	if isEnding || e.SourceID == [16]byte{} {
+		return false
+	}
+
+	held := r.held.hold(e)
+	if held == 1 {
+		r.signal() // Serve has no timer for it yet
+	}
+	return held > 0
+}
