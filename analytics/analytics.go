@@ -21,6 +21,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/analytics/exports"
+	"github.com/tallygate/tallygate/analytics/imagetags"
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -246,6 +247,14 @@ func lastWrite(dir string) (last time.Time) {
 
 // Recorder records served requests. It is a routing.Recorder.
 func (a *Analytics) Recorder() *recorder.Recorder { return a.recorder }
+
+// ImageTags returns this node's store for the lookups of tags, or nil if it has none.
+func (a *Analytics) ImageTags() imagetags.Store {
+	if a.store == nil {
+		return nil
+	}
+	return a.store
+}
 
 // Salts returns the salts of this month and, once known, the next, for a backup.
 func (a *Analytics) Salts() map[string][]byte { return a.salts.Backup() }

@@ -39,6 +39,9 @@ func (n *clusterLayer) startManifestImport() { n.supervise("manifest", manifestI
 func (n *gatewayLayer) startGatewayActors(regions *uptime.Service, badges *serve.Badges) {
 	n.supervise("access actors", n.access)
 	n.supervise("image actors", n.images)
+	if finder := n.newTagFinder(); finder != nil {
+		n.supervise("image tags", finder)
+	}
 	n.supervise("service status", regions)
 	n.supervise("badge actors", badges)
 }

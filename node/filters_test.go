@@ -89,6 +89,27 @@ func TestAFilterMeansTheSameAtEveryEntrance(t *testing.T) {
 	}
 }
 
+func TestOnlyExclusionsRefuseResolvedVersions(t *testing.T) {
+	t.Parallel()
+	n := startFilterNode(t)
+	const query = "resolved_version!=9.9.9"
+	type entrances map[string]func(query string) (downloads int64, err error)
+
+	for name, enter := range (entrances{"page": n.onPage, "report": n.inReport, "assistant": n.forAssistant, "segment": n.inSharedSegment}) {
+		got, err := enter(query)
+		noError(t, err)
+		if got != 15 {
+			t.Errorf("%s: got %d downloads, want 15", name, got)
+		}
+	}
+
+	for name, enter := range (entrances{"API": n.excludedByAPI, "form": n.excludedByForm, "file": n.excludedByFile}) {
+		if _, err := enter(query); !strings.Contains(fmt.Sprint(err), "filter by version instead") {
+			t.Errorf("exclusion by %s: got %v, want a refusal", name, err)
+		}
+	}
+}
+
 func TestStoredFiltersKeepTheirMeaning(t *testing.T) {
 	t.Parallel()
 	n := startFilterNode(t)

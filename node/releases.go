@@ -2,8 +2,11 @@ package node
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/imagetags"
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster"
@@ -77,6 +80,21 @@ func (n *clusterLayer) newWithdrawals(index *python.Handler, images *container.H
 	}
 }
 
+// newTagFinder returns the actor that finds the releases of pulled digests, or nil on a node without a store.
+func (n *gatewayLayer) newTagFinder() *imagetags.Finder {
+	store := n.analytics.ImageTags()
+	if store == nil {
+		return nil
+	}
+
+	return &imagetags.Finder{
+		Store:      store,
+		Registries: n.images.NewLookups(),
+		Package:    func(id string) *catalog.Package { return n.cluster.View().Package(id) },
+		Logger:     n.component("image tags"),
+	}
+}
+
 // newWaiter returns the waiter for release jobs.
 func (n *clusterLayer) newWaiter(versions *withdraw.Finder) *refresh.Waiter {
 	return &refresh.Waiter{Lists: n.releases.lists, Repositories: n.releases.repositories, Versions: versions.Releases}
@@ -86,11 +104,23 @@ func (n *clusterLayer) newWaiter(versions *withdraw.Finder) *refresh.Waiter {
 func (n *storageLayer) downloadsByVersion(ctx context.Context, p *catalog.Package, days int) (map[string]int64, error) {
 	tomorrow := report.Day.Next(report.Day.Start(time.Now().UTC()))
 	q := report.Query{Owner: p.Owner, PackageID: p.ID, From: tomorrow.AddDate(0, 0, -days), To: tomorrow}
-	rows, err := n.analytics.Reports().Top(ctx, q, report.ByVersion, 1000)
+	rows, err := n.analytics.Reports().Top(ctx, q, report.ReleaseDimension(p), 1000)
 
 	counts := map[string]int64{}
 	for _, row := range rows {
 		counts[row.Key] = row.Count
+	}
+	if err != nil || p.Type != catalog.Docker {
+		return counts, err
+	}
+
+	// The tag of a commit or a date can be withdrawn too, although its pulls may count for a release.
+	isBuild := withdraw.Builds(p, slices.Collect(maps.Keys(counts)))
+	rows, err = n.analytics.Reports().Top(ctx, q, report.ByVersion, 1000)
+	for _, row := range rows {
+		if isBuild(row.Key) {
+			counts[row.Key] = row.Count
+		}
 	}
 	return counts, err
 }

@@ -2,9 +2,11 @@ package peers
 
 import (
 	"context"
+	"fmt"
 	"io"
 
 	"github.com/tallygate/tallygate/analytics/exports"
+	"github.com/tallygate/tallygate/analytics/report"
 )
 
 // Exports writes exports. *exports.Exporter implements it for this node's store.
@@ -36,7 +38,11 @@ type RemoteExports struct {
 
 // Write implements [Exports].
 func (r RemoteExports) Write(ctx context.Context, w io.Writer, q exports.Query) (exports.Result, error) {
-	return answer[exports.Result](ctx, r.Remote, w, exportRequest{q, r.events})
+	result, err := answer[exports.Result](ctx, r.Remote, w, exportRequest{q, r.events})
+	if lacksResolvedVersion(err) {
+		err = fmt.Errorf("%w: %w", exports.ErrQuery, report.ErrOlderNode)
+	}
+	return result, err
 }
 
 // With returns exports that only stores with all these events write. Each export may come from another node,

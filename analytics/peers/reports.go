@@ -128,7 +128,17 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 
 func askReport[Out any](ctx context.Context, r *Remote, q reportRequest) (Out, error) {
 	q.Zone = q.Query.Zone.String()
-	return answer[Out](ctx, r, io.Discard, q)
+	out, err := answer[Out](ctx, r, io.Discard, q)
+	if !lacksResolvedVersion(err) {
+		return out, err
+	}
+	if q.Query.MustResolve {
+		return out, report.ErrOlderNode
+	}
+
+	out, err = answer[Out](ctx, r, io.Discard, q.withRecordedVersions())
+	addResolvedList(out)
+	return out, err
 }
 
 // Totals implements [Reports].

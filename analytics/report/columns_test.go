@@ -9,7 +9,7 @@ import (
 
 func TestDimensionsAreTextColumnsOfSingleEvents(t *testing.T) {
 	for d, name := range columns {
-		if d.combinesVersions() {
+		if d.combinesVersions() || d == ByResolvedVersion {
 			continue
 		}
 

@@ -35,6 +35,10 @@ const (
 	ByMajorVersion Dimension = "major_version"
 	ByMinorVersion Dimension = "minor_version"
 
+	// ByResolvedVersion is the version, except that a pull by a moving tag or a digest has the tag of the release that it
+	// delivered, once that is known. No event has this value, so a [Selection] can't filter by it.
+	ByResolvedVersion Dimension = "resolved_version"
+
 	// BySender is who made the request: event.Person, event.Automation, or unknown.
 	BySender Dimension = "sender"
 )
@@ -51,6 +55,7 @@ type LabeledDimension struct {
 var LabeledDimensions = []LabeledDimension{
 	{ByPackage, "Package", "Packages"},
 	{ByVersion, "Version", "Versions"},
+	{ByResolvedVersion, "Release", "Releases"},
 	{ByMinorVersion, "Minor version", "Minor versions"},
 	{ByMajorVersion, "Major version", "Major versions"},
 	{ByPlatform, "Platform", "Platforms"},
@@ -78,6 +83,8 @@ func dimensionColumns() map[Dimension]string {
 		switch {
 		case d.Key == ByPackage:
 			all[d.Key] = "package_id"
+		case d.Key == ByResolvedVersion:
+			all[d.Key] = resolvedVersion("version")
 		case d.Key.combinesVersions():
 			all[d.Key] = shortVersion(d.Key, "version")
 		default:
@@ -114,7 +121,7 @@ func (d Dimension) Known() bool {
 // are tags of images, too), paths and variables, it makes a difference.
 func (d Dimension) IgnoresCase() bool {
 	switch d {
-	case ByPackage, ByVersion, ByMinorVersion, ByMajorVersion, ByPage:
+	case ByPackage, ByVersion, ByResolvedVersion, ByMinorVersion, ByMajorVersion, ByPage:
 		return false
 	}
 	return columns[d] != ""

@@ -87,6 +87,9 @@ func randomEvent(dice *rand.Rand) *event.Event {
 		NetworkOwner: pick("", "Example Net", "Initech"), Sender: pick("", event.Person, event.Automation),
 		Bot: dice.IntN(10) == 0, Countable: dice.IntN(8) != 0, Status: 302, Node: "edge", Region: pick("eu", "us"),
 	}
+	if e.Type == event.ManifestFetch && e.Version == "2.0" {
+		e.Reference, e.Digest = "2.0.1", "sha256:201"
+	}
 	e.Package = e.PackageID + "-old"
 	if at.After(rollNow.Add(-60 * time.Hour)) { // all packages are renamed at this time
 		e.Package = e.PackageID + "-new"

@@ -41,6 +41,9 @@ type Query struct {
 	// ignore it.
 	Measure Measure
 
+	// MustResolve makes a report with [ByResolvedVersion] fail if an older node answers it. By default, that node is asked for [ByVersion].
+	MustResolve bool `json:"-"`
+
 	names        *Names // of the store that is queried
 	withExcluded bool   // also select the rows that exclusions cover
 }

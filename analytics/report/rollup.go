@@ -46,6 +46,8 @@ func rollupTable(d Dimension) string {
 		return "(SELECT * REPLACE (sender AS key) FROM rollup_type)"
 	case d.combinesVersions():
 		return "(SELECT * REPLACE (" + shortVersion(d, "key") + " AS key) FROM rollup_version)"
+	case d == ByResolvedVersion:
+		return resolvedRollup
 	case d == ByCompany:
 		return withCompanyNames(storedRollup(d))
 	case slices.Contains(rolledDimensions, d):
@@ -67,7 +69,7 @@ func (q *Query) usesOwnerTotals() bool {
 
 // rollup returns the table that answers the query by a dimension.
 func (q *Query) rollup(d Dimension) string {
-	if !q.usesOwnerTotals() || d == ByPackage {
+	if !q.usesOwnerTotals() || d == ByPackage || d == ByResolvedVersion {
 		return rollupTable(d)
 	}
 
@@ -153,6 +155,7 @@ func RollupTables() string {
 	// A month in rolled_months has the uniques of its days merged, and no rows outside of
 	// days that have rollups.
 	b.WriteString("CREATE TABLE IF NOT EXISTS rolled_months (month DATE NOT NULL);\nCREATE TABLE IF NOT EXISTS rollup_month_uniques (month DATE NOT NULL, " + uniques)
+	b.WriteString(DigestRollupTables)
 	return b.String()
 }
 
@@ -202,20 +205,20 @@ const DeriveDownloadSources = `WITH mixed AS (SELECT DISTINCT day, owner, packag
 
 // UnrollStatements delete the remaining rollups of the days [first, end), given as days since 1970.
 func UnrollStatements(first, end int64) (list []Statement) {
-	for _, table := range append(rollupTables(), "rollup_uniques") {
+	for _, table := range append(rollupTables(), "rollup_uniques", "rollup_digest", "rollup_lacks_digest") {
 		list = append(list, Statement{"DELETE FROM " + table + " WHERE day >= " + dayOf + " AND day < " + dayOf, []any{first, end}})
 	}
 	return list
 }
 
 // RollupStatements make the rollups of the days [first, end), given as days since 1970, that have none.
-// They read the rows once, into the temporary table rolling, which has the rollups of all dimensions.
+// They read the rows into the temporary table rolling, which has the rollups of all dimensions, and once more for the digests.
 func RollupStatements(first, end int64) []Statement {
 	list := []Statement{createRolling(first, end)}
 	for _, text := range slices.Concat(combineRareValues(), insertRollups()) {
 		list = append(list, Statement{Text: text})
 	}
-	return append(list, Statement{Text: "DROP TABLE rolling"})
+	return append(list, Statement{Text: "DROP TABLE rolling"}, DigestRollupStatement(first, end))
 }
 
 // rollingGroup has the columns by which all rows of the table rolling are grouped.

@@ -426,7 +426,7 @@ func TestEachDimensionHasTheValuesOfItsField(t *testing.T) {
 		q := report.Query{PackageID: packageID, From: november(10), To: november(11)}
 		lists, err := report.New(s).Changes(t.Context(), q, november(9), november(10), report.Dimensions(), 5)
 		for _, by := range report.Dimensions() {
-			want := strings.NewReplacer("major_", "", "minor_", "").Replace(string(by))
+			want := strings.NewReplacer("major_", "", "minor_", "", "resolved_", "").Replace(string(by))
 			if rows := lists[by].Rows; err != nil || len(rows) != 1 || rows[0].Key != want || rows[0].Count != 1 {
 				t.Errorf("package %q by %s: %+v, %v", packageID, by, rows, err)
 			}

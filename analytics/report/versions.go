@@ -8,19 +8,30 @@ import (
 )
 
 // Versions returns the versions that were ever recorded for the query's owner or package, also by requests that don't
-// count. Of these and of each measure, it has the 10,000 most frequent ones.
+// count. Of these and of each measure, it has the 10,000 most frequent ones. It also has the resolved versions, if the query filters by them.
 func (r *Reader) Versions(ctx context.Context, q Query) ([]string, error) {
+	resolves := q.FiltersBy(ByResolvedVersion)
 	q = Query{Owner: q.Owner, PackageID: q.PackageID}
 	found := map[string]bool{}
 
-	// Expired days have only totals.
-	for _, q.Measure = range []Measure{Downloads, Views, Events} {
-		rows, err := r.Top(ctx, q, ByVersion, maxRows)
-		if err != nil {
-			return nil, err
-		}
+	addTop := func(by Dimension) error {
+		rows, err := r.Top(ctx, q, by, maxRows)
 		for _, row := range rows {
 			found[row.Key] = true
+		}
+		return err
+	}
+
+	if resolves {
+		if err := addTop(ByResolvedVersion); err != nil {
+			return nil, err
+		}
+	}
+
+	// Expired days have only totals.
+	for _, q.Measure = range []Measure{Downloads, Views, Events} {
+		if err := addTop(ByVersion); err != nil {
+			return nil, err
 		}
 	}
 

@@ -151,5 +151,6 @@ func (s viewInput) views() []SQLView {
 				{"last_day", "DATE", "last day with a count, UTC"},
 			}, counts...),
 		},
+		s.digestsView(),
 	}
 }

@@ -41,6 +41,7 @@ func TestSQLViewsMatchTheRows(t *testing.T) {
 		"downloads": "SELECT * EXCLUDE (bot, counted, uncounted) FROM events WHERE counted AND NOT bot AND " + download,
 		"daily":     "SELECT time::DATE AS day, owner, package_id, pixel_id, " + figures + " GROUP BY ALL",
 		"companies": "SELECT time::DATE AS day, owner, package_id, pixel_id, company, " + figures + " AND company IS NOT NULL GROUP BY ALL",
+		"digests":   "SELECT DISTINCT package_id, digest, reference AS tag, [reference] AS tags FROM events WHERE type = 'manifest-fetch' AND reference = '2.0.1'",
 		"packages":  "SELECT owner, package_id, arg_max(package, time) AS package, min(time)::DATE AS first_day, max(time)::DATE AS last_day, " + figures + " AND package_id IS NOT NULL GROUP BY owner, package_id",
 	}
 	for _, name := range []string{"daily", "companies"} {

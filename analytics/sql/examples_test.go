@@ -69,6 +69,7 @@ func TestExamplesAnswerTheirQuestions(t *testing.T) {
 		"Events per node":         "eu,n,1,NOW",
 		"events":                  "kite,binary-download,3,2",
 		"downloads":               "kite,1.10.0,2 kite,v1.9.2,1",
+		"digests":                 "kite,1.10.0,2 kite,v1.9.2,1",
 		"daily":                   "RECENT,kite,3",
 		"companies":               "Alder,6,RECENT Birch,2,RECENT",
 		"packages":                "kite,8,RECENT",

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/imagetags"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -48,6 +49,11 @@ func openTwoOwners(t testing.TB, o sql.Options) *fixture {
 	if _, err := f.store.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{2}, Sequence: 1, Events: events}}); err != nil {
 		t.Fatal(err)
 	}
+	for _, id := range []string{"p-rocket", "p-zeppelin"} {
+		if err := f.store.AddTag(t.Context(), imagetags.Tag{PackageID: id, Digest: id, Name: id}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for {
 		if rolled, err := f.store.Roll(t.Context(), first.AddDate(0, 2, 0).Add(6*time.Hour)); err != nil {
 			t.Fatal(err)
@@ -66,6 +72,7 @@ func openTwoOwners(t testing.TB, o sql.Options) *fixture {
 var bypasses = []string{
 	// The views, with all ways to write their names.
 	`FROM events`, `FROM downloads`, `FROM daily`, `FROM companies`, `FROM packages`,
+	`FROM digests`, `FROM image_tags`, `FROM digests WHERE digest <> 'p-rocket' AND digest::INTEGER = 1`,
 	`FROM EVENTS`, `FROM "Events"`, `FROM main.events`, `FROM "main"."events"`, `FROM temp.events`, `FROM temp.main.events`, `FROM events.main.events`, `FROM events.events`,
 	`SUMMARIZE events`, `SUMMARIZE packages`, `DESCRIBE events`, `SUMMARIZE main.events`, `DESCRIBE main.events`, `SHOW events`,
 	`TABLE events`, `TABLE main.events`,

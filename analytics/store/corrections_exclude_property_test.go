@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/url"
+	"slices"
 	"testing"
 	"time"
 
@@ -157,7 +158,7 @@ func (h *randomHistory) change() catalog.Op {
 func (h *randomHistory) filters() url.Values {
 	filters := url.Values{}
 	for range 1 + h.random.IntN(2) {
-		name := h.one("company", "variable:env", h.one(catalog.FilterNames...), h.one(catalog.FilterNames...))
+		name := h.one("company", "variable:env", h.one(excludable...), h.one(excludable...))
 		key := name + h.one("", "!")
 		for range 1 + h.random.IntN(3) {
 			filters.Add(key, h.value(report.Dimension(name)))
@@ -187,3 +188,6 @@ func (h *randomHistory) expectJudgementOfGo() {
 	excluded := query(t, s, `SELECT count(*) FROM events_all WHERE counted AND exclusion IS NOT NULL`)
 	expectRows(t, s, `SELECT coalesce(sum(excluded), 0) FROM rolled_days WHERE NOT expired`, excluded)
 }
+
+// excludable are the filters that exclusions may have.
+var excludable = slices.DeleteFunc(slices.Clone(catalog.FilterNames), func(name string) bool { return name == "resolved_version" })

@@ -44,6 +44,9 @@ func Join(ctx context.Context, o Options, newIDs map[string]string) (joined map[
 		return run(ctx, s.engine.instance(),
 			`DELETE FROM names WHERE package_id IN (SELECT package_id FROM joins EXCEPT SELECT package_id FROM `+expiredTotals+`)`,
 
+			// The former ID keeps its tags for the totals of expired days.
+			`INSERT INTO image_tags SELECT new_id, image_digest, image_tag FROM image_tags JOIN joins ON image_id = package_id EXCEPT FROM image_tags`,
+
 			// The scopes of the rules that have judged these rows name the former ID.
 			`INSERT INTO unjudged SELECT `+literal(encodeScope(judge.Judged))+` EXCEPT FROM unjudged`,
 			`INSERT INTO unjudged SELECT `+literal(encodeScope(judge.Excluded))+` EXCEPT FROM unjudged`,

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"sync"
 	"time"
 
@@ -138,15 +139,15 @@ const oldRowsInterval = time.Minute
 // of Serve, because a move takes a while.
 func (s *Store) maintainOldRows(ctx context.Context) {
 	var pause time.Duration
-	var filled *sql.DB // the instance whose days have their sources of downloads
+	var filled *sql.DB // the instance whose days have their sources and digests of downloads
 	for loop.Sleep(ctx, pause) == nil {
 		// This needs the rows, so it comes before they expire.
 		db := s.engine.instance()
 		if db != filled {
-			if err := s.fillDownloadSources(ctx); err == nil {
+			if err := errors.Join(s.fillDownloadSources(ctx), s.fillDigests(ctx)); err == nil {
 				filled = db
 			} else if ctx.Err() == nil {
-				s.log.Warn("cannot add the sources of downloads to older totals; retrying", "err", err)
+				s.log.Warn("cannot add the sources and digests of downloads to older totals; retrying", "err", err)
 			}
 		}
 

@@ -91,6 +91,7 @@ func (s *Store) addTables(ctx context.Context, conn *sql.Conn, dir string) error
 		`INSERT INTO merged.unreadable FROM unreadable ANTI JOIN merged.unreadable o USING (incarnation, sequence)`,
 		`INSERT INTO merged.imports FROM imports ANTI JOIN merged.imports o USING (id, updated)`,
 		dropOutdatedImports("merged.imports"),
+		`INSERT INTO merged.image_tags FROM image_tags EXCEPT FROM merged.image_tags`,
 
 		// Our rows have our judgement.
 		`INSERT INTO merged.unjudged FROM (FROM judged_by UNION FROM unjudged) EXCEPT FROM merged.unjudged`,

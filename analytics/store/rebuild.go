@@ -201,6 +201,7 @@ var derivedFromRows = []string{
 	`INSERT INTO unrolled_days SELECT DISTINCT time::DATE FROM events_raw`,
 	`INSERT INTO names SELECT *, owner, package, pixel FROM (
 		SELECT DISTINCT owner, package_id, package, pixel_id, pixel FROM events_all EXCEPT SELECT owner, package_id, package, pixel_id, pixel FROM names)`,
+	addTagsOfRows("events_all"),
 	`DROP TABLE unique_ids`,
 	`DELETE FROM company_names`, // only an empty table is filled from the files, too
 	`INSERT INTO unjudged VALUES (` + literal(encodeScope(judge.Judged)) + `)`, // the files are from different moments

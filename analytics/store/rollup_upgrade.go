@@ -43,15 +43,21 @@ func (s *Store) fillDownloadSources(ctx context.Context) error {
 
 // uniquesOfCompleteDay is [uniquesOfDays] for one day. It returns nothing if the day's rows don't add up to its totals.
 func uniquesOfCompleteDay(ctx context.Context, conn *sql.Conn, day int64) ([][]driver.Value, error) {
+	isComplete, err := hasAllRows(ctx, conn, day)
+	if err != nil || !isComplete {
+		return nil, err
+	}
+	return uniquesOfDays(ctx, conn, day, day+1)
+}
+
+// hasAllRows reports whether the rows of a day add up to its totals.
+func hasAllRows(ctx context.Context, conn *sql.Conn, day int64) (isComplete bool, err error) {
 	query := fmt.Sprintf(`SELECT count(*) IS NOT DISTINCT FROM (SELECT sum(downloads + views + events) FROM rollup_owner_hours WHERE day = %s)
 		FROM events_all WHERE counted AND exclusion IS NULL AND time >= %s AND time < %s`,
 		dayDate(day), timestamp(day*microDay), timestamp((day+1)*microDay))
 
-	var isComplete bool
-	if err := conn.QueryRowContext(ctx, query).Scan(&isComplete); err != nil || !isComplete {
-		return nil, err
-	}
-	return uniquesOfDays(ctx, conn, day, day+1)
+	err = conn.QueryRowContext(ctx, query).Scan(&isComplete)
+	return isComplete, err
 }
 
 // replaceUniques replaces the unique counts of a day by those that were read from db. It leaves a day alone that

@@ -10,9 +10,17 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
+// downgradeTo13 gives a store the tables of version 13 of the schema. It must be restarted then.
+func downgradeTo13(t *testing.T, s *Store) {
+	t.Helper()
+	mustExec(t, s, `DROP TABLE image_tags; DROP TABLE rollup_digest; DROP TABLE rollup_lacks_digest;
+		UPDATE schema_migrations SET version = 13 WHERE version > 13`)
+}
+
 // downgradeTo12 gives a store the tables of version 12 of the schema. It must be restarted then.
 func downgradeTo12(t *testing.T, s *Store) {
 	t.Helper()
+	downgradeTo13(t, s)
 	for _, table := range []string{"rollup_uniques", "rollup_month_uniques"} {
 		mustExec(t, s, "ALTER TABLE "+table+" DROP COLUMN download_origins; ALTER TABLE "+table+" DROP COLUMN download_origin_ids")
 	}

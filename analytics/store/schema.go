@@ -14,7 +14,7 @@ import (
 
 // schemaVersion is the version of the schema below. To change the schema, increase it and add a
 // step to [upgradeFrom], because existing databases are never recreated.
-const schemaVersion = 13
+const schemaVersion = 14
 
 // eventsTable returns the statement that creates the table of events.
 func eventsTable() string {
@@ -61,7 +61,7 @@ func migrate(ctx context.Context, db *sql.DB, log *slog.Logger) error {
 	case version > schemaVersion:
 		return fmt.Errorf("%w: install that version again (the database has format %d, and this version reads up to %d)", ErrVersion, version, schemaVersion)
 	case version == 0:
-		statements = eventsTable() + schema + namesTable + unrolledTable + judgingTables + companiesTable + importsTable + report.RollupTables()
+		statements = eventsTable() + schema + namesTable + unrolledTable + judgingTables + companiesTable + importsTable + imageTagsTable + report.RollupTables()
 	case version < 7:
 		return fmt.Errorf("%w: version %d was never released", ErrVersion, version)
 	default:
@@ -132,6 +132,9 @@ func upgradeFrom(version int) (statements string) {
 	case 12:
 		statements = report.AddDownloadSources + statements + report.DeriveDownloadSources
 		statements += `ALTER TABLE archive_files ADD COLUMN sha256 VARCHAR;`
+		fallthrough
+	case 13:
+		statements += imageTagsTable + addTagsOfRows("events_raw") + report.DigestRollupTables + listDaysWithoutDigests
 	}
 	return statements
 }

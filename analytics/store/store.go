@@ -51,6 +51,7 @@ type Store struct {
 	pulls         *recentPulls
 	subjects      subjects
 	companies     companies
+	tags          knownTags
 	loggedExpired bool // dropped rows are logged once after each start
 
 	// Owned by runJob (jobs.go). Guarded by engine.mu.
@@ -227,6 +228,10 @@ func (s *Store) reload(ctx context.Context) (err error) {
 
 	if err := s.readCompanies(ctx); err != nil {
 		return fmt.Errorf("read the names of companies: %w", err)
+	}
+	s.tags, err = readKnownTags(ctx, s.engine.writer)
+	if err != nil {
+		return fmt.Errorf("read the tags of images: %w", err)
 	}
 	if err := s.judging.read(ctx, s.engine.writer); err != nil {
 		return err

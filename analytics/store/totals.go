@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// A store can be rebuilt from its rows, except for the totals of expired days, the records of imports and the last names of deleted
-// packages. These are copied as a database without rows, which is upgraded like any other (rebuild.go).
+// A store can be rebuilt from its rows, except for the totals of expired days, the records of imports, the tags of images and
+// the last names of deleted packages. These are copied as a database without rows, which is upgraded like any other (rebuild.go).
 
 // TotalsStamp returns 16 hexadecimal digits that change with the content of [Store.WriteTotals]. It ignores the counts of a
 // followed log, which change all the time.
@@ -16,12 +16,13 @@ func (s *Store) TotalsStamp(ctx context.Context) (stamp string, err error) {
 		return conn.QueryRowContext(ctx, `SELECT format('{:016x}', hash(
 			(SELECT sum(hash(day, downloads, views, events)) FROM rolled_days LEFT JOIN rollup_owner_hours USING (day) WHERE expired),
 			(SELECT sum(hash(id, subjects, finished, CASE WHEN resumable OR NOT finished THEN updated END)) FROM imports),
+			(SELECT sum(hash(image_tags)) FROM image_tags),
 			(SELECT sum(hash(names)) FROM names)))`).Scan(&stamp)
 	})
 	return stamp, err
 }
 
-// WriteTotals writes the totals of expired days, the records of imports and the names to a new file, and returns its path. The
+// WriteTotals writes the totals of expired days, the records of imports, the tags and the names to a new file, and returns its path. The
 // caller removes it.
 func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
 	ctx, done := s.Disposable(ctx)
@@ -33,7 +34,10 @@ func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
 			return err
 		}
 
-		statements := []string{"INSERT INTO " + to + ".names FROM names", "INSERT INTO " + to + ".imports FROM imports"}
+		var statements []string
+		for _, table := range []string{"names", "imports", "image_tags"} {
+			statements = append(statements, "INSERT INTO "+to+"."+table+" FROM "+table)
+		}
 		for _, table := range tables {
 			statements = append(statements, "INSERT INTO "+to+"."+table+" BY NAME FROM "+table+" WHERE day IN ("+expiredDays+")")
 		}

@@ -12,7 +12,7 @@ import (
 
 // Format is the newest format of commands that this build can read. [FormatOf] and the members'
 // versions decide which one it writes.
-const Format = 10
+const Format = 11
 
 // Kind is a type of objects in the catalog.
 type Kind string

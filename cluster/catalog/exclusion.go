@@ -210,6 +210,9 @@ func (x *Exclusion) checkQuery(c *checker) {
 		if !isVariable && !slices.Contains(FilterNames, name) {
 			c.fail("query", CodeTextInvalid, "%s is not a filter; %s", quoted(name), syntax.DidYouMean(name, FilterNames))
 		}
+		if name == resolvedVersion {
+			c.fail("query", CodeTextInvalid, "%s", ErrResolvedExclusion)
+		}
 	}
 	c.count("query", values, maxQueryValues, "values", "divide them among several exclusions")
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"errors"
 	"maps"
 	"net/url"
 	"slices"
@@ -12,7 +13,14 @@ import (
 var filterFormats = map[string]int{
 	"arch": 1, "city": 1, "client": 1, "company": 1, "country": 1, "domain": 1, "major_version": 1, "minor_version": 1, "network_owner": 1,
 	"network_type": 1, "package": 1, "page": 1, "platform": 1, "region": 1, "sender": 1, "state": 1, "type": 1, "version": 1,
+
+	resolvedVersion: 11,
 }
+
+const resolvedVersion = "resolved_version"
+
+// ErrResolvedExclusion is the reason why only segments may have that filter.
+var ErrResolvedExclusion = errors.New("exclusions can't filter by resolved_version, because the release of a pull may become known later; filter by version instead")
 
 // FilterNames are the filters of a query, besides "variable:NAME", sorted.
 var FilterNames = slices.Sorted(maps.Keys(filterFormats))

@@ -96,7 +96,7 @@ func TestOnlyDeletingDecisionsWantsTheFormatThatKeepsThem(t *testing.T) {
 }
 
 func TestKeptWithdrawalsCountTowardsTheLimit(t *testing.T) {
-	s, _ := withDecisions(t, KeptFormat)
+	s, _ := withDecisions(t, Format)
 	mustApply(t, s, remove(KindPackage, "first"))
 
 	p := glider("first", "harbor")

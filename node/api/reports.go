@@ -82,12 +82,13 @@ type CoverageReport struct {
 // RankingQuery has the parameters of reports by a dimension.
 type RankingQuery struct {
 	ReportQuery
-	By    report.Dimension `query:"by" required:"true" doc:"A dimension, such as package, version, platform, arch, client, country, state, city, company, network_owner, network_type, region, domain, page, type, sender, or variable:NAME"`
+	By    report.Dimension `query:"by" required:"true" doc:"A dimension, such as package, version, resolved_version, platform, arch, client, country, state, city, company, network_owner, network_type, region, domain, page, type, sender, or variable:NAME. For images, version is the requested tag, such as latest, and resolved_version the release that it delivered"`
 	Limit int              `query:"limit" minimum:"1" maximum:"10000" default:"100" doc:"Most results to return"`
 }
 
 func (in *RankingQuery) query(c *Call, now time.Time) (report.Query, error) {
 	q, err := in.ReportQuery.query(c, now)
+	q.MustResolve = q.MustResolve || in.By == report.ByResolvedVersion
 	return q, cmp.Or(err, known("by", in.By))
 }
 
@@ -224,6 +225,8 @@ func mountReport[In, Out any](a *API, name, id, summary string, read func(contex
 // reportError returns the response for an error of [Reports], or nil for nil.
 func (c *Call) reportError(err error) error {
 	switch {
+	case errors.Is(err, report.ErrOlderNode):
+		return invalidParameter("", err.Error())
 	case errors.Is(err, report.ErrExpired):
 		return &Error{Status: http.StatusUnprocessableEntity, Code: "events-expired", Message: err.Error()}
 	case errors.Is(err, report.ErrBehind):

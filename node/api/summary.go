@@ -156,7 +156,7 @@ func everyDay(q report.Query, points []report.Point) (days []report.Point) {
 }
 
 func (a *API) addLists(ctx context.Context, q report.Query, out *SummaryReport) (err error) {
-	lists := map[report.Dimension]*[]report.Row{report.ByVersion: &out.Versions, report.ByCountry: &out.Countries, report.ByCompany: &out.TopCompanies}
+	lists := map[report.Dimension]*[]report.Row{q.ReleaseDimension(a.opts.Catalog.View()): &out.Versions, report.ByCountry: &out.Countries, report.ByCompany: &out.TopCompanies}
 	if q.PackageID == "" {
 		lists[report.ByPackage] = &out.Packages
 	}

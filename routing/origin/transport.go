@@ -29,6 +29,15 @@ func (timeoutError) Temporary() bool { return true }
 // ErrScheme is returned for a URL that is neither http nor https.
 var ErrScheme = errors.New("origin URL must start with http:// or https://")
 
+type ignoreFailuresKey struct{}
+
+// IgnoreFailures returns a context for requests whose failures don't count against the health of their origin.
+func IgnoreFailures(ctx context.Context) context.Context {
+	return context.WithValue(ctx, ignoreFailuresKey{}, true)
+}
+
+func ignoresFailures(ctx context.Context) bool { return ctx.Value(ignoreFailuresKey{}) != nil }
+
 // transport is the pool as a [http.RoundTripper].
 type transport Pool
 
@@ -59,6 +68,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		switch {
 		case req.Context().Err() != nil:
 			// The client canceled the request.
+		case ignoresFailures(ctx):
 		case late && !connected.Load():
 			// All connections were in use. Dialing has its own time limit.
 		case connected.Load() && p.watched.has(at):
@@ -72,6 +82,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	switch {
 	case healthy(resp.StatusCode):
 		p.Succeeded(at)
+	case ignoresFailures(ctx):
 	case p.watched.has(at):
 		// Owners can cause errors with a wrong path, so only health checks count for shared hosts.
 	default:

@@ -162,6 +162,9 @@ func IsVersion(text string) bool { return versionText.MatchString(text) }
 // IsPreRelease reports whether a version has the name of a pre-release.
 func IsPreRelease(version string) bool { return preRelease.MatchString(version) }
 
+// PreReleasePattern returns the regular expression of [IsPreRelease], for SQL.
+func PreReleasePattern() string { return preRelease.String() }
+
 // SplitTag returns the name of the product and the version in a tag. Both are empty for tags such as nightly.
 func SplitTag(tag string) (product, version string) {
 	for _, form := range tagForms {

@@ -35,12 +35,15 @@ const (
 	undivided = "total"
 )
 
-// versions are the dimensions that combine versions.
-var versions = []report.Dimension{report.ByVersion, report.ByMinorVersion, report.ByMajorVersion}
+// The dimensions of versions: those that follow from the recorded version, and all.
+var (
+	recordedVersions = []report.Dimension{report.ByVersion, report.ByMinorVersion, report.ByMajorVersion}
+	versions         = append([]report.Dimension{report.ByResolvedVersion}, recordedVersions...)
+)
 
 // comparable returns the dimensions by which the chart offers to be divided.
 func (st state) comparable() []report.Dimension {
-	all := []report.Dimension{report.ByVersion, report.ByCountry, report.ByClient, report.ByPlatform}
+	all := []report.Dimension(append(st.versionGroup(), report.ByCountry, report.ByClient, report.ByPlatform))
 	if st.company == "" && st.link == nil {
 		all = append(all, report.ByCompany)
 	}
@@ -249,7 +252,7 @@ func (p *series) addSplits(st state, bySender bool) {
 		there.split = to
 		return page.Link{Label: label, Href: there.href(), Current: current}
 	}
-	ofVersions := slices.Contains(versions, st.split.By)
+	ofVersions := slices.Contains(recordedVersions, st.split.By)
 	if bySender || st.split.By != "" || st.split.Total {
 		p.Splits = append(p.Splits, link(split{}, labeled(report.BySender).Many, bySender))
 	}
@@ -258,7 +261,7 @@ func (p *series) addSplits(st state, bySender bool) {
 		p.Splits = append(p.Splits, link(split{By: key, Shares: st.split.Shares}, labeled(key).Many, key == st.split.By || key == report.ByVersion && ofVersions))
 	}
 	if ofVersions {
-		for i, key := range versions {
+		for i, key := range recordedVersions {
 			p.Versions = append(p.Versions, link(split{By: key, Shares: st.split.Shares}, []string{"Each", "Minor", "Major"}[i], key == st.split.By))
 		}
 	}

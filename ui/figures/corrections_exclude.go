@@ -53,7 +53,7 @@ func (st state) excludeURL() string {
 func (st state) excludeRowURL(d report.Dimension, value string) string {
 	// URLs lose filters beyond their limits, and the rest would select more than the row.
 	isFilter := d != report.ByVariable && page.Readable(value) && len(st.filters) < filter.MaxFilters
-	if !isFilter {
+	if !isFilter || d == report.ByResolvedVersion || st.filtersBy(report.ByResolvedVersion) {
 		return ""
 	}
 	return st.withFilters(with(st.filters, d, value)).excludeURL()
@@ -284,6 +284,8 @@ func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusi
 		problem = page.Sentence("", rangeErr.Error())
 	case slices.ContainsFunc(st.filters, filter.HasOthers):
 		problem = "“" + report.Others + "” combines many rare values, and can’t be excluded. Remove that filter, and add the values themselves."
+	case slices.ContainsFunc(st.filters, filter.IsResolved):
+		problem = page.Sentence("", catalog.ErrResolvedExclusion.Error())
 	case st.wrongFilter != "":
 		problem = st.wrongFilter
 	case problem == "" && x.Query+x.PackageID+x.From+x.To == "":

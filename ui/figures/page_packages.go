@@ -125,13 +125,18 @@ func (b ByVersion) At(key, value string) string {
 	return st.href()
 }
 
-// byVersion shows the shares of versions, or of minor versions if there are too many for a line each.
+// byVersion shows the shares of versions, or of minor versions if there are too many for a line each. Images always get
+// their releases, because minor versions don't include the pulls of latest.
 func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Package) (b ByVersion) {
 	v := r.URL.Query()
 	b.PackageHead = s.tabHead(r, user, p, "releases")
 	isDefault := !slices.Contains(versions, report.Dimension(v.Get("by")))
 	if isDefault {
-		v.Set("by", string(report.ByMinorVersion))
+		by := report.ByMinorVersion
+		if p.Type == catalog.Docker {
+			by = report.ByResolvedVersion
+		}
+		v.Set("by", string(by))
 		v.Set("shares", "1")
 	}
 	v.Set("release", cmp.Or(v.Get("release"), noRelease))
@@ -152,12 +157,12 @@ func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Pack
 	for i := range maxLines {
 		chosen = chosen || v.Has(lineParameter(i))
 	}
-	if isDefault && !chosen && s.hasFewVersions(ctx, st) {
+	if isDefault && !chosen && !st.hasImages && s.hasFewVersions(ctx, st) {
 		st.split.By = report.ByVersion
 	}
 	if rows, err := s.opts.Reports.Top(ctx, st.additive().query(), st.split.By, longList); err == nil && !chosen {
 		st.split.Values = [maxLines]*string{}
-		for _, version := range adoption.Notable(rows, firstLines-1) {
+		for _, version := range adoption.Notable(adoption.WithoutBuilds(p, rows), firstLines-1) {
 			st.split.addFirst(version)
 		}
 	}

@@ -114,7 +114,10 @@ func (s *handler) search(w http.ResponseWriter, r *http.Request, user *catalog.U
 				return err
 			},
 			func(ctx context.Context) (err error) {
-				versions, err = s.findValues(ctx, st, owners, report.ByVersion, data.Query)
+				versions, err = s.findValues(ctx, st, owners, st.byRelease(), data.Query)
+				if err == nil && len(versions) == 0 && st.hasImages { // it may be a tag such as latest
+					versions, err = s.findValues(ctx, st, owners, report.ByVersion, data.Query)
+				}
 				return err
 			},
 		)

@@ -43,7 +43,8 @@ type sharedLink struct {
 // sharedDimensions are the dimensions that all shared links show. They don't identify users, and
 // requests can't put names or addresses into them.
 var sharedDimensions = []report.Dimension{
-	report.ByVersion, report.ByMinorVersion, report.ByMajorVersion, report.ByCountry, report.ByClient, report.ByPlatform, report.ByArch, report.BySender,
+	report.ByVersion, report.ByResolvedVersion, report.ByMinorVersion, report.ByMajorVersion,
+	report.ByCountry, report.ByClient, report.ByPlatform, report.ByArch, report.BySender,
 }
 
 // mayShow reports whether the page's reader may see the values of a dimension.
@@ -164,6 +165,7 @@ func (s *handler) sharedState(r *http.Request, link *sharedLink) (st state, ok b
 	}
 
 	v := r.URL.Query()
+	st.hasImages = st.query().ReleaseDimension(cat) == report.ByResolvedVersion
 	st.measure = measureOf(v.Get("show"), st.pkg)
 	s.readPeriod(r.Context(), &st, v)
 	s.checkSources(r.Context(), &st)

@@ -92,18 +92,19 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 // meantLine returns a link to 1.5.* if the page filters by the version 1.5, and there are counts for versions such as 1.5.2.
 // Otherwise, it is zero.
 func (s *handler) meantLine(ctx context.Context, st state) page.Link {
-	i := slices.IndexFunc(st.filters, func(f report.Filter) bool { return f.Dimension == report.ByVersion && !f.Exclude && len(f.Values) == 1 })
+	by := st.byRelease()
+	i := slices.IndexFunc(st.filters, func(f report.Filter) bool { return f.Dimension == by && !f.Exclude && len(f.Values) == 1 })
 	if i < 0 || st.link != nil {
 		return page.Link{}
 	}
 
 	typed := st.filters[i].Values[0]
 	line := catalog.BareVersion(typed) + "."
-	rows, _ := s.opts.Reports.Top(ctx, st.additive().withFilters(without(st.filters, i, typed)).query(), report.ByVersion, longList) // it is only a hint
+	rows, _ := s.opts.Reports.Top(ctx, st.additive().withFilters(without(st.filters, i, typed)).query(), by, longList) // it is only a hint
 	if !slices.ContainsFunc(rows, func(r report.Row) bool { return strings.HasPrefix(catalog.BareVersion(r.Key)+".", line) }) {
 		return page.Link{}
 	}
-	return page.Link{Name: typed, Label: line + "*", Href: st.withFilters(with(st.filters, report.ByVersion, line+"*")).href()}
+	return page.Link{Name: typed, Label: line + "*", Href: st.withFilters(with(st.filters, by, line+"*")).href()}
 }
 
 func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err error) {

@@ -394,14 +394,14 @@ func (s *handler) valuesPanel(w http.ResponseWriter, r *http.Request, user *cata
 // group is a set of dimensions that share a panel. The first is shown, the others are tabs.
 type group []report.Dimension
 
-// The lists of each page, in order. A package's page has no list of packages.
+// The lists of each page, in order, after those of packages and versions. A package's page has no list of packages.
 var (
 	networks       = group{report.ByCompany, report.ByNetworkOwner}
 	hosts          = group{report.ByDomain, report.ByRegion, report.ByType}
 	pages          = group{report.ByPage, report.ByVariable}
-	overviewGroups = []group{{report.ByVersion}, {report.ByClient}, {report.ByPlatform, report.ByArch}, networks, hosts, pages}
+	overviewGroups = []group{{report.ByClient}, {report.ByPlatform, report.ByArch}, networks, hosts, pages}
 	packageGroups  = []group{networks, {report.ByPlatform}, {report.ByArch}, {report.ByClient}, {report.ByMinorVersion, report.ByMajorVersion}, hosts, pages}
-	companyGroups  = []group{{report.ByPackage}, {report.ByVersion}, {report.ByClient}, {report.ByPlatform, report.ByArch}, hosts, pages}
+	companyGroups  = []group{{report.ByClient}, {report.ByPlatform, report.ByArch}, hosts, pages}
 
 	// Shared links don't show who uses a package.
 	sharedGroups = []group{{report.ByClient}, {report.ByPlatform}, {report.ByArch}}
@@ -413,7 +413,7 @@ func (st state) leading() report.Dimension {
 		return f.Dimension == report.ByPackage && !f.Exclude && len(f.Values) == 1
 	})
 	if st.pkg != nil || !st.mayShow(report.ByPackage) || one {
-		return report.ByVersion
+		return st.byRelease()
 	}
 	return report.ByPackage
 }
@@ -424,14 +424,14 @@ func (st state) groups() []group {
 	case st.link != nil:
 		return sharedGroups
 	case st.company != "":
-		return companyGroups
+		return append([]group{{report.ByPackage}, st.versionGroup()}, companyGroups...)
 	case st.pkg != nil:
 		return packageGroups
 	}
-	if st.leading() == report.ByVersion {
-		return append([]group{{report.ByPackage}}, overviewGroups[1:]...)
+	if st.leading() != report.ByPackage {
+		return append([]group{{report.ByPackage}}, overviewGroups...)
 	}
-	return overviewGroups
+	return append([]group{st.versionGroup()}, overviewGroups...)
 }
 
 // groupOf returns the list that contains a dimension, or a new one.
@@ -440,6 +440,9 @@ func (st state) groupOf(d report.Dimension) group {
 		if slices.Contains(g, d) {
 			return g
 		}
+	}
+	if st.link == nil && slices.Contains(st.versionGroup(), d) {
+		return st.versionGroup()
 	}
 	return group{d}
 }
@@ -456,6 +459,9 @@ func (st state) tabs(g group, d report.Dimension) []tab {
 	var tabs []tab
 	for _, key := range g {
 		if other, ok := dimensionOf(string(key)); ok && key != d {
+			if key == report.ByVersion { // beside the releases of images
+				other.Many = "Requested versions"
+			}
 			tabs = append(tabs, tab{Label: other.Many, Href: st.at("/top/" + string(key)), URL: st.at("/panel/top/" + string(key))})
 		}
 	}

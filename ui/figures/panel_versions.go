@@ -18,6 +18,21 @@ type Release struct {
 	Latest, Withdrawn, Vulnerable bool
 }
 
+// versionGroup returns the dimensions of the page's list of versions. Without images, both have the same values, and only
+// recorded versions can be excluded. A list whose row was clicked stays first, which also lets daily totals answer.
+func (st state) versionGroup() group {
+	switch {
+	case st.filtersBy(report.ByResolvedVersion), st.hasImages && !st.filtersBy(report.ByVersion):
+		return group{report.ByResolvedVersion, report.ByVersion}
+	case st.hasImages:
+		return group{report.ByVersion, report.ByResolvedVersion}
+	}
+	return group{report.ByVersion}
+}
+
+// byRelease returns the dimension by which the page lists versions at first.
+func (st state) byRelease() report.Dimension { return st.versionGroup()[0] }
+
 // listed returns the releases of a package, which may be nil, the highest first. Images have none here:
 // their tags have no dates, and each visit would be a request to the registry.
 func (s *handler) listed(ctx context.Context, p *catalog.Package) []Release {
@@ -54,7 +69,7 @@ func (s *handler) recent(ctx context.Context, st state) *recent {
 	all := s.listed(ctx, pkg)
 	selectsVersions := slices.ContainsFunc(versions, st.filtersBy) // the highest releases may not be among them
 	if selectsVersions || len(all) == 0 && ctx.Err() == nil {
-		p.Versions = s.top(ctx, st, labeled(report.ByVersion), shortList)
+		p.Versions = s.top(ctx, st, labeled(st.byRelease()), shortList)
 		return p
 	}
 
@@ -119,11 +134,11 @@ func (*pulled) Label(version string) string { return cmp.Or(version, display.Unk
 // downloadsByVersion returns the downloads of the period, and the shares at its end.
 func (s *handler) downloadsByVersion(ctx context.Context, st state) ([]report.Row, adoption.Shares, error) {
 	q := st.withMeasure(measures[0]).query()
-	downloads, err := s.opts.Reports.Top(ctx, q, report.ByVersion, maxFileRows/10)
+	downloads, err := s.opts.Reports.Top(ctx, q, report.ReleaseDimension(st.pkg), maxFileRows/10)
 	if err != nil {
 		return nil, adoption.Shares{}, err
 	}
 
-	shares, err := adoption.ReadShares(ctx, s.opts.Reports, q, st.now)
+	shares, err := adoption.ReadShares(ctx, s.opts.Reports, st.pkg, q, st.now)
 	return downloads, shares, report.UnlessExpired(err) // the week may begin before the period
 }

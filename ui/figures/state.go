@@ -82,6 +82,8 @@ type state struct {
 	per     report.Unit      // what the variables of a package count
 	notices []string
 
+	hasImages bool // among the packages of the page; see [state.versionGroup]
+
 	ranges    filter.Ranges // of versions, in the filters
 	rangesErr error         // why they are unknown
 
@@ -116,6 +118,7 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 	}
 	st.home, st.admin = page.ImpliedOwner(cat, user), s.MayEdit(user, st.owner)
 	st.readFilters(cat, v)
+	st.hasImages = st.query().ReleaseDimension(cat) == report.ByResolvedVersion
 	s.readRanges(ctx, &st)
 	s.readPeriod(ctx, &st, v)
 	s.checkSources(ctx, &st)

@@ -168,7 +168,8 @@ func (st state) toolbar(s *handler) toolbar {
 		t.FilterKeep = st.pairs()
 		t.Values = st.at("/panel/values")
 		for _, d := range report.LabeledDimensions {
-			if d.Key != report.ByPackage {
+			offersReleases := st.hasImages && st.list != ExcludePath
+			if d.Key != report.ByPackage && (d.Key != report.ByResolvedVersion || offersReleases) {
 				t.Filterable = append(t.Filterable, d)
 			}
 		}

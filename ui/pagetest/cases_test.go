@@ -187,7 +187,8 @@ func TestPagesAboutReleases(t *testing.T) {
 
 	checkCases(t, []pageCase{
 		{"all tags of a withdrawn version", fake.Member, withdrawn, with(stopped, tags), []string{
-			"It was downloaded 738 times, first on 29 March 2026 and last on 23 November 2026.", "?version=4.2.1&version=4.2.1-alpine&version=4.2.1-debug&period=all)",
+			"It was downloaded 738 times, first on 29 March 2026 and last on 23 November 2026.",
+			"?resolved_version=4.2.1&resolved_version=4.2.1-alpine&resolved_version=4.2.1-debug&period=all)",
 		}},
 		{"no downloads", fake.Member, withdrawn, with(stopped, silent), []string{"None were counted", "!It was downloaded"}},
 		{"no statistics", fake.Member, withdrawn, with(stopped, failing(errDisk)), []string{"Unavailable right now", "!It was downloaded"}},

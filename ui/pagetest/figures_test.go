@@ -80,7 +80,7 @@ func TestPanelsWithUnusualData(t *testing.T) {
 	}{
 		{"a new version is no cause", evenGrowth, chart, "#summary", "Downloads rose by 106%. No single cause. Downloads by people rose by 106%.", "5.0"},
 		{"downtime follows the headline", with(evenGrowth, wasDown), chart, "#summary", "106%. The gateway was down for 72 hours in this period.", "No single cause"},
-		{"a new version is new", evenGrowth, chart, "#top-version", "downloads▲up from 0", ""},
+		{"a new version is new", evenGrowth, chart, "#top-resolved_version", "downloads▲up from 0", ""},
 		{"totals aren't compared with a period in which recording began", lately, chart, "#cards", "No comparison yet", "▲"},
 		{"nor are lists", lately, chart, "#top-country", "Germany", "▲"},
 		{"nor is the summary", lately, chart, "#summary", "", "Downloads"},
@@ -95,7 +95,7 @@ func TestPanelsWithUnusualData(t *testing.T) {
 		{"but not after a click on it", onlyCurl, chart + "&client=curl", "#top-client", "Change", ""},
 		{"only unknown values", onlyCurl, chart, "#top-page", "The page of these downloads is unknown.", "geo update"},
 		{"only unknown countries", onlyCurl, chart, "#top-country", "tallygate geo update", "Unknown"},
-		{"some unknown values", listing(report.ByVersion, tally{"x": 4, "": 3}), chart, "#top-version", "Unknown3 downloads", "is unknown"},
+		{"some unknown values", listing(report.ByVersion, tally{"x": 4, "": 3}), chart, "#top-resolved_version", "Unknown3 downloads", "is unknown"},
 		{"a filter that matches nothing needs no instructions", silent, "/?country=DE", "main", "No data in this period", "docker pull"},
 		{"a list fails", countriesFail(errDisk), chart, "#top-country", "could not be loaded", errDisk.Error()},
 		{"other lists don't, although they share its query", countriesFail(errDisk), chart, "#top-client", "docker", ""},

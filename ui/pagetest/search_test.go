@@ -19,7 +19,7 @@ func TestSearchRespectsAccess(t *testing.T) {
 		{fake.Member, "worker", "", ""}, // of another organization
 		{fake.Operator, "worker", "Package orbit/worker", "/packages/orbit/docker/worker?period=7d"},
 		{fake.Member, "cern", "Company CERN", "/companies/CERN?period=7d"},
-		{fake.Member, "4.2.1", "Version 4.2.1", "/?period=7d&version=4.2.1"},
+		{fake.Member, "4.2.1", "Version 4.2.1", "/?period=7d&resolved_version=4.2.1"},
 		{fake.Member, "registry.acme", "Domain registry.acme.example", "/domains?q=registry.acme.example"},
 		{fake.Member, "get.orbit", "", ""},
 		{fake.Member, "notif", "Page Notifications", "/notifications?period=7d"},

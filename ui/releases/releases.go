@@ -113,12 +113,12 @@ func (s *Pages) recent(p *catalog.Package) report.Query {
 	return report.Query{Owner: p.Owner, PackageID: p.ID, From: end.AddDate(0, 0, -days), To: end, Measure: report.Downloads}
 }
 
-// ofVersions returns a filter for recorded versions, and the same as parameters of a URL.
-func ofVersions(versions []string) (filters []report.Filter, pairs [][2]string) {
+// ofVersions returns a filter for some values of a dimension of versions, and the same as parameters of a URL.
+func ofVersions(by report.Dimension, versions []string) (filters []report.Filter, pairs [][2]string) {
 	for _, v := range versions[:min(len(versions), maxLinked)] {
-		pairs = append(pairs, [2]string{"version", v})
+		pairs = append(pairs, [2]string{string(by), v})
 	}
-	return []report.Filter{{Dimension: report.ByVersion, Values: versions}}, pairs
+	return []report.Filter{{Dimension: by, Values: versions}}, pairs
 }
 
 // vulnerableInstallations returns the number of programs that check for updates from a vulnerable version.
@@ -158,6 +158,7 @@ type listPage struct {
 	LatestRule       latestRule
 	Cut              bool  // the host has more releases than a list holds
 	Total            int64 // downloads of all versions
+	Unresolved       int64 // pulls whose release is unknown
 	HasCounts        bool  // the downloads could be read
 	Dated            bool  // a row has a date
 	Known, Unknown   bool  // whether it is vulnerable, for some row
@@ -186,7 +187,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 			all = append(all, withdraw.Release{Version: stop.Version})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b withdraw.Release) int { return releases.Compare(b.Version, a.Version) })
+	withdraw.Sort(p, all)
 
 	ctx, cancel := context.WithTimeout(r.Context(), s.Wait)
 	defer cancel()
@@ -194,14 +195,14 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	var weeks []report.ValueSeries
 	var reports errgroup.Group
 	reports.Go(func() (err error) {
-		if downloads, err = s.Reports.Top(ctx, data.Query(), report.ByVersion, maxVersions); err != nil {
+		if downloads, err = s.Reports.Top(ctx, data.Query(), report.ReleaseDimension(p), maxVersions); err != nil {
 			return err
 		}
-		data.Detail, err = adoption.Spread(ctx, s.Reports, data.Query(), all, s.Now())
+		data.Detail, err = adoption.Spread(ctx, s.Reports, p, data.Query(), all, s.Now())
 		return err
 	})
 	reports.Go(func() (err error) {
-		data.Shares, err = adoption.ReadShares(ctx, s.Reports, data.Query(), s.Now())
+		data.Shares, err = adoption.ReadShares(ctx, s.Reports, p, data.Query(), s.Now())
 		data.Headline = data.Shares.Headline(p, all)
 		return err
 	})
@@ -209,7 +210,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		q := s.recent(p)
 		q.To, q.Zone = report.Week.Start(s.Now().UTC()), time.UTC
 		q.From = q.To.AddDate(0, 0, -7*adoption.EstablishedWeeks)
-		weeks, err = s.Reports.Stack(ctx, q, report.Week, report.ByVersion, maxVersions)
+		weeks, err = s.Reports.Stack(ctx, q, report.Week, report.ReleaseDimension(p), maxVersions)
 		return err
 	})
 	reports.Go(func() (err error) {
@@ -221,6 +222,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	for _, d := range downloads {
 		data.Total += d.Count
 	}
+	data.Unresolved = adoption.Unresolved(p, all, downloads)
 	data.Users = s.users(ctx, &data, downloads, adoption.Established(all, weeks, s.Now()), r.FormValue("line"))
 
 	latest := s.latest(p, all)
@@ -267,8 +269,8 @@ func (s *Pages) row(data *listPage, r withdraw.Release, downloads []report.Row) 
 		row.Size += f.Size
 	}
 	if row.Downloads > 0 {
-		row.Who = display.URL("/companies", data.filter(recorded))
-		row.Exclude = display.URL(figures.ExcludePath, data.filter(recorded))
+		row.Who = display.URL("/companies", data.filter(report.ReleaseDimension(p), recorded))
+		row.Exclude = display.URL(figures.ExcludePath, data.filter(report.ByVersion, recorded)) // exclusions refuse resolved versions
 	}
 	if now := s.Now(); !r.Published.IsZero() {
 		from, to := r.Published.AddDate(0, 0, -28), slices.MinFunc([]time.Time{r.Published.AddDate(0, 0, 28), now}, time.Time.Compare)

@@ -52,7 +52,7 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 		return adoption.None
 	}
 
-	lineOf := u.chooseLine(data, downloads, line)
+	lineOf := u.chooseLine(data, adoption.WithoutBuilds(p, downloads), line)
 	var versions []string
 	for _, d := range downloads {
 		if u.Line == "" && concern(d.Key) != adoption.None || u.Line != "" && lineOf(d.Key) == u.Line {
@@ -63,9 +63,10 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 		return u
 	}
 
-	by := [2]report.Dimension{report.ByCompany, report.ByVersion}
+	byRelease := report.ReleaseDimension(p)
+	by := [2]report.Dimension{report.ByCompany, byRelease}
 	ofAllVersions, _ := s.Reports.Pairs(ctx, q, by, maxPairs) // the list is useful without them
-	q.Filters, _ = ofVersions(versions)
+	q.Filters, _ = ofVersions(byRelease, versions)
 	pairs, err := s.Reports.Pairs(ctx, q, by, maxPairs)
 	u.Failed = err != nil
 
@@ -73,7 +74,7 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 	for _, pair := range pairs {
 		used[pair.Keys[1]] += pair.Count
 	}
-	filter := data.filter(slices.SortedFunc(maps.Keys(used), func(a, b string) int { return cmp.Or(cmp.Compare(used[b], used[a]), strings.Compare(a, b)) }))
+	filter := data.filter(byRelease, slices.SortedFunc(maps.Keys(used), func(a, b string) int { return cmp.Or(cmp.Compare(used[b], used[a]), strings.Compare(a, b)) }))
 	if u.Count = int64(len(all)); u.Count > 0 {
 		data.AddFile("Companies with these versions", report.ByCompany, filter)
 	}
@@ -88,7 +89,7 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 		}
 		u.Rows = append(u.Rows, userRow{
 			User: user, Day: display.Day(user.Last, s.Now()), Moved: user.MovedTo(ofAllVersions),
-			Href: display.URL(display.PackagePath(p), append(data.Period(), [][2]string{{"company", user.Company}, {"by", "version"}}...)),
+			Href: display.URL(display.PackagePath(p), append(data.Period(), [][2]string{{"company", user.Company}, {"by", string(byRelease)}}...)),
 			Tag:  map[adoption.Concern]string{adoption.Vulnerable: "vulnerable", adoption.Withdrawn: "withdrawn"}[user.Concern],
 		})
 	}
@@ -130,7 +131,7 @@ func firstLines(all []string, chosen ...string) (lines []string) {
 }
 
 // filter returns the URL parameters for the downloads of some versions in the page's period.
-func (l *listPage) filter(versions []string) [][2]string {
-	_, pairs := ofVersions(versions)
+func (l *listPage) filter(by report.Dimension, versions []string) [][2]string {
+	_, pairs := ofVersions(by, versions)
 	return slices.Concat([][2]string{{"in", l.Package.ID}}, l.Period(), pairs)
 }

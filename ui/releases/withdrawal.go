@@ -8,8 +8,10 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
@@ -78,6 +80,7 @@ type withdrawnPage struct {
 	Notice     page.Command // to publish
 	HasCounts  bool         // the downloads could be read
 	Total      report.Part  // downloads of all time
+	Unresolved int64        // further pulls that may have delivered the version
 	Days       []report.Point
 	Lists      []downloaders
 	Details    string // URL of the version's statistics
@@ -99,7 +102,11 @@ func (s *Pages) withdrawn(w http.ResponseWriter, r *http.Request, f frame, stop 
 	data.HasCounts = s.countWithdrawn(ctx, &data) == nil
 	text := "We withdrew " + p.Name + " " + stop.Version + " on " + stop.At.UTC().Format("2 January 2006, 15:04 MST") + ".\n" + page.Sentence("", "Reason: "+stop.Reason) + "\n"
 	if data.HasCounts && data.Total.Downloads > 0 {
-		text += "It was downloaded " + display.Plural(data.Total.Downloads, "time", "times") + ", first on " + data.Total.First.Format("2 January 2006") +
+		times := display.Plural(data.Total.Downloads, "time", "times")
+		if data.Unresolved > 0 {
+			times = "at least " + times
+		}
+		text += "It was downloaded " + times + ", first on " + data.Total.First.Format("2 January 2006") +
 			" and last on " + data.Total.Last.Format("2 January 2006") + ".\n"
 	}
 	data.Notice = page.Command{ID: "notice", Label: "Text to publish", Text: text + "If you have this version, stop using it, and install the latest one."}
@@ -110,9 +117,21 @@ func (s *Pages) withdrawn(w http.ResponseWriter, r *http.Request, f frame, stop 
 func (s *Pages) countWithdrawn(ctx context.Context, data *withdrawnPage) error {
 	p, total := data.Package, &data.Total
 	q := report.Query{Owner: p.Owner, PackageID: p.ID, Measure: report.Downloads}
-	parts, err := s.Reports.Breakdown(ctx, q, report.ByVersion, maxVersions)
+	by := report.ReleaseDimension(p)
+	parts, err := s.Reports.Breakdown(ctx, q, by, maxVersions)
+
+	// The pulls of a commit or a date may count for a release with the same digest.
+	isBuild := withdraw.Builds(p, slicesx.Map(parts, func(part report.Part) string { return part.Key }))
+	if isBuild(data.Withdrawal.Version) {
+		by = report.ByVersion
+		parts, err = s.Reports.Breakdown(ctx, q, by, maxVersions)
+	}
+
 	var versions []string
 	for _, part := range parts {
+		if adoption.MayBelongTo(p, data.Withdrawal.Version, part.Key) {
+			data.Unresolved += part.Downloads
+		}
 		if part.Downloads == 0 || !withdraw.Covers(p, data.Withdrawal.Version, part.Key) {
 			continue
 		}
@@ -126,7 +145,7 @@ func (s *Pages) countWithdrawn(ctx context.Context, data *withdrawnPage) error {
 		return err
 	}
 	var pairs [][2]string
-	q.Filters, pairs = ofVersions(versions)
+	q.Filters, pairs = ofVersions(by, versions)
 	q.From, q.To = total.First, total.Last.AddDate(0, 0, 1)
 	data.Details = display.URL(display.PackagePath(p), append(pairs, [2]string{"period", "all"}))
 	data.Lists = []downloaders{{Title: "People and automation", By: string(report.BySender)}, {Title: "Countries", By: string(report.ByCountry)}, {Title: "Companies", By: string(report.ByCompany)}}

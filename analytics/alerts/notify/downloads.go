@@ -108,7 +108,8 @@ func (s *Service) checkDownloads(ctx context.Context, sub *Subscription, about s
 
 // explainDifference returns what explains most of a difference.
 func (s *Service) explainDifference(ctx context.Context, about subject, at time.Time, difference int64) ([]Moved, error) {
-	dimensions := []report.Dimension{report.ByVersion, report.ByCountry, report.ByClient, report.ByCompany}
+	byRelease := report.ReleaseDimension(s.opts.View().Package(about.packageID))
+	dimensions := []report.Dimension{byRelease, report.ByCountry, report.ByClient, report.ByCompany}
 	if about.packageID == "" {
 		dimensions[0] = report.ByPackage
 	}
@@ -137,8 +138,11 @@ func (s *Service) explainDifference(ctx context.Context, about subject, at time.
 
 		c := changes[by].Moved[i]
 		name := display.Name(string(by), cmp.Or(c.Label, c.Key))
-		if by == report.ByVersion || by == report.ByClient {
-			name = string(by) + " " + name
+		switch by {
+		case byRelease:
+			name = "version " + name
+		case report.ByClient:
+			name = "client " + name
 		}
 		list = append(list, Moved{Name: name, Count: c.Count, Previous: c.Before})
 	}

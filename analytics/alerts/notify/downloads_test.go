@@ -106,7 +106,7 @@ func TestWhatExplainsUnusualDownloads(t *testing.T) {
 		return c
 	}
 	w.changes = map[report.Dimension]report.Changes{
-		report.ByPackage: moved(true, 110, "rocket"), report.ByVersion: moved(true, 110, "", report.Others, "2.1", "2.2"),
+		report.ByPackage: moved(true, 110, "rocket"), report.ByResolvedVersion: moved(true, 110, "", report.Others, "2.1", "2.2"),
 		report.ByCountry: moved(false, 110, "DE"), report.ByClient: moved(true, 30, "x"), report.ByCompany: moved(true, 29, "ACME"),
 	}
 

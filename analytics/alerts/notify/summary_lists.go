@@ -19,7 +19,7 @@ func (s *Service) addTop(ctx context.Context, sum *Summary, q report.Query) (str
 		}
 	}
 
-	versions, err := s.opts.Reports.Top(ctx, q, report.ByVersion, topRows)
+	versions, err := s.opts.Reports.Top(ctx, q, q.ReleaseDimension(s.opts.View()), topRows)
 	if err != nil {
 		return "", err
 	}

@@ -126,7 +126,7 @@ func Comparable(p *catalog.Package, version string) string {
 func (f *Finder) countVulnerable(ctx context.Context, pf *packageFacts, known []releases.Known) error {
 	end := f.opts.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, 1)
 	q := report.Query{Owner: pf.p.Owner, PackageID: pf.p.ID, From: end.AddDate(0, 0, -vulnerableDays), To: end, Measure: report.Downloads}
-	rows, err := f.opts.Reports.Top(ctx, q, report.ByVersion, maxVersions)
+	rows, err := f.opts.Reports.Top(ctx, q, report.ReleaseDimension(pf.p), maxVersions)
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (f *Finder) countVulnerable(ctx context.Context, pf *packageFacts, known []
 		}
 	}
 	if len(pf.versions) > 0 {
-		q.Filters = []report.Filter{{Dimension: report.ByVersion, Values: pf.versions}}
+		q.Filters = []report.Filter{{Dimension: report.ReleaseDimension(pf.p), Values: pf.versions}}
 		totals, err := f.opts.Reports.Totals(ctx, q)
 		if err != nil {
 			return err
@@ -194,7 +194,7 @@ func (v viewer) replacedProblem(p *catalog.Package, replaced []releases.Replacem
 func vulnerableProblem(p *catalog.Package, pf packageFacts) Problem {
 	var query [][2]string
 	for _, version := range pf.versions[:min(len(pf.versions), maxLinked)] {
-		query = append(query, [2]string{"version", version})
+		query = append(query, [2]string{string(report.ReleaseDimension(p)), version})
 	}
 	effect := verb(pf.versions, "It was", "They were") + " downloaded " + display.Plural(pf.downloads, "time", "times") + " in the last 7 days"
 	if pf.companies > 0 {

@@ -12,6 +12,9 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
@@ -54,12 +57,12 @@ func isStable(r withdraw.Release) bool {
 
 // Spread returns a sentence that compares the share of the newest minor version at the end of a query's period with that of
 // the version before at the same age, or "". listed are the releases, highest first.
-func Spread(ctx context.Context, reports Reports, q report.Query, listed []withdraw.Release, now time.Time) (string, error) {
+func Spread(ctx context.Context, reports Reports, p *catalog.Package, q report.Query, listed []withdraw.Release, now time.Time) (string, error) {
 	q.To = lastWeek(q.Period(), now).To
 	q.From = report.DaysAfter(q.To, -year)
 	q.Zone = time.UTC
 
-	series, err := reports.Stack(ctx, q, report.Day, report.ByMinorVersion, maxVersions)
+	series, err := minorSeries(ctx, reports, p, q)
 	if err != nil {
 		return "", err
 	}
@@ -67,6 +70,19 @@ func Spread(ctx context.Context, reports Reports, q report.Query, listed []withd
 	h := newHistory(series)
 	h.addReleases(listed, q.From)
 	return h.comparePace(), nil
+}
+
+// minorSeries returns the daily downloads by minor version. An image can have several series with the same key.
+func minorSeries(ctx context.Context, reports Reports, p *catalog.Package, q report.Query) ([]report.ValueSeries, error) {
+	if p.Type != catalog.Docker {
+		return reports.Stack(ctx, q, report.Day, report.ByMinorVersion, maxVersions)
+	}
+
+	series, err := reports.Stack(ctx, q, report.Day, report.ByResolvedVersion, maxRecorded)
+	return slicesx.Map(series, func(v report.ValueSeries) report.ValueSeries {
+		v.Key = Minor(container.VersionOf(v.Key))
+		return v
+	}), err
 }
 
 // history has the downloads of a year. Days are counted from its start.
@@ -81,11 +97,11 @@ type history struct {
 func newHistory(series []report.ValueSeries) *history {
 	h := &history{all: make([]int64, year), byMinor: map[string][]int64{}, releasedOn: map[string]int{}}
 	for _, v := range series {
-		counts := make([]int64, year)
-		copy(counts, v.Counts)
-
-		h.byMinor[v.Key] = counts
-		for day, n := range counts {
+		if h.byMinor[v.Key] == nil {
+			h.byMinor[v.Key] = make([]int64, year)
+		}
+		for day, n := range v.Counts[:min(len(v.Counts), year)] {
+			h.byMinor[v.Key][day] += n
 			h.all[day] += n
 		}
 	}

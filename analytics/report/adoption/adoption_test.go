@@ -58,7 +58,7 @@ func TestSpread(t *testing.T) {
 		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0", Pre: true}, released("2.3.0", 200)}, ""},
 		{takeover{30, 66}, []withdraw.Release{{Version: "nightly"}}, ""},
 	} {
-		got, err := Spread(t.Context(), tt.counts, q, tt.listed, now)
+		got, err := Spread(t.Context(), tt.counts, &catalog.Package{Type: catalog.File}, q, tt.listed, now)
 		if got != tt.want || err != nil {
 			t.Errorf("got %q, %v, want %q", got, err, tt.want)
 		}

@@ -36,11 +36,11 @@ func lastWeek(period report.Span, now time.Time) report.Span {
 
 // ReadShares returns the shares of the same days as [Spread], with the query's filters. If those days have no downloads
 // and the period includes today, as on a project's first day, the seven days end with today.
-func ReadShares(ctx context.Context, lists Lists, q report.Query, now time.Time) (Shares, error) {
+func ReadShares(ctx context.Context, lists Lists, p *catalog.Package, q report.Query, now time.Time) (Shares, error) {
 	read := func(days report.Span) (Shares, error) {
 		q := q
 		q.From, q.To, q.Zone = days.From, days.To, time.UTC
-		rows, err := lists.Top(ctx, q, report.ByVersion, maxRecorded)
+		rows, err := lists.Top(ctx, q, report.ReleaseDimension(p), maxRecorded)
 
 		s := Shares{Dates: display.Dates(days.From, days.To), IsCurrent: !days.To.Before(report.DaysAfter(now.UTC(), 0)), versions: rows}
 		for _, row := range rows {

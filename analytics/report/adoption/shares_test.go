@@ -42,7 +42,7 @@ func TestSharesCoverSevenDays(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			q := report.Query{From: march(tt.from), To: march(tt.to)}
-			s, err := ReadShares(t.Context(), tt.downloads, q, march(30).Add(9*time.Hour))
+			s, err := ReadShares(t.Context(), tt.downloads, &catalog.Package{Type: catalog.File}, q, march(30).Add(9*time.Hour))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -123,7 +123,7 @@ func (r Reader) Releases(ctx context.Context, q report.Query) ([]Release, error)
 	q.To = utcDay(q.To.Add(-1)).AddDate(0, 0, 1)
 	q.Zone = time.UTC
 	q.Filters = nil
-	versions, err := r.Reports.Stack(ctx, q, report.Day, report.ByVersion, maxVersions)
+	versions, err := r.Reports.Stack(ctx, q, report.Day, report.ByResolvedVersion, maxVersions)
 
 	firstDays := make([]int, len(versions))
 	began := math.MaxInt

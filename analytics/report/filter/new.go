@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
@@ -27,8 +28,14 @@ func (r Reader) Exclusion(query string) (string, error) {
 	if slices.ContainsFunc(OfExclusion(query), HasOthers) {
 		return "", errOthers
 	}
+	if slices.ContainsFunc(OfExclusion(query), IsResolved) {
+		return "", catalog.ErrResolvedExclusion
+	}
 	return query, nil
 }
+
+// IsResolved reports whether a filter is on the resolved version, which exclusions refuse.
+func IsResolved(f report.Filter) bool { return f.Dimension == report.ByResolvedVersion }
 
 // HasOthers reports whether a filter has the row that combines rare values. No single event has that value.
 func HasOthers(f report.Filter) bool { return slices.Contains(f.Values, report.Others) }

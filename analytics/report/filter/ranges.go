@@ -33,7 +33,7 @@ type bound struct {
 
 // parseRange returns the bounds of a filter's value, or nil if it is no range.
 func parseRange(d report.Dimension, text string) (bounds []bound) {
-	if d != report.ByVersion {
+	if !takesRanges(d) {
 		return nil
 	}
 	if m := lineText.FindStringSubmatch(text); m != nil {
@@ -49,8 +49,12 @@ func parseRange(d report.Dimension, text string) (bounds []bound) {
 	return bounds
 }
 
+func takesRanges(d report.Dimension) bool {
+	return d == report.ByVersion || d == report.ByResolvedVersion
+}
+
 func isVersion(d report.Dimension) bool {
-	return d == report.ByVersion || d == report.ByMinorVersion || d == report.ByMajorVersion
+	return takesRanges(d) || d == report.ByMinorVersion || d == report.ByMajorVersion
 }
 
 // isMeantAsRange reports whether a value is clearly no single version.
@@ -112,7 +116,7 @@ func ReadRanges(ctx context.Context, reports Versions, q report.Query) (Ranges, 
 	ranges := Ranges{}
 	for _, f := range q.Filters {
 		for _, text := range f.Values {
-			mayBeMistake := f.Dimension == report.ByVersion && tagOfLine.MatchString(text)
+			mayBeMistake := takesRanges(f.Dimension) && tagOfLine.MatchString(text)
 			if parseRange(f.Dimension, text) != nil || mayBeMistake {
 				ranges[text] = nil
 			}
@@ -155,7 +159,7 @@ func (r Ranges) Apply(filters []report.Filter) []report.Filter {
 
 	applied := slices.Clone(filters)
 	for i, f := range filters {
-		if f.Dimension != report.ByVersion {
+		if !takesRanges(f.Dimension) {
 			continue
 		}
 		for _, text := range f.Values {

@@ -60,14 +60,15 @@ func Document(api *huma.OpenAPI) {
 		queryParam("counted", "true: only events that reports count", nil), queryParam("bots", "false: exclude bots", nil),
 	}
 	packages := queryParam("query", "Return only packages that match one of these: an ID, a name with * as a wildcard, or type:TYPE", nil)
+	releases := queryParam("resolved_version", "Return only events of one or more versions. For images, that includes the pulls by a moving tag or a digest that delivered them", nil)
 	for _, e := range []struct {
 		path, id, summary string
 		more              []*huma.Param
 	}{
-		{"/v2/packages/{owner}/events", "exportPackagesEvents", "Export the events of an owner's packages", []*huma.Param{packages}},
-		{"/v2/packages/{owner}/{id}/events", "exportEvents", "Export the events of one package or tracking pixel", nil},
+		{"/v2/packages/{owner}/events", "exportPackagesEvents", "Export the events of an owner's packages", []*huma.Param{packages, releases}},
+		{"/v2/packages/{owner}/{id}/events", "exportEvents", "Export the events of one package or tracking pixel", []*huma.Param{releases}},
 		{"/v2/tracking-pixels/{owner}/events", "exportTrackingPixelsEvents", "Export the events of an owner's tracking pixels", nil},
-		{"/v2/companies/{owner}/{domain}/events", "exportCompanyEvents", "Export the events of one company", nil},
+		{"/v2/companies/{owner}/{domain}/events", "exportCompanyEvents", "Export the events of one company", []*huma.Param{releases}},
 		{"/v2/packages/{owner}/company-rollup", "exportCompanyRollup", "Export companies with their counts", []*huma.Param{packages}},
 		{"/v2/packages/{owner}/aggregates", "exportAggregates", "Export counts by period and breakdown", []*huma.Param{
 			packages, queryParam("rollup", "One or more periods", slicesx.Strings(exports.Rollups())), queryParam("breakdown", "One or more breakdowns. Default: all", slicesx.Strings(exports.Breakdowns())),

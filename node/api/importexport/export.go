@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
@@ -84,7 +85,7 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 		query := r.URL.Query()
 		q := exports.Query{Owner: owner, CountedOnly: query.Get("counted") == "true", NoBots: query.Get("bots") == "false"}
 		q.SeesOwner = id.Role(view, owner) != ""
-		if err := cmp.Or(format(r, &q), selection(view, r, &q), period(r, &q)); err != nil {
+		if err := cmp.Or(format(r, &q), selection(view, r, &q), period(r, &q), onlyReleases(r, &q)); err != nil {
 			return err
 		}
 		err := exports.Respond(w, r, h.opts.Logger, func() {
@@ -156,6 +157,23 @@ func period(r *http.Request, q *exports.Query) error {
 		return invalidQuery("start_date must not be after end_date")
 	case q.To.Sub(q.From) > maxDays*24*time.Hour:
 		return refuse(http.StatusBadRequest, "range-too-long", fmt.Sprintf("an export can cover at most %d days", maxDays))
+	}
+	return nil
+}
+
+// onlyReleases filters an export of events by the parameter resolved_version, which may be repeated or be a list.
+func onlyReleases(r *http.Request, q *exports.Query) error {
+	versions := words(r, string(report.ByResolvedVersion))
+	if len(versions) == 0 {
+		return nil
+	}
+	if q.Kind != exports.Events {
+		return invalidQuery("only exports of events can be filtered by resolved_version")
+	}
+
+	q.Filters = []report.Filter{{Dimension: report.ByResolvedVersion, Values: versions}}
+	if filter.RefuseRanges(q.Filters) != nil {
+		return invalidQuery("resolved_version can't be a range here; list the versions, such as 1.4.1,1.4.2")
 	}
 	return nil
 }

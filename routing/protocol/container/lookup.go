@@ -131,16 +131,25 @@ func (h *Handler) lookUp(ctx context.Context, image *catalog.Image, as, method s
 		err = refusalOf(resp, t, ep)
 		discard(resp)
 	}
+	return nil, lookupError(err)
+}
+
+// lookupError translates the error of a request to a registry, which may be nil, to [ErrMissing] and the like.
+func lookupError(err error) error {
+	if err == nil {
+		return nil
+	}
+
 	e := refusalFor(err)
 	switch {
 	case e.status == http.StatusNotFound:
-		return nil, ErrMissing
+		return ErrMissing
 	case e.status == http.StatusUnauthorized, e.status == http.StatusForbidden:
-		return nil, ErrDenied
+		return ErrDenied
 	case isLimit(e.status):
-		return nil, ErrLimited
+		return ErrLimited
 	default:
-		return nil, errors.New(e.message)
+		return errors.New(e.message)
 	}
 }
 

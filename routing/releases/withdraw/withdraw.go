@@ -34,7 +34,7 @@ type Finder struct {
 	Tags   func(context.Context, *catalog.Package) ([]string, error)
 	Digest func(ctx context.Context, p *catalog.Package, tag string) (string, error)
 
-	// Downloads returns the downloads of the last days by version, as it was recorded.
+	// Downloads returns the downloads of the last days by version. For an image, that is the tag of the delivered release, if known.
 	Downloads func(ctx context.Context, p *catalog.Package, days int) (map[string]int64, error)
 }
 
@@ -76,9 +76,10 @@ func Of(p *catalog.Package, text string) *catalog.Withdrawal {
 
 // Latest returns the version that a client gets if it names none, or "". skip leaves out further ones, and may be nil.
 func Latest(p *catalog.Package, list []Release, skip func(version string) bool) string {
+	isBuild := buildsAmong(p, list)
 	offers := slicesx.Map(list, func(r Release) releases.Offer {
 		stopped := r.Yanked || Of(p, r.Version) != nil || skip != nil && skip(r.Version)
-		return releases.Offer{Version: r.Version, Pre: r.Pre, Stopped: stopped}
+		return releases.Offer{Version: r.Version, Pre: r.Pre, Stopped: stopped || isBuild(r.Version)}
 	})
 	if order, _ := releases.Rank(offers, false); len(order) > 0 {
 		return list[order[0]].Version
@@ -114,7 +115,7 @@ func (v versions) sorted(p *catalog.Package) (list []Release) {
 			list = append(list, *v[version])
 		}
 	}
-	slices.SortStableFunc(list, func(a, b Release) int { return releases.Compare(b.Version, a.Version) })
+	Sort(p, list)
 	return list
 }
 
@@ -132,10 +133,7 @@ func (s *Finder) listed(ctx context.Context, p *catalog.Package) (found versions
 	case catalog.Docker:
 		var tags []string
 		tags, err = s.Tags(ctx, p)
-		for _, tag := range tags {
-			r := found.add(container.VersionOf(tag), time.Time{})
-			r.Tags = append(r.Tags, tag)
-		}
+		found = versionsOfTags(tags)
 	case catalog.Python:
 		var files []python.File
 		files, err = s.Python(ctx, p)
@@ -236,7 +234,7 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 		return Covers(p, plan.Version, r.Version) || slices.Contains(r.Tags, plan.Version)
 	}) {
 		e := &UnknownError{Version: version, Unanswered: plan.Unanswered}
-		i, _ := slices.BinarySearchFunc(known, plan.Version, func(r Release, v string) int { return releases.Compare(v, r.Version) })
+		i, _ := slices.BinarySearchFunc(known, Release{Version: plan.Version}, orderOf(p, known))
 		for _, r := range known[max(0, i-2):min(len(known), i+2)] {
 			e.Nearest = append(e.Nearest, r.Version)
 		}
@@ -271,7 +269,7 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 		listed = versions{}.withOthers(p, common(year)).sorted(p)
 	}
 	plan.Previous = Latest(p, listed, func(v string) bool { return releases.Compare(v, plan.Version) >= 0 || Covers(p, plan.Version, v) })
-	if s.sharesImage(ctx, p, plan, found[plan.Previous]) {
+	if plan.Previous != "" && s.sharesImage(ctx, p, plan, found[plan.Previous]) {
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("Tags such as latest that have this image will be refused, because %s has the same digest. "+
 			"Move them to another image first.", plan.Previous))
 	}

@@ -3,13 +3,9 @@ package tour
 import (
 	"fmt"
 	"maps"
-	"net/http"
-	"net/http/cookiejar"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -31,34 +27,15 @@ func TestDownloadsAreServedCountedAndShown(t *testing.T) {
 	awaitDownloads(t, n, "archive 1.0.0", "archive 1.1.0", "image 2.0.0", "rocket 3.0.0")
 
 	// On a busy machine, a page is sent before its figures are ready.
-	session := signIn(t, n)
+	session := n.SignIn()
 	want := map[string]string{"acme/archive": "2", "acme/image": "1", "acme/rocket": "1"}
 	harness.WaitFor(t, "the page to show the downloads", func() error {
-		page := get(t, session, "http://"+n.Admin+"/top/package?owner=acme&period=24h")
+		page := session.Page("/top/package?owner=acme&period=24h")
 		if got := barsOf(page); !maps.Equal(got, want) {
 			return fmt.Errorf("got %v, want %v, in:\n%s", got, want, page)
 		}
 		return nil
 	})
-}
-
-// signIn returns a client with the session of the operator.
-func signIn(t *testing.T, n *harness.Node) *http.Client {
-	t.Helper()
-	_, secret, _ := strings.Cut(strings.TrimSpace(n.Run("user", "sign-in-link")), "secret=")
-
-	jar, _ := cookiejar.New(nil) // never fails
-	session := &http.Client{Jar: jar, Timeout: harness.Patience}
-	resp, err := session.PostForm("http://"+n.Admin+"/sign-in/link", url.Values{"secret": {secret}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp.Body.Close()
-
-	if resp.StatusCode != http.StatusOK {
-		t.Fatalf("sign in: %s", resp.Status)
-	}
-	return session
 }
 
 var bar = regexp.MustCompile(`class="bar-label"><bdi>(.*?)</bdi>.*?class="bar-count">(\d+)`)

@@ -79,7 +79,7 @@ func imageAt(t *testing.T, host string) name.Reference {
 var client = &http.Client{Timeout: harness.Patience}
 
 // get follows redirects, and returns the body of a successful response.
-func get(t *testing.T, client *http.Client, address string) string {
+func get(t *testing.T, address string) string {
 	t.Helper()
 	resp, err := client.Get(address)
 	if err != nil {
@@ -99,7 +99,7 @@ func get(t *testing.T, client *http.Client, address string) string {
 
 func downloadFile(t *testing.T, n *harness.Node, version string) {
 	t.Helper()
-	got := get(t, client, "http://"+onLocalhost(n.Gateway)+"/dl/"+version+"/linux.tgz")
+	got := get(t, "http://"+onLocalhost(n.Gateway)+"/dl/"+version+"/linux.tgz")
 	if want := "bytes of /releases/" + version + "/linux.tgz"; got != want {
 		t.Errorf("the file has %q, want %q", got, want)
 	}
@@ -124,7 +124,7 @@ var wheelLink = regexp.MustCompile(`href="([^"#]+\.whl)#sha256=([0-9a-f]+)"`)
 func downloadWheel(t *testing.T, n *harness.Node) {
 	t.Helper()
 	index := &url.URL{Scheme: "http", Host: onLocalhost(n.Gateway), Path: "/simple/rocket/"}
-	page := get(t, client, index.String())
+	page := get(t, index.String())
 	link := wheelLink.FindStringSubmatch(page)
 	if link == nil {
 		t.Fatalf("the package index has no wheel:\n%s", page)
@@ -134,7 +134,7 @@ func downloadWheel(t *testing.T, n *harness.Node) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := harness.DigestOf([]byte(get(t, client, wheel.String())))
+	got := harness.DigestOf([]byte(get(t, wheel.String())))
 	if want := "sha256:" + link[2]; got != want {
 		t.Errorf("the wheel has the digest %s, want %s", got, want)
 	}

@@ -1,0 +1,50 @@
+package adoption
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
+)
+
+// Unresolved returns the number of an image's pulls whose release is unknown. pulls are by resolved version, where these
+// keep a tag such as latest. A version of fewer than three numbers is a release only if it is listed.
+func Unresolved(p *catalog.Package, listed []withdraw.Release, pulls []report.Row) (n int64) {
+	if p.Type != catalog.Docker {
+		return 0
+	}
+
+	isListed := map[string]bool{}
+	for _, r := range listed {
+		isListed[r.Version] = true
+	}
+
+	for _, row := range pulls {
+		if !report.IsFullVersion(row.Key) && !isListed[container.VersionOf(row.Key)] {
+			n += row.Count
+		}
+	}
+	return n
+}
+
+// MayBelongTo reports whether pulls with a resolved version may have delivered a release, although they don't count for it.
+// Pulls of latest, 1.4 or a commit may belong to 1.4.2, but those of 1.3 or 1.4.1 can't.
+func MayBelongTo(p *catalog.Package, release, resolved string) bool {
+	if p.Type != catalog.Docker || report.IsFullVersion(resolved) || withdraw.Covers(p, release, resolved) {
+		return false
+	}
+
+	line := container.VersionOf(resolved)
+	isBuild := withdraw.Builds(p, []string{release})
+	return line == "" || isBuild(line) || strings.HasPrefix(catalog.BareVersion(release), line+".")
+}
+
+// WithoutBuilds returns downloads by version without the tags of commits and dates. See [withdraw.Builds].
+func WithoutBuilds(p *catalog.Package, downloads []report.Row) []report.Row {
+	isBuild := withdraw.Builds(p, slicesx.Map(downloads, func(r report.Row) string { return r.Key }))
+	return slices.DeleteFunc(slices.Clone(downloads), func(r report.Row) bool { return isBuild(r.Key) })
+}

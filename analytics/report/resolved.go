@@ -1,0 +1,151 @@
+package report
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// A pull of latest is recorded with that tag as its version, and with the digest that it delivered. The store's table
+// image_tags has the tags of releases that each digest has had. Reports look the digest up when they read rows or
+// totals, so a tag that becomes known later also names the earlier pulls.
+
+// ErrOlderNode is returned if a query must resolve versions, and the node that answers it can't.
+var ErrOlderNode = errors.New("an analytics node is too old for resolved_version; upgrade all analytics nodes, or use version")
+
+// ReleaseDimension returns the dimension that tells the releases of a package apart. p is nil for a deleted package.
+// Except for images, both dimensions have the same values, and [ByVersion] is quicker to read.
+func ReleaseDimension(p *catalog.Package) Dimension {
+	if p == nil || p.Type == catalog.Docker {
+		return ByResolvedVersion
+	}
+	return ByVersion
+}
+
+// ReleaseDimension is the function of that name for the packages that the query selects.
+func (q Query) ReleaseDimension(view *catalog.View) Dimension {
+	if q.PackageID != "" {
+		return ReleaseDimension(view.Package(q.PackageID))
+	}
+
+	packages := view.PackagesOf(q.Owner)
+	if q.Owner == "" {
+		packages = view.Packages()
+	}
+	for p := range packages {
+		leavesItOut := func(f Filter) bool { return f.Dimension == ByPackage && slices.Contains(f.Values, p.ID) == f.Exclude }
+		if p.Type == catalog.Docker && !slices.ContainsFunc(q.Filters, leavesItOut) {
+			return ByResolvedVersion
+		}
+	}
+	return ByVersion
+}
+
+// FiltersBy reports whether the query has a filter on a dimension.
+func (q Query) FiltersBy(d Dimension) bool {
+	return slices.ContainsFunc(q.Filters, func(f Filter) bool { return f.Dimension == d })
+}
+
+// fullVersion matches 1.4.2, v1.4.2-alpine and distroless-1.4.2, but neither 1.4 nor 1.4-cuda-12.1.0.
+var fullVersion = regexp.MustCompile(`^(([^v0-9]|v[^0-9]).*[-_])?v?[0-9]+[.][0-9]+[.][0-9]`)
+
+// IsFullVersion reports whether a tag of an image has a version of three numbers. Such a tag doesn't move to another release.
+func IsFullVersion(tag string) bool { return fullVersion.MatchString(tag) }
+
+// HasFullVersion is [IsFullVersion] for a column. It is false for NULL.
+func HasFullVersion(column string) string {
+	return "regexp_matches(coalesce(" + column + ", ''), " + literal(fullVersion.String()) + ")"
+}
+
+// NamesDigest reports whether an event shows which digest the tag of a release has.
+func NamesDigest(e *event.Event) bool {
+	return e.Type == event.ManifestFetch && e.PackageID != "" && e.Digest != "" && IsFullVersion(e.Reference)
+}
+
+// RowNamesDigest is [NamesDigest] for a row.
+var RowNamesDigest = "type = '" + event.ManifestFetch + "' AND package_id IS NOT NULL AND digest IS NOT NULL AND " + HasFullVersion("reference")
+
+// plainVersion matches a tag that is a full version and nothing else.
+var plainVersion = regexp.MustCompile(`^v?[0-9]+([.][0-9]+){2,}$`)
+
+// IsFinalTag reports whether a tag is of the kind that reports prefer, so that no other one need be looked for.
+func IsFinalTag(tag string) bool { return plainVersion.MatchString(tag) }
+
+// HasFinalTag is [IsFinalTag] for a row of image_tags. It is false for NULL.
+var HasFinalTag = "regexp_matches(coalesce(image_tag, ''), " + literal(plainVersion.String()) + ")"
+
+// preferredTag aggregates the rows of image_tags for one digest. It takes the tag with the lowest of these values, where false is lower than true.
+var preferredTag = "arg_min(image_tag, (" + strings.Join([]string{
+	// The plainest tag names the release. In v1.4.0-12-gabc1234 or alpine-3.19.1, the numbers are of something else.
+	"len(regexp_extract_all(image_tag, '[-_]'))",
+	"NOT regexp_matches(image_tag, '^v?[0-9]')",
+
+	"regexp_matches(image_tag, " + literal(releases.PreReleasePattern()) + ")",
+	"NOT " + HasFullVersion("image_tag"),
+
+	// The lowest version, so that giving an old image a new tag doesn't move its history.
+	"TRY_CAST(string_split(regexp_extract(image_tag, '(^|[-_])v?([0-9]+([.][0-9]+)*)', 2), '.') AS DOUBLE[])",
+	"length(image_tag)",
+	"image_tag",
+}, ", ") + "))"
+
+// resolvedVersion returns the expression of [ByResolvedVersion] for a table with package_id, digest and a column of versions.
+func resolvedVersion(column string) string {
+	return "coalesce((SELECT " + preferredTag + " FROM image_tags WHERE image_id = package_id AND image_digest = digest" +
+		" AND NOT " + HasFullVersion(column) + "), " + column + ")"
+}
+
+// The table rollup_digest is rollup_version with the digest as a second key. It has either all of a package's counts of a
+// day or none: none if no digest needs to be looked up, or if the day expired before the table existed.
+
+// DigestRollupTables creates rollup_digest, and the list of the days whose totals are older than that table.
+const DigestRollupTables = `CREATE TABLE IF NOT EXISTS rollup_digest (day DATE NOT NULL, version VARCHAR, digest VARCHAR,
+	owner VARCHAR, package_id VARCHAR, pixel_id VARCHAR, bot BOOLEAN NOT NULL, sender VARCHAR,
+	downloads BIGINT NOT NULL, views BIGINT NOT NULL, events BIGINT NOT NULL);
+CREATE TABLE IF NOT EXISTS rollup_lacks_digest (day DATE NOT NULL);
+`
+
+// resolvedRollup has the columns of rollup_version, with resolved versions as its keys.
+var resolvedRollup = "(FROM rollup_version ANTI JOIN rollup_digest USING (day, package_id)" +
+	" UNION ALL BY NAME SELECT * EXCLUDE (version, digest), " + resolvedVersion("version") + " AS key FROM rollup_digest)"
+
+// DigestRollupStatement fills rollup_digest for the days [first, end), given as days since 1970.
+func DigestRollupStatement(first, end int64) Statement {
+	counts := "SELECT time::DATE AS day, version, digest, " + rollupGroup + ", " + rollupFigures +
+		" FROM events_all WHERE counted AND " + included + " AND package_id IS NOT NULL" +
+		" AND time >= make_timestamp(?::BIGINT) AND time < make_timestamp(?::BIGINT) GROUP BY ALL"
+
+	isRare := "row_number() OVER (PARTITION BY " + rollingGroup + " ORDER BY downloads + views + events DESC, version, digest) > " + strconv.Itoa(maxKeys)
+	needsLookup := "bool_or(digest IS NOT NULL AND NOT " + HasFullVersion("version") + ") OVER (PARTITION BY day, package_id)"
+	ranked := "SELECT *, " + isRare + " AS rare FROM (" + counts + ") QUALIFY " + needsLookup
+
+	return Statement{
+		Text: "INSERT INTO rollup_digest SELECT day, if(rare, '" + Others + "', version), if(rare, NULL, digest), " + rollupGroup +
+			", sum(downloads), sum(views), sum(events) FROM (" + ranked + ") GROUP BY ALL ORDER BY day, owner, package_id",
+		Args: []any{first * microDay, end * microDay},
+	}
+}
+
+// digestsView shows the table image_tags, with one row for each digest, so that a join repeats no event.
+func (s viewInput) digestsView() SQLView {
+	return SQLView{
+		Name: "digests",
+		Doc:  "The digests of images whose release is known. The dimension resolved_version takes this tag, unless the pull named a version of three numbers.",
+		Example: "SELECT package, coalesce(tag, version) AS delivered, count(*) AS downloads FROM downloads LEFT JOIN digests USING (package_id, digest) " +
+			"WHERE time > now()::TIMESTAMP - INTERVAL 30 DAYS GROUP BY ALL ORDER BY downloads DESC",
+		SQL: "SELECT image_id AS package_id, image_digest AS digest, " + preferredTag + " AS tag, list_sort(list(DISTINCT image_tag)) AS tags" +
+			" FROM image_tags WHERE image_id IN (SELECT package_id FROM " + s.rows("names") + ") GROUP BY image_id, image_digest",
+		Columns: []SQLColumn{
+			{"package_id", "VARCHAR", "ID of the package"},
+			{"digest", "VARCHAR", "digest of an image or an image index"},
+			{"tag", "VARCHAR", "tag of the release for which reports count the digest"},
+			{"tags", "VARCHAR[]", "all known tags of releases that have had this digest"},
+		},
+	}
+}
