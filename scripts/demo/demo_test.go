@@ -54,22 +54,16 @@ func TestOriginContentIsReproducible(t *testing.T) {
 	if first.Addr == second.Addr {
 		t.Fatal("two origins have the same address")
 	}
-	var digests []string
-	for _, o := range []*origin{first, second} {
-		for _, tag := range []string{"1.0", "latest"} {
-			ref, err := name.ParseReference(o.Addr + "/demo/hello:" + tag)
-			if err != nil {
-				t.Fatal(err)
-			}
-			image, err := remote.Get(ref)
-			if err != nil {
-				t.Fatal(err)
-			}
-			digests = append(digests, image.Digest.String())
+	for _, tag := range []string{"1.0", "latest"} {
+		if a, b := digestAt(t, first, tag), digestAt(t, second, tag); a != b {
+			t.Errorf("%s has the digests %s and %s, want equal ones", tag, a, b)
 		}
 	}
-	if digests[0] != digests[1] || digests[0] != digests[2] || digests[0] != digests[3] {
-		t.Errorf("got digests %q, want equal ones", digests)
+	if digestAt(t, first, "1.8") == digestAt(t, first, "1.9") {
+		t.Error("1.8 and 1.9 have the same digest")
+	}
+	if digestAt(t, first, "latest") != digestAt(t, first, "1.9") {
+		t.Error("latest is not 1.9")
 	}
 	for _, path := range []string{"/releases/1.0/hello-linux.tgz", "/packages/demo_hello-1.0-py3-none-any.whl", "/packages/demo_hello-1.9-py3-none-any.whl", "/simple/demo-hello/"} {
 		status, a := get(t, "http://"+first.Addr+path)
@@ -232,4 +226,17 @@ func TestPortInUse(t *testing.T) {
 	if _, _, err := opts.ports(); err == nil || !strings.Contains(err.Error(), "PORT=") {
 		t.Errorf("got error %v, want one that suggests PORT=", err)
 	}
+}
+
+func digestAt(t *testing.T, o *origin, tag string) string {
+	t.Helper()
+	ref, err := name.ParseReference(o.Addr + "/demo/hello:" + tag)
+	if err != nil {
+		t.Fatal(err)
+	}
+	image, err := remote.Get(ref)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return image.Digest.String()
 }

@@ -20,33 +20,34 @@ import (
 // released is the modification time of all files, so that their content is the same at every start.
 var released = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// pushImage pushes demo/hello with the tag latest, and one for each release.
+// pushImage pushes an image of demo/hello for each release. The newest one also gets the tag latest.
 func pushImage(registry string) error {
-	index, err := helloIndex()
+	releases := sample.Releases(released)
+	for _, r := range releases {
+		if err := pushTag(registry, r.Version, r.Version); err != nil {
+			return err
+		}
+	}
+	return pushTag(registry, "latest", releases[0].Version)
+}
+
+func pushTag(registry, tag, version string) error {
+	ref, err := name.NewTag(registry+"/demo/hello:"+tag, name.Insecure)
 	if err != nil {
 		return err
 	}
-	tags := []string{"latest"}
-	for _, r := range sample.Releases(released) {
-		tags = append(tags, r.Version)
+	index, err := helloIndex(version)
+	if err != nil {
+		return err
 	}
-	for _, tag := range tags {
-		ref, err := name.NewTag(registry+"/demo/hello:"+tag, name.Insecure)
-		if err != nil {
-			return err
-		}
-		if err := remote.WriteIndex(ref, index); err != nil {
-			return err
-		}
-	}
-	return nil
+	return remote.WriteIndex(ref, index)
 }
 
 // helloIndex returns an image index for two platforms.
-func helloIndex() (v1.ImageIndex, error) {
+func helloIndex(version string) (v1.ImageIndex, error) {
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	for _, arch := range []string{"amd64", "arm64"} {
-		image, err := helloImage(arch)
+		image, err := helloImage(version, arch)
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +60,7 @@ func helloIndex() (v1.ImageIndex, error) {
 }
 
 // helloImage returns an image with one text file.
-func helloImage(arch string) (v1.Image, error) {
+func helloImage(version, arch string) (v1.Image, error) {
 	archive, err := tarOf("README", []byte("This image came through a download gateway, and its pull was counted.\n"))
 	if err != nil {
 		return nil, err
@@ -86,7 +87,7 @@ func helloImage(arch string) (v1.Image, error) {
 	config.OS, config.Architecture, config.Created = "linux", arch, v1.Time{Time: released}
 	config.Config.Labels = map[string]string{
 		"org.opencontainers.image.title":   "hello",
-		"org.opencontainers.image.version": "1.0",
+		"org.opencontainers.image.version": version,
 	}
 	if image, err = mutate.ConfigFile(image, config); err != nil {
 		return nil, fmt.Errorf("image for %s: %w", arch, err)

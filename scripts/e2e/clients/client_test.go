@@ -19,6 +19,9 @@ type client struct {
 	programs []string // the first is the client itself
 	version  []string // arguments that print the version
 
+	onePlatform bool // it fetches only the manifest of its own platform
+	headFirst   bool // it asks for the digest of a tag, and then pulls that
+
 	// open starts the client's daemon, if it has one.
 	open func(*machine) puller
 }
@@ -92,15 +95,15 @@ func fileExists(path string) bool {
 }
 
 var clients = []client{
-	{name: "docker", programs: []string{"dockerd", "docker", "containerd", "runc"}, version: []string{"--version"}, open: openDocker},
-	{name: "podman", quick: true, programs: []string{"podman"}, version: []string{"--version"}, open: openPodman},
-	{name: "buildah", programs: []string{"buildah"}, version: []string{"--version"}, open: openBuildah},
+	{name: "docker", onePlatform: true, headFirst: true, programs: []string{"dockerd", "docker", "containerd", "runc"}, version: []string{"--version"}, open: openDocker},
+	{name: "podman", onePlatform: true, quick: true, programs: []string{"podman"}, version: []string{"--version"}, open: openPodman},
+	{name: "buildah", onePlatform: true, programs: []string{"buildah"}, version: []string{"--version"}, open: openBuildah},
 	{name: "skopeo", quick: true, programs: []string{"skopeo"}, version: []string{"--version"}, open: openSkopeo},
-	{name: "containerd", programs: []string{"ctr", "containerd", "runc"}, version: []string{"--version"}, open: openContainerd("ctr", "containerd")},
-	{name: "containerd 2", programs: []string{"containerd-2/ctr", "containerd-2/containerd", "runc"}, version: []string{"--version"}, open: openContainerd("containerd-2/ctr", "containerd-2/containerd")},
+	{name: "containerd", headFirst: true, programs: []string{"ctr", "containerd", "runc"}, version: []string{"--version"}, open: openContainerd("ctr", "containerd")},
+	{name: "containerd 2", onePlatform: true, headFirst: true, programs: []string{"containerd-2/ctr", "containerd-2/containerd", "runc"}, version: []string{"--version"}, open: openContainerd("containerd-2/ctr", "containerd-2/containerd")},
 	{name: "crane", quick: true, programs: []string{"crane"}, version: []string{"version"}, open: openCrane},
 	{name: "regctl", programs: []string{"regctl"}, version: []string{"version"}, open: openRegctl},
-	{name: "moby 2", programs: []string{"moby-2/dockerd", "containerd-2/containerd", "runc"}, version: []string{"--version"}, open: openMoby},
+	{name: "moby 2", onePlatform: true, headFirst: true, programs: []string{"moby-2/dockerd", "containerd-2/containerd", "runc"}, version: []string{"--version"}, open: openMoby},
 	{name: "containers/image", programs: []string{"imagecopy"}, version: []string{"--version"}, open: openImageCopy},
 	{name: "oras", programs: []string{"oras"}, version: []string{"version"}, open: openOras},
 }

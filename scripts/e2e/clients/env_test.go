@@ -95,11 +95,12 @@ func (e *testEnv) pushImages(t *testing.T, cases []*pullCase) {
 	for _, c := range cases {
 		for _, i := range c.images {
 			format, registry := formats[i.registry], e.registries[i.registry]
+			var content imageOrIndex = harness.NewImage(t, format, "amd64")
 			if i.multiArch {
-				i.digest = registry.Push(t, i.repository, tag, harness.NewIndex(t, format))
-			} else {
-				i.digest = registry.Push(t, i.repository, tag, harness.NewImage(t, format, "amd64"))
+				content = harness.NewIndex(t, format)
 			}
+			i.digest = registry.Push(t, i.repository, tag, content)
+			registry.Push(t, i.repository, release, manifestOnly{content})
 			catalog.WriteString(e.catalogEntry(i))
 		}
 	}

@@ -10,8 +10,11 @@ import (
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
-// tag is the tag of all images.
-const tag = "1.2"
+// All images have both tags. No client asks for the release, so the gateway has to look it up.
+const (
+	tag     = "1.2"
+	release = "1.2.3"
+)
 
 // pullCase is a test case with one or more images.
 type pullCase struct {
@@ -32,6 +35,8 @@ type image struct {
 	stored     bool // private, and served with stored credentials
 
 	digest string // of the pushed image
+
+	resolvable int // the counted pulls whose release must become known
 }
 
 func (i *image) public() string {
@@ -101,6 +106,10 @@ func TestEveryClientPullCountsOnce(t *testing.T) {
 				t.Run(pc.name, func(t *testing.T) {
 					for _, i := range pc.images {
 						e.pull(t, m, pull, i)
+						e.checkPlatform(t, c, i)
+						if c.revealsDigest(i) {
+							i.resolvable++
+						}
 					}
 				})
 			}
@@ -108,6 +117,7 @@ func TestEveryClientPullCountsOnce(t *testing.T) {
 			t.Run("withdrawn", func(t *testing.T) { checkWithdrawn(t, c, pull, withdrawn) })
 		})
 	}
+	t.Run("releases", func(t *testing.T) { e.checkReleases(t, cases) })
 	if *full {
 		t.Run("helm", func(t *testing.T) { e.testHelm(t, report) })
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -13,10 +14,17 @@ import (
 const reason = "Contains a stolen token"
 
 // manifestOnly is an image whose layers were pushed before. The storage refuses HEAD requests for them.
-type manifestOnly struct{ image v1.Image }
+type manifestOnly struct{ image imageOrIndex }
 
-func (m manifestOnly) RawManifest() ([]byte, error) { return m.image.RawManifest() }
-func (m manifestOnly) Digest() (v1.Hash, error)     { return m.image.Digest() }
+type imageOrIndex interface {
+	RawManifest() ([]byte, error)
+	Digest() (v1.Hash, error)
+	MediaType() (types.MediaType, error)
+}
+
+func (m manifestOnly) RawManifest() ([]byte, error)        { return m.image.RawManifest() }
+func (m manifestOnly) Digest() (v1.Hash, error)            { return m.image.Digest() }
+func (m manifestOnly) MediaType() (types.MediaType, error) { return m.image.MediaType() }
 
 // withdrawImages publishes versions 1.1 and 1.2 at both registries, and withdraws 1.2, which is the latest. The
 // images have the digest of 1.1.
