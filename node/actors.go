@@ -38,7 +38,7 @@ func (n *clusterLayer) startManifestImport() { n.supervise("manifest", manifestI
 // startGatewayActors starts the background work of the parts that answer clients.
 func (n *gatewayLayer) startGatewayActors(regions *uptime.Service, badges *serve.Badges) {
 	n.supervise("access actors", n.access)
-	n.supervise("image actors", n.images)
+	n.supervise("image actors", n.images, n.images.ManifestWriter())
 	if finder := n.newTagFinder(); finder != nil {
 		n.supervise("image tags", finder)
 	}

@@ -23,13 +23,22 @@ func (n *storageLayer) diskIsFull() bool {
 	if failed != nil && noSpace.MatchString(failed.Error()) {
 		return true
 	}
+	return n.diskHasLessThan(fullBelow)
+}
 
+// cacheReserve is the free space that caches don't use. It is above the 256 MiB at which the spool stops recording.
+const cacheReserve = 384 << 20
+
+func (n *storageLayer) diskHasRoomForCaches() bool { return !n.diskHasLessThan(cacheReserve) }
+
+// diskHasLessThan reports whether the data directory is known to lack that many bytes, or room for another file.
+func (n *storageLayer) diskHasLessThan(bytes uint64) bool {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(n.settings.DataDir, &disk); err != nil {
 		return false
 	}
 
-	lacksSpace := disk.Blocks > 0 && disk.Bavail*uint64(disk.Bsize) < fullBelow
+	lacksSpace := disk.Blocks > 0 && disk.Bavail*uint64(disk.Bsize) < bytes
 	lacksInodes := disk.Files > 0 && disk.Ffree == 0
 	return lacksSpace || lacksInodes
 }

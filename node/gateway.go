@@ -61,6 +61,8 @@ func (n *clusterLayer) newImages(control *access.Control, helpers []credentialHe
 		Origins:          n.origins,
 		Locate:           n.locator(),
 		Sources:          source.New(n.settings.Proxies),
+		ManifestDir:      filepath.Join(n.settings.DataDir, "manifests"),
+		DiskHasRoom:      n.diskHasRoomForCaches,
 		PlainCredentials: n.settings.AllowPrivate,
 		Packages: collected{
 			catalog: n.cluster,

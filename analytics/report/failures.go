@@ -17,6 +17,11 @@ type Failure struct {
 	Since     time.Time `json:"since"`
 	Last      time.Time `json:"last"`
 
+	// Pulls is the number of clients whose pulls of an image failed, whatever their layers and retries.
+	// It is zero for other packages, and in the answers of older nodes.
+	Pulls int64 `json:"pulls,omitempty"`
+	Layer bool  `json:"layer,omitempty"` // the latest failed request was for a layer
+
 	// Domain and Path are the URL of a file to whose origin clients are redirected. Empty: the
 	// gateway itself requested the package from the origin.
 	Domain string `json:"domain,omitempty"`
@@ -43,7 +48,7 @@ func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, e
 	scan := func(rows *sql.Rows) error {
 		var f Failure
 		var since, last int64
-		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last)
+		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last, &f.Pulls, &f.Layer)
 		f.Since, f.Last = time.UnixMicro(since).UTC(), time.UnixMicro(last).UTC()
 		list = append(list, f)
 		return err
@@ -83,26 +88,30 @@ func anyFailure(ctx context.Context, p *plan, q Query) (found bool, err error) {
 	return found, err
 }
 
-// failedPackages adds the query for packages that the gateway couldn't get from their origins.
+// failedPackages adds the query for packages that the gateway couldn't get from their origins. A failure ends when the same thing
+// is served. After failureWindow, anything else of the package will do, but a cached manifest says nothing about layers.
 func failedPackages(s *Statement, p *plan, q Query) {
 	const (
 		ofRoute = "type = '" + event.BinaryDownload + "' AND package_type = 'file'"
-		subject = "if(" + ofRoute + ", path, reference) AS subject"
+		ofImage = "type IN ('" + event.ManifestFetch + "', '" + event.BlobFetch + "')"
+		subject = "type = '" + event.BlobFetch + "' AS is_layer, if(" + ofRoute + ", path, reference) AS subject"
 
-		download = " AND package_id IS NOT NULL AND (type IN ('" + event.ManifestFetch + "', '" + event.IndexFetch + "') OR " + ofRoute + ")"
+		download = " AND package_id IS NOT NULL AND (" + ofImage + " OR type = '" + event.IndexFetch + "' OR " + ofRoute + ")"
 		failed   = " AND uncounted = '" + event.Failed + "'"
 	)
 
 	// Few downloads fail, so reading the failures first is fast.
-	s.Add("WITH failures AS MATERIALIZED (SELECT package_id, " + subject + ", time, origin_host, status")
+	s.Add("WITH failures AS MATERIALIZED (SELECT package_id, " + subject + ", time, origin_host, status, if(" + ofImage + ", coalesce(origin_id, id), NULL) AS puller")
 	s.from(p, q)
 	s.Add(download + failed + `), worked AS MATERIALIZED (SELECT package_id, ` + subject + `, max(time) AS last`)
 	s.from(p, q)
 	s.Add(download+` AND uncounted IS DISTINCT FROM '`+event.Failed+`' AND package_id IN (SELECT package_id FROM failures) GROUP BY ALL),
-		any_worked AS (SELECT package_id, max(last) AS last FROM worked GROUP BY package_id)
-		SELECT f.package_id, coalesce(arg_max(f.origin_host, f.time), ''), '', '', arg_max(f.status, f.time), count(*), epoch_us(min(f.time)), epoch_us(max(f.time))
-		FROM failures f LEFT JOIN worked w ON w.package_id = f.package_id AND w.subject IS NOT DISTINCT FROM f.subject
-			LEFT JOIN any_worked a ON a.package_id = f.package_id
+		any_worked AS (SELECT package_id, is_layer, max(last) AS last FROM worked GROUP BY package_id, is_layer)
+		SELECT f.package_id, coalesce(arg_max(f.origin_host, f.time), ''), '', '', arg_max(f.status, f.time), count(*),
+			epoch_us(min(f.time)), epoch_us(max(f.time)), count(DISTINCT f.puller), arg_max(f.is_layer, f.time)
+		FROM failures f LEFT JOIN (SELECT package_id, subject, max(last) AS last FROM worked GROUP BY ALL) w
+				ON w.package_id = f.package_id AND w.subject IS NOT DISTINCT FROM f.subject
+			LEFT JOIN any_worked a ON a.package_id = f.package_id AND a.is_layer = f.is_layer
 		WHERE (w.last IS NULL OR f.time > w.last) AND (a.last IS NULL OR f.time > a.last OR f.time > make_timestamp(?::BIGINT))
 		GROUP BY f.package_id ORDER BY count(*) DESC, f.package_id`, time.Now().Add(-failureWindow).UnixMicro())
 }
@@ -121,7 +130,7 @@ func missingFiles(s *Statement, p *plan, q Query) {
 	s.from(p, q)
 	s.Add(redirected + ` AND path IN (SELECT path FROM missing))
 		SELECT m.package_id, coalesce(m.origin_host, ''), coalesce(m.domain, ''), m.path, m.status,
-			count(*) FILTER (r.time >= coalesce(m.since, m.last)) AS requests, epoch_us(coalesce(m.since, m.last)), epoch_us(m.last)
+			count(*) FILTER (r.time >= coalesce(m.since, m.last)) AS requests, epoch_us(coalesce(m.since, m.last)), epoch_us(m.last), 0, false
 		FROM missing m JOIN redirected r ON r.package_id = m.package_id AND r.path = m.path
 		GROUP BY ALL ORDER BY requests DESC, m.package_id, m.path`)
 }

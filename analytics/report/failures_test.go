@@ -31,8 +31,8 @@ func TestFailuresBeginAfterTheLastDownload(t *testing.T) {
 	)
 	got, err := r.Failures(t.Context(), report.Query{Owner: "acme", From: now.Add(-24 * time.Hour)}, 10)
 	want := []report.Failure{
-		{PackageID: "down", Origin: "registry.example", Status: 502, Requests: 3, Since: now.Add(-3 * time.Hour), Last: now.Add(-time.Hour)},
-		{PackageID: "copied", Origin: "registry.example", Status: 502, Requests: 1, Since: now.Add(-3 * time.Minute), Last: now.Add(-3 * time.Minute)},
+		{PackageID: "down", Origin: "registry.example", Status: 502, Requests: 3, Pulls: 3, Since: now.Add(-3 * time.Hour), Last: now.Add(-time.Hour)},
+		{PackageID: "copied", Origin: "registry.example", Status: 502, Requests: 1, Pulls: 1, Since: now.Add(-3 * time.Minute), Last: now.Add(-3 * time.Minute)},
 	}
 	if err != nil || len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
@@ -40,6 +40,29 @@ func TestFailuresBeginAfterTheLastDownload(t *testing.T) {
 	if got, err := r.Failures(t.Context(), report.Query{Owner: "other", From: now.Add(-24 * time.Hour)}, 10); err != nil || len(got) != 0 {
 		t.Errorf("another owner: %+v, %v", got, err)
 	}
+}
+
+func TestFailedLayersAreListedUntilTheyAreServed(t *testing.T) {
+	now := time.Now().UTC().Truncate(time.Second)
+	layer := func(id, digest string, client byte, ago time.Duration, status int) *event.Event {
+		return served(event.BlobFetch, func(e *event.Event) {
+			e.PackageID, e.Reference, e.SourceID, e.Time, e.Status = id, digest, [16]byte{client}, now.Add(-ago), status
+			e.Countable, e.Uncounted = false, event.Blob
+			if status >= 400 {
+				e.Uncounted = event.Failed
+			}
+		})
+	}
+	cachedManifest := served(event.ManifestFetch, func(e *event.Event) { e.PackageID, e.Reference, e.Time = "refused", "latest", now })
+
+	r := reader(t,
+		layer("refused", "a", 1, time.Hour, 429), layer("refused", "a", 1, time.Hour, 429), layer("refused", "b", 1, time.Hour, 429),
+		layer("refused", "a", 2, time.Hour, 429), cachedManifest,
+		layer("retried", "a", 1, time.Minute, 429), layer("retried", "a", 1, time.Second, 307))
+
+	got, err := r.Failures(t.Context(), report.Query{Owner: "acme", From: now.Add(-24 * time.Hour)}, 10)
+	want := []report.Failure{{PackageID: "refused", Status: 429, Requests: 4, Pulls: 2, Layer: true, Since: now.Add(-time.Hour), Last: now.Add(-time.Hour)}}
+	compareResults(t, "failures", got, want, err)
 }
 
 func TestMissingFilesAreListedUntilFoundAgain(t *testing.T) {

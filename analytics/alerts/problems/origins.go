@@ -131,6 +131,22 @@ func (l failures) requests() (n int64) {
 	return n
 }
 
+// pulls returns the number of failed pulls. Older nodes tell only the requests.
+func (l failures) pulls() (n int64) {
+	for _, f := range l {
+		n += cmp.Or(f.Pulls, f.Requests)
+	}
+	return n
+}
+
+// effectOn says how many requests for some packages failed or, for images, how many pulls.
+func (l failures) effectOn(packages string) string {
+	if slices.ContainsFunc(l, func(f report.Failure) bool { return f.Pulls == 0 }) {
+		return display.Plural(l.requests(), "request", "requests") + " for " + packages + " failed."
+	}
+	return display.Plural(l.pulls(), "pull", "pulls") + " of " + packages + " failed."
+}
+
 func isMissing(f report.Failure) bool {
 	return f.Path != "" && (f.Status == http.StatusNotFound || f.Status == http.StatusGone)
 }
@@ -256,7 +272,7 @@ func (v viewer) registryProblem(f sharedFault, c *nodeFacts, failed *failures) L
 	})
 	p := about(f.Kind, f.Host, own)
 	if len(own) > 0 {
-		p.Title, p.Effect = "Pulls of "+v.what(p.Packages)+" fail", display.Plural(own.requests(), "pull", "pulls")+" failed since "+v.moment(p.Since)+"."
+		p.Title, p.Effect = "Pulls of "+v.what(p.Packages)+" fail", display.Plural(own.pulls(), "pull", "pulls")+" failed since "+v.moment(p.Since)+"."
 	} else {
 		p.Title, p.Effect, p.Packages = "The gateway can’t sign in to "+f.Host, "Pulls that need credentials fail.", ids
 	}
@@ -329,7 +345,7 @@ func (v viewer) outageProblem(o outage, all []outage, c *nodeFacts, failed *fail
 	remedy := "To avoid depending on it, add a failover origin to the package."
 	switch {
 	case len(own) > 0:
-		p.Effect = display.Plural(own.requests(), "request", "requests") + " for " + v.what(p.Packages) + " failed."
+		p.Effect = own.effectOn(v.what(p.Packages))
 	case o.down && len(cut)+collections > 0:
 		p.Severity, p.Packages, p.Effect = Critical, cut, "Downloads of "+v.what(cut)+" fail unless they are cached."
 	case o.down:
@@ -386,6 +402,10 @@ func (v viewer) failureProblem(failed failures) Problem {
 		pkg := v.view.Package(f.PackageID)
 		hasRoutes := pkg != nil && pkg.Type == catalog.File
 		switch {
+		case f.Layer && f.Status == http.StatusTooManyRequests: // stored credentials are only for manifests
+			state, remedy = "has rate-limited requests", "The limit applies to layers. Add a failover registry to the package."
+		case f.Layer && f.Status == http.StatusForbidden:
+			state, remedy = "has denied access", "It refuses layers. Check that the image is public, and that the registry doesn’t block the gateway’s address."
 		case f.Status == http.StatusUnauthorized || f.Status == http.StatusForbidden:
 			state, remedy = "has denied access", "Make the image public, or store credentials for its registry."
 		case f.Status == http.StatusTooManyRequests:
@@ -397,7 +417,7 @@ func (v viewer) failureProblem(failed failures) Problem {
 		if hasRoutes && f.Status == http.StatusServiceUnavailable { // that is the gateway's own status
 			p.Cause = "It fails or limits the gateway’s requests, so clients get status 503. The server’s log has its answer."
 		}
-		p.Effect = display.Plural(failed.requests(), "request", "requests") + " for " + what + " failed."
+		p.Effect = failed.effectOn(what)
 	}
 	p.Action = v.edit(p.Packages, label, remedy)
 	return p

@@ -882,3 +882,15 @@ func TestMonthsStaySealedWhileTheirNodeIsDown(t *testing.T) {
 	w.node(1).Report = answer
 	expect("after the archive's retention")
 }
+
+func TestLimitedLayersAreToldAsPullsWithAFittingRemedy(t *testing.T) {
+	v := viewer{view: catalog.NewStore().View(), now: now}
+	p := v.failureProblem(failures{{PackageID: "server", Origin: "quay.io", Status: 429, Requests: 40, Pulls: 3, Layer: true, Since: now}})
+
+	if !strings.HasPrefix(p.Effect, "3 pulls of ") {
+		t.Errorf("the effect is %q, want 3 pulls", p.Effect)
+	}
+	if !strings.Contains(p.Action.Text, "failover registry") {
+		t.Errorf("the remedy is %q, want a failover registry", p.Action.Text)
+	}
+}

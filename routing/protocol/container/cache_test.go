@@ -379,7 +379,9 @@ func TestRegistryFailuresAreRecorded(t *testing.T) {
 		{request: getTag + asUser, answer: "503", private: true, want: 0},
 		{request: getTag, answer: "508", want: 0},
 		{request: getTag, answer: "404", want: 0},
-		{request: "GET blobs/" + someSHA256, answer: "503", want: 0},
+		{request: "GET blobs/" + someSHA256, answer: "503", want: 503},
+		{request: "HEAD blobs/" + someSHA256, answer: "401", want: 0},
+		{request: "GET blobs/" + someSHA256 + asUser, answer: "503", private: true, want: 0},
 	} {
 		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: tt.private}}, func(s *script) {
 			s.answers["r.test"] = tt.answer
@@ -387,6 +389,9 @@ func TestRegistryFailuresAreRecorded(t *testing.T) {
 			var want []event.Event
 			if tt.want != 0 {
 				want = []event.Event{{Type: event.ManifestFetch, Reference: "1", Status: tt.want, OriginHost: "r.test", Uncounted: event.Failed}}
+				if strings.Contains(tt.request, "blobs/") {
+					want[0].Type, want[0].Reference = event.BlobFetch, someSHA256
+				}
 			}
 			if !reflect.DeepEqual(s.events, want) {
 				s.t.Errorf("%+v: got the events %+v", tt, s.events)
@@ -473,7 +478,7 @@ func TestManifestNotModified(t *testing.T) {
 }
 
 func TestManifestCacheSizeIsLimited(t *testing.T) {
-	m := newManifests()
+	m := newManifests(openManifestFiles("", nil, nil))
 	body := make([]byte, maxKept)
 	for i := range 1000 {
 		key := manifestKey{endpoint: endpoint{"https", "a", "x"}, reference: fmt.Sprintf("sha256:%d", i)}
@@ -557,8 +562,8 @@ func TestEventsOfAPull(t *testing.T) {
 				s.ask(request + as)
 			}
 			want := []event.Event{
-				{Type: event.ManifestFetch, Reference: "1", Digest: sum(list), Version: "1", Status: 200, OriginHost: "r.test"},
-				{Type: event.ManifestFetch, Reference: sum("a"), Digest: sum("a"), Version: "1", Platform: "linux", Arch: "amd64", Status: 200, OriginHost: "r.test"},
+				{Type: event.ManifestFetch, Reference: "1", Digest: sum(list), Version: "1", Manifest: event.ImageIndex, Status: 200, OriginHost: "r.test"},
+				{Type: event.ManifestFetch, Reference: sum("a"), Digest: sum("a"), Version: "1", Platform: "linux", Arch: "amd64", Manifest: event.PlatformManifest, Status: 200, OriginHost: "r.test"},
 				{Type: event.BlobFetch, Reference: sum("a"), Digest: sum("a"), Status: 200, OriginHost: "r.test"},
 				{Type: event.BlobFetch, Reference: sum("b"), Digest: sum("b"), Status: 307, OriginHost: "r.test"},
 			}

@@ -173,7 +173,7 @@ func (h *Handler) requestToken(ctx context.Context, q loginRequest, required aut
 	}
 
 	// Redirects are not followed, because they would forward the credentials.
-	resp, err := h.pauses.as(q.account()).RoundTrip(req)
+	resp, err := h.pauses.forLogin(q.account()).RoundTrip(req)
 	if err != nil {
 		return grant{}, fmt.Errorf("%w: token server: %w", errUnchecked, err)
 	}
@@ -230,7 +230,7 @@ func (h *Handler) tryBasic(ctx context.Context, q loginRequest, _ authRequiremen
 	}
 	req.Header.Set("User-Agent", userAgent)
 	req.Header.Set("Authorization", "Basic "+q.basic())
-	resp, err := h.pauses.as(q.account()).RoundTrip(req)
+	resp, err := h.pauses.forLogin(q.account()).RoundTrip(req)
 	if err != nil {
 		return grant{}, fmt.Errorf("%w: %w", errUnchecked, err)
 	}

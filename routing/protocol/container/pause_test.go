@@ -38,7 +38,7 @@ func TestRetryAfterFormats(t *testing.T) {
 			if tt.after != "" {
 				resp.Header.Set("Retry-After", tt.after)
 			}
-			if got := waitOf(resp); got != tt.want {
+			if got := waitOf(resp, defaultPause); got != tt.want {
 				t.Errorf("got %s, want %s", got, tt.want)
 			}
 			if body := text(t, resp); body != tt.body {

@@ -111,13 +111,18 @@ func (p *pull) proxyWhole(ctx context.Context, resp *http.Response, ep endpoint,
 // fetch returns the response of the first endpoint that has no error. It is no redirect within the
 // registry.
 func (p *pull) fetch(ctx context.Context) (resp *http.Response, from endpoint, err error) {
+	fetchFrom := p.onward.fetchFrom
+	if p.onward.mayShareRedirect() {
+		fetchFrom = p.onward.fetchLayer
+	}
+
 	_, err = p.tryEach(ctx, func(ep endpoint, unreached error) (err error) {
 		if unreached != nil {
 			return unreached
 		}
 
 		from = ep
-		resp, err = p.onward.fetchFrom(ctx, ep)
+		resp, err = fetchFrom(ctx, ep)
 		if err != nil || resp.StatusCode < http.StatusBadRequest {
 			return err
 		}

@@ -143,17 +143,20 @@ func (p *pull) setFuturePackage(e *event.Event) {
 	}
 }
 
-// recordFailure records that an image couldn't be pulled because its registry is down, denies
+// recordFailure records that a manifest or a layer couldn't be pulled because its registry is down, denies
 // access or has paused the gateway. err is not nil.
 func (p *pull) recordFailure(err error) {
 	clientLeft := p.r.Context().Err() != nil
-	if p.target.kind != manifest || p.rule.Package == nil || clientLeft {
+
+	// ECR Public refuses HEAD for layers that it serves (aws/containers-roadmap#2671).
+	stopsPull := p.target.kind == manifest || p.target.kind == blob && p.r.Method == http.MethodGet
+	if !stopsPull || p.rule.Package == nil || clientLeft {
 		return
 	}
 
 	// If the image allows private pulls, a denial only means that the client has to log in.
 	status := refusalFor(err).status
-	denied := (status == http.StatusUnauthorized || status == http.StatusForbidden) && !p.upstream.credentialPolicy.allowed
+	denied := (status == http.StatusUnauthorized || status == http.StatusForbidden) && !p.upstream.mayNeedCredentials()
 	down := status >= 500 && status != http.StatusLoopDetected
 	if !down && !denied && !isLimit(status) {
 		return
@@ -161,6 +164,9 @@ func (p *pull) recordFailure(err error) {
 
 	p.recordEvent(p.rule, func(e *event.Event) {
 		e.Type = event.ManifestFetch
+		if p.target.kind == blob {
+			e.Type = event.BlobFetch
+		}
 		e.Reference = p.target.reference
 		e.Status = status
 		e.OriginHost = p.upstream.endpoints[0].host

@@ -163,7 +163,7 @@ func (a *registryRequest) readKept(ctx context.Context, resp *http.Response) ([]
 	return append([]byte{}, buf.Bytes()...), nil
 }
 
-// head sends a HEAD request. It returns the cached manifest if that is unchanged.
+// head sends a HEAD request. It returns the manifest from memory or from the disk if that is unchanged.
 func (a *registryRequest) head(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, error) {
 	resp, err := a.request(ctx, ep, key, http.MethodHead)
 	if err != nil {
@@ -181,6 +181,15 @@ func (a *registryRequest) head(ctx context.Context, ep endpoint, key manifestKey
 	}
 
 	known := a.handler.manifests.confirm(ep, digest)
+
+	// A file has only the body, so this response must name the type.
+	namesType := strings.HasPrefix(h.header.Get("Content-Type"), "application/vnd.")
+	if known == nil && namesType {
+		if body := a.handler.manifests.files.read(ep, digest); body != nil {
+			h.body, h.length = body, int64(len(body))
+		}
+	}
+
 	a.handler.manifests.keep(key, h)
 	a.learn(ep, h)
 

@@ -1,0 +1,146 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/lru"
+	"github.com/tallygate/tallygate/routing/origin"
+)
+
+// Limits of the shared redirects of layers.
+const (
+	redirectTTL      = 30 * time.Second
+	minSignedLife    = 2 * time.Minute // that a URL must have left when it arrives
+	maxRedirectBytes = 8 << 20
+
+	// firstAnswerWait limits the wait for another client's request, so that a registry that hangs isn't waited for twice.
+	firstAnswerWait = 5 * time.Second
+)
+
+// layerRedirects has the redirects to their storage that registries gave to anonymous clients, so that many pulls cause one request
+// for each layer. They stay in this node's memory.
+type layerRedirects struct {
+	shared *origin.Cache[layerKey, layerRedirect]
+	asking sync.Map // from layerFlight to a channel that is closed when the first client has its response's header
+
+	// deniedAt is separate from the denials of manifests. A firewall may refuse one layer, which must not end the copies for an outage.
+	deniedAt lru.Cache[endpoint, time.Time]
+}
+
+type layerKey struct {
+	endpoint
+	digest    string
+	byteRange string // a signature may cover it
+}
+
+// layerFlight includes Via, because a request that came back through other gateways must not wait for itself.
+type layerFlight struct {
+	layerKey
+	via string
+}
+
+type layerRedirect struct {
+	status   int
+	location string
+	from     *url.URL  // that gave the redirect
+	asked    time.Time // when the request began
+}
+
+func newLayerRedirects() *layerRedirects {
+	return &layerRedirects{
+		shared: origin.NewCache(origin.CacheOptions[layerKey, layerRedirect]{
+			Limit: maxRedirectBytes,
+			Size: func(key layerKey, r layerRedirect) int64 {
+				return int64(len(key.byteRange)+len(r.location)) + keptOverhead
+			},
+		}),
+		deniedAt: lru.New[endpoint, time.Time](maxRepositories),
+	}
+}
+
+// mayShareRedirect reports whether the request is an anonymous, unconditional GET of a blob. Signatures cover the method.
+func (a *registryRequest) mayShareRedirect() bool {
+	if a.target.kind != blob || a.method != http.MethodGet || a.authenticated() {
+		return false
+	}
+	return a.out["If-None-Match"] == nil && a.out["If-Modified-Since"] == nil && a.out["If-Range"] == nil
+}
+
+// fetchLayer is [registryRequest.fetchFrom] for a request that may share a redirect. Simultaneous requests wait for the first
+// one. If its response can't be shared, such as the layer itself, each sends its own.
+func (a *registryRequest) fetchLayer(ctx context.Context, ep endpoint) (*http.Response, error) {
+	layers := a.handler.layers
+	key := layerKey{endpoint: ep, digest: a.target.reference, byteRange: a.out.Get("Range")}
+	if resp := a.handler.sharedRedirect(key); resp != nil {
+		return resp, nil
+	}
+
+	done := layers.awaitFirst(ctx, layerFlight{key, a.out.Get("Via")})
+	defer done()
+	if resp := a.handler.sharedRedirect(key); resp != nil {
+		return resp, nil
+	}
+
+	asked := time.Now()
+	resp, err := a.fetchFrom(ctx, ep)
+	switch {
+	case errors.Is(err, errNotPublic), err == nil && resp.StatusCode == http.StatusForbidden:
+		layers.deniedAt.Add(ep, time.Now())
+	case err == nil && lastsLongEnough(resp):
+		redirect := layerRedirect{status: resp.StatusCode, location: resp.Header.Get("Location"), from: resp.Request.URL, asked: asked}
+		layers.shared.Put(key, redirect, redirectTTL)
+	}
+	return resp, err
+}
+
+// awaitFirst waits for an earlier request for the same layer. If there is none, later requests wait until the caller calls done.
+func (l *layerRedirects) awaitFirst(ctx context.Context, flight layerFlight) (done func()) {
+	answered := make(chan struct{})
+	earlier, isLater := l.asking.LoadOrStore(flight, answered)
+	if !isLater {
+		return func() {
+			l.asking.Delete(flight)
+			close(answered)
+		}
+	}
+
+	select {
+	case <-earlier.(chan struct{}):
+	case <-time.After(firstAnswerWait):
+	case <-ctx.Done():
+	}
+	return func() {}
+}
+
+// sharedRedirect returns the redirect that another client has got, or nil. A denial of the repository ends it.
+func (h *Handler) sharedRedirect(key layerKey) *http.Response {
+	redirect, found := h.layers.shared.Get(key)
+	manifestDenied, _ := h.manifests.deniedAt.Get(key.endpoint)
+	layerDenied, _ := h.layers.deniedAt.Get(key.endpoint)
+	stillPublic := redirect.asked.After(manifestDenied) && redirect.asked.After(layerDenied)
+	if !found || !stillPublic {
+		return nil
+	}
+
+	return &http.Response{
+		StatusCode: redirect.status,
+		Header:     http.Header{"Location": {redirect.location}},
+		Body:       http.NoBody,
+		Request:    &http.Request{URL: redirect.from},
+	}
+}
+
+// lastsLongEnough reports whether a response redirects to a URL that says that it outlasts the sharing.
+// Cache-Control is ignored: Quay has sent a year for a URL of ten minutes (rpardini/docker-registry-proxy#26).
+func lastsLongEnough(resp *http.Response) bool {
+	if !origin.IsRedirect(resp.StatusCode) {
+		return false
+	}
+	signed, _, err := origin.Location(resp)
+	return err == nil && expiryOf(signed).Sub(dateOf(resp)) >= minSignedLife
+}
