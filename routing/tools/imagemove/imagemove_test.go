@@ -158,7 +158,9 @@ func TestRegistryThatLimitsRequestsGetsNoMore(t *testing.T) {
 	old := newRegistry(t, map[string]map[string]string{"acme/app": {"429": "y"}})
 	next := newRegistry(t, map[string]map[string]string{"other/app": tags})
 	v := check(t, "", old.host, next.host+"/other", catalog.Image{Repository: "acme/app"}, slices.Collect(maps.Keys(tags))...)
-	if v.Obstacle != "" || v.Found != 200 || v.Uncompared != 200 || old.asked.Load() > 10 || next.crowded.Load() {
+
+	const maxRequests = 2 + 8*3 // each of the 8 that are under way is tried three times
+	if v.Obstacle != "" || v.Found != 200 || v.Uncompared != 200 || old.asked.Load() > maxRequests || next.crowded.Load() {
 		t.Errorf("got %+v after %d requests to the old registry; more than 8 at once: %t", v, old.asked.Load(), next.crowded.Load())
 	}
 }
