@@ -346,6 +346,13 @@ func buildAdmin(gateway *gatewayLayer) (_ *adminLayer, err error) {
 
 // serve is the last phase: it accepts connections, and tells the other nodes.
 func (n *adminLayer) serve(ctx context.Context) error {
+	// Before the first request, which may use the operator's token, or create the operator itself.
+	if n.cluster.Alone() {
+		if err := n.createFirstOperator(ctx); err != nil {
+			return err
+		}
+	}
+
 	n.setHandlers()
 	n.startListeners()
 	n.stack.Push("operators' requests", n.drain(operatorTime, n.adminHTTP, n.adminHTTPS, n.socket))
@@ -375,11 +382,6 @@ func (n *adminLayer) serve(ctx context.Context) error {
 	n.stack.Push("leadership", n.handOver)
 	n.startListenerKeeper() // stops before handOver, whose decision must stand
 
-	if n.cluster.Alone() {
-		if err := n.createFirstOperator(ctx); err != nil {
-			return err
-		}
-	}
 	n.warnOfHiddenDomain()
 
 	n.logger.Info("ready",
