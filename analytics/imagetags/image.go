@@ -124,7 +124,7 @@ func (img *image) noteSearch() {
 	}
 }
 
-// chooseTags sets the tags to ask for, the highest release first. The likely ones are those of the releases that the pulled
+// chooseTags sets the tags to ask for, the highest release first. The likely tags belong to the releases that the pulled
 // tags usually follow. These may have been rebuilt, so they are asked for even if they are known.
 func (img *image) chooseTags(listed, known []string) {
 	all := withdraw.ImageReleases(img.pkg, listed)

@@ -55,12 +55,15 @@ func (q Query) FiltersBy(d Dimension) bool {
 // fullVersion matches 1.4.2, v1.4.2-alpine and distroless-1.4.2, but neither 1.4 nor 1.4-cuda-12.1.0.
 var fullVersion = regexp.MustCompile(`^(([^v0-9]|v[^0-9]).*[-_])?v?[0-9]+[.][0-9]+[.][0-9]`)
 
-// IsFullVersion reports whether a tag of an image has a version of three numbers. Such a tag doesn't move to another release.
-func IsFullVersion(tag string) bool { return fullVersion.MatchString(tag) }
+// IsFullVersion reports whether a tag of an image has a version of three numbers. Such a tag doesn't move to another release,
+// unlike latest-cuda-12.1.0, whose numbers belong to its variant.
+func IsFullVersion(tag string) bool {
+	return fullVersion.MatchString(tag) && !strings.HasPrefix(tag, "latest")
+}
 
 // HasFullVersion is [IsFullVersion] for a column. It is false for NULL.
 func HasFullVersion(column string) string {
-	return "regexp_matches(coalesce(" + column + ", ''), " + literal(fullVersion.String()) + ")"
+	return "coalesce(regexp_matches(" + column + ", " + literal(fullVersion.String()) + ") AND NOT starts_with(" + column + ", 'latest'), false)"
 }
 
 // NamesDigest reports whether an event shows which digest the tag of a release has.

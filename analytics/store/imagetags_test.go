@@ -212,3 +212,10 @@ func TestTotalsKeepOnlyTheMostPulledDigests(t *testing.T) {
 	repeat(t, s.Roll, time.Now())
 	expectReleases(t, s, map[string]int64{"3.1.0": 2, "": 1999, report.Others: 11})
 }
+
+func TestLatestWithAVariantsNumbersCountsForItsRelease(t *testing.T) {
+	s := open(t, Options{Clock: trusted})
+	mustWrite(t, s, message(1, pullOfTag("latest-cuda-12.1.0", "first"), pullOfTag("3.1.0", "first")))
+
+	expectReleases(t, s, map[string]int64{"3.1.0": 2})
+}

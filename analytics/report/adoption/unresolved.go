@@ -32,7 +32,7 @@ func Unresolved(p *catalog.Package, listed []withdraw.Release, pulls []report.Ro
 }
 
 // MayBelongTo reports whether pulls with a resolved version may have delivered a release, although they don't count for it.
-// Pulls of latest, 1.4 or a commit may belong to 1.4.2, but those of 1.3 or 1.4.1 can't.
+// Pulls of latest, 1.4 or a commit may belong to 1.4.2, but pulls of 1.3 or 1.4.1 can't.
 func MayBelongTo(p *catalog.Package, release, resolved string) bool {
 	if p.Type != catalog.Docker || report.IsFullVersion(resolved) || withdraw.Covers(p, release, resolved) {
 		return false

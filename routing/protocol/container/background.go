@@ -48,7 +48,8 @@ func (l *Lookups) Digest(ctx context.Context, pkg *catalog.Package, tag string) 
 	return digest, backgroundError(err)
 }
 
-// backgroundError is [lookupError], except that a repository's used-up quota is no pause: nothing says when it ends.
+// backgroundError converts an error as [lookupError] does. But it returns ErrDenied for a repository's used-up quota,
+// because the registry gives no time to wait for.
 func backgroundError(err error) error {
 	if err != nil && refusalFor(err).status == http.StatusPaymentRequired {
 		return ErrDenied

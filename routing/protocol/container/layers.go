@@ -135,7 +135,7 @@ func (h *Handler) sharedRedirect(key layerKey) *http.Response {
 	}
 }
 
-// lastsLongEnough reports whether a response redirects to a URL that says that it outlasts the sharing.
+// lastsLongEnough reports whether a response redirects to a signed URL that stays valid for at least minSignedLife.
 // Cache-Control is ignored: Quay has sent a year for a URL of ten minutes (rpardini/docker-registry-proxy#26).
 func lastsLongEnough(resp *http.Response) bool {
 	if !origin.IsRedirect(resp.StatusCode) {

@@ -14,6 +14,9 @@ var (
 
 	// prefixedTag matches tags such as distroless-1.4.2. Fewer numbers are often a system's version, as in alpine-3.19.
 	prefixedTag = regexp.MustCompile(`^.*?[-_](v?[0-9]+\.[0-9]+\.[0-9].*)$`)
+
+	// datePrefix matches a date, whose month and day would otherwise look like a variant.
+	datePrefix = regexp.MustCompile(`^[0-9]{4}[-_][0-9]{2}[-_][0-9]{2}`)
 )
 
 // isVariant reports whether the rest of a tag after a version is empty or names a variant, such as "-alpine".
@@ -25,14 +28,14 @@ func isVariant(rest string) bool {
 func VersionOf(tag string) string {
 	if !versionTag.MatchString(tag) {
 		m := prefixedTag.FindStringSubmatch(tag)
-		if m == nil {
+		if m == nil || strings.HasPrefix(tag, "latest") { // the numbers of latest-cuda-12.1.0 belong to its variant
 			return ""
 		}
 		tag = m[1]
 	}
 
 	tag = catalog.BareVersion(tag)
-	end := 1
+	end := max(1, len(datePrefix.FindString(tag)))
 	for !isVariant(tag[end:]) {
 		end++
 	}

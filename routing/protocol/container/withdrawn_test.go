@@ -17,7 +17,8 @@ func TestTagsOfAVersion(t *testing.T) {
 		"1.4.2": "1.4.2", "v1.4.2": "1.4.2", "1.4.2-alpine3.19": "1.4.2", "1.4.2_7": "1.4.2", "1.4.2-rc.1": "1.4.2-rc.1", "1.4.2-rc.1-alpine": "1.4.2-rc.1",
 		"1.4.20": "1.4.20", "1.4.2.1": "1.4.2.1", "1.4-slim": "1.4", "latest": "", "1a2b3c4": "",
 		"distroless-1.4.2": "1.4.2", "ubi9_v1.4.2-arm64": "1.4.2", "distroless-1.4.2-rc.1": "1.4.2-rc.1", "distroless-11.4.2": "11.4.2",
-		"2.0-cuda-1.4.2": "2.0", "alpine-3.19": "", "sha-1234567": "",
+		"2.0-cuda-1.4.2": "2.0", "alpine-3.19": "", "sha-1234567": "", "latest-cuda-12.1.0": "",
+		"2031-04-05": "2031-04-05", "2031-04-05-alpine": "2031-04-05",
 	} {
 		if got := VersionOf(tag); got != version || Covers("1.4.2", tag) != (version == "1.4.2") {
 			t.Errorf("%s: got version %q, want %q; covered by 1.4.2: %v", tag, got, version, Covers("1.4.2", tag))

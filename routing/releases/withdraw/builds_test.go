@@ -12,7 +12,7 @@ import (
 func TestCommitsAndDatesComeLast(t *testing.T) {
 	image := &catalog.Package{Type: catalog.Docker, Image: &catalog.Image{}}
 	for _, tt := range []struct{ name, tags, order, latest string }{
-		{name: "beside versions with dots", tags: "7310552 2031-04-05 2.1.0 2.0.0", order: "2.1.0 2.0.0 7310552 2031", latest: "2.1.0"},
+		{name: "beside versions with dots", tags: "7310552 2031-04-05 2.1.0 2.0.0", order: "2.1.0 2.0.0 7310552 2031-04-05", latest: "2.1.0"},
 		{name: "beside a pre-release", tags: "7310552 2.1.0-rc.1", order: "2.1.0-rc.1 7310552"},
 		{name: "a date with dots is a version", tags: "7310552 2031.4.1 2.1.0", order: "2031.4.1 2.1.0 7310552", latest: "2031.4.1"},
 		{name: "three digits are a version", tags: "451 0.9.1", order: "451 0.9.1", latest: "451"},
