@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/rpc"
+	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/protocol/container"
@@ -77,6 +78,7 @@ func (n *clusterLayer) newWithdrawals(index *python.Handler, images *container.H
 		Tags:      images.Tags,
 		Digest:    images.Digest,
 		Downloads: n.downloadsByVersion,
+		Names:     n.downloadedNames,
 	}
 }
 
@@ -102,8 +104,7 @@ func (n *clusterLayer) newWaiter(versions *withdraw.Finder) *refresh.Waiter {
 
 // downloadsByVersion returns the downloads of a package in the last days.
 func (n *storageLayer) downloadsByVersion(ctx context.Context, p *catalog.Package, days int) (map[string]int64, error) {
-	tomorrow := report.Day.Next(report.Day.Start(time.Now().UTC()))
-	q := report.Query{Owner: p.Owner, PackageID: p.ID, From: tomorrow.AddDate(0, 0, -days), To: tomorrow}
+	q := lastDays(p, days)
 	rows, err := n.analytics.Reports().Top(ctx, q, report.ReleaseDimension(p), 1000)
 
 	counts := map[string]int64{}
@@ -123,6 +124,24 @@ func (n *storageLayer) downloadsByVersion(ctx context.Context, p *catalog.Packag
 		}
 	}
 	return counts, err
+}
+
+// downloadedNames returns the charts or packages that were downloaded in some versions, as far as the last year's events are kept.
+func (n *storageLayer) downloadedNames(ctx context.Context, p *catalog.Package, versions []string) (names []string, err error) {
+	q := lastDays(p, 365).Where(report.Filter{Dimension: report.ByVersion, Values: versions})
+	rows, _, err := report.TopOfKept(ctx, n.analytics.Reports(), q, report.OfVariable(variables.PackageName), 1000)
+	for _, row := range rows {
+		if row.Key != "" {
+			names = append(names, row.Key)
+		}
+	}
+	return names, report.UnlessExpired(err)
+}
+
+// lastDays returns the query for a package's downloads in the days up to and including today.
+func lastDays(p *catalog.Package, days int) report.Query {
+	tomorrow := report.Day.Next(report.Day.Start(time.Now().UTC()))
+	return report.Query{Owner: p.Owner, PackageID: p.ID, From: tomorrow.AddDate(0, 0, -days), To: tomorrow}
 }
 
 // signRepositories returns the leader's duty for a kind of repository.

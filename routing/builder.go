@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/netip"
+	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -76,7 +77,7 @@ func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (drop
 	e.Variables = set.List()
 	variables.Fill(e, in.Overrides)
 	e.Version = cmp.Or(event.Cut(o.Version, variables.MaxValue), e.Version)
-	b.addClientDetails(e, in.Package)
+	b.addClientDetails(e, in.Package, o.Headers)
 
 	// The object describes a GET request whose response is unknown.
 	receipt := e.Status
@@ -150,16 +151,24 @@ func (b *Builder) setClient(e *event.Event) {
 	e.Platform, e.Arch, e.Bot = c.Platform, c.Arch, c.Bot
 }
 
+// ciHeader is the canonical name of the header that our installers send when they run in CI.
+const ciHeader = "Tallygate-Ci"
+
 // addClientDetails adds what the headers say where the variables have said nothing. p may be nil.
-func (b *Builder) addClientDetails(e *event.Event, p *catalog.Package) {
+func (b *Builder) addClientDetails(e *event.Event, p *catalog.Package, header http.Header) {
 	e.Page = cmp.Or(e.Page, e.Referer)
 
 	client := b.clients.Recognize(e.UserAgent)
-	if len(client.Extra) > 0 {
+	extra := client.Extra
+	if e.Type == event.BinaryDownload && first(header[ciHeader]) == "true" {
+		extra = slices.Concat(extra, []event.Variable{{Name: variables.CI, Value: "true"}})
+	}
+
+	if len(extra) > 0 {
 		var set variables.Set
-		set.Grow(len(e.Variables) + len(client.Extra))
+		set.Grow(len(e.Variables) + len(extra))
 		set.AddAll(e.Variables)
-		set.AddAll(client.Extra)
+		set.AddAll(extra)
 		e.Variables = set.List()
 	}
 

@@ -36,6 +36,10 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 
 	file := m.File(rq.path, location)
 	rq.setFile(e, file)
+	if e.Version == "" { // A [Replayer] has no lists, so today's release isn't given to a line of a log.
+		e.Version = g.opts.Releases.VersionBehind(m.Rule.Package, location)
+	}
+
 	reasonOfPath := e.Uncounted // enrich adds the reasons of the request, such as HEAD or a range
 	rq.enrich(e, m.Rule, nil)
 

@@ -155,7 +155,7 @@ func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source) {
 	}
 
 	b := rq.gateway.builder()
-	b.addClientDetails(e, p)
+	b.addClientDetails(e, p, src.Header)
 	rq.setCountable(e, rule, collected)
 	b.Protect(e, p, privacy.Client{Source: *src})
 	setPathOfTelemetry(e, rule)

@@ -16,10 +16,10 @@ import (
 
 // releasedFile is a file of a release. Install scripts and package managers download these without a route.
 type releasedFile struct {
-	known       releases.Known
-	release     *releases.Release
-	file        *releases.File
-	packageName string // inside the file, if it is requested from a repository
+	known     releases.Known
+	release   *releases.Release
+	file      *releases.File
+	variables []event.Variable // of a download from a repository
 }
 
 // sendReleasedFile redirects to a released file, and records one download. If a route of the package leads to
@@ -48,9 +48,7 @@ func (g *Gateway) sendReleasedFile(rq *request, f releasedFile, system install.S
 			e.OriginHost = u.Host
 		}
 		variables.SetPlatform(e, system.OS+"-"+system.Arch)
-		if f.packageName != "" {
-			e.Variables = append(e.Variables, event.Variable{Name: variables.PackageName, Value: f.packageName})
-		}
+		e.Variables = append(e.Variables, f.variables...)
 	})
 }
 

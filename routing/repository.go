@@ -2,9 +2,12 @@ package routing
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/install"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -83,7 +86,7 @@ func (g *Gateway) sendPooled(rq *request, kind catalog.Repository, pooled reposi
 					continue // another release may have the same file
 				}
 
-				found := releasedFile{known: known, release: release, file: file, packageName: pooled.Name}
+				found := releasedFile{known: known, release: release, file: file, variables: variablesOf(pooled)}
 				g.sendReleasedFile(rq, found, install.System{OS: "linux", Arch: pooled.Arch})
 				return
 			}
@@ -92,4 +95,14 @@ func (g *Gateway) sendPooled(rq *request, kind catalog.Repository, pooled reposi
 
 	rq.sendMessage(http.StatusGone, refusal.Error())
 	rq.recordIfWithdrawn(refusal)
+}
+
+// variablesOf returns what the path of a package file tells about its download.
+func variablesOf(pooled repository.Pooled) []event.Variable {
+	all := []event.Variable{
+		{Name: variables.PackageName, Value: pooled.Name},
+		{Name: variables.Distro, Value: pooled.Distribution.Family},
+		{Name: variables.DistroVersion, Value: pooled.Distribution.Version()},
+	}
+	return slices.DeleteFunc(all, func(v event.Variable) bool { return v.Value == "" })
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -123,7 +124,7 @@ func (g *Gateway) addWarnings(found *updateResponse, p *catalog.Package, install
 	}
 
 	release, _, _ := strings.Cut(installed, "+")
-	if w := cmp.Or(p.Withdrawal(installed), p.Withdrawal(release)); w != nil {
+	if w := cmp.Or(revision.Withdrawal(p, installed), revision.Withdrawal(p, release)); w != nil {
 		found.Withdrawn = w.Reason
 	}
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,11 +11,9 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 	"github.com/tallygate/tallygate/routing/table"
 )
-
-// packageRevision matches what distributions add to a version: 1.4.2-1, 1.4.2-1.el9, 1.4.2-r0.
-var packageRevision = regexp.MustCompile(`-r?[0-9].*$`)
 
 // withdrawalOf returns the withdrawal that forbids a redirect to a location, or nil. A withdrawal
 // covers whatever belongs to the version's release, and whatever would count as this version.
@@ -33,7 +30,7 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 	// The release in the origin's URL: /releases/download/v1.4.2/linux.tgz.
 	_, tag, _ := releases.Locate(location)
 	_, tagged := releases.SplitTag(tag)
-	w := p.Withdrawal(tagged)
+	w := revision.Withdrawal(p, tagged)
 
 	// The version that the download would count as.
 	e := &event.Event{Type: event.BinaryDownload, Package: p.Name}
@@ -45,13 +42,13 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 	if m.Rule.Kind == table.CatchAllRule && !rq.asksForArtifact(e, file) {
 		return w // the manual at /docs/1.4.2/index.html stays available
 	}
-	w = cmp.Or(w, p.Withdrawal(e.Version), p.Withdrawal(packageRevision.ReplaceAllString(e.Version, "")))
+	w = cmp.Or(w, revision.Withdrawal(p, e.Version))
 
 	// A folder in a path that the client chose: /1.4.2/rocket-cuda12.1.tgz would count as 12.1.
 	routeHasVersion := slices.ContainsFunc(m.Vars, func(v table.Var) bool { return v.Name == variables.Version })
 	if file.Chosen && !routeHasVersion {
 		for folder := range strings.SplitSeq(path.Dir(file.Path), "/") {
-			w = cmp.Or(w, p.Withdrawal(folder))
+			w = cmp.Or(w, revision.Withdrawal(p, folder))
 		}
 	}
 	return w

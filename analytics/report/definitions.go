@@ -102,6 +102,9 @@ func (q *Query) additive(by ...Dimension) (measure, error) {
 // variablePrefix begins the dimension of a variable.
 const variablePrefix = "variable:"
 
+// OfVariable returns the dimension that has the values of a variable.
+func OfVariable(name string) Dimension { return Dimension(variablePrefix + name) }
+
 // Statement is SQL with its parameters. Values of a query are passed as parameters only.
 type Statement struct {
 	Text string

@@ -311,6 +311,9 @@ type Backlog struct {
 
 	// Corrected has the days whose events are being judged again, so that their figures may still change.
 	Corrected Corrected `json:"corrected,omitzero"`
+
+	// KeptFrom is the first day whose events are kept, if days of the period have expired. Nodes up to 0.7.0 leave it zero.
+	KeptFrom time.Time `json:"kept_from,omitzero"`
 }
 
 // Corrected describes days (UTC) to which a change of exclusions, networks or variables is being applied.
@@ -340,6 +343,10 @@ func (r *Reader) Backlog(ctx context.Context, q Query) (b Backlog, err error) {
 	corrected.Add(" HAVING count(*) > 0")
 
 	err = r.planned(ctx, q, singleEvents, func(p *plan) error {
+		if expired, keptFrom := p.stored.expiredDays(period); len(expired) > 0 {
+			b.KeptFrom = time.UnixMicro(keptFrom * microDay).UTC()
+		}
+
 		if err := p.scanRow(ctx, &unrolled, &b.Days, &b.First, &b.Last); err != nil {
 			return err
 		}

@@ -120,7 +120,7 @@ func (p *Package) HasWithdrawals() bool {
 	return slices.ContainsFunc(p.Withdrawn, func(w Withdrawal) bool { return w.UndoneAt.IsZero() })
 }
 
-// Withdrawal returns the withdrawal that stops a version, or nil.
+// Withdrawal returns the withdrawal of exactly this version, or nil. The package revision finds the one that stops a build.
 func (p *Package) Withdrawal(version string) *Withdrawal {
 	for i := range p.Withdrawn {
 		w := &p.Withdrawn[i]
@@ -141,23 +141,6 @@ func (p *Package) Withdraw(w Withdrawal) (reason string) {
 	// The new one is first, where errors are reported. The others decide the format of the command.
 	p.Withdrawn = slices.Concat([]Withdrawal{w}, p.Withdrawn)
 	return w.Reason
-}
-
-// Instead returns the version itself if it isn't withdrawn, otherwise the last one before it that isn't, or "".
-// The result begins with "v" if version does.
-func (p *Package) Instead(version string) string {
-	prefix := strings.TrimSuffix(version, BareVersion(version))
-	for range len(p.Withdrawn) + 1 { // the previous versions may form a cycle
-		w := p.Withdrawal(version)
-		if w == nil {
-			return version
-		}
-		if w.Previous == "" {
-			break
-		}
-		version = prefix + BareVersion(w.Previous)
-	}
-	return ""
 }
 
 // Confirms reports whether a person has accepted a content of a released file.

@@ -114,22 +114,6 @@ func TestOnlyAnApprovalConfirmsAFile(t *testing.T) {
 	}
 }
 
-func TestVersionInsteadOfAWithdrawnOne(t *testing.T) {
-	p := &Package{Withdrawn: []Withdrawal{
-		{Version: "1.3", Previous: "1.2"},
-		{Version: "v1.2", Previous: "v1.1"},
-		{Version: "1.1", Previous: "1.0", UndoneAt: testTime},
-		{Version: "2"},
-		{Version: "3", Previous: "4"},
-		{Version: "4", Previous: "3"},
-	}}
-	for version, want := range map[string]string{"1.3": "1.1", "v1.3": "v1.1", "1.4": "1.4", "2": "", "3": ""} {
-		if got := p.Instead(version); got != want {
-			t.Errorf("instead of %s: got %q, want %q", version, got, want)
-		}
-	}
-}
-
 func TestMainInstallerNeverChangesByItself(t *testing.T) {
 	s := NewStore()
 	installer := func(name string, main *bool) Op {

@@ -192,9 +192,17 @@ func (c *withdrawCommand) Run(ctx context.Context, env *environment) error {
 
 // planText describes what withdrawing a version does.
 func planText(name string, plan *withdraw.Plan) string {
-	stops := slices.Concat(plan.Files, plan.Tags)
+	var stops []string
+	if plan.StopsOtherVersions() {
+		stops = append(stops, "versions: "+strings.Join(plan.Versions, ", "))
+	}
+	if len(plan.Names) > 0 {
+		stops = append(stops, "charts or packages: "+strings.Join(plan.Names, ", "))
+	}
+
+	stops = slices.Concat(stops, plan.Files, plan.Tags)
 	for i, s := range stops {
-		stops[i] = strings.Trim(fmt.Sprintf("%q", s), `"`) // hosts choose the names
+		stops[i] = strings.Trim(fmt.Sprintf("%q", s), `"`) // hosts and clients choose the names
 	}
 	if plan.WeeklyDownloads >= 0 {
 		stops = append(stops, count(int(plan.WeeklyDownloads), "download")+" in the last seven days")

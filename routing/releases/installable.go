@@ -8,6 +8,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/install"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 )
 
 // Choose returns the file of a release that the installer uses on a system, or nil. r must be of k's list.
@@ -112,10 +113,10 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 		if r == nil {
 			return nil, nil, k.noLatestFor(s)
 		}
-	} else if r = k.Release(version); r == nil && k.Package.Withdrawal(version) == nil {
+	} else if r = k.Release(version); r == nil && revision.Withdrawal(k.Package, version) == nil {
 		return nil, nil, Refusal(fmt.Sprintf("%s has no such version. See %s", name, k.Project.Page()))
 	}
-	w := k.Package.Withdrawal(version)
+	w := revision.Withdrawal(k.Package, version)
 	if r != nil {
 		version, w = r.Version(), k.Withdrawal(r)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 )
 
 // Known is what is known about the releases of one product of a package.
@@ -122,7 +123,7 @@ func (k Known) Withdrawal(r *Release) *catalog.Withdrawal {
 	if len(k.Package.Withdrawn) == 0 {
 		return nil
 	}
-	return cmp.Or(k.Package.Withdrawal(r.Version()), k.Package.Withdrawal(k.Version(r.Tag)))
+	return cmp.Or(revision.Withdrawal(k.Package, r.Version()), revision.Withdrawal(k.Package, k.Version(r.Tag)))
 }
 
 // LatestWith returns the release to which "latest" leads for a file, or nil. name returns its name in a version.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -17,8 +18,12 @@ func CutLatestLink(link string) (project Project, escapedName string, ok bool) {
 		"/releases/permalink/latest/downloads/", // GitLab
 	} {
 		before, name, found := strings.Cut(link, form)
+		if !found {
+			continue
+		}
+
 		isTagAtGitHub := strings.HasSuffix(form, "/latest/") && newProject(before).onGitHub()
-		if found && !isTagAtGitHub {
+		if !isTagAtGitHub {
 			name, _, _ = strings.Cut(name, "?")
 			return newProject(before), name, true
 		}
@@ -29,27 +34,49 @@ func CutLatestLink(link string) (project Project, escapedName string, ok bool) {
 // AvoidWithdrawn returns where a host's link to its latest release must lead while that is withdrawn, or else the link. It
 // doesn't wait.
 func (l *Lists) AvoidWithdrawn(p *catalog.Package, link string) string {
-	project, name, ok := CutLatestLink(link)
-	if !ok {
+	products, marked, name := l.behindLatestLink(p, link)
+	if marked == nil {
 		return link
 	}
-	name, _ = url.PathUnescape(name)
 
-	for _, k := range l.Of(p) {
-		if k.Project != project {
-			continue
-		}
-		_ = l.Ask(context.Background(), Question{Project: k.Project}, 0) // for later requests
-
-		isLiteralTag := k.List.Release("latest") != nil && strings.Contains(link, "/download/latest/")
-		if k.List == nil || isLiteralTag {
-			break
-		}
-
-		if marked := k.List.Release(k.List.Marked); marked != nil && k.Withdrawal(marked) != nil {
+	for _, k := range products {
+		if k.Withdrawal(marked) != nil {
 			r := cmp.Or(k.LatestWith(func(string) string { return name }), marked)
 			return k.Project.URL(r, cmp.Or(r.File(name), &File{Name: name}))
 		}
 	}
 	return link
+}
+
+// VersionBehind returns the version to which a host's link to its latest release leads. It is empty for other links, and
+// if that release is unknown or lacks the file. It doesn't wait.
+func (l *Lists) VersionBehind(p *catalog.Package, link string) string {
+	_, marked, name := l.behindLatestLink(p, link)
+	if marked.File(name) == nil {
+		return ""
+	}
+	return marked.Version()
+}
+
+// behindLatestLink returns the package's products in the project of a host's latest link, the release that the host has marked,
+// and the name of the file. marked is nil if it is unknown. The list is refreshed for later requests.
+func (l *Lists) behindLatestLink(p *catalog.Package, link string) (products []Known, marked *Release, name string) {
+	project, name, ok := CutLatestLink(link)
+	if !ok {
+		return nil, nil, ""
+	}
+	name, _ = url.PathUnescape(name)
+
+	products = slices.DeleteFunc(l.Of(p), func(k Known) bool { return k.Project != project })
+	if len(products) == 0 {
+		return nil, nil, ""
+	}
+	_ = l.Ask(context.Background(), Question{Project: project}, 0)
+
+	list := products[0].List
+	isLiteralTag := list.Release("latest") != nil && strings.Contains(link, "/download/latest/")
+	if list == nil || isLiteralTag {
+		return nil, nil, ""
+	}
+	return products, list.Release(list.Marked), name
 }

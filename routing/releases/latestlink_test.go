@@ -1,6 +1,10 @@
 package releases
 
-import "testing"
+import (
+	"context"
+	"testing"
+	"time"
+)
 
 func TestLatestLinksOfEachHost(t *testing.T) {
 	for link, want := range map[string]string{
@@ -12,6 +16,27 @@ func TestLatestLinksOfEachHost(t *testing.T) {
 	} {
 		if _, got, ok := CutLatestLink(link); got != want || ok != (want != "") {
 			t.Errorf("%s: got %q, want %q", link, got, want)
+		}
+	}
+}
+
+func TestVersionBehindAHostsLatestLink(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.release("v1.1", "linux.tgz", "dropped.tgz")
+	l.release("v1.2", "linux.tgz")
+	l.now = l.now.Add(day)
+	l.after(day)
+
+	lists := NewLists(l.opts.Store, func(context.Context, Question) (time.Duration, error) { return time.Minute, nil })
+	defer lists.Close(t.Context())
+	for path, want := range map[string]string{
+		"acme/rocket/releases/latest/download/linux.tgz":   "1.2",
+		"acme/rocket/releases/latest/download/dropped.tgz": "",
+		"acme/skates/releases/latest/download/linux.tgz":   "",
+		"acme/rocket/releases/download/latest/linux.tgz":   "",
+	} {
+		if got := lists.VersionBehind(l.known(0).Package, gitHub+path); got != want {
+			t.Errorf("%s: got %q, want %q", path, got, want)
 		}
 	}
 }

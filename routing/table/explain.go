@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
@@ -183,7 +184,7 @@ func (e *explainer) releases(t *Table) {
 	}
 	for _, v := range m.Vars {
 		isVersion := v.Name == variables.Version || m.Rule.Overrides[v.Name] == variables.Version
-		w := m.Rule.Package.Withdrawal(v.Value)
+		w := revision.Withdrawal(m.Rule.Package, v.Value)
 		if isVersion && w != nil {
 			e.fail(fmt.Sprintf("The response is 410 Gone, because %s %s was withdrawn: %s", m.Rule.Package.Name, w.Version, w.Reason))
 		}

@@ -29,6 +29,7 @@ type packagePage struct {
 	Elsewhere *elsewhere     // nil: the package has no public counters
 	Installed *installations // nil: the package has neither update checks nor an installation ID
 	Variables *variables     // nil: the package has neither events nor update checks
+	Runtimes  *runtimes      // nil except for Python and npm
 	PackageHead
 	Package  *catalog.Package
 	Commands []page.Command
@@ -224,6 +225,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 		data.figures = s.figures(r.Context(), st, problems,
 			func(ctx context.Context) { data.Elsewhere = s.elsewhere(ctx, st) },
 			func(ctx context.Context) { data.Installed = s.installationsOnPage(ctx, st) },
+			func(ctx context.Context) { data.Runtimes = s.runtimes(ctx, st) },
 			func(ctx context.Context) { data.Variables = s.variables(ctx, st) })
 	}
 	if file := r.URL.Query().Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -84,13 +85,14 @@ func (s *handler) recent(ctx context.Context, st state) *recent {
 	}
 
 	p.Count, p.All = int64(len(all)), st.releasesURL(pkg)
+	counting := withdraw.NewRows(pkg, slicesx.Map(all, func(r Release) withdraw.Release { return r.Release }))
 	for _, r := range all[:min(len(all), maxRecent)] {
-		row := recentRelease{Release: r, Share: p.Shares.Percent(pkg, r.Version)}
+		row := recentRelease{Release: r, Share: p.Shares.Percent(counting, r.Version)}
 		for _, f := range r.Files {
 			row.Size += f.Size
 		}
 		for _, d := range downloads {
-			if withdraw.Covers(pkg, r.Version, d.Key) {
+			if counting.Counts(r.Version, d.Key) {
 				row.Downloads += d.Count
 			}
 		}

@@ -41,6 +41,7 @@ type facts struct {
 	checks  bool     // programs check for updates
 	pixels  bool     // websites report views
 
+	installers bool // the gateway serves install scripts
 	heartbeats bool // update checks have an installation ID or further variables
 }
 
@@ -52,6 +53,7 @@ const maxOrigins = 5
 // add includes a package in the facts.
 func (f *facts) add(p *catalog.Package) {
 	f.npm = f.npm || p.Type == catalog.NPM
+	f.installers = f.installers || p.Installer != nil
 	f.events = f.events || p.Type == catalog.Event
 	if f.org == nil || !installable(p) {
 		return
@@ -103,6 +105,12 @@ func (f *facts) recorded() answer {
 		text += ". Also, where the address reveals them: country, city, network, and the company if the network belongs to one"
 	}
 	a := answer{Question: "What is recorded?", Text: []string{text + "."}}
+	if f.installers {
+		a.Text = append(a.Text, "If the environment variable CI is set, the installer says so in a header, and the download counts as automation. The server that hosts the file sees that header, too.")
+	}
+	if f.npm {
+		a.Text = append(a.Text, "The install script of an npm package may report whether the environment variable CI is set.")
+	}
 	if f.events || f.npm {
 		a.Text = append(a.Text, "Some programs also report installs or events, with data that their authors choose.")
 	}

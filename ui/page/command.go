@@ -426,6 +426,7 @@ func (g Gateway) installScript(p *catalog.Package) Command {
 	id := strings.ReplaceAll(url.QueryEscape(p.ID), "+", "%20")
 	script := "process.env.DO_NOT_TRACK!=1&&process.cwd().includes('node_modules')&&global.fetch&&fetch('" + g.URLScheme() + "://" + g.WithPort(base) + "/package-event/install/" + id +
 		"',{method:'POST',signal:AbortSignal.timeout(3000),body:JSON.stringify({rawPlatform:process.platform,rawArch:process.arch," +
+		"ci:['','0','false'].includes((process.env.CI||'').toLowerCase())?undefined:true," +
 		"nodeVersion:process.versions.node,dependencyInfo:{parent:{version:process.env.npm_package_version}}})}).catch(()=>{})"
 	return Command{
 		Label: "Report installs",

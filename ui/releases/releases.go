@@ -162,6 +162,8 @@ type listPage struct {
 	HasCounts        bool  // the downloads could be read
 	Dated            bool  // a row has a date
 	Known, Unknown   bool  // whether it is vulnerable, for some row
+
+	counting withdraw.Rows
 }
 
 type row struct {
@@ -170,7 +172,7 @@ type row struct {
 	Security             releases.Security
 	Withdrawal           *catalog.Withdrawal
 	Downloads, Size      int64
-	Day                  string
+	Day, Share           string
 	Around, Who, Exclude string // URLs; may be empty
 }
 
@@ -188,6 +190,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		}
 	}
 	withdraw.Sort(p, all)
+	data.counting = withdraw.NewRows(p, all)
 
 	ctx, cancel := context.WithTimeout(r.Context(), s.Wait)
 	defer cancel()
@@ -233,7 +236,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		if row.Latest = slices.Contains(latest, release.Version); row.Latest && data.Open == 0 {
 			data.Open = len(data.Rows)
 		}
-		isRare := row.Downloads*100 <= data.Total && data.Shares.Count(p, release.Version)*100 <= data.Shares.Total
+		isRare := row.Downloads*100 <= data.Total && data.Shares.Count(data.counting, release.Version)*100 <= data.Shares.Total
 		if i >= newest && !r.URL.Query().Has("all") && row.Withdrawal == nil && !row.Latest && isRare {
 			data.Older++
 			continue
@@ -259,9 +262,11 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 func (s *Pages) row(data *listPage, r withdraw.Release, downloads []report.Row) row {
 	p := data.Package
 	row := row{Release: r, Withdrawal: withdraw.Of(p, r.Version), Pre: r.Pre || releases.IsPreRelease(r.Version)}
+	row.Share = data.Shares.Percent(data.counting, r.Version)
+
 	var recorded []string
 	for _, d := range downloads {
-		if withdraw.Covers(p, r.Version, d.Key) {
+		if data.counting.Counts(r.Version, d.Key) {
 			row.Downloads, recorded = row.Downloads+d.Count, append(recorded, d.Key)
 		}
 	}

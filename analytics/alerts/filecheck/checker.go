@@ -225,7 +225,10 @@ func (c *Checker) match(ctx context.Context, f *file, m *table.Match) bool {
 	m.ChoosePlatform(client.Platform)
 
 	// Other variables are from the query, which may decide where clients are redirected to.
-	known := slices.Concat(m.Vars, client.Extra, []event.Variable{{Name: variables.PackageName}})
+	known := slices.Concat(m.Vars, client.Extra, []event.Variable{{Name: variables.PackageName}, {Name: variables.CI}})
+	if m.Rule.Package.Apt {
+		known = append(known, event.Variable{Name: variables.Distro}, event.Variable{Name: variables.DistroVersion})
+	}
 	for _, name := range f.Variables {
 		if !slices.ContainsFunc(known, func(v event.Variable) bool { return v.Name == name }) {
 			return false

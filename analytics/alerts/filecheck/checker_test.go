@@ -203,6 +203,18 @@ func TestInconclusiveResponsesAreNotRecorded(t *testing.T) {
 	}
 }
 
+func TestFilesOfInstallersAndAptAreChecked(t *testing.T) {
+	tc := newTestChecker(t, "/dl/{version}/{file}", "/acme/rocket/releases/download/v{version}/{file}")
+	withApt := *tc.store.View().Package("p")
+	withApt.Apt = true
+	tc.apply(catalog.Op{Package: &withApt})
+
+	tc.redirects = []report.Redirect{{PackageID: "p", Path: "/dl/1.2/rocket.deb", Domain: domain, Variables: []string{"ci", "distro", "distro_version"}}}
+	tc.answer = status(404)
+	tc.after(time.Hour)
+	tc.recorded("/dl/1.2/rocket.deb 404 since 2026-12-15 10:00:00")
+}
+
 func TestDeletedFileIsRecordedOnAnyRoute(t *testing.T) {
 	tc := newTestChecker(t, "/*", "/*")
 	tc.redirects = []report.Redirect{{PackageID: "p", Path: "/linux.tgz", Domain: domain}}

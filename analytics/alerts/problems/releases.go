@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 )
 
 const (
@@ -107,7 +108,7 @@ func (f *Finder) readReleases(ctx context.Context, last releaseFacts) (facts rel
 func Unconfirmed(p *catalog.Package, known []releases.Known) (list []releases.Replacement) {
 	for _, k := range known {
 		list = append(list, slices.DeleteFunc(k.Unconfirmed(), func(r releases.Replacement) bool {
-			return slices.Contains(list, r) || p.Withdrawal(r.Release.Version()) != nil
+			return slices.Contains(list, r) || revision.Withdrawal(p, r.Release.Version()) != nil
 		})...)
 	}
 	return list

@@ -34,7 +34,7 @@ const (
 	oldAfter     = 90   // days since a version was replaced
 )
 
-var numbered = regexp.MustCompile(`^[vV]?(([0-9]+)(?:\.[0-9]+)?)(?:[.+-]|$)`)
+var numbered = regexp.MustCompile(`^[vV]?(([0-9]+)(?:\.[0-9]+)?)(?:[.+~-]|$)`)
 
 // Minor returns the first two numbers of a version, and Major the first. Both are empty for tags such as latest.
 func Minor(version string) string { return submatch(version, 1) }

@@ -57,9 +57,9 @@ func ReadShares(ctx context.Context, lists Lists, p *catalog.Package, q report.Q
 }
 
 // Count returns the downloads of a package's release.
-func (s Shares) Count(p *catalog.Package, version string) (n int64) {
+func (s Shares) Count(rows withdraw.Rows, version string) (n int64) {
 	for _, row := range s.versions {
-		if withdraw.Covers(p, version, row.Key) {
+		if rows.Counts(version, row.Key) {
 			n += row.Count
 		}
 	}
@@ -67,11 +67,11 @@ func (s Shares) Count(p *catalog.Package, version string) (n int64) {
 }
 
 // Percent returns the share of a package's release, or a dash if nothing was downloaded.
-func (s Shares) Percent(p *catalog.Package, version string) string {
+func (s Shares) Percent(rows withdraw.Rows, version string) string {
 	if s.Total == 0 {
 		return "–"
 	}
-	return display.Percent(s.Count(p, version), s.Total)
+	return display.Percent(s.Count(rows, version), s.Total)
 }
 
 // Headline returns a sentence about the highest stable release that was downloaded in the seven days and isn't withdrawn.
@@ -86,9 +86,10 @@ func (s Shares) Headline(p *catalog.Package, listed []withdraw.Release) string {
 		days += " of this period"
 	}
 
+	rows := withdraw.NewRows(p, listed)
 	for _, r := range listed {
-		if isStable(r) && withdraw.Of(p, r.Version) == nil && s.Count(p, r.Version) > 0 {
-			return r.Version + " has " + s.Percent(p, r.Version) + " of the downloads in " + days + "."
+		if isStable(r) && withdraw.Of(p, r.Version) == nil && s.Count(rows, r.Version) > 0 {
+			return r.Version + " has " + s.Percent(rows, r.Version) + " of the downloads in " + days + "."
 		}
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
 func march(day int) time.Time { return time.Date(2026, time.March, day, 0, 0, 0, 0, time.UTC) }
@@ -47,7 +48,7 @@ func TestSharesCoverSevenDays(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			share := s.Percent(&catalog.Package{Type: catalog.File}, "2.0.1")
+			share := s.Percent(withdraw.NewRows(&catalog.Package{Type: catalog.File}, nil), "2.0.1")
 			if share != tt.share || s.Dates != tt.dates || s.IsCurrent != tt.isCurrent {
 				t.Errorf("got %s of %+v, want %s in %s, current: %t", share, s, tt.share, tt.dates, tt.isCurrent)
 			}

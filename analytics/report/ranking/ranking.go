@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 )
 
 // Reports returns statistics. See [report.Reader].
@@ -247,7 +248,7 @@ func (r Reader) latest(p *catalog.Package, downloads []report.Pair) (version str
 		began = timex.Earliest(began, d.First)
 
 		// A single download may be a typing error.
-		isRelease := d.Count > 1 && numbered.MatchString(candidate) && p.Withdrawal(candidate) == nil
+		isRelease := d.Count > 1 && numbered.MatchString(candidate) && revision.Withdrawal(p, candidate) == nil
 		if !isRelease {
 			continue
 		}

@@ -141,6 +141,7 @@ var aliases = []rule{
 	{token: "Chocolatey Core|chocolatey command line|chocolatey", name: "Chocolatey", class: Tool, detail: onWindows},
 	{token: "winget-cli|WindowsPackageManager", name: "winget", class: Tool, detail: onWindows},
 	{token: "Microsoft BITS", name: "BITS", class: Tool, detail: onWindows},
+	{token: "Microsoft-Delivery-Optimization", name: "Microsoft-Delivery-Optimization", class: Tool, detail: onWindows},
 	{token: "App Virt Client", name: "App Installer", class: Tool, detail: onWindows},
 	{token: "F-Droid", name: "F-Droid", class: Tool, detail: onAndroid},
 	{token: "pkg", name: "pkg", class: Tool, detail: onFreeBSD},

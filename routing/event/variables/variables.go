@@ -100,6 +100,13 @@ func (s *Set) List() []event.Variable {
 	return list
 }
 
+// The variables that describe a client's machine.
+const (
+	CI            = "ci"
+	Distro        = "distro"
+	DistroVersion = "distro_version"
+)
+
 // Fill sets the columns of e that its variables define: Page, Version, Platform and Arch.
 // overrides contains the organization's settings, from a variable's own name to the default
 // variable that it replaces. They take precedence over the default names. If several variables

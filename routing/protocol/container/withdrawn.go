@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 )
 
 const (
@@ -117,7 +118,7 @@ func (p *pull) avoidWithdrawn() error {
 // may be 1.4.1-alpine. ok is false if the requested tag doesn't move, or the version before isn't
 // known to have another image.
 func (p *pull) previousTag(pkg *catalog.Package, w *catalog.Withdrawal, sameImage []string, digest string) (tag string, ok bool) {
-	previous := pkg.Instead(w.Version)
+	previous := revision.Instead(pkg, w.Version)
 	if previous == "" {
 		return "", false
 	}

@@ -8,6 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 )
 
 // filtered is an index without the withdrawn versions of a package.
@@ -48,7 +49,7 @@ func (x *Index) filter(p *catalog.Package) *Index {
 	isWithdrawn := func(chart *yaml.Node) bool {
 		version := valueOf(chart, "version").Value
 		release, _, _ := strings.Cut(version, "+")
-		return p.Withdrawal(version) != nil || p.Withdrawal(release) != nil
+		return revision.Withdrawal(p, version) != nil || revision.Withdrawal(p, release) != nil
 	}
 
 	changed := false

@@ -174,6 +174,7 @@ $query = "?system=windows/$arch"
 if ($env:VERSION) { $query += '&version=' + [Uri]::EscapeDataString($env:VERSION) }
 $web = @{ UseBasicParsing = $true; Headers = @{} }
 if ($env:DO_NOT_TRACK -and $env:DO_NOT_TRACK -notin '0', 'false') { $web.Headers.DNT = '1' }
+elseif ($env:CI -and $env:CI -notin '0', 'false') { $web.Headers['Tallygate-CI'] = 'true' }
 
 try { $response = Invoke-WebRequest @web -Uri ($script + $query) -MaximumRedirection 0 } catch { Fail "no answer from $script. $_" }
 $answer = @{ error = ''; version = ''; file = ''; url = ''; sha256 = ''; note = '' }

@@ -32,6 +32,8 @@ field() { say "$answer" | sed -n "s/^# $1=//p"; }
 fetch() {
 	address=$1 redirects=$2
 	set --
+	case ${CI:-0} in 0 | false | False | FALSE) ;; *) set -- --header 'Tallygate-CI: true' ;; esac
+	# DNT replaces that header.
 	case ${DO_NOT_TRACK:-0} in 0 | false) ;; *) set -- --header 'DNT: 1' ;; esac
 	if has curl; then
 		# A -w in ~/.curlrc would add its text to the download.

@@ -48,6 +48,7 @@ type fixture struct {
 	content  []byte // nil answers 404
 	redirect string // of the download
 	requests []string
+	ci       string // the header of the last request
 }
 
 func need(t *testing.T, command string) string {
@@ -99,6 +100,7 @@ func (f *fixture) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.requests = append(f.requests, fmt.Sprintf("%s %s version=%s dnt=%s", r.Method, r.URL.Path, r.FormValue("version"), r.Header.Get("DNT")))
+	f.ci = r.Header.Get("Tallygate-CI")
 	switch {
 	case r.URL.Path == "/install":
 		answer := f.answer
@@ -365,6 +367,22 @@ func TestScriptsTakeVersionDirectoryAndDoNotTrack(t *testing.T) {
 			f.fails("unknown option --force", "--force")
 			f.fails("is not a version", "--version=1&system=x")
 			f.wantRequests()
+		}
+	})
+}
+
+func TestScriptsSayWhenTheyRunInCI(t *testing.T) {
+	inShells(t, shells, func(f *fixture) {
+		for env, want := range map[string]string{
+			"CI=true": "true", "CI=woodpecker": "true", "CI=": "", "CI=0": "", "CI=false": "", "CI=true DO_NOT_TRACK=1": "",
+		} {
+			f.installs(strings.Fields(env)...)
+
+			f.mu.Lock()
+			if f.ci != want {
+				f.Errorf("with %s, the header is %q, want %q", env, f.ci, want)
+			}
+			f.mu.Unlock()
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/distro"
 )
 
 // apt is the [format] of Debian and Ubuntu. Its suites are flat: https://wiki.debian.org/DebianRepository/Format.
@@ -53,7 +54,7 @@ func (apt) file(x *Index, url, folder, path string) (text string, ok bool) {
 	var id listID
 	id.suite, path, _ = strings.Cut(path, "/")
 	if folder != "" {
-		id.distribution = cmp.Or(distributionNamed(strings.TrimSuffix(folder, "/")).String(), otherDistribution)
+		id.distribution = cmp.Or(distro.Named(strings.TrimSuffix(folder, "/")).String(), otherDistribution)
 	}
 
 	switch l := x.lists.of(id); {

@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/distro"
 )
 
 func TestBuiltForReadsNamesAndVersions(t *testing.T) {
@@ -48,7 +50,7 @@ func TestBuiltForReadsNamesAndVersions(t *testing.T) {
 		}
 	}
 
-	if got := builtFor("lunar_lander_1.0_all.deb", Content{Name: "lunar-lander", Version: "1.0"}); got != (distribution{}) {
+	if got := builtFor("lunar_lander_1.0_all.deb", Content{Name: "lunar-lander", Version: "1.0"}); got != (distro.Distribution{}) {
 		t.Errorf("the package's own name is read as %s", got)
 	}
 }
@@ -189,7 +191,7 @@ func TestLateFileOnlyAddsADistribution(t *testing.T) {
 func TestFullIndexHasRoomForTheListsOfAllDistributions(t *testing.T) {
 	leading(t, func(_ *testing.T, w *world) {
 		var names []string
-		for name := range codenames {
+		for _, name := range distro.Codenames() {
 			names = append(names, name)
 		}
 		w.release("9", w.builds("9", strings.Join(names, " "))...)
@@ -197,8 +199,8 @@ func TestFullIndexHasRoomForTheListsOfAllDistributions(t *testing.T) {
 			w.release(v, w.large(v, 4)...)
 		}
 		x := w.expect("9 8 7 6")
-		if len(x.Signed) != len(codenames)-1 {
-			w.t.Errorf("got %d more signatures for %d distributions", len(x.Signed), len(codenames))
+		if len(x.Signed) != len(distro.Codenames())-1 {
+			w.t.Errorf("got %d more signatures for %d distributions", len(x.Signed), len(distro.Codenames()))
 		}
 	})
 }
@@ -225,4 +227,16 @@ func TestNamesThatDpkgInstallsAreListed(t *testing.T) {
 		w.run()
 		w.expect("1 1")
 	})
+}
+
+func TestADownloadsFolderNamesItsDistribution(t *testing.T) {
+	for folder, want := range map[string]string{
+		"bookworm/": "debian 12", "jammy/": "ubuntu 22.04", "ubuntu28.04/": "ubuntu 28.04", "sid/": "debian sid", "debian/": "debian",
+		"": "", "other/": "", "kali-rolling/": "",
+	} {
+		file, _ := ParsePoolPath(catalog.Apt, "/apt/"+folder+"pool/"+strings.Repeat("a", 64)+"/rocket_1.0_amd64.deb")
+		if got := strings.TrimSpace(file.Distribution.Family + " " + file.Distribution.Version()); got != want {
+			t.Errorf("%q: got %q, want %q", folder, got, want)
+		}
+	}
 }

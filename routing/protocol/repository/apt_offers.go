@@ -1,17 +1,18 @@
 package repository
 
 import (
-	"maps"
 	"slices"
+
+	"github.com/tallygate/tallygate/routing/releases/distro"
 )
 
 func (apt) builtFor(file string, c Content) string { return builtFor(file, c).String() }
-func (apt) furtherDistributions([]string) []string { return slices.Collect(maps.Keys(codenames)) }
+func (apt) furtherDistributions([]string) []string { return distro.Codenames() }
 
 func (apt) offers(all []*alternatives, distributions []string) map[string][]*Entry {
-	named := map[string]distribution{}
+	named := map[string]distro.Distribution{}
 	for _, name := range distributions {
-		named[name] = distributionNamed(name)
+		named[name] = distro.Named(name)
 	}
 
 	offers := map[string][]*Entry{}
@@ -34,25 +35,25 @@ const (
 )
 
 // matchOf returns how well a build for target suits a client, and how many months lie between them, roughly.
-func matchOf(target, client distribution) (m match, distance int) {
-	age := client.month() - target.month()
+func matchOf(target, client distro.Distribution) (m match, distance int) {
+	age := client.Month() - target.Month()
 	switch {
-	case target.family == "":
+	case target.Family == "":
 		return generalBuild, 0
 	case target == client:
 		return ownBuild, 0
-	case target == distribution{family: client.family}:
+	case target == distro.Distribution{Family: client.Family}:
 		return familyBuild, 0
 	case age < 0:
 		return newerBuild, -age
-	case target.family == client.family:
+	case target.Family == client.Family:
 		return olderBuild, age
 	}
 	return olderForeignBuild, age
 }
 
 // best returns the files that suit a client best.
-func (a *alternatives) best(client distribution, named map[string]distribution) (files []*Entry, best match) {
+func (a *alternatives) best(client distro.Distribution, named map[string]distro.Distribution) (files []*Entry, best match) {
 	nearest := 0
 	for _, e := range a.files {
 		m, distance := matchOf(named[e.BuiltFor], client)
@@ -68,7 +69,7 @@ func (a *alternatives) best(client distribution, named map[string]distribution) 
 
 // chooseBuilds returns the files that a client gets, those of the highest release first. If a project stops building for
 // the client, the client keeps its last version: apt would otherwise prefer a higher one that it can't install.
-func chooseBuilds(all []*alternatives, client distribution, named map[string]distribution) (chosen []*Entry) {
+func chooseBuilds(all []*alternatives, client distro.Distribution, named map[string]distro.Distribution) (chosen []*Entry) {
 	hadOwn, hadFitting := map[program]bool{}, map[program]bool{}
 	var preReleases []*Entry
 	for _, a := range all {

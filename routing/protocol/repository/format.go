@@ -11,6 +11,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases/distro"
 )
 
 // format is all that differs between apt and rpm.
@@ -74,14 +75,18 @@ func (x *Index) File(path, url string) (text string, ok bool) {
 }
 
 // Pooled is what the path of a package file tells.
-type Pooled struct{ SHA256, Name, Arch string }
+type Pooled struct {
+	SHA256, Name, Arch string
+
+	Distribution distro.Distribution // of an apt client, if the path's folder names one; dnf has it in its User-Agent
+}
 
 // AllArchitectures is the [Pooled.Arch] of a package that runs everywhere.
 const AllArchitectures = "all"
 
 // ParsePoolPath reads the escaped path of a request, and reports whether it is that of a package file.
 func ParsePoolPath(kind catalog.Repository, path string) (file Pooled, ok bool) {
-	_, path = cutDistribution(strings.TrimPrefix(path, kind.Folder()))
+	folder, path := cutDistribution(strings.TrimPrefix(path, kind.Folder()))
 	m := formats[kind].poolPath().FindStringSubmatch(path)
 	if m == nil {
 		return file, false
@@ -91,6 +96,11 @@ func ParsePoolPath(kind catalog.Repository, path string) (file Pooled, ok bool) 
 	file = Pooled{SHA256: m[1], Name: name, Arch: m[3]}
 	if file.Arch == "noarch" {
 		file.Arch = AllArchitectures
+	}
+
+	codename := strings.TrimSuffix(folder, "/")
+	if kind == catalog.Apt && !distro.IsDerivative(codename) {
+		file.Distribution = distro.Named(codename)
 	}
 	return file, err == nil
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tallygate/tallygate/routing/releases/distro"
 )
 
 // A distribution for rpm is a family and its major release, as in el9, or a whole family, as in el.
@@ -34,7 +36,7 @@ const tumbleweed = "tumbleweed"
 var needsNumber = []string{"el", "fc", "ol", "al", "oe", "lp", "stream", "amazon"}
 
 var (
-	rpmWords    = regexp.MustCompile(`[a-z0-9]+|` + versionMark)
+	rpmWords    = regexp.MustCompile(`[a-z0-9]+|` + distro.VersionMark)
 	namedNumber = regexp.MustCompile(`^([a-z]*)([0-9]{0,4})$`)
 )
 

@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -17,6 +18,9 @@ const gone = "410"
 var (
 	// unsafeText matches all characters that may mean something to Caddy, nginx or a browser.
 	unsafeText = regexp.MustCompile(`[^A-Za-z0-9 .,:-]`)
+
+	// escapedSuffix is [revision.Suffix] for URLs, in which apt escapes both signs.
+	escapedSuffix = strings.Replace(revision.Suffix, "[~+]", "(?:[~+]|%7E|%2B)", 1)
 
 	// exprTokens matches what may contain a parenthesis in an expression: escapes, classes, and groups' ends.
 	exprTokens = regexp.MustCompile(`\\.|\[\^?\]?(?:\\.|[^\]])*\]|\(\??|\)`)
@@ -43,18 +47,22 @@ func withdrawals(r *table.Rule) func(yield func(expr, text string) bool) {
 // withdrawn returns the responses for the withdrawn versions that one expression of a route matches.
 func (w *writer) withdrawn(r *table.Rule, m match) (list []response) {
 	_, tag, _ := releases.Locate(*r.Route.OutgoingURL)
-	if _, fixed := releases.SplitTag(tag); r.Package.Withdrawal(fixed) != nil {
-		return []response{{about: r.String(), expr: m.expr + end(m), code: gone, text: goneText(r.Package, r.Package.Withdrawal(fixed))}}
+	if _, fixed := releases.SplitTag(tag); revision.Withdrawal(r.Package, fixed) != nil {
+		return []response{{about: r.String(), expr: m.expr + end(m), code: gone, text: goneText(r.Package, revision.Withdrawal(r.Package, fixed))}}
 	}
 	named := slices.IndexFunc(m.groups, func(name string) bool { return name == variables.Version || r.Overrides[name] == variables.Version })
 	for version, text := range withdrawals(r) {
 		for i, name := range m.groups {
-			value, other := version, "[^?/&]*"
+			other := "[^?/&]*"
 			if name == "*" || slices.Contains(m.slashes, name) || strings.Contains(r.Route.IncomingPath, "{+"+name+"}") {
 				other = "[^?]*"
 			}
+			value := version
+			if strings.Contains(version, "[.]") { // 2026-12-30 is no build of 2026
+				value += "(?:" + escapedSuffix + "[^?/&]*)?"
+			}
 			if named < 0 {
-				value = "(?:" + other + "[-_/@])?" + version + "(?:(?:/|[-_.][A-Za-z])" + other + ")?"
+				value = "(?:" + other + "[-_/@])?" + value + "(?:(?:/|[-_.][A-Za-z])" + other + ")?"
 				w.differ(r.String(), "all addresses with a withdrawn version in a variable get 410, also pages and its pre-releases")
 			} else if i != named {
 				continue

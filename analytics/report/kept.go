@@ -1,0 +1,35 @@
+package report
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// KeptLists is the part of a [Reader] that [TopOfKept] needs.
+type KeptLists interface {
+	Top(ctx context.Context, q Query, by Dimension, limit int) ([]Row, error)
+	Backlog(ctx context.Context, q Query) (Backlog, error)
+}
+
+// TopOfKept is [Reader.Top] for a list without daily totals. If days of the period have expired, the list covers the rest,
+// and from is the first day of that rest. It returns [ErrExpired] if no day is left, or if an older node can't name the first.
+func TopOfKept(ctx context.Context, r KeptLists, q Query, by Dimension, limit int) (rows []Row, from time.Time, err error) {
+	rows, topErr := r.Top(ctx, q, by, limit)
+	if !errors.Is(topErr, ErrExpired) {
+		return rows, time.Time{}, topErr
+	}
+
+	backlog, err := r.Backlog(ctx, q)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	hasKeptDays := !backlog.KeptFrom.IsZero() && (q.To.IsZero() || backlog.KeptFrom.Before(q.To))
+	if !hasKeptDays {
+		return nil, time.Time{}, topErr
+	}
+
+	q.From = backlog.KeptFrom
+	rows, err = r.Top(ctx, q, by, limit)
+	return rows, q.From, err
+}

@@ -1,0 +1,34 @@
+package withdraw
+
+import (
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Rows says in which row of a list of releases a download counts.
+type Rows struct {
+	pkg    *catalog.Package
+	listed map[string]bool // by [rowKey]
+}
+
+// NewRows returns the rows for the listed releases of a package.
+func NewRows(p *catalog.Package, listed []Release) Rows {
+	rows := Rows{pkg: p, listed: map[string]bool{}}
+	for _, r := range listed {
+		rows.listed[rowKey(r.Version)] = true
+	}
+	return rows
+}
+
+// Counts reports whether a recorded version counts for a release. A build such as 1.2.0-1 counts for 1.2.0,
+// unless it has a row of its own.
+func (r Rows) Counts(release, recorded string) bool {
+	if !Covers(r.pkg, release, recorded) {
+		return false
+	}
+	hasOwnRow := r.pkg.Type == catalog.File && r.listed[rowKey(recorded)]
+	return !hasOwnRow || catalog.SameVersion(release, recorded)
+}
+
+func rowKey(version string) string { return strings.ToLower(catalog.BareVersion(version)) }
