@@ -2,10 +2,13 @@ package routing
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -53,7 +56,7 @@ func (g *Gateway) servePythonLinks(rq *request) {
 		return
 	}
 
-	page, err := g.opts.Python.Links(rq.r, location, rq.match.PathOf)
+	page, err := g.opts.Python.Links(rq.r, location, rq.linkThroughGateway)
 	if err != nil {
 		g.redirect(rq)
 		return
@@ -69,6 +72,54 @@ func (g *Gateway) servePythonLinks(rq *request) {
 
 	g.recordDownload(rq, location, host)
 }
+
+// linkThroughGateway returns the path at which the request's catch-all, or else another route of its package, leads to a link.
+// Without such a route, it returns the link.
+func (rq *request) linkThroughGateway(link string) string {
+	if path := rq.match.PathOf(link); path != link {
+		return path
+	}
+
+	location, _, _ := strings.Cut(link, "#")
+	fragment := link[len(location):]
+	routes := rq.match.Rule.Package.Routes
+	for i := range routes {
+		target := releases.PathOf(&routes[i], location)
+		keepsName := fileNameOf(target) == fileNameOf(location) // installers read the version and the platform from it
+		if target != "" && keepsName && rq.redirectsTo(target, location) {
+			return target + fragment
+		}
+	}
+	return link
+}
+
+// redirectsTo reports whether a path and query of the request's host belong to the request's package, and lead to a location.
+func (rq *request) redirectsTo(target, location string) bool {
+	m := &rq.scratch
+	path, query, _ := strings.Cut(target, "?")
+	if !rq.host.Match(path, query, m) || m.Rule.Package.ID != rq.match.Rule.Package.ID {
+		return false
+	}
+
+	isTaken := rq.host.ServesIndex(path, m.Rule) || rq.table.Repository(rq.host, path, m.Rule) != nil
+	hasMovingVersion := slices.ContainsFunc(m.Vars, func(v table.Var) bool { return v.Value == latest.Name })
+	if isTaken || hasMovingVersion || m.Origins() == 0 {
+		return false
+	}
+
+	rq.gateway.correctSpelling(m)
+	redirect, _, err := m.Location(0)
+	return err == nil && withPlainPlus(redirect) == withPlainPlus(location)
+}
+
+// fileNameOf returns the last segment of a URL's path.
+func fileNameOf(link string) string {
+	path, _, _ := strings.Cut(link, "?")
+	return withPlainPlus(path[strings.LastIndex(path, "/")+1:])
+}
+
+// withPlainPlus unescapes the plus sign of versions such as 2.0+cpu, which pages and routes write in both ways.
+var withPlainPlus = strings.NewReplacer("%2B", "+", "%2b", "+").Replace
 
 // isWheelRange reports whether a request is for a part of a wheel. Installers read its metadata that way.
 func isWheelRange(rq *request) bool {

@@ -1,6 +1,7 @@
 package routing_test
 
 import (
+	"cmp"
 	"net/http"
 	"testing"
 
@@ -46,5 +47,37 @@ func TestLinksOfPythonPagesLeadThroughTheGateway(t *testing.T) {
 		"Content-Type: text/html; charset=utf-8\nX-Content-Type-Options: nosniff\nCache-Control: no-store", "/whl/")
 	if got := describeAll(g.recorder.take()); got != "binary-download package=rocket origin=origin.example 200" {
 		t.Errorf("got the events %q", got)
+	}
+}
+
+func TestLinksOfPythonPagesUseOtherRoutesOfThePackage(t *testing.T) {
+	const origin = "https://origin.example"
+	rules := withRoutes(t,
+		catalog.Route{IncomingPath: "/whl/*", Kind: catalog.CatchAllRoute, OutgoingURL: new(origin + "/index/*")},
+		catalog.Route{IncomingPath: "/dl/*", Kind: catalog.CatchAllRoute, OutgoingURL: new(origin + "/files/*")},
+		catalog.Route{IncomingPath: "/dl/v/{version}/{file}", OutgoingURL: new(origin + "/tags/{version}/{file}")},
+		catalog.Route{IncomingPath: "/short/{version}", OutgoingURL: new(origin + "/other/r-{version}.whl")},
+	)
+
+	for _, tt := range []struct{ name, link, want string }{
+		{name: "a catch-all", link: "/files/r-1.whl#sha256=1", want: "/dl/r-1.whl#sha256=1"},
+		{name: "a template", link: "/tags/1.0/r-1.0+cpu.whl#sha256=1", want: "/dl/v/1.0/r-1.0%2Bcpu.whl#sha256=1"},
+		{name: "another route takes the path", link: "/files/v/1.0/r-1.whl"},
+		{name: "the case differs", link: "/Files/r-1.whl"},
+		{name: "the path lacks the file's name", link: "/other/r-1.0.whl"},
+		{name: "the path means the newest version", link: "/tags/latest/r-1.whl"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			g := newTestGateway(t, rules, func(o *routing.Options) {
+				o.Python = fakePython{Python: o.Python, links: func(_ string, change func(string) string) ([]byte, error) {
+					return []byte(change(origin + tt.link)), nil
+				}}
+			})
+
+			got := g.get(t, "/whl/r/", "Accept: application/vnd.pypi.simple.v1+html")
+			if want := "200 " + cmp.Or(tt.want, origin+tt.link); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		})
 	}
 }

@@ -32,12 +32,14 @@ const (
 // Stages returns the stages in the order of pages and messages.
 func Stages() []Stage { return []Stage{AnyStage, NewStage, Growing, Declining, Quiet} }
 
-// A company is growing or declining if both limits are reached. Smaller changes are mostly chance.
-// To go quiet, it needs minChange in the earlier period.
 const (
-	minChangePercent = 25
-	minChange        = 5
+	minChangePercent = 25 // of a company that is growing or declining; the difference must also be beyond chance
+	minBeforeQuiet   = 5  // count in the earlier period
 )
+
+// ChanceDeviations is the number of standard deviations up to which a difference is put down to chance. For independent
+// downloads, one deviation is the square root of both counts together. Two would be too few, because downloads come in bursts.
+const ChanceDeviations = 3
 
 // Label returns the name of a stage.
 func (s Stage) Label() string {
@@ -58,9 +60,9 @@ func (s Stage) Definition(q Query, earlier string, perDay bool) string {
 		if s == Declining {
 			who, direction = "Companies seen in both periods", "fewer"
 		}
-		return fmt.Sprintf("%s, with at least %d%% and at least %d %s %s than in %s.", who, minChangePercent, minChange, direction, cmp.Or(q.Measure, Downloads), earlier)
+		return fmt.Sprintf("%s, with at least %d%% %s %s than in %s, and a larger difference than chance explains.", who, minChangePercent, direction, cmp.Or(q.Measure, Downloads), earlier)
 	case Quiet:
-		who := fmt.Sprintf("Companies with at least %d %s in %s", minChange, cmp.Or(q.Measure, Downloads), earlier)
+		who := fmt.Sprintf("Companies with at least %d %s in %s", minBeforeQuiet, cmp.Or(q.Measure, Downloads), earlier)
 		if q.knowsReturns() {
 			return who + ", but not seen since."
 		}
@@ -266,15 +268,16 @@ func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, li
 	s.Add(` group_domains AS (SELECT shown_name AS name, max(group_domain) AS group_domain FROM company_names WHERE group_domain IS NOT NULL GROUP BY shown_name),
 		companies AS MATERIALIZED (SELECT sums.*, first, last, coalesce(group_domain, recorded_domain, latest_domain, '') AS domain,
 			if(group_domain IS NULL, NULL, coalesce(recorded_domain, latest_domain)) AS own_domain,
-			count - previous * ?::DOUBLE AS gain,
+			previous * ?::DOUBLE AS expected, count - expected AS gain,
+			100 * abs(gain) >= ? * expected AND abs(gain) > ? * sqrt(count + expected) AS moved,
 			CASE WHEN NOT active THEN if(previous < ? OR (? AND last > ?::DATE), '', '`+string(Quiet)+`')
 				WHEN NOT known THEN if((SELECT bool_or(known) FROM history), '`+string(NewStage)+`', '')
-				WHEN ? AND gain >= ? AND 100 * gain >= ? * (count - gain) THEN '`+string(Growing)+`'
-				WHEN -gain >= ? AND 100 * -gain >= ? * (count - gain) THEN '`+string(Declining)+`'
+				WHEN ? AND moved AND gain > 0 THEN '`+string(Growing)+`'
+				WHEN moved AND gain < 0 THEN '`+string(Declining)+`'
 				ELSE '' END AS stage
 			FROM sums JOIN history USING (name) LEFT JOIN latest_domains USING (name) LEFT JOIN group_domains USING (name)`,
-		cmp.Or(list.Scale, 1), minChange, p.query.knowsReturns(), list.Earlier.To.Add(-time.Microsecond).UTC(), earlier != nil,
-		minChange, minChangePercent, minChange, minChangePercent)
+		cmp.Or(list.Scale, 1), minChangePercent, ChanceDeviations,
+		minBeforeQuiet, p.query.knowsReturns(), list.Earlier.To.Add(-time.Microsecond).UTC(), earlier != nil)
 
 	search := strings.TrimSpace(list.Search)
 	if search != "" {

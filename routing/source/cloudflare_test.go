@@ -32,14 +32,16 @@ func TestCloudflareNamesOnlyTheClientAndTheScheme(t *testing.T) {
 		addr    string
 		secure  bool
 	}{
-		"IPv4":                  {requestFrom("172.70.1.1:9", named, "X-Forwarded-Proto: https"), "203.0.113.7", true},
-		"IPv6":                  {requestFrom("[2400:cb00::1]:9", "CF-Connecting-IP: 2001:db8::7", `CF-Visitor: {"scheme":"http"}`), "2001:db8::7", false},
-		"headers of the client": {requestFrom("172.70.1.1:9", named, "X-Forwarded-For: 192.0.2.1", "X-Forwarded-Host: other.example", "Forwarded: for=192.0.2.1;proto=https"), "203.0.113.7", false},
-		"no client":             {requestFrom("172.70.1.1:9", "X-Forwarded-For: 192.0.2.1"), "172.70.1.1", false},
-		"an invalid client":     {requestFrom("172.70.1.1:9", "CF-Connecting-IP: x"), "172.70.1.1", false},
-		"another peer":          {requestFrom("198.51.100.1:9", named, https), "198.51.100.1", false},
-		"a proxy in between":    {requestFrom("10.0.0.1:9", named, https, "X-Forwarded-For: 203.0.113.7, 172.70.1.1", "X-Forwarded-Proto: http"), "203.0.113.7", true},
-		"past Cloudflare":       {requestFrom("10.0.0.1:9", named, https, "X-Forwarded-For: 172.70.1.1, 198.51.100.1"), "198.51.100.1", false},
+		"IPv4":                      {requestFrom("172.70.1.1:9", named, "X-Forwarded-Proto: https"), "203.0.113.7", true},
+		"IPv6":                      {requestFrom("[2400:cb00::1]:9", "CF-Connecting-IP: 2001:db8::7", `CF-Visitor: {"scheme":"http"}`), "2001:db8::7", false},
+		"headers of the client":     {requestFrom("172.70.1.1:9", named, "X-Forwarded-For: 192.0.2.1", "X-Forwarded-Host: other.example", "Forwarded: for=192.0.2.1;proto=https"), "203.0.113.7", false},
+		"no client":                 {requestFrom("172.70.1.1:9", "X-Forwarded-For: 192.0.2.1"), "172.70.1.1", false},
+		"an invalid client":         {requestFrom("172.70.1.1:9", "CF-Connecting-IP: x"), "172.70.1.1", false},
+		"another peer":              {requestFrom("198.51.100.1:9", named, https), "198.51.100.1", false},
+		"a proxy in between":        {requestFrom("10.0.0.1:9", named, https, "X-Forwarded-For: 203.0.113.7, 172.70.1.1", "X-Forwarded-Proto: http"), "203.0.113.7", true},
+		"a trusted private address": {requestFrom("10.0.0.1:9", named, https), "10.0.0.1", false},
+		"a tunnel before it":        {requestFrom("10.0.0.1:9", named, https, "X-Forwarded-For: 10.0.0.2"), "10.0.0.2", false},
+		"past Cloudflare":           {requestFrom("10.0.0.1:9", named, https, "X-Forwarded-For: 172.70.1.1, 198.51.100.1"), "198.51.100.1", false},
 	}
 	s := New([]netip.Prefix{Cloudflare, ownProxy})
 	for name, tt := range tests {
@@ -61,8 +63,10 @@ func TestPublicProxiesGetAHint(t *testing.T) {
 	const (
 		client, scheme = "X-Forwarded-For: 203.0.113.N", "X-Forwarded-Proto: https"
 		cloudflare     = "CF-Connecting-IP: 203.0.113.N"
+		tunnel, keep   = "X-Forwarded-For: 10.0.0.2", "let each proxy keep X-Forwarded-For"
 		unknown        = "addresses that its provider publishes"
 	)
+	ownNetwork := []netip.Prefix{Cloudflare, netip.MustParsePrefix("10.0.0.0/24")}
 	tests := map[string]struct {
 		trusted []netip.Prefix
 		peer    string // N is the number of the client, here and in header
@@ -81,6 +85,14 @@ func TestPublicProxiesGetAHint(t *testing.T) {
 		"private clients":           {nil, "198.51.100.1", []string{"X-Forwarded-For: 10.1.1.N", scheme}, ""},
 		"one client":                {nil, "198.51.100.1", []string{"X-Forwarded-For: 203.0.113.1", scheme}, ""},
 		"clients that opt out":      {nil, "198.51.100.1", []string{client, scheme, "DNT: 1"}, ""},
+
+		"a proxy names only Cloudflare": {[]netip.Prefix{ownProxy}, "10.0.0.1", []string{"X-Forwarded-For: 172.70.N.1", cloudflare}, "cloudflare,10.0.0.1 and let"},
+		"a proxy names only the tunnel": {ownNetwork, "10.0.0.1", []string{tunnel, cloudflare}, keep},
+		"neither of them is trusted":    {nil, "10.0.0.1", []string{tunnel, cloudflare}, keep},
+		"a proxy names no one":          {ownNetwork, "10.0.0.1", []string{cloudflare}, keep},
+		"a proxy keeps the client":      {ownNetwork, "10.0.0.1", []string{client + ", 10.0.0.2", cloudflare}, ""},
+		"a Worker before a proxy":       {ownNetwork, "10.0.0.1", []string{tunnel, cloudflare, "CF-Worker: other.example"}, ""},
+		"private visitors":              {ownNetwork, "10.0.0.1", []string{tunnel, "CF-Connecting-IP: 10.1.1.N"}, ""},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -43,6 +43,7 @@ const (
 	silent                           // it sends X-Real-IP, which clients can send, too, but not X-Forwarded-For
 	untrustedCloudflare              // cloudflare isn't in --trusted-proxies
 	untrustedPublic                  // it has a public address, and may be anybody's
+	afterCloudflare                  // it is private, and hides the clients that Cloudflare has named
 )
 
 // NewProxies returns a Proxies for requests that s resolves. It logs each proxy that it finds.
@@ -61,17 +62,40 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 // See examines a request. client is the address that [Resolver.Resolve] returned for it.
 func (p *Proxies) See(r *http.Request, client netip.Addr) {
 	h := r.Header
-	if private(client) {
-		if len(h["X-Forwarded-For"])+len(h["Forwarded"])+len(h["X-Real-Ip"]) > 0 && !OptedOut(h) {
-			p.seePrivate(r, client)
-		}
+	hasChain, namesVisitor := len(h["X-Forwarded-For"]) > 0, len(h["Cf-Connecting-Ip"]) > 0
+
+	// Most requests end here, so only the headers that proxies always send are looked up.
+	isPrivate := private(client)
+	isForwarded := hasChain || isPrivate && len(h["Forwarded"])+len(h["X-Real-Ip"]) > 0
+	if !isForwarded && !namesVisitor {
+		return
+	}
+	if !client.IsValid() || OptedOut(h) {
 		return
 	}
 
-	// Most requests end here, so only the header that every CDN sends is looked up.
-	if len(h["X-Forwarded-For"]) > 0 && client.IsValid() && !OptedOut(h) {
+	switch {
+	case isPrivate:
+		if isForwarded {
+			p.seePrivate(r, client)
+		}
+		if namesVisitor && !p.hasFault(client) {
+			p.seeVisitor(h, afterCloudflare, netip.PrefixFrom(client, client.BitLen()))
+		}
+	case namesVisitor && IsCloudflare(client):
+		if !p.sources.cloudflare {
+			p.seeVisitor(h, untrustedCloudflare, Cloudflare)
+		}
+	case hasChain:
 		p.seePublic(r, client)
 	}
+}
+
+// hasFault reports whether a private address is already reported as a proxy.
+func (p *Proxies) hasFault(addr netip.Addr) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.seen[addr].fault != noFault
 }
 
 // seePrivate examines a request with forwarding headers whose client has a private address.
@@ -142,6 +166,9 @@ func (p *Proxies) Problems() (list []error) {
 	if p.public.has(untrustedCloudflare, p.now()) {
 		add(untrustedCloudflare, "Requests arrive through Cloudflare, and all clients behind one of its servers count as one")
 	}
+	if p.public.has(afterCloudflare, p.now()) {
+		add(afterCloudflare, "Requests arrive through Cloudflare and a proxy or tunnel, and their clients count as one private address")
+	}
 	if p.public.has(untrustedPublic, p.now()) {
 		add(untrustedPublic, "A public address forwards requests for many clients, which count as one")
 	}
@@ -151,6 +178,10 @@ func (p *Proxies) Problems() (list []error) {
 func (p *Proxies) remedy(why fault) string {
 	if why == silent {
 		return "Have the proxy send this header, in nginx with: proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;"
+	}
+	if why == afterCloudflare { // The address isn't named: behind address translation, it may stand for the whole internet.
+		return "If you use Cloudflare, list cloudflare, the tunnel and each of your proxies in --trusted-proxies on all nodes, and let each proxy keep X-Forwarded-For; " +
+			"the manual's recipe for Cloudflare shows how"
 	}
 	if why == untrustedPublic {
 		return "If you have put a CDN or proxy in front of the gateway, add the addresses that its provider publishes to --trusted-proxies on all nodes; otherwise, change nothing"
@@ -167,7 +198,11 @@ func (p *Proxies) remedy(why fault) string {
 			trusted = append(trusted, t.String())
 		}
 	}
-	return "Start all nodes with --trusted-proxies " + strings.Join(append(trusted, p.with(why)...), ",")
+	text := "Start all nodes with --trusted-proxies " + strings.Join(append(trusted, p.with(why)...), ",")
+	if why == untrustedCloudflare && len(p.sources.trusted) > 0 {
+		text += " and let your own proxy keep X-Forwarded-For"
+	}
+	return text
 }
 
 // with returns the sorted addresses of the proxies that have a fault.

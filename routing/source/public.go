@@ -28,13 +28,28 @@ var (
 // Anybody can send such headers. So the address is neither shown nor recommended: it may be that of a
 // client, or of somebody who wants to be trusted.
 func (p *Proxies) seePublic(r *http.Request, client netip.Addr) {
-	why, network := p.suspect(r, client)
-	if why == noFault {
+	network, isSuspect := suspect(r, client)
+	if !isSuspect {
 		return
 	}
 
-	named, _ := p.named(r)
-	if !named.IsValid() || named == client || private(named) {
+	if named, _ := p.named(r); named != client {
+		p.count(untrustedPublic, network, named)
+	}
+}
+
+// seeVisitor examines a request with CF-Connecting-IP that counts for an address in a network instead. Proxies that
+// replace X-Forwarded-For pass this header on. Anybody can send it, so it leads only to a hint.
+func (p *Proxies) seeVisitor(h http.Header, why fault, network netip.Prefix) {
+	if len(h["Cf-Worker"]) > 0 {
+		return // other people's Workers also send requests from Cloudflare
+	}
+	p.count(why, network, hop(trim(h.Get("Cf-Connecting-Ip"))))
+}
+
+// count notes that a network has forwarded for a client, and logs when that begins a fault. Only public clients count.
+func (p *Proxies) count(why fault, network netip.Prefix, named netip.Addr) {
+	if !named.IsValid() || private(named) {
 		return
 	}
 	if p.public.add(why, network, named, p.now()) {
@@ -42,17 +57,9 @@ func (p *Proxies) seePublic(r *http.Request, client netip.Addr) {
 	}
 }
 
-// suspect returns the kind of proxy that a public client may be, and the network of its servers.
-func (p *Proxies) suspect(r *http.Request, client netip.Addr) (fault, netip.Prefix) {
+// suspect reports whether a public client may be a proxy, and returns the network of its servers.
+func suspect(r *http.Request, client netip.Addr) (netip.Prefix, bool) {
 	has := func(name string) bool { return len(r.Header[name]) > 0 }
-
-	if has("Cf-Connecting-Ip") && IsCloudflare(client) {
-		// Other people's Workers also send requests from these addresses.
-		if p.sources.cloudflare || has("Cf-Worker") {
-			return noFault, netip.Prefix{}
-		}
-		return untrustedCloudflare, Cloudflare
-	}
 
 	var signs []string
 	switch peer := Peer(r.RemoteAddr); {
@@ -62,7 +69,7 @@ func (p *Proxies) suspect(r *http.Request, client netip.Addr) (fault, netip.Pref
 		signs = cdnHeaders // the operator's own proxy adds the others
 	}
 	if !slices.ContainsFunc(signs, has) {
-		return noFault, netip.Prefix{}
+		return netip.Prefix{}, false
 	}
 
 	// A CDN spreads its requests over neighboring addresses.
@@ -71,7 +78,7 @@ func (p *Proxies) suspect(r *http.Request, client netip.Addr) (fault, netip.Pref
 		bits = 24
 	}
 	network, _ := client.Prefix(bits) // fails for lengths that don't fit
-	return untrustedPublic, network
+	return network, true
 }
 
 // publicProxies counts the clients for which public networks forward. It is safe for concurrent use.

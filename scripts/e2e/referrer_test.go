@@ -60,6 +60,48 @@ func TestPrivateParametersOfAPageAreStoredNowhere(t *testing.T) {
 	}
 }
 
+func TestThePixelsScriptCountsEachPageOfAnApplication(t *testing.T) {
+	t.Parallel()
+	tab := openTab(t)
+	n := harness.StartNode(t)
+	n.Apply(`{organizations: [{name: acme}], pixels: [{owner: acme, name: site, id: px-site}]}`)
+
+	var list struct{ Pixels []struct{ SPA string } }
+	if err := n.Call(http.MethodGet, "/v1/pixels", nil, &list); err != nil {
+		t.Fatal(err)
+	}
+	_, port, _ := strings.Cut(n.Gateway, ":")
+	script := strings.Replace(list.Pixels[0].SPA, "/a.png", ":"+port+"/a.png", 1)
+
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Security-Policy", "connect-src 'none'")
+		fmt.Fprint(w, "<!DOCTYPE html>"+script)
+	}))
+	defer site.Close()
+
+	steps(t, tab, chromedp.Navigate(site.URL+"/?email=kim%40example.org&utm_source=news&code=Qm7x"))
+
+	var want []string
+	for _, step := range []struct{ script, view string }{
+		{script: `history.replaceState(0, "", "/#/")`, view: "/?utm_source=news"},
+		{script: `history.pushState(0, "", "/search")`, view: "/search"},
+		{script: `history.replaceState(0, "", "?q=k"); location.hash = "usage"; history.pushState(0, "", "/guide")`, view: "/guide"},
+		{script: `history.back()`, view: "/search"},
+		{script: `location.hash = "/install?code=Qm7x"`, view: "/search#/install"},
+		{script: `location.hash = "/install?id=2"; location.hash = "/done/code=Qm7x"`, view: "/search#/done"},
+	} {
+		steps(t, tab, chromedp.Evaluate(step.script, nil))
+		want = append(want, site.URL+step.view)
+
+		harness.WaitFor(t, "the views after "+step.script, func() error {
+			if got := n.SQL("select string_agg(page, ' ' order by time) as pages from events where counted")[0]["pages"]; got != strings.Join(want, " ") {
+				return fmt.Errorf("got %v, want %s", got, want)
+			}
+			return nil
+		})
+	}
+}
+
 func TestAParameterIsErasedFromThePagesOfAPixel(t *testing.T) {
 	t.Parallel()
 	n := harness.StartNode(t)

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 )
 
@@ -32,10 +33,6 @@ type Change struct {
 // steadyBelow is the relative change below which a figure is called steady.
 const steadyBelow = 0.02
 
-// chanceDeviations is the number of standard deviations up to which a difference is put down to chance. For independent
-// downloads, one deviation is the square root of both counts together. Two would be too few, because downloads come in bursts.
-const chanceDeviations = 3
-
 // Between returns the change between the counts of two equally long periods. A difference of at most 3√(now + before)
 // is [Chance], unless it is [Steady]. For means, use [Average.Change].
 func Between(now, before float64) Change {
@@ -52,7 +49,7 @@ func classify(now, before float64) Change {
 		return Change{}
 	case difference < steadyBelow*before:
 		return Change{Kind: Steady}
-	case difference <= chanceDeviations*math.Sqrt(now+before):
+	case difference <= report.ChanceDeviations*math.Sqrt(now+before):
 		return Change{Kind: Chance}
 	case before == 0:
 		return Change{Kind: Started}

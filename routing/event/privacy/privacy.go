@@ -63,6 +63,9 @@ func CleanURLs(e *event.Event) {
 
 	// Other variables have lost their credentials when they were added, unless the owner has asked for them.
 	cleaned := variables.SentPage(page)
+	if e.Type == event.PixelFetch { // a website's script may send its whole URL, such as the link in a newsletter
+		cleaned = variables.WithoutMailAddresses(cleaned)
+	}
 	RewriteURLs(e, func(address string) string {
 		if address == page {
 			return cleaned

@@ -148,3 +148,25 @@ func TestAKeptVariableWithTheNameOfACredentialCanBeCorrected(t *testing.T) {
 		t.Error("the line equals the row")
 	}
 }
+
+func TestAPixelsPageLosesMailAddresses(t *testing.T) {
+	const site = "https://a.example/"
+	for sent, want := range map[string]string{
+		"?email=kim.doe%40example.org&step=2":     "?step=2",
+		"?step=2&to=kim+news@mail.example.org":    "?step=2",
+		"?to=kim@example.org,lee@example.org":     "",
+		"#/join?u=kim@example.org":                "#/join",
+		"?next=%2Fjoin%3Fu%3Dkim%2540example.org": "",
+		"?q=rocket@1.2.0&scope=@acme/sdk&code=7":  "?q=rocket@1.2.0&scope=@acme/sdk&code=7",
+	} {
+		e := event.Event{Type: event.PixelFetch, Page: site + sent, Variables: []event.Variable{{Name: "page", Value: site + sent}}}
+		CleanURLs(&e)
+
+		if e.Page != site+want {
+			t.Errorf("%s: the page is %s, want %s", sent, e.Page, site+want)
+		}
+		if got := e.Variables[0].Value; got != e.Page {
+			t.Errorf("%s: the variable is %s, unlike the page", sent, got)
+		}
+	}
+}

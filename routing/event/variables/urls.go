@@ -83,6 +83,14 @@ func SentPage(address string) string {
 
 func isPrivate(name, value string) bool { return isClickID(name) || isURLCredential(name, value) }
 
+// mailAddress matches kim@example.org, but not rocket@1.2.0 or a path such as /@kim. A plus sign may have become a space.
+var mailAddress = regexp.MustCompile(`^[^@/?=&]+@(?:[\pL\pN-]+\.)+(?:\pL{2,}|xn--[\w-]+)(?:$|[\s,;>"+])`)
+
+// WithoutMailAddresses removes the parameters of a URL whose value is an e-mail address.
+func WithoutMailAddresses(address string) string {
+	return withoutParameters(address, func(_, value string) bool { return mailAddress.MatchString(value) })
+}
+
 // credentials are the names of parameters that are secret wherever they occur, in lower case and without separators. Names such as
 // key and code aren't, because programs also report harmless values under them.
 var credentials = setOf("token accesstoken refreshtoken idtoken authtoken apitoken oauthtoken privatetoken jobtoken sessiontoken tokenauth " +

@@ -70,18 +70,27 @@ func Markdown(host, id string) string {
 }
 
 // SPA returns a script for single-page applications. It requests the pixel at the first view and
-// whenever the application changes the URL, except for the fragment. It stores nothing in the
-// browser, and doesn't track visitors who ask not to be tracked.
+// whenever the path or a route such as #/install changes. Of the parameters, it sends only utm_, because
+// others may have a search or a sign-in code. It stores nothing in the browser, and doesn't track visitors
+// who ask not to be tracked.
+//
+// It loads an image, which a content security policy allows together with the plain pixel. A document loads
+// each image's URL only once, so a second [Param] makes the URL unique. Nodes ignore that one.
 func SPA(host, id string) string {
 	return `<script>
 (function () {
   if (navigator.doNotTrack === "1" || navigator.globalPrivacyControl) return;
   var pixel = ` + scriptString(URL(host, id)) + `, last;
   function view() {
-    var page = location.href.split("#")[0];
-    if (page === last) return;
-    last = page;
-    new Image().src = pixel + "&page=" + encodeURIComponent(page);
+    // A page that the browser renders ahead of a click is no view until somebody sees it.
+    if (document.prerendering) return;
+    var hash = location.hash.slice(1).split(/[?&;#]|\/[^\/?&;#]*=/)[0];
+    var route = /^!?\/./.test(hash) ? "#" + hash : "";
+    if (location.pathname + route === last) return;
+    last = location.pathname + route;
+    var campaign = location.search.slice(1).split("&").filter(function (p) { return /^utm_/.test(p); }).join("&");
+    var page = location.origin + location.pathname + (campaign && "?" + campaign) + route;
+    new Image().src = pixel + "&` + Param + `=" + Math.random() + "&page=" + encodeURIComponent(page);
   }
   ["pushState", "replaceState"].forEach(function (name) {
     var original = history[name];
@@ -92,9 +101,8 @@ func SPA(host, id string) string {
     };
   });
   addEventListener("popstate", view);
-  // A page that the browser renders ahead of a click is no view until somebody sees it.
-  if (document.prerendering) document.addEventListener("prerenderingchange", view, {once: true});
-  else view();
+  document.addEventListener("prerenderingchange", view);
+  view();
 })();
 </script>`
 }

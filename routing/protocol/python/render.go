@@ -23,6 +23,12 @@ func projectPath(project string) string { return "/simple/" + project + "/" }
 // link returns the path of a file on the gateway.
 func link(project, name string) string { return projectPath(project) + url.PathEscape(name) }
 
+// linkWithHash returns a file's link on a page. Links in JSON need the fragment too: without it, older versions of pipenv
+// download the files of all platforms to compute their hashes.
+func linkWithHash(project string, f *file) string {
+	return strings.TrimSuffix(link(project, f.Name)+"#"+f.Hashes.preferred(), "#")
+}
+
 // renderHTML renders a project's page according to PEP 503, with the attributes of PEP 592, 658,
 // 714 and 740, and the size and time of PEP 700. Metadata has both of its names, as PEP 714 recommends.
 func renderHTML(p *page) []byte {
@@ -42,7 +48,7 @@ func renderHTML(p *page) []byte {
 	b.WriteString("<title>" + title + "</title>\n</head>\n<body>\n<h1>" + title + "</h1>\n")
 	for _, f := range p.Files {
 		b.WriteString("<a")
-		attribute("href", strings.TrimSuffix(link(p.Name, f.Name)+"#"+f.Hashes.preferred(), "#"))
+		attribute("href", linkWithHash(p.Name, f))
 		if f.RequiresPython != "" {
 			attribute("data-requires-python", f.RequiresPython)
 		}
@@ -78,7 +84,7 @@ func renderJSON(p *page) []byte {
 	served.Files = make([]*file, len(p.Files))
 	for i, f := range p.Files {
 		served.Files[i] = new(*f)
-		served.Files[i].URL = link(p.Name, f.Name)
+		served.Files[i].URL = linkWithHash(p.Name, f)
 	}
 	return marshal(served)
 }
