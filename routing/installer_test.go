@@ -179,7 +179,7 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 		{
 			target: "/apt/jammy/pool/" + sum("d") + "/r_x_arm64.deb",
 			want:   "302 " + project + "/releases/download/v1.3/r.deb",
-			events: "binary-download package=rocket version=1.3 platform=linux arch=arm64 origin=git.test counted 302 {package_name:r_x}",
+			events: "binary-download package=rocket version=1.3 platform=linux arch=arm64 origin=git.test counted 302 {distro:ubuntu} {distro_version:22.04} {package_name:r_x}",
 		},
 		{target: "/apt/pool/" + sum("4") + "/r_all.deb", want: "410 rocket 1.4 was withdrawn"},
 		{target: "/apt/pool/" + sum("2") + "/r_all.deb", want: "410 This file was replaced or deleted"},

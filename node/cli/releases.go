@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases/refresh"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -165,7 +166,11 @@ type withdrawCommand struct {
 func (c *withdrawCommand) Run(ctx context.Context, env *environment) error {
 	name := c.Package + " " + c.Version
 	if c.Undo {
-		return c.approve(ctx, env, catalog.Approval{Version: c.Version}, name+" is served again.")
+		done := name + " is served again"
+		if release := revision.Strip(c.Version); release != c.Version {
+			done += ", unless " + release + " is withdrawn too"
+		}
+		return c.approve(ctx, env, catalog.Approval{Version: c.Version}, done+".")
 	}
 	if strings.TrimSpace(c.Reason) == "" && !c.DryRun {
 		return usage("missing --reason, which clients show; for example: --reason 'Contains a stolen token'")

@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/revision"
 )
 
 // maxLookups is how many digests are requested at once.
@@ -105,7 +106,7 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 	}
 
 	if len(listed) == 0 { // clients may ask for any version, so a list is more reliable
-		listed = versions{}.withOthers(p, common(year)).sorted(p)
+		listed = versions{}.withOthers(p, common(year)).withoutBuilds(p).sorted(p)
 	}
 	plan.Previous = Latest(p, listed, func(v string) bool { return releases.Compare(v, plan.Version) >= 0 || Covers(p, plan.Version, v) })
 	if plan.Previous != "" && s.sharesImage(ctx, p, plan, found[plan.Previous]) {
@@ -134,6 +135,9 @@ func (s *Finder) addTags(ctx context.Context, p *catalog.Package, plan *Plan, fo
 func (p *Plan) addFiles(pkg *catalog.Package, known []Release) {
 	for _, r := range known {
 		if !Covers(pkg, p.Version, r.Version) {
+			if strings.HasPrefix(r.Version, p.Version+"+") {
+				p.Continues = append(p.Continues, fmt.Sprintf("Files of %q, which is another version. Helm indexes and update checks do treat it as withdrawn.", r.Version))
+			}
 			continue
 		}
 		p.Versions = append(p.Versions, r.Version)
@@ -233,6 +237,15 @@ func (v versions) withOthers(p *catalog.Package, downloads ...map[string]int64) 
 			v.add(version, time.Time{})
 		}
 	}
+	return v
+}
+
+// withoutBuilds removes builds such as 1.1.0-1.el9 if their release is among the versions too.
+func (v versions) withoutBuilds(p *catalog.Package) versions {
+	maps.DeleteFunc(v, func(version string, _ *Release) bool {
+		release := revision.Strip(version)
+		return p.Type == catalog.File && release != version && v[release] != nil
+	})
 	return v
 }
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
 // Rows says in which row of a list of releases a download counts.
@@ -27,7 +28,14 @@ func (r Rows) Counts(release, recorded string) bool {
 	if !Covers(r.pkg, release, recorded) {
 		return false
 	}
-	hasOwnRow := r.pkg.Type == catalog.File && r.listed[rowKey(recorded)]
+
+	switch r.pkg.Type {
+	case catalog.Python:
+		return true // its versions have several spellings
+	case catalog.Docker:
+		recorded = container.VersionOf(recorded) // the tag 2026-12-30 would also count for a moving tag 2026
+	}
+	hasOwnRow := r.listed[rowKey(recorded)]
 	return !hasOwnRow || catalog.SameVersion(release, recorded)
 }
 

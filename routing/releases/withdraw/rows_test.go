@@ -23,3 +23,10 @@ func TestADownloadCountsInOneRow(t *testing.T) {
 		}
 	}
 }
+
+func TestADatedImageDoesNotCountForItsYear(t *testing.T) {
+	rows := NewRows(&catalog.Package{Type: catalog.Docker}, []Release{{Version: "2031"}, {Version: "2031-04-05"}})
+	if rows.Counts("2031", "2031-04-05-alpine") {
+		t.Error("the pull counts in two rows")
+	}
+}
