@@ -56,6 +56,7 @@ func (n *adminLayer) newImportExport(own *imports.Manager) *importexport.Handler
 		CatchUp:  n.cluster.CatchUp,
 		Exports:  n.analytics.Exports(),
 		Expired:  n.analytics.Expired,
+		Backlog:  n.analytics.Reports().Backlog,
 		Reported: n.analytics.Reported,
 		Enricher: n.analytics.Enricher(),
 		Format:   n.commonFormat,

@@ -18,7 +18,7 @@ const apiIntro = "Paths are below the URL of the admin pages, such as `https://g
 	"```http\nGET /v1/whoami\nAuthorization: Bearer TOKEN\n```\n\n" +
 	"Bodies are JSON, unless an operation names other formats. [Errors, paging and compatibility](api-compatibility.md) have a page of their own.\n" +
 	"This page lists the operations of the OpenAPI document, which each node serves at `/openapi.json` for generators of clients.\n" +
-	"For queries with `POST /v1/sql` or `GET /v1/sql`, see [Reports](reports.md#sql). To manage nodes, use the [commands](commands.md)."
+	"To manage nodes, use the [commands](commands.md)."
 
 // apiOperation is an operation of the OpenAPI document.
 type apiOperation struct {

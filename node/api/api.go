@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"strings"
 	"time"
 
@@ -142,13 +141,12 @@ func New(opts Options) *API {
 				Schemas:         huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer),
 				SecuritySchemes: map[string]*huma.SecurityScheme{securityScheme: {Type: "http", Scheme: "bearer"}},
 			},
-			OnAddOperation: []huma.AddOpFunc{func(_ *huma.OpenAPI, op *huma.Operation) {
+			OnAddOperation: []huma.AddOpFunc{describeProblems, func(_ *huma.OpenAPI, op *huma.Operation) {
 				if op.RequestBody != nil { // checkFields decides about unknown fields
 					a.resolve(op.RequestBody.Content["application/json"].Schema).AdditionalProperties = true
 				}
 			}},
 		},
-		OpenAPIPath:   "/openapi",
 		Formats:       map[string]huma.Format{"application/json": huma.DefaultJSONFormat, "json": huma.DefaultJSONFormat},
 		DefaultFormat: "application/json",
 	}
@@ -185,9 +183,7 @@ func New(opts Options) *API {
 	if opts.Document != nil {
 		opts.Document(a.huma.OpenAPI())
 	}
-	if u, err := url.Parse(opts.AdminURL); err == nil && u.Path != "" {
-		a.huma.OpenAPI().Servers = []*huma.Server{{URL: u.Path}}
-	}
+	a.mountDocument()
 	a.mux.HandleFunc("/", a.unknown)
 	return a
 }

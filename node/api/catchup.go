@@ -15,7 +15,7 @@ const PreferCurrent = "catalog=current"
 // what to change. On an old one, they would find nothing to do, and report success.
 func (c *Call) catchUp() error {
 	opts := &c.api.opts
-	if opts.CatchUp == nil || !c.mayChangeCatalog() && !c.prefers(PreferCurrent) {
+	if opts.CatchUp == nil || !c.mayChangeCatalog() && !prefers(c.Request, PreferCurrent) {
 		return nil
 	}
 

@@ -145,7 +145,7 @@ func (c *Call) conflict(op *catalog.Op, show func() any) error {
 // Warn adds a header field Warning to the response for each text.
 func (c *Call) Warn(texts ...string) {
 	for _, text := range texts {
-		c.response.Add("Warning", "299 - "+strconv.Quote(text))
+		c.response.Add("Warning", warningPrefix+strconv.Quote(text))
 	}
 }
 

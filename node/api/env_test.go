@@ -290,6 +290,7 @@ func (env *testEnv) do(token, method, target, body string, headers ...string) re
 		env.tb.Fatal("a newer environment uses the shared API")
 	}
 	env.api.ServeHTTP(rec, r)
+	env.checkErrorIsDocumented(r, rec)
 	return response{rec, method + " " + target + " " + body}
 }
 

@@ -44,19 +44,19 @@ type Error struct {
 // FieldError is an error of one field, or of one position in a file.
 type FieldError struct {
 	Code    string `json:"code,omitempty"`
-	File    string `json:"file,omitempty" hidden:"true"`
-	Line    int    `json:"line,omitempty" hidden:"true"` // from 1; zero: not from a file
-	Column  int    `json:"column,omitempty" hidden:"true"`
+	File    string `json:"file,omitempty"`
+	Line    int    `json:"line,omitempty"` // from 1; zero: not from a file
+	Column  int    `json:"column,omitempty"`
 	Field   string `json:"field,omitempty"` // such as packages[2].routes[0].incoming_path
 	Message string `json:"message"`
-	Fix     string `json:"fix,omitempty" hidden:"true"` // what to write instead
+	Fix     string `json:"fix,omitempty"` // what to write instead
 }
 
-// problem is the form of an [Error] outside of /v2/.
-type problem struct {
+// problemDetails is the form of an [Error] outside of /v2/.
+type problemDetails struct {
 	Status    int          `json:"status"`
 	Title     string       `json:"title"`
-	Detail    string       `json:"detail,omitempty"`
+	Detail    string       `json:"detail,omitempty" doc:"What is wrong and how to fix it"`
 	Code      string       `json:"code,omitempty"`
 	Errors    []FieldError `json:"errors,omitempty"`
 	Current   any          `json:"current,omitempty"`
@@ -116,13 +116,13 @@ func (e *Error) MarshalJSON() ([]byte, error) {
 		list = []FieldError{{Code: e.Code, Field: e.Field, Message: e.Message}}
 	}
 	title := cmp.Or(e.Title, strings.ToLower(http.StatusText(e.Status)))
-	return json.Marshal(problem{e.Status, title, e.Message, e.Code, list, e.Current, e.RequestID})
+	return json.Marshal(problemDetails{e.Status, title, e.Message, e.Code, list, e.Current, e.RequestID})
 }
 
 // UnmarshalJSON implements [json.Unmarshaler]. Only errors in the form of problem+json have a title.
 func (e *Error) UnmarshalJSON(b []byte) error {
 	type plain Error
-	var p problem
+	var p problemDetails
 	if err := errors.Join(json.Unmarshal(b, (*plain)(e)), json.Unmarshal(b, &p)); err != nil {
 		return err
 	}

@@ -2,14 +2,11 @@ package api
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"reflect"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -77,7 +74,7 @@ func (c *Call) checkExtraFields(shown any) error {
 	for _, name := range slices.Sorted(maps.Keys(c.repeated)) {
 		value, known := object[name]
 		switch {
-		case !known && !c.strict() && syntax.Nearest(name, c.fields) == "":
+		case !known && !IsStrict(c.Request) && syntax.Nearest(name, c.fields) == "":
 			ignored = append(ignored, name)
 		case !known:
 			return invalid("unknown-field", name, name+" is not a field of this request; "+syntax.DidYouMean(name, c.fields))
@@ -85,34 +82,6 @@ func (c *Call) checkExtraFields(shown any) error {
 			return invalid(catalog.CodeFieldNotForType, name, name+" can't be changed by this request; leave it out")
 		}
 	}
-	c.warnIgnored("fields", ignored)
+	WarnIgnored(c.response, "fields", ignored)
 	return nil
-}
-
-// maxIgnored limits the names in a header.
-const maxIgnored = 10
-
-// warnIgnored names ignored fields or parameters in the response.
-func (c *Call) warnIgnored(kind string, names []string) {
-	if n := len(names); n > maxIgnored {
-		names = append(names[:maxIgnored], fmt.Sprintf("and %d more", n-maxIgnored))
-	}
-
-	warning := "299 - " + strconv.QuoteToASCII("ignored unknown "+kind+": "+strings.Join(names, ", "))
-	isRepeated := slices.Contains(c.response.Values("Warning"), warning) // a change may be attempted several times
-	if len(names) > 0 && !isRepeated {
-		c.response.Add("Warning", warning)
-	}
-}
-
-// strict reports whether the caller prefers an error to ignored fields.
-func (c *Call) strict() bool { return c.prefers("handling=strict") }
-
-// prefers reports whether the header Prefer has a preference.
-func (c *Call) prefers(preference string) bool {
-	return slices.ContainsFunc(c.Header.Values("Prefer"), func(v string) bool {
-		return slices.ContainsFunc(strings.Split(v, ","), func(p string) bool {
-			return strings.EqualFold(strings.TrimSpace(p), preference)
-		})
-	})
 }

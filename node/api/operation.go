@@ -177,7 +177,7 @@ func register[In, Out any](a *API, op operation, serve func(*Call, *In) (*Out, e
 	h := huma.Operation{
 		Method: op.method, Path: op.path, OperationID: op.id, Summary: op.summary, Tags: []string{op.tag},
 		DefaultStatus: op.status, Errors: slices.Clone(op.statuses), Parameters: op.parameters(),
-		Security: []map[string][]string{{securityScheme: {}}},
+		Security: NeedsToken(),
 		Metadata: map[string]any{"operation": &op},
 	}
 	huma.Register(a.huma, h, func(ctx context.Context, in *In) (*Out, error) {

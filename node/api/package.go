@@ -274,7 +274,7 @@ func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op,
 	if err := (&NewPackage{PackageBody: b.PackageBody}).fit(p.Type); err != nil {
 		return nil, err
 	}
-	was, keepsName := *p, c.prefers(PreferPublishedName)
+	was, keepsName := *p, prefers(c.Request, PreferPublishedName)
 	describe(p, &b.PackageBody)
 	if p.Installer != nil && p.Installer.Main == nil && was.Installer != nil {
 		p.Installer.Main = was.Installer.Main // the catalog does this too, but after it has checked who may change paths

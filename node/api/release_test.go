@@ -27,7 +27,7 @@ func TestWithdrawAVersion(t *testing.T) {
 		`{"version":"1.2"}`:                                  "reason: must not be empty",
 		`{"version":"1.2","reason":"a\nb"}`:                  "reason: ",
 		`{"version":"1.1","previous":"v1.2","dry_run":true}`: `"previous":"1.2"`,
-		`{"version":"1.2","reason":"x","dry_run":true}`:      `"previous":"1.1","weekly_downloads":5`,
+		`{"version":"1.2","reason":"x","dry_run":true}`:      `"previous":"1.1","versions":["1.2"],"weekly_downloads":5`,
 	} {
 		if got := env.as("bob", "POST", withdrawals, body); !strings.Contains(got.Body.String(), want) || env.catalog.View().Package("file").Withdrawn != nil {
 			t.Errorf("%s: got %d %s, want %s", body, got.Code, got.Body, want)

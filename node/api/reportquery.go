@@ -26,7 +26,7 @@ type ReportQuery struct {
 	Filters []string       `query:"filter,explode" doc:"DIMENSION=VALUE to include, DIMENSION!=VALUE to exclude. Several values of one dimension are combined with or. An empty value means unknown. A version can be a range, such as <1.6 or 1.*. Dimensions are listed under by"`
 	Bots    bool           `query:"bots" doc:"Include bots"`
 	Measure report.Measure `query:"measure" enum:"downloads,views,events,unique_origins,download_origins" default:"downloads" doc:"Measure to count and to sort by. unique_origins counts all sources, and download_origins those of downloads"`
-	Compare bool           `query:"compare" doc:"Also return the previous period of the same length"`
+	Compare bool           `query:"compare" doc:"Also return the previous period of the same length. It ignores weekdays and when counting began; summary compares as the pages do"`
 }
 
 func (in *ReportQuery) query(c *Call, now time.Time) (q report.Query, err error) {
@@ -92,13 +92,13 @@ func (c *Call) checkParameters(names []string) error {
 		case slices.Contains(names, name):
 		case report.Dimension(strings.TrimSuffix(name, "!")).Known():
 			return invalidParameter(name, strconv.Quote(name)+" is a dimension, not a parameter; use filter="+name+"="+query.Get(name))
-		case c.strict() || syntax.Nearest(name, names) != "":
+		case IsStrict(c.Request) || syntax.Nearest(name, names) != "":
 			return invalidParameter(name, strconv.Quote(name)+" is not a parameter of this report; "+syntax.DidYouMean(name, names))
 		default:
 			ignored = append(ignored, name)
 		}
 	}
-	c.warnIgnored("parameters", ignored)
+	WarnIgnored(c.response, "parameters", ignored)
 	return nil
 }
 

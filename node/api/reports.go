@@ -271,11 +271,11 @@ func (a *API) segments() {
 			Query string `json:"query,omitempty" doc:"Filters as in the URL of the overview page, such as country=DE&client!=pip"`
 		},
 		) (*catalog.Segment, []catalog.Op, error) {
-			query, ignored, err := c.filterReader().Segment(b.Query, c.strict())
+			query, ignored, err := c.filterReader().Segment(b.Query, IsStrict(c.Request))
 			if err != nil {
 				return nil, nil, invalidParameter("query", err.Error())
 			}
-			c.warnIgnored("parameters", ignored)
+			WarnIgnored(c.response, "parameters", ignored)
 			return &catalog.Segment{ID: id, Owner: c.owner, Name: b.Name, Query: query}, nil, nil
 		})
 	remove(a, segments, operation{subject: ofOwner, path: path + "/{segment_id}", id: "deleteSegment", summary: "Delete a saved filter and its share links", tag: tag, ours: true})

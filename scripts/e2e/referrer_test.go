@@ -90,7 +90,7 @@ func TestThePixelsScriptCountsEachPageOfAnApplication(t *testing.T) {
 		{script: `location.hash = "/install?code=Qm7x"`, view: "/search#/install"},
 		{script: `location.hash = "/install?id=2"; location.hash = "/done/code=Qm7x"`, view: "/search#/done"},
 	} {
-		steps(t, tab, chromedp.Evaluate(step.script, nil))
+		evaluate[bool](t, tab, step.script+"; true")
 		want = append(want, site.URL+step.view)
 
 		harness.WaitFor(t, "the views after "+step.script, func() error {

@@ -32,6 +32,7 @@ type eventsPage struct {
 	Newest  string // URL of the first page; empty: this is it
 
 	Exclusions string // URL of their list; may be empty
+	KeptFrom   string // the first day with events, if days of the period have expired
 }
 
 // columnChoice is a column of events. Files and queries use its name, people read its label.
@@ -137,6 +138,9 @@ func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.U
 	var list []report.Event
 	notices := s.loadBacklog(r.Context(), st.pinned())
 	s.loadPanel(r, &data.Frame, func(ctx context.Context) (err error) {
+		if b, err := s.opts.Reports.Backlog(ctx, st.query()); err == nil && !b.KeptFrom.IsZero() {
+			data.KeptFrom = b.KeptFrom.Format(dayLayout)
+		}
 		list, err = s.opts.Reports.Events(ctx, st.query(), slices.Concat(columns, hiddenColumns), before, eventsPerPage+1)
 		return err
 	})

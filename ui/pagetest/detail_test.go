@@ -248,3 +248,10 @@ func TestSharedSegmentsNeedAFilter(t *testing.T) {
 	s.opts.Store.Must(catalog.Op{Segment: &catalog.Segment{ID: "g-1", Owner: fake.Member, Name: "Of a newer version", Query: "planet=Mars"}})
 	s.page("/shared/"+fake.SegmentLink, http.StatusNotFound)
 }
+
+func TestActivitySaysThatDaysHaveExpired(t *testing.T) {
+	expired := func(w *fake.World) {
+		w.Figures.Reports = delayedTotals{w.Figures.Reports, report.Backlog{KeptFrom: time.Date(2026, 11, 3, 0, 0, 0, 0, time.UTC)}}
+	}
+	open(t, expired).as(fake.Member).see("/events").want("Events before 3 Nov 2026 have expired")
+}

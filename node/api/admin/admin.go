@@ -136,6 +136,7 @@ func New(opts Options) *API {
 	handle(a, "GET /v1/pixels", catalog.ScopeRead, a.pixels)
 	a.mux.HandleFunc("POST /v1/sql", a.public.Handle(false, catalog.ScopeSQL, a.postSQL))
 	a.mux.Handle("GET /v1/sql", withoutCookies(a.public.Handle(false, catalog.ScopeSQL, a.getSQL)))
+	documentSQL(a.public.Document())
 	a.handleStream("GET /v1/explain", catalog.ScopeRead, a.explain)
 	a.handleStream("GET /debug/pprof/{name}", catalog.ScopeCluster, profile)
 	handle(a, "POST /v1/apt-keys", catalog.ScopeWrite, a.changeAptKeys)

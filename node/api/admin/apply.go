@@ -218,8 +218,14 @@ func onlyMismatches(errs []*catalog.Error) bool {
 
 func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	q := c.URL.Query()
+	q[wire.DryRunParam] = slices.DeleteFunc(q[wire.DryRunParam], func(value string) bool { return value == "" }) // as for the other flags
+	dryRun, err := wire.IsDryRun(q)
+	if err != nil {
+		return &api.Error{Status: http.StatusBadRequest, Title: "wrong " + wire.DryRunParam, Message: err.Error()}
+	}
+
 	flags := map[string]bool{}
-	for _, name := range []string{"prune", "dry_run", "color", "progress"} {
+	for _, name := range []string{"prune", "color", "progress"} {
 		if value := q.Get(name); value != "" {
 			on, err := strconv.ParseBool(value)
 			if err != nil {
@@ -254,7 +260,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	applied, err := Apply(c.Context(), ApplyOptions{
 		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, CommonFormat: a.opts.CommonFormat, Lookups: a.opts.Lookups,
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
-		Prune: flags["prune"], DryRun: flags["dry_run"], Users: c.Caller.May(catalog.ScopeCluster), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
+		Prune: flags["prune"], DryRun: dryRun, Users: c.Caller.May(catalog.ScopeCluster), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Progress: func(done, total int) {
 			if flags["progress"] { // some clients mistake a 102 for the response
 				w.Header().Set(wire.ProgressHeader, strconv.Itoa(done)+"/"+strconv.Itoa(total))
@@ -275,7 +281,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	for _, text := range applied.Effects.Texts() {
 		fmt.Fprintln(w, "warning:", text)
 	}
-	if !flags["dry_run"] && a.opts.Routes.Table() != nil {
+	if !dryRun && a.opts.Routes.Table() != nil {
 		a.opts.Routes.WarnOfLoops(w, a.opts.Catalog.View(), owns, time.Now().Add(maxWarnTime))
 	}
 	return nil

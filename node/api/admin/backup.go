@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -83,7 +82,7 @@ func (a *API) logBackup(c *api.Call, withStatistics bool) {
 }
 
 func warnOfBackup(w http.ResponseWriter, text string) {
-	w.Header().Add("Warning", "299 - "+strconv.QuoteToASCII(text))
+	api.AddWarning(w.Header(), text)
 }
 
 // openStatistics waits for a copy of the statistics, and describes it in the response's header.

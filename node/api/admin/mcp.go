@@ -84,23 +84,22 @@ func (a *API) mountMCP() {
 			"installations: active installations by version. variables: what programs send in events and update checks. " +
 			"values: the most frequent values of one (by=variable:NAME) and, for numbers, sum, median, 95th percentile and distribution",
 	}
-	add("report", "Count downloads, views, events or unique sources (unique_origins; in series and top, download_origins has only those of downloads) of an owner or package. To explain a change, call top with compare for several dimensions. "+
-		"For event packages, set measure to events.",
+	add("report", "Count downloads, views, events or unique sources (unique_origins; in series and top, download_origins has only those of downloads) of an owner or package. "+
+		"To compare periods or explain a change, use the tool summary. For event packages, set measure to events. "+aboutSources,
 		properties, []string{"owner", "report"}, root,
-		func(in arguments) (string, string, any) {
-			path := "/v1/reports/" + url.PathEscape(in.take("owner")) + "/" + url.PathEscape(in.take("report"))
-			return http.MethodGet, path + "?" + in.query().Encode(), nil
-		})
+		func(in arguments) (string, string, any) { return requestFor(in.take("report"))(in) })
+
+	properties = a.reportParameters("summary")
+	properties["owner"] = text("Organization or user that owns the packages")
+	add("summary", "Compare a period with the previous one as the pages do, and get its totals and its top versions, countries and companies. Use this for all comparisons: "+
+		"it allows for weekdays, for chance and for when counting began, and its field change states the result. "+aboutSources,
+		properties, []string{"owner"}, root, requestFor("summary"))
 
 	properties = a.reportParameters("companies")
 	properties["owner"] = text("Organization or user that owns the packages")
 	add("companies", "List the companies that use an owner's packages, compared with the previous period: all, or those that are new, growing, declining or gone quiet. "+
 		"The fields that a row lists in estimated were model-labelled in 2027, and can be wrong. size counts employees, and country is that of the headquarters.",
-		properties, []string{"owner"}, root,
-		func(in arguments) (string, string, any) {
-			path := "/v1/reports/" + url.PathEscape(in.take("owner")) + "/companies"
-			return http.MethodGet, path + "?" + in.query().Encode(), nil
-		})
+		properties, []string{"owner"}, root, requestFor("companies"))
 
 	add("sql", "Run one read-only SELECT in the SQL dialect of DuckDB, for questions that report can't answer. "+
 		fmt.Sprintf("Returns CSV, at most %d rows. Without a query, it returns the tables with descriptions of their columns. Tables:", maxToolRows)+a.tables(),
@@ -143,6 +142,17 @@ func (a *API) mountMCP() {
 	}))
 }
 
+// aboutSources ends the descriptions of the tools that count sources.
+const aboutSources = "Sources count again in each calendar month, so don't compare unique sources across the end of a month; compare daily_origins of summary."
+
+// requestFor returns the function that makes the API request for a report.
+func requestFor(report string) func(arguments) (method, path string, body any) {
+	return func(in arguments) (string, string, any) {
+		path := "/v1/reports/" + url.PathEscape(in.take("owner")) + "/" + url.PathEscape(report)
+		return http.MethodGet, path + "?" + in.query().Encode(), nil
+	}
+}
+
 // toolCallerKey is for the HTTP request that calls a tool.
 type toolCallerKey struct{}
 
@@ -174,7 +184,13 @@ func (a *API) callTool(ctx context.Context, h http.Handler, method, path string,
 	if json.Compact(&compact, w.body.Bytes()) != nil {
 		compact = w.body // CSV
 	}
-	return &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: compact.String()}}, IsError: w.status >= http.StatusMultipleChoices}, nil
+
+	// Warnings get a text of their own, so that programs can still parse the first.
+	content := []mcp.Content{&mcp.TextContent{Text: compact.String()}}
+	if warnings := api.Warnings(w.header); len(warnings) > 0 {
+		content = append(content, &mcp.TextContent{Text: "Warning: " + strings.Join(warnings, "\nWarning: ")})
+	}
+	return &mcp.CallToolResult{Content: content, IsError: w.status >= http.StatusMultipleChoices}, nil
 }
 
 func toolError(message string) *mcp.CallToolResult {

@@ -45,9 +45,9 @@ func (a *API) sqlScope(c *api.Call, owner string) (sql.Scope, error) {
 
 // sqlRequest is the body of POST /v1/sql, or the parameters of GET.
 type sqlRequest struct {
-	Query  string `json:"query"`
-	Format string `json:"format"`
-	Owner  string `json:"owner"`
+	Query  string `json:"query" doc:"One statement in the SQL dialect of DuckDB"`
+	Format string `json:"format,omitempty" enum:"json,ndjson,csv,parquet,table" default:"json"`
+	Owner  string `json:"owner,omitempty" doc:"Organization or user whose events to query. Required unless you are an operator"`
 }
 
 func (a *API) postSQL(w http.ResponseWriter, c *api.Call) error {

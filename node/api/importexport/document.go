@@ -3,6 +3,7 @@ package importexport
 import (
 	"net/http"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
@@ -21,8 +23,8 @@ const (
 )
 
 // Document adds imports and exports to the API's OpenAPI document, with the schemas of their responses.
-func Document(api *huma.OpenAPI) {
-	d := document{api: api}
+func Document(doc *huma.OpenAPI) {
+	d := document{api: doc}
 	for _, into := range []struct{ path, id, of string }{
 		{"/v2/packages/{owner}/{id}/import", "importPackageEvents", "of one package"},
 		{"/v2/tracking-pixels/{owner}/{id}/import", "importTrackingPixelEvents", "of one tracking pixel"},
@@ -46,17 +48,23 @@ func Document(api *huma.OpenAPI) {
 				"Several access logs are the parts of a form, oldest first",
 			Content: map[string]*huma.MediaType{"application/x-ndjson": textBody(), "text/csv": textBody(), "text/plain": textBody(), "multipart/form-data": textBody()},
 		}
+
+		refusalOrState := &huma.Schema{AnyOf: []*huma.Schema{op.Responses["default"].Content[jsonMedia].Schema, op.Responses["200"].Content[jsonMedia].Schema}}
+		interrupted := &huma.Response{Description: "An error, or the state of an import that had begun", Content: map[string]*huma.MediaType{jsonMedia: {Schema: refusalOrState}}}
+		op.Responses["400"], op.Responses["503"] = interrupted, interrupted
 	}
 	d.add(http.MethodGet, "/v2/imports/{owner}", "getImports", importsTag, "List imports, newest first", http.StatusOK, reflect.TypeFor[importPage](),
 		queryParam("status", "Return only imports in this state. Can be repeated", nil), queryParam("after", "Return only imports after this one, to get the next page", nil), queryParam("per_page", "Imports per page", nil),
 		queryParam(wire.AllParam, "true: return all imports as one page", []string{"true", "false"}))
 	d.add(http.MethodGet, "/v2/imports/{owner}/{id}", "getImport", importsTag, "Get an import", http.StatusOK, reflect.TypeFor[wire.Import]())
-	d.add(http.MethodGet, "/v2/imports/{owner}/{id}/log", "getImportLog", importsTag, "Get all errors and warnings of an import", http.StatusOK, nil)
+	log := d.add(http.MethodGet, "/v2/imports/{owner}/{id}/log", "getImportLog", importsTag, "Get all errors and warnings of an import", http.StatusOK, nil)
+	log.Responses["200"].Content = api.DescribeFiles(exports.NDJSON.ContentType())
 	d.add(http.MethodPost, "/v2/imports/{owner}/{id}/abort", "abortImport", importsTag, "Stop an import. Events already imported are kept", http.StatusNoContent, nil)
 
 	period := []*huma.Param{
 		queryParam("start_date", "First day, such as 2026-11-24 (UTC)", nil), queryParam("end_date", "Last day (inclusive)", nil),
-		queryParam("format", "Format of the export, instead of the Accept header", []string{string(exports.CSV), string(exports.NDJSON), string(exports.Parquet)}),
+	}
+	counting := []*huma.Param{
 		queryParam("counted", "true: only events that reports count", nil), queryParam("bots", "false: exclude bots", nil),
 	}
 	packages := queryParam("query", "Return only packages that match one of these: an ID, a name with * as a wildcard, or type:TYPE", nil)
@@ -67,18 +75,21 @@ func Document(api *huma.OpenAPI) {
 	}{
 		{"/v2/packages/{owner}/events", "exportPackagesEvents", "Export the events of an owner's packages", []*huma.Param{packages, releases}},
 		{"/v2/packages/{owner}/{id}/events", "exportEvents", "Export the events of one package or tracking pixel", []*huma.Param{releases}},
-		{"/v2/tracking-pixels/{owner}/events", "exportTrackingPixelsEvents", "Export the events of an owner's tracking pixels", nil},
+		{"/v2/tracking-pixels/{owner}/events", "exportTrackingPixelsEvents", "Export the events of an owner's tracking pixels", []*huma.Param{releases}},
 		{"/v2/companies/{owner}/{domain}/events", "exportCompanyEvents", "Export the events of one company", []*huma.Param{releases}},
 		{"/v2/packages/{owner}/company-rollup", "exportCompanyRollup", "Export companies with their counts", []*huma.Param{packages}},
 		{"/v2/packages/{owner}/aggregates", "exportAggregates", "Export counts by period and breakdown", []*huma.Param{
 			packages, queryParam("rollup", "One or more periods", slicesx.Strings(exports.Rollups())), queryParam("breakdown", "One or more breakdowns. Default: all", slicesx.Strings(exports.Breakdowns())),
 		}},
 	} {
-		op := d.add(http.MethodGet, e.path, e.id, exportsTag, e.summary, http.StatusOK, nil, append(e.more, period...)...)
-		op.Responses["200"].Content = map[string]*huma.MediaType{}
-		for _, f := range []exports.Format{exports.CSV, exports.NDJSON, exports.Parquet} {
-			op.Responses["200"].Content[f.ContentType()] = textBody()
+		formats := []exports.Format{exports.CSV, exports.NDJSON, exports.Parquet}
+		if e.id == "exportAggregates" {
+			formats = []exports.Format{exports.NDJSON}
 		}
+		format := queryParam("format", "Format of the export, instead of the Accept header", slicesx.Strings(formats))
+
+		op := d.add(http.MethodGet, e.path, e.id, exportsTag, e.summary, http.StatusOK, nil, slices.Concat(e.more, period, []*huma.Param{format}, counting)...)
+		op.Responses["200"].Content = api.DescribeFiles(slicesx.Map(formats, exports.Format.ContentType)...)
 	}
 }
 

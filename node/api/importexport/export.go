@@ -67,7 +67,7 @@ func (h *Handler) exportRoutes() {
 }
 
 // export returns the handler for one kind of export. selection completes its query.
-func (h *Handler) export(name string, selection func(view *catalog.View, r *http.Request, q *exports.Query) error) func(http.ResponseWriter, *http.Request) error {
+func (h *Handler) export(name string, selection func(view *catalog.View, r *http.Request, q *exports.Query) error) operation {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		view, owner := h.opts.View(), r.PathValue("owner")
 		id, p := identityOf(r.Context()), packageOf(view, owner, r.PathValue("id"))
@@ -88,6 +88,8 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 		if err := cmp.Or(format(r, &q), selection(view, r, &q), period(r, &q), onlyReleases(r, &q)); err != nil {
 			return err
 		}
+
+		h.warnOfExpiredDays(r.Context(), w.Header(), q)
 		err := exports.Respond(w, r, h.opts.Logger, func() {
 			w.Header().Set("Content-Type", q.Format.ContentType())
 			w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="%s-%s%s.%s"`, q.Owner, name, suffix(&q), q.Format))
@@ -106,6 +108,19 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 			return invalidQuery(err.Error())
 		}
 		return err
+	}
+}
+
+// warnOfExpiredDays adds a warning if an export of events lacks days of its period. Other exports keep their totals.
+// If the store can't tell, the export goes on without the warning.
+func (h *Handler) warnOfExpiredDays(ctx context.Context, response http.Header, q exports.Query) {
+	if q.Kind != exports.Events || h.opts.Backlog == nil {
+		return
+	}
+
+	backlog, err := h.opts.Backlog(ctx, report.Query{Owner: q.Owner, From: q.From, To: q.To})
+	if err == nil && !backlog.KeptFrom.IsZero() {
+		api.AddWarning(response, "events before "+backlog.KeptFrom.Format(time.DateOnly)+" have expired, and are missing from this export; aggregates keep their totals")
 	}
 }
 
@@ -166,9 +181,6 @@ func onlyReleases(r *http.Request, q *exports.Query) error {
 	versions := words(r, string(report.ByResolvedVersion))
 	if len(versions) == 0 {
 		return nil
-	}
-	if q.Kind != exports.Events {
-		return invalidQuery("only exports of events can be filtered by resolved_version")
 	}
 
 	q.Filters = []report.Filter{{Dimension: report.ByResolvedVersion, Values: versions}}

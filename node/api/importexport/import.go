@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -105,11 +104,9 @@ func (h *Handler) requestOf(r *http.Request, view *catalog.View, to artifact) (i
 		return q, invalidParameter(wire.AppendParam + " must be the ID of the import of an access log")
 	}
 
-	if query.Has(wire.DryRunParam) {
-		var err error
-		if q.DryRun, err = strconv.ParseBool(query.Get(wire.DryRunParam)); err != nil {
-			return q, invalidParameter(wire.DryRunParam + " must be true or false")
-		}
+	var err error
+	if q.DryRun, err = wire.IsDryRun(query); err != nil {
+		return q, invalidParameter(err.Error())
 	}
 
 	for _, name := range view.NamesOf(owner) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
@@ -45,6 +46,9 @@ type Options struct {
 	// than the retention. It may be nil.
 	Expired func(time.Time) bool
 
+	// Backlog is [report.Reader.Backlog], which names the first day whose events are kept. It may be nil.
+	Backlog func(context.Context, report.Query) (report.Backlog, error)
+
 	// SealedMonths returns the months, such as 2026-03, that the archive of any node has sealed. It may be nil.
 	SealedMonths func(context.Context) []string
 
@@ -72,8 +76,12 @@ type Handler struct {
 	patterns []string // of mux
 }
 
+// operation serves a request, or returns the error to send.
+type operation func(http.ResponseWriter, *http.Request) error
+
 // handle mounts an operation. Errors other than [api.Error] are internal: their cause is logged.
-func (h *Handler) handle(pattern string, serve func(http.ResponseWriter, *http.Request) error) {
+func (h *Handler) handle(pattern string, serve operation) {
+	serve = withCheckedParameters(serve)
 	h.patterns = append(h.patterns, pattern)
 	h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		err := serve(w, r)

@@ -1,0 +1,101 @@
+package importexport
+
+import (
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
+)
+
+// documentedParameters returns the names of the query parameters in [Document], by the pattern of their operation.
+var documentedParameters = sync.OnceValue(func() map[string][]string {
+	names := map[string][]string{}
+	collect := func(_ *huma.OpenAPI, op *huma.Operation) {
+		pattern := op.Method + " " + op.Path
+		for _, p := range op.Parameters {
+			if p.In == "query" {
+				names[pattern] = append(names[pattern], p.Name)
+			}
+		}
+	}
+
+	Document(&huma.OpenAPI{
+		Components:     &huma.Components{Schemas: huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)},
+		OnAddOperation: []huma.AddOpFunc{collect},
+	})
+	return names
+})
+
+// booleans are the parameters that are ignored if they are neither true nor false. A dry run is refused then.
+var booleans = []string{"counted", "bots", progressParam, wire.AllParam}
+
+// withCheckedParameters returns an operation that gets only its documented parameters, with booleans spelled true or false.
+// Other parameters get a warning, even if they look misspelled, because clients that were written for Scarf must keep working.
+func withCheckedParameters(serve operation) operation {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		query := r.URL.Query()
+		isStrict := api.IsStrict(r) && identityOf(r.Context()).Known() // a missing token is reported first
+
+		documented := documentedParameters()[r.Pattern]
+		unknown := removeUnknown(query, documented)
+		if isStrict && len(unknown) > 0 {
+			remedy := "it has none"
+			if len(documented) > 0 {
+				remedy = syntax.DidYouMean(unknown[0], documented)
+			}
+			return invalidParameter(strconv.Quote(unknown[0]) + " is not a parameter of this operation; " + remedy)
+		}
+		api.WarnIgnored(w.Header(), "parameters", unknown)
+
+		for _, name := range respellBooleans(query) {
+			if isStrict {
+				return invalidParameter(name + " must be true or false")
+			}
+			api.AddWarning(w.Header(), "ignored "+name+", which must be true or false")
+		}
+
+		r = r.Clone(r.Context())
+		r.URL.RawQuery = query.Encode()
+		return serve(w, r)
+	}
+}
+
+// removeUnknown removes the parameters that aren't documented, and returns their names.
+func removeUnknown(query url.Values, documented []string) (unknown []string) {
+	if slices.Contains(documented, wire.DryRunParam) {
+		documented = slices.Concat(documented, wire.DryRunSpellings)
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		if !slices.Contains(documented, name) {
+			unknown = append(unknown, name)
+			query.Del(name)
+		}
+	}
+	return unknown
+}
+
+// respellBooleans reads values such as True and 0 as reports do. It removes the booleans that it can't read, and returns their names.
+func respellBooleans(query url.Values) (unreadable []string) {
+	for _, name := range booleans {
+		if !query.Has(name) {
+			continue
+		}
+
+		if value, err := strconv.ParseBool(query.Get(name)); err == nil {
+			query.Set(name, strconv.FormatBool(value))
+		} else {
+			unreadable = append(unreadable, name)
+			query.Del(name)
+		}
+	}
+	return unreadable
+}
