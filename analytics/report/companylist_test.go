@@ -17,7 +17,7 @@ func TestCompanyList(t *testing.T) {
 	// The downloads of each company long ago, in the earlier week, and in the period.
 	var events []*event.Event
 	for name, counts := range map[string][3]int{
-		"Big": {0, 100, 110}, "Doubled": {0, 10, 20}, "Tiny": {0, 1, 4}, "Back": {3, 0, 6}, "Émile": {0, 0, 2}, "Left": {1, 50, 0}, "Long gone": {9, 0, 0}, "": {0, 5, 5},
+		"Big": {0, 100, 110}, "Doubled": {0, 40, 80}, "Tiny": {0, 1, 4}, "Back": {3, 0, 10}, "Émile": {0, 0, 2}, "Left": {1, 50, 0}, "Long gone": {9, 0, 0}, "": {0, 5, 5},
 	} {
 		for i, at := range []time.Time{noon.AddDate(0, -3, 0), noon.AddDate(0, 0, -7), noon} {
 			for range counts[i] {
@@ -43,20 +43,20 @@ func TestCompanyList(t *testing.T) {
 			filters []report.Filter
 			want    string
 		}{
-			{want: "{7 1 2 0 1} Big 110/100, Doubled 20/10 growing, Back 6/0 growing, Tiny 4/1, Émile 2/0 new, Left 0/50 quiet, Paused 0/5"},
+			{want: "{7 1 2 0 1} Big 110/100, Doubled 80/40 growing, Back 10/0 growing, Tiny 4/1, Émile 2/0 new, Left 0/50 quiet, Paused 0/5"},
 			{list: report.CompanyList{Stage: report.NewStage}, want: "{7 1 2 0 1} Émile 2/0 new"},
-			{list: report.CompanyList{Stage: report.Growing}, want: "{7 1 2 0 1} Doubled 20/10 growing, Back 6/0 growing"},
+			{list: report.CompanyList{Stage: report.Growing}, want: "{7 1 2 0 1} Doubled 80/40 growing, Back 10/0 growing"},
 			{list: report.CompanyList{Stage: report.Quiet}, want: "{7 1 2 0 1} Left 0/50 quiet"},
 			{list: report.CompanyList{Sort: "-change", Limit: 1}, want: "{7 1 2 0 1} Left 0/50 quiet"},
-			{list: report.CompanyList{Sort: "name", Offset: 2, Limit: 2}, want: "{7 1 2 0 1} Doubled 20/10 growing, Émile 2/0 new"},
+			{list: report.CompanyList{Sort: "name", Offset: 2, Limit: 2}, want: "{7 1 2 0 1} Doubled 80/40 growing, Émile 2/0 new"},
 			{list: report.CompanyList{Offset: 7}, want: "{7 1 2 0 1} "},
 			{list: report.CompanyList{Search: "EMIL"}, want: "{1 1 0 0 0} Émile 2/0 new"},
-			{list: report.CompanyList{Search: "twice."}, want: "{1 0 1 0 0} Doubled 20/10 growing"},
+			{list: report.CompanyList{Search: "twice."}, want: "{1 0 1 0 0} Doubled 80/40 growing"},
 			{list: report.CompanyList{Search: "%"}, want: "{0 0 0 0 0} "},
-			{list: report.CompanyList{Stage: report.Growing, Scale: 2}, want: "{7 1 1 1 1} Back 6/0 growing"},
+			{list: report.CompanyList{Stage: report.Growing, Scale: 2}, want: "{7 1 1 1 1} Back 10/0 growing"},
 			{list: report.CompanyList{Stage: report.Declining, Scale: 2.6}, want: "{7 1 1 1 1} Big 110/100 declining"},                        // Doubled has lost 23%
-			{list: report.CompanyList{Stage: report.Declining, Scale: 8}, want: "{7 1 1 2 1} Big 110/100 declining, Doubled 20/10 declining"}, // Tiny has lost 4
-			{filters: only(report.ByCountry, "DE"), want: "{1 0 1 0 0} Doubled 20/10 growing"},
+			{list: report.CompanyList{Stage: report.Declining, Scale: 8}, want: "{7 1 1 2 1} Big 110/100 declining, Doubled 80/40 declining"}, // Tiny has lost 4
+			{filters: only(report.ByCountry, "DE"), want: "{1 0 1 0 0} Doubled 80/40 growing"},
 		} {
 			q, list := week, tt.list
 			q.Filters, list.Earlier = tt.filters, report.Span{From: november(2), To: november(9)}
@@ -139,7 +139,7 @@ func downloadsOf(company, packageID string, at time.Time, n int) (events []*even
 
 func TestACompanyGrowsAsSoonAsItReachesBothLimits(t *testing.T) {
 	var events []*event.Event
-	for name, counts := range map[string][2]int{"Both": {20, 25}, "Few": {4, 8}, "Slow": {21, 26}} {
+	for name, counts := range map[string][2]int{"Both": {328, 410}, "Chance": {324, 405}, "Slow": {329, 411}} {
 		events = slices.Concat(events, downloadsOf(name, "p1", november(3), counts[0]), downloadsOf(name, "p1", november(10), counts[1]))
 	}
 

@@ -53,7 +53,7 @@ func (p *Proxies) count(why fault, network netip.Prefix, named netip.Addr) {
 		return
 	}
 	if p.public.add(why, network, named, p.now()) {
-		p.logger.Warn("all clients behind a public proxy count as one", "remedy", p.remedy(why))
+		p.logger.Warn("all clients behind a proxy count as one", "remedy", p.remedy(why))
 	}
 }
 

@@ -85,7 +85,7 @@ func TestThePixelsScriptCountsEachPageOfAnApplication(t *testing.T) {
 	for _, step := range []struct{ script, view string }{
 		{script: `history.replaceState(0, "", "/#/")`, view: "/?utm_source=news"},
 		{script: `history.pushState(0, "", "/search")`, view: "/search"},
-		{script: `history.replaceState(0, "", "?q=k"); location.hash = "usage"; history.pushState(0, "", "/guide")`, view: "/guide"},
+		{script: `history.replaceState(0, "", "?q=k"); location.hash = "usage"; history.pushState(0, "", "/guide;code=Qm7x")`, view: "/guide"},
 		{script: `history.back()`, view: "/search"},
 		{script: `location.hash = "/install?code=Qm7x"`, view: "/search#/install"},
 		{script: `location.hash = "/install?id=2"; location.hash = "/done/code=Qm7x"`, view: "/search#/done"},

@@ -155,6 +155,7 @@ func TestAPixelsPageLosesMailAddresses(t *testing.T) {
 		"?email=kim.doe%40example.org&step=2":     "?step=2",
 		"?step=2&to=kim+news@mail.example.org":    "?step=2",
 		"?to=kim@example.org,lee@example.org":     "",
+		"?to=r%26d@example.org.":                  "",
 		"#/join?u=kim@example.org":                "#/join",
 		"?next=%2Fjoin%3Fu%3Dkim%2540example.org": "",
 		"?q=rocket@1.2.0&scope=@acme/sdk&code=7":  "?q=rocket@1.2.0&scope=@acme/sdk&code=7",

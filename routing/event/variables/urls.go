@@ -83,8 +83,8 @@ func SentPage(address string) string {
 
 func isPrivate(name, value string) bool { return isClickID(name) || isURLCredential(name, value) }
 
-// mailAddress matches kim@example.org, but not rocket@1.2.0 or a path such as /@kim. A plus sign may have become a space.
-var mailAddress = regexp.MustCompile(`^[^@/?=&]+@(?:[\pL\pN-]+\.)+(?:\pL{2,}|xn--[\w-]+)(?:$|[\s,;>"+])`)
+// mailAddress matches kim@example.org, but not rocket@1.2.0 or a path such as /@kim. In doubt, as for logo@2x.png, it matches.
+var mailAddress = regexp.MustCompile(`^[^@/?=]+@(?:[\pL\pN-]+\.)+\pL{2}`)
 
 // WithoutMailAddresses removes the parameters of a URL whose value is an e-mail address.
 func WithoutMailAddresses(address string) string {

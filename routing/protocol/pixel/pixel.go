@@ -84,12 +84,13 @@ func SPA(host, id string) string {
   function view() {
     // A page that the browser renders ahead of a click is no view until somebody sees it.
     if (document.prerendering) return;
-    var hash = location.hash.slice(1).split(/[?&;#]|\/[^\/?&;#]*=/)[0];
+    var path = location.pathname.replace(/;[^\/]*/g, "");
+    var hash = location.hash.slice(1).split(/[?&;#]|%3[Ff]|\/[^\/?&;#]*=/)[0];
     var route = /^!?\/./.test(hash) ? "#" + hash : "";
-    if (location.pathname + route === last) return;
-    last = location.pathname + route;
-    var campaign = location.search.slice(1).split("&").filter(function (p) { return /^utm_/.test(p); }).join("&");
-    var page = location.origin + location.pathname + (campaign && "?" + campaign) + route;
+    if (path + route === last) return;
+    last = path + route;
+    var campaign = location.search.slice(1).split(/[&;]/).filter(function (p) { return /^utm_/.test(p); }).join("&");
+    var page = location.origin + path + (campaign && "?" + campaign) + route;
     new Image().src = pixel + "&` + Param + `=" + Math.random() + "&page=" + encodeURIComponent(page);
   }
   ["pushState", "replaceState"].forEach(function (name) {

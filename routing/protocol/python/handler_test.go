@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"reflect"
 	"strings"
 	"testing"
@@ -164,9 +165,9 @@ func TestJSONPage(t *testing.T) {
  "project-status": {"status": "archived", "reason": "too fast"},
  "versions": ["1.0", "1.1"],
  "files": [
-  {"filename": "rocket_skates-1.0.tar.gz", "url": "/simple/rocket-skates/rocket_skates-1.0.tar.gz", "hashes": {"sha256": "` + sum + `"},
+  {"filename": "rocket_skates-1.0.tar.gz", "url": "/simple/rocket-skates/rocket_skates-1.0.tar.gz#sha256=` + sum + `", "hashes": {"sha256": "` + sum + `"},
    "requires-python": ">=3.8", "yanked": "brakes <fail>", "gpg-sig": true, "size": 1024, "upload-time": "2026-01-02T03:04:05.000006Z"},
-  {"filename": "` + wheelName + `", "url": "/simple/rocket-skates/` + wheelName + `",
+  {"filename": "` + wheelName + `", "url": "/simple/rocket-skates/` + wheelName + `#sha256=` + sum2 + `",
    "hashes": {"md5": "0123456789abcdef0123456789abcdef", "sha256": "` + sum2 + `"},
    "core-metadata": {"sha256": "` + sum + `"},
    "size": 2048, "provenance": "https://index.example/integrity/1"}
@@ -324,7 +325,7 @@ func TestCatalogFiles(t *testing.T) {
 			newFile("skates-other.whl", "3.0", "https://files.acme.example/other", "other.example"),
 		}})
 		got := read(t, doGet(h, host, "/simple/skates/", "Accept: "+jsonType))
-		if !sameJSON(t, got, `{"meta":{"api-version":"1.0"},"name":"skates","files":[{"filename":"skates-2.0-py3-none-any.whl","url":"/simple/skates/skates-2.0-py3-none-any.whl","hashes":{"sha256":"`+sum2+`"},"requires-python":">=3.9","gpg-sig":false,"upload-time":"2026-11-02T03:04:05Z"}]}`) {
+		if !sameJSON(t, got, `{"meta":{"api-version":"1.0"},"name":"skates","files":[{"filename":"skates-2.0-py3-none-any.whl","url":"/simple/skates/skates-2.0-py3-none-any.whl#sha256=`+sum2+`","hashes":{"sha256":"`+sum2+`"},"requires-python":">=3.9","gpg-sig":false,"upload-time":"2026-11-02T03:04:05Z"}]}`) {
 			t.Error(got)
 		}
 		var n recorder
@@ -472,6 +473,21 @@ func TestChangeLinks(t *testing.T) {
 		if string(got) != want || (err == nil) == (want == "") {
 			t.Errorf("%s: got %s, %v\nwant %s", host, got, err, want)
 		}
+	}
+}
+
+func TestChangedLinksAnnounceOnlyMetadataThatIsBesideThem(t *testing.T) {
+	const page = `<a href="/all/r.whl#sha256=1" data-core-metadata="true"><a href="/one/r.whl" data-core-metadata="true">`
+	change := func(link string) string {
+		if link == "/one/r.whl" {
+			return "/wheel/r.whl"
+		}
+		return strings.Replace(link, "/all/", "/dl/", 1)
+	}
+
+	const want = `<a href="/dl/r.whl#sha256=1" data-core-metadata="true"><a href="/wheel/r.whl">`
+	if got := string(changeLinks([]byte(page), url.URL{}, change)); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

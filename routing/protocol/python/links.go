@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"golang.org/x/net/html"
@@ -56,7 +57,7 @@ func changeLinks(page []byte, base url.URL, change func(string) string) []byte {
 			continue
 		}
 		token := z.Token()
-		changed := false
+		changed, losesMetadata := false, false
 		for i, a := range token.Attr {
 			if a.Key != "href" || token.Data != "a" && token.Data != "base" {
 				continue
@@ -72,6 +73,14 @@ func changeLinks(page []byte, base url.URL, change func(string) string) []byte {
 				continue
 			}
 			token.Attr[i].Val = change(link.String())
+			if slices.ContainsFunc(token.Attr, announcesMetadata) {
+				losesMetadata = change(metadataOf(link.String())) != metadataOf(token.Attr[i].Val)
+			}
+		}
+
+		// A route may lead only to the wheel. Installers fail if an announced metadata file isn't beside it.
+		if losesMetadata {
+			token.Attr = slices.DeleteFunc(token.Attr, announcesMetadata)
 		}
 		if changed {
 			out.WriteString(token.String())
@@ -79,4 +88,14 @@ func changeLinks(page []byte, base url.URL, change func(string) string) []byte {
 			out.Write(raw)
 		}
 	}
+}
+
+func announcesMetadata(a html.Attribute) bool {
+	return a.Key == "data-core-metadata" || a.Key == "data-dist-info-metadata"
+}
+
+// metadataOf returns where installers look for the metadata of a linked file (PEP 658).
+func metadataOf(link string) string {
+	file, _, _ := strings.Cut(link, "#")
+	return file + ".metadata"
 }
