@@ -28,6 +28,7 @@ func TestExportsAndSQLHaveTheDocumentedFormats(t *testing.T) {
 		"/v2/companies/{owner}/{domain}/events": period,
 		"/v2/packages/{owner}/company-rollup":   period,
 		"/v2/packages/{owner}/aggregates":       period,
+		"/v1/audit/export":                      "?owner=acme",
 		"/v1/sql":                               "?query=select+1",
 	} {
 		op := document.Paths[path]["get"]

@@ -100,6 +100,7 @@ func (a *API) auditTrail() {
 		}
 		return &huma.StreamResponse{Body: func(w huma.Context) { c.exportAudit(w, in.query(0), in.Format, in.Mark) }}, nil
 	})
+	a.Document().Paths["/v1/audit/export"].Get.Responses["200"].Content = DescribeFiles("text/csv", "application/x-ndjson")
 }
 
 // maySeeAudit returns an error if the caller may not read the audit log of an owner, or of all for "".

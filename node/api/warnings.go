@@ -38,7 +38,7 @@ func WarnIgnored(response http.Header, kind string, names []string) {
 		names = append(names[:maxIgnored], fmt.Sprintf("and %d more", n-maxIgnored))
 	}
 	if len(names) > 0 {
-		AddWarning(response, "ignored unknown "+kind+": "+strings.Join(names, ", "))
+		AddWarning(response, fmt.Sprintf("ignored unknown %s: %.500s", kind, strings.Join(names, ", ")))
 	}
 }
 

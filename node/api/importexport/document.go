@@ -71,21 +71,19 @@ func Document(doc *huma.OpenAPI) {
 	releases := queryParam("resolved_version", "Return only events of one or more versions. For images, that includes the pulls by a moving tag or a digest that delivered them", nil)
 	for _, e := range []struct {
 		path, id, summary string
+		kind              exports.Kind
 		more              []*huma.Param
 	}{
-		{"/v2/packages/{owner}/events", "exportPackagesEvents", "Export the events of an owner's packages", []*huma.Param{packages, releases}},
-		{"/v2/packages/{owner}/{id}/events", "exportEvents", "Export the events of one package or tracking pixel", []*huma.Param{releases}},
-		{"/v2/tracking-pixels/{owner}/events", "exportTrackingPixelsEvents", "Export the events of an owner's tracking pixels", []*huma.Param{releases}},
-		{"/v2/companies/{owner}/{domain}/events", "exportCompanyEvents", "Export the events of one company", []*huma.Param{releases}},
-		{"/v2/packages/{owner}/company-rollup", "exportCompanyRollup", "Export companies with their counts", []*huma.Param{packages}},
-		{"/v2/packages/{owner}/aggregates", "exportAggregates", "Export counts by period and breakdown", []*huma.Param{
+		{"/v2/packages/{owner}/events", "exportPackagesEvents", "Export the events of an owner's packages", exports.Events, []*huma.Param{packages, releases}},
+		{"/v2/packages/{owner}/{id}/events", "exportEvents", "Export the events of one package or tracking pixel", exports.Events, []*huma.Param{releases}},
+		{"/v2/tracking-pixels/{owner}/events", "exportTrackingPixelsEvents", "Export the events of an owner's tracking pixels", exports.Events, []*huma.Param{releases}},
+		{"/v2/companies/{owner}/{domain}/events", "exportCompanyEvents", "Export the events of one company", exports.Events, []*huma.Param{releases}},
+		{"/v2/packages/{owner}/company-rollup", "exportCompanyRollup", "Export companies with their counts", exports.Companies, []*huma.Param{packages}},
+		{"/v2/packages/{owner}/aggregates", "exportAggregates", "Export counts by period and breakdown", exports.Aggregates, []*huma.Param{
 			packages, queryParam("rollup", "One or more periods", slicesx.Strings(exports.Rollups())), queryParam("breakdown", "One or more breakdowns. Default: all", slicesx.Strings(exports.Breakdowns())),
 		}},
 	} {
-		formats := []exports.Format{exports.CSV, exports.NDJSON, exports.Parquet}
-		if e.id == "exportAggregates" {
-			formats = []exports.Format{exports.NDJSON}
-		}
+		formats := formatsOf[e.kind]
 		format := queryParam("format", "Format of the export, instead of the Accept header", slicesx.Strings(formats))
 
 		op := d.add(http.MethodGet, e.path, e.id, exportsTag, e.summary, http.StatusOK, nil, slices.Concat(e.more, period, []*huma.Param{format}, counting)...)

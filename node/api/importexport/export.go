@@ -28,6 +28,13 @@ type Exports interface {
 // maxDays is the maximum period of an export of events. Longer periods can be exported in parts.
 const maxDays = 10 * 366
 
+// formatsOf has the formats of each kind of export.
+var formatsOf = map[exports.Kind][]exports.Format{
+	exports.Events:     {exports.CSV, exports.NDJSON, exports.Parquet},
+	exports.Companies:  {exports.CSV, exports.NDJSON},
+	exports.Aggregates: {exports.NDJSON},
+}
+
 func (h *Handler) exportRoutes() {
 	h.handle("GET /v2/packages/{owner}/events", h.export("events", func(view *catalog.View, r *http.Request, q *exports.Query) error {
 		q.Kind, q.Scope = exports.Events, exports.Packages
@@ -89,6 +96,9 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 			return err
 		}
 
+		if asked := query.Get("format"); asked != "" && asked != string(q.Format) {
+			api.AddWarning(w.Header(), "ignored format, because this export is always "+string(q.Format))
+		}
 		h.warnOfExpiredDays(r.Context(), w.Header(), q)
 		err := exports.Respond(w, r, h.opts.Logger, func() {
 			w.Header().Set("Content-Type", q.Format.ContentType())

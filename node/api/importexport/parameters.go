@@ -41,9 +41,9 @@ var booleans = []string{"counted", "bots", progressParam, wire.AllParam}
 // Other parameters get a warning, even if they look misspelled, because clients that were written for Scarf must keep working.
 func withCheckedParameters(serve operation) operation {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		query := r.URL.Query()
 		isStrict := api.IsStrict(r) && identityOf(r.Context()).Known() // a missing token is reported first
 
+		query, malformed := url.ParseQuery(r.URL.RawQuery)
 		documented := documentedParameters()[r.Pattern]
 		unknown := removeUnknown(query, documented)
 		if isStrict && len(unknown) > 0 {
@@ -55,11 +55,18 @@ func withCheckedParameters(serve operation) operation {
 		}
 		api.WarnIgnored(w.Header(), "parameters", unknown)
 
+		var faults []string
+		if malformed != nil {
+			faults = append(faults, "each parameter must be percent-encoded, with %25 for % and %3B for ;")
+		}
 		for _, name := range respellBooleans(query) {
+			faults = append(faults, name+" must be true or false")
+		}
+		for _, fault := range faults {
 			if isStrict {
-				return invalidParameter(name + " must be true or false")
+				return invalidParameter(fault)
 			}
-			api.AddWarning(w.Header(), "ignored "+name+", which must be true or false")
+			api.AddWarning(w.Header(), "ignored a parameter: "+fault)
 		}
 
 		r = r.Clone(r.Context())

@@ -18,7 +18,8 @@ func TestParametersAreCheckedAgainstTheDocument(t *testing.T) {
 	for _, tt := range []struct{ name, query, passed, warning string }{
 		{name: "Python's booleans", query: "bots=False&counted=True", passed: "bots=false&counted=true"},
 		{name: "a number", query: "counted=1", passed: "counted=true"},
-		{name: "an unreadable boolean", query: "bots=no", warning: "ignored bots, which must be true or false"},
+		{name: "an unreadable boolean", query: "bots=no", warning: "ignored a parameter: bots must be true or false"},
+		{name: "a stray percent sign", query: "query=a%", warning: "ignored a parameter: each parameter must be percent-encoded, with %25 for % and %3B for ;"},
 		{name: "a similar name and a dimension", query: "bot=false&country=DE", warning: "ignored unknown parameters: bot, country"},
 		{name: "a parameter of imports", query: "dry-run=true", warning: "ignored unknown parameters: dry-run"},
 	} {
