@@ -151,6 +151,7 @@ func TestRestoreWithoutKeysListsLostSecrets(t *testing.T) {
 	o := newOldCluster(t)
 	apply(t, o.store, then,
 		catalog.Op{Credential: &catalog.Credential{ID: "d", Registry: "registry.example.com", Username: "all", Sealed: o.seal(t, "credential/d", "password")}},
+		catalog.Op{Secret: &catalog.Secret{ID: "never-restored", Name: catalog.AnnouncedChanges, Sealed: o.seal(t, catalog.AnnouncedChanges, "7")}},
 		catalog.Op{User: &catalog.User{ID: "v", Name: "bob"}},
 		catalog.Op{Login: &catalog.Login{ID: "v", Factor: &catalog.Factor{Sealed: o.seal(t, "second-factor/v", "not confirmed")}}})
 	file := o.file(t, "")

@@ -218,6 +218,10 @@ func (b *Backup) Restore(sealer *keys.Sealer) (*Restored, error) {
 		switch o := object.(type) {
 		case *catalog.Cluster, *catalog.Node, *catalog.Session, *catalog.SignInLink:
 			return nil
+		case *catalog.Secret:
+			if o.Name == catalog.AnnouncedChanges {
+				return nil // the old cluster has announced the changes in the backup
+			}
 		case *catalog.DataKey:
 			if next, ok := wrapped[o.ID]; ok {
 				return next

@@ -493,6 +493,10 @@ func (e *AuditEntry) transferredFrom() string {
 	return was.Owner
 }
 
+// AnnouncedChanges names the secret with the number of the last entry whose important changes were announced.
+// Without it, all entries count as old.
+const AnnouncedChanges = "announced-changes"
+
 // PublicCounts begins the names of secrets with public download counts.
 const PublicCounts = "public-counts/"
 

@@ -51,6 +51,17 @@ func (v *View) IDs() *IDs {
 	return ids
 }
 
+// OwnerName returns the name of the organization or user with an ID, or "".
+func (v *View) OwnerName(id string) string {
+	if o := v.OrganizationByID(id); o != nil {
+		return o.Name
+	}
+	if u := v.User(id); u != nil {
+		return u.Name
+	}
+	return ""
+}
+
 // OwnerID returns the ID of the organization or user with the name, or "".
 func (v *View) OwnerID(name string) string {
 	if o := v.Organization(name); o != nil {

@@ -190,6 +190,9 @@ func keepsAddresses(before, after *Package) bool {
 	return sameNames && sameDomains && !slices.ContainsFunc(after.Routes, isNew)
 }
 
+// Permission returns the permission with an ID, or nil.
+func (v *View) Permission(id string) *Permission { return get[Permission](v, byID, id) }
+
 // PermissionOf returns the permission of a user for a package, by their IDs, or nil.
 func (v *View) PermissionOf(packageID, userID string) *Permission {
 	return get[Permission](v, byPackage, join(packageID, userID))

@@ -31,6 +31,7 @@ type organizationPage struct {
 	Guests       []guest        // people with access to single packages
 	Grantable    []catalog.Role // roles that the user can give to new members
 	OtherMembers []string       // other members, who could become the owner
+	Unreached    []string       // owners who get no messages about important changes
 	ByHand       []page.ByHand
 }
 
@@ -128,6 +129,7 @@ func (s *handler) organization(w http.ResponseWriter, r *http.Request, user *cat
 	}
 
 	if role.Includes(catalog.RoleAdmin) {
+		data.Unreached = s.opts.Notify.UnreachedOwners(org)
 		for _, to := range allRoles {
 			if catalog.MayAppoint(role, false, "", to) {
 				data.Grantable = append(data.Grantable, to)

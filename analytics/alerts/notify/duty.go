@@ -93,6 +93,12 @@ func (s *Service) Run(ctx context.Context, term uint64) error {
 
 // round stores new messages, and then sends those that are due.
 func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progress) {
+	announced := s.opts.View()
+	if err := s.announceChanges(ctx, term, announced); err != nil {
+		s.logger.Debug("important changes not stored; trying again", "err", err)
+		announced = nil
+	}
+
 	subscriptions := s.list("")
 	known := make(map[string]bool, len(subscriptions))
 	origins := sync.OnceValues(func() (FailuresOf, error) { return s.opts.Failures(ctx) })
@@ -106,23 +112,17 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 		}
 		known[sub.ID] = true
 
-		about, isActive := s.followCatalog(ctx, term, sub)
-		if !isActive {
-			continue
-		}
-
 		p := seen[sub.ID]
 		if p == nil {
 			p = &progress{workingSince: make(map[string]time.Time)}
 			seen[sub.ID] = p
 		}
 
-		changed := s.collect(ctx, sub, about, origins, p)
-		if changed {
-			stored := s.store(ctx, term, sub)
-			if !stored {
-				continue // a message is sent only once it is stored
-			}
+		about, isVisible := sub.subject(s.opts.View())
+		if !isVisible {
+			s.end(ctx, term, sub, announced)
+		} else if !s.update(ctx, term, sub, about, origins, p) {
+			continue
 		}
 		if len(sub.Pending) == 0 || s.opts.Now().Before(p.nextAttempt) {
 			continue
@@ -139,16 +139,48 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 	maps.DeleteFunc(seen, func(id string, _ *progress) bool { return !known[id] })
 }
 
-// followCatalog deletes or updates a subscription whose user or subject has changed. It returns the subject, and
-// whether the subscription gets messages in this round.
-func (s *Service) followCatalog(ctx context.Context, term uint64, sub *Subscription) (about subject, isActive bool) {
+// end deletes a subscription whose user can't see its subject any more. The change that has ended it may be an important one,
+// so it stays until the messages about such changes are made and delivered. announced is the catalog up to which they are made, or nil.
+func (s *Service) end(ctx context.Context, term uint64, sub *Subscription, announced *catalog.View) {
+	view := s.opts.View()
+	sub.Pending = slices.DeleteFunc(sub.Pending, func(m Message) bool { return !sub.mayGet(view, m) })
+	if len(sub.Pending) > 0 || announced == nil {
+		return
+	}
+
+	if _, wasVisible := sub.subject(announced); !wasVisible {
+		s.proposeAsLeader(ctx, term, sub, s.command(deletion(sub.ID)))
+	}
+}
+
+// mayGet reports whether a pending message may still be sent.
+func (sub *Subscription) mayGet(view *catalog.View, m Message) bool {
+	if view.User(sub.UserID) == nil || view.IsDisabled(sub.UserID) {
+		return false
+	}
+	_, isVisible := sub.subject(view)
+	return isVisible || m.Kind == kindImportantChange
+}
+
+// update stores the new messages of a subscription, and reports whether its messages may be sent in this round.
+func (s *Service) update(ctx context.Context, term uint64, sub *Subscription, about subject, origins func() (FailuresOf, error), p *progress) bool {
+	if !s.followCatalog(ctx, term, sub) {
+		return false
+	}
+
+	changed := s.collect(ctx, sub, about, origins, p)
+	return !changed || s.store(ctx, term, sub) // a message is sent only once it is stored
+}
+
+// followCatalog deletes or updates a subscription whose user or subject has changed. It reports whether the
+// subscription gets messages in this round.
+func (s *Service) followCatalog(ctx context.Context, term uint64, sub *Subscription) (isActive bool) {
 	view := s.opts.View()
 
-	about, isVisible := sub.subject(view)
 	isUsedUp := sub.Automatic && len(sub.Pending) == 0
-	if !isVisible || isUsedUp {
+	if isUsedUp {
 		s.proposeAsLeader(ctx, term, sub, s.command(deletion(sub.ID)))
-		return about, false
+		return false
 	}
 
 	owner := sub.ownerNow(view)
@@ -156,7 +188,7 @@ func (s *Service) followCatalog(ctx context.Context, term uint64, sub *Subscript
 		sub.OwnerID = owner
 		stored := s.store(ctx, term, sub)
 		if !stored {
-			return about, false
+			return false
 		}
 	}
 
@@ -167,10 +199,10 @@ func (s *Service) followCatalog(ctx context.Context, term uint64, sub *Subscript
 			sub.Pending = nil
 			s.store(ctx, term, sub)
 		}
-		return about, false
+		return false
 	}
 
-	return about, sub.Confirmed
+	return sub.Confirmed
 }
 
 // store saves a subscription. It returns false if that failed, or the user changed it.
@@ -362,7 +394,7 @@ func (s *Service) collectRecoveries(sub *Subscription, kind Kind, about subject,
 func (s *Service) deliver(ctx context.Context, term uint64, sub *Subscription, p *progress) {
 	for len(sub.Pending) > 0 && ctx.Err() == nil {
 		// Earlier messages may have taken minutes.
-		if s.opts.View().IsDisabled(sub.UserID) || s.About(sub) == "" {
+		if !sub.mayGet(s.opts.View(), sub.Pending[0]) {
 			return // the next round removes them
 		}
 

@@ -42,6 +42,9 @@ const (
 	kindAdvisory         Kind = "advisory"
 )
 
+// kindImportantChange is for the admins and owners among the recipients of those messages.
+const kindImportantChange Kind = "important-change"
+
 // Kinds of messages about the subscription itself.
 const (
 	kindTest         Kind = "test"

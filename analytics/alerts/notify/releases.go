@@ -198,6 +198,11 @@ func (s *Service) announceNews(ctx context.Context, term uint64, p *catalog.Pack
 		s.addPendingNews(ctx, p, n, recipients)
 	}
 
+	return errors.Join(s.storeAnnounced(ctx, term, record, announced, recipients), more)
+}
+
+// storeAnnounced stores the record of what was announced, and the recipients with their new messages, in one command.
+func (s *Service) storeAnnounced(ctx context.Context, term uint64, record *catalog.Secret, announced any, recipients []*Subscription) error {
 	cmd, err := s.seal(record.ID, record.Name, record.Version, announced)
 	if err != nil {
 		return err
@@ -211,7 +216,7 @@ func (s *Service) announceNews(ctx context.Context, term uint64, p *catalog.Pack
 	}
 
 	result, err := s.opts.ProposeAs(ctx, term, cmd)
-	return errors.Join(err, result.Err(), more)
+	return errors.Join(err, result.Err())
 }
 
 // readAnnounced returns the secret with a package's announced news, and their times by key. If none is stored, it
@@ -265,14 +270,23 @@ func (s *Service) recipients(view *catalog.View, p *catalog.Package, among []*Su
 			continue
 		}
 
-		login := view.Login(user.ID)
-		if s.SendsMail() && login != nil && login.Email != "" {
-			list = append(list, &Subscription{ID: catalog.NewID(), UserID: user.ID, PackageID: p.ID, Channel: Email, Address: login.Email, Confirmed: true, Automatic: true})
+		if sub := s.automatic(view, user.ID); sub != nil {
+			sub.PackageID = p.ID
+			list = append(list, sub)
 		} else {
 			unreached = append(unreached, user.Name)
 		}
 	}
 	return list, unreached
+}
+
+// automatic returns a new subscription for a user's e-mail address, without a subject, or nil if no mail can reach the user.
+func (s *Service) automatic(view *catalog.View, userID string) *Subscription {
+	login := view.Login(userID)
+	if !s.SendsMail() || login == nil || login.Email == "" {
+		return nil
+	}
+	return &Subscription{ID: catalog.NewID(), UserID: userID, Channel: Email, Address: login.Email, Confirmed: true, Automatic: true}
 }
 
 // ownersOf returns the users who own a package and aren't disabled.

@@ -51,7 +51,7 @@ type Subscription struct {
 	// SigningKey signs the requests to a program's webhook. Subscriptions of earlier releases have none.
 	SigningKey string `json:"signing_key,omitempty"`
 
-	// Automatic is set if no user asked for it. It carries messages about releases to an owner who has no
+	// Automatic is set if no user asked for it. It carries messages about releases or important changes to an owner who has no
 	// subscription, and is deleted when they are delivered.
 	Automatic bool `json:"automatic,omitempty"`
 
@@ -185,25 +185,11 @@ func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
 		return subject{name: segment.Name + " (" + segment.Owner + ")", owner: segment.Owner, path: path, filters: segment.Query}, true
 	}
 
-	owner := ownerName(view, sub.ownerNow(view))
+	owner := view.OwnerName(sub.ownerNow(view))
 	if owner == "" || !maySeeOwner(owner) {
 		return subject{}, false
 	}
 	return subject{name: owner, owner: owner, path: "/?owner=" + url.QueryEscape(owner)}, true
-}
-
-// ownerName returns the name of the organization or user with an ID, or "".
-func ownerName(view *catalog.View, id string) string {
-	org := view.OrganizationByID(id)
-	if org != nil {
-		return org.Name
-	}
-
-	user := view.User(id)
-	if user != nil {
-		return user.Name
-	}
-	return ""
 }
 
 // ownerNow returns the ID of the owner of the packages that the subscription is for. If its user was

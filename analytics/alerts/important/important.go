@@ -1,0 +1,126 @@
+// Package important finds the changes in the audit log that decide what an owner's users install, or who may decide that.
+// It compares each command with the state before it, so it also finds a change that was undone at once. Package notify
+// sends the messages.
+package important
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Change is one important change.
+type Change struct {
+	OwnerID, Owner string
+	PackageID      string // empty if it concerns the whole owner
+
+	What  string // a sentence
+	By    string // the person, with the token or the inviter
+	Actor catalog.Actor
+	Time  time.Time
+
+	// Roles has the roles that users had for the package or the owner before the change, by their IDs.
+	Roles map[string]catalog.Role
+
+	origins *originChange // if set, What depends on which origins the owner has used
+}
+
+// Concerns reports whether a user should hear of the change. People hear of their tokens' changes, but not of their own.
+func (c *Change) Concerns(userID string) bool {
+	isOwnChange := c.Actor.Kind == "user" && c.Actor.ID == userID
+	return c.Roles[userID].Includes(catalog.RoleAdmin) && !isOwnChange
+}
+
+// After returns the important changes after an entry of the audit log, oldest first. examined is false if
+// no entry needed a closer look, so that asking again from the same entry costs little.
+func After(view *catalog.View, number uint64) (changes []*Change, examined bool) {
+	commands := commandsAfter(view, number)
+
+	state := newState(view)
+	for _, entries := range slices.Backward(commands) {
+		found := state.undo(entries)
+		slices.Reverse(found)
+		changes = append(changes, found...)
+	}
+	slices.Reverse(changes)
+
+	state.describeNewOrigins(changes)
+	return slices.DeleteFunc(changes, func(c *Change) bool { return c.What == "" || !isPerson(c.Actor) }), len(commands) > 0
+}
+
+// commandsAfter returns the entries of each command, beginning with the first one that may have an important change.
+func commandsAfter(view *catalog.View, number uint64) (commands [][]*catalog.AuditEntry) {
+	var first uint64
+	for e := range view.AuditAfter(number) {
+		isWatched := isSource(e) || isGrant(e)
+		if isWatched && isPerson(e.Actor) {
+			first = e.Version
+			break
+		}
+	}
+	if first == 0 {
+		return nil
+	}
+
+	for e := range view.AuditAfter(number) {
+		switch last := len(commands) - 1; {
+		case e.Version < first:
+		case last >= 0 && commands[last][0].Version == e.Version:
+			commands[last] = append(commands[last], e)
+		default:
+			commands = append(commands, []*catalog.AuditEntry{e})
+		}
+	}
+	return commands
+}
+
+// isPerson reports whether an actor is a user or a user's token, and not a node or its socket.
+func isPerson(a catalog.Actor) bool { return a.Kind == "user" || a.Kind == "token" }
+
+// undo takes one command back, and returns its changes.
+func (s *state) undo(entries []*catalog.AuditEntry) (changes []*Change) {
+	for _, e := range entries {
+		s.undoName(e)
+	}
+
+	// Packages come before permissions, whose texts need the name of a deleted package.
+	for _, e := range entries {
+		if isSource(e) {
+			changes = append(changes, s.undoSource(e)...)
+		}
+	}
+	for _, e := range slices.Backward(entries) {
+		if isGrant(e) {
+			changes = append(changes, s.undoGrant(e)...)
+		}
+	}
+
+	by := s.describeActor(entries)
+	for _, c := range changes {
+		c.Actor, c.Time, c.By = entries[0].Actor, entries[0].Time, by
+		c.OwnerID = s.ownerID(c.Owner)
+		c.Roles = s.rolesFor(c.OwnerID, c.PackageID)
+	}
+	return changes
+}
+
+// describeActor says who has sent a command.
+func (s *state) describeActor(entries []*catalog.AuditEntry) string {
+	actor := entries[0].Actor
+	if actor.Kind == "token" {
+		return actor.Name + " with the token “" + s.nameOf(actor.ID) + "”"
+	}
+
+	getsRole := slices.ContainsFunc(entries, func(e *catalog.AuditEntry) bool {
+		return isGrant(e) && decode[grant](e.After).UserID == actor.ID
+	})
+	for _, e := range entries {
+		if getsRole && e.Kind == catalog.KindInvitation && e.After == "" {
+			inviter := s.nameOf(decode[catalog.Invitation](e.Before).InvitedBy)
+			return actor.Name + ", invited by " + cmp.Or(inviter, "an operator")
+		}
+	}
+	return actor.Name
+}

@@ -1,0 +1,110 @@
+package important
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// grant is a membership or a permission, with the fields that the audit log has for either.
+type grant struct {
+	UserID         string       `json:"user_id"`
+	OrganizationID string       `json:"organization_id"`
+	PackageID      string       `json:"package_id"`
+	Role           catalog.Role `json:"role"`  // of a membership
+	Level          catalog.Role `json:"level"` // of a permission
+}
+
+func isGrant(e *catalog.AuditEntry) bool {
+	return e.Kind == catalog.KindMembership || e.Kind == catalog.KindPermission
+}
+
+func (g grant) role() catalog.Role { return cmp.Or(g.Role, g.Level) }
+
+// scope returns the package or the organization for which the role holds.
+func (g grant) scope() catalog.Ref {
+	if g.PackageID != "" {
+		return catalog.Ref{Kind: catalog.KindPackage, ID: g.PackageID}
+	}
+	return catalog.Ref{Kind: catalog.KindOrganization, ID: g.OrganizationID}
+}
+
+// undoGrant takes the change of a membership or a permission back. It is important if it concerns an admin or an owner.
+func (s *state) undoGrant(e *catalog.AuditEntry) []*Change {
+	before, after := decode[grant](e.Before), decode[grant](e.After)
+	if before.role() == after.role() {
+		return nil
+	}
+
+	g := s.grantOf(e)
+	s.rolesIn(g.scope())[g.UserID] = before.role()
+	if !before.role().Includes(catalog.RoleAdmin) && !after.role().Includes(catalog.RoleAdmin) {
+		return nil
+	}
+
+	where := e.Owner
+	if g.PackageID != "" {
+		where = "the package " + s.source(g.scope()).name
+	}
+	what := fmt.Sprintf("The role of %s for %s changed from %s to %s.", s.nameOf(g.UserID), where, cmp.Or(before.role(), "none"), cmp.Or(after.role(), "none"))
+	return []*Change{{Owner: e.Owner, PackageID: g.PackageID, What: what}}
+}
+
+// grantOf returns the user and the scope of an entry's membership or permission, which the entry of an update lacks.
+func (s *state) grantOf(e *catalog.AuditEntry) grant {
+	ref := catalog.Ref{Kind: e.Kind, ID: e.ID}
+	if e.Action() != "update" {
+		s.grants[ref] = decode[grant](e.Before + e.After) // one of them is empty
+	}
+	if g, ok := s.grants[ref]; ok {
+		return g
+	}
+
+	if m := s.view.Membership(e.ID); m != nil && e.Kind == catalog.KindMembership {
+		return grant{UserID: m.UserID, OrganizationID: m.OrganizationID}
+	}
+	if p := s.view.Permission(e.ID); p != nil {
+		return grant{UserID: p.UserID, PackageID: p.PackageID}
+	}
+	return grant{}
+}
+
+// rolesIn returns the roles in an organization, or the permissions for a package. Changing the map changes the state.
+func (s *state) rolesIn(scope catalog.Ref) map[string]catalog.Role {
+	if roles, ok := s.roles[scope]; ok {
+		return roles
+	}
+
+	roles := map[string]catalog.Role{}
+	if scope.Kind == catalog.KindPackage {
+		for p := range s.view.PermissionsOf(scope.ID) {
+			roles[p.UserID] = p.Level
+		}
+	} else {
+		for m := range s.view.MembershipsOf(scope.ID) {
+			roles[m.UserID] = m.Role
+		}
+	}
+	s.roles[scope] = roles
+	return roles
+}
+
+// rolesFor returns the highest role of each user for an owner, or for one of its packages.
+func (s *state) rolesFor(ownerID, packageID string) map[string]catalog.Role {
+	roles := maps.Clone(s.rolesIn(catalog.Ref{Kind: catalog.KindOrganization, ID: ownerID}))
+	if s.view.User(ownerID) != nil {
+		roles[ownerID] = catalog.RoleOwner
+	}
+	if packageID == "" {
+		return roles
+	}
+
+	for userID, level := range s.rolesIn(catalog.Ref{Kind: catalog.KindPackage, ID: packageID}) {
+		if level.Level() > roles[userID].Level() {
+			roles[userID] = level
+		}
+	}
+	return roles
+}

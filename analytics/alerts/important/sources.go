@@ -1,0 +1,172 @@
+package important
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// source is a package or a collection: something that leads users to origins. It is zero if it doesn't exist.
+type source struct {
+	ownerID string
+	name    string         // of a collection: its pattern
+	origins map[string]int // how often its settings name each
+
+	registry string // of a collection
+}
+
+func isSource(e *catalog.AuditEntry) bool {
+	return e.Kind == catalog.KindPackage || e.Kind == catalog.KindCollection
+}
+
+// originChange has the origins that a source has gained, and the ones that it had before.
+type originChange struct {
+	subject        string
+	gained, before []string
+}
+
+// source returns the state of a package or a collection.
+func (s *state) source(ref catalog.Ref) source {
+	if known, ok := s.sources[ref]; ok {
+		return known
+	}
+
+	if p := s.view.Package(ref.ID); p != nil && ref.Kind == catalog.KindPackage {
+		return source{ownerID: s.view.OwnerID(p.Owner), name: p.Name, origins: originsOf(p)}
+	}
+	if c := s.view.Collection(ref.ID); c != nil && ref.Kind == catalog.KindCollection {
+		return newCollection(s.view.OwnerID(c.Owner), c.Registry, c.Pattern)
+	}
+	return source{}
+}
+
+func newCollection(ownerID, registry, pattern string) source {
+	return source{ownerID: ownerID, name: pattern, registry: registry, origins: map[string]int{registry + "/" + pattern: 1}}
+}
+
+// undoSource takes the change of a package or a collection back, and returns what may be important about it.
+func (s *state) undoSource(e *catalog.AuditEntry) (changes []*Change) {
+	ref := catalog.Ref{Kind: e.Kind, ID: e.ID}
+	formerOwner := cmp.Or(decode[struct{ Owner string }](e.Before).Owner, e.Owner)
+	after := s.source(ref)
+	before := sourceBefore(e, after, s.ownerID(formerOwner))
+	s.sources[ref] = before
+
+	add := func(owner, what string) *Change {
+		c := &Change{Owner: owner, What: what}
+		if e.Kind == catalog.KindPackage {
+			c.PackageID = e.ID
+		}
+		changes = append(changes, c)
+		return c
+	}
+
+	subject := "The " + string(e.Kind) + " " + cmp.Or(before.name, after.name)
+	switch {
+	case e.Action() == "create":
+		subject = "The new " + string(e.Kind) + " " + after.name
+	case e.Action() == "delete":
+		add(e.Owner, subject+" was deleted.")
+	case before.ownerID != s.ownerID(e.Owner):
+		what := subject + " was transferred from " + formerOwner + " to " + e.Owner + "."
+		add(formerOwner, what)
+		add(e.Owner, what)
+	}
+
+	type shortened struct {
+		Omitted int `json:"omitted_bytes"`
+	}
+	if e.Action() == "update" && decode[shortened](e.After).Omitted > 0 {
+		add(e.Owner, subject+" had a change that is too large for the audit log. Check its origins.")
+	}
+
+	gained := slices.DeleteFunc(slices.Sorted(maps.Keys(after.origins)), func(origin string) bool { return before.origins[origin] > 0 })
+	if len(gained) > 0 {
+		add(e.Owner, "").origins = &originChange{subject: subject, gained: gained, before: slices.Sorted(maps.Keys(before.origins))}
+	}
+	return changes
+}
+
+// sourceBefore returns what a source was before an entry.
+func sourceBefore(e *catalog.AuditEntry, after source, ownerID string) source {
+	if e.Action() == "create" {
+		return source{}
+	}
+	if e.Kind == catalog.KindCollection {
+		was := decode[catalog.Collection](e.Before)
+		return newCollection(ownerID, cmp.Or(was.Registry, after.registry), cmp.Or(was.Pattern, after.name))
+	}
+
+	// The entry has only the routes and mirrors that changed, and the others may name the same origins.
+	was, is := decode[catalog.Package](e.Before), decode[catalog.Package](e.After)
+	origins, added := originsOf(&was), originsOf(&is)
+	for origin, n := range after.origins {
+		if unchanged := n - added[origin]; unchanged > 0 {
+			origins[origin] += unchanged
+		}
+	}
+	return source{ownerID: ownerID, name: cmp.Or(was.Name, after.name), origins: origins}
+}
+
+// describeNewOrigins gives a text to each change that brings its owner a new origin. The state must be the one before all changes.
+func (s *state) describeNewOrigins(changes []*Change) {
+	usedBy := map[string]map[string]int{}
+	for _, c := range changes {
+		if c.origins == nil {
+			continue
+		}
+		if usedBy[c.OwnerID] == nil {
+			usedBy[c.OwnerID] = s.originsOfOwner(c.OwnerID)
+		}
+		used := usedBy[c.OwnerID]
+
+		unused := slices.DeleteFunc(c.origins.gained, func(origin string) bool { return used[origin] > 0 })
+		if len(unused) == 0 {
+			continue
+		}
+		c.What = fmt.Sprintf("%s was pointed at %s, which %s didn't use before.", c.origins.subject, enumerate(unused), c.Owner)
+		if len(c.origins.before) > 0 {
+			c.What += " Until then, it used " + enumerate(c.origins.before) + "."
+		}
+
+		if !isPerson(c.Actor) { // a person's origin is named with each package that gets it
+			for _, origin := range unused {
+				used[origin]++
+			}
+		}
+	}
+}
+
+// originsOfOwner returns the origins of all packages and collections of an owner.
+func (s *state) originsOfOwner(ownerID string) map[string]int {
+	refs := slices.Collect(maps.Keys(s.sources))
+	name := s.view.OwnerName(ownerID)
+	for p := range s.view.PackagesOf(name) {
+		refs = append(refs, catalog.Ref{Kind: catalog.KindPackage, ID: p.ID})
+	}
+	for c := range s.view.CollectionsOf(name) {
+		refs = append(refs, catalog.Ref{Kind: catalog.KindCollection, ID: c.ID})
+	}
+
+	origins := map[string]int{}
+	for _, ref := range refs {
+		if source := s.source(ref); source.ownerID == ownerID {
+			maps.Copy(origins, source.origins)
+		}
+	}
+	return origins
+}
+
+// maxNamed is the number of origins in a sentence.
+const maxNamed = 5
+
+func enumerate(origins []string) string {
+	if len(origins) > maxNamed {
+		return fmt.Sprintf("%s and %d more", strings.Join(origins[:maxNamed], ", "), len(origins)-maxNamed)
+	}
+	return strings.Join(origins, ", ")
+}

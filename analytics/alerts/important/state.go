@@ -1,0 +1,75 @@
+package important
+
+import (
+	"encoding/json"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// state is the catalog at an earlier time, as far as important changes need it. An entry of the audit log has only the
+// fields that changed, so the state begins as a view, and entries are taken back from the newest to the oldest.
+// The maps have what may differ from the view.
+type state struct {
+	view *catalog.View
+
+	ownerIDs map[string]string // by name
+	names    map[string]string // of users and tokens, by ID
+	sources  map[catalog.Ref]source
+	grants   map[catalog.Ref]grant
+	roles    map[catalog.Ref]map[string]catalog.Role // by organization or package, and by the user's ID
+}
+
+func newState(view *catalog.View) *state {
+	return &state{
+		view:     view,
+		ownerIDs: map[string]string{},
+		names:    map[string]string{},
+		sources:  map[catalog.Ref]source{},
+		grants:   map[catalog.Ref]grant{},
+		roles:    map[catalog.Ref]map[string]catalog.Role{},
+	}
+}
+
+// undoName restores the name of an owner or a token that an entry has renamed or deleted.
+func (s *state) undoName(e *catalog.AuditEntry) {
+	isOwner := e.Kind == catalog.KindOrganization || e.Kind == catalog.KindUser
+	if !isOwner && e.Kind != catalog.KindToken {
+		return
+	}
+
+	name := decode[struct{ Name string }](e.Before).Name
+	if name == "" {
+		return
+	}
+	s.names[e.ID] = name
+	if isOwner {
+		s.ownerIDs[name] = e.ID
+	}
+}
+
+func (s *state) ownerID(name string) string {
+	if id, ok := s.ownerIDs[name]; ok {
+		return id
+	}
+	return s.view.OwnerID(name)
+}
+
+// nameOf returns the name of a user or a token, or "".
+func (s *state) nameOf(id string) string {
+	if name, ok := s.names[id]; ok {
+		return name
+	}
+	if user := s.view.User(id); user != nil {
+		return user.Name
+	}
+	if token := s.view.Token(id); token != nil {
+		return token.Name
+	}
+	return ""
+}
+
+// decode returns the fields in Before or After of an entry.
+func decode[T any](fields string) (object T) {
+	_ = json.Unmarshal([]byte(fields), &object) // the catalog has written them; they are empty if there was no object
+	return object
+}

@@ -1,0 +1,154 @@
+package notify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/alerts/important"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// maxChangesText is the length in bytes from which a message only counts further changes. Chats cut long texts.
+const maxChangesText = 3000
+
+// announceChanges adds messages about the important changes in a view to their recipients. The same command
+// moves the position in the audit log, so a change of leader neither loses nor repeats one.
+func (s *Service) announceChanges(ctx context.Context, term uint64, view *catalog.View) error {
+	var recipients []*Subscription
+
+	record := view.SecretByName(catalog.AnnouncedChanges)
+	if record == nil { // after an upgrade or a restore, all entries are old
+		record = &catalog.Secret{ID: catalog.NewID(), Name: catalog.AnnouncedChanges}
+	} else {
+		var announced uint64
+		if err := s.open(view, record, &announced); err != nil {
+			return err
+		}
+
+		changes, examined := important.After(view, announced)
+		if !examined {
+			return nil
+		}
+		recipients = s.addPendingChanges(view, changes)
+	}
+
+	var newest uint64
+	for e := range view.AuditBefore(0) {
+		newest = e.Number
+		break
+	}
+	return s.storeAnnounced(ctx, term, record, newest, recipients)
+}
+
+// addPendingChanges gives each recipient one message for each owner, and returns the subscriptions that have got one.
+func (s *Service) addPendingChanges(view *catalog.View, changes []*important.Change) (recipients []*Subscription) {
+	// A user may have several subscriptions with the same address. The first one carries the message.
+	type destination struct{ ownerID, userID, address string }
+	type letter struct {
+		carrier *Subscription
+		changes []*important.Change
+	}
+	letters := map[destination]*letter{}
+
+	byUser := map[string][]*Subscription{}
+	for _, sub := range s.list("") {
+		byUser[sub.UserID] = append(byUser[sub.UserID], sub)
+	}
+
+	for _, c := range changes {
+		for _, sub := range s.recipientsOfChange(view, c, byUser) {
+			to := destination{c.OwnerID, sub.UserID, sub.Address}
+			if letters[to] == nil {
+				letters[to] = &letter{carrier: sub}
+			}
+			letters[to].changes = append(letters[to].changes, c)
+		}
+	}
+
+	for _, l := range letters {
+		l.carrier.Pending = append(l.carrier.Pending, s.changesMessage(slices.Compact(l.changes)))
+		if !slices.Contains(recipients, l.carrier) {
+			recipients = append(recipients, l.carrier)
+		}
+	}
+	return recipients
+}
+
+// recipientsOfChange returns the subscriptions that get a change. An owner without one gets it by e-mail.
+func (s *Service) recipientsOfChange(view *catalog.View, c *important.Change, byUser map[string][]*Subscription) (list []*Subscription) {
+	for userID, role := range c.Roles {
+		if !c.Concerns(userID) || view.IsDisabled(userID) {
+			continue
+		}
+
+		own := slices.DeleteFunc(slices.Clone(byUser[userID]), func(sub *Subscription) bool { return !sub.covers(view, c.OwnerID, c.PackageID) })
+		list = append(list, own...)
+		if len(own) > 0 || role != catalog.RoleOwner {
+			continue
+		}
+
+		if sub := s.automatic(view, userID); sub != nil {
+			sub.PackageID = c.PackageID
+			if c.PackageID == "" {
+				sub.OwnerID = c.OwnerID
+			}
+			list = append(list, sub)
+		}
+	}
+	return list
+}
+
+// covers reports whether the subscription is for a change of a package or, without one, of a whole owner. It doesn't
+// ask whether the user can still see them, because the change may have ended that.
+func (sub *Subscription) covers(view *catalog.View, ownerID, packageID string) bool {
+	switch {
+	case !sub.Confirmed || sub.SegmentID != "":
+		return false
+	case sub.PackageID == "":
+		return sub.ownerNow(view) == ownerID
+	case packageID != "":
+		return sub.PackageID == packageID
+	}
+
+	p := view.Package(sub.PackageID)
+	return p != nil && view.OwnerID(p.Owner) == ownerID
+}
+
+// changesMessage returns the message about some changes of one owner.
+func (s *Service) changesMessage(changes []*important.Change) Message {
+	owner := changes[len(changes)-1].Owner
+	m := newMessage(kindImportantChange, subject{name: owner, path: display.URL("/audit", [][2]string{{"owner", owner}})}, s.opts.Now())
+	m.Title = owner + ": " + display.Plural(int64(len(changes)), "important change", "important changes") + "."
+
+	var text strings.Builder
+	for i, c := range changes {
+		if text.Len() > maxChangesText {
+			fmt.Fprintf(&text, "The audit log has %d more.\n\n", len(changes)-i)
+			break
+		}
+		fmt.Fprintf(&text, "%s\nBy %s on %s.\n\n", c.What, c.By, formatTime(c.Time))
+	}
+
+	m.Text = text.String() + "If you didn't expect this, ask an operator to reset the account that made the change. Then check the audit log, and undo what is wrong."
+	return m
+}
+
+// UnreachedOwners returns the names of an organization's owners who would miss an important change, such as a new package.
+func (s *Service) UnreachedOwners(org *catalog.Organization) (names []string) {
+	view := s.opts.View()
+	coversAll := func(sub *Subscription) bool { return sub.PackageID == "" && sub.covers(view, org.ID, "") }
+
+	for m := range view.MembershipsOf(org.ID) {
+		if m.Role != catalog.RoleOwner || view.IsDisabled(m.UserID) {
+			continue
+		}
+		if s.automatic(view, m.UserID) == nil && !slices.ContainsFunc(s.Of(m.UserID), coversAll) {
+			names = append(names, view.OwnerName(m.UserID))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
