@@ -88,7 +88,8 @@ type Options struct {
 	// is kept in a temporary table.
 	Held int64
 	// Running is the maximum number of concurrent statements, default 2, and Waiting that of queued
-	// ones, default 16. Further statements return ErrBusy. All share the store's memory.
+	// ones, default 16. Further statements return ErrBusy. An owner with no running statement may use
+	// one more place, past the queue. All share the store's memory.
 	Running, Waiting int
 
 	Registerer prometheus.Registerer // nil: no metrics
@@ -128,8 +129,7 @@ type View struct {
 type Runner struct {
 	opts    Options
 	metrics *metrics
-	queue   chan struct{} // one for each statement that runs or waits
-	running chan struct{} // one for each that is running
+	queue   *queue
 }
 
 // New returns a runner.
@@ -141,7 +141,7 @@ func New(o Options) *Runner {
 	o.Waiting = cmp.Or(o.Waiting, 16)
 	return &Runner{
 		opts: o, metrics: newMetrics(o.Registerer),
-		queue: make(chan struct{}, o.Running+o.Waiting), running: make(chan struct{}, o.Running),
+		queue: &queue{places: o.Running, maxWaiting: o.Waiting},
 	}
 }
 
@@ -198,19 +198,16 @@ func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx 
 		r.metrics.statements.WithLabelValues("refused").Inc()
 		return ErrTooLong
 	}
-	select {
-	case r.queue <- struct{}{}:
-		defer func() { <-r.queue }()
-	default:
+
+	leave, err := r.queue.enter(ctx, scope.Owner)
+	if errors.Is(err, ErrBusy) {
 		r.metrics.statements.WithLabelValues("busy").Inc()
-		return ErrBusy
 	}
-	select {
-	case r.running <- struct{}{}:
-		defer func() { <-r.running }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err != nil {
+		return err
 	}
+	defer leave()
+
 	start := time.Now()
 	disposable, done := r.opts.Store.Disposable(ctx)
 	defer done()
