@@ -94,7 +94,7 @@ func (l *faultList) addWithRemedy(kind string, err error) {
 func (n *gatewayLayer) observed(ctx context.Context, recording *status.Recording) problems.Observed {
 	o := problems.Observed{
 		Faults: slices.Concat(n.serviceFaults(), n.gatewayFaults(), n.eventFaults(ctx, recording), n.streamFaults(recording),
-			storeFaults(recording), n.archiveFaults(), n.registryFaults()),
+			storeFaults(recording), n.archiveFaults(), n.registryFaults(), n.forgeFaults()),
 		Settings: n.comparedSettings(),
 	}
 
@@ -260,6 +260,11 @@ func (n *gatewayLayer) registryFaults() (faults faultList) {
 		faults = append(faults, f)
 	}
 	return faults
+}
+
+// forgeFaults returns what keeps this node from reading releases, if it is the leader.
+func (n *clusterLayer) forgeFaults() faultList {
+	return problems.ForgeFaults(n.releases.reader.TokenStatus(), n.releases.reader.Backlogs())
 }
 
 // destroyedEvents describes the events that a node's spool lost before this node read them. The count

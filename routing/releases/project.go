@@ -8,6 +8,7 @@ package releases
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"html"
 	"io"
@@ -441,10 +442,15 @@ func request(ctx context.Context, at string) (*http.Request, error) {
 	return req, err
 }
 
+var errTooManyRequests = errors.New("the host answered 429")
+
 // Failure returns an error for a status that doesn't show whether a file exists. Object stores
 // return 403 for missing files.
 func Failure(status int) error {
-	if status != http.StatusTooManyRequests && status < 500 {
+	if status == http.StatusTooManyRequests {
+		return errTooManyRequests
+	}
+	if status < 500 {
 		return nil
 	}
 	return fmt.Errorf("the host answered %d", status)

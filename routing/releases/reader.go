@@ -46,6 +46,9 @@ const (
 	day      = 24 * time.Hour
 	minPause = 30 * time.Second // between two rounds
 
+	// limitPause is the pause between two checks of an unused project while its host limits requests or files are uploaded.
+	limitPause = uploadTime / 2
+
 	// advisoriesLast is how long versions are called safe after the advisories were last read.
 	advisoriesLast = 3 * day
 )
@@ -59,12 +62,18 @@ type Reader struct {
 	opts  Options
 	lists *Lists
 
+	updating sync.Mutex // held while the projects are replaced; taken before mu
+
 	mu        sync.Mutex
 	term      uint64                // zero unless it runs; guarded by mu, like the others
 	projects  map[Project]*watch    // those of packages
 	products  map[Project][]Product // to which their routes lead
 	installed map[Project]bool      // whether a package has an installer or a repository for it
 	version   uint64                // of the catalog that they are from
+
+	nextUpdate time.Time // not before then, because there may be a million packages
+	delays     map[Project]delay
+	lastToken  tokenState
 }
 
 // watch is what the leader remembers of a project.
@@ -114,13 +123,21 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 }
 
 func (r *Reader) lead(term uint64) {
+	r.updating.Lock()
+	defer r.updating.Unlock()
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.term, r.projects, r.products, r.version = term, map[Project]*watch{}, nil, 0
+	r.delays, r.lastToken = map[Project]delay{}, tokenState{}
 }
 
 // update finds the projects of all packages and returns them. It deletes the lists of others.
 func (r *Reader) update(ctx context.Context) []*watch {
+	r.updating.Lock()
+	defer r.updating.Unlock()
+
+	began := time.Now()
 	view := r.opts.Store.View()
 	r.mu.Lock()
 	term, known := r.term, r.version == view.Version()
@@ -151,8 +168,11 @@ func (r *Reader) update(ctx context.Context) []*watch {
 	defer r.mu.Unlock()
 	if r.version = view.Version(); !known {
 		maps.DeleteFunc(r.projects, func(p Project, _ *watch) bool { return used[p] == nil })
+		maps.DeleteFunc(r.delays, func(p Project, _ delay) bool { return used[p] == nil })
+		maps.DeleteFunc(r.lastToken.forbidden, func(p Project, _ bool) bool { return used[p] == nil })
 		r.products, r.installed = used, installed
 	}
+	r.nextUpdate = time.Now().Add(100 * time.Since(began))
 	return slices.Collect(maps.Values(r.projects))
 }
 
@@ -180,14 +200,10 @@ func (r *Reader) watch(p Project) *watch {
 
 // round does what is due, at all hosts at once.
 func (r *Reader) round(ctx context.Context, watches []*watch) {
-	byHost := map[string][]*watch{}
-	for _, w := range watches {
-		host := w.project.host()
-		byHost[host] = append(byHost[host], w)
-	}
 	var hosts sync.WaitGroup
-	for _, list := range byHost {
+	for _, list := range byHost(watches) {
 		hosts.Go(func() {
+			r.readMissing(ctx, list)
 			for _, w := range list {
 				if w.turn.TryAcquire(1) {
 					r.visit(ctx, w)
@@ -195,9 +211,19 @@ func (r *Reader) round(ctx context.Context, watches []*watch) {
 					r.hashReplaced(ctx, w)
 				}
 			}
+			r.tryToken(ctx, list[0].project)
 		})
 	}
 	hosts.Wait()
+}
+
+func byHost(watches []*watch) map[string][]*watch {
+	groups := map[string][]*watch{}
+	for _, w := range watches {
+		host := w.project.host()
+		groups[host] = append(groups[host], w)
+	}
+	return groups
 }
 
 // visit does what is due for a project.
@@ -211,7 +237,7 @@ func (r *Reader) visit(ctx context.Context, w *watch) {
 			return
 		}
 		if l := r.lists.List(w.project); isLimit(w.failed) || l != nil && slices.ContainsFunc(l.Releases, func(r Release) bool { return r.Uploading }) {
-			pause = uploadTime / 2
+			pause = limitPause
 		}
 	}
 	if now.Sub(w.checked).Abs() >= pause {
@@ -233,9 +259,12 @@ func (r *Reader) visit(ctx context.Context, w *watch) {
 		if now.Before(*due) && due.Sub(now) < 2*day { // unless the clock was set back
 			return
 		}
+		if r.isReserved(w.project.host()) {
+			return
+		}
 
 		var err error
-		if r.client(w.project).Token != "" { // the repository may have become private since the last check
+		if r.token(w.project) != "" { // the repository may have become private since the last check
 			err = r.requirePublic(ctx, w.project)
 		}
 		if err == nil {
@@ -276,9 +305,8 @@ func (r *Reader) logFailure(ctx context.Context, p Project, err error) {
 
 func (r *Reader) client(p Project) *webapi.Client {
 	c := &webapi.Client{Transport: r.opts.API, Now: r.opts.Now, AnyToken: true, Wait: func(ctx context.Context) error { return ctx.Err() }}
-	if p.onGitHub() {
-		c.Token = r.opts.Store.GitHubToken()
-	}
+	c.Token = r.token(p)
+	r.observeToken(c, p)
 	return c
 }
 
@@ -349,8 +377,9 @@ func (r *Reader) refresh(ctx context.Context, w *watch) error {
 
 // check reads the newest releases if the redirect or the feed of a project has changed, or if their files may have.
 func (r *Reader) check(ctx context.Context, w *watch) {
-	now := r.opts.Now()
+	now, token := r.opts.Now(), r.token(w.project)
 	err := r.readNewest(ctx, w, now, false)
+	r.noteDelay(w.project, token, err)
 	if w.failed == nil {
 		r.logFailure(ctx, w.project, err)
 	}
@@ -491,9 +520,16 @@ func (r *Reader) logOmissions(p Project, before, after *List) {
 }
 
 // All reads all releases of a project with a client, for its public counts. They need the same pages once a day,
-// so the list is brought up to date with them.
+// so the list is brought up to date with them. The missing lists of the host are read first.
 func (r *Reader) All(ctx context.Context, c *webapi.Client, p Project) ([]Release, error) {
+	r.readMissingAt(ctx, p.host())
+	if r.isReserved(p.host()) {
+		c.Until = r.opts.Now().Add(webapi.MinPause)
+		return nil, &webapi.LimitError{Until: c.Until}
+	}
+
 	if c.Token != "" {
+		r.observeToken(c, p)
 		if err := r.requirePublic(ctx, p); err != nil {
 			return nil, err
 		}

@@ -18,7 +18,7 @@ type Fault struct {
 
 	OfSafeguard bool `json:"of_safeguard,omitempty"` // its remedy is on the Safeguards page
 
-	Host  string `json:"host,omitempty"`  // of a registry
+	Host  string `json:"host,omitempty"`  // of a registry or forge
 	Owner string `json:"owner,omitempty"` // who has to fix it; empty: an operator
 }
 
@@ -56,6 +56,9 @@ const (
 	PasswordRefused = "password-refused" // by a registry
 	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
 	RegistryLimit   = "registry-limit"   // is nearly used up
+
+	ForgeTokenRefused = "forge-token-refused"
+	ForgeLimit        = "forge-limit" // leaves packages without a list of releases
 )
 
 // faultText describes a kind of fault. NODES in the title stands for their names.
@@ -149,6 +152,11 @@ var faultTexts = map[string]faultText{
 			"and start the node again. This undoes what you have changed after the node went back. " +
 			"To keep the present catalog instead, repeat the lost changes and move the file out of the archive.",
 	},
+	ForgeTokenRefused: {
+		check:  Releases,
+		effect: "Downloads continue, but GitHub allows only 60 requests an hour without a token. Releases, advisories and public counts may be out of date.",
+	},
+	ForgeLimit:  {check: Releases, effect: "Downloads of files continue, but install scripts, apt and dnf may fail for these packages."},
 	ExportFails: {check: Backups, title: "Scheduled exports fail on NODES", effect: "Downloads continue, and missed days are exported later.", remedy: "Check --export-to and its credentials."},
 }
 
@@ -193,6 +201,8 @@ func (v viewer) faultProblems(c *Cluster) (list List) {
 		switch {
 		case f.ofRegistry(): // see originProblems
 			continue
+		case v.operator() && f.ofForge(): // it doesn't matter which node leads
+			p.Title, p.Cause, p.Host, p.Action.Text = f.Title, f.Detail, f.Host, f.Remedy
 		case v.operator():
 			p.Title, p.Cause, p.Nodes = strings.Replace(cmp.Or(f.Title, text.title), "NODES", some(f.nodes), 1), sentence(f.Detail), f.nodes
 			p.Action = onNodes(f.nodes, sentence(cmp.Or(f.Remedy, text.remedy, seeLog)))

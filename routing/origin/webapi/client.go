@@ -23,6 +23,9 @@ const (
 	maxAnswer      = 32 << 20
 	maxReason      = 300 // characters
 
+	// MinPause is the shortest wait after a limit is reached, even if the service resets it sooner.
+	MinPause = time.Minute
+
 	// UserAgent names the client, as GitHub and crates.io require.
 	UserAgent = "tallygate (https://github.com/tallygate/tallygate)"
 )
@@ -91,6 +94,9 @@ type Client struct {
 	// AnyToken leaves out a token that the service rejects, for example because it has expired.
 	AnyToken bool
 
+	// OnToken, unless nil, is called with the error if the service refuses the token, and with nil if it accepts it.
+	OnToken func(refusal error)
+
 	Requests int // sent so far
 
 	// Until is when further requests are allowed, if the last response said that none are left.
@@ -107,16 +113,35 @@ type Client struct {
 // Organizations on GitHub can refuse kinds of tokens (403), also for their public repositories.
 func (c *Client) Get(ctx context.Context, path string, into any) (http.Header, error) {
 	header, err := c.request(ctx, path, into)
-	var refused *RefusedError
-	forbidden := errors.As(err, &refused) && refused.Status == http.StatusForbidden || c.AnyToken && errors.Is(err, ErrToken)
+	if c.Token != "" && (err == nil || errors.Is(err, ErrToken)) {
+		c.reportToken(err)
+	}
+
+	forbidden := isForbidden(err) || c.AnyToken && errors.Is(err, ErrToken)
 	if c.Token == "" || !forbidden {
 		if c.Refused != nil && errors.Is(err, ErrMissing) {
 			err = c.Refused // it is private
 		}
 		return header, err
 	}
+
 	c.Token, c.Refused = "", err
-	return c.Get(ctx, path, into)
+	header, err = c.Get(ctx, path, into)
+	if isForbidden(c.Refused) && !isForbidden(err) { // a blocked or private repository says nothing about the token
+		c.reportToken(c.Refused)
+	}
+	return header, err
+}
+
+func isForbidden(err error) bool {
+	refused, ok := errors.AsType[*RefusedError](err)
+	return ok && refused.Status == http.StatusForbidden
+}
+
+func (c *Client) reportToken(refusal error) {
+	if c.OnToken != nil {
+		c.OnToken(refusal)
+	}
 }
 
 func (c *Client) request(ctx context.Context, path string, into any) (http.Header, error) {
@@ -147,7 +172,7 @@ func (c *Client) request(ctx context.Context, path string, into any) (http.Heade
 	defer resp.Body.Close()
 	if until := resetTime(resp, c.Now()); !until.IsZero() {
 		now := c.Now() // the clocks may differ
-		c.Until = later(now.Add(time.Minute), until)
+		c.Until = later(now.Add(MinPause), until)
 	}
 	switch {
 	case resp.StatusCode == http.StatusOK:
