@@ -2,6 +2,7 @@ package manage
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"net/url"
 	"strings"
@@ -19,7 +20,15 @@ type usersPage struct {
 	Users   []userRow
 	More    bool
 	ByHand  []page.ByHand
+
+	Presence page.Presence
 }
+
+// OffersLinks reports whether the session can pass [handler.confirmOperator].
+func (p usersPage) OffersLinks() bool { return p.Presence.ByToken || p.Presence.CanProve() }
+
+// AsksPassword reports whether the forms that create sign-in links need the operator's password.
+func (p usersPage) AsksPassword() bool { return !p.Presence.ByToken && p.Presence.HasPassword }
 
 type userRow struct {
 	*catalog.User
@@ -40,7 +49,7 @@ func (s *handler) users(w http.ResponseWriter, r *http.Request, user *catalog.Us
 
 	view := s.Catalog()
 	data := usersPage{
-		Layout: s.Layout(r, user, "Users", "people"), Tabs: peopleTabs(user, "/users"),
+		Layout: s.Layout(r, user, "Users", "people"), Tabs: peopleTabs(user, "/users"), Presence: s.Presence(r),
 		Refused: no, Done: peopleDone[r.URL.Query().Get("done")], Query: strings.TrimSpace(r.URL.Query().Get("q")),
 		ByHand: []page.ByHand{
 			{What: "List", Command: "tallygate user list", API: "GET /v1/users"},
@@ -95,7 +104,26 @@ func (row *userRow) describe(view *catalog.View) {
 // userFields are the subjects of messages about fields.
 var userFields = map[string]string{"email": "The e-mail address"}
 
+// confirmOperator checks the password in a form that creates a sign-in link, with which a stolen session could
+// become any user. A token's session needs none: the API requires the scope cluster, which can create links anyway.
+// nothing is the sentence for a failure.
+func (s *handler) confirmOperator(w http.ResponseWriter, r *http.Request, part, nothing string) error {
+	if s.Presence(r).ByToken {
+		return nil
+	}
+
+	err := Confirm(s.Site, s.opts, w, r, nothing)
+	if no, ok := errors.AsType[*page.Refused](err); ok {
+		no.Part, no.Wrong = part, "current"
+	}
+	return err
+}
+
 func (s *handler) newUser(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
+	if err := s.confirmOperator(w, r, "new", "No user was created."); err != nil {
+		return "", err
+	}
+
 	name := strings.ToLower(strings.TrimSpace(r.PostFormValue("name")))
 	in := map[string]any{"name": name, "email": strings.TrimSpace(r.PostFormValue("email")), "operator": r.PostFormValue("operator") != ""}
 	if err := s.Ask(r, http.MethodPost, "/v1/users", in, nil); err != nil {
@@ -113,8 +141,14 @@ func (s *handler) changeUser(w http.ResponseWriter, r *http.Request, _ *catalog.
 		err := s.Ask(r, http.MethodPatch, path, map[string]bool{"disabled": do == "disable"}, nil)
 		return "/users?done=" + do + "d", page.RefusedAt(err, "users", name, userFields)
 	case "reset":
+		if err := s.confirmOperator(w, r, "users", "Nothing was reset."); err != nil {
+			return "", err
+		}
 		return s.signInLinkFor(w, r, "users", name, http.MethodPost, path+"/reset", nil)
 	case "link":
+		if err := s.confirmOperator(w, r, "users", "No link was created."); err != nil {
+			return "", err
+		}
 		return s.signInLinkFor(w, r, "users", name, http.MethodPost, "/v1/sign-in-links", map[string]string{"user": name})
 	}
 	return "", &page.Refused{Part: "users", Message: "Unknown action."}

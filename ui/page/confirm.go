@@ -15,6 +15,9 @@ import (
 // confirmationField is the field of a form that has the digest of the confirmed effects.
 const confirmationField = "ending"
 
+// passwordField is the field of a form in which users enter their password again.
+const passwordField = "current"
+
 // MaxEffects is how many effects of each kind a page lists.
 const MaxEffects = 10
 
@@ -66,6 +69,8 @@ type confirmationPage struct {
 	Action   string
 	Fields   url.Values
 	Back     string
+
+	AsksPassword bool
 }
 
 // askToConfirm shows a question, with a button that submits the request's form again.
@@ -74,6 +79,10 @@ func (s *Site) askToConfirm(w http.ResponseWriter, r *http.Request, user *catalo
 		Layout: s.Layout(r, user, "Confirm this change", ""), Question: q, Action: r.URL.RequestURI(), Fields: maps.Clone(r.PostForm), Back: "/",
 	}
 	data.Fields.Del(confirmationField)
+
+	// A hidden field would reveal the password to anyone at the browser.
+	data.AsksPassword = data.Fields.Has(passwordField)
+	data.Fields.Del(passwordField)
 
 	from, err := url.Parse(r.Referer())
 	followsQuestion := r.PostForm.Has(confirmationField) // a link can't open that page again

@@ -49,8 +49,9 @@ func TestAUserTakesAFormerNameOnlyAfterAConfirmation(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	s.submit("/organizations/orbit/settings", url.Values{"name": {"apogee"}}, http.StatusSeeOther)
 
-	question := s.submit("/users", url.Values{"name": {"orbit"}}, http.StatusConflict).want("no longer serves the package apogee/worker")
+	question := s.submit("/users", url.Values{"name": {"orbit"}, "current": {fake.Password}}, http.StatusConflict).want("no longer serves the package apogee/worker")
 	equal(t, "the user exists before the answer", s.view().UserByName("orbit") != nil, false)
-	s.send(question, http.StatusOK)
+	equal(t, "the password in the page", question.fields("#confirmation")["current"], []string{""})
+	s.send(question, http.StatusOK, "current", fake.Password)
 	equal(t, "the user exists after it", s.view().UserByName("orbit") != nil, true)
 }
