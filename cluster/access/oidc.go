@@ -177,7 +177,7 @@ type pendingSignIn struct {
 	Until    int64  `json:"u"` // Unix seconds
 }
 
-// PendingSignInLifetime is how long a user may take to sign in at the provider.
+// PendingSignInLifetime is how long a user may take to sign in at the provider, and then to choose a name.
 const PendingSignInLifetime = 10 * time.Minute
 
 // ProviderName returns the name of the identity provider, or "".
@@ -224,7 +224,7 @@ func (c *Control) BeginProvider(ctx context.Context, next string) (target, kept 
 
 // FinishProvider creates a session for a user who returns from the provider. A known subject
 // identifies the user. Otherwise, a verified e-mail address links it to the user for whom an
-// operator has set this address. Errors: *[RefusedError], or one of the provider's.
+// operator has set this address. Errors: *[NewcomerError], *[RefusedError], or one of the provider's.
 func (c *Control) FinishProvider(ctx context.Context, v Visit, kept string, answer url.Values) (opened Opened, next string, err error) {
 	defer func() { c.metrics.signIn(catalog.SignInByProvider, err) }()
 	if c.provider == nil {
@@ -389,19 +389,21 @@ func (c *Control) recognise(ctx context.Context, v Visit, who claims) (Opened, e
 	}
 
 	login = view.LoginByEmail(email)
-	var user *catalog.User
-	if login != nil {
-		user = c.enabled(view, login.ID)
+	identity := catalog.Identity{Issuer: who.Issuer, Subject: who.Subject}
+	if login == nil {
+		return Opened{}, &NewcomerError{newcomer{Identity: identity, Email: email, Expires: c.now().Add(PendingSignInLifetime)}}
 	}
+
+	user := c.enabled(view, login.ID)
 	if user == nil {
-		return Opened{}, refuse("No user has the e-mail address " + email + ". If you meant another account, sign out at the identity provider and try again. Otherwise, ask an operator to create an account for you.")
+		return Opened{}, unknownAddress(email)
 	}
 	if login.Identity != nil {
 		return Opened{}, otherAccount(user.Name, email)
 	}
 
 	next, version := *login, login.Version
-	next.Identity = &catalog.Identity{Issuer: who.Issuer, Subject: who.Subject}
+	next.Identity = &identity
 	// The actor is the node: the link follows from the provider's data, and users may not change it.
 	actor := catalog.Actor{Kind: "node", Name: user.Name}
 	if err := c.propose(ctx, c.Command(actor, catalog.Op{Login: &next, IfVersion: &version})); err != nil {

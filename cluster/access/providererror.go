@@ -188,6 +188,10 @@ func unverifiedAddress(email string) error {
 	}
 }
 
+func unknownAddress(email string) error {
+	return refuse("No user has the e-mail address " + email + ". If you meant another account, sign out at the identity provider and try again. Otherwise, open your invitation, or ask an operator to create an account for you.")
+}
+
 func otherAccount(user, email string) error {
 	return &RefusedError{
 		Message: "The user with the e-mail address " + email + " is linked to another account at the identity provider. If that account was replaced, ask an operator to link yours: tallygate user email " + user + " " + email,

@@ -397,11 +397,11 @@ func (c *Control) Join(ctx context.Context, v Visit, secret, name, password stri
 	}
 	try.cancel() // a link contains a secret that can't be guessed
 
-	name = strings.ToLower(strings.TrimSpace(name))
-	if view.HasOwner(name) {
-		return Opened{}, &FieldError{Field: "name", Message: "is already taken; choose another one, or sign in if it is yours"}
+	user, err := c.invitedUser(view, name)
+	if err != nil {
+		return Opened{}, err
 	}
-	if err := checkPassword(name, password); err != nil {
+	if err := checkPassword(user.Name, password); err != nil {
 		return Opened{}, err
 	}
 	hash, err := c.passwords.hash(ctx, false, password)
@@ -409,16 +409,37 @@ func (c *Control) Join(ctx context.Context, v Visit, secret, name, password stri
 		return Opened{}, err
 	}
 
-	user := &catalog.User{ID: catalog.NewID(), Name: name}
 	login := &catalog.Login{ID: user.ID, Password: hash}
 	opened, session := c.begin(user, v, catalog.SignInByInvitation)
-	err = c.propose(ctx, c.Command(actorOf(user),
-		catalog.Op{User: user, IfVersion: new(uint64)},
-		catalog.Op{Login: login, IfVersion: new(uint64)},
-		accepting(view, i, user.ID),
-		catalog.Op{Session: session}))
+	err = c.propose(ctx, c.Command(actorOf(user), joining(view, i, user, login, session)...))
 	c.knowDevice(view, login, &opened)
 	return opened, invitationGone(err)
+}
+
+// invitedUser returns a new user with the name that an invited person has entered, if the name is valid, free and
+// not reserved. Error: *[FieldError].
+func (c *Control) invitedUser(view *catalog.View, name string) (*catalog.User, error) {
+	user := catalog.User{ID: catalog.NewID(), Name: strings.ToLower(strings.TrimSpace(name))}
+	if view.HasOwner(user.Name) {
+		return nil, &FieldError{Field: "name", Message: "is already taken; choose another one, or sign in if it is yours"}
+	}
+
+	trial := user // a catalog keeps the objects of a command
+	_, _, errs := view.Try(c.Command(catalog.Actor{Kind: "user", ID: user.ID}, catalog.Op{User: &trial}))
+	if len(errs) > 0 {
+		return nil, invitationGone(catalog.Refusal(errs))
+	}
+	return &user, nil
+}
+
+// joining returns the operations that create a user, accept an invitation and sign the user in.
+func joining(view *catalog.View, i *catalog.Invitation, user *catalog.User, login *catalog.Login, session *catalog.Session) []catalog.Op {
+	return []catalog.Op{
+		{User: user, IfVersion: new(uint64)},
+		{Login: login, IfVersion: new(uint64)},
+		accepting(view, i, user.ID),
+		{Session: session},
+	}
 }
 
 // accepting returns the operation that accepts an invitation.

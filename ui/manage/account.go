@@ -13,7 +13,6 @@ import (
 
 	"rsc.io/qr"
 
-	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -162,6 +161,12 @@ func (s *handler) fromProvider(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		return s.StartSession(w, r, opened, next)
 	}
+
+	newcomer, isNew := errors.AsType[*access.NewcomerError](err)
+	secret := invitationSecret(next)
+	if isNew && secret != "" {
+		return s.askForName(w, r, secret, newcomer)
+	}
 	return s.providerFailed(w, r, next, err)
 }
 
@@ -174,70 +179,6 @@ func (s *handler) providerFailed(w http.ResponseWriter, r *http.Request, next st
 	data := s.newSignInPage(r, page.LocalPath(next))
 	data.Path, data.Message = "/sign-in", field.Message // the address may hold a code
 	return s.Render(w, r, http.StatusForbidden, "sign-in.gohtml", data)
-}
-
-type invitationPage struct {
-	page.Layout
-	Secret     string
-	Invitation access.Invited
-	Gone       bool
-	Name       string // value of the form
-	Message    string
-	Wrong      string // name of the invalid field
-}
-
-func (s *handler) invitationPage(w http.ResponseWriter, r *http.Request) error {
-	return s.showInvitation(w, r, http.StatusOK, invitationPage{Secret: r.URL.Query().Get("secret")})
-}
-
-func (s *handler) showInvitation(w http.ResponseWriter, r *http.Request, status int, page invitationPage) error {
-	user, _ := s.User(r)
-	page.Layout = s.Layout(r, user, "Invitation", "")
-
-	var err error
-	page.Invitation, err = s.Access.Invitation(page.Secret)
-	if err != nil {
-		page.Gone = true
-		if status == http.StatusOK && r.Method == http.MethodPost {
-			status = http.StatusForbidden
-		}
-	}
-	return s.RenderSecret(w, r, status, "invitation.gohtml", page)
-}
-
-func (s *handler) acceptInvitation(w http.ResponseWriter, r *http.Request) error {
-	r.Body = http.MaxBytesReader(w, r.Body, page.MaxForm)
-	data := invitationPage{Secret: r.PostFormValue("secret"), Name: r.PostFormValue("name")}
-	next := "/"
-	if invited, err := s.Access.Invitation(data.Secret); err == nil && invited.Package != nil {
-		next = display.PackagePath(invited.Package)
-	}
-
-	var err error
-	if _, ok := s.User(r); ok {
-		err = s.Access.Accept(r.Context(), s.CookieSession(r), data.Secret)
-		if err == nil {
-			return page.SeeOther(w, r, next)
-		}
-	} else {
-		var opened access.Opened
-		opened, err = s.Access.Join(r.Context(), s.visit(r), data.Secret, data.Name, r.PostFormValue("password"))
-		if err == nil {
-			return s.StartSession(w, r, opened, next)
-		}
-	}
-
-	if field := fieldError(err); field != nil {
-		data.Wrong, data.Message = field.Field, fieldText(field)
-		return s.showInvitation(w, r, http.StatusUnprocessableEntity, data)
-	}
-
-	status, message, err := refusal(w, err)
-	if err != nil {
-		return err
-	}
-	data.Message = message
-	return s.showInvitation(w, r, status, data)
 }
 
 // fieldNames are the subjects of messages about fields.
@@ -481,9 +422,4 @@ func (s *handler) newToken(w http.ResponseWriter, r *http.Request, _ *catalog.Us
 func (s *handler) endToken(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	err := s.Access.EndOwnToken(r.Context(), s.Session(r), r.PostFormValue("id"))
 	return "/account?done=tokens", accountRefused(w, "tokens", err)
-}
-
-// SignInFirst returns the URL of the sign-in page that leads back to the invitation.
-func (p invitationPage) SignInFirst() string {
-	return "/sign-in?next=" + url.QueryEscape("/invitation?"+url.Values{"secret": {p.Secret}}.Encode())
 }

@@ -21,6 +21,7 @@ const (
 	PendingCookie  = "tallygate-pending"   // session without its second factor
 	DeviceCookie   = "tallygate-device"    // see [access.Opened]
 	ProviderCookie = "tallygate-provider-" // prefix; state of one sign-in at the identity provider
+	NewcomerCookie = "tallygate-newcomer"  // see [access.Control.BeginJoin]
 	VersionCookie  = "tallygate-version"   // of the catalog after the browser's last change
 	ZoneCookie     = "tallygate-zone"      // time zone of the statistics, unless it is UTC
 )

@@ -132,14 +132,18 @@ func TestSessionSecretsAreRotated(t *testing.T) {
 	equal(t, "status and cookies of the next request", [2]int{again.StatusCode, len(again.Cookies())}, [2]int{http.StatusOK, 0})
 }
 
-func TestSignInWithAnIdentityProvider(t *testing.T) {
-	p := providertest.New(t)
-	s := open(t, func(o *fake.World) {
+func withProvider(p *providertest.Provider) func(*fake.World) {
+	return func(o *fake.World) {
 		o.Access = o.Store.Control(access.ProviderOptions{
 			Issuer: p.Server.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret,
 			RedirectURL: func() string { return providertest.ReturnURL }, Client: &http.Client{Transport: p.Client.Transport},
 		})
-	})
+	}
+}
+
+func TestSignInWithAnIdentityProvider(t *testing.T) {
+	p := providertest.New(t)
+	s := open(t, withProvider(p))
 	equal(t, "the link", s.see("/sign-in?next=/packages").link("Sign in with 127.0.0.1"), "/sign-in/openid?next=%2fpackages")
 	// The pages are open under another name than the one to which the provider redirects.
 	const start = "/sign-in/openid?moved=1&next=%2Fpackages"
@@ -266,6 +270,33 @@ func TestInvitationsCreateAccounts(t *testing.T) {
 	}
 	s.leadsTo(s.post("/invitation", form("lou", "a long enough one")), "/")
 	s.see(path).want("Signed in as lou", "no longer valid")
+}
+
+// joinAtProvider follows the invitation's link to the provider, signs in there, and returns the page that this leads to.
+func (s *site) joinAtProvider(p *providertest.Provider, name string) *doc {
+	s.t.Helper()
+	const path = "/invitation?secret=" + fake.InvitationLink
+	target := s.get(s.see(path).link("Join with") + "&moved=1").Header.Get("Location")
+	s.leadsTo(s.get("/sign-in/openid/return?"+p.SignIn(target, name).Encode()), path)
+	return s.see(path)
+}
+
+func TestInvitationCreatesAUserForAnAccountAtTheProvider(t *testing.T) {
+	p := providertest.New(t)
+	p.Users["2"].EmailVerified = true
+	s := open(t, withProvider(p))
+
+	form := s.joinAtProvider(p, "lou").want("as lou@example.org").lacks("Password")
+	s.visitor().send(form, http.StatusUnprocessableEntity, "name", "lou").want("another browser", "Join with")
+	form = s.send(form, http.StatusUnprocessableEntity, "name", "kim").want("already taken")
+	s.send(form, http.StatusSeeOther, "name", "lou").want("Signed in as lou")
+
+	equal(t, "role", s.view().Role(s.view().UserByName("lou").ID, "nova"), catalog.RoleAdmin)
+}
+
+func TestInvitationSignsInAKnownAccountAtTheProvider(t *testing.T) {
+	p := providertest.New(t)
+	open(t, withProvider(p)).joinAtProvider(p, "kim").want("Join as kim").lacks("User name")
 }
 
 func TestAcceptInvitationWhileSignedIn(t *testing.T) {
