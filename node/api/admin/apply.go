@@ -141,7 +141,7 @@ func (o *ApplyOptions) refuse(view *catalog.View, cmd *catalog.Command) []*catal
 		if u := cmd.Ops[i].User; u != nil && !o.Users {
 			errs = append(errs, &catalog.Error{
 				Code: catalog.CodeForbidden, Op: i, Kind: catalog.KindUser, Object: u.Name,
-				Message: "differs from the file, but your token can't change users; remove users from the file, or use a token with the scope cluster",
+				Message: "differs from the file, but your session or token can't change users; remove users from the file, or use a token with the scope cluster",
 			})
 		}
 	}
@@ -260,7 +260,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	applied, err := Apply(c.Context(), ApplyOptions{
 		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, CommonFormat: a.opts.CommonFormat, Lookups: a.opts.Lookups,
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
-		Prune: flags["prune"], DryRun: dryRun, Users: c.Caller.May(catalog.ScopeCluster), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
+		Prune: flags["prune"], DryRun: dryRun, Users: mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Progress: func(done, total int) {
 			if flags["progress"] { // some clients mistake a 102 for the response
 				w.Header().Set(wire.ProgressHeader, strconv.Itoa(done)+"/"+strconv.Itoa(total))

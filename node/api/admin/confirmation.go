@@ -3,6 +3,8 @@ package admin
 import (
 	"net/http"
 
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 )
@@ -23,6 +25,13 @@ var notForCookies = []string{
 	"PATCH /v1/users/{name}",
 	"POST /v1/users/{name}/reset",
 	"POST /v1/sign-in-links",
+}
+
+// mayApplyUsers reports whether a caller's catalog file may change users. A person's session isn't enough: it could
+// invite a user, and make that user an operator.
+func mayApplyUsers(caller access.Identity) bool {
+	hasOnlySession := caller.Session != nil && caller.Token == nil
+	return !hasOnlySession && caller.May(catalog.ScopeCluster)
 }
 
 // refuseCookies refuses requests for [notForCookies] that have only a session. The pages get past it with [API.Session].

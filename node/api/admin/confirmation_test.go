@@ -35,6 +35,11 @@ func TestASessionCannotSkipItsConfirmation(t *testing.T) {
 		}
 	}
 
+	applied := f.do(f.api.Remote(), "POST", "/v1/apply", "users: [{name: second, operator: true}]", "Cookie", cookie)
+	if !strings.Contains(applied.Body.String(), "can't change users") {
+		t.Errorf("a file with an operator: got %d %s, want a refusal", applied.Code, applied.Body)
+	}
+
 	for _, op := range []string{`{"secret":{"id":"s","name":"safeguards/mail","sealed":"eA=="}}`, `{"delete":{"kind":"secret","id":"s"}}`} {
 		f.expect("POST", "/v1/commands", `{"ops":[`+op+`]}`, http.StatusUnprocessableEntity, "their own API operations")
 	}
