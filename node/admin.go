@@ -176,6 +176,8 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 			Releases:  n.releases.reader.Peek,
 			PixelBase: n.pixelBase,
 			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },
+
+			CommonFormat: n.cluster.CommonFormat,
 		},
 		ImageMoves:   imagemoves.Options{Registries: n.images, Reports: n.analytics.Reports()},
 		Releases:     n.withdrawals,

@@ -90,6 +90,9 @@ func TestCredentialsAreThoseOfOwnerAndRegistry(t *testing.T) {
 	if got, ok := (vault{view: v.view, sealer: v.sealer, fault: n.logUnreadablePassword}).Credential("acme", "quay.io"); ok || !strings.Contains(n.log.String(), "cannot decrypt a stored password") {
 		t.Errorf("unreadable password: got %+v, want none and a warning", got)
 	}
+	if got, ok := v.Credential("acm", "registry-1.docker.io"); ok {
+		t.Errorf("an owner with a similar name gets the stored credential %+v", got)
+	}
 	if got, ok := v.Credential("acme", "ghcr.io"); ok {
 		t.Errorf("another registry gets the credential %+v", got)
 	}

@@ -247,10 +247,15 @@ func FormatOf(ops []Op) int {
 	return format
 }
 
-// FormatFor is [FormatOf] for commands that may change exclusions. Earlier formats reject some of these, depending
-// on the actor and the catalog.
+// FormatFor is [FormatOf] for commands that may change exclusions or credentials. Earlier formats reject some exclusions,
+// depending on the actor and the catalog, and don't check who may change a credential.
 func (v *View) FormatFor(actor Actor, ops []Op) int {
 	format := FormatOf(ops)
+	changesCredential := func(op Op) bool { return op.Credential != nil || op.deletes(KindCredential) }
+	if !actor.trusted() && slices.ContainsFunc(ops, changesCredential) {
+		format = max(format, OwnersFormat)
+	}
+
 	tx := &transaction{View: v, actor: actor}
 	for i := range ops {
 		if ops[i].Package != nil {

@@ -90,6 +90,8 @@ var features = []feature{
 	{MovedDomainsFormat, "proxied route", inRoute(func(r Route) bool { return r.AlwaysProxy })},
 	{MovedDomainsFormat, "version of a route", inRoute(func(r Route) bool { return r.Version != "" })},
 	{MovedDomainsFormat, "platform URLs", inRoute(func(r Route) bool { return len(r.PlatformURLs) > 0 })},
+
+	{OwnersFormat, "listed default host", inPackage(func(p *Package) bool { return p.ListsDefaultHost })},
 }
 
 // inPackage returns a [feature.usedBy] for a feature of packages.

@@ -41,6 +41,9 @@ type Package struct {
 	Index  *PythonProject `json:"index,omitempty"`  // python packages
 	Events *EventAccess   `json:"events,omitempty"` // event packages
 
+	// ListsDefaultHost keeps the owner's own host beside Domains. It is false without domains. Since format 11.
+	ListsDefaultHost bool `json:"lists_default_host,omitempty"`
+
 	// FirstMatch tries the package's routes in their order, instead of the most specific one first. Since format 8.
 	FirstMatch bool `json:"first_match,omitempty"`
 
@@ -101,7 +104,7 @@ func (p *Package) domainIndex(name string) int {
 func (p *Package) hasDomain(name string) bool { return p.domainIndex(name) >= 0 }
 
 // servedKeys returns the names under which an image, a Python project or an installer is served: on each domain,
-// or on the owner's own host. They are unique. The key of an npm package has its ID instead of a host,
+// and on its default host if it uses that. They are unique. The key of an npm package has its ID instead of a host,
 // because several may have the same name if an operator allows it.
 func (p *Package) servedKeys() []string {
 	var name string
@@ -118,10 +121,11 @@ func (p *Package) servedKeys() []string {
 		return nil
 	}
 
-	if len(p.Domains) == 0 {
-		return []string{join(string(p.Type), "@"+p.Owner, name)}
+	keys := slicesx.Map(p.Domains, func(d PackageDomain) string { return join(string(p.Type), d.Name, name) })
+	if p.UsesDefaultHost() {
+		keys = append(keys, join(string(p.Type), "@"+p.Owner, name))
 	}
-	return slicesx.Map(p.Domains, func(d PackageDomain) string { return join(string(p.Type), d.Name, name) })
+	return keys
 }
 
 func (p *Package) check(c *checker, before object) {
@@ -271,6 +275,8 @@ func (p *Package) checkDomains(c *checker, before *Package) {
 	if !c.count("domains", len(p.Domains), MaxDomains, "domains", "move some to another package") {
 		return
 	}
+
+	p.ListDefaultHost(p.ListsDefaultHost && p.Type.HasHosts())
 
 	p.Domains = slices.Clone(p.Domains)
 	ids, names := make(map[string]bool), make(map[string]bool)

@@ -186,7 +186,7 @@ func keepsAddresses(before, after *Package) bool {
 	}
 
 	sameNames := before.Name == after.Name && before.Type == after.Type && slices.Equal(before.servedKeys(), after.servedKeys())
-	sameDomains := slices.Equal(before.attached(), after.attached())
+	sameDomains := slices.Equal(before.attached(), after.attached()) && before.UsesDefaultHost() == after.UsesDefaultHost()
 	return sameNames && sameDomains && !slices.ContainsFunc(after.Routes, isNew)
 }
 
@@ -259,6 +259,11 @@ func (c *checker) authorize(before, after object) {
 			continue
 		}
 
+		if cr, ok := o.(*Credential); ok && cr.Owner == "" && c.tx.format >= OwnersFormat {
+			c.operatorOnly("owner", true)
+			return
+		}
+
 		owner, ok := c.tx.mayChange(o, before, after)
 		if !ok {
 			c.fail("", CodeForbidden, "only admins and owners of %s can change this", quoted(owner))
@@ -323,6 +328,10 @@ func (tx *transaction) mayChange(o, before, after object) (owner string, ok bool
 			return o.Owner, tx.PackageRole(user, p).Includes(RoleAdmin)
 		}
 		return admin(o.Owner)
+
+	case *Credential:
+		// Only operators propose credentials in earlier formats: see [View.FormatFor].
+		return o.Owner, tx.format < OwnersFormat || tx.Role(user, o.Owner).Includes(RoleAdmin)
 
 	case *Pixel, *Collection, *Segment, *Share:
 		return admin(*o.(owned).owner())

@@ -158,15 +158,6 @@ func (v *View) Installer(owner, domain, name string) *Package {
 
 func installerKey(owner, domain, name string) string { return join("installer", owner, domain, name) }
 
-// DomainNames returns the names of a package's domains, or "" for the owner's own host.
-func (p *Package) DomainNames() []string {
-	names := make([]string, max(1, len(p.Domains)))
-	for i := range p.Domains {
-		names[i] = p.Domains[i].Name
-	}
-	return names
-}
-
 // releaseKeys returns the keys by which a package's repositories and install scripts are found.
 func (p *Package) releaseKeys() (keys []string) {
 	for _, domain := range p.DomainNames() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	catalogfile "github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/routing/domains"
 )
 
@@ -163,7 +164,7 @@ type DomainLinks struct {
 	Self string `json:"self"`
 }
 
-// ownHost is the ID of the owner's default host, which serves packages without a domain.
+// ownHost is the ID of the owner's default host, which serves packages that list it or have no domain.
 const ownHost = "own-host"
 
 var domainCodes = []string{"domain-is-empty", "domain-is-already-in-use", "domain-has-invalid-characters", "domain-is-invalid-scarf-domain"}
@@ -175,7 +176,7 @@ func (a *API) packageDomains() {
 			return &output[[]Domain]{ETag: etag(&c.pkg.Meta), Body: c.showDomains(c.pkg)}, nil
 		})
 	register(a, operation{
-		method: http.MethodPost, subject: ofPackage, path: path, id: "createPackageDomain", summary: "Add a domain to a package", tag: tag,
+		method: http.MethodPost, subject: ofPackage, path: path, id: "createPackageDomain", summary: "Add a domain, or the owner's default host, to a package", tag: tag,
 		status: http.StatusCreated, codes: domainCodes, conditional: true,
 	}, func(c *Call, in *struct {
 		Body struct {
@@ -185,6 +186,11 @@ func (a *API) packageDomains() {
 	) (*output[Domain], error) {
 		id := catalog.NewID()
 		p, err := packages.edit(c, func(p *catalog.Package) ([]catalog.Op, error) {
+			if c.meansDefaultHost(p, value(in.Body.Name)) {
+				id = ownHost
+				return nil, addDefaultHost(p)
+			}
+
 			claim, name, err := c.claim(value(in.Body.Name), catalog.CodeDomainInUse, catalog.CodeDomainInvalidCharacters, catalog.CodeDomainIsEmpty)
 			if err != nil {
 				return nil, err
@@ -212,6 +218,18 @@ func (a *API) packageDomains() {
 	})
 }
 
+func (c *Call) meansDefaultHost(p *catalog.Package, name string) bool {
+	return c.view.MeansDefaultHost(p, catalogfile.CanonicalDomain(name), c.api.opts.BaseDomain)
+}
+
+func addDefaultHost(p *catalog.Package) error {
+	if p.UsesDefaultHost() {
+		return invalid(catalog.CodeDomainInUse, "name", "the default host already serves this package")
+	}
+	p.ListDefaultHost(true)
+	return nil
+}
+
 // domainOf returns a domain of a package as a response.
 func (c *Call) domainOf(p *catalog.Package, id string) (*output[Domain], error) {
 	for _, d := range c.showDomains(p) {
@@ -229,9 +247,14 @@ func (c *Call) removeDomain(p *catalog.Package) ([]catalog.Op, error) {
 	if _, err := c.domainOf(p, id); err != nil {
 		return nil, err
 	}
-	if len(p.Domains) <= 1 {
+	if len(p.DomainNames()) == 1 {
 		return nil, invalid("package-must-have-one-domain", "", "this is the package's only domain; add another one first, or apply a catalog file in which the package has no domains, to serve it at the owner's default host")
 	}
+	if id == ownHost {
+		p.ListDefaultHost(false)
+		return nil, nil
+	}
+
 	i := slices.IndexFunc(p.Domains, func(d catalog.PackageDomain) bool { return d.ID == id })
 	name := p.Domains[i].Name
 	p.Domains = slices.Delete(slices.Clone(p.Domains), i, i+1)
@@ -242,7 +265,7 @@ func (c *Call) removeDomain(p *catalog.Package) ([]catalog.Op, error) {
 	return nil, nil
 }
 
-// showDomains returns the domains of a package, or the owner's default host if it has none.
+// showDomains returns the domains of a package, followed by the owner's default host if it uses that.
 func (c *Call) showDomains(p *catalog.Package) []Domain {
 	link := func(id string) DomainLinks {
 		return DomainLinks{Self: c.url("/v2/packages", p.Owner, p.ID, "domains", id)}
@@ -258,16 +281,9 @@ func (c *Call) showDomains(p *catalog.Package) []Domain {
 		}
 		out = append(out, shown)
 	}
-	if len(out) == 0 {
-		kind := "gateway"
-		switch p.Type {
-		case catalog.Docker:
-			kind = "docker"
-		case catalog.NPM, catalog.Hackage:
-			return out // nothing is served for them
-		}
+	if p.UsesDefaultHost() && p.Type.HasHosts() {
 		out = append(out, Domain{
-			ID: ownHost, Name: p.Owner + "." + kind + "." + c.view.Address().Base(c.api.opts.BaseDomain), Owner: p.Owner, PackageID: p.ID, CreatedAt: Time(p.CreatedAt),
+			ID: ownHost, Name: p.DefaultHost(c.view.Address().Base(c.api.opts.BaseDomain)), Owner: p.Owner, PackageID: p.ID, CreatedAt: Time(p.CreatedAt),
 			Links: link(ownHost),
 		})
 	}

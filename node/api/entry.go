@@ -14,7 +14,7 @@ import (
 type Entry struct {
 	ID          string         `json:"id"`
 	Keys        map[string]any `json:"keys" doc:"Keys of the entry. Only admins get token_hashes"`
-	DefaultHost string         `json:"default_host,omitempty" doc:"Host that serves a package without domains"`
+	DefaultHost string         `json:"default_host,omitempty" doc:"The owner's default host, if it serves the package"`
 	Addresses   []string       `json:"addresses,omitempty" doc:"Where clients request a package: the first ten hosts with paths, without scheme and port"`
 }
 
@@ -106,7 +106,7 @@ func (c *Call) showEntry(kind catalog.Kind, id string) (*output[Entry], error) {
 	entry := Entry{ID: id, Keys: keys}
 	if p, ok := object.(*catalog.Package); ok {
 		for _, host := range c.showDomains(p) {
-			if len(p.Domains) == 0 {
+			if host.ID == ownHost {
 				entry.DefaultHost = host.Name
 			}
 			entry.Addresses = append(entry.Addresses, addressesAt(host.Name, p)...)
@@ -173,7 +173,7 @@ func (c *Call) parseEntry(section string, keys map[string]any) (*catalogfile.Doc
 func (c *Call) planEntry(section string, doc *catalogfile.Document) ([]catalog.Op, error) {
 	options := Planning{
 		Owner: c.owner, Actor: c.Actor(), Now: c.api.opts.Now(), Orphans: c.orphans(), CommonFormat: c.api.opts.CommonFormat,
-		Owns: func(owner string) bool { return owner == c.owner },
+		Owns: func(owner string) bool { return owner == c.owner }, BaseDomain: c.api.opts.BaseDomain,
 	}.Prepare(doc)
 
 	plan, problems := doc.Plan(c.view, options)

@@ -328,7 +328,7 @@ func isPublishedByName(p *catalog.Package) bool {
 
 func transferPackage(c *Call, p *catalog.Package, b *struct {
 	Owner   string    `json:"owner" doc:"Name of the new owner"`
-	Domains *[]string `json:"domains,omitempty" doc:"Domains of the package to transfer with it. Default: all. Without a domain, the package is served at the new owner's default host"`
+	Domains *[]string `json:"domains,omitempty" doc:"Domains of the package to transfer with it. Default: all. With default_host, or without a domain, the package is served at the new owner's default host"`
 },
 ) ([]catalog.Op, error) {
 	if err := c.mayTransfer(b.Owner); err != nil {
@@ -341,12 +341,17 @@ func transferPackage(c *Call, p *catalog.Package, b *struct {
 	all := p.Domains
 	p.Domains = nil
 	for _, name := range *b.Domains {
+		if c.meansDefaultHost(p, name) || c.meansDefaultHost(c.pkg, name) {
+			continue
+		}
+
 		i := slices.IndexFunc(all, func(d catalog.PackageDomain) bool { return d.Name == name })
 		if i < 0 {
 			return nil, invalid(catalog.CodeDomainNotAttached, "domains", strconv.Quote(name)+" is not a domain of the package")
 		}
 		p.Domains = append(p.Domains, all[i])
 	}
+	p.ListDefaultHost(len(p.Domains) < len(*b.Domains))
 	return nil, nil
 }
 

@@ -13,7 +13,7 @@ type credentialSetCommand struct {
 	remote
 	Registry      string `required:"" env:"-" help:"Host of the registry, as in the catalog, such as ghcr.io, docker.io or HOST:PORT." placeholder:"HOST"`
 	Username      string `required:"" env:"-" help:"Username at the registry." placeholder:"NAME"`
-	Owner         string `env:"-" help:"Organization or user whose images use the credential. Default: the operator, for public images of all owners." placeholder:"OWNER"`
+	Owner         string `env:"-" help:"Organization or user whose images use the credential. Operators can leave it out, for public images of all owners." placeholder:"OWNER"`
 	TokenHost     string `env:"-" help:"Host of the registry's token server. Needed only if it is neither the registry itself nor a well-known one." placeholder:"HOST"`
 	ServePrivate  bool   `env:"-" help:"Also use the credential to serve private images to clients with a gateway token."`
 	PasswordStdin bool   `env:"-" help:"Read the password from standard input."`

@@ -123,3 +123,21 @@ func TestWhatWasReadCanBeSentBack(t *testing.T) {
 		t.Errorf("got package %+v, want one with its token", p)
 	}
 }
+
+func TestDefaultHostBesideADomain(t *testing.T) {
+	_, node := publicAPI(t)
+	t.Setenv("TALLYGATE_ADDR", node)
+	t.Setenv("TALLYGATE_TOKEN", "t")
+	const host = "ann.gateway.base.test"
+	expect(t, "create package ann type=file name=p incoming_path=/a outgoing_url=https://o.test/a", exitDone, host)
+
+	expect(t, "update package ann/p domains=a.test", exitDone, "add default_host to its domains")
+	expect(t, "update package ann/p domains=a.test,"+host+" -o yaml", exitDone, "domains: - a.test - default_host")
+	expect(t, "update package ann/p redirect_status=307 -o yaml", exitDone, "default_host: "+host)
+	expect(t, "update package ann/p domains=a.test,root.gateway.base.test", exitRefused, "host of the gateway itself")
+
+	expect(t, "delete domain ann/p "+host, exitDone, host+"/a no longer serves")
+	expect(t, "create domain ann/p name=default_host", exitDone, host)
+	expect(t, "delete domain ann/p a.test", exitDone, "a.test/a no longer serves")
+	expect(t, "delete domain ann/p "+host, exitRefused, "only domain")
+}

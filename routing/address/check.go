@@ -162,12 +162,8 @@ func recordType(ip netip.Addr) string {
 // defaultHost returns a host below the base domain at which something is served, or "".
 func defaultHost(view *catalog.View, base string) string {
 	for p := range view.Packages() {
-		switch {
-		case len(p.Domains) > 0, p.Type == catalog.NPM, p.Type == catalog.Hackage:
-		case p.Type == catalog.Docker:
-			return p.Owner + ".docker." + base
-		default:
-			return p.Owner + ".gateway." + base
+		if p.Type.HasHosts() && p.UsesDefaultHost() {
+			return p.DefaultHost(base)
 		}
 	}
 	for c := range view.Collections() {

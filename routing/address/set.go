@@ -127,7 +127,8 @@ func (s *Service) moves(ctx context.Context, view *catalog.View, name string) (o
 	owners := map[string]bool{}
 	dropped := func(n string) bool { return n == name || replace && n == old }
 	for p := range view.Packages() {
-		if p.Type == catalog.NPM || p.Type == catalog.Hackage || !slices.Contains(p.DomainNames(), old) {
+		worksElsewhere := old == "" && len(p.Domains) > 0
+		if !p.Type.HasHosts() || worksElsewhere || !slices.Contains(p.DomainNames(), old) {
 			continue
 		}
 		moved := *p

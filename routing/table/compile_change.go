@@ -236,21 +236,17 @@ func (c *change) putPixel(px *catalog.Pixel, in bool) {
 
 // hostsOf calls f with the names of the hosts that serve a package.
 func (c *change) hostsOf(p *catalog.Package, f func(name string)) {
-	if len(p.Domains) > 0 {
-		for i := range p.Domains {
-			f(p.Domains[i].Name)
-		}
+	for i := range p.Domains {
+		f(p.Domains[i].Name)
+	}
+	if !p.UsesDefaultHost() || c.t.base == "" {
 		return
 	}
 
-	base := c.t.base
-	if base == "" {
-		return
-	}
-	if p.Type == catalog.Docker {
-		f(p.Owner + ".docker." + base)
-	} else {
-		f(p.Owner + ".gateway." + base)
+	// A domain from the time of another base domain may have the same name.
+	name := p.DefaultHost(c.t.base)
+	if !slices.ContainsFunc(p.Domains, func(d catalog.PackageDomain) bool { return d.Name == name }) {
+		f(name)
 	}
 }
 

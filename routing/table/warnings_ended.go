@@ -92,16 +92,19 @@ func (t *Table) remedy(a address, before, after any) string {
 	_, domains := catalog.Served(before)
 	leavesHost := a.host != "" && !slices.Contains(t.hostNames(after), a.host)
 	transferred := ownerOf(before) != ownerOf(after)
+	_, isPackage := before.(*catalog.Package)
 
 	switch {
 	case after == nil:
 		return ""
 	case !leavesHost:
 		return a.remedy
-	case len(domains) > 0:
+	case slices.Contains(domains, a.host):
 		return "keep the domain " + a.host
 	case transferred:
 		return "keep the owner " + ownerOf(before)
+	case isPackage:
+		return "add " + catalog.DefaultHostWord + " to its domains"
 	}
 	return "use no domain, because a domain replaces the default host"
 }

@@ -44,22 +44,32 @@ func addressesAt(hosts []string, object any) (addresses []address) {
 	return addresses
 }
 
-// hostNames returns the domains of a package, collection or pixel, or else its default host.
+// hostNames returns the domains of a package, collection or pixel, and its default host if it uses that.
 func (t *Table) hostNames(object any) []string {
-	owner, names := catalog.Served(object)
-	if len(names) > 0 {
-		return names
+	_, domains := catalog.Served(object)
+	if host := t.defaultHostOf(object); host != "" {
+		return append(slices.Clip(domains), host)
 	}
+	return domains
+}
 
+// defaultHostOf returns the default host of a package, collection or pixel, or "" if its domains replace that.
+func (t *Table) defaultHostOf(object any) string {
 	switch o := object.(type) {
 	case *catalog.Package:
-		newChange(t).hostsOf(o, func(name string) { names = append(names, name) })
+		if o.UsesDefaultHost() {
+			return o.DefaultHost(t.base)
+		}
 	case *catalog.Collection:
-		names = []string{owner + ".docker." + t.base}
+		if o.Domain == "" {
+			return o.Owner + ".docker." + t.base
+		}
 	case *catalog.Pixel:
-		names = []string{"static." + t.base}
+		if len(o.Domains) == 0 {
+			return "static." + t.base
+		}
 	}
-	return names
+	return ""
 }
 
 func packageAddresses(host string, p *catalog.Package) (addresses []address) {

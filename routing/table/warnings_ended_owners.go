@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // takenName returns the name that an operation gives to an owner, if it is the former name of another one, or "".
@@ -43,12 +42,12 @@ func (t *Table) endedAtFormerName(view *catalog.View, after *Table, former strin
 	}
 
 	for _, object := range objects {
-		_, domains := catalog.Served(object)
-		if len(domains) > 0 {
+		host := t.defaultHostOf(object)
+		if host == "" {
 			continue
 		}
 
-		hosts := slicesx.Map(t.hostNames(object), func(host string) string { return former + strings.TrimPrefix(host, owner) })
+		hosts := []string{former + strings.TrimPrefix(host, owner)}
 		for _, a := range addressesAt(hosts, object) {
 			if a.ends(t, after) {
 				ended = append(ended, EndedAddress{a.host + a.path, objectName(object), "leave the name " + former + " unused"})

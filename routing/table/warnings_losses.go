@@ -68,7 +68,7 @@ func hostsOfRules(p *catalog.Package, rules []*Rule) (hosts []*Host) {
 			names = append(names, d.Name)
 		}
 	}
-	if len(names) < max(len(p.Domains), 1) {
+	if len(names) < len(p.DomainNames()) {
 		names = append(names, "") // stands for all others
 	}
 

@@ -35,10 +35,11 @@ type packagePage struct {
 	Commands []page.Command
 	Domains  []domainRow
 	Counting map[string]string // which requests of each route count, by its ID
-	OwnHost  string            // default host; empty: the package has domains
+	OwnHost  string            // default host; empty: the package's domains replace it
 	Where    string
 
-	SharesLimit bool // see [container.SharesAnonymousLimit]
+	MayStoreCredential bool
+	SharesLimit        bool // see [container.SharesAnonymousLimit]
 
 	// These are only in the settings.
 	Telemetry   *telemetrySummary
@@ -215,6 +216,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	data.PackageHead = s.packageHead(st, r.URL.Query().Get("saved"))
 	data.Young, data.InSetup = st.young, s.IsInSetup(user)
 	data.SharesLimit = data.Edit != "" && container.SharesAnonymousLimit(cat, p)
+	data.MayStoreCredential = s.MayEdit(user, p.Owner)
 	problems := func(ctx context.Context) { data.Attention = s.Attention(ctx, user, "", p) }
 	if r.URL.Query().Get("tab") == "settings" {
 		data.Tab = "settings"
@@ -240,11 +242,14 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 		data.Domains = append(data.Domains, row)
 	}
 	data.Counting = routes.CountingOfRoutes(p)
-	if len(p.Domains) == 0 {
-		data.OwnHost = s.Gateway.Host(p)
+	if p.UsesDefaultHost() {
+		data.OwnHost = s.Gateway.WithPort(p.DefaultHost(s.Gateway.Base()))
 	}
 	if data.Saved != "" && data.waits() && len(data.Commands) > 0 && p.Type != catalog.NPM {
 		data.Saved, data.Hidden = "Package saved. It will be served once its domain’s TXT record is set. See Domains for the DNS records.", true
+		if p.ListsDefaultHost {
+			data.Saved = "Package saved. It is served at " + data.OwnHost + ", and at its domain once the TXT record is set. See Domains for the DNS records."
+		}
 	}
 	return s.Render(w, r, http.StatusOK, "package.gohtml", data)
 }

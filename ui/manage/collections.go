@@ -112,7 +112,7 @@ func (s *handler) takes(c *catalog.Collection, p *catalog.Package) bool {
 		return false
 	}
 	if c.Domain == "" {
-		return len(p.Domains) == 0
+		return p.UsesDefaultHost()
 	}
 	return slices.ContainsFunc(p.Domains, func(d catalog.PackageDomain) bool { return d.Name == c.Domain })
 }

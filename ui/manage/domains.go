@@ -49,6 +49,8 @@ type domainCard struct {
 	Change   bool
 	Wrong    string // error message; may be empty
 	Copied   []page.Command
+
+	OffersDefaultHost bool
 }
 
 type domainPackage struct{ Name, Href string }
@@ -148,7 +150,7 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 }
 
 func (s *handler) domainCard(user *catalog.User, d domains.Status, anchor string) domainCard {
-	card := domainCard{Status: d, Anchor: anchor, Change: s.MayEdit(user, d.Owner)}
+	card := domainCard{Status: d, Anchor: anchor, Change: s.MayEdit(user, d.Owner), OffersDefaultHost: s.offersDefaultHost()}
 	if claim := s.Catalog().Domain(d.ID); claim != nil {
 		card.Version = claim.Version
 	}
@@ -162,13 +164,12 @@ func (s *handler) domainCard(user *catalog.User, d domains.Status, anchor string
 
 	for p := range s.Catalog().PackagesOf(d.Owner) {
 		served := slices.ContainsFunc(p.Domains, func(on catalog.PackageDomain) bool { return on.Name == d.Name })
-		usesDomains := p.Type != catalog.NPM && p.Type != catalog.Hackage
 		switch {
 		case served && len(card.Packages) < packagesPerCard:
 			card.Packages = append(card.Packages, domainPackage{p.Name, display.PackagePath(p)})
 		case served:
 			card.More++
-		case card.Change && len(card.Free) < page.MaxListed && usesDomains:
+		case card.Change && len(card.Free) < page.MaxListed && p.Type.HasHosts():
 			card.Free = append(card.Free, p)
 		}
 	}
@@ -242,6 +243,9 @@ func (s *handler) checkDomain(w http.ResponseWriter, r *http.Request, user *cata
 	return nil
 }
 
+// offersDefaultHost reports whether all nodes can serve a package at its default host beside its domains.
+func (s *handler) offersDefaultHost() bool { return s.opts.CommonFormat() >= catalog.OwnersFormat }
+
 func (s *handler) attachDomain(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	r.Body = http.MaxBytesReader(w, r.Body, page.MaxForm)
 	d, err := s.domainOf(user, r.PostFormValue("id"))
@@ -256,6 +260,10 @@ func (s *handler) attachDomain(w http.ResponseWriter, r *http.Request, user *cat
 
 	p := *was
 	p.Domains = append(slices.Clone(p.Domains), catalog.PackageDomain{ID: catalog.NewID(), Name: d.Name})
+	if len(was.Domains) == 0 {
+		p.ListDefaultHost(r.PostForm.Has("default_host"))
+	}
+
 	err = s.change(r, catalog.Op{Package: &p, IfVersion: &was.Version})
 	if err == nil && RouteNotice(s.Site, s.opts.Table(), user, &p) != "" {
 		return page.SeeOther(w, r, display.PackagePath(&p)+"?saved=true") // that page shows the notice

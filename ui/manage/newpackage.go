@@ -44,6 +44,8 @@ type packageEditPage struct {
 	Question    *page.Question // what the user has to confirm; may be nil
 	Deletion    deletion
 
+	OffersDefaultHost bool
+
 	// Conflict has the differences if someone else saved the package in the meantime.
 	Conflict []difference
 	Deleting string // name that was entered to confirm deletion
@@ -159,8 +161,7 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 	data.Form.Owner, data.Form.ID = owner, catalog.NewID()
 
 	domain := s.Catalog().DefaultDomain(owner, user.Operator)
-	usesDomains := data.Form.Type != catalog.NPM && data.Form.Type != catalog.Hackage
-	if domain != "" && usesDomains {
+	if domain != "" && data.Form.Type.HasHosts() {
 		data.Form.Domains = []string{domain}
 	}
 
@@ -244,6 +245,7 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 	}
 	data.MayAddOwner = data.Form.Version == 0 && s.mayAddOwner(user)
 	data.MayUseHTTP = user.Operator
+	data.OffersDefaultHost = s.offersDefaultHost()
 
 	for d := range s.Catalog().DomainsOf(data.Form.Owner) {
 		if s.MayEdit(user, d.Owner) { // not for admins of only this package
@@ -267,7 +269,7 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 		return errTooLong(err)
 	}
 
-	data := packageEditPage{Action: r.URL.Path, Form: readPackageForm(r.PostForm)}
+	data := packageEditPage{Action: r.URL.Path, Form: s.postedPackageForm(r.PostForm)}
 	f := &data.Form
 	base, err := s.baseOf(user, f)
 	if err != nil {

@@ -28,6 +28,7 @@ type packageForm struct {
 	About       string
 	Website     string
 	Domains     []string
+	DefaultHost bool        // it serves the package beside the domains
 	Routes      []routeForm // of file and event packages
 	FirstMatch  bool
 
@@ -74,6 +75,9 @@ func formOf(p *catalog.Package) packageForm {
 	f := packageForm{
 		ID: p.ID, Version: p.Version, Owner: p.Owner, Type: p.Type, Name: p.Name,
 		Description: p.ShortDescription, About: p.LongDescription, Website: p.Website, FirstMatch: p.FirstMatch,
+
+		// A new package has no published URLs to keep, and would compete with others for paths such as /install.sh.
+		DefaultHost: p.Version != 0 && p.UsesDefaultHost(),
 	}
 	for _, d := range p.Domains {
 		f.Domains = append(f.Domains, d.Name)
@@ -160,6 +164,18 @@ func parsePackageForm(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+// postedPackageForm is like [readPackageForm], but selects the default host if its name was typed as a domain.
+func (s *handler) postedPackageForm(v url.Values) packageForm {
+	f := readPackageForm(v)
+	isDefaultHost := func(name string) bool {
+		return s.Catalog().MeansDefaultHost(&catalog.Package{Owner: f.Owner, Type: f.Type}, document.CanonicalDomain(name), s.Gateway.Base())
+	}
+
+	f.DefaultHost = f.DefaultHost || slices.ContainsFunc(f.Domains, isDefaultHost)
+	f.Domains = slices.DeleteFunc(f.Domains, isDefaultHost)
+	return f
+}
+
 // readPackageForm returns the submitted form.
 func readPackageForm(v url.Values) packageForm {
 	text := func(name string) string { return strings.TrimSpace(v.Get(name)) }
@@ -173,6 +189,7 @@ func readPackageForm(v url.Values) packageForm {
 	f.Project, f.InstallationID = readProjectForm(v), text("installation_id")
 	f.Version, _ = strconv.ParseUint(v.Get("version"), 10, 64) // not a number: 0, which no object has
 
+	f.DefaultHost = v.Has("default_host")
 	for _, name := range v["domain"] {
 		name = strings.TrimSpace(name)
 		if name != "" {
@@ -211,6 +228,7 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 	p.LongDescription = f.About
 	p.Website = f.Website
 	p.Domains = f.domains(p.Domains)
+	p.ListDefaultHost(f.DefaultHost)
 
 	p.Routes = nil
 	switch p.Type {

@@ -44,7 +44,7 @@ func (s *handler) previewPart(w http.ResponseWriter, r *http.Request, user *cata
 	if err := parsePackageForm(w, r); err != nil {
 		return errTooLong(err)
 	}
-	f := readPackageForm(r.PostForm)
+	f := s.postedPackageForm(r.PostForm)
 	if _, err := s.baseOf(user, &f); err != nil {
 		return err
 	}
@@ -63,9 +63,8 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 	o.Type, o.NeedsProof = p.Type, !user.Operator
 	o.Commands = s.Gateway.DraftCommands(s.withInstallerPath(p), f.Project.Files)
 
-	bare := *p
-	bare.Domains = nil
-	o.Base, o.Target = s.Gateway.Base(), s.Gateway.HostName(&bare)
+	o.Base = s.Gateway.Base()
+	o.Target = p.DefaultHost(o.Base)
 	o.Wildcard = s.Catalog().Address().Has(o.Base)
 
 	if base != nil {

@@ -74,14 +74,10 @@ func (g Gateway) Host(p *catalog.Package) string { return g.WithPort(g.HostName(
 
 // HostName returns the host without the port.
 func (g Gateway) HostName(p *catalog.Package) string {
-	name := p.Owner + ".gateway." + g.Base()
-	if p.Type == catalog.Docker {
-		name = p.Owner + ".docker." + g.Base()
-	}
 	if len(p.Domains) > 0 {
-		name = p.Domains[0].Name
+		return p.Domains[0].Name
 	}
-	return name
+	return p.DefaultHost(g.Base())
 }
 
 // ImageHost returns the host of a collection's images.

@@ -115,8 +115,23 @@ func TestUpdateChecksGetAFreePath(t *testing.T) {
 	}
 }
 
-func TestAddingADomainWarnsAboutTheGatewayHost(t *testing.T) {
+func TestFirstDomainKeepsTheDefaultHost(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
+	v := s.see("/packages/new?paste=" + url.QueryEscape("https://dl.acme.org/v1.2/rocket-linux-amd64.tgz")).fields("#package-form")
+	s.submit("/packages/new", v, http.StatusSeeOther)
+	edit := "/packages/edit?package=" + v.Get("id")
+
+	v = s.see(edit).fields("#package-form")
+	v.Set("domain", "get.rocket.example")
+	s.submit("/packages/edit", v, http.StatusSeeOther).want("It is served at acme.gateway.tallygate.example")
+
+	v = s.see(edit).fields("#package-form")
+	v.Del("default_host")
+	s.submit("/packages/edit", v, http.StatusConflict).want("acme.gateway.tallygate.example/")
+}
+
+func TestAddingADomainBesideOlderNodesWarnsAboutTheGatewayHost(t *testing.T) {
+	s := open(t, func(w *fake.World) { w.Manage.CommonFormat = func() int { return catalog.OwnersFormat - 1 } }).as(fake.Member)
 	v := s.see("/packages/new?paste=" + url.QueryEscape("https://dl.acme.org/v1.2/rocket-linux-amd64.tgz")).fields("#package-form")
 	s.submit("/packages/new", v, http.StatusSeeOther)
 	v = s.see("/packages/edit?package=" + v.Get("id")).fields("#package-form")

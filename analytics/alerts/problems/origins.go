@@ -286,9 +286,17 @@ func (v viewer) registryProblem(f sharedFault, c *nodeFacts, failed *failures) L
 		p.Cause = f.Host + " refuses the stored password."
 		p.Action = Action{Text: "Store a new one with `tallygate credential set`.", Label: "Enter new password", Path: display.URL("/credentials", [][2]string{{"id", cr.ID}}), Obvious: true}
 	default:
-		p.Cause, p.Action = f.Host+" refuses the stored password.", Action{Text: "Ask an operator to enter a new one."}
+		p.Cause, p.Action = f.Host+" refuses the stored password.", Action{Text: "An admin can store a new one with " + credentialCommand(f.Owner) + "."}
 	}
 	return List{p}
+}
+
+// credentialCommand returns the command that stores a credential of an owner, or of the operator for "".
+func credentialCommand(owner string) string {
+	if owner == "" {
+		return "`tallygate credential set`"
+	}
+	return "`tallygate credential set --owner " + owner + "`"
 }
 
 // limitProblem returns the problem of a registry's limit that some packages have nearly used up, unless they got a new credential since.
@@ -312,7 +320,7 @@ func (v viewer) limitProblem(f sharedFault, ids []string) List {
 	case v.operator():
 		p.Action = Action{Text: "Store a credential for the registry with `tallygate credential set`."}
 	default:
-		p.Action = Action{Text: "Ask an operator to store a credential for the registry."}
+		p.Action = Action{Text: "An admin can store a credential for the registry with " + credentialCommand(f.Owner) + "."}
 	}
 	return List{p}
 }

@@ -67,8 +67,8 @@ func (p *planner) reportCatalogError(e *catalog.Error, s *step, rejected map[cla
 		// The object that is served on the domain has the same owner, and was already reported.
 	case s.field != "":
 		p.report(s.pos, s.field, e.Message, "")
-	case !p.alreadyReported(s.pos, e.Field):
-		p.report(s.pos, e.Field, e.Message, "")
+	case !p.alreadyReported(s.pos, s.fieldOfEntry(e.Field)):
+		p.report(s.pos, s.fieldOfEntry(e.Field), e.Message, "")
 	}
 }
 

@@ -100,6 +100,9 @@ func (ks *keys) pkg(k *catalog.Package) {
 	ks.text("website", k.Website)
 
 	_, domains := catalog.Served(k)
+	if k.ListsDefaultHost {
+		domains = append(domains, catalog.DefaultHostWord)
+	}
 	ks.texts("domains", domains)
 	list(ks, "notes", k.Notes, (*keys).note)
 	ks.texts("public_counts", k.PublicCounts)

@@ -25,6 +25,9 @@ type PlanOptions struct {
 	Now   time.Time     // of the commands
 	Actor catalog.Actor // who requests the changes
 
+	// BaseDomain is the node's setting. With it, a package can list its default host by name.
+	BaseDomain string
+
 	// Format is the newest format of commands that all members can read. From format 4 on, new files
 	// of Python projects get the current time, unless the document has another one.
 	Format int

@@ -54,6 +54,8 @@ type step struct {
 	owner       string
 	rank        int
 	movesClaims bool // transfers claims from another owner
+
+	domainIndexes []int // of a package's domains in the entry's list
 }
 
 type claim struct{ owner, name string }

@@ -49,9 +49,7 @@ func (p *planner) planPackage(k *Package, owner string) {
 	}
 
 	s := step{pos: &k.Position, owner: owner}
-	for i := range k.Domains {
-		p.requireClaim(&s, k.Domains[i].Name, indexed("domains", i))
-	}
+	p.planHosts(&s, k, desired)
 
 	earlier := current
 	if current != nil {
@@ -78,6 +76,31 @@ func (p *planner) planPackage(k *Package, owner string) {
 	p.put(catalog.Op{Package: desired, DiscardNotes: discardsNotes}, packageName(desired), current, desired, desired.Version, s)
 }
 
+// planHosts divides the names that an entry lists into the package's domains, which need claims, and its default host.
+func (p *planner) planHosts(s *step, k *Package, desired *catalog.Package) {
+	desired.Domains = nil
+	for i, d := range k.Domains {
+		if p.view.MeansDefaultHost(desired, d.Name, p.opts.BaseDomain) {
+			continue
+		}
+
+		p.requireClaim(s, d.Name, indexed("domains", i))
+		desired.Domains = append(desired.Domains, d)
+		s.domainIndexes = append(s.domainIndexes, i)
+	}
+	desired.ListDefaultHost(len(desired.Domains) < len(k.Domains))
+}
+
+// fieldOfEntry returns the entry's field for one of the catalog. They differ for domains that follow the default host.
+func (s *step) fieldOfEntry(field string) string {
+	for stored, listed := range s.domainIndexes {
+		if rest, ok := strings.CutPrefix(field, indexed("domains", stored)); ok {
+			return indexed("domains", listed) + rest
+		}
+	}
+	return field
+}
+
 // keptFor returns a package with only the withdrawals and notes that a new one gets back from its deletion. The plan
 // shows them, and the file changes them as if the package had never been deleted.
 func (p *planner) keptFor(desired *catalog.Package) *catalog.Package {
@@ -89,11 +112,10 @@ func (p *planner) keptFor(desired *catalog.Package) *catalog.Package {
 	return &catalog.Package{Withdrawn: d.Kept.Withdrawn, Notes: d.Kept.Notes}
 }
 
-// copyFor returns the package of an entry with its owner and default repository. Its domains and routes may be changed.
+// copyFor returns the package of an entry with its owner and default repository. Its routes may be changed.
 func copyFor(k *Package, owner string) *catalog.Package {
 	desired := k.Package
 	desired.Owner = owner
-	desired.Domains = slices.Clone(k.Domains)
 	desired.Routes = slices.Clone(k.Routes)
 
 	if desired.Image != nil && desired.Image.Repository == "" {

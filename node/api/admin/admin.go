@@ -207,7 +207,17 @@ type none struct{}
 // handle mounts an operation for operators whose token has the scope. Bodies are JSON. Members of
 // organizations get their rights with the public API.
 func handle[In, Out any](a *API, pattern string, scope catalog.Scope, serve func(*api.Call, *In) (Out, error)) {
-	a.handleStream(pattern, scope, func(w http.ResponseWriter, c *api.Call) error {
+	a.handleStream(pattern, scope, withJSON(serve))
+}
+
+// handleForUsers is like [handle] for an operation that checks the caller's role itself.
+func handleForUsers[In, Out any](a *API, pattern string, scope catalog.Scope, serve func(*api.Call, *In) (Out, error)) {
+	a.mux.HandleFunc(pattern, a.public.Handle(false, scope, withJSON(serve)))
+}
+
+// withJSON reads the input of an operation, and writes its output.
+func withJSON[In, Out any](serve func(*api.Call, *In) (Out, error)) func(http.ResponseWriter, *api.Call) error {
+	return func(w http.ResponseWriter, c *api.Call) error {
 		var in In
 		if _, empty := any(in).(none); !empty {
 			if err := readJSON(c, &in); err != nil {
@@ -223,7 +233,7 @@ func handle[In, Out any](a *API, pattern string, scope catalog.Scope, serve func
 			return nil
 		}
 		return writeJSON(w, out)
-	})
+	}
 }
 
 // handleStream mounts an operation that writes its response itself.
@@ -255,7 +265,10 @@ func readJSON(c *api.Call, into any) error {
 
 // propose changes the catalog on behalf of the caller.
 func (a *API) propose(c *api.Call, ops ...catalog.Op) error {
-	result, err := a.opts.Catalog.Propose(c.Context(), catalog.NewCommand(a.opts.Now(), c.Actor(), ops...))
+	cmd := catalog.NewCommand(a.opts.Now(), c.Actor(), ops...)
+	cmd.Format = a.opts.Catalog.View().FormatFor(cmd.Actor, ops)
+
+	result, err := a.opts.Catalog.Propose(c.Context(), cmd)
 	if err != nil {
 		return err
 	}
@@ -270,10 +283,14 @@ func (a *API) remove(kind catalog.Kind) func(*api.Call, *none) (none, error) {
 	return func(c *api.Call, _ *none) (none, error) {
 		id := c.PathValue("id")
 		if a.opts.Catalog.View().Object(kind, id) == nil {
-			return none{}, &api.Error{Status: http.StatusNotFound, Title: string(kind) + " not found", Message: "no " + string(kind) + " has the ID " + id}
+			return none{}, unknownID(kind, id)
 		}
 		return none{}, a.propose(c, catalog.Op{Delete: &catalog.Ref{Kind: kind, ID: id}})
 	}
+}
+
+func unknownID(kind catalog.Kind, id string) error {
+	return &api.Error{Status: http.StatusNotFound, Title: string(kind) + " not found", Message: "no " + string(kind) + " has the ID " + id}
 }
 
 // metrics serves Prometheus. Only requests through a proxy or to the gateway's address, which may come from

@@ -163,7 +163,10 @@ func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 			"PUT /v1/safeguards/{kind}", "DELETE /v1/safeguards/{kind}", "POST /v1/safeguards/{kind}/test", "POST /v1/safeguards/resume",
 		},
 	}
-	forMembers := []string{"POST /v1/apply", "GET /v1/export", "POST /v1/sql", "GET /v1/sql", "HEAD /v1/sql"}
+	forMembers := []string{
+		"POST /v1/apply", "GET /v1/export", "POST /v1/sql", "GET /v1/sql", "HEAD /v1/sql",
+		"GET /v1/credentials", "POST /v1/credentials", "DELETE /v1/credentials/{id}",
+	}
 	member := f.tokenOf("kim")
 	for scope, patterns := range operations {
 		with, without := f.token(scope), f.token(slices.DeleteFunc(slices.Clone(AllScopes), func(s catalog.Scope) bool { return s == scope })...)
@@ -191,7 +194,7 @@ func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 	for _, file := range files {
 		source, err := os.ReadFile(file)
 		noError(t, err)
-		for _, m := range regexp.MustCompile(`handle(?:\(a, |Stream\()"([^"]+)"`).FindAllStringSubmatch(string(source), -1) {
+		for _, m := range regexp.MustCompile(`handle(?:\(a, |ForUsers\(a, |Stream\()"([^"]+)"`).FindAllStringSubmatch(string(source), -1) {
 			if !strings.Contains(fmt.Sprintf("%q", operations), `"`+m[1]+`"`) {
 				t.Errorf("%s is missing in this test", m[1])
 			}

@@ -109,7 +109,8 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 
 	orphans := effects.NewOrphanSearch(ctx, o.Lookups, o.Actor)
 	options := api.Planning{
-		Owner: o.Owner, Prune: o.Prune, Actor: o.Actor, Now: o.Now, Owns: o.Owns, Orphans: orphans, CommonFormat: o.CommonFormat,
+		Owner: o.Owner, Prune: o.Prune, Actor: o.Actor, Now: o.Now, Owns: o.Owns, Orphans: orphans,
+		BaseDomain: o.BaseDomain, CommonFormat: o.CommonFormat,
 	}.Prepare(doc)
 
 	for attempt := 0; ; attempt++ {

@@ -3,11 +3,10 @@ package admin
 import (
 	"errors"
 	"net/http"
-	"slices"
+	"strconv"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
@@ -30,16 +29,54 @@ func credentialOf(cr *catalog.Credential) wire.Credential {
 }
 
 func (a *API) mountCredentials() {
-	handle(a, "GET /v1/credentials", catalog.ScopeRead, func(*api.Call, *none) (map[string]any, error) {
-		return map[string]any{"credentials": slicesx.Map(slices.Collect(a.opts.Catalog.View().Credentials()), credentialOf)}, nil
-	})
-	handle(a, "POST /v1/credentials", catalog.ScopeWrite, a.setCredential)
-	handle(a, "DELETE /v1/credentials/{id}", catalog.ScopeWrite, a.remove(catalog.KindCredential))
+	handleForUsers(a, "GET /v1/credentials", catalog.ScopeRead, a.listCredentials)
+	handleForUsers(a, "POST /v1/credentials", catalog.ScopeWrite, a.setCredential)
+	handleForUsers(a, "DELETE /v1/credentials/{id}", catalog.ScopeWrite, a.deleteCredential)
+}
+
+// managesCredentials reports whether the caller may see and change an owner's credentials. Only operators have a role
+// for the empty owner.
+func managesCredentials(c *api.Call, view *catalog.View, owner string) bool {
+	return c.Caller.Role(view, owner).Includes(catalog.RoleAdmin)
+}
+
+func (a *API) listCredentials(c *api.Call, _ *none) (map[string]any, error) {
+	view := a.opts.Catalog.View()
+	list := []wire.Credential{}
+	for cr := range view.Credentials() {
+		if managesCredentials(c, view, cr.Owner) {
+			list = append(list, credentialOf(cr))
+		}
+	}
+	return map[string]any{"credentials": list}, nil
+}
+
+func (a *API) deleteCredential(c *api.Call, _ *none) (none, error) {
+	view, id := a.opts.Catalog.View(), c.PathValue("id")
+	cr := view.Credential(id)
+	if cr == nil || !managesCredentials(c, view, cr.Owner) {
+		return none{}, unknownID(catalog.KindCredential, id)
+	}
+	return none{}, a.propose(c, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindCredential, ID: id}})
+}
+
+// credentialForbidden returns the error for a credential of someone else. It doesn't reveal whether the owner exists.
+func credentialForbidden(owner string) error {
+	message := "only admins and owners of " + strconv.Quote(owner) + " can do that; check the name, or ask one of them"
+	if owner == "" {
+		message = "one without an owner is the operator's; set the owner (--owner) to your organization or username"
+	}
+	return &api.Error{Status: http.StatusForbidden, Title: "cannot store the credential", Message: message}
 }
 
 // setCredential stores an owner's credential for a registry and replaces the current one. The password is
 // encrypted on this node.
 func (a *API) setCredential(c *api.Call, in *wire.NewCredential) (out wire.Credential, err error) {
+	view := a.opts.Catalog.View()
+	if !managesCredentials(c, view, in.Owner) {
+		return out, credentialForbidden(in.Owner)
+	}
+
 	e := &api.Error{Status: http.StatusUnprocessableEntity, Title: "invalid credential"}
 	switch {
 	case in.Password == "":
@@ -53,7 +90,7 @@ func (a *API) setCredential(c *api.Call, in *wire.NewCredential) (out wire.Crede
 	if e.Errors != nil {
 		return out, e
 	}
-	view := a.opts.Catalog.View()
+
 	stored := &catalog.Credential{
 		ID: catalog.NewID(), Owner: in.Owner, Registry: in.Registry, Username: in.Username,
 		TokenHost: in.TokenHost, ServePrivate: in.ServePrivate,

@@ -293,12 +293,8 @@ func changesHost(was, p *catalog.Package) bool {
 	if was == nil || was.Owner != p.Owner {
 		return true
 	}
-	if len(p.Domains) == 0 { // it has the default host
-		return len(was.Domains) > 0
-	}
-	return slices.ContainsFunc(p.Domains, func(d catalog.PackageDomain) bool {
-		return !slices.ContainsFunc(was.Domains, func(o catalog.PackageDomain) bool { return o.Name == d.Name })
-	})
+	had := was.DomainNames()
+	return slices.ContainsFunc(p.DomainNames(), func(name string) bool { return !slices.Contains(had, name) })
 }
 
 // hostOf returns the canonical host of an outgoing URL. It can't contain variables.

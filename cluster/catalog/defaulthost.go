@@ -1,0 +1,58 @@
+package catalog
+
+import "slices"
+
+// OwnersFormat is the format that introduced [Package.ListsDefaultHost], and the check of a credential's owner.
+const OwnersFormat = 11
+
+// DefaultHostWord stands for the default host in a list of a package's domains. No domain can have this name.
+const DefaultHostWord = "default_host"
+
+// HasHosts reports whether the gateway serves packages of the type. For the others, it only counts events.
+func (t PackageType) HasHosts() bool { return t != NPM && t != Hackage }
+
+// DefaultHost returns the name of the host that the gateway supplies for the package, below a base domain.
+func (p *Package) DefaultHost(base string) string { return defaultHost(p.Owner, p.Type, base) }
+
+func defaultHost(owner string, t PackageType, base string) string {
+	if t == Docker {
+		return owner + ".docker." + base
+	}
+	return owner + ".gateway." + base
+}
+
+// UsesDefaultHost reports whether the package has no domains, or lists its default host beside them.
+func (p *Package) UsesDefaultHost() bool { return len(p.Domains) == 0 || p.ListsDefaultHost }
+
+// ListDefaultHost sets whether the default host serves the package beside its domains, which must be set first.
+// Without domains there is no choice to store, so such a package needs no newer format.
+func (p *Package) ListDefaultHost(listed bool) { p.ListsDefaultHost = listed && len(p.Domains) > 0 }
+
+// DomainNames returns the names of a package's domains, followed by "" if it uses its default host.
+func (p *Package) DomainNames() []string {
+	names := make([]string, 0, len(p.Domains)+1)
+	for i := range p.Domains {
+		names = append(names, p.Domains[i].Name)
+	}
+	if p.UsesDefaultHost() {
+		names = append(names, "")
+	}
+	return names
+}
+
+// MeansDefaultHost reports whether a name that someone lists among a package's domains stands for its default host:
+// [DefaultHostWord], or the host's name, also from before the owner or the gateway was renamed. base is the node's setting.
+func (v *View) MeansDefaultHost(p *Package, name, base string) bool {
+	isDomain := v.Claim(p.Owner, name) != nil // it was added under another base domain
+	if isDomain || !p.Type.HasHosts() {
+		return false
+	}
+
+	bases := append(v.Address().FormerBases(base), v.Address().Base(base))
+	for _, owner := range v.NamesOf(p.Owner) {
+		if slices.ContainsFunc(bases, func(b string) bool { return name == defaultHost(owner, p.Type, b) }) {
+			return true
+		}
+	}
+	return name == DefaultHostWord
+}
