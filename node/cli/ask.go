@@ -18,7 +18,7 @@ type sqlCommand struct {
 	remote
 	Query  string `arg:"" optional:"" help:"A SELECT statement, or - to read it from standard input."`
 	Format string `env:"-" default:"table" enum:"table,json,ndjson,csv,parquet" help:"Output format: table, json, ndjson, csv or parquet."`
-	Owner  string `env:"-" help:"Query only the events of this organization or user. Only operators can query all." placeholder:"NAME"`
+	Owner  string `env:"-" help:"Query only the events of this organization or user. Default: your only organization; for operators, all owners." placeholder:"NAME"`
 }
 
 func (c *sqlCommand) Run(ctx context.Context, env *environment) error {
@@ -36,9 +36,15 @@ func (c *sqlCommand) Run(ctx context.Context, env *environment) error {
 	if c.Format == "parquet" && isTerminal(env.stdout) {
 		return usage("Parquet can't be printed to a terminal; write it to a file: … --format parquet > events.parquet")
 	}
+
+	owner, err := c.ownerOrDefault(ctx, c.Owner, "--owner NAME")
+	if err != nil {
+		return err
+	}
+
 	in := map[string]string{"query": query, "format": c.Format}
-	if c.Owner != "" { // older nodes don't know it
-		in["owner"] = c.Owner
+	if owner != "" { // older nodes don't know it
+		in["owner"] = owner
 	}
 	body, err := json.Marshal(in)
 	if err != nil {

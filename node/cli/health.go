@@ -15,21 +15,26 @@ import (
 type healthCommand struct {
 	remote
 	output
-	Owner string `arg:"" optional:"" help:"Organization or user to check. Default: all owners and nodes (operators only)."`
+	Owner string `arg:"" optional:"" help:"Organization or user to check. Default: your only organization; for operators, all owners and nodes."`
 	All   bool   `env:"-" help:"Also list all domains and origins with their state."`
 }
 
 func (c *healthCommand) Run(ctx context.Context, env *environment) error {
+	owner, err := c.ownerOrDefault(ctx, c.Owner, "tallygate health OWNER")
+	if err != nil {
+		return err
+	}
+
 	path := "/v1/health"
-	if c.Owner != "" {
-		path = "/v1/owners/" + url.PathEscape(c.Owner) + "/health"
+	if owner != "" {
+		path = "/v1/owners/" + url.PathEscape(owner) + "/health"
 	}
 	query := url.Values{}
 	if !c.All {
 		query.Set("problems", "true")
 	}
 	var h api.Health
-	err := c.ask(ctx, "GET", path, query, nil, &h)
+	err = c.ask(ctx, "GET", path, query, nil, &h)
 	if needsOperator(err) {
 		return errors.New("only operators can check all owners and nodes; to check your own packages, run `tallygate health OWNER`")
 	}

@@ -198,7 +198,7 @@ func TestMembersGetExplanationsOfTheirOwnRoutes(t *testing.T) {
 	}))
 	defer node.Close()
 	expect(t, "explain a.test/a --token t --addr "+node.URL, exitDone, "redirects template /a: matches")
-	expect(t, "health --token t --addr "+node.URL, exitRefused, "tallygate health OWNER")
+	expect(t, "health --token t --addr "+node.URL, exitUsage, "`tallygate health OWNER`: apex or acme")
 }
 
 func TestMissingGatewaysAreNamed(t *testing.T) {

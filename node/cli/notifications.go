@@ -7,8 +7,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/alecthomas/kong"
-
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
@@ -17,18 +15,22 @@ import (
 // subscriber is the user whose notifications a command manages.
 type subscriber struct {
 	remote
-	User string `env:"-" help:"User who has the notifications. Default: that of your login, or else operator." placeholder:"USER"`
+	User string `env:"-" help:"User who has the notifications. Default: you; for operators without a login, the user operator." placeholder:"USER"`
 }
 
-// AfterApply is called before the command runs.
-func (s *subscriber) AfterApply(parsed *kong.Context, env *environment) error {
-	err := s.remote.AfterApply(parsed, env)
-	s.User = cmp.Or(s.User, s.loginUser, "operator")
-	return err
+// user returns the name in --user, or its default.
+func (s *subscriber) user(ctx context.Context) string {
+	if name := cmp.Or(s.User, s.loginUser); name != "" {
+		return name
+	}
+	if caller := s.nonOperator(ctx); caller != nil {
+		return caller.User
+	}
+	return "operator"
 }
 
-func (s *subscriber) path(more string) string {
-	return "/v1/users/" + url.PathEscape(s.User) + "/notifications" + more
+func (s *subscriber) path(ctx context.Context, more string) string {
+	return "/v1/users/" + url.PathEscape(s.user(ctx)) + "/notifications" + more
 }
 
 type notificationsListCommand struct {
@@ -38,7 +40,7 @@ type notificationsListCommand struct {
 
 func (c *notificationsListCommand) Run(ctx context.Context, env *environment) error {
 	var page struct{ Results []api.Notification }
-	if err := c.ask(ctx, "GET", c.path(""), url.Values{"per_page": {"1000"}}, nil, &page); err != nil { // a user has fewer
+	if err := c.ask(ctx, "GET", c.path(ctx, ""), url.Values{"per_page": {"1000"}}, nil, &page); err != nil { // a user has fewer
 		return err
 	}
 	return list(c.output, env.stdout, page.Results, "ID,ABOUT,CHANNEL,RECIPIENT,KINDS,PROBLEM", func(n api.Notification) []any {
@@ -75,7 +77,7 @@ func (c *notificationsCreateCommand) Run(ctx context.Context, env *environment) 
 		}
 	}
 	var made api.Notification
-	if err := c.ask(ctx, "POST", c.path(""), nil, in, &made); err != nil {
+	if err := c.ask(ctx, "POST", c.path(ctx, ""), nil, in, &made); err != nil {
 		return err
 	}
 	if !made.Confirmed {
@@ -94,7 +96,7 @@ type notificationsTestCommand struct {
 }
 
 func (c *notificationsTestCommand) Run(ctx context.Context, _ *environment) error {
-	return c.ask(ctx, "POST", c.path("/"+url.PathEscape(c.ID)+"/test"), nil, nil, nil)
+	return c.ask(ctx, "POST", c.path(ctx, "/"+url.PathEscape(c.ID)+"/test"), nil, nil, nil)
 }
 
 type notificationsDeleteCommand struct {
@@ -103,5 +105,5 @@ type notificationsDeleteCommand struct {
 }
 
 func (c *notificationsDeleteCommand) Run(ctx context.Context, _ *environment) error {
-	return c.ask(ctx, "DELETE", c.path("/"+url.PathEscape(c.ID)), nil, nil, nil)
+	return c.ask(ctx, "DELETE", c.path(ctx, "/"+url.PathEscape(c.ID)), nil, nil, nil)
 }

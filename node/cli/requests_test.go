@@ -17,6 +17,11 @@ func TestRequestsOfCommands(t *testing.T) {
 	var requests []string
 	var answer string
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/whoami" {
+			fmt.Fprint(w, `{"operator":true}`)
+			return
+		}
+
 		body, _ := io.ReadAll(r.Body)
 		requests = append(requests, strings.TrimSpace(fmt.Sprintf("%s %s %s", r.Method, r.URL.RequestURI(), body)))
 		if r.Method == "DELETE" || r.Method == "PUT" || strings.HasSuffix(r.URL.Path, "/test") {

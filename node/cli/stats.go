@@ -17,7 +17,6 @@ import (
 	analytics "github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/trend"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 )
 
@@ -100,7 +99,7 @@ func (c *statsCommand) onlyOwner(ctx context.Context) (string, error) {
 		return "", err
 	}
 
-	names := slicesx.Map(caller.Organizations, func(m api.OrganizationMembership) string { return m.OrganizationName })
+	names := organizationNames(&caller)
 	switch {
 	case len(names) == 1:
 		return names[0], nil

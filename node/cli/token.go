@@ -3,7 +3,10 @@ package cli
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
@@ -20,10 +24,8 @@ type tokenListCommand struct {
 }
 
 func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
-	var answer struct {
-		Tokens []wire.KnownToken `json:"tokens"`
-	}
-	if err := c.ask(ctx, "GET", "/v1/tokens", nil, nil, &answer); err != nil {
+	tokens, err := c.tokens(ctx)
+	if err != nil {
 		return err
 	}
 
@@ -33,9 +35,43 @@ func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
 		}
 		return t.Local().Format(time.DateTime)
 	}
-	return list(c.output, env.stdout, answer.Tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES", func(t wire.KnownToken) []any {
+	return list(c.output, env.stdout, tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES", func(t wire.KnownToken) []any {
 		return []any{t.ID, t.Name, t.User, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt)}
 	})
+}
+
+// tokens returns the tokens of all users to an operator, and their own to others.
+func (c *tokenListCommand) tokens(ctx context.Context) ([]wire.KnownToken, error) {
+	caller := c.nonOperator(ctx)
+	if caller == nil {
+		var answer struct{ Tokens []wire.KnownToken }
+		err := c.ask(ctx, "GET", tokensPath(nil), nil, nil, &answer)
+		return answer.Tokens, err
+	}
+
+	all, err := c.list(ctx, tokensPath(caller), nil)
+	if err != nil {
+		return nil, err
+	}
+	encoded, err := json.Marshal(all)
+	if err != nil {
+		return nil, err
+	}
+
+	var tokens []wire.KnownToken
+	err = json.Unmarshal(encoded, &tokens)
+	for i := range tokens {
+		tokens[i].User = caller.User
+	}
+	return tokens, err
+}
+
+// tokensPath returns the path of a caller's own tokens or, for nil, that of all tokens.
+func tokensPath(caller *api.Caller) string {
+	if caller == nil {
+		return "/v1/tokens"
+	}
+	return "/v1/users/" + url.PathEscape(caller.User) + "/tokens"
 }
 
 type tokenDeleteCommand struct {
@@ -44,19 +80,19 @@ type tokenDeleteCommand struct {
 }
 
 func (c *tokenDeleteCommand) Run(ctx context.Context, _ *environment) error {
-	return c.ask(ctx, "DELETE", "/v1/tokens/"+c.ID, nil, nil, nil)
+	return c.ask(ctx, "DELETE", tokensPath(c.nonOperator(ctx))+"/"+url.PathEscape(c.ID), nil, nil, nil)
 }
 
 type tokenCreateCommand struct {
 	remote
 	Name    string          `arg:"" help:"Name of the token, such as the program that uses it."`
-	User    string          `env:"-" default:"operator" help:"User whose permissions the token has."`
-	Scopes  []catalog.Scope `env:"-" help:"Scopes of the token: read, write, export, sql, cluster. Commands that change objects need both read and write. Default: all." placeholder:"SCOPE"`
-	Expires string          `env:"-" help:"Time until the token expires, such as 90d or 12h. Default: never." placeholder:"DURATION"`
+	User    string          `env:"-" help:"User whose permissions the token has. Default: you; for operators, the user operator." placeholder:"USER"`
+	Scopes  []catalog.Scope `env:"-" help:"Scopes of the token: read, write, export, sql, cluster. Commands that change objects need both read and write. Default: all that you have." placeholder:"SCOPE"`
+	Expires string          `env:"-" help:"Time until the token expires, such as 90d or 12h. Default: never; unless you are an operator, when your own token expires." placeholder:"DURATION"`
 }
 
 func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
-	in := wire.Token{Name: c.Name, User: c.User, Scopes: c.Scopes}
+	in := wire.Token{Name: c.Name, User: cmp.Or(c.User, "operator"), Scopes: c.Scopes}
 	lifetime, err := parseLifetime(cmp.Or(c.Expires, "0"))
 	if err != nil || lifetime < 0 {
 		return usage("--expires %s: must be the time from now on, such as 90d or 12h", c.Expires)
@@ -65,8 +101,17 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 		in.ExpiresAt = time.Now().Add(lifetime).UTC()
 	}
 
+	var body any = in
+	caller := c.nonOperator(ctx)
+	if caller != nil {
+		if c.User != "" && c.User != caller.User {
+			return errors.New("only operators can create tokens for other users; leave out --user")
+		}
+		body = ownTokenBody(in, cmp.Or(caller.Token, new(api.Token)))
+	}
+
 	var made wire.Token
-	if err := c.ask(ctx, "POST", "/v1/tokens", nil, in, &made); err != nil {
+	if err := c.ask(ctx, "POST", tokensPath(caller), nil, body, &made); err != nil {
 		return err
 	}
 
@@ -76,6 +121,22 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 	fmt.Fprintln(env.stderr, "save this token now; it can't be shown again")
 	_, err = fmt.Fprintln(env.stdout, made.Secret)
 	return err
+}
+
+// ownTokenBody returns the request for another token of the caller. Its defaults are the most that the current token allows.
+func ownTokenBody(wanted wire.Token, current *api.Token) map[string]any {
+	body := map[string]any{"name": wanted.Name, "scopes": wanted.Scopes}
+	if len(wanted.Scopes) == 0 {
+		body["scopes"] = current.Scopes
+	}
+
+	switch {
+	case !wanted.ExpiresAt.IsZero():
+		body["expires_at"] = wanted.ExpiresAt
+	case current.ExpiresAt != nil:
+		body["expires_at"] = time.Time(*current.ExpiresAt)
+	}
+	return body
 }
 
 // parseLifetime is like [time.ParseDuration], but also accepts a number of days, such as 90d.
