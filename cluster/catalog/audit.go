@@ -436,15 +436,15 @@ func (v *View) Audit(q AuditQuery) iter.Seq[*AuditEntry] {
 				owner.mayBeOthers = owner.mayBeOthers || e.mayNameOwner()
 			}
 
-			if q.matches(e) && !yield(e.byRequester()) {
+			if q.matches(e) && !yield(e.ByRequester()) {
 				return
 			}
 		}
 	}
 }
 
-// byRequester returns the entry with the actor for whom a node has made the change, if it was [Actor.Delegated].
-func (e *AuditEntry) byRequester() *AuditEntry {
+// ByRequester returns the entry with the actor for whom a node has made the change, if it was [Actor.Delegated].
+func (e *AuditEntry) ByRequester() *AuditEntry {
 	kind, isDelegated := strings.CutPrefix(e.Actor.Kind, delegatedPrefix)
 	if !isDelegated {
 		return e

@@ -55,7 +55,7 @@ func commandsAfter(view *catalog.View, number uint64) (commands [][]*catalog.Aud
 	var first uint64
 	for e := range view.AuditAfter(number) {
 		isWatched := isSource(e) || isGrant(e)
-		if isWatched && isPerson(e.Actor) {
+		if isWatched && isPerson(e.ByRequester().Actor) {
 			first = e.Version
 			break
 		}
@@ -65,6 +65,7 @@ func commandsAfter(view *catalog.View, number uint64) (commands [][]*catalog.Aud
 	}
 
 	for e := range view.AuditAfter(number) {
+		e = e.ByRequester()
 		switch last := len(commands) - 1; {
 		case e.Version < first:
 		case last >= 0 && commands[last][0].Version == e.Version:

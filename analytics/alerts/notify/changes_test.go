@@ -131,13 +131,18 @@ func TestImportantChangesAreAnnounced(t *testing.T) {
 }
 
 func TestANewAdminIsNamedWithTheInviter(t *testing.T) {
-	w := newTeam(t)
-	w.change(leesToken, catalog.Op{Invitation: &catalog.Invitation{ID: "i", OrganizationID: "o-acme", Role: catalog.RoleAdmin, Hash: strings.Repeat("3", 64), ExpiresAt: w.now.Add(time.Hour)}})
+	eve := catalog.Actor{Kind: "user", ID: "u-eve", Name: "eve"}
+	for name, actor := range map[string]catalog.Actor{"with a password": eve, "through the identity provider": eve.Delegated()} {
+		t.Run(name, func(t *testing.T) {
+			w := newTeam(t)
+			w.change(leesToken, catalog.Op{Invitation: &catalog.Invitation{ID: "i", OrganizationID: "o-acme", Role: catalog.RoleAdmin, Hash: strings.Repeat("3", 64), ExpiresAt: w.now.Add(time.Hour)}})
 
-	accepts := withRole("eve", catalog.RoleAdmin)
-	accepts.Membership.InvitationID = "i"
-	w.change(catalog.Actor{Kind: "user", ID: "u-eve", Name: "eve"}, accepts)
-	w.expect("By eve, invited by lee")
+			accepts := withRole("eve", catalog.RoleAdmin)
+			accepts.Membership.InvitationID = "i"
+			w.change(actor, accepts)
+			w.expect("By eve, invited by lee")
+		})
+	}
 }
 
 func TestMembersHearOfNoImportantChange(t *testing.T) {
