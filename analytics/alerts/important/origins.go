@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // originsOf counts how often a package names each origin. An origin is a host, at forges and registries with its repository.
@@ -42,16 +43,29 @@ func originsOf(p *catalog.Package) map[string]int {
 // urlParts has the host and the path of a URL or its template in its groups. Browsers take a backslash for a slash.
 var urlParts = regexp.MustCompile(`^(?:[^/]*//)?(?:[^/\\?#]*@)?([^/\\?#]*)([^?#]*)`)
 
-// repositories match a host and a path at a forge. Their group ends with the repository. The first one that matches decides.
-var repositories = []*regexp.Regexp{
-	regexp.MustCompile(`^([^/]+/api/(?:v4/projects|v1/repos/[^/]+|packages)/[^/]+)`), // GitLab, Gitea and Forgejo
-	regexp.MustCompile(`^(api\.github\.com/repos/[^/]+/[^/]+|cdn\.jsdelivr\.net/gh/[^/]+/[^/@]+)`),
-	regexp.MustCompile(`^((?:[\w-]+\.)*(?:github\.com|githubusercontent\.com|codeberg\.org|bitbucket\.org|sourceforge\.net|sr\.ht|huggingface\.co)(?:/[^/]+){1,2})`),
-	regexp.MustCompile(`^(.+?)/-/`), // GitLab with its subgroups, and npm
-	regexp.MustCompile(`^(gitlab\.com(?:/[^/]+){1,2})`),
-	regexp.MustCompile(`^(.+?)/(?:releases/(?:download|latest)|(?:raw|media)/(?:branch|tag|commit))/`), // forges on any host
-	regexp.MustCompile(`^([^/]+/[^/]+/[^/]+)/archive/`),
-}
+// repositories match a host and a path at a forge or a registry. Their group ends with the repository. The first one that
+// matches decides. NAME stands for one segment of the path.
+var repositories = slicesx.Map([]string{
+	// Public forges.
+	`(api\.github\.com/repos/NAME/NAME|api\.bitbucket\.org/NAME/repositories/NAME/NAME)`,
+	`(NAME/api/(?:v4/projects|v1/repos/NAME|packages)/NAME|NAME/-/project/NAME)`,
+	`((?:[\w-]+\.)*(?:github\.com|githubusercontent\.com|codeberg\.org|gitea\.com|bitbucket\.org|sr\.ht|huggingface\.co)(?:/NAME){1,2})`,
+	`((?:[\w-]+\.)*sourceforge\.net(?:/projects?|/sourceforge)?/NAME)`,
+	`(.+?)/-/`, // GitLab with its subgroups, and npm
+	`(gitlab\.com(?:/NAME){1,2})`,
+
+	// Registries.
+	`(NAME/v2/.+?)/(?:blobs|manifests)/`,
+	`(static\.crates\.io/crates/NAME|NAME/maven2(?:/[a-z][^/]*)+)`,
+	`((?:cdn\.jsdelivr\.net/(?:npm|gh/NAME)|unpkg\.com)(?:/@NAME)?/[^/@]+)`,
+
+	// Forges on any host. A folder such as /rocket/v1.2/archive/ is no repository.
+	`(.+?)/(?:releases/(?:download|latest)|(?:raw|media)/(?:branch|tag|commit))/`,
+	`(NAME)/NAME/v?[0-9]`,
+	`(NAME/NAME/NAME)/(?:archive|raw)/`,
+}, func(pattern string) *regexp.Regexp {
+	return regexp.MustCompile("^" + strings.ReplaceAll(pattern, "NAME", "[^/]+"))
+})
 
 // originOfURL returns the origin of a URL or its template, without credentials, versions and names of files.
 func originOfURL(url string) string {

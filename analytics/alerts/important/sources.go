@@ -16,7 +16,18 @@ type source struct {
 	name    string         // of a collection: its pattern
 	origins map[string]int // how often its settings name each
 
-	registry string // of a collection
+	registry string     // of a collection
+	website  websiteUse // of a package
+}
+
+// allOrigins returns the origins, sorted, with the website if users install from there.
+func (s source) allOrigins() []string {
+	all := slices.Collect(maps.Keys(s.origins))
+	if origin := s.website.origin(); origin != "" {
+		all = append(all, origin)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 func isSource(e *catalog.AuditEntry) bool {
@@ -36,7 +47,7 @@ func (s *state) source(ref catalog.Ref) source {
 	}
 
 	if p := s.view.Package(ref.ID); p != nil && ref.Kind == catalog.KindPackage {
-		return source{ownerID: s.view.OwnerID(p.Owner), name: p.Name, origins: originsOf(p)}
+		return source{ownerID: s.view.OwnerID(p.Owner), name: p.Name, origins: originsOf(p), website: websiteUseOf(p)}
 	}
 	if c := s.view.Collection(ref.ID); c != nil && ref.Kind == catalog.KindCollection {
 		return newCollection(s.view.OwnerID(c.Owner), c.Registry, c.Pattern)
@@ -65,6 +76,7 @@ func (s *state) undoSource(e *catalog.AuditEntry) (changes []*Change) {
 		return c
 	}
 
+	had := before.allOrigins()
 	subject := "The " + string(e.Kind) + " " + cmp.Or(before.name, after.name)
 	switch {
 	case e.Action() == "create":
@@ -75,6 +87,7 @@ func (s *state) undoSource(e *catalog.AuditEntry) (changes []*Change) {
 		what := subject + " was transferred from " + formerOwner + " to " + e.Owner + "."
 		add(formerOwner, what)
 		add(e.Owner, what)
+		had = nil // all its origins may be new to this owner
 	}
 
 	type shortened struct {
@@ -84,9 +97,9 @@ func (s *state) undoSource(e *catalog.AuditEntry) (changes []*Change) {
 		add(e.Owner, subject+" had a change that is too large for the audit log. Check its origins.")
 	}
 
-	gained := slices.DeleteFunc(slices.Sorted(maps.Keys(after.origins)), func(origin string) bool { return before.origins[origin] > 0 })
+	gained := slices.DeleteFunc(after.allOrigins(), func(origin string) bool { return slices.Contains(had, origin) })
 	if len(gained) > 0 {
-		add(e.Owner, "").origins = &originChange{subject: subject, gained: gained, before: slices.Sorted(maps.Keys(before.origins))}
+		add(e.Owner, "").origins = &originChange{subject: subject, gained: gained, before: had}
 	}
 	return changes
 }
@@ -109,12 +122,12 @@ func sourceBefore(e *catalog.AuditEntry, after source, ownerID string) source {
 			origins[origin] += unchanged
 		}
 	}
-	return source{ownerID: ownerID, name: cmp.Or(was.Name, after.name), origins: origins}
+	return source{ownerID: ownerID, name: cmp.Or(was.Name, after.name), origins: origins, website: after.website.before(&was, &is)}
 }
 
 // describeNewOrigins gives a text to each change that brings its owner a new origin. The state must be the one before all changes.
 func (s *state) describeNewOrigins(changes []*Change) {
-	usedBy := map[string]map[string]int{}
+	usedBy := map[string]map[string]bool{}
 	for _, c := range changes {
 		if c.origins == nil {
 			continue
@@ -124,25 +137,25 @@ func (s *state) describeNewOrigins(changes []*Change) {
 		}
 		used := usedBy[c.OwnerID]
 
-		unused := slices.DeleteFunc(c.origins.gained, func(origin string) bool { return used[origin] > 0 })
+		unused := slices.DeleteFunc(c.origins.gained, func(origin string) bool { return used[origin] })
 		if len(unused) == 0 {
 			continue
 		}
-		c.What = fmt.Sprintf("%s was pointed at %s, which %s didn't use before.", c.origins.subject, enumerate(unused), c.Owner)
+		c.What = fmt.Sprintf("%s was pointed at %s, which %s wasn't using.", c.origins.subject, enumerate(unused), c.Owner)
 		if len(c.origins.before) > 0 {
 			c.What += " Until then, it used " + enumerate(c.origins.before) + "."
 		}
 
 		if !isPerson(c.Actor) { // a person's origin is named with each package that gets it
 			for _, origin := range unused {
-				used[origin]++
+				used[origin] = true
 			}
 		}
 	}
 }
 
 // originsOfOwner returns the origins of all packages and collections of an owner.
-func (s *state) originsOfOwner(ownerID string) map[string]int {
+func (s *state) originsOfOwner(ownerID string) map[string]bool {
 	refs := slices.Collect(maps.Keys(s.sources))
 	name := s.view.OwnerName(ownerID)
 	for p := range s.view.PackagesOf(name) {
@@ -152,10 +165,12 @@ func (s *state) originsOfOwner(ownerID string) map[string]int {
 		refs = append(refs, catalog.Ref{Kind: catalog.KindCollection, ID: c.ID})
 	}
 
-	origins := map[string]int{}
+	origins := map[string]bool{}
 	for _, ref := range refs {
 		if source := s.source(ref); source.ownerID == ownerID {
-			maps.Copy(origins, source.origins)
+			for _, origin := range source.allOrigins() {
+				origins[origin] = true
+			}
 		}
 	}
 	return origins

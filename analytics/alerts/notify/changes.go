@@ -22,6 +22,7 @@ func (s *Service) announceChanges(ctx context.Context, term uint64, view *catalo
 	record := view.SecretByName(catalog.AnnouncedChanges)
 	if record == nil { // after an upgrade or a restore, all entries are old
 		record = &catalog.Secret{ID: catalog.NewID(), Name: catalog.AnnouncedChanges}
+		recipients = s.dropPendingChanges()
 	} else {
 		var announced uint64
 		if err := s.open(view, record, &announced); err != nil {
@@ -41,6 +42,18 @@ func (s *Service) announceChanges(ctx context.Context, term uint64, view *catalo
 		break
 	}
 	return s.storeAnnounced(ctx, term, record, newest, recipients)
+}
+
+// dropPendingChanges removes the messages about changes that a backup has brought back, and returns their subscriptions.
+func (s *Service) dropPendingChanges() (changed []*Subscription) {
+	isAboutChanges := func(m Message) bool { return m.Kind == kindImportantChange }
+	for _, sub := range s.list("") {
+		if slices.ContainsFunc(sub.Pending, isAboutChanges) {
+			sub.Pending = slices.DeleteFunc(sub.Pending, isAboutChanges)
+			changed = append(changed, sub)
+		}
+	}
+	return changed
 }
 
 // addPendingChanges gives each recipient one message for each owner, and returns the subscriptions that have got one.

@@ -88,6 +88,12 @@ func TestImportantChangesAreAnnounced(t *testing.T) {
 	guest := catalog.Op{Permission: &catalog.Permission{ID: "g", PackageID: "p-rocket", OrganizationID: "o-acme", UserID: "u-eve", Level: catalog.RoleAdmin}}
 	renamed := catalog.Op{Organization: &catalog.Organization{ID: "o-acme", Name: "apex"}}
 
+	withWebsite, changedOutside := fileAt("rocket", "acme/rocket", "1.0"), fileAt("rocket", "other/rocket", "1.0")
+	withWebsite.Package.Website, withWebsite.Package.Installer = "https://github.com/other/rocket", new(catalog.Installer)
+	changedOutside.Package.Owner = "lee"
+	withoutRoute := catalog.Op{Package: new(*withWebsite.Package)}
+	withoutRoute.Package.Routes = nil
+
 	var tenReleases []catalog.Op
 	for i := range 10 {
 		tenReleases = append(tenReleases, fileAt("rocket", "acme/rocket", fmt.Sprint("2.", i)))
@@ -102,13 +108,15 @@ func TestImportantChangesAreAnnounced(t *testing.T) {
 	}{
 		{
 			name: "another repository, undone at once", by: leesToken, ops: ops{elsewhere, back, deleting(catalog.KindToken, "t-lee")},
-			want: "important-change acme: 1 important change. The package rocket was pointed at github.com/other/rocket, which acme didn't use before. " +
+			want: "important-change acme: 1 important change. The package rocket was pointed at github.com/other/rocket, which acme wasn't using. " +
 				"Until then, it used github.com/acme/rocket.\nBy lee with the token “release” on 16 December 2026, 12:00 UTC.",
 		},
 		{name: "a mirror", by: leesToken, ops: ops{mirrored}, want: "pointed at mirror.example,"},
 		{name: "a new image", by: leesToken, ops: ops{image}, want: "The new package app was pointed at cr.example/acme/app,"},
 		{name: "a collection", by: leesToken, ops: ops{collection}, want: "pointed at cr.example/acme/*,"},
 		{name: "a transfer", by: leesToken, ops: ops{transferred}, want: "The package rocket was transferred from acme to lee."},
+		{name: "a transfer out and back", by: leesToken, ops: ops{transferred, changedOutside, elsewhere}, want: "pointed at github.com/other/rocket, which acme"},
+		{name: "an installer falls back to the website", by: leesToken, ops: ops{withWebsite, withoutRoute}, want: "pointed at github.com/other/rocket,"},
 		{name: "a deletion", by: leesToken, ops: ops{deleting(catalog.KindPackage, "p-rocket")}, want: "The package rocket was deleted."},
 		{name: "a promotion", by: leesToken, ops: ops{withRole("eve", catalog.RoleMember), withRole("eve", catalog.RoleAdmin)}, want: "eve for acme changed from member to admin."},
 		{name: "an admin of a package", by: leesToken, ops: ops{guest}, want: "eve for the package rocket changed from none to admin."},
@@ -120,6 +128,7 @@ func TestImportantChangesAreAnnounced(t *testing.T) {
 		{name: "a node's socket", by: catalog.Actor{Kind: "local", Operator: true}, ops: ops{elsewhere}},
 		{name: "ten releases", by: leesToken, ops: tenReleases},
 		{name: "the origin of another package", by: leesToken, ops: ops{fileAt("skates", "acme/rocket", "1.0")}},
+		{name: "a website beside a route", by: leesToken, ops: ops{withWebsite}},
 		{name: "a new member", by: leesToken, ops: ops{withRole("eve", catalog.RoleMember)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -166,6 +175,11 @@ func TestASubscriptionEndsAfterTheMessageAboutItsEnd(t *testing.T) {
 func TestWithoutAPositionNothingOldIsAnnounced(t *testing.T) {
 	w := newTeam(t)
 	w.change(leesToken, fileAt("rocket", "other/rocket", "1.0"))
+	if err := w.node().announceChanges(t.Context(), 1, w.store.View()); err != nil { // this message is still pending
+		t.Fatal(err)
+	}
+	w.change(leesToken, withRole("eve", catalog.RoleAdmin))
+
 	w.must(deletion(w.store.View().SecretByName(catalog.AnnouncedChanges).ID))
 	w.expect("")
 

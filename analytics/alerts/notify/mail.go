@@ -140,7 +140,7 @@ func (c *mailer) message(to string, m Message, details, unsubscribe string) (*go
 	switch {
 	case m.Kind == kindConfirmation, m.Kind == kindMailTest: // no more messages follow
 	case unsubscribe == "":
-		text += "\n\n" + details + "\n\n-- \nYou are receiving this message because you are an owner of " + m.About + "."
+		text += "\n\n" + details + "\n\n-- \nYou are receiving this message because you are or were an owner of " + m.About + "."
 	default:
 		text += "\n\n" + details + "\n\n-- \nUnsubscribe: " + unsubscribe
 		if err := msg.SetListUnsubscribeOneClick(unsubscribe); err != nil {

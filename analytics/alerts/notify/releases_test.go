@@ -174,7 +174,7 @@ func TestOwnersWithoutASubscriptionGetEmail(t *testing.T) {
 	}
 	round()
 	headers, bodies := server.box.received()
-	if len(headers) != 1 || !strings.Contains(headers[0].Get("To"), "lou@example.org") || headers[0].Get("List-Unsubscribe") != "" || !strings.Contains(bodies[0], "you are an owner of acme/rocket") {
+	if len(headers) != 1 || !strings.Contains(headers[0].Get("To"), "lou@example.org") || headers[0].Get("List-Unsubscribe") != "" || !strings.Contains(bodies[0], "you are or were an owner of acme/rocket") {
 		t.Errorf("got %v: %q", headers, bodies)
 	}
 	if len(hook.received()) != 1 || len(s.list("")) != 1 {

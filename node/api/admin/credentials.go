@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -69,6 +70,9 @@ func credentialForbidden(owner string) error {
 	return &api.Error{Status: http.StatusForbidden, Title: "cannot store the credential", Message: message}
 }
 
+// maxCredentials limits the credentials that owners store themselves, because every node keeps them in memory.
+const maxCredentials = 100
+
 // setCredential stores an owner's credential for a registry and replaces the current one. The password is
 // encrypted on this node.
 func (a *API) setCredential(c *api.Call, in *wire.NewCredential) (out wire.Credential, err error) {
@@ -98,7 +102,11 @@ func (a *API) setCredential(c *api.Call, in *wire.NewCredential) (out wire.Crede
 	var version uint64 // version to replace, so that the second of two concurrent changes gets an error
 	if before := view.CredentialFor(in.Owner, in.Registry); before != nil {
 		stored.ID, version = before.ID, before.Version
+	} else if !c.Caller.Operator() && len(slices.Collect(view.CredentialsOf(in.Owner))) >= maxCredentials {
+		e.Message = "an owner can store " + strconv.Itoa(maxCredentials) + " credentials; delete one first"
+		return out, e
 	}
+
 	stored.Sealed, err = a.opts.Sealer.Seal(view, stored.SealedName(), []byte(in.Password))
 	switch {
 	case errors.Is(err, keys.ErrNoKey):

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -51,5 +52,23 @@ func TestOwnersManageOnlyTheirOwnCredentials(t *testing.T) {
 		if w := f.as(tt.token, tt.method, tt.path, tt.body); w.Code != tt.status {
 			t.Errorf("%s: got %d %s, want %d", tt.name, w.Code, w.Body, tt.status)
 		}
+	}
+}
+
+func TestOwnersStoreALimitedNumberOfCredentials(t *testing.T) {
+	f := newFixture(t)
+	token := f.tokenOf("kim")
+	store := func(registry int) int {
+		return f.as(token, "POST", "/v1/credentials", fmt.Sprintf(`{"owner":"kim","registry":"r%d.test","username":"bot","password":"x"}`, registry)).Code
+	}
+	for i := range maxCredentials {
+		store(i)
+	}
+
+	if got := store(maxCredentials); got != 422 {
+		t.Errorf("one more: got %d, want 422", got)
+	}
+	if got := store(maxCredentials - 1); got != 200 {
+		t.Errorf("a replacement: got %d, want 200", got)
 	}
 }

@@ -1,0 +1,47 @@
+package important
+
+import (
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases"
+)
+
+// websiteUse has what decides whether a package's website is an origin: without a route to releases, installers
+// and repositories take the releases of the website. See [releases.Products].
+type websiteUse struct {
+	url           string
+	installers    int // the installer and the repositories
+	releaseRoutes int
+}
+
+func websiteUseOf(p *catalog.Package) websiteUse {
+	use := websiteUse{url: p.Website, installers: len(p.Repositories())}
+	if p.Installer != nil {
+		use.installers++
+	}
+	for i := range p.Routes {
+		if len(releases.Products(&catalog.Package{Routes: p.Routes[i : i+1]})) > 0 {
+			use.releaseRoutes++
+		}
+	}
+	return use
+}
+
+// before returns the use before a change. was and is have only the fields and routes that changed.
+func (u websiteUse) before(was, is *catalog.Package) websiteUse {
+	removed, added := websiteUseOf(was), websiteUseOf(is)
+	if removed.url != added.url {
+		u.url = removed.url
+	}
+	u.installers += removed.installers - added.installers
+	u.releaseRoutes += removed.releaseRoutes - added.releaseRoutes
+	return u
+}
+
+// origin returns the website's origin if users install from there, or "".
+func (u websiteUse) origin() string {
+	hasReleases := len(releases.Products(&catalog.Package{Website: u.url})) > 0
+	if hasReleases && u.installers > 0 && u.releaseRoutes == 0 {
+		return originOfURL(u.url)
+	}
+	return ""
+}
