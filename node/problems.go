@@ -94,7 +94,7 @@ func (l *faultList) addWithRemedy(kind string, err error) {
 func (n *gatewayLayer) observed(ctx context.Context, recording *status.Recording) problems.Observed {
 	o := problems.Observed{
 		Faults: slices.Concat(n.serviceFaults(), n.gatewayFaults(), n.eventFaults(ctx, recording), n.streamFaults(recording),
-			storeFaults(recording), n.archiveFaults(), n.registryFaults(), n.forgeFaults()),
+			storeFaults(recording), n.archiveFaults(), n.registryFaults(), n.forgeFaults(), n.alertingFaults()),
 		Settings: n.comparedSettings(),
 	}
 
@@ -265,6 +265,17 @@ func (n *gatewayLayer) registryFaults() (faults faultList) {
 // forgeFaults returns what keeps this node from reading releases, if it is the leader.
 func (n *clusterLayer) forgeFaults() faultList {
 	return problems.ForgeFaults(n.releases.reader.TokenStatus(), n.releases.reader.Backlogs())
+}
+
+// alertingFaults returns what keeps messages and heartbeats from arriving, if this node is the leader.
+func (n *gatewayLayer) alertingFaults() faultList {
+	started := n.serving.get()
+	if started == nil {
+		return nil
+	}
+
+	since, reasons := started.notify.Unusable()
+	return slices.Concat(problems.NotificationFaults(since, reasons, time.Now()), problems.HeartbeatFaults(started.heartbeat.Failing()))
 }
 
 // destroyedEvents describes the events that a node's spool lost before this node read them. The count

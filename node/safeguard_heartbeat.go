@@ -17,9 +17,7 @@ const (
 // newHeartbeat returns the sender of heartbeats, and answers other nodes' calls about it.
 func (n *adminLayer) newHeartbeat() *heartbeat.Sender {
 	sender := heartbeat.New(heartbeat.Options{
-		Setting: func() (*safeguard.Setting[safeguard.Heartbeat], error) {
-			return safeguard.Load[safeguard.Heartbeat](n.cluster.View(), n.cluster.Sealer())
-		},
+		Setting:   n.heartbeatSetting,
 		Alarm:     n.findAlarm,
 		Transport: n.newGuardedTransport("connections to the monitor"),
 		Logger:    n.component("heartbeat"),
@@ -29,6 +27,17 @@ func (n *adminLayer) newHeartbeat() *heartbeat.Sender {
 	mux.Handle(pathHeartbeatStatus, rpc.Func(0, func(context.Context, struct{}) (safeguard.Status, error) { return sender.Status(), nil }))
 	handleLeaderTest(mux, pathHeartbeatTest, sender.Send)
 	return sender
+}
+
+// heartbeatSetting returns the catalog's setting, or nil.
+func (n *clusterLayer) heartbeatSetting() (*safeguard.Setting[safeguard.Heartbeat], error) {
+	return safeguard.Load[safeguard.Heartbeat](n.cluster.View(), n.cluster.Sealer())
+}
+
+// heartbeatIsPaused reports whether a restore has paused the heartbeat.
+func (n *clusterLayer) heartbeatIsPaused() bool {
+	setting, err := n.heartbeatSetting()
+	return err == nil && setting != nil && setting.Paused
 }
 
 // findAlarm returns the problem that stops the heartbeat, or "".

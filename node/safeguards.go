@@ -29,5 +29,9 @@ func (n *clusterLayer) pausedSafeguards() string {
 	}
 
 	names := slicesx.Map(kinds, func(kind safeguard.Kind) string { return string(kind) })
-	return "the restored settings for " + display.Enumerate(names, "and") + " aren’t used, because the original server may still use them"
+	detail := "the restored settings for " + display.Enumerate(names, "and") + " aren’t used, because the original server may still use them"
+	if n.heartbeatIsPaused() {
+		detail += ". All messages wait until the heartbeat is resumed"
+	}
+	return detail
 }

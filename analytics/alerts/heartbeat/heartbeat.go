@@ -36,9 +36,25 @@ type Sender struct {
 	opts   Options
 	client *http.Client
 
-	mu      sync.Mutex          // guards monitor and status
-	monitor safeguard.Heartbeat // which status is about
+	mu      sync.Mutex          // guards the fields below
+	monitor safeguard.Heartbeat // which status and failure are about
 	status  safeguard.Status
+	failure failure
+}
+
+// failure describes the failed requests since the last one that the monitor accepted.
+type failure struct {
+	length time.Duration // without the time in which heartbeats were withheld
+	reason string        // of the last request
+	last   time.Time     // of that request; zero if a heartbeat was withheld after it
+}
+
+// extend adds a failed request.
+func (f *failure) extend(reason string, now time.Time) {
+	if !f.last.IsZero() {
+		f.length += now.Sub(f.last)
+	}
+	f.reason, f.last = reason, now
 }
 
 // New returns a sender.
@@ -50,6 +66,8 @@ func New(opts Options) *Sender {
 
 // Run is the leader's duty. It sends a heartbeat at once, whenever the setting changes, and every five minutes.
 func (s *Sender) Run(ctx context.Context, _ uint64) error {
+	defer s.forgetFailure()
+
 	var last safeguard.Heartbeat
 	var due time.Time
 
@@ -57,6 +75,7 @@ func (s *Sender) Run(ctx context.Context, _ uint64) error {
 		setting, err := s.opts.Setting()
 		if err != nil || !setting.InUse() { // Status reports the error
 			last = safeguard.Heartbeat{}
+			s.forgetFailure()
 			continue
 		}
 		if setting.Value == last && time.Now().Before(due) {
@@ -64,12 +83,12 @@ func (s *Sender) Run(ctx context.Context, _ uint64) error {
 		}
 
 		last, due = setting.Value, time.Now().Add(interval)
-		problem := s.beat(ctx, last)
+		problem, isWithheld := s.beat(ctx, last)
 		if ctx.Err() != nil {
 			break
 		}
 
-		s.record(last, problem)
+		s.record(last, problem, isWithheld)
 		if problem != "" {
 			due = time.Now().Add(retryPause)
 		}
@@ -77,32 +96,32 @@ func (s *Sender) Run(ctx context.Context, _ uint64) error {
 	return ctx.Err()
 }
 
-// beat sends a heartbeat if the cluster is well. It returns why none was delivered, or "".
-func (s *Sender) beat(ctx context.Context, monitor safeguard.Heartbeat) (problem string) {
+// beat sends a heartbeat if the cluster is well. It returns why none was delivered, or "", and whether it made no request.
+func (s *Sender) beat(ctx context.Context, monitor safeguard.Heartbeat) (problem string, isWithheld bool) {
 	checking, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
 	alarm, err := s.opts.Alarm(checking)
 	if err != nil {
-		return "no heartbeat is sent while the cluster's state is unknown: " + err.Error()
+		return "no heartbeat is sent while the cluster's state is unknown: " + err.Error(), true
 	}
 	if alarm != "" {
-		return "no heartbeat is sent until this problem is fixed: " + alarm
+		return "no heartbeat is sent until this problem is fixed: " + alarm, true
 	}
 
 	if err := s.Send(ctx, monitor); err != nil {
-		return err.Error()
+		return err.Error(), false
 	}
-	return ""
+	return "", false
 }
 
 // record keeps the result of a heartbeat, and logs it if it differs from the last one.
-func (s *Sender) record(monitor safeguard.Heartbeat, problem string) {
+func (s *Sender) record(monitor safeguard.Heartbeat, problem string, isWithheld bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	if monitor != s.monitor {
-		s.monitor, s.status = monitor, safeguard.Status{}
+		s.monitor, s.status, s.failure = monitor, safeguard.Status{}, failure{}
 	}
 
 	switch problem {
@@ -114,9 +133,28 @@ func (s *Sender) record(monitor safeguard.Heartbeat, problem string) {
 	}
 
 	s.status.Problem = problem
-	if problem == "" {
-		s.status.LastSuccess = time.Now()
+	switch {
+	case problem == "":
+		s.status.LastSuccess, s.failure = time.Now(), failure{}
+	case isWithheld:
+		s.failure.last = time.Time{}
+	default:
+		s.failure.extend(problem, time.Now())
 	}
+}
+
+func (s *Sender) forgetFailure() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.failure = failure{}
+}
+
+// Failing returns how long requests to the monitor have failed, and the last reason, without the URL. Withheld heartbeats
+// don't count. The length is zero unless this node leads.
+func (s *Sender) Failing() (length time.Duration, reason string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failure.length, s.failure.reason
 }
 
 // Status returns the result of this node's last heartbeat to the current monitor.

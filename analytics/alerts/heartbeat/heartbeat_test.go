@@ -157,3 +157,41 @@ func TestHeartbeatsFollowTheSettingAndTheClustersState(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyFailedRequestsCountAsFailing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{status: http.StatusNotFound}
+		w.setting.Value.URL = "https://monitor.test/a"
+		s := New(Options{Setting: w.load, Alarm: w.findAlarm, Transport: w, Logger: slog.New(slog.DiscardHandler)})
+		term, endTerm := context.WithCancel(t.Context())
+		defer endTerm()
+		go s.Run(term, 1) //nolint:errcheck // it ends with the test
+
+		for _, step := range []struct {
+			name   string
+			change func()
+			want   time.Duration // an hour later
+		}{
+			{"refused", func() {}, time.Hour},
+			{"withheld", func() { w.alarm = "Recording stopped" }, time.Hour},
+			{"refused again", func() { w.alarm = "" }, 2 * time.Hour},
+			{"another monitor", func() { w.setting.Value.URL += "b" }, time.Hour},
+			{"accepted", func() { w.status = http.StatusOK }, 0},
+			{"down", func() { w.status = http.StatusBadGateway }, time.Hour},
+			{"paused", func() { w.setting.Paused = true }, 0},
+			{"resumed", func() { w.setting.Paused = false }, time.Hour},
+			{"another node leads", endTerm, 0},
+		} {
+			w.mu.Lock()
+			step.change()
+			w.mu.Unlock()
+
+			time.Sleep(time.Hour)
+			synctest.Wait()
+
+			if got, _ := s.Failing(); (got - step.want).Abs() > interval {
+				t.Errorf("%s: got %v, want about %v", step.name, got, step.want)
+			}
+		}
+	})
+}

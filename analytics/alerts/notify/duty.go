@@ -51,6 +51,8 @@ const (
 type progress struct {
 	nextAttempt time.Time // if the recipient didn't accept a message
 	pause       time.Duration
+	mailer      *mailer // of the last attempt to send e-mail, or nil
+	isWaiting   bool    // the log says that messages wait for the heartbeat
 
 	workingSince map[string]time.Time // of what had failed, by its key in Subscription.Failing
 	firstSeen    map[string]time.Time // of the problems of the cluster, by Failure.Key
@@ -79,6 +81,8 @@ func (p *progress) backOff(err error, now time.Time) {
 
 // Run is the leader's duty. It sends all messages that are due until ctx ends.
 func (s *Service) Run(ctx context.Context, term uint64) error {
+	defer s.setUnusable(false)
+
 	seen := make(map[string]*progress)
 	var announced uint64
 	for {
@@ -100,6 +104,8 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 	}
 
 	subscriptions := s.list("")
+	s.watchUsable(subscriptions) // a test may have arrived since the last round
+
 	known := make(map[string]bool, len(subscriptions))
 	origins := sync.OnceValues(func() (FailuresOf, error) { return s.opts.Failures(ctx) })
 
@@ -124,7 +130,7 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 		} else if !s.update(ctx, term, sub, about, origins, p) {
 			continue
 		}
-		if len(sub.Pending) == 0 || s.opts.Now().Before(p.nextAttempt) {
+		if len(sub.Pending) == 0 || !s.mayAttempt(sub, p) {
 			continue
 		}
 
@@ -136,7 +142,28 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 	}
 
 	sending.Wait()
+	s.watchUsable(subscriptions)
 	maps.DeleteFunc(seen, func(id string, _ *progress) bool { return !known[id] })
+}
+
+// mayAttempt reports whether to send a subscription's pending messages in this round, and updates its progress.
+func (s *Service) mayAttempt(sub *Subscription, p *progress) bool {
+	if s.opts.Paused() {
+		if !p.isWaiting {
+			s.logger.Info("messages wait until the heartbeat is resumed", "subscription", sub.ID)
+		}
+		p.isWaiting = true
+		return false
+	}
+
+	// A corrected or resumed mail setting is tried at once, because the heartbeat may be waiting for a delivery.
+	if sub.Channel == Email {
+		current, _ := s.currentMailer() // the attempt reports the error
+		if current != p.mailer {
+			p.mailer, p.nextAttempt = current, time.Time{}
+		}
+	}
+	return !s.opts.Now().Before(p.nextAttempt)
 }
 
 // end deletes a subscription whose user can't see its subject any more. The change that has ended it may be an important one,
@@ -145,6 +172,11 @@ func (s *Service) end(ctx context.Context, term uint64, sub *Subscription, annou
 	view := s.opts.View()
 	sub.Pending = slices.DeleteFunc(sub.Pending, func(m Message) bool { return !sub.mayGet(view, m) })
 	if len(sub.Pending) > 0 || announced == nil {
+		return
+	}
+
+	// Deleting a former operator's subscription would hide that nobody hears of the cluster's problems.
+	if sub.isForCluster(view) && len(s.whyAllUnusable(s.list(""))) > 0 {
 		return
 	}
 
@@ -246,8 +278,8 @@ func (s *Service) currentFailures(ctx context.Context, kind Kind, about subject,
 
 // collect adds the messages that are due, and reports whether the subscription has changed.
 func (s *Service) collect(ctx context.Context, sub *Subscription, about subject, origins func() (FailuresOf, error), p *progress) (changed bool) {
-	// Problems wait until mail is resumed, because that ends some of them, such as the pause itself.
-	isPaused := sub.Channel == Email && s.mailIsPaused()
+	// Problems wait until messages are resumed, because that ends some of them, such as the pause itself.
+	isPaused := s.opts.Paused() || sub.Channel == Email && s.mailIsPaused()
 
 	for _, kind := range []Kind{OriginFailure, DomainFailure, ClusterProblem} {
 		if isPaused || !slices.Contains(sub.Kinds, kind) || !sub.allows(s.opts.View(), kind) {
@@ -406,6 +438,10 @@ func (s *Service) deliver(ctx context.Context, term uint64, sub *Subscription, p
 		if err != nil {
 			s.recordUndelivered(ctx, term, sub, p, err)
 			return
+		}
+
+		if s.followsCluster(sub) {
+			s.setUnusable(false) // even if the next message fails
 		}
 
 		sub.Pending = sub.Pending[1:]

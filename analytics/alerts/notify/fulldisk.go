@@ -48,7 +48,7 @@ func (w *DiskWatch) round(ctx context.Context) {
 	if w.since.IsZero() {
 		w.since = s.opts.Now()
 	}
-	if full.Silent || s.opts.Now().Sub(w.since) < failingFor {
+	if full.Silent || s.opts.Paused() || s.opts.Now().Sub(w.since) < failingFor {
 		return
 	}
 

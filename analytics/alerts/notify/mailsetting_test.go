@@ -2,6 +2,7 @@ package notify
 
 import (
 	"fmt"
+	"net/mail"
 	"strings"
 	"testing"
 
@@ -71,5 +72,24 @@ func TestRemediesForTheSettingNameFlagsOnlyToReplaceIt(t *testing.T) {
 		if aboutSetting, _, _ := strings.Cut(got, "start the nodes with"); strings.Contains(aboutSetting, "--smtp") {
 			t.Errorf("got %q, want no flag", got)
 		}
+	}
+}
+
+func TestOnlyAChangedMailSettingIsTriedAtOnce(t *testing.T) {
+	w := newWorld(t)
+	s := w.node()
+	sub, p := &Subscription{Channel: Email}, new(progress)
+
+	for i, step := range []struct {
+		password string
+		want     bool
+	}{{"old", true}, {"old", false}, {"new", true}} {
+		s.opts.StoredMail = func() (*Mail, error) {
+			return &Mail{Password: step.password, From: &mail.Address{Address: "gate@example.org"}}, nil
+		}
+		if got := s.mayAttempt(sub, p); got != step.want {
+			t.Errorf("step %d: got %t, want %t", i, got, step.want)
+		}
+		p.backOff(errNoMail, w.now)
 	}
 }

@@ -38,6 +38,10 @@ type Options struct {
 	Transport http.RoundTripper // for webhooks; refuses private addresses unless the operator allows them
 	BaseURL   func() string     // of the admin pages, without a trailing slash
 
+	// Paused reports whether a restore has paused the heartbeat. All messages except tests then wait, because this may be a
+	// copy of a running server. If it isn't, the monitor raises the alarm. Nil means never.
+	Paused func() bool
+
 	Reports  Reports
 	Releases *releases.Lists // nil: none are read
 
@@ -103,6 +107,8 @@ type Service struct {
 	mu           sync.Mutex             // guards the fields below, and the mailers' last results
 	storedMailer *mailer                // of the catalog's setting when it was last read
 	recentTests  map[string][]time.Time // the times of the last hour's tests and requests for confirmation, by user ID
+
+	unusableSince time.Time // see [Service.Unusable]
 }
 
 // New returns a service.
@@ -112,6 +118,9 @@ func New(opts Options) *Service {
 	}
 	if opts.StoredMail == nil {
 		opts.StoredMail = func() (*Mail, error) { return nil, nil }
+	}
+	if opts.Paused == nil {
+		opts.Paused = func() bool { return false }
 	}
 
 	s := &Service{
@@ -179,8 +188,8 @@ var ErrTooMany = errors.New("too many messages; try again in an hour")
 // addresses that were not confirmed.
 const maxTestsPerHour = 10
 
-// Test sends a test message, or another request to confirm the address. If the message arrives at a
-// webhook that was turned off, it is turned on again. Errors: [*DeliveryError],
+// Test sends a test message, or another request to confirm the address. A test that arrives clears the
+// last failure, and turns a webhook on again. Errors: [*DeliveryError],
 // [ErrTooMany], [ErrNotFound], a [*Mistake] if the user is disabled.
 func (s *Service) Test(ctx context.Context, by catalog.Actor, userID, id string) error {
 	sub, err := s.Get(userID, id)
@@ -191,10 +200,18 @@ func (s *Service) Test(ctx context.Context, by catalog.Actor, userID, id string)
 	if err := s.sendTestOrConfirmation(ctx, sub); err != nil {
 		return err
 	}
-	if sub.Channel == Email {
+	if sub.awaitsConfirmation() {
 		return nil // only the recipient can confirm an address
 	}
-	return s.Confirm(ctx, by, sub)
+
+	sub, err = s.Get(userID, id) // the leader may have changed it during the test
+	if err != nil {
+		return err
+	}
+	if sub.Confirmed && sub.Problem == "" {
+		return nil
+	}
+	return s.markWorking(ctx, by, sub)
 }
 
 // sendTestOrConfirmation sends a test message or, to an unconfirmed e-mail address, the request to confirm it.
@@ -212,7 +229,7 @@ func (s *Service) sendTestOrConfirmation(ctx context.Context, sub *Subscription)
 		return err
 	}
 
-	if sub.Channel == Email && !sub.Confirmed {
+	if sub.awaitsConfirmation() {
 		return s.send(ctx, sub, s.confirmationRequest(sub, about))
 	}
 	return s.send(ctx, sub, s.testMessage(about))

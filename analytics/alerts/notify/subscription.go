@@ -231,6 +231,9 @@ func (sub *Subscription) allows(view *catalog.View, k Kind) bool {
 	return sub.SegmentID == "" || k.ofSegments()
 }
 
+// awaitsConfirmation reports whether the subscription has an e-mail address that was never confirmed.
+func (sub *Subscription) awaitsConfirmation() bool { return sub.Channel == Email && !sub.Confirmed }
+
 // Recipient returns the address as it may be shown. Only the host of a webhook isn't secret.
 func (sub *Subscription) Recipient() string {
 	if sub.Channel == Email {
@@ -472,7 +475,11 @@ func (s *Service) Confirm(ctx context.Context, by catalog.Actor, sub *Subscripti
 	if sub.Confirmed {
 		return nil
 	}
+	return s.markWorking(ctx, by, sub)
+}
 
+// markWorking stores that messages reach the recipient.
+func (s *Service) markWorking(ctx context.Context, by catalog.Actor, sub *Subscription) error {
 	sub.Confirmed = true
 	sub.Problem = ""
 

@@ -6,8 +6,11 @@ import (
 	"time"
 )
 
-// archiveGrace is how long an archive may fail before the heartbeat stops.
-const archiveGrace = time.Hour
+// How long a problem may last before the heartbeat stops.
+const (
+	archiveGrace       = time.Hour
+	notificationsGrace = 6 * time.Hour
+)
 
 // Alarm returns the title of a problem that stops the heartbeat, or "". archiveWriter is the ID of the node that the
 // catalog's archive setting names, or empty.
@@ -19,6 +22,12 @@ func (s *Findings) Alarm(ctx context.Context, archiveWriter string) (string, err
 	for _, p := range list {
 		if p.Critical() || p.Kind == RecordingStopped {
 			return p.Title, nil
+		}
+	}
+
+	for _, f := range s.nodes.faults() {
+		if f.Kind == NotificationsUnusable && s.f.opts.Now().Sub(f.At) >= notificationsGrace {
+			return faultTexts[f.Kind].title, nil
 		}
 	}
 

@@ -14,7 +14,7 @@ type Fault struct {
 	Detail string    `json:"detail"`           // what happened, such as an error
 	Title  string    `json:"title,omitempty"`  // replaces that of the kind
 	Remedy string    `json:"remedy,omitempty"` // replaces that of the kind
-	At     time.Time `json:"at,omitzero"`      // when a registry's fault was last seen, or an archive began to fail
+	At     time.Time `json:"at,omitzero"`      // when a registry's fault was last seen, or an archive or notifications began to fail
 
 	OfSafeguard bool `json:"of_safeguard,omitempty"` // its remedy is on the Safeguards page
 
@@ -52,6 +52,9 @@ const (
 	Unreachable          = "node-unreachable"
 	OtherCluster         = "other-cluster"
 	CertificateUntrusted = "certificate-untrusted"
+
+	NotificationsUnusable = "notifications-unusable"
+	HeartbeatFails        = "heartbeat-fails"
 
 	PasswordRefused = "password-refused" // by a registry
 	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
@@ -145,6 +148,16 @@ var faultTexts = map[string]faultText{
 		check: Backups, title: "Safeguards are paused after a restore", effect: "Downloads continue, but without these safeguards.",
 		remedy: "If this server replaces the original, resume them on the Safeguards page, or run `tallygate safeguards resume`.",
 	},
+	NotificationsUnusable: {
+		check: Backups, title: "Messages about the gateway’s problems reach nobody",
+		effect: "Downloads continue, but problems go unnoticed. If a heartbeat is set, it stops after six hours of this.",
+		remedy: "Fix a notification and send a test message, or add one of your own. `tallygate notifications list --user NAME` shows why a delivery failed. " +
+			"If you want no messages, remove these notifications.",
+	},
+	HeartbeatFails: {
+		check: Backups, title: "The heartbeat has failed for over an hour", effect: "Downloads continue, but the monitor may not tell you if the gateway goes down.",
+		remedy: "Check the monitor, or change the heartbeat on the Safeguards page.",
+	},
 	CatalogOlder: {
 		check: Backups, title: "NODES went back to an older catalog",
 		effect: "Later changes are undone, so erased values, revoked tokens and withdrawn versions may be back.",
@@ -208,6 +221,9 @@ func (v viewer) faultProblems(c *Cluster) (list List) {
 			p.Action = onNodes(f.nodes, sentence(cmp.Or(f.Remedy, text.remedy, seeLog)))
 			if f.OfSafeguard || f.Kind == SafeguardsPaused {
 				p.Action.Label, p.Action.Path = "Show safeguards", "/safeguards"
+			}
+			if f.Kind == NotificationsUnusable {
+				p.Action.Label, p.Action.Path = "Show notifications", "/notifications"
 			}
 			if f.Kind == NotReady {
 				p.blocks = "those from " + some(f.nodes)

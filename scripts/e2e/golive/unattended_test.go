@@ -227,7 +227,7 @@ func (g *gateway) copyStaysSilent() {
 		g.download()
 	}
 	g.passUntil("an attempt to send the summary", time.Hour, func() error {
-		if !strings.Contains(g.process.Log.String(), "e-mail is paused") {
+		if !strings.Contains(g.process.Log.String(), "messages wait until the heartbeat is resumed") {
 			return errors.New("the log has none")
 		}
 		return nil
