@@ -190,8 +190,12 @@ func (sub *Subscription) mayGet(view *catalog.View, m Message) bool {
 	if view.User(sub.UserID) == nil || view.IsDisabled(sub.UserID) {
 		return false
 	}
+	if m.Kind == kindImportantChange {
+		return view.SecretByName(catalog.AnnouncedChanges) != nil // otherwise, the message is from a backup
+	}
+
 	_, isVisible := sub.subject(view)
-	return isVisible || m.Kind == kindImportantChange
+	return isVisible
 }
 
 // update stores the new messages of a subscription, and reports whether its messages may be sent in this round.
