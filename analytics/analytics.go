@@ -111,6 +111,7 @@ type Analytics struct {
 	// errors.
 	store    *store.Store
 	archiver archiver
+	triggers *archiveTriggers // nil without a store
 	reports  peers.Reports
 	sql      peers.Statements
 	exports  peers.Exports
@@ -205,11 +206,13 @@ func Open(o Options) (_ *Analytics, err error) {
 	if o.Fault != nil {
 		storeFault = func(step string) error { o.Fault("store " + step); return nil }
 	}
+	a.triggers = newArchiveTriggers()
 	a.store, err = store.Open(store.Options{
 		Dir: storeDir, ID: database, MemoryLimit: o.StoreMemory,
 		CurrentRetention: a.retention.InForce, HasArchive: o.Archive.mayExist(), MonthsInDatabase: o.MonthsInDatabase, MinFree: o.MinFree, Clock: a.clock.Time,
 		Logger: o.Logger, Registerer: o.Registerer,
 		Clustered: func() bool { return a.peers != nil && peers.HasOthers(a.peers.Nodes(), a.self) },
+		OnImport:  a.triggers.noteImport,
 		Fault:     storeFault,
 	})
 	if err != nil {
@@ -316,6 +319,7 @@ func (a *Analytics) Expired(t time.Time) bool {
 func (a *Analytics) Identify(view *catalog.View, changes []catalog.Change) {
 	if a.store != nil {
 		a.store.Identify(view, changes)
+		a.triggers.noteCatalog(view) // first, so that the archive of a new setting needs only one round
 		a.archiver.catalogChanged()
 	}
 	if changes != nil && !slices.ContainsFunc(changes, judge.Concerns) {

@@ -50,7 +50,7 @@ func (a *Analytics) openArchive(o *Options, storeDir, database string) error {
 		Salts:      a.salts.Backup,
 		Await:      a.awaitArchived,
 		Gaps:       a.unproven,
-		Wake:       a.store.FileLost(),
+		Triggers:   archive.Triggers{FileLost: a.store.FileLost(), Saved: a.triggers.saved, Imported: a.triggers.imported},
 		OnRound:    o.Archive.OnRound,
 		Logger:     o.Logger,
 		Registerer: o.Registerer,
@@ -108,6 +108,12 @@ func (a *Analytics) unproven() []ingest.Gap {
 // ArchiveStatus returns the state of the archive that this node writes, or nil if there is none.
 func (a *Analytics) ArchiveStatus() *status.Archive { return a.archiver.status() }
 
+// ArchiveIsUpdating reports whether this node is updating an archive.
+func (a *Analytics) ArchiveIsUpdating() bool {
+	running := a.archiver.current()
+	return running != nil && running.IsUpdating()
+}
+
 // ArchiveLeftovers returns what the node lacks of the archives that it has stopped writing.
 func (a *Analytics) ArchiveLeftovers() ([]archive.Leftover, error) { return a.archiver.leftovers() }
 
@@ -121,19 +127,19 @@ var (
 )
 
 // ProbeArchive returns why this node can't write its archive with a setting, or nil; see [archive.Probe].
-func (a *Analytics) ProbeArchive(ctx context.Context, setting ArchiveSetting) (err error) {
+func (a *Analytics) ProbeArchive(ctx context.Context, setting ArchiveSetting) (isPublic bool, err error) {
 	switch {
 	case a.store == nil:
-		return errNothingToArchive
+		return false, errNothingToArchive
 	case a.store.HoldsRows():
-		return errHoldsRows
+		return false, errHoldsRows
 	}
 
 	options := a.archiver.options
 	options.Passphrase = setting.Passphrase
 	options.Destination, err = setting.Bucket.Open(a.archiver.transport)
 	if err != nil {
-		return err
+		return false, err
 	}
 	return archive.Probe(ctx, options)
 }

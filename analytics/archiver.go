@@ -203,7 +203,6 @@ func (r *archiver) start(ctx context.Context) *runningArchive {
 func (r *archiver) stop(running *runningArchive) {
 	running.cancel()
 	database := running.Close()
-	r.options.Logger.Info("archive stopped; its files stay", "component", "ship")
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

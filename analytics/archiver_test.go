@@ -94,7 +94,7 @@ func TestTheArchiveFollowsItsSetting(t *testing.T) {
 	if err := n.store.HoldRows(true); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.ProbeArchive(t.Context(), *at("good")); !errors.Is(err, errHoldsRows) {
+	if _, err := n.ProbeArchive(t.Context(), *at("good")); !errors.Is(err, errHoldsRows) {
 		t.Errorf("got %v, want %v", err, errHoldsRows)
 	}
 }

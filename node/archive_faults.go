@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/shell"
+	"github.com/tallygate/tallygate/cluster/safeguard"
 )
 
 const onSafeguards = "on the Safeguards page, or with `tallygate safeguards`"
@@ -29,7 +29,7 @@ func (n *clusterLayer) archiveFaults() faultList {
 	isTyped := n.settings.ArchiveURL == "" && stored != nil
 	if isTyped {
 		repair = "Check the bucket and its keys, and test the archive " + onSafeguards + "."
-		merge = mergeRemedy(stored.Value.URL)
+		merge = n.mergeRemedy(stored.Value.URL)
 	}
 
 	if state.Error != "" {
@@ -60,7 +60,7 @@ func (n *clusterLayer) leftoverFaults() (faults faultList) {
 		if len(left.Unmerged) > 0 {
 			faults = append(faults, problems.Fault{
 				Kind: problems.ArchiveUnmerged, Title: "A former archive of NODES may have events that the node lacks",
-				Detail: former + hasUnmerged(left.Unmerged), Remedy: mergeRemedy(left.URL) + " " + giveUp,
+				Detail: former + hasUnmerged(left.Unmerged), Remedy: n.mergeRemedy(left.URL) + " " + giveUp,
 			})
 		}
 
@@ -78,13 +78,13 @@ func hasUnmerged(months []string) string {
 	return " has files that aren’t in this node’s database, for " + display.Months(months)
 }
 
-// mergeCommand returns the command that adds the events of an archive in a bucket to a stopped node.
-func mergeCommand(url string) string {
-	return "tallygate restore " + shell.Quote(url) + " --statistics-only --archive-credentials credentials"
+// mergeCommand returns the command that adds the events of an archive in a bucket to this node, once it has stopped.
+func (n *process) mergeCommand(url string) string {
+	return safeguard.MergeCommand(url, absolute(n.settings.DataDir))
 }
 
-func mergeRemedy(url string) string {
-	return "Put the bucket’s keys in an AWS credentials file named credentials. Stop the node, run `" + mergeCommand(url) +
+func (n *process) mergeRemedy(url string) string {
+	return "Put the bucket’s keys in an AWS credentials file named credentials. Stop the node, run `" + n.mergeCommand(url) +
 		"`, and start it again. Events that it has already count once."
 }
 
@@ -111,7 +111,7 @@ func (n *clusterLayer) archiveSettingFaults() faultList {
 
 // writerFaults returns why the node with an ID can't write the archive. Each node reports it, because that one may be gone.
 func (n *clusterLayer) writerFaults(id string, now time.Time) faultList {
-	const another = "choose another node and an empty prefix for the archive " + onSafeguards + ". Keep the old prefix until the new one is complete."
+	const another = safeguard.ChooseAnotherWriter + "."
 	fault := func(since time.Time, detail, remedy string) faultList {
 		return faultList{{Kind: problems.ArchiveFails, Title: "No node writes the archive", Detail: detail, Remedy: remedy, At: since, OfSafeguard: true}}
 	}

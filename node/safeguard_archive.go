@@ -20,7 +20,8 @@ import (
 
 const (
 	pathArchiveState = "/v1/archive/state" // asks a node for its archiveState
-	pathArchiveProbe = "/v1/archive/probe" // asks a node why it can't write to a bucket; empty: it can
+	pathArchiveTest  = "/v1/archive/test"  // asks a node for its probeResult about a bucket
+	pathArchiveProbe = "/v1/archive/probe" // asks only for the failure; earlier releases know no other
 
 	archiveProbeTimeout = 20 * time.Second
 )
@@ -78,17 +79,43 @@ func (s archiveSafeguard) Test(ctx context.Context, value safeguard.Archive, _ s
 		return s.n.probeArchive(ctx, value)
 	}
 
-	var failure string
-	err := s.n.call(ctx, 2*archiveProbeTimeout, value.Node, pathArchiveProbe, value, &failure)
+	result, err := s.probeOnWriter(ctx, value)
 	switch {
 	case rpc.CodeOf(err) == rpc.CodeUnknownPath:
 		return fmt.Errorf("node %s runs an earlier version; upgrade it first", s.nameOf(value.Node))
 	case err != nil:
 		return fmt.Errorf("node %s didn't respond: %w; start it, or choose another node", s.nameOf(value.Node), err)
-	case failure != "":
-		return fmt.Errorf("on node %s: %s", s.nameOf(value.Node), failure)
+	case result.Failure != "":
+		return fmt.Errorf("on node %s: %s", s.nameOf(value.Node), result.Failure)
+	case result.IsPublic:
+		return safeguard.ErrPublic
 	}
 	return nil
+}
+
+// probeResult is the error of [clusterLayer.probeArchive] as it travels between nodes.
+type probeResult struct {
+	Failure  string `json:"failure,omitempty"` // why the node can't write to the bucket
+	IsPublic bool   `json:"is_public,omitempty"`
+}
+
+func probeResultOf(err error) probeResult {
+	switch {
+	case errors.Is(err, safeguard.ErrPublic):
+		return probeResult{IsPublic: true}
+	case err != nil:
+		return probeResult{Failure: err.Error()}
+	}
+	return probeResult{}
+}
+
+// probeOnWriter has another node test a bucket. An earlier release doesn't notice a public one.
+func (s archiveSafeguard) probeOnWriter(ctx context.Context, value safeguard.Archive) (result probeResult, err error) {
+	err = s.n.call(ctx, 2*archiveProbeTimeout, value.Node, pathArchiveTest, value, &result)
+	if rpc.CodeOf(err) == rpc.CodeUnknownPath {
+		err = s.n.call(ctx, 2*archiveProbeTimeout, value.Node, pathArchiveProbe, value, &result.Failure)
+	}
+	return result, err
 }
 
 // Status implements [safeguard.Service].
@@ -117,7 +144,7 @@ func (s archiveSafeguard) Status(ctx context.Context) (result safeguard.Status) 
 	case state.HasFlag:
 		result.Problem = "nothing is written here, because --archive-url replaces this setting on " + s.nameOf(writer)
 	default:
-		result.LastSuccess, result.Problem = state.Updated, state.Problem
+		result.LastSuccess, result.Updating, result.Problem = state.Updated, state.Updating, state.Problem
 	}
 	return result
 }
@@ -155,17 +182,19 @@ func (s archiveSafeguard) states(ctx context.Context) map[string]archiveState {
 
 // archiveState is what a node tells the others about its archive.
 type archiveState struct {
-	HasFlag bool      `json:"has_flag,omitempty"` // it has --archive-url
-	Export  string    `json:"export,omitempty"`   // the [archive.Place] of its --export-to
-	Updated time.Time `json:"updated,omitzero"`
-	Problem string    `json:"problem,omitempty"`
+	HasFlag  bool      `json:"has_flag,omitempty"` // it has --archive-url
+	Export   string    `json:"export,omitempty"`   // the [archive.Place] of its --export-to
+	Updated  time.Time `json:"updated,omitzero"`
+	Updating bool      `json:"updating,omitempty"`
+	Problem  string    `json:"problem,omitempty"`
 }
 
 func (n *clusterLayer) archiveState() archiveState {
 	state := archiveState{
-		HasFlag: n.settings.ArchiveURL != "",
-		Export:  archive.Place(n.settings.Export.To),
-		Problem: archiveProblem(n.archiveSettingFaults()),
+		HasFlag:  n.settings.ArchiveURL != "",
+		Export:   archive.Place(n.settings.Export.To),
+		Updating: n.analytics.ArchiveIsUpdating(),
+		Problem:  archiveProblem(n.archiveSettingFaults()),
 	}
 	if own := n.analytics.ArchiveStatus(); own != nil {
 		state.Updated, state.Problem = own.Updated, cmp.Or(state.Problem, own.Error)
@@ -187,14 +216,14 @@ func (n *clusterLayer) handleArchiveCalls() {
 
 	mux.Handle(pathArchiveState, rpc.Func(0, func(context.Context, struct{}) (archiveState, error) { return n.archiveState(), nil }))
 	mux.Handle(pathArchiveProbe, rpc.Func(0, func(ctx context.Context, value safeguard.Archive) (failure string, _ error) {
-		if err := n.probeArchive(ctx, value); err != nil {
-			failure = err.Error()
-		}
-		return failure, nil
+		return probeResultOf(n.probeArchive(ctx, value)).Failure, nil
+	}))
+	mux.Handle(pathArchiveTest, rpc.Func(0, func(ctx context.Context, value safeguard.Archive) (probeResult, error) {
+		return probeResultOf(n.probeArchive(ctx, value)), nil
 	}))
 }
 
-// probeArchive returns why this node can't write its archive to a bucket, or nil.
+// probeArchive returns why this node can't write its archive to a bucket, or [safeguard.ErrPublic], or nil.
 func (n *clusterLayer) probeArchive(ctx context.Context, value safeguard.Archive) error {
 	if n.settings.ArchiveURL != "" {
 		return errors.New("the node has --archive-url, which replaces this setting; start it without the flag, or choose another node")
@@ -202,10 +231,12 @@ func (n *clusterLayer) probeArchive(ctx context.Context, value safeguard.Archive
 
 	ctx, cancel := context.WithTimeout(ctx, archiveProbeTimeout)
 	defer cancel()
-	err := n.analytics.ProbeArchive(ctx, archiveSettingOf(value))
+	isPublic, err := n.analytics.ProbeArchive(ctx, archiveSettingOf(value))
 
 	var claimed *archive.ClaimError
 	switch {
+	case err == nil && isPublic:
+		return safeguard.ErrPublic
 	case err == nil:
 		return nil
 	case errors.As(err, &claimed):
@@ -222,6 +253,8 @@ func (n *clusterLayer) explainClaim(claimed *archive.ClaimError, url string) err
 	switch {
 	case holder != nil && holder.State == catalog.NodeMember:
 		return fmt.Errorf("this archive belongs to node %s of this cluster; choose that node, or an empty prefix", holder.Name)
+	case holder != nil:
+		return fmt.Errorf("this archive belongs to node %s, which is no longer a member; %s", holder.Name, safeguard.ChooseAnotherWriter)
 	case claimed.TookOver:
 		return claimed
 	}
@@ -229,5 +262,5 @@ func (n *clusterLayer) explainClaim(claimed *archive.ClaimError, url string) err
 	return fmt.Errorf("%w; choose an empty prefix. If that node is lost, stop this one and restore the archive instead. "+
 		"`%s` adds its events, and lets this node take it over with the archive's passphrase. "+
 		"`%s --replace` also brings its catalog back, but discards this node's catalog",
-		archive.ErrOther, mergeCommand(url), safeguard.RestoreCommand(url))
+		archive.ErrOther, n.mergeCommand(url), safeguard.RestoreCommand(url, absolute(n.settings.DataDir)))
 }

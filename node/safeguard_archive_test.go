@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/datadir/restore"
@@ -25,7 +26,9 @@ func startArchiveBucket(t *testing.T) (at func(prefix, node string) safeguard.Ar
 	dir = t.TempDir()
 	objects := s3test.New(filepath.Dir(dir))
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if signature := r.Header.Get("Authorization"); strings.Contains(signature, "revoked-id") {
+		signature := r.Header.Get("Authorization")
+		lacksKeys := signature == "" && !strings.Contains(r.URL.Path, "/public/") && !strings.Contains(r.URL.String(), "export")
+		if lacksKeys || strings.Contains(signature, "revoked-id") {
 			s3test.WriteError(w, http.StatusForbidden, signature)
 			return
 		}
@@ -61,7 +64,7 @@ func (n *testNode) useArchive(value safeguard.Archive) {
 func (n *testNode) awaitArchiveRound(after time.Time) {
 	n.t.Helper()
 	eventually(n.t, "a round of the archive", func() error {
-		if got := n.archiveService().Status(n.t.Context()); got.LastSuccess.Before(after) || got.Problem != "" {
+		if got := n.archiveService().Status(n.t.Context()); got.LastSuccess.Before(after) || got.Updating || got.Problem != "" {
 			return fmt.Errorf("got %+v", got)
 		}
 		return nil
@@ -119,7 +122,7 @@ func startRestored(t *testing.T, from restore.Source, dir string) *testNode {
 	return startTestNode(t, behindProxy, func(c *config.Config) { c.DataDir = dir })
 }
 
-// eventsOf returns the source that [mergeCommand] restores.
+// eventsOf returns the source that [safeguard.MergeCommand] restores.
 func eventsOf(t *testing.T, value safeguard.Archive) restore.Source {
 	t.Helper()
 	credentials := filepath.Join(t.TempDir(), "credentials")
@@ -146,7 +149,7 @@ func TestAnOlderBackupLosesNeitherThePassphraseNorTheEventsOfTheArchive(t *testi
 	original.refusesArchive(current, "has taken it over")
 
 	faults := func() string { return fmt.Sprint(restored.archiveFaults()) }
-	awaitText(t, mergeCommand(current.URL), faults)
+	awaitText(t, restored.mergeCommand(current.URL), faults)
 	restored.useArchive(at("b", ""))
 	awaitText(t, "the former archive at "+current.URL, faults)
 
@@ -169,7 +172,7 @@ func TestARestoredNodeReturnsFromAnotherPrefixAsTheTestAdvises(t *testing.T) {
 	restored := startRestored(t, restore.Source{Location: filepath.Join(dir, "a"), Passphrase: sharedPassword}, t.TempDir())
 	restored.useArchive(at("temporary", ""))
 	restored.refusesArchive(own, "discards this node's catalog")
-	restored.refusesArchive(own, mergeCommand(own.URL))
+	restored.refusesArchive(own, restored.mergeCommand(own.URL))
 
 	noError(t, restored.Stop())
 	stopped := time.Now()
@@ -207,6 +210,7 @@ func TestOnlyTheNamedNodeWritesTheCatalogsArchive(t *testing.T) {
 
 	first.useArchive(at("a", "n1"))
 	first.refusesArchive(at("a", "n2"), "belongs to node n1 of this cluster")
+	first.refusesArchive(at("public", "n2"), safeguard.ErrPublic.Error())
 	first.useArchive(at("b", "n2"))
 	eventually(t, "the end of the first archive", func() error {
 		if first.analytics.ArchiveStatus() != nil {
@@ -224,6 +228,7 @@ func TestOnlyTheNamedNodeWritesTheCatalogsArchive(t *testing.T) {
 	awaitText(t, "No node writes the archive", func() string {
 		return fmt.Sprint(first.problems.List(t.Context(), problems.Scope{Cluster: true, NoOwners: true}, problems.Fresh))
 	})
+	first.refusesArchive(at("b", "n1"), "n2, which is no longer a member; choose another node and an empty prefix")
 	first.useArchive(at("c", ""))
 }
 
@@ -253,4 +258,56 @@ func TestUnusableArchivesAreRefused(t *testing.T) {
 	if got := n.archiveService().Status(t.Context()).ReplacedOn; !slices.Equal(got, []string{"flagged"}) {
 		t.Errorf("flags replace the setting on %v", got)
 	}
+}
+
+func TestSavesAndImportsOnAnotherNodeUpdateTheArchive(t *testing.T) {
+	t.Parallel()
+	at, dir := startArchiveBucket(t)
+	writer := startTestNode(t, behindProxy)
+	writer.apply(actorsCatalog)
+	edge := startJoined(t, writer, "edge")
+	writer.useArchive(at("a", ""))
+	edge.catchUp(writer)
+
+	saved := time.Now()
+	edge.must("PUT", "/v1/safeguards/archive", "{}")
+	writer.awaitArchiveRound(saved)
+
+	imported := time.Now()
+	line := fmt.Sprintf(`{"$time": %q}`, imported.AddDate(0, 0, -2).Format(time.DateOnly))
+	send(t, edge.local, "POST", "http://node/v2/packages/acme/rocket/import", line, "Content-Type", "application/x-ndjson")
+	writer.awaitArchiveRound(imported)
+
+	contents, err := restore.Check(t.Context(), restore.Source{Location: filepath.Join(dir, "a"), StatisticsOnly: true})
+	noError(t, err)
+	if got := contents.Statistics.Events; got != 1 {
+		t.Errorf("the archive has %d events, want 1", got)
+	}
+}
+
+func TestDeletingAPackageAndStoppingLeavesTheArchivesCatalogUnchanged(t *testing.T) {
+	t.Parallel()
+	at, dir := startArchiveBucket(t)
+	n := startTestNode(t, behindProxy)
+	n.apply(actorsCatalog)
+	n.useArchive(at("a", ""))
+	archivedVersion := func() uint64 {
+		contents, err := restore.Check(t.Context(), restore.Source{Location: filepath.Join(dir, "a"), Passphrase: sharedPassword})
+		noError(t, err)
+		return contents.Catalog.Version
+	}
+	before, updated := archivedVersion(), n.analytics.ArchiveStatus().Updated
+
+	for p := range n.cluster.View().Packages() {
+		n.propose(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}})
+	}
+	if n.analytics.ArchiveIsUpdating() {
+		t.Error("the deletion has begun a round")
+	}
+	noError(t, n.Stop())
+
+	if got := archivedVersion(); got != before {
+		t.Errorf("the archive has version %d of the catalog, want %d", got, before)
+	}
+	awaitText(t, "updated="+updated.UTC().Format(time.RFC3339), n.log.String)
 }

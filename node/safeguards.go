@@ -15,6 +15,9 @@ func (n *adminLayer) newSafeguards() *safeguard.Manager {
 		Sealer: n.cluster.Sealer(),
 		Now:    time.Now,
 
+		NodeID:  n.id,
+		DataDir: absolute(n.settings.DataDir),
+
 		Archive:   n.archiveService(),
 		Mail:      n.mailService(),
 		Heartbeat: n.heartbeatService(),

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -83,8 +84,8 @@ type Options struct {
 	Await func(ctx context.Context) status.Shortfall
 	// Gaps returns the parts of streams that the store has skipped, or can't prove to have. It may be nil.
 	Gaps func() []ingest.Gap
-	// Wake begins a round early. It may be nil.
-	Wake <-chan struct{}
+	// Triggers begin a round early.
+	Triggers Triggers
 	// OnRound is called after a complete round, with what the archive never got or has lost. It may be nil.
 	OnRound func(status.Shortfall)
 
@@ -104,6 +105,7 @@ type Archive struct {
 	metrics struct{ files, bytes, failures prometheus.Counter }
 	set     *metric.Set
 	started time.Time
+	idle    atomic.Bool // Serve waits for the next round
 
 	watchdog  watchdog  // runs during a round
 	directory directory // the destination, if it is one
@@ -149,10 +151,17 @@ func NewArchive(o Options) *Archive {
 
 // Serve copies until ctx ends.
 func (a *Archive) Serve(ctx context.Context) error {
+	defer a.logStop()
+
+	rounds := schedule{Triggers: a.opts.Triggers}
 	failedBefore := false
 	for {
+		a.idle.Store(false)
+		rounds.dropPending()
 		err := a.Sync(ctx)
 		failed := isFailure(err)
+		a.idle.Store(err == nil || failed) // a round that was too early has no result yet
+
 		if failed && ctx.Err() == nil {
 			a.log.Warn("cannot copy events to the archive; retrying", "err", err)
 		}
@@ -166,14 +175,23 @@ func (a *Archive) Serve(ctx context.Context) error {
 		}
 		failedBefore = failed
 
-		select {
-		case <-time.After(pause):
-		case <-a.opts.Wake:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := rounds.wait(ctx, pause); err != nil {
+			return err
 		}
 	}
 }
+
+// logStop says how recent the archive is.
+func (a *Archive) logStop() {
+	last := "none since its start"
+	if updated := a.Status().Updated; !updated.IsZero() {
+		last = updated.UTC().Format(time.RFC3339)
+	}
+	a.log.Info("archive stopped; its files stay as of the last update", "updated", last)
+}
+
+// IsUpdating reports whether [Archive.Serve] runs a round, or is about to run one for a saved safeguard.
+func (a *Archive) IsUpdating() bool { return len(a.opts.Triggers.Saved) > 0 || !a.idle.Load() }
 
 // errClosed is returned for a round after [Archive.Close].
 var errClosed = errors.New("the setting of the archive has changed; try again")

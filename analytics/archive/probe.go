@@ -2,11 +2,14 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"net/http"
 	"strings"
 	"time"
 
@@ -30,11 +33,22 @@ const (
 	probeDir = "_test/"
 	// cleanupTimeout limits the removal of that file, which is also tried after the caller has given up.
 	cleanupTimeout = 10 * time.Second
+	// keylessTimeout limits the attempt to read that file without keys.
+	keylessTimeout = 5 * time.Second
 )
 
 // Probe returns why an archive that keeps events as long as its node can't be written with some options, or nil. It lists,
 // writes, reads and deletes, and claims nothing. Errors include *[ClaimError] and [ErrExportPlace].
-func Probe(ctx context.Context, o Options) error {
+// isPublic is true if the test file could be read without keys.
+func Probe(ctx context.Context, o Options) (isPublic bool, err error) {
+	if err := probeContents(ctx, o); err != nil {
+		return false, err
+	}
+	return probeFile(ctx, o.Destination)
+}
+
+// probeContents returns an error if the files at the prefix keep the node from using it.
+func probeContents(ctx context.Context, o Options) error {
 	files, err := o.Destination.List(ctx, "owner=")
 	if err != nil {
 		return fmt.Errorf("list the bucket: %w", err)
@@ -60,10 +74,7 @@ func Probe(ctx context.Context, o Options) error {
 	if err := probeClaim(ctx, o); err != nil {
 		return err
 	}
-	if err := probePassphrase(ctx, o, list); err != nil {
-		return err
-	}
-	return probeFile(ctx, o.Destination)
+	return probePassphrase(ctx, o, list)
 }
 
 // probeClaim returns an error unless the prefix is free, the node's own, or that of a node from whose backup it was restored.
@@ -130,21 +141,25 @@ func probeRetention(ctx context.Context, o Options, list *fileList) error {
 	return nil
 }
 
-// probeFile writes a file, reads it back, and deletes it.
-func probeFile(ctx context.Context, to Destination) error {
+// probeFile writes a file, reads it back with and without keys, and deletes it.
+func probeFile(ctx context.Context, to Destination) (isPublic bool, err error) {
 	content := rand.Text()
 	name := probeDir + content
 	if err := to.Add(ctx, name, strings.NewReader(content), int64(len(content))); err != nil {
-		return fmt.Errorf("write a test file: %w", err)
+		return false, fmt.Errorf("write a test file: %w", err)
 	}
+
 	readErr := readProbe(ctx, to, name, content)
+	if bucket, ok := to.(*s3); ok && readErr == nil {
+		isPublic = bucket.servesWithoutKeys(ctx, name, content)
+	}
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	if err := to.Remove(ctx, name); err != nil {
-		return errors.Join(readErr, fmt.Errorf("delete the test file %s: %w", name, err))
+		return false, errors.Join(readErr, fmt.Errorf("delete the test file %s: %w", name, err))
 	}
-	return readErr
+	return isPublic, readErr
 }
 
 // readProbe returns an error unless a file is listed, and has a content.
@@ -162,4 +177,30 @@ func readProbe(ctx context.Context, from Destination, name, content string) erro
 		return errOtherBytes
 	}
 	return nil
+}
+
+// servesWithoutKeys reports whether a plain request for a file returns its content. A failed request counts as a refusal.
+func (b *s3) servesWithoutKeys(ctx context.Context, name, content string) bool {
+	ctx, cancel := context.WithTimeout(ctx, keylessTimeout)
+	defer cancel()
+
+	// A client without keys couldn't look up the region, on which the host may depend.
+	address, err := b.client.PresignedGetObject(ctx, b.name, b.prefix+name, time.Minute, nil)
+	if err != nil {
+		return false
+	}
+	address.RawQuery = "" // the signature
+
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
+	if err != nil {
+		return false
+	}
+	response, err := cmp.Or(b.transport, http.DefaultTransport).RoundTrip(request)
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+
+	got, err := io.ReadAll(io.LimitReader(response.Body, int64(len(content))+1))
+	return err == nil && string(got) == content
 }

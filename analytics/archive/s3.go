@@ -38,7 +38,8 @@ type s3 struct {
 	region string // empty if the service is asked for it
 	signed bool   // whether client has credentials
 
-	secrets []string // are removed from errors
+	secrets   []string          // are removed from errors
+	transport http.RoundTripper // of client; nil: the default
 
 	// anonymous is set if client has the keys of the AWS_ variables, which may be meant for another service.
 	// See [s3.do].
@@ -94,7 +95,7 @@ func (l location) open(creds *credentials.Credentials, transport http.RoundTripp
 		return nil, err
 	}
 
-	b := &s3{client: client, name: l.name, region: l.region, signed: creds != nil}
+	b := &s3{client: client, name: l.name, region: l.region, signed: creds != nil, transport: transport}
 	if l.prefix != "" {
 		b.prefix = l.prefix + "/"
 	}

@@ -55,6 +55,15 @@ func (w *write) storeImports(ctx context.Context, tx *sql.Tx) error {
 		`DELETE FROM imports WHERE rowid IN (SELECT rowid FROM imports WHERE NOT resumable QUALIFY NOT `+amongNewestImports+`)`)
 }
 
+// announceImports calls [Options.OnImport] for the finished imports of a committed write.
+func (w *write) announceImports() {
+	for _, r := range w.imports {
+		if r.Finished && w.store.opts.OnImport != nil {
+			w.store.opts.OnImport(r.Updated)
+		}
+	}
+}
+
 // ImportRecords implements [lookup.Store].
 func (s *Store) ImportRecords(ctx context.Context, q lookup.Query) (lookup.Records, error) {
 	var selected report.Statement

@@ -35,6 +35,8 @@ type Options struct {
 	HasArchive bool
 	// Clustered reports whether other nodes may have recorded events while this one was down. If nil, there are none.
 	Clustered func() bool
+	// OnImport is called when all events of a finished import are stored. It must not block, and may be nil.
+	OnImport func(finished time.Time)
 	// Clock returns the time by which rows expire and move to files, or an error while the clock
 	// may be wrong. The default trusts the clock unless it changes by days.
 	Clock func(now time.Time) (time.Time, error)

@@ -25,6 +25,9 @@ type Manager struct {
 	Sealer Sealer
 	Now    func() time.Time
 
+	NodeID  string // of this node
+	DataDir string // of this node, as an absolute path
+
 	Archive   Service[Archive]
 	Mail      Service[Mail]
 	Heartbeat Service[Heartbeat]
@@ -35,29 +38,36 @@ type Propose func(ops ...catalog.Op) error
 
 // Set stores a typed value once it has passed its test. Mail without a recipient is stored untested.
 // Errors include *[FieldError], *[TestError] and [ErrNotSet].
-func (m *Manager) Set(ctx context.Context, propose Propose, typed Value, recipient string) error {
+func (m *Manager) Set(ctx context.Context, propose Propose, typed Value, recipient string) (warnings []Warning, err error) {
 	view := m.View()
 	c, err := m.check(view, typed)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	if canTest(typed, recipient) {
-		if err := m.test(ctx, propose, c, recipient); err != nil {
-			return err
+		warnings, err = m.test(ctx, propose, c, recipient)
+		if err != nil {
+			return nil, err
 		}
 	}
-	return m.store(view, propose, c.value)
+
+	// Also for the same passphrase, or the response would confirm a guess.
+	archive, _ := typed.(Archive)
+	if archive.Passphrase != "" && KindArchive.Secret(view) != nil {
+		warnings = append(warnings, EarlierCatalogs)
+	}
+	return warnings, m.store(view, propose, c.value)
 }
 
 // Test uses a typed value without storing it. An empty value stands for the stored one. Its errors are those of [Manager.Set].
-func (m *Manager) Test(ctx context.Context, propose Propose, typed Value, recipient string) error {
+func (m *Manager) Test(ctx context.Context, propose Propose, typed Value, recipient string) ([]Warning, error) {
 	c, err := m.check(m.View(), typed)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !canTest(typed, recipient) {
-		return &FieldError{Field: "recipient", Message: "is missing; add --to ADDRESS, or ?to=ADDRESS in the API"}
+		return nil, &FieldError{Field: "recipient", Message: "is missing; add --to ADDRESS, or ?to=ADDRESS in the API"}
 	}
 	return m.test(ctx, propose, c, recipient)
 }
@@ -75,11 +85,11 @@ func (m *Manager) Remove(propose Propose, kind Kind) error {
 
 // Resume puts all paused settings to use, or none, and returns their kinds. This node becomes the writer of a paused archive,
 // which must pass its test. A *[FieldError] or *[TestError] is about the archive.
-func (m *Manager) Resume(ctx context.Context, propose Propose) ([]Kind, error) {
+func (m *Manager) Resume(ctx context.Context, propose Propose) (resumed []Kind, warnings []Warning, err error) {
 	view := m.View()
 	values := pausedValues(view, m.Sealer)
 	if len(values) == 0 {
-		return []Kind{}, nil
+		return []Kind{}, nil, nil
 	}
 
 	for i, value := range values {
@@ -89,14 +99,15 @@ func (m *Manager) Resume(ctx context.Context, propose Propose) ([]Kind, error) {
 
 		c, err := m.check(view, Archive{})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		if err := m.test(ctx, propose, c, ""); err != nil {
-			return nil, err
+		warnings, err = m.test(ctx, propose, c, "")
+		if err != nil {
+			return nil, nil, err
 		}
 		values[i] = c.value
 	}
-	return kindsOf(values), m.store(view, propose, values...)
+	return kindsOf(values), warnings, m.store(view, propose, values...)
 }
 
 // checked is a value in the form that is stored.
@@ -139,20 +150,24 @@ func checkWith[V completable[V]](service Service[V], view *catalog.View, sealer 
 }
 
 // test writes to the audit log first, because a test that fails has also used the secrets.
-func (m *Manager) test(ctx context.Context, propose Propose, c checked, recipient string) error {
+func (m *Manager) test(ctx context.Context, propose Propose, c checked, recipient string) ([]Warning, error) {
 	setup := m.View().Setup()
 	tested := map[string]time.Time{}
 	maps.Copy(tested, setup.Tested)
 	tested[string(c.value.Kind())] = m.Now().UTC()
 	setup.Tested = tested
 	if err := propose(setup.Op()); err != nil {
-		return err
+		return nil, err
 	}
 
-	if err := c.test(ctx, recipient); err != nil {
-		return &TestError{err}
+	err := c.test(ctx, recipient)
+	switch {
+	case errors.Is(err, ErrPublic):
+		return []Warning{PublicBucket}, nil
+	case err != nil:
+		return nil, &TestError{err}
 	}
-	return nil
+	return nil, nil
 }
 
 // store saves values together, unless one of their settings has changed after view.

@@ -74,12 +74,12 @@ func TestNothingIsResumedUntilTheArchiveWorksOnThisNode(t *testing.T) {
 	failure := errors.New("access denied")
 	m, propose := newManager(t, "lost", func() error { return failure })
 
-	if _, err := m.Resume(t.Context(), propose); !errors.Is(err, failure) || !slices.Equal(Paused(m.View(), m.Sealer), Kinds) {
+	if _, _, err := m.Resume(t.Context(), propose); !errors.Is(err, failure) || !slices.Equal(Paused(m.View(), m.Sealer), Kinds) {
 		t.Fatalf("got %v, and %v are paused", err, Paused(m.View(), m.Sealer))
 	}
 
 	failure = nil
-	resumed, err := m.Resume(t.Context(), propose)
+	resumed, _, err := m.Resume(t.Context(), propose)
 	if err != nil || !slices.Equal(resumed, Kinds) || len(Paused(m.View(), m.Sealer)) > 0 {
 		t.Fatalf("got %v and %v, and %v are paused", resumed, err, Paused(m.View(), m.Sealer))
 	}
@@ -92,7 +92,19 @@ func TestASettingThatIsRemovedDuringItsTestStaysRemoved(t *testing.T) {
 	m, propose := newManager(t, "here", nil)
 	m.Archive = service[Archive]{func() error { return m.Remove(propose, KindArchive) }}
 
-	if err := m.Set(t.Context(), propose, Archive{}, ""); err == nil || KindArchive.Secret(m.View()) != nil {
+	if _, err := m.Set(t.Context(), propose, Archive{}, ""); err == nil || KindArchive.Secret(m.View()) != nil {
 		t.Errorf("it was saved, with the error %v", err)
+	}
+}
+
+func TestOnlyTheDepartureOfTheWriterNeedsANextStep(t *testing.T) {
+	for _, c := range []struct {
+		savedIn, node string
+		want          bool
+	}{{"here", "writer", true}, {"here", "other", false}, {"lost", "writer", false}} {
+		m, _ := newManager(t, c.savedIn, nil)
+		if got := m.AfterDeparture(c.node); (len(got) > 0) != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
 	}
 }

@@ -10,7 +10,7 @@ type Service[V Value] interface {
 	// Check returns a typed value in the form that is stored, with its defaults. It connects to nothing. A mistake is a *[FieldError].
 	Check(value V) (V, error)
 
-	// Test really uses a checked value, without storing it. Only mail has a recipient.
+	// Test really uses a checked value, without storing it. Only mail has a recipient. See also [ErrPublic].
 	Test(ctx context.Context, value V, recipient string) error
 
 	// Status returns how the stored setting works.
@@ -20,6 +20,7 @@ type Service[V Value] interface {
 // Status is what is known about the use of a setting. It contains no secrets.
 type Status struct {
 	LastSuccess time.Time `json:"last_success,omitzero"`
+	Updating    bool      `json:"updating,omitempty"`    // the archive is being written
 	Problem     string    `json:"problem,omitempty"`     // why it fails or is held back, or why that is unknown
 	ReplacedOn  []string  `json:"replaced_on,omitempty"` // the names of the nodes whose flags replace the setting
 }

@@ -20,6 +20,8 @@ type Summary struct {
 	User   string `json:"user,omitempty"`   // of mail
 	Sender string `json:"sender,omitempty"` // of mail
 
+	RestoreCommand string `json:"restore_command,omitempty"` // of the archive
+
 	Status
 }
 
@@ -30,6 +32,9 @@ func (m *Manager) Summary(ctx context.Context, kind Kind) Summary {
 	case KindArchive:
 		s, archive := summarize(ctx, m.Archive, view, m.Sealer)
 		s.Target = archive.URL
+		if archive.URL != "" {
+			s.RestoreCommand = RestoreCommand(archive.URL, m.DataDir)
+		}
 		if writer := view.NodeByID(archive.Node); writer != nil {
 			s.Node = writer.Name
 		}
@@ -61,6 +66,15 @@ func summarize[V Value](ctx context.Context, service Service[V], view *catalog.V
 		s.Set, s.Paused, value = true, stored.Paused, stored.Value
 	}
 	return s, value
+}
+
+// AfterDeparture says what to do about the archive once the node with an ID is gone. It is empty unless that node is the writer.
+func (m *Manager) AfterDeparture(node string) []Warning {
+	stored, _ := Load[Archive](m.View(), m.Sealer) // the cluster reports one that can't be decrypted
+	if !stored.InUse() || stored.Value.Node != node {
+		return nil
+	}
+	return []Warning{writerGone}
 }
 
 // Paused returns the kinds of a catalog's paused settings.

@@ -7,10 +7,19 @@ import "github.com/tallygate/tallygate/cluster/lib/shell"
 // CredentialsFile is the form of the file "credentials" that [RestoreCommand] reads.
 const CredentialsFile = "[default]\naws_access_key_id = ACCESS_KEY\naws_secret_access_key = SECRET_KEY"
 
-// RestoreCommand returns the command that restores an archive, with the files "credentials" and "passphrase".
-func RestoreCommand(archiveURL string) string {
-	return "tallygate restore " + shell.Quote(archiveURL) + " --archive-credentials credentials --passphrase-file passphrase"
+// RestoreCommand returns the command that restores an archive to an absolute path, with the files "credentials" and "passphrase".
+func RestoreCommand(archiveURL, dataDir string) string {
+	return "tallygate restore " + shell.Quote(archiveURL) + " --archive-credentials credentials --passphrase-file passphrase --data-dir " + shell.Quote(dataDir)
 }
+
+// MergeCommand is like [RestoreCommand], but only adds the archive's events to a stopped node.
+func MergeCommand(archiveURL, dataDir string) string {
+	return "tallygate restore " + shell.Quote(archiveURL) + " --statistics-only --archive-credentials credentials --data-dir " + shell.Quote(dataDir)
+}
+
+// ChooseAnotherWriter is the remedy for an archive whose node is gone. It continues a sentence.
+const ChooseAnotherWriter = "choose another node and an empty prefix for the archive on the Safeguards page, " +
+	"or with `tallygate safeguards archive URL --node NAME`, and keep the new restore command. Keep the old prefix until the new one is complete"
 
 // LeftBehind is what operators must know when they move or remove the archive.
 const LeftBehind = "Nothing is deleted at the old place, and erasures and expiry no longer reach it."

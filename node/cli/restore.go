@@ -198,6 +198,14 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 	if paused := pausedSettings(r.Catalog.View()); paused != "" {
 		note("these settings are paused: %s. If this node replaces the original, start it, and run `tallygate safeguards resume`", paused)
 	}
+	if safeguard.KindHeartbeat.Secret(r.Catalog.View()) != nil {
+		note("while the heartbeat is paused, all messages except tests wait")
+	}
+	if r.ArchiveToMerge != "" {
+		note("the archive may have later events. Add them before you start the node, or it reports archive-unmerged once you resume. "+
+			"Put the bucket's keys in an AWS credentials file named credentials, and run:\n  %s",
+			safeguard.MergeCommand(r.ArchiveToMerge, absolutePath(c.DataDir)))
+	}
 	fmt.Fprintf(env.stdout, "restored the backup; start the new cluster with: %s\n", c.startCommand(r))
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"path/filepath"
 	"strings"
 	"unicode/utf8"
 
@@ -67,7 +68,12 @@ func safeguardState(s safeguard.Summary) string {
 	case s.LastSuccess.IsZero():
 		return "set; no result yet"
 	}
-	return "last worked " + s.LastSuccess.UTC().Format("2006-01-02 15:04 MST")
+
+	state := "last worked " + s.LastSuccess.UTC().Format("2006-01-02 15:04 MST")
+	if s.Updating {
+		state += "; updating"
+	}
+	return state
 }
 
 type safeguardsArchiveCommand struct {
@@ -102,8 +108,27 @@ func (c *safeguardsArchiveCommand) Run(ctx context.Context, env *environment) er
 		fmt.Fprintln(env.stdout, safeguard.LeftBehind)
 	}
 	_, err = fmt.Fprintf(env.stdout, "Keep both keys, the passphrase and this command away from the server:\n\n%s\n\nThe file credentials has this form:\n\n%s\n",
-		safeguard.RestoreCommand(saved.Target), safeguard.CredentialsFile)
+		c.commandToKeep(env, saved), safeguard.CredentialsFile)
 	return err
+}
+
+// commandToKeep returns the command that restores an archive. A node of an earlier release sends none.
+func (c *safeguardsArchiveCommand) commandToKeep(env *environment, saved safeguard.Summary) string {
+	switch {
+	case saved.RestoreCommand != "":
+		return saved.RestoreCommand
+	case c.Addr == "":
+		return safeguard.RestoreCommand(saved.Target, absolutePath(c.DataDir))
+	}
+
+	fmt.Fprintln(env.stderr, "warning: the node runs an earlier version; replace DATA_DIR below with the absolute path of its data directory")
+	return safeguard.RestoreCommand(saved.Target, "DATA_DIR")
+}
+
+// absolutePath returns a path for a command that may be run in another directory.
+func absolutePath(path string) string {
+	full, _ := filepath.Abs(path) // empty after an error
+	return cmp.Or(full, path)
 }
 
 type safeguardsMailCommand struct {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -95,7 +94,7 @@ func (s *handler) sendBackup(w http.ResponseWriter, r *http.Request, _ *catalog.
 			if r.PostForm.Has("anyway") {
 				return nil
 			}
-			return refuseIncomplete(header.Values("Warning"))
+			return refuseIncomplete(page.Warnings(header))
 		},
 	})
 	return "", page.RefusedAt(err, "backup", "The backup")
@@ -122,8 +121,7 @@ func refuseIncomplete(warnings []string) error {
 
 	message := "Nothing was downloaded, because the backup may be incomplete."
 	for _, warning := range warnings {
-		text, _ := strconv.Unquote(strings.TrimPrefix(warning, "299 - ")) // the API has quoted it
-		message += " " + page.Sentence("", text)
+		message += " " + page.Sentence("", warning)
 	}
 	return &page.Refused{Part: "incomplete", Status: http.StatusConflict, Message: message}
 }

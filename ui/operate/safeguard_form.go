@@ -9,7 +9,6 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
-	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/ui/figures/firststeps"
 	"github.com/tallygate/tallygate/ui/page"
@@ -47,23 +46,29 @@ type safeguardPage struct {
 	Setting  safeguardRow
 	Values   url.Values // of the fields that aren't secret
 
-	Done    string // the result of a change
-	Tested  bool
-	Refused *page.Refused
+	Done     string // the result of a change
+	Warnings []string
+	Tested   bool
+	Refused  *page.Refused
 
 	// These are for the archive.
+	UpdateRefused        *page.Refused
 	Writers              []string
 	MinPassphrase        int
 	Credentials, Restore page.Command
 }
 
 func (f safeguardForm) show(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
+	return f.render(w, r, user, no, warningsInURL(r))
+}
+
+func (f safeguardForm) render(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused, warnings []string) error {
 	row, err := f.row(r)
 	if err != nil {
 		return err
 	}
 
-	data := safeguardPage{Presence: f.Presence(r), Setting: row, Refused: no, Tested: r.Method == http.MethodPost && no == nil}
+	data := safeguardPage{Presence: f.Presence(r), Setting: row, Refused: no, Warnings: warnings, Tested: r.Method == http.MethodPost && no == nil}
 	data.Values = shownValues(r, row.Summary, data.Presence.Email)
 	if f.inSetup {
 		data.Layout, data.Sequence = f.Layout(r, nil, "Setup: "+row.Title, ""), firststeps.At(firststeps.Backup)
@@ -75,9 +80,12 @@ func (f safeguardForm) show(w http.ResponseWriter, r *http.Request, user *catalo
 	}
 
 	done := r.URL.Query().Get("done")
-	if done == "saved" && row.Set {
+	switch {
+	case done == "saved" && row.Set:
 		data.Done = "Saved. " + f.kind.Passed()
-	} else if done == "removed" && !row.Set {
+	case done == "update" && row.Set:
+		data.Done = "The update was requested. Its result appears below."
+	case done == "removed" && !row.Set:
 		data.Done = "Removed. " + f.kind.AfterRemoval()
 	}
 
@@ -109,12 +117,16 @@ func (f safeguardForm) describeArchive(r *http.Request, data *safeguardPage) {
 		}
 	}
 
+	if r.PostForm.Get("do") == "update" {
+		data.UpdateRefused, data.Refused = data.Refused, nil
+	}
+
 	data.MinPassphrase = keys.MinPassphrase
 	data.Credentials = page.Command{ID: "credentials-file", Label: "The file with the keys", Text: safeguard.CredentialsFile}
 	data.Restore = page.Command{
 		ID:    "restore-command",
 		Label: "Command that restores the archive",
-		Text:  safeguard.RestoreCommand(data.Setting.Target) + " --data-dir " + shell.Quote(f.opts.DataDir),
+		Text:  data.Setting.RestoreCommand,
 	}
 }
 
@@ -126,8 +138,11 @@ func (f safeguardForm) submit(w http.ResponseWriter, r *http.Request, user *cata
 	}
 
 	action := r.PostFormValue("do")
-	if action == "remove" {
-		return f.finish(w, r, "removed", f.Ask(r, http.MethodDelete, f.apiPath(), nil, nil))
+	switch action {
+	case "remove":
+		return f.finish(w, r, resultURL(f.path(), "removed", nil), f.Ask(r, http.MethodDelete, f.apiPath(), nil, nil))
+	case "update":
+		return f.update(w, r)
 	}
 
 	if mistake := f.mistake(r); mistake != "" {
@@ -135,18 +150,33 @@ func (f safeguardForm) submit(w http.ResponseWriter, r *http.Request, user *cata
 	}
 	query := "?to=" + url.QueryEscape(trimmed(r, "to"))
 	if action != "test" {
-		return f.finish(w, r, "saved", f.Ask(r, http.MethodPut, f.apiPath()+query, f.typed(r), nil))
+		warnings, err := f.AskForWarnings(r, http.MethodPut, f.apiPath()+query, f.typed(r))
+		return f.finish(w, r, resultURL(f.path(), "saved", warnings), err)
 	}
 
-	if err := f.Ask(r, http.MethodPost, f.apiPath()+"/test"+query, f.typed(r), nil); err != nil {
+	warnings, err := f.AskForWarnings(r, http.MethodPost, f.apiPath()+"/test"+query, f.typed(r))
+	if err != nil {
 		return "", safeguardRefused(err, nothingChanged)
 	}
-	return "", f.show(w, r, user, nil)
+	return "", f.render(w, r, user, nil, warnings)
 }
 
-// finish loads the page again after a change, unless that has failed with err.
-func (f safeguardForm) finish(w http.ResponseWriter, r *http.Request, done string, err error) (string, error) {
-	next := f.path() + "?done=" + done
+// update saves the unchanged setting, which wakes the archive.
+func (f safeguardForm) update(w http.ResponseWriter, r *http.Request) (string, error) {
+	row, err := f.row(r)
+	if err != nil {
+		return "", err
+	}
+	if row.Paused { // saving would resume it
+		return "", &page.Refused{Message: nothingChanged + " The setting is paused, so resume it first."}
+	}
+
+	warnings, err := f.AskForWarnings(r, http.MethodPut, f.apiPath(), struct{}{})
+	return f.finish(w, r, resultURL(f.path(), "update", warnings), err)
+}
+
+// finish loads the page at next after a change, unless that has failed with err.
+func (f safeguardForm) finish(w http.ResponseWriter, r *http.Request, next string, err error) (string, error) {
 	if err != nil || !isInPlace(r) {
 		return next, safeguardRefused(err, nothingChanged)
 	}

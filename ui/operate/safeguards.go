@@ -122,7 +122,8 @@ func (s *handler) safeguardsPage(w http.ResponseWriter, r *http.Request, user *c
 		Safeguards safeguardList
 		Presence   page.Presence
 		Refused    *page.Refused
-	}{s.Layout(r, user, "Safeguards", "safeguards"), list, s.Presence(r), no}
+		Warnings   []string
+	}{s.Layout(r, user, "Safeguards", "safeguards"), list, s.Presence(r), no, warningsInURL(r)}
 	return s.Render(w, r, page.StatusOf(no), "safeguards.gohtml", data)
 }
 
@@ -131,5 +132,7 @@ func (s *handler) resumeSafeguards(w http.ResponseWriter, r *http.Request, _ *ca
 	if err := s.opts.Confirm(w, r, nothing); err != nil {
 		return "", err
 	}
-	return safeguardsPath, safeguardRefused(s.Ask(r, http.MethodPost, safeguardsAPI+"/resume", nil, nil), nothing)
+
+	warnings, err := s.AskForWarnings(r, http.MethodPost, safeguardsAPI+"/resume", nil)
+	return resultURL(safeguardsPath, "resumed", warnings), safeguardRefused(err, nothing)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/effects"
@@ -38,7 +39,27 @@ func (e *APIError) Error() string { return strings.TrimPrefix(e.Field+": ", ": "
 //   - [Options.Access] is for signing in and out, and for the user's own account: password, second factor,
 //     sessions, tokens and invitations.
 func (s *Site) Ask(r *http.Request, method, path string, in, out any) error {
+	return s.ask(&bufferedResponse{header: http.Header{}}, r, method, path, in, out)
+}
+
+// AskForWarnings is like [Site.Ask], but returns the texts of the response's Warning headers instead of its body.
+func (s *Site) AskForWarnings(r *http.Request, method, path string, in any) ([]string, error) {
 	response := &bufferedResponse{header: http.Header{}}
+	err := s.ask(response, r, method, path, in, nil)
+	return Warnings(response.header), err
+}
+
+// Warnings returns the texts of the warnings in a response of the API.
+func Warnings(response http.Header) (texts []string) {
+	for _, warning := range response.Values("Warning") {
+		if unquoted, err := strconv.Unquote(strings.TrimPrefix(warning, "299 - ")); err == nil {
+			texts = append(texts, unquoted)
+		}
+	}
+	return texts
+}
+
+func (s *Site) ask(response *bufferedResponse, r *http.Request, method, path string, in, out any) error {
 	if err := s.call(response, r, method, path, in); err != nil {
 		return err
 	}

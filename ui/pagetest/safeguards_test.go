@@ -78,3 +78,32 @@ func TestOneButtonResumesAllSafeguards(t *testing.T) {
 	s.opts.Archive.Failure = nil
 	s.submit("/safeguards", form, http.StatusSeeOther).lacks("paused")
 }
+
+func TestUpdateNowSavesTheUnchangedArchiveUnlessItIsPaused(t *testing.T) {
+	form := url.Values{"do": {"update"}, "current": {fake.Password}}
+	s := open(t, fake.Safeguarded).as(fake.Operator)
+	s.opts.Archive.State.Updating = true
+	s.submit("/safeguards/archive", form, http.StatusSeeOther).want("The update was requested", "An update is running")
+	equal(t, "passphrase", s.opts.Archive.Tested[0].Passphrase, "hush, a long phrase")
+
+	restored := open(t, fake.Restored).as(fake.Operator)
+	restored.see("/safeguards/archive").lacks("Update now")
+	restored.submit("/safeguards/archive", form, http.StatusUnprocessableEntity).want("resume it first")
+}
+
+func TestAPublicArchiveIsAcceptedWithAWarning(t *testing.T) {
+	const warning = "The bucket is public"
+	s, form := open(t, fake.Restored).as(fake.Operator), archiveForm()
+	s.opts.Archive.Failure = safeguard.ErrPublic
+
+	s.submit("/safeguards", form, http.StatusSeeOther).want(warning)
+	s.submit("/safeguards/archive", form, http.StatusSeeOther).want("Saved.", warning)
+	form.Set("do", "test")
+	s.submit("/safeguards/archive", form, http.StatusOK).want(warning)
+}
+
+func TestAPassphraseForAnExistingArchiveWarnsOfEarlierCatalogs(t *testing.T) {
+	s := open(t, fake.Unguarded).as(fake.Operator)
+	s.submit("/safeguards/archive", archiveForm(), http.StatusSeeOther).lacks("_restore/")
+	s.submit("/safeguards/archive", archiveForm(), http.StatusSeeOther).want("_restore/", "restore --dry-run")
+}

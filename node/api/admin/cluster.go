@@ -50,7 +50,12 @@ func (a *API) mountCluster() {
 		ctx, cancel := context.WithTimeout(c.Context(), leaveTimeout)
 		defer cancel()
 		lost, err := a.opts.Cluster.Leave(ctx, in.Force)
-		return map[string]any{"left": true, "lost": lost}, err
+		if err != nil {
+			return nil, err
+		}
+
+		warnOf(c, a.opts.Safeguards.AfterDeparture(a.opts.Safeguards.NodeID))
+		return map[string]any{"left": true, "lost": lost}, nil
 	})
 	handle(a, "POST /v1/cluster/remove", catalog.ScopeCluster, func(c *api.Call, in *struct {
 		Node string `json:"node"`
@@ -63,6 +68,8 @@ func (a *API) mountCluster() {
 		if err != nil {
 			return nil, err
 		}
+
+		warnOf(c, a.opts.Safeguards.AfterDeparture(node.ID))
 		return map[string]string{"id": node.ID, "name": node.Name, "state": string(node.State), "lost": lost}, nil
 	})
 	handle(a, "POST /v1/cluster/key/rotate", catalog.ScopeCluster, func(c *api.Call, in *forced) (map[string]int, error) {

@@ -44,9 +44,12 @@ func (a *API) setSafeguard(c *api.Call, _ *none) (safeguard.Summary, error) {
 		return safeguard.Summary{}, err
 	}
 
-	if err := a.opts.Safeguards.Set(c.Context(), a.proposer(c), value, c.URL.Query().Get("to")); err != nil {
+	warnings, err := a.opts.Safeguards.Set(c.Context(), a.proposer(c), value, c.URL.Query().Get("to"))
+	if err != nil {
 		return safeguard.Summary{}, safeguardError("nothing was saved", err)
 	}
+
+	warnOf(c, warnings)
 	return a.opts.Safeguards.Summary(c.Context(), value.Kind()), nil
 }
 
@@ -56,7 +59,8 @@ func (a *API) testSafeguard(c *api.Call, _ *none) (none, error) {
 		return none{}, err
 	}
 
-	err = a.opts.Safeguards.Test(c.Context(), a.proposer(c), value, c.URL.Query().Get("to"))
+	warnings, err := a.opts.Safeguards.Test(c.Context(), a.proposer(c), value, c.URL.Query().Get("to"))
+	warnOf(c, warnings)
 	return none{}, safeguardError("check the "+string(value.Kind())+" setting", err)
 }
 
@@ -70,14 +74,22 @@ func (a *API) removeSafeguard(c *api.Call, _ *none) (none, error) {
 
 func (a *API) resumeSafeguards(c *api.Call, _ *none) (wire.Resumed, error) {
 	const nothing = "nothing was resumed"
-	kinds, err := a.opts.Safeguards.Resume(c.Context(), a.proposer(c))
+	kinds, warnings, err := a.opts.Safeguards.Resume(c.Context(), a.proposer(c))
 
 	archiveFails := errors.As(err, new(*safeguard.FieldError)) || errors.As(err, new(*safeguard.TestError))
 	if archiveFails {
 		message := "first repair, change or remove the archive, because " + err.Error()
 		return wire.Resumed{}, &api.Error{Status: http.StatusUnprocessableEntity, Title: nothing, Message: message}
 	}
+
+	warnOf(c, warnings)
 	return wire.Resumed{Resumed: kinds}, safeguardError(nothing, err)
+}
+
+func warnOf(c *api.Call, warnings []safeguard.Warning) {
+	for _, warning := range warnings {
+		c.Warn(string(warning))
+	}
 }
 
 func (a *API) proposer(c *api.Call) safeguard.Propose {

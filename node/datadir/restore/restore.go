@@ -26,6 +26,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/node/datadir"
 )
 
@@ -50,6 +51,9 @@ type Result struct {
 	HasCatalog  bool     // the directory has a catalog, from the backup or from before
 
 	Retention *time.Duration // that the directory remembers; zero: forever; nil: unknown
+
+	// ArchiveToMerge is the URL of the archive in the catalog of a backup file, or "". It may have later events.
+	ArchiveToMerge string
 
 	// GivenUp counts the events of the directory's missing month files that the backup lacks, by months such as 2026-03.
 	GivenUp map[string]int64
@@ -316,7 +320,7 @@ func (r *run) installAll() error {
 		Replace:    r.Replace,
 		Former:     r.former,
 		LostVoter:  r.lostVoter,
-		Adapt:      r.adapt,
+		Adapt:      r.onCatalog,
 		Attachments: func(map[string][]byte) (err error) {
 			// The spool would keep events for the nodes of the old cluster.
 			if err := os.RemoveAll(filepath.Join(r.Dir, spoolFolder, "readers.json")); err != nil {
@@ -334,6 +338,19 @@ func (r *run) installAll() error {
 
 	r.result.Lost = made.Lost
 	return nil
+}
+
+// onCatalog implements [cluster.RestoreOptions.Adapt], the only step in which the restored secrets can be read.
+func (r *run) onCatalog(view *catalog.View, sealer *keys.Sealer) (*catalog.View, error) {
+	if r.adapt != nil {
+		return r.adapt(view, sealer)
+	}
+
+	stored, _ := safeguard.Load[safeguard.Archive](view, sealer) // the node reports one that can't be decrypted
+	if stored != nil && r.backup.archive == nil {
+		r.result.ArchiveToMerge = stored.Value.URL
+	}
+	return view, nil
 }
 
 // installStatistics puts the staged store in place, if there is one, and lets the node continue the archive.

@@ -16,7 +16,7 @@ const longestMonth = 31
 const maxRounds = 4
 
 // finishMonths has a node whose clock is ahead rewrite its old months, and seal them if its archive keeps all rows.
-// A node has a round only when it starts, and moves months afterwards.
+// Without imports, a node has a round only when it starts, and moves months afterwards.
 func (w *world) finishMonths(n *node) {
 	const oldRows = "SELECT count(*) FROM events WHERE time < '%s'"
 	for range maxRounds {

@@ -63,5 +63,8 @@ func (w *World) saveSafeguards(savedIn *catalog.View) {
 }
 
 func (w *World) safeguards() *safeguard.Manager {
-	return &safeguard.Manager{View: w.Store.View, Sealer: sealer{}, Now: Clock, Archive: &w.Archive, Mail: &w.Mail, Heartbeat: &w.Heartbeat}
+	return &safeguard.Manager{
+		View: w.Store.View, Sealer: sealer{}, Now: Clock, DataDir: "/var/lib/tallygate",
+		Archive: &w.Archive, Mail: &w.Mail, Heartbeat: &w.Heartbeat,
+	}
 }

@@ -1,0 +1,35 @@
+package operate
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/tallygate/tallygate/cluster/safeguard"
+)
+
+// safeguardWarnings names the API's warnings for the URL that follows a change. With their texts there, a link could make the page say anything.
+var safeguardWarnings = map[string]safeguard.Warning{"public": safeguard.PublicBucket, "passphrase": safeguard.EarlierCatalogs}
+
+// resultURL returns the URL of a page that says what was done, and shows warnings.
+func resultURL(path, done string, warnings []string) string {
+	var names []string
+	for name, warning := range safeguardWarnings {
+		if slices.Contains(warnings, string(warning)) {
+			names = append(names, name)
+		}
+	}
+
+	slices.Sort(names)
+	return path + "?" + url.Values{"done": {done}, "warning": names}.Encode()
+}
+
+// warningsInURL returns the warnings of a request for a [resultURL].
+func warningsInURL(r *http.Request) (warnings []string) {
+	for _, name := range r.URL.Query()["warning"] {
+		if warning, ok := safeguardWarnings[name]; ok {
+			warnings = append(warnings, string(warning))
+		}
+	}
+	return warnings
+}
