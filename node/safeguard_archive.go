@@ -59,8 +59,11 @@ func (s archiveSafeguard) Check(value safeguard.Archive) (safeguard.Archive, err
 
 	view, node := s.n.cluster.View(), cmp.Or(value.Node, s.n.id)
 	writer := cmp.Or(view.NodeByID(node), view.NodeByName(node))
-	if writer == nil || writer.State != catalog.NodeMember {
+	switch {
+	case writer == nil:
 		return wrong("node", "must be the name of an analytics node of this cluster")
+	case writer.State != catalog.NodeMember:
+		return wrong("node", writer.Name+" is no longer a member; "+safeguard.ChooseAnotherWriter)
 	}
 	value.Node = writer.ID
 	return value, nil

@@ -97,6 +97,8 @@ func (s *handler) toldOfProblems(user *catalog.User) (rows []toldRow) {
 
 		row := toldRow{Recipient: sub.Recipient()}
 		switch {
+		case s.opts.Notify.IsPaused():
+			row.Obstacle = "messages wait until the heartbeat is resumed"
 		case sub.Channel == notify.Email && !s.opts.Notify.SendsMail():
 			row.Obstacle = "no mail server is in use"
 		case sub.Channel == notify.Email && !sub.Confirmed:

@@ -43,14 +43,15 @@ func originsOf(p *catalog.Package) map[string]int {
 // urlParts has the host and the path of a URL or its template in its groups. Browsers take a backslash for a slash.
 var urlParts = regexp.MustCompile(`^(?:[^/]*//)?(?:[^/\\?#]*@)?([^/\\?#]*)([^?#]*)`)
 
-// repositories match a host and a path at a forge or a registry. Their group ends with the repository. The first one that
+// repositories match a host and a path at a forge or a registry. Their groups have the host and the repository. The first one that
 // matches decides. NAME stands for one segment of the path.
 var repositories = slicesx.Map([]string{
 	// Public forges.
-	`(api\.github\.com/repos/NAME/NAME|api\.bitbucket\.org/NAME/repositories/NAME/NAME)`,
+	`(api\.github\.com/repos/NAME/NAME)`,
+	`(api\.bitbucket\.org)/NAME/repositories(/NAME/NAME)`,
 	`(NAME/api/(?:v4/projects|v1/repos/NAME|packages)/NAME|NAME/-/project/NAME)`,
 	`((?:[\w-]+\.)*(?:github\.com|githubusercontent\.com|codeberg\.org|gitea\.com|bitbucket\.org|sr\.ht|huggingface\.co)(?:/NAME){1,2})`,
-	`((?:[\w-]+\.)*sourceforge\.net(?:/projects?|/sourceforge)?/NAME)`,
+	`((?:[\w-]+\.)*sourceforge\.net(?:/projects?|/p|/sourceforge)?/NAME)`,
 	`(.+?)/-/`, // GitLab with its subgroups, and npm
 	`(gitlab\.com(?:/NAME){1,2})`,
 
@@ -59,13 +60,15 @@ var repositories = slicesx.Map([]string{
 	`(static\.crates\.io/crates/NAME|NAME/maven2(?:/[a-z][^/]*)+)`,
 	`((?:cdn\.jsdelivr\.net/(?:npm|gh/NAME)|unpkg\.com)(?:/@NAME)?/[^/@]+)`,
 
-	// Forges on any host. A folder such as /rocket/v1.2/archive/ is no repository.
+	// Forges on any host.
 	`(.+?)/(?:releases/(?:download|latest)|(?:raw|media)/(?:branch|tag|commit))/`,
-	`(NAME)/NAME/v?[0-9]`,
 	`(NAME/NAME/NAME)/(?:archive|raw)/`,
 }, func(pattern string) *regexp.Regexp {
 	return regexp.MustCompile("^" + strings.ReplaceAll(pattern, "NAME", "[^/]+"))
 })
+
+// fromVersion matches a path from its first folder that is a version. No repository lies below that.
+var fromVersion = regexp.MustCompile(`/v?[0-9]+\.[0-9].*`)
 
 // originOfURL returns the origin of a URL or its template, without credentials, versions and names of files.
 func originOfURL(url string) string {
@@ -80,7 +83,7 @@ func originOfURL(url string) string {
 
 	for _, pattern := range repositories {
 		if m := pattern.FindStringSubmatch(host + resolved + "/"); m != nil {
-			return m[1]
+			return fromVersion.ReplaceAllString(strings.Join(m[1:], ""), "")
 		}
 	}
 	return host

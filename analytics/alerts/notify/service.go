@@ -136,6 +136,9 @@ func New(opts Options) *Service {
 	return s
 }
 
+// IsPaused reports whether messages wait because a restore has paused the heartbeat.
+func (s *Service) IsPaused() bool { return s.opts.Paused() }
+
 // LinkProblem returns why the links in messages don't work everywhere, with the remedy, or "".
 func (s *Service) LinkProblem() string {
 	base := s.opts.BaseURL()
