@@ -60,7 +60,7 @@ func needingNewerGlibc(program string) string {
 }
 
 func TestOldGlibcGetsTheBuildForMuslAndCountsOnce(t *testing.T) {
-	inShells(t, []string{"dash", "busybox ash", "bash", "zsh"}, func(f *fixture) {
+	inShells(t, linuxShells, func(f *fixture) {
 		tooNew := needingNewerGlibc(f.compile())
 		f.programs = []string{"rocketx"}
 		for _, gnu := range []bundle{
@@ -76,7 +76,7 @@ func TestOldGlibcGetsTheBuildForMuslAndCountsOnce(t *testing.T) {
 }
 
 func TestOldGlibcKeepsTheProgramIfNoBuildStarts(t *testing.T) {
-	inShells(t, []string{"dash", "busybox ash", "bash", "zsh"}, func(f *fixture) {
+	inShells(t, linuxShells, func(f *fixture) {
 		tooNew := bundle{"rocket": needingNewerGlibc(f.compile())}
 		dynamic := bundle{"rocket": f.compile("-Wl,--dynamic-linker=/lib/ld-musl-absent.so.1")}
 		for message, files := range map[string]map[string]bundle{
@@ -97,7 +97,7 @@ func TestOtherMissingLibrariesStopNothing(t *testing.T) {
 		program := f.compile("-Wl,--no-as-needed", "-lm")
 		for warning, b := range map[string]bundle{
 			"install libQ.so.6.":                          {"rocket": strings.ReplaceAll(program, "libm.so", "libQ.so")},
-			"install libc.so.6 with the version GLIBCXX_": {"rocket": strings.ReplaceAll(program, "GLIBC_2.", "GLIBCXX_")},
+			"install libc.so.6 with the version OPENSSL_": {"rocket": strings.ReplaceAll(program, "GLIBC_2.", "OPENSSL_")},
 			"": {"rocket": program, "left-out": needingNewerGlibc(program)},
 		} {
 			f.offerBuilds(map[string]bundle{"-gnu": b, "-musl": {"rocket": rocket}})

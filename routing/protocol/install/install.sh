@@ -402,7 +402,10 @@ remove_earlier() {
 ask() {
 	answer=$(fetch "$script?system=$1${2:+&version=$2}" 0) || fail "no answer from $script."
 	[ -z "$(field error)" ] || return
+	read_answer
+}
 
+read_answer() {
 	version=$(field version) file=$(field file) url=$(field url) expected=$(field sha256)
 	[ ${#expected} -eq 64 ] || fail "the answer from $script has no SHA-256."
 	case $url in https://* | "$scheme"://*) ;; *) fail "$url is not an HTTPS address." ;; esac
@@ -493,23 +496,39 @@ warn_of_libraries() {
 	done
 }
 
-# missing_glibc prints the highest version of glibc that a command needs and this system lacks. Programs start without weak ones.
-missing_glibc() {
+# missing_version PREFIX prints the highest such version that a command needs and this system lacks. Programs start without weak ones.
+missing_version() {
 	[ "$libc" = /gnu ] && has ldd || return 0
-	run_ldd | LC_ALL=C sed -n '/weak version/d; s/.*\(GLIBC_[0-9A-Z_.]*\).* not found.*/\1/p' | sort -t . -k 2,2n | sed -n '$p'
+	run_ldd | LC_ALL=C sed -nE "/weak version/d; s/.*(($1)_[0-9A-Z_.]*).* not found.*/\\1/p" | sort -t . -k 2,2n -k 3,3n | sed -n '$p'
 }
 
-# missing_musl reads a list of files, and prints musl's loader if one needs it and this system lacks it: not every build for musl is static.
+has_own_libstdcxx() { [ -n "$(find "$tmp/files" -name 'libstdc++.so*')" ]; }
+missing_glibc() { missing_version GLIBC; }
+missing_libstdcxx() { has_own_libstdcxx || missing_version 'GLIBCXX|CXXABI'; }
+
+# musl_loader FILE prints musl's loader if an unpacked file needs it, or fails: not every build for musl is static.
+musl_loader() { dd if="$tmp/files/$1" bs=4096 count=1 2>/dev/null | LC_ALL=C tr -c '[:print:]' '\n' | grep -x '/lib/ld-musl-[^/]*\.so\.1'; }
+
+# missing_musl reads a list of files, and prints musl's loader if one needs it and this system lacks it.
 missing_musl() {
 	while IFS= read -r at; do
-		loader=$(dd if="$tmp/files/$at" bs=4096 count=1 2>/dev/null | LC_ALL=C tr -c '[:print:]' '\n' | grep -x '/lib/ld-musl-.*\.so\.1') || continue
+		loader=$(musl_loader "$at") || continue
 		[ -e "$loader" ] || say "$loader"
 	done | sort -u
 }
 
-# switch_to_musl replaces the download, which needs the glibc in $lacking, with the same release's build for musl.
+# lacks_libstdcxx_for_musl asks musl's loader, which doesn't use glibc's libraries. Of an old library, it names only the missing symbols.
+lacks_libstdcxx_for_musl() {
+	! has_own_libstdcxx || return
+	started_files | while IFS= read -r at; do
+		loader=$(musl_loader "$at") || continue
+		"$loader" --list "$tmp/files/$at" </dev/null 2>&1 || :
+	done | LC_ALL=C grep -E '^Error (loading shared library libstdc|relocating .*: _ZN?K?St)' >/dev/null
+}
+
+# switch_to_musl LIBRARY replaces the download, which needs the library's version in $lacking, with the same release's build for musl.
 switch_to_musl() {
-	too_new=$file reason="$file needs $lacking, but this system's glibc is older."
+	too_old=$1 too_new=$file reason="$file needs $lacking, but this system's $1 is older."
 	remedy='Nothing was installed. Upgrade the system, or choose an earlier version with VERSION.'
 	DO_NOT_TRACK=1 # the first download has counted
 
@@ -524,6 +543,48 @@ switch_to_musl() {
 	lacking=$(missing_glibc)
 	lacking=${lacking:-$(started_files | missing_musl)}
 	[ -z "$lacking" ] || fail "$reason $file can't start either, because it needs $lacking. $remedy"
+
+	# With an old glibc, only this build has a chance, and a first installation may get libstdc++ afterwards.
+	if [ "$too_old" = glibc ] && ! is_upgrade; then return; fi
+	lacking=$(missing_libstdcxx)
+	[ -z "$lacking" ] || fail "$reason $file can't start either, because it needs libstdc++ with $lacking. $remedy"
+	! lacks_libstdcxx_for_musl || fail "$reason $file can't start either, because it needs a recent libstdc++ for musl. $remedy"
+}
+
+# prefer_musl is switch_to_musl for libstdc++, but keeps the first download if the switch fails.
+prefer_musl() {
+	mv "$tmp/files" "$tmp/first"
+	if (
+		fail() { say "Note: ${1%%?Nothing was installed*}" >&2; exit 1; }
+		switch_to_musl libstdc++
+		say "$answer" >"$tmp/answer"
+	); then
+		answer=$(cat "$tmp/answer")
+		read_answer
+		choose_commands 2>/dev/null # the subshell has printed its warnings
+	else
+		rm -rf "${tmp:?}/files"
+		mv "$tmp/first" "$tmp/files"
+	fi
+}
+
+# is_upgrade succeeds if one of the commands is already installed.
+is_upgrade() {
+	[ -n "$(say "$program" "$substitute" "$further" | while read -r own at; do [ ! -f "$dir/$own" ] || say "$own"; done)" ]
+}
+
+# choose_build switches to the build for musl if this system's glibc or libstdc++ is too old for the download.
+choose_build() {
+	lacking=$(missing_glibc)
+	if [ -n "$lacking" ]; then
+		switch_to_musl glibc
+		return
+	fi
+
+	# A first installation has no working program to lose, and a Dockerfile may add the library afterwards.
+	lacking=$(missing_libstdcxx)
+	[ -n "$lacking" ] || return 0
+	if is_upgrade; then switch_to_musl libstdc++; else prefer_musl; fi
 }
 
 main() {
@@ -564,8 +625,7 @@ main() {
 
 	download
 	choose_commands
-	lacking=$(missing_glibc)
-	[ -z "$lacking" ] || switch_to_musl
+	choose_build
 	lacking=$(command_files | missing_musl) # a launcher may choose between builds for glibc and musl
 	[ -z "$lacking" ] || fail "$file needs $lacking, which this system lacks. Nothing was installed. Install musl and try again."
 
