@@ -106,16 +106,26 @@ func (g Gateway) URLScheme() string {
 const maxCommands = 3
 
 // Commands returns commands that install a package through the gateway, the best first.
-func (g Gateway) Commands(p *catalog.Package) []Command { return g.DraftCommands(p, LatestFiles{}) }
+func (g Gateway) Commands(p *catalog.Package) []Command { return g.savedCommands(p, p) }
 
-// DraftCommands is [Gateway.Commands] for a new package, whose releases only its form knows. files may be zero.
+// savedCommands returns the commands of shown, which is the saved package or a copy with fewer domains and routes.
+// Installers use the releases of the saved package on every host.
+func (g Gateway) savedCommands(saved, shown *catalog.Package) []Command {
+	installers := g.workingInstallers(shown, g.Lists.Of(saved)[0])
+	return g.commands(shown, installers, LatestFilesOf(g.Lists.Of(shown)[0]))
+}
+
+// DraftCommands is [Gateway.Commands] for a form, whose installers need a build in the latest release. Only the form knows
+// the files of a new package. files may be zero.
 func (g Gateway) DraftCommands(p *catalog.Package, files LatestFiles) []Command {
-	// A saved package keeps both installers: after a release for only one system, the other installs an older version.
-	installers := g.installersWithBuilds(p, files)
 	if !files.areKnown() {
 		files = LatestFilesOf(g.Lists.Of(p)[0])
 	}
+	return g.commands(p, g.installersWithBuilds(p, files), files)
+}
 
+// commands returns the installers, followed by a package's other commands.
+func (g Gateway) commands(p *catalog.Package, installers []Command, files LatestFiles) []Command {
 	host := g.Host(p)
 	base := g.URLScheme() + "://" + host
 	var cs []Command
@@ -168,9 +178,10 @@ func (g Gateway) DraftCommands(p *catalog.Package, files LatestFiles) []Command 
 // latestLabel is the label of a command that downloads the newest release.
 const latestLabel = "Download the latest version"
 
-// InstallCommand returns the one command for visitors, who may not know any version. The package must have [Gateway.Commands].
-func (g Gateway) InstallCommand(p *catalog.Package) Command {
-	cs := g.Commands(p)
+// InstallCommand returns the one command for visitors, who may not know any version. shown is the saved package with
+// the domain and routes of one host. It must have a command besides its installers.
+func (g Gateway) InstallCommand(saved, shown *catalog.Package) Command {
+	cs := g.savedCommands(saved, shown)
 	if len(cs) > 1 && cs[1].Label == latestLabel {
 		return cs[1]
 	}

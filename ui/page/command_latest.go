@@ -38,13 +38,24 @@ func LatestFilesOf(k releases.Known) LatestFiles {
 	}
 
 	installed := k.Latest(func(r *releases.Release) bool { return len(r.Names()) > 0 })
-	hasBuild := func(forWindows bool) bool {
-		return slices.ContainsFunc(install.Systems, func(system install.System) bool {
-			return (system.OS == "windows") == forWindows && k.Choose(installed, system) != nil
-		})
-	}
-	files.Unix, files.Windows = hasBuild(false), hasBuild(true)
+	files.Unix, files.Windows = hasBuild(k, installed, install.Sh), hasBuild(k, installed, install.PowerShell)
 	return files
+}
+
+// hasBuild reports whether a release has a build for one of the systems for which a script is offered.
+func hasBuild(k releases.Known, r *releases.Release, script install.Shell) bool {
+	return slices.ContainsFunc(install.Systems, func(system install.System) bool {
+		isOffered := (system.OS == "windows") == (script == install.PowerShell)
+		return isOffered && k.Choose(r, system) != nil
+	})
+}
+
+// shellOf returns the language of a command of [Gateway.Installer].
+func shellOf(installer Command) install.Shell {
+	if strings.HasSuffix(installer.ID, ".ps1") {
+		return install.PowerShell
+	}
+	return install.Sh
 }
 
 // LatestCommands returns the installers that have a build, and the download of a real file. If no route leads to that file,
@@ -57,7 +68,8 @@ func (g Gateway) LatestCommands(p *catalog.Package, files LatestFiles) []Command
 	return append(g.installersWithBuilds(p, files), download)
 }
 
-// installersWithBuilds returns the commands of [Gateway.Installer], without those that are known to find no build.
+// installersWithBuilds returns the commands of [Gateway.Installer], without those that are known to find no build in the
+// latest release.
 func (g Gateway) installersWithBuilds(p *catalog.Package, files LatestFiles) []Command {
 	installers, _ := g.Installer(p)
 	if !files.areKnown() {
@@ -65,10 +77,23 @@ func (g Gateway) installersWithBuilds(p *catalog.Package, files LatestFiles) []C
 	}
 
 	return slices.DeleteFunc(installers, func(c Command) bool {
-		if strings.HasSuffix(c.ID, ".ps1") {
+		if shellOf(c) == install.PowerShell {
 			return !files.Windows
 		}
 		return !files.Unix
+	})
+}
+
+// workingInstallers returns the commands of [Gateway.Installer] that find a build in any release to which "latest" may fall
+// back. While the releases are unknown, it returns all.
+func (g Gateway) workingInstallers(p *catalog.Package, k releases.Known) []Command {
+	installers, _ := g.Installer(p)
+	if k.List == nil {
+		return installers
+	}
+
+	return slices.DeleteFunc(installers, func(c Command) bool {
+		return k.Latest(func(r *releases.Release) bool { return hasBuild(k, r, shellOf(c)) }) == nil
 	})
 }
 

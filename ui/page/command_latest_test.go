@@ -2,12 +2,25 @@ package page
 
 import (
 	"cmp"
+	"path"
 	"strings"
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table"
 )
+
+// listOf returns releases with one file each, from words such as TAG/FILE. The first is the host's latest.
+func listOf(released string) *releases.List {
+	list := new(releases.List)
+	for entry := range strings.FieldsSeq(released) {
+		tag, name, _ := strings.Cut(entry, "/")
+		list.Releases = append(list.Releases, releases.Release{Tag: tag, Files: []releases.File{{Name: name}}})
+	}
+	list.Marked = list.Releases[0].Tag
+	return list
+}
 
 func TestTheDownloadLineLastsOrNamesItsVersion(t *testing.T) {
 	for _, tt := range []struct {
@@ -37,12 +50,7 @@ func TestTheDownloadLineLastsOrNamesItsVersion(t *testing.T) {
 			route.Kind = route.Kind.For(route.IncomingPath)
 			p := &catalog.Package{Owner: "acme", Name: "probe", Type: catalog.File, Routes: []catalog.Route{route}}
 
-			list := new(releases.List)
-			for entry := range strings.FieldsSeq(tt.released) {
-				tag, name, _ := strings.Cut(entry, "/")
-				list.Releases = append(list.Releases, releases.Release{Tag: tag, Files: []releases.File{{Name: name}}})
-			}
-			list.Marked = list.Releases[0].Tag
+			list := listOf(tt.released)
 
 			want := Command{ID: "download", Label: "Download version 1.2", Text: "curl -fLO http://acme.gateway.gw.test" + tt.want}
 			if strings.Contains(tt.want, "/latest/") {
@@ -52,6 +60,39 @@ func TestTheDownloadLineLastsOrNamesItsVersion(t *testing.T) {
 			got, ok := Gateway{BaseDomain: "gw.test"}.typicalDownload(p, LatestFilesOf(releases.Known{Package: p, Product: releases.Products(p)[0], List: list}))
 			if !ok || got != want {
 				t.Errorf("got %+v, want %+v", got, want)
+			}
+		})
+	}
+}
+
+func TestASavedPackageOffersTheInstallersThatFindABuild(t *testing.T) {
+	const linux, windows = "/probe-linux-amd64.tgz ", "/probe-windows-amd64.zip "
+	g := Gateway{Table: func() *table.Table { return new(table.Table) }}
+	p := &catalog.Package{
+		Owner: "acme", Name: "probe", Type: catalog.File, Installer: &catalog.Installer{},
+		Withdrawn: []catalog.Withdrawal{{Version: "0.9"}},
+	}
+
+	for _, tt := range []struct {
+		name string
+		list *releases.List
+		want string
+	}{
+		{"unknown releases", nil, ".sh.ps1"},
+		{"only Linux", listOf("v1.2" + linux), ".sh"},
+		{"only Windows", listOf("v1.2" + windows), ".ps1"},
+		{"Windows in an older release", listOf("v1.2" + linux + "v1.1" + windows), ".sh.ps1"},
+		{"Windows in a pre-release", listOf("v1.2" + linux + "v1.2-rc.1" + windows), ".sh"},
+		{"Windows in a withdrawn release", listOf("v1.2" + linux + "v0.9" + windows), ".sh"},
+		{"no build", listOf("v1.2/manual.pdf"), ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var got strings.Builder
+			for _, c := range g.workingInstallers(p, releases.Known{Package: p, List: tt.list}) {
+				got.WriteString(path.Ext(c.ID))
+			}
+			if got.String() != tt.want {
+				t.Errorf("got %q, want %q", got.String(), tt.want)
 			}
 		})
 	}

@@ -198,7 +198,7 @@ func TestVisitorsGetTheLatestVersion(t *testing.T) {
 		"https://origin.example/{version}/rocket.tgz":                            "/dl/VERSION.tgz",
 	} {
 		p := &catalog.Package{Type: catalog.File, Routes: []catalog.Route{{IncomingPath: "/dl/{version}.tgz", OutgoingURL: &to}}}
-		if got := (Gateway{}).InstallCommand(p).Text; !strings.HasSuffix(got, want) {
+		if got := (Gateway{}).InstallCommand(p, p).Text; !strings.HasSuffix(got, want) {
 			t.Errorf("%s: got %s, want the path %s", to, got, want)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -89,6 +90,19 @@ func TestFrontPageShowsPublicPackages(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestFrontPageStopsAShell(t *testing.T) {
+	pages, w := ui.NewFront(frontOptions(published(t).View), quiet), httptest.NewRecorder()
+	pages.Of("get.orbit.example", "orbit").ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+
+	sh := exec.CommandContext(t.Context(), "sh")
+	sh.Stdin, sh.Dir = w.Body, t.TempDir()
+	sh.Env = []string{"PATH=" + sh.Dir} // if the page does run, it finds no curl
+	out, _ := sh.CombinedOutput()
+
+	equal(t, "output", string(out), "This is a page, not a script. To read it, leave out the pipe.\n")
+	equal(t, "status", sh.ProcessState.ExitCode(), 1)
 }
 
 func TestFrontPageDescribesRecording(t *testing.T) {
