@@ -23,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/datadir"
 	"github.com/tallygate/tallygate/node/status/operations"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // lossShown is how long lost events are a problem.
@@ -34,6 +35,10 @@ func (n *gatewayLayer) newProblems(nodes *operations.Operations) *problems.Finde
 		View:     n.cluster.View,
 		Reports:  originReports{n.analytics.Reports(), n.clusterLayer},
 		Releases: n.releases.lists,
+		Table: func(ctx context.Context) *table.Table {
+			_ = n.publisher.Wait(ctx, n.cluster.View().Version()) // after a timeout, the last table will do
+			return n.publisher.Table()
+		},
 		Cluster: func(ctx context.Context) problems.Cluster {
 			if !n.cluster.Known() {
 				return n.unjoinedCluster()

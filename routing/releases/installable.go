@@ -108,7 +108,9 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 	if meansLatest(version) {
 		fits := func(r *Release) bool { return k.Choose(r, s) != nil }
 		if r = k.Latest(fits); r == nil { // a withdrawn one explains why
-			r = Known{Package: new(catalog.Package), Product: k.Product, List: k.List}.Latest(fits)
+			unrestricted := *k.Package
+			unrestricted.Withdrawn = nil
+			r = Known{Package: &unrestricted, Product: k.Product, List: k.List}.Latest(fits)
 		}
 		if r == nil {
 			return nil, nil, k.noLatestFor(s)

@@ -19,6 +19,8 @@ type Known struct {
 
 	// Series limits [Known.Latest] to the versions that begin with some numbers, such as 1.4. Empty: all.
 	Series string
+
+	withSuffixes bool // see [Known.ForFile]
 }
 
 // Of returns what is known about each product of a package. There is at least one, and installers use the first.
@@ -44,10 +46,10 @@ func (k Known) Releases() (list []*Release) {
 	return list
 }
 
-// OwnReleases is [Known.Releases] without those of the repository's other products, such as chart-1.2 among plain versions.
+// OwnReleases is [Known.Releases] without those of the repository's other products, such as chart-1.2 or v1.2-ui among plain versions.
 // A prefix that ended before the first plain version is only a former spelling of the product's tags.
 func (k Known) OwnReleases() []*Release {
-	all := k.Releases()
+	all := k.withoutSuffixProducts(k.Releases())
 	if k.List == nil || !k.List.hasBareTags(k.Product) {
 		return all
 	}
@@ -84,7 +86,7 @@ func (k Known) Latest(fits func(*Release) bool) *Release {
 		return nil
 	}
 
-	ranked := k.List.line(k.Product, k.Package.LatestOfHost).releases
+	ranked := k.line().releases
 	if k.Series != "" {
 		ranked = k.rankSeries(ranked)
 	}
@@ -100,6 +102,7 @@ func (k Known) rankSeries(line []*Release) []*Release {
 	}
 
 	series = slices.DeleteFunc(k.Releases(), func(r *Release) bool { return !k.inSeries(r) || !r.Stable() || r.Uploading })
+	series = k.withoutSuffixProducts(series)
 	slices.SortStableFunc(series, func(a, b *Release) int { return Compare(b.Version(), a.Version()) })
 	return series
 }
@@ -115,7 +118,7 @@ func (k Known) LatestRule() Rule {
 	if k.List == nil {
 		return Highest
 	}
-	return k.List.line(k.Product, k.Package.LatestOfHost).rule
+	return k.line().rule
 }
 
 // Withdrawal returns the withdrawal that stops a release, or nil.

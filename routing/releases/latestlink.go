@@ -41,7 +41,8 @@ func (l *Lists) AvoidWithdrawn(p *catalog.Package, link string) string {
 
 	for _, k := range products {
 		if k.Withdrawal(marked) != nil {
-			r := cmp.Or(k.LatestWith(func(string) string { return name }), marked)
+			nameIn := func(string) string { return name }
+			r := cmp.Or(k.ForFile(nameIn).LatestWith(nameIn), marked)
 			return k.Project.URL(r, cmp.Or(r.File(name), &File{Name: name}))
 		}
 	}

@@ -27,9 +27,10 @@ type List struct {
 	Seen string `json:"seen,omitempty"`
 
 	// What follows from the list is worked out once.
-	lines    sync.Map                              // line by lineKey, see [List.line]
+	lines    sync.Map                              // line by lineKey, see [Known.line]
 	builds   sync.Map                              // releaseBuilds by buildsKey, see [Known.builds]
 	versions atomic.Pointer[map[string][]*Release] // see [List.withVersion]
+	suffixes atomic.Pointer[suffixProducts]        // see [List.suffixProducts]
 }
 
 // Release is a published release.
@@ -307,10 +308,14 @@ func (l *List) lacksFiles(r *Release) bool {
 // It lacks none if it has as many files, all with other names.
 func (l *List) Lacking(r *Release) (before *Release, names []string) {
 	product, version := SplitTag(r.Tag)
+	suffixes := ProductSuffixes(l.Releases)
+
 	highest := ""
 	for i := range l.Releases {
 		o := &l.Releases[i]
-		if p, v := SplitTag(o.Tag); p == product && !o.Gone && !o.Uploading && o.Stable() && Compare(v, version) < 0 && (before == nil || Compare(v, highest) > 0) {
+		p, v := SplitTag(o.Tag)
+		isSameProduct := p == product && suffixes[o.Tag] == suffixes[r.Tag]
+		if isSameProduct && !o.Gone && !o.Uploading && o.Stable() && Compare(v, version) < 0 && (before == nil || Compare(v, highest) > 0) {
 			before, highest = o, v
 		}
 	}

@@ -27,6 +27,7 @@ const (
 	HostsChoice               // the host's latest
 	NotGoingBack              // the host's latest is the repair of an older line, so the higher one stays
 	StableInstead             // the host's latest has the name of a pre-release
+	OtherProduct              // the host's latest is of a product under a suffix, so [Rank] doesn't get the mark
 )
 
 // backportWindow is how long after a release the host's latest may be lower, and still be the repair of an older line. After
@@ -86,12 +87,14 @@ type line struct {
 
 type lineKey struct {
 	Product
-	followHost bool
+	followHost    bool
+	skipsSuffixes bool
 }
 
-// line ranks the releases of a product, without regard to withdrawals.
-func (l *List) line(p Product, followHost bool) line {
-	key := lineKey{p, followHost}
+// line ranks the releases of a product, without regard to withdrawals. k must have a list.
+func (k Known) line() line {
+	l, p := k.List, k.Product
+	key := lineKey{p, k.Package.LatestOfHost, k.skipsSuffixes()}
 	if known, ok := l.lines.Load(key); ok {
 		return known.(line)
 	}
@@ -102,12 +105,16 @@ func (l *List) line(p Product, followHost bool) line {
 	// What a repository with several products calls the latest is of any of them, and often only the last one.
 	usesMark := own(l.Marked) && (strings.TrimSuffix(p.Before, "v") == "" || !p.Shares(l.recent()))
 	markedProduct, markedVersion := SplitTag(l.Marked)
+	marksOther := usesMark && k.PassesOver(l.Marked)
 
 	var listed []*Release
 	var offers []Offer
 	for i := range l.Releases {
 		r := &l.Releases[i]
 		if product, _ := SplitTag(r.Tag); !own(r.Tag) || usesMark && product != markedProduct {
+			continue
+		}
+		if key.skipsSuffixes && l.suffixProducts().byTag[r.Tag] != "" {
 			continue
 		}
 
@@ -121,11 +128,15 @@ func (l *List) line(p Product, followHost bool) line {
 			Stopped:   r.Gone || r.Uploading,
 		})
 	}
-	if usesMark && l.Release(l.Marked) == nil { // it wasn't read yet, but is a limit
+	if usesMark && !marksOther && l.Release(l.Marked) == nil { // it wasn't read yet, but is a limit
 		offers = append(offers, Offer{Version: markedVersion, Marked: true, Stopped: true})
 	}
 
-	order, rule := Rank(offers, followHost)
+	order, rule := Rank(offers, key.followHost)
+	if marksOther {
+		rule = OtherProduct
+	}
+
 	found := line{slicesx.Map(order, func(i int) *Release { return listed[i] }), rule}
 	if len(order) > 0 { // clients may name any product
 		l.lines.Store(key, found)

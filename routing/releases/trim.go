@@ -29,13 +29,14 @@ func (l *List) byNeed(used []Product) (current, old []*Release) {
 		}
 	}
 
+	suffixes := ProductSuffixes(l.Releases)
 	for i := range l.Releases {
 		r := &l.Releases[i]
 		if r.Tag == l.Marked || slices.ContainsFunc(r.Files, func(f File) bool { return !f.Replaced.IsZero() }) {
 			choose(r)
 		}
 		if product, version := SplitTag(r.Tag); !r.Gone {
-			newest = append(newest, candidate{r, product, version})
+			newest = append(newest, candidate{r, product + " " + suffixes[r.Tag], version})
 		}
 	}
 	highest := slices.DeleteFunc(slices.Clone(newest), func(c candidate) bool { return !c.Stable() })

@@ -41,6 +41,8 @@ func (s *Pages) latestRule(p *catalog.Package) latestRule {
 		return latestRule{"The host marks " + k.List.Marked + " as the latest, but it is a fix for an older release line, so the higher version remains the latest.", true}
 	case rule == releases.StableInstead:
 		return latestRule{"The host marks " + k.List.Marked + " as the latest, but it has the name of a pre-release, so the stable version remains the latest.", true}
+	case rule == releases.OtherProduct:
+		return latestRule{"The host marks " + k.List.Marked + " as the latest, but its files belong to another program, so it is left out.", true}
 	case p.LatestOfHost:
 		return latestRule{"The latest release always follows the host, even back to an older release line.", true}
 	case rule == releases.HostsChoice:

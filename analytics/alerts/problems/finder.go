@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // Maximum ages of observations.
@@ -44,6 +45,9 @@ type Options struct {
 	Certificates func() CertificateState
 	Releases     *releases.Lists
 
+	// Table returns the routes, once they include the catalog's last change. Without them, links aren't checked.
+	Table func(ctx context.Context) *table.Table
+
 	Logger *slog.Logger
 	Now    func() time.Time // nil: time.Now
 }
@@ -51,6 +55,7 @@ type Options struct {
 // Reports returns statistics. See [report.Reader].
 type Reports interface {
 	Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error)
+	Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
 	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
 	Totals(ctx context.Context, q report.Query) (report.Totals, error)
 }
@@ -69,6 +74,7 @@ type Finder struct {
 	hosts    cachedCheck[hostFacts]
 	releases cachedCheck[releaseFacts]
 	filters  cachedCheck[[]wrongFilter]
+	links    cachedCheck[linkFacts]
 }
 
 // New returns a finder. It reads nothing until it is asked.
@@ -83,6 +89,7 @@ func New(opts Options) *Finder {
 	f.hosts = cachedCheck[hostFacts]{f: f, read: f.readHosts, ofCatalog: true}
 	f.releases = cachedCheck[releaseFacts]{f: f, read: f.readReleases, ofCatalog: true}
 	f.filters = cachedCheck[[]wrongFilter]{f: f, read: f.readFilters, ofCatalog: true}
+	f.links = cachedCheck[linkFacts]{f: f, read: f.readLinks, ofCatalog: true}
 	return f
 }
 
@@ -106,6 +113,7 @@ type Findings struct {
 	hosts    hostFacts
 	releases releaseFacts
 	filters  []wrongFilter
+	links    linkFacts
 }
 
 // Find returns observations that are at most maxAge old. When ctx ends, it returns the last known ones,
@@ -117,14 +125,16 @@ func (f *Finder) Find(ctx context.Context, maxAge time.Duration) *Findings {
 	f.hosts.start(q)
 	f.releases.start(q)
 	f.filters.start(q)
+	f.links.start(q)
 
 	s := &Findings{f: f}
-	var ok [5]bool
+	var ok [6]bool
 	s.nodes, ok[0] = f.nodes.get(ctx, q)
 	s.failures, ok[1] = f.failures.get(ctx, q)
 	s.hosts, ok[2] = f.hosts.get(ctx, q)
 	s.releases, ok[3] = f.releases.get(ctx, q)
 	s.filters, ok[4] = f.filters.get(ctx, q)
+	s.links, ok[5] = f.links.get(ctx, q)
 	s.Complete, s.At = !slices.Contains(ok[:], false), s.nodes.at
 	return s
 }
@@ -201,6 +211,7 @@ func (s *Findings) List(ctx context.Context, scope Scope) (List, error) {
 	list = append(list, v.originProblems(failures, &s.nodes)...)
 	list = append(list, v.hostProblems(s.hosts)...)
 	list = append(list, v.releaseProblems(s.releases)...)
+	list = append(list, v.linkProblems(s.links)...)
 	list = append(list, v.filterProblems(s.filters)...)
 	list = append(list, v.unchecked(list, s.failures.err, s.releases.err)...)
 	list.sort()

@@ -36,6 +36,7 @@ type world struct {
 	err          error
 	nowhere      bool // no node reaches an origin
 	downloads    []report.Row
+	redirects    []report.Redirect
 	certificates []Certificate
 	domain       *domains.Status // nil: as the catalog says
 	tried        atomic.Int64    // how often a node sent a request to an origin
@@ -84,6 +85,10 @@ func (w *world) Failures(_ context.Context, q report.Query, limit int) ([]report
 		return q.Owner != "" && w.store.View().Package(f.PackageID).Owner != q.Owner
 	})
 	return list[:min(len(list), limit)], w.err
+}
+
+func (w *world) Redirects(context.Context, report.Query, int) ([]report.Redirect, error) {
+	return w.redirects, w.err
 }
 
 func (w *world) Top(_ context.Context, q report.Query, _ report.Dimension, _ int) ([]report.Row, error) {

@@ -24,7 +24,7 @@ func (v *Versions) list(ctx context.Context, p *catalog.Package, r *catalog.Rout
 		wait = nextWait / 2
 	}
 	current = v.Lists.Ask(ctx, releases.Question{Project: of.Project}, wait) == nil
-	return releases.Known{Package: p, Product: of.Product, List: v.Lists.List(of.Project)}, current
+	return releases.Known{Package: p, Product: of.Product, List: v.Lists.List(of.Project)}.ForFile(f.names()), current
 }
 
 // listed returns the version of a file by the list of releases, or "". release is nil unless the list names a file

@@ -52,21 +52,8 @@ func readings(name string) []string {
 // read returns the reading of a name for which an origin has a file, and that file. If the origin has none, it returns
 // the name itself and the literal file.
 func (v *Versions) read(ctx context.Context, m *table.Match, origin int, name table.Var, literal file) (string, file) {
-	defer m.SetVariable(name.Name, name.Value)
-
-	var files []file
-	readingOf := map[file]string{literal: name.Value}
-	for _, reading := range readings(name.Value)[1:] {
-		m.SetVariable(name.Name, reading)
-
-		// The variable may be unused, or choose the project.
-		f, ok := fileAt(m, origin)
-		if ok && f != literal && f.project() == literal.project() {
-			files = append(files, f)
-			readingOf[f] = reading
-		}
-	}
-	if files == nil {
+	files, readingOf := filesOfReadings(m, origin, name, literal)
+	if len(files) == 1 {
 		return name.Value, literal
 	}
 
@@ -75,14 +62,35 @@ func (v *Versions) read(ctx context.Context, m *table.Match, origin int, name ta
 		known.Series = series
 	}
 
-	chosen := v.choose(ctx, known, append([]file{literal}, files...))
+	chosen := v.choose(ctx, known, files)
 	return readingOf[chosen], chosen
 }
 
-// choose returns the first of some files that exists in the latest release with any of them, or else the first.
-func (v *Versions) choose(ctx context.Context, known releases.Known, files []file) file {
+// filesOfReadings returns an origin's files for the readings of a name, which may be zero. The literal file is the first.
+func filesOfReadings(m *table.Match, origin int, name table.Var, literal file) (files []file, readingOf map[file]string) {
+	files, readingOf = []file{literal}, map[file]string{literal: name.Value}
+	for _, reading := range readings(name.Value)[1:] {
+		m.SetVariable(name.Name, reading)
+		f, ok := fileAt(m, origin)
+		m.SetVariable(name.Name, name.Value)
+
+		// The variable may be unused, or choose the project.
+		if ok && f != literal && f.project() == literal.project() {
+			files = append(files, f)
+			readingOf[f] = reading
+		}
+	}
+	return files, readingOf
+}
+
+// chooseListed returns the first of some files that the list names in the latest release with any of them, or "".
+func chooseListed(known releases.Known, files []file) file {
 	if version, _ := listed(known, files[0]); version == Name { // a release is itself called "latest"
 		return files[0]
+	}
+
+	for _, f := range files[1:] {
+		known = known.ForFile(f.names())
 	}
 
 	indexIn := func(r *releases.Release) int {
@@ -90,8 +98,16 @@ func (v *Versions) choose(ctx context.Context, known releases.Known, files []fil
 		return slices.IndexFunc(files, func(f file) bool { return f.subjectIn(r, version).isIn(r, version) })
 	}
 	release := known.Latest(func(r *releases.Release) bool { return indexIn(r) >= 0 })
-	if release != nil {
-		return files[indexIn(release)]
+	if release == nil {
+		return ""
+	}
+	return files[indexIn(release)]
+}
+
+// choose returns the first of some files that exists in the latest release with any of them, or else the first.
+func (v *Versions) choose(ctx context.Context, known releases.Known, files []file) file {
+	if f := chooseListed(known, files); f != "" {
+		return f
 	}
 
 	// A host that hangs delays the request only once. Stored versions need no wait.

@@ -76,6 +76,14 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 	if weekErr != nil || yearErr != nil {
 		plan.Unanswered = append(plan.Unanswered, "The recorded downloads can't be read at the moment.")
 	}
+
+	// Lists leave out a product under a suffix, but clients that name its version get it.
+	for _, k := range s.Lists.Of(p) {
+		if r := k.Release(plan.Version); p.Type == catalog.File && r != nil && k.PassesOver(r.Tag) {
+			found.addListed(k, r)
+		}
+	}
+
 	listed := found.sorted(p)
 	known := found.withOthers(p, week, year).sorted(p)
 	if !slices.ContainsFunc(known, func(r Release) bool {

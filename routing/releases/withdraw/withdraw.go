@@ -145,21 +145,26 @@ func (s *Finder) listed(ctx context.Context, p *catalog.Package) (found versions
 			err = cmp.Or(s.Lists.Ask(ctx, releases.Question{Project: product.Project, Urgent: true}, patience), err)
 			k := releases.Known{Package: p, Product: product, List: s.Lists.List(product.Project)}
 			for _, listed := range shownReleases(k) {
-				r := found.add(listed.Version(), listed.Published)
-				r.Pre = listed.Pre
-				for _, f := range listed.Files {
-					file := File{Name: f.Name, Size: f.Size}
-					if k.HeldBack(listed, &f) {
-						file.Unconfirmed = f.SHA256
-					}
-					if !f.Gone && !slices.Contains(r.Files, file) {
-						r.Files = append(r.Files, file)
-					}
-				}
+				found.addListed(k, listed)
 			}
 		}
 	}
 	return found, err
+}
+
+// addListed adds a release of a file package, with its files.
+func (v versions) addListed(k releases.Known, listed *releases.Release) {
+	r := v.add(listed.Version(), listed.Published)
+	r.Pre = listed.Pre
+	for _, f := range listed.Files {
+		file := File{Name: f.Name, Size: f.Size}
+		if k.HeldBack(listed, &f) {
+			file.Unconfirmed = f.SHA256
+		}
+		if !f.Gone && !slices.Contains(r.Files, file) {
+			r.Files = append(r.Files, file)
+		}
+	}
 }
 
 // shownReleases returns a product's own releases, and those of others with a file that waits for its confirmation.

@@ -30,6 +30,16 @@ func (p *Project) tagPrefix(listed []releases.Release) string {
 	return prefix
 }
 
+// tagSuffix returns the end of the pasted tag if that selects a second product, as -ui may in v1.3-ui.
+func (p *Project) tagSuffix(listed []releases.Release) string {
+	word := releases.ProductSuffixes(listed)[p.tag]
+	start := strings.Index(p.tag, "-"+word)
+	if word == "" || start < 0 || strings.ContainsAny(p.tag[start+1+len(word):], "0123456789") { // numbers change
+		return ""
+	}
+	return p.tag[start:]
+}
+
 // isMainProgram reports whether "latest" has to follow the product of a release: it has builds, and either the repository's
 // name or no other product beside it that has some. Without its prefix, "latest" would stay at v1.2 after the tags became
 // rocket-v2.0, or lead to a Helm chart.
@@ -56,11 +66,13 @@ func (p *Project) hasStableBuilds(r releases.Release) bool {
 // newest returns the release that the proposal follows, which is zero if there is none. If possible, it is the newest stable one
 // with builds, of the pasted product.
 func (p *Project) newest(listed []releases.Release) releases.Release {
+	suffixes := releases.ProductSuffixes(listed)
+	hasSameSuffix := func(r releases.Release) bool { return suffixes[r.Tag] == suffixes[p.tag] }
 	isPasted := func(r releases.Release) bool { return p.tag != "" && p.isOfProduct(r) }
 	hasFiles := func(r releases.Release) bool { return len(r.Files) > 0 }
 	isStable := func(r releases.Release) bool { return r.Stable() }
 
-	for _, prefers := range []func(releases.Release) bool{isPasted, p.hasStableBuilds, p.isOfProduct, hasFiles, isStable} {
+	for _, prefers := range []func(releases.Release) bool{isPasted, hasSameSuffix, p.hasStableBuilds, p.isOfProduct, hasFiles, isStable} {
 		if slices.ContainsFunc(listed, prefers) {
 			listed = slices.DeleteFunc(slices.Clone(listed), func(r releases.Release) bool { return !prefers(r) })
 		}

@@ -82,10 +82,10 @@ func projectAt(u *url.URL) *Project {
 // Propose returns a package that serves all files of the project's releases under their own names. listed are its newest
 // releases, or nil if they are unknown.
 func (p *Project) Propose(listed []releases.Release) *Found {
-	prefix := p.tagPrefix(listed)
-	file, outgoing := "{file}", p.Page()+"/download/"+prefix+"{version}/{file}"
+	prefix, suffix := p.tagPrefix(listed), p.tagSuffix(listed)
+	file, outgoing := "{file}", p.Page()+"/download/"+prefix+"{version}"+suffix+"/{file}"
 	if p.OnGitLab() { // its files can be in folders
-		file, outgoing = "{+file}", p.Page()+"/"+url.PathEscape(prefix)+"{version}/downloads/{+file}"
+		file, outgoing = "{+file}", p.Page()+"/"+url.PathEscape(prefix)+"{version}"+suffix+"/downloads/{+file}"
 	}
 
 	// Without a file to try, it isn't known whether another package has the short path.
@@ -100,7 +100,7 @@ func (p *Project) Propose(listed []releases.Release) *Found {
 	for _, folder := range folders {
 		form := Form{Route: catalog.Route{IncomingPath: folder + "{version}/" + file, OutgoingURL: &outgoing}}
 		if sample != "" {
-			form.Sample = folder + strings.TrimPrefix(tag, prefix) + "/" + sample
+			form.Sample = folder + strings.TrimSuffix(strings.TrimPrefix(tag, prefix), suffix) + "/" + sample
 		}
 		forms = append(forms, form)
 	}

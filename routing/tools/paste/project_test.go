@@ -23,6 +23,7 @@ func released(texts ...string) (list []releases.Release) {
 func TestARouteReachesAllReleasesOfAProject(t *testing.T) {
 	const gitHub, gitLab = "https://github.com/acme/rocket", "https://gitlab.com/acme/tools/rocket"
 	usual := released("v2.0-rc.1 r.zip", "v1.2 checksums.txt rocket-windows.zip rocket-linux.tgz")
+	withUI := released("v1.3-ui rocket-ui-linux.tgz", "v1.2 rocket-linux.tgz")
 
 	for _, tt := range []struct {
 		pasted           string
@@ -36,6 +37,8 @@ func TestARouteReachesAllReleasesOfAProject(t *testing.T) {
 		{gitHub, released("sdk/v3.0 s.zip", "rocket/v1.2", "rocket/v1.1 r.zip", "v1.0 r.zip"), gitHub + "/releases/download/rocket/v{version}/{file}", "/dl/1.1/r.zip"},
 		{"github.com/acme/rocket/releases/v1.2", usual, gitHub + "/releases/download/v{version}/{file}", "/dl/1.2/rocket-linux.tgz"},
 		{"git clone git@github.com:acme/rocket.git", usual, gitHub + "/releases/download/v{version}/{file}", "/dl/1.2/rocket-linux.tgz"},
+		{gitHub, withUI, gitHub + "/releases/download/v{version}/{file}", "/dl/1.2/rocket-linux.tgz"},
+		{gitHub + "/releases/tag/v1.3-ui", withUI, gitHub + "/releases/download/v{version}-ui/{file}", "/dl/1.3/rocket-ui-linux.tgz"},
 		{gitLab, usual, gitLab + "/-/releases/v{version}/downloads/{+file}", "/dl/1.2/rocket-linux.tgz"},
 		{"https://git.test/acme/rocket.git", usual, "https://git.test/acme/rocket/releases/download/v{version}/{file}", "/dl/1.2/rocket-linux.tgz"},
 	} {

@@ -186,3 +186,8 @@ func (r *Reports) Versions(ctx context.Context, q report.Query) ([]string, error
 func (r *Reports) Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error) {
 	return ask[[]report.Failure](ctx, r, "Failures", q, limit)
 }
+
+// Redirects calls [report.Reader.Redirects].
+func (r *Reports) Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error) {
+	return ask[[]report.Redirect](ctx, r, "Redirects", q, limit)
+}

@@ -1,0 +1,180 @@
+package releases
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/protocol/install"
+)
+
+// A repository may release a second product under a suffix, as v1.3.0-ui beside v1.2.0. Only the files tell it from
+// v1.3.0-hotfix: the suffix is a part of the program's name, as in rocket-ui-1.3.0-linux.tgz.
+
+// suffixProducts are the products of a list that have a suffix. They are immutable.
+type suffixProducts struct {
+	byTag    map[string]string // the word that names a release's product, such as ui; absent for other releases
+	programs map[string]string // the same word by program, such as rocket-ui
+}
+
+var suffixWord = regexp.MustCompile(`\b[a-z][a-z0-9]*`)
+
+// suffixWords returns the words after the numbers of a tag that may name a product.
+func suffixWords(tag string) []string {
+	_, version := SplitTag(tag)
+	words := suffixWord.FindAllString(install.Words(version), -1)
+	return slices.DeleteFunc(words, func(w string) bool { return IsPreRelease("1-"+w) || buildID.MatchString(w) })
+}
+
+// findSuffixProducts reads the names of files only if some tags have a suffix.
+func findSuffixProducts(list []Release) *suffixProducts {
+	found := &suffixProducts{byTag: map[string]string{}, programs: map[string]string{}}
+	plain := map[string][]string{} // programs by the prefix of their tags
+
+	var withoutBuilds []string
+	for i := range list {
+		r := &list[i]
+		words := suffixWords(r.Tag)
+		if len(words) == 0 {
+			continue
+		}
+
+		programs := install.ProgramsIn(r.Names())
+		if len(programs) == 0 {
+			withoutBuilds = append(withoutBuilds, r.Tag)
+			continue
+		}
+
+		prefix, _ := SplitTag(r.Tag)
+		if _, ok := plain[prefix]; !ok {
+			plain[prefix] = plainPrograms(list, prefix)
+		}
+		if word := productWord(words, programs, plain[prefix]); word != "" {
+			found.byTag[r.Tag] = word
+			for _, program := range programs {
+				found.programs[program] = word
+			}
+		}
+	}
+
+	// Their files may be trimmed, or not uploaded yet.
+	for _, tag := range withoutBuilds {
+		if word := found.guess(tag); word != "" {
+			found.byTag[tag] = word
+		}
+	}
+	return found
+}
+
+// plainPrograms returns the programs of the newest release with builds whose tag has a prefix and no suffix.
+func plainPrograms(list []Release, prefix string) []string {
+	for i := range list {
+		r := &list[i]
+		product, version := SplitTag(r.Tag)
+		if r.Gone || product != prefix || version == "" || len(suffixWords(r.Tag)) > 0 {
+			continue
+		}
+
+		if programs := install.ProgramsIn(r.Names()); len(programs) > 0 {
+			return programs
+		}
+	}
+	return nil
+}
+
+// productWord returns the word of a suffix that is in the names of all programs of its release, but not of all plain ones, or "".
+func productWord(words, programs, plain []string) string {
+	for _, word := range words {
+		lacksWord := func(program string) bool {
+			stem, isAttached := strings.CutSuffix(program, word) // as in RocketUI
+			hasWord := strings.Contains("-"+program+"-", "-"+word+"-") || isAttached && slices.Contains(plain, stem)
+			return !hasWord
+		}
+		if !slices.ContainsFunc(programs, lacksWord) && slices.ContainsFunc(plain, lacksWord) {
+			return word
+		}
+	}
+	return ""
+}
+
+// guess returns the product of a tag whose files are unknown, or "".
+func (s *suffixProducts) guess(tag string) string {
+	known := slices.Collect(maps.Values(s.programs))
+	for _, word := range suffixWords(tag) {
+		if slices.Contains(known, word) {
+			return word
+		}
+	}
+	return ""
+}
+
+// ProductSuffixes returns the suffix, such as ui, for each tag that is of a second product.
+func ProductSuffixes(list []Release) map[string]string { return findSuffixProducts(list).byTag }
+
+// suffixProducts is [findSuffixProducts] for a list that no longer changes.
+func (l *List) suffixProducts() *suffixProducts {
+	if l.suffixes.Load() == nil {
+		l.suffixes.Store(findSuffixProducts(l.Releases))
+	}
+	return l.suffixes.Load()
+}
+
+// skipsSuffixes reports whether the list has products under a suffix, and the package passes over them.
+func (k Known) skipsSuffixes() bool {
+	if k.List == nil || k.After != "" || k.withSuffixes {
+		return false
+	}
+
+	programs := k.List.suffixProducts().programs
+	if len(programs) == 0 || k.Package.LatestOfHost {
+		return false
+	}
+
+	isNamedSo := programs[install.Words(k.Package.Name)] != ""
+	installsOne := k.Package.Installer != nil && programs[install.Words(k.Package.Installer.Program)] != ""
+	return !isNamedSo && !installsOne
+}
+
+// PassesOver reports whether a tag's suffix names another product than the package's. The list may still lack the tag.
+func (k Known) PassesOver(tag string) bool {
+	if !k.skipsSuffixes() {
+		return false
+	}
+	if k.List.Release(tag) == nil {
+		return k.List.suffixProducts().guess(tag) != ""
+	}
+	return k.List.suffixProducts().byTag[tag] != ""
+}
+
+// withoutSuffixProducts deletes the releases that the package passes over from list.
+func (k Known) withoutSuffixProducts(list []*Release) []*Release {
+	if !k.skipsSuffixes() {
+		return list
+	}
+	return slices.DeleteFunc(list, func(r *Release) bool { return k.List.suffixProducts().byTag[r.Tag] != "" })
+}
+
+// ForFile returns k for a link to a file. If the file belongs to a product under a suffix, the result doesn't pass over
+// such products. name returns the file's name in a version.
+func (k Known) ForFile(name func(version string) string) Known {
+	if !k.skipsSuffixes() {
+		return k
+	}
+
+	all := k
+	all.withSuffixes = true
+
+	words := install.Words(name("1.0")) + "-"
+	for program := range k.List.suffixProducts().programs {
+		if strings.HasPrefix(words, program+"-") {
+			return all
+		}
+	}
+
+	hasFile := func(r *Release) bool { return r.File(name(k.Version(r.Tag))) != nil }
+	if !slices.ContainsFunc(k.line().releases, hasFile) && all.Latest(hasFile) != nil {
+		return all
+	}
+	return k
+}
