@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/install"
 )
 
@@ -40,7 +41,7 @@ func findSuffixProducts(list []Release) *suffixProducts {
 			continue
 		}
 
-		programs := install.ProgramsIn(r.Names())
+		programs := programsOf(r)
 		if len(programs) == 0 {
 			withoutBuilds = append(withoutBuilds, r.Tag)
 			continue
@@ -67,6 +68,15 @@ func findSuffixProducts(list []Release) *suffixProducts {
 	return found
 }
 
+// programsOf returns the programs of a release's builds. A suffix that their names have only in the version doesn't count.
+func programsOf(r *Release) []string {
+	version := r.Version()
+	if !strings.Contains(version, ".") { // a single number may also be a part of amd64
+		return install.ProgramsIn(r.Names())
+	}
+	return install.ProgramsIn(slicesx.Map(r.Names(), func(name string) string { return strings.ReplaceAll(name, version, "1.0") }))
+}
+
 // plainPrograms returns the programs of the newest release with builds whose tag has a prefix and no suffix.
 func plainPrograms(list []Release, prefix string) []string {
 	for i := range list {
@@ -76,7 +86,7 @@ func plainPrograms(list []Release, prefix string) []string {
 			continue
 		}
 
-		if programs := install.ProgramsIn(r.Names()); len(programs) > 0 {
+		if programs := programsOf(r); len(programs) > 0 {
 			return programs
 		}
 	}
@@ -91,7 +101,15 @@ func productWord(words, programs, plain []string) string {
 			hasWord := strings.Contains("-"+program+"-", "-"+word+"-") || isAttached && slices.Contains(plain, stem)
 			return !hasWord
 		}
-		if !slices.ContainsFunc(programs, lacksWord) && slices.ContainsFunc(plain, lacksWord) {
+
+		// Beside rocket-server, and without a rocket, rocket-cli may be the main program.
+		mayBeMain := func(program string) bool {
+			stem := strings.Trim(strings.Replace(program, word, "", 1), "-")
+			return slices.Contains(plain, program) && !slices.Contains(plain, stem)
+		}
+
+		namesProduct := !slices.ContainsFunc(programs, lacksWord) && slices.ContainsFunc(plain, lacksWord)
+		if namesProduct && !slices.ContainsFunc(programs, mayBeMain) {
 			return word
 		}
 	}

@@ -86,3 +86,20 @@ func TestAReleaseDoesNotWaitForFilesOfAnotherProduct(t *testing.T) {
 		t.Errorf("it lacks %q", names)
 	}
 }
+
+func TestTheMainProgramIsNoSecondProduct(t *testing.T) {
+	for name, list := range map[string][]Release{
+		"one of two equal programs": {
+			{Tag: "v1.3.0-cli", Files: []File{{Name: "rocket-cli-linux-amd64.tgz"}}},
+			{Tag: "v1.2.0", Files: []File{{Name: "rocket-cli-linux-amd64.tgz"}, {Name: "rocket-server-linux-amd64.tgz"}}},
+		},
+		"a version with a letter": {
+			{Tag: "v3.7b-hotfix", Files: []File{{Name: "rocket-3.7b-hotfix-linux-amd64.tgz"}}},
+			{Tag: "v3.7b", Files: []File{{Name: "rocket-3.7b-linux-amd64.tgz"}}},
+		},
+	} {
+		if got := ProductSuffixes(list); len(got) > 0 {
+			t.Errorf("%s: got the products %v, want none", name, got)
+		}
+	}
+}

@@ -523,7 +523,7 @@ lacks_libstdcxx_for_musl() {
 	started_files | while IFS= read -r at; do
 		loader=$(musl_loader "$at") || continue
 		"$loader" --list "$tmp/files/$at" </dev/null 2>&1 || :
-	done | LC_ALL=C grep -E '^Error (loading shared library libstdc|relocating .*: _ZN?K?St)' >/dev/null
+	done | LC_ALL=C grep -E '^Error (loading shared library lib(stdc|gcc_s)|relocating .*: (_ZN?K?St|__cxa_))' >/dev/null
 }
 
 # switch_to_musl LIBRARY replaces the download, which needs the library's version in $lacking, with the same release's build for musl.
@@ -582,6 +582,9 @@ choose_build() {
 	fi
 
 	# A first installation has no working program to lose, and a Dockerfile may add the library afterwards.
+	if [ "$libc" = /musl ] && is_upgrade && lacks_libstdcxx_for_musl; then
+		fail "$file can't start, because it needs a recent libstdc++. The installed program is kept. Add or update that library, and try again."
+	fi
 	lacking=$(missing_libstdcxx)
 	[ -n "$lacking" ] || return 0
 	if is_upgrade; then switch_to_musl libstdc++; else prefer_musl; fi
