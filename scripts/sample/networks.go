@@ -29,7 +29,7 @@ var (
 	// motors is the company whose CI explains the recent rise.
 	motors = &network{asn: 64496, name: "Example Motors", kind: "business", domain: "motors.example", country: "DE"}
 
-	// companies is ordered by traffic.
+	// companies is ordered by traffic. Each business has a line in analytics/report/company/profiles.tsv.
 	companies = []*network{
 		motors,
 		{asn: 64497, name: "Example Bank", kind: "business", domain: "bank.example", country: "US"},

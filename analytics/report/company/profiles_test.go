@@ -52,3 +52,10 @@ func TestADomainFindsItsNames(t *testing.T) {
 		}
 	}
 }
+
+func TestABusinessOfTheDemoIsDescribed(t *testing.T) {
+	want := Profile{Domain: "motors.example", Industry: "Manufacturing", Size: "10000+", Country: "DE"}
+	if got := Describe("Example Motors", "motors.example"); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
