@@ -32,7 +32,7 @@ func installation() string {
 }
 
 // encode returns an ID with two parts. The boot ID is the better one: containers share it with their host, and servers
-// that were made from one image don't. But our systemd unit hides it with ProcSubset=pid, and only Linux has it.
+// that were made from one image don't. But a systemd unit can hide it with ProcSubset=pid, and only Linux has it.
 func encode(device, boot, system string) string {
 	on := func(machine string) string {
 		if machine == "" {
