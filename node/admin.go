@@ -116,6 +116,7 @@ func (n *adminLayer) apiOptions(importExport *importexport.Handler) api.Options 
 		Counters:      publiccounts.New(n.releases.publicCounts).Of,
 		Problem:       n.cluster.StuckDuties,
 		Problems:      n.problems.List,
+		Roster:        n.cluster.Roster,
 		SealedMonths:  n.problems.SealedMonths,
 		Outages:       n.outages.All,
 		Notifications: n.notify,

@@ -25,6 +25,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases/refresh"
@@ -73,6 +74,8 @@ type Options struct {
 	SealedMonths func(context.Context) []string
 	// Problems returns the list of problems, see [problems.Finder.List]. Nil: there are none.
 	Problems func(context.Context, problems.Scope, time.Duration) (list problems.List, complete bool)
+	// Roster returns the nodes of the cluster without asking them. It may be nil.
+	Roster func() []member.Member
 
 	// Counters returns the public download counters of a package.
 	Counters func(*catalog.Package) []publiccounts.Counter

@@ -19,6 +19,7 @@ type Health struct {
 	NeedsAttention problems.List `json:"needs_attention" nullable:"false" doc:"All problems, the critical ones first. The list of an owner has none of the nodes"`
 	Incomplete     bool          `json:"incomplete,omitempty" doc:"Some checks didn't end in time, so there may be more problems"`
 	Notes          []string      `json:"notes,omitempty" doc:"Facts about the cluster that are not problems, such as its dependence on one voter. The health of an owner has none"`
+	AbsentNodes    []string      `json:"absent_nodes,omitempty" doc:"Names of the nodes that have been dead or stopped for less than a minute. After that, they are in needs_attention instead. The health of an owner has none"`
 
 	Domains []DomainHealth `json:"domains" nullable:"false"`
 	Origins []OriginHealth `json:"origins" nullable:"false"`
@@ -68,7 +69,8 @@ func (a *API) healths() {
 	}, func(c *Call, in *HealthQuery) (*output[Health], error) {
 		out := a.health(c.view, c.view.Domains(), c.view.Packages(), c.view.Collections(), in.Problems)
 		c.addProblems(&out, problems.Scope{Cluster: true})
-		out.Notes = problems.Notes(c.view)
+		c.addAbsence(&out)
+		out.Notes = append(out.Notes, problems.Notes(c.view)...)
 		if a.opts.Problem != nil {
 			if err := a.opts.Problem(); err != nil {
 				out.Problem = err.Error()
@@ -87,6 +89,19 @@ func (c *Call) addProblems(h *Health, scope problems.Scope) {
 		defer cancel()
 		list, complete := c.api.opts.Problems(ctx, scope, problems.Fresh)
 		h.NeedsAttention, h.Incomplete = list, !complete
+	}
+}
+
+// addAbsence names the nodes that are away, unless the problems in h report them as down.
+func (c *Call) addAbsence(h *Health) {
+	if c.api.opts.Roster == nil {
+		return
+	}
+
+	absence := problems.AbsenceOf(c.api.opts.Roster(), h.NeedsAttention)
+	h.AbsentNodes = absence.Names()
+	if len(h.AbsentNodes) > 0 {
+		h.Notes = append(h.Notes, absence.Title()+". "+problems.GraceNote)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -101,4 +102,12 @@ func TestHealthListsTheProblemsOfTheCaller(t *testing.T) {
 		t.Errorf("got scope %+v, want %+v", got, want)
 	}
 	env.as("root", "GET", "/v1/health", "").expect(t, 200, "Broken", "!incomplete")
+}
+
+func TestHealthNamesAbsentNodesToOperators(t *testing.T) {
+	env := newTestEnv(t)
+	env.api.opts.Roster = func() []member.Member { return []member.Member{{Name: "eu2", State: member.StateStopped}} }
+
+	env.as("root", "GET", "/v1/health", "").expect(t, 200, `"needs_attention":[]`, `"absent_nodes":["eu2"]`, `"notes":["eu2 is stopped.`)
+	env.as("ann", "GET", "/v1/owners/acme/health", "").expect(t, 200, "!eu2")
 }

@@ -51,10 +51,14 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 		fmt.Fprintf(env.stdout, "%s: %s\n  cause   %s\n  effect  %s\n  action  %s\n", p.Severity, p.Title, p.Cause, p.Effect, p.Action.Text)
 	}
 	listed := h.NeedsAttention != nil // earlier releases have only domains and origins
+	hasNoProblems := listed && len(h.NeedsAttention) == 0
+	beforeNote := "\n"
 	switch {
 	case h.Incomplete:
 		fmt.Fprintln(env.stdout, "Some checks didn't end in time. Try again in a moment.")
-	case listed && len(h.NeedsAttention) == 0:
+	case hasNoProblems && len(h.AbsentNodes) > 0:
+		beforeNote = "" // the note that names these nodes is the first line
+	case hasNoProblems:
 		fmt.Fprintln(env.stdout, "All healthy.")
 	case !listed && h.Problem != "":
 		fmt.Fprintln(env.stdout, "This node: "+h.Problem+".")
@@ -62,7 +66,7 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 		fmt.Fprintln(env.stdout, "No problems with domains or origins.")
 	}
 	for _, note := range h.Notes {
-		fmt.Fprintln(env.stdout, "\nnote:", note)
+		fmt.Fprintln(env.stdout, beforeNote+"note:", note)
 	}
 
 	if listed && !c.All || len(h.Domains)+len(h.Origins) == 0 {

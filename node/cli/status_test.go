@@ -34,6 +34,18 @@ func TestStatusAndHealthShowTheProblems(t *testing.T) {
 	}
 }
 
+func TestHealthNamesAnAbsentNodeInsteadOfAllHealthy(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"needs_attention":[],"absent_nodes":["eu2"],"notes":["eu2 is stopped."]}`)
+	}))
+	defer server.Close()
+
+	code, out, _ := runCLI(t, "health", "--addr", server.URL, "--token", "t")
+	if code != exitDone || out != "note: eu2 is stopped.\n" {
+		t.Errorf("got exit code %d and %q", code, out)
+	}
+}
+
 func TestStatusReady(t *testing.T) {
 	for answer, want := range map[string]struct {
 		code   int

@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -61,6 +62,7 @@ type clusterState struct {
 	Checked   time.Time // zero: never
 
 	Terms      page.Terms
+	Absence    string // names the nodes that are away, but no problem yet
 	Lead       string
 	Notes      []string
 	Versions   string
@@ -96,11 +98,17 @@ func (s *handler) clusterState(r *http.Request) (st clusterState) {
 		}
 	}
 
+	// The heading uses the same members as the rows, since the findings may be some seconds older.
+	members := slicesx.Map(st.Members, func(m Member) cluster.Member { return m.Member })
+	st.Absence = problems.AbsenceOf(members, list).Title()
+
 	st.Terms = page.TermsOf(s.Catalog())
 	st.HasRegions = len(regions) > 1
 	switch {
 	case len(list) > 0:
 		st.Lead = list.Effect()
+	case st.Absence != "":
+		st.Lead = problems.GraceNote
 	case st.Terms.Single:
 		st.Lead = "The gateway runs on one server."
 	case st.HasRegions:

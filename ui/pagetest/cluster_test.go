@@ -73,6 +73,27 @@ func TestClusterPageSaysWhetherAllIsWell(t *testing.T) {
 		want("1 problem Downloads continue.", "The configuration can’t be changed The cluster has no leader. Downloads continue. Try again in a moment.")
 }
 
+func TestClusterHeadingNamesAnAbsentNodeAtOnce(t *testing.T) {
+	for _, tt := range []struct {
+		state        cluster.State
+		leader, want string
+	}{
+		{cluster.StateDead, "gw-fra-1", "gw-iad-1 isn’t responding"},
+		{cluster.StateStopped, "gw-fra-1", "gw-iad-1 is stopped"},
+		{cluster.StateDead, "", "1 problem, and gw-iad-1 isn’t responding"},
+	} {
+		away := func(o *fake.World) {
+			well(o)
+			o.Cluster.State.Leader = tt.leader
+			m := &o.Cluster.State.Members[1]
+			m.State, m.Since, m.Report = tt.state, new(fake.Now), nil
+		}
+		if got := open(t, away).as(fake.Operator).see("/cluster").text("h1"); got != tt.want {
+			t.Errorf("got the heading %q, want %q", got, tt.want)
+		}
+	}
+}
+
 func TestActionsSolveProblems(t *testing.T) {
 	s := open(t, troubled).as(fake.Operator)
 	d := s.see("/cluster")

@@ -210,6 +210,9 @@ func (v viewer) leaderProblems(c *Cluster) List {
 	return List{p}
 }
 
+// nodeDown is the kind of problem of a node that is still dead or stopped after [grace].
+const nodeDown = "node-down"
+
 // reachProblems returns the problem of a node that clients or other nodes don't reach.
 func (v viewer) reachProblems(c *Cluster, n *Node) List {
 	since := c.since(n)
@@ -217,7 +220,7 @@ func (v viewer) reachProblems(c *Cluster, n *Node) List {
 	switch {
 	case !n.State.Present() && settled:
 		p := Problem{
-			Check: Downloads, Kind: "node-down", Since: since, Title: n.Name + " isn’t responding", Cause: "It hasn’t been heard from since " + v.moment(since) + ".",
+			Check: Downloads, Kind: nodeDown, Since: since, Title: n.Name + " isn’t responding", Cause: "It hasn’t been heard from since " + v.moment(since) + ".",
 			Action: Action{Text: "Start it again, or remove it with `tallygate remove`.", Label: "How to restart it", Path: NodePath(n.Name), Obvious: true},
 		}
 		if n.State == member.StateStopped {
