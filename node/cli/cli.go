@@ -192,6 +192,14 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		return exited
 	}
 
+	if len(args) == 0 {
+		_, _ = parser.Parse([]string{"--help"}) // prints the help, and then misses a command
+		return exitUsage
+	}
+	if run := commandsWithoutSettings[args[0]]; run != nil && len(args) == 1 {
+		return finish(stderr, run(env))
+	}
+
 	args = withHelpFlag(args)
 	if err := checkCommand(parser.Model.Node, args); err != nil {
 		report(stderr, err)
@@ -215,18 +223,30 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		fmt.Fprintf(stderr, "Run `tallygate %s--help` for usage.\n", commandOf(parser.Model.Node, args))
 		return exitUsage
 	}
+
 	g.spellDomains()
-	if err := parsed.Run(); err != nil {
-		file.Locate(err)
-		report(stderr, err)
-		var wrong *usageError
-		var field *config.FieldError
-		if errors.As(err, &wrong) || errors.As(err, &field) {
-			return exitUsage
-		}
-		return exitRefused
+	err = parsed.Run()
+	file.Locate(err)
+	return finish(stderr, err)
+}
+
+// commandsWithoutSettings run without the parser, which rejects an invalid configuration file or variable for any command.
+var commandsWithoutSettings = map[string]func(*environment) error{
+	"version":  versionCommand{}.Run,
+	"licenses": licensesCommand{}.Run,
+}
+
+// finish reports a command's error, if any, and returns the exit code.
+func finish(stderr io.Writer, err error) int {
+	if err == nil {
+		return exitDone
 	}
-	return exitDone
+
+	report(stderr, err)
+	if errors.As(err, new(*usageError)) || errors.As(err, new(*config.FieldError)) {
+		return exitUsage
+	}
+	return exitRefused
 }
 
 // report prints each error joined in err on its own line. Indented lines get no prefix, because they may be

@@ -22,10 +22,10 @@ func (t *target) missed(err error) error {
 	}
 	parents, name := t.words[:len(t.kind.within)], strings.Join(t.words, "/")
 	if !t.one {
-		return fmt.Errorf("%s %s not found, or you don't have access to it", strings.ToLower(t.kind.within[len(parents)-1]), name)
+		return nameError{fmt.Errorf("%s %s not found, or you don't have access to it", strings.ToLower(t.kind.within[len(parents)-1]), name)}
 	}
 	list := strings.Join(append([]string{"tallygate get", t.kind.names[0]}, parents...), " ")
-	return fmt.Errorf("%s %s not found, or you don't have access to it; list what exists with `%s`", t.kind.names[0], name, list)
+	return nameError{fmt.Errorf("%s %s not found, or you don't have access to it; list what exists with `%s`", t.kind.names[0], name, list)}
 }
 
 // isNotFound reports whether err means that the object in the request's path doesn't exist.

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/tallygate/tallygate/node/version"
 )
 
 func TestHelpIsACommand(t *testing.T) {
@@ -10,6 +12,7 @@ func TestHelpIsACommand(t *testing.T) {
 		line, want string
 		code       int
 	}{
+		{"", "Get started:", exitUsage},
 		{"help", "Get started:", exitDone},
 		{"help run", "Settings that most people need:", exitDone},
 		{"help domain add", "Usage: tallygate domain add", exitDone},
@@ -21,4 +24,12 @@ func TestHelpIsACommand(t *testing.T) {
 			t.Errorf("%s: exit code %d:\n%s", tt.line, code, &out)
 		}
 	}
+}
+
+func TestVersionAndLicensesNeedNoValidConfiguration(t *testing.T) {
+	t.Setenv("TALLYGATE_CONFIG", tempFile(t, "node.yaml", "region: ["))
+	t.Setenv("TALLYGATE_VOTER", "perhaps")
+
+	expect(t, "version", exitDone, version.Version)
+	expect(t, "licenses", exitDone, "DuckDB")
 }

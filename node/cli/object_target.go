@@ -49,7 +49,7 @@ func parseTarget(kind string, words []string, shape targetShape) (target, error)
 	isList := shape != objectOnly && len(words) == parents
 	isObject := shape != listOnly && len(words) == parents+1
 	if !isList && !isObject {
-		return target{}, usage("%s takes %s, but got %s", k.names[0], k.synopsis(shape), count(len(words), "argument"))
+		return target{}, nameError{usage("%s takes %s, but got %s", k.names[0], k.synopsis(shape), count(len(words), "argument"))}
 	}
 	return target{kind: k, words: words, path: k.at(words), one: isObject}, nil
 }

@@ -14,12 +14,26 @@ type getCommand struct {
 	remote
 	output
 	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation, package-invitation, network, exclusion, erasure, import or audit."`
-	Names []string `arg:"" optional:"" help:"Owner and name of the object: OWNER[/NAME] or OWNER [NAME]. Without a name, all objects are listed."`
+	Names []string `arg:"" optional:"" help:"Owner and name of the object: OWNER[/NAME] or OWNER [NAME]. Without a name, all objects are listed. If you have only one organization, you can leave it out."`
 	Query []string `name:"query" help:"Filter for the list, such as type=docker or owner=acme. Can be repeated." placeholder:"NAME=VALUE"`
 }
 
 func (c *getCommand) Run(ctx context.Context, env *environment) error {
-	t, err := parseTarget(c.Kind, c.Names, listOrObject)
+	kind, err := kindNamed(c.Kind)
+	if err != nil {
+		return err
+	}
+
+	mayLackOwner := len(kind.within) > 0 && len(c.Names) <= len(kind.within)
+	if !mayLackOwner {
+		return c.show(ctx, env, c.Names)
+	}
+	return c.tryOnlyOwner(ctx, c.Names, func(words []string) error { return c.show(ctx, env, words) })
+}
+
+// show prints the object or list that words name.
+func (c *getCommand) show(ctx context.Context, env *environment, words []string) error {
+	t, err := parseTarget(c.Kind, words, listOrObject)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ import (
 type statsCommand struct {
 	remote
 	output
-	Owner   ownerArgument `arg:"" optional:"" help:"Organization or user, or OWNER/NAME for one package. Default: your organization, if you have only one."`
+	Owner   ownerArgument `arg:"" optional:"" help:"Organization or user, or OWNER/NAME for one package. If you have only one organization, you can leave it out."`
 	Package string        `arg:"" optional:"" help:"Name of the package, or TYPE/NAME. Default: all packages of the owner."`
 
 	Days    *int     `env:"-" xor:"start" help:"Length of the period in days. Default: 28." placeholder:"N"`
@@ -52,17 +52,29 @@ func (c *statsCommand) Run(ctx context.Context, env *environment) error {
 		c.Owner = ownerArgument(only)
 	}
 
-	owner, name := string(c.Owner), string(c.Owner)
+	typed := string(c.Owner)
+	if c.Package != "" {
+		typed += "/" + c.Package
+	}
+	return c.tryOnlyOwner(ctx, []string{typed}, func(words []string) error {
+		return c.show(ctx, env, strings.Join(words, "/"))
+	})
+}
+
+// show prints the statistics of OWNER or OWNER/PACKAGE.
+func (c *statsCommand) show(ctx context.Context, env *environment, name string) error {
+	owner := splitOwner(name)[0]
+	pkg := strings.TrimPrefix(name[len(owner):], "/")
+
 	query := url.Values{"from": {c.From}, "to": {c.To}, "tz": {c.Zone}, "filter": c.Filter, "measure": {c.Measure}}
 	if c.Days != nil {
 		query.Set("days", strconv.Itoa(*c.Days))
 	}
-	if c.Package != "" {
-		id, err := c.packageID(ctx, owner, c.Package)
+	if pkg != "" {
+		id, err := c.packageID(ctx, owner, pkg)
 		if err != nil {
 			return err
 		}
-		name += "/" + c.Package
 		query.Set("package", id)
 	}
 
@@ -73,9 +85,9 @@ func (c *statsCommand) Run(ctx context.Context, env *environment) error {
 	case lacksOperation(err):
 		return errors.New("this node runs an older version, which has no summary of statistics; upgrade all nodes")
 	case isNotFound(err):
-		return fmt.Errorf("owner %s not found, or you don't have access to it; `tallygate whoami` lists your organizations", owner)
+		return nameError{fmt.Errorf("owner %s not found, or you don't have access to it; `tallygate whoami` lists your organizations", owner)}
 	case refused != nil && len(refused.Errors) > 0:
-		return c.inOwnWords(refused.Errors[0])
+		return statsError(refused.Errors[0], owner, pkg)
 	case err != nil:
 		return err
 	}
@@ -92,27 +104,6 @@ func (c *statsCommand) Run(ctx context.Context, env *environment) error {
 	return writeSummary(env.stdout, name, &summary)
 }
 
-// onlyOwner returns the caller's organization or, without any, the caller's own name.
-func (c *statsCommand) onlyOwner(ctx context.Context) (string, error) {
-	var caller api.Caller
-	if err := c.ask(ctx, http.MethodGet, "/v1/whoami", nil, nil, &caller); err != nil {
-		return "", err
-	}
-
-	names := organizationNames(&caller)
-	switch {
-	case len(names) == 1:
-		return names[0], nil
-	case len(names) > 1:
-		return "", usage("name an organization: %s", display.Enumerate(names, "or"))
-	case caller.OnlyOrganization != "":
-		return caller.OnlyOrganization, nil
-	case caller.Operator:
-		return "", usage("name an organization or a user; `tallygate get organization` lists the organizations")
-	}
-	return caller.User, nil
-}
-
 // clientsQuery returns the query for the top clients in a summary, from that for the summary.
 func clientsQuery(query url.Values, s *api.SummaryReport) url.Values {
 	query = cloneWith(query, url.Values{
@@ -123,15 +114,15 @@ func clientsQuery(query url.Values, s *api.SummaryReport) url.Values {
 	return query
 }
 
-// inOwnWords returns the error about a parameter as one about the command's flag or argument.
-func (c *statsCommand) inOwnWords(e api.FieldError) error {
+// statsError returns the error about a parameter as one about the command's flag or argument.
+func statsError(e api.FieldError, owner, pkg string) error {
 	switch {
 	case e.Field != "package":
 		return usage("--%s: %s", e.Field, strings.TrimPrefix(e.Message, e.Field+": "))
-	case c.Package == "":
-		return fmt.Errorf("you don't belong to %s; name a package that is shared with you: tallygate stats %[1]s/NAME", c.Owner)
+	case pkg == "":
+		return fmt.Errorf("you don't belong to %s; name a package that is shared with you: tallygate stats %[1]s/NAME", owner)
 	}
-	return fmt.Errorf("package %s/%s not found, or you don't have access to it; list what exists with `tallygate get package %[1]s`", c.Owner, c.Package)
+	return nameError{fmt.Errorf("package %s/%s not found, or you don't have access to it; list what exists with `tallygate get package %[1]s`", owner, pkg)}
 }
 
 func writeSummary(out io.Writer, name string, s *statistics) error {

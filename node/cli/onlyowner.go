@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/node/api"
+)
+
+// nameError reports that a command's arguments name nothing: their number is wrong, or no such object exists.
+type nameError struct{ error }
+
+func (e nameError) Unwrap() error { return e.error }
+
+func isNameError(err error) bool { return errors.As(err, new(nameError)) }
+
+// tryOnlyOwner calls show with a command's arguments. If they name nothing and begin with no owner, it calls show
+// again with the caller's only owner before them. Commands that change something must not guess like this.
+func (c *remote) tryOnlyOwner(ctx context.Context, words []string, show func(words []string) error) error {
+	asTyped := show(words)
+	if !isNameError(asTyped) || !c.lacksOwner(ctx, words) {
+		return asTyped
+	}
+
+	owner, err := c.onlyOwner(ctx)
+	if err != nil && len(words) == 0 {
+		return err
+	}
+	if err != nil {
+		return asTyped
+	}
+
+	withOwner := show(append([]string{owner}, words...))
+	if !isNameError(withOwner) {
+		return withOwner
+	}
+
+	// A single name may be a misspelled owner or a misspelled object.
+	isSingleName := len(words) == 1 && !strings.Contains(words[0], "/")
+	if isSingleName && !errors.As(withOwner, new(*usageError)) {
+		return errors.Join(asTyped, withOwner)
+	}
+	return asTyped
+}
+
+// lacksOwner reports whether the arguments begin with no owner that the caller can see.
+func (c *remote) lacksOwner(ctx context.Context, words []string) bool {
+	if len(words) == 0 {
+		return true
+	}
+
+	packages := "/v2/packages/" + url.PathEscape(splitOwner(words[0])[0])
+	return isNotFound(c.ask(ctx, http.MethodGet, packages, url.Values{"per_page": {"1"}}, nil, new(any)))
+}
+
+// onlyOwner returns the caller's organization or, without any, the caller's own name.
+func (c *remote) onlyOwner(ctx context.Context) (string, error) {
+	var caller api.Caller
+	if err := c.ask(ctx, http.MethodGet, "/v1/whoami", nil, nil, &caller); err != nil {
+		return "", err
+	}
+
+	names := organizationNames(&caller)
+	switch {
+	case len(names) == 1:
+		return names[0], nil
+	case len(names) > 1:
+		return "", usage("name an organization: %s", display.Enumerate(names, "or"))
+	case caller.OnlyOrganization != "":
+		return caller.OnlyOrganization, nil
+	case caller.Operator:
+		return "", usage("name an organization or a user; `tallygate get organization` lists the organizations")
+	}
+	return caller.User, nil
+}
