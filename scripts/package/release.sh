@@ -3,8 +3,10 @@
 # usage: release.sh TOOLS [GPG-KEY]
 set -euo pipefail
 tools=${1:?usage: release.sh TOOLS [GPG-KEY]} key=${2:-}
-out=bin/release version=$("bin/linux-$(go env GOARCH)/tallygate" version)
+native=bin/linux-$(go env GOHOSTARCH)/tallygate
+out=bin/release version=$("$native" version)
 rm -rf $out && mkdir -p $out
+scripts/package/try-binary.sh "$native"
 for arch in amd64 arm64; do
 	tar --create --gzip --file "$out/tallygate-$version-linux-$arch.tar.gz" --owner 0 --group 0 \
 		--directory "bin/linux-$arch" tallygate --directory "$PWD" LICENSE README.md CHANGELOG.md \
