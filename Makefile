@@ -98,8 +98,8 @@ help: ## List these targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  \033[1m%-16s\033[0m %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: run
-run: build bin/demo ## Build and start a node with a year of made-up downloads, in .demo. PORT=8080, ADDRESS=127.0.0.1; DATA=DIR gets no made-up events
-	@exec bin/demo $(if $(DEMO_DATA),--data-dir '$(DEMO_DATA)') $(if $(PORT),--port $(PORT)) $(if $(ADDRESS),--address $(ADDRESS))
+run: build bin/demo ## Build and start a node with a year of made-up downloads, in .demo. NODES=3 starts a cluster; PORT=8080, ADDRESS=127.0.0.1; DATA=DIR gets no made-up events
+	@exec bin/demo $(if $(NODES),--nodes $(NODES)) $(if $(DEMO_DATA),--data-dir '$(DEMO_DATA)') $(if $(PORT),--port $(PORT)) $(if $(ADDRESS),--address $(ADDRESS))
 
 .PHONY: demo
 demo: run ## The same as run

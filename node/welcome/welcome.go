@@ -35,9 +35,9 @@ func (n Node) Text() string {
 	var b strings.Builder
 	b.WriteString("Tallygate is running.\n\n")
 	if n.Link != "" {
-		fmt.Fprintf(&b, "Sign in with this single-use link:\n  %s\n  For another one: %s\n\n", n.Link, n.command("user sign-in-link"))
+		fmt.Fprintf(&b, "Sign in with this single-use link:\n  %s\n  For another one: %s\n\n", n.Link, n.Command("user sign-in-link"))
 	} else {
-		fmt.Fprintf(&b, "Admin pages: %s/\n  For a sign-in link: %s\n\n", n.AdminURL, n.command("user sign-in-link"))
+		fmt.Fprintf(&b, "Admin pages: %s/\n  For a sign-in link: %s\n\n", n.AdminURL, n.Command("user sign-in-link"))
 	}
 
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -51,7 +51,7 @@ func (n Node) Text() string {
 		fmt.Fprintf(&b, "\nPeople reach this gateway at %s.\n\n", n.Public)
 	} else {
 		fmt.Fprintf(&b, "\nWhere will people reach this gateway? Until you answer, its links work only on this machine.\n"+
-			"  Answer on the first-run page: %s/setup\n  Or run: %s\n\n", n.AdminURL, n.command("setup"))
+			"  Answer on the first-run page: %s/setup\n  Or run: %s\n\n", n.AdminURL, n.Command("setup"))
 	}
 	b.WriteString(n.More + "Ctrl-C stops the node.\n")
 
@@ -65,7 +65,8 @@ func (n Node) Text() string {
 	return text + "\n"
 }
 
-func (n Node) command(args string) string {
+// Command returns the shell command that runs the binary with these arguments for this node.
+func (n Node) Command(args string) string {
 	if n.DataDir != "" {
 		args += " --data-dir " + shell.Quote(n.DataDir)
 	}

@@ -33,9 +33,9 @@ func forgetLastRun(dataDir string) error {
 	return os.RemoveAll(filepath.Join(dataDir, "uptime", "last-ran"))
 }
 
-// isNew reports whether a directory doesn't exist yet.
-func isNew(dir string) bool {
-	_, err := os.Lstat(dir)
+// isNew reports whether a file or directory doesn't exist yet.
+func isNew(path string) bool {
+	_, err := os.Lstat(path)
 	return errors.Is(err, fs.ErrNotExist)
 }
 
@@ -74,7 +74,7 @@ func importYear(ctx context.Context, n *node, origin string, until time.Time) er
 	}
 
 	// Other ports than the demo's, so that no real download is recorded meanwhile.
-	if err := n.start("127.0.0.1:0", "127.0.0.1:0", networks...); err != nil {
+	if err := n.start(aloneAt(anyPort, anyPort), networks...); err != nil {
 		return err
 	}
 	defer n.stop()

@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -24,6 +22,7 @@ const startTimeout = 5 * time.Minute
 // node is the child process.
 type node struct {
 	*options
+	flags []string // for each start
 	log   io.Writer
 	cmd   *exec.Cmd
 	ended chan struct{} // closed once the process has ended
@@ -40,24 +39,25 @@ type status struct {
 }
 
 // start starts the node with these listeners and further flags. At the log level warn, it prints no welcome text itself.
-func (n *node) start(gateway, admin string, flags ...string) error {
+func (n *node) start(at addresses, flags ...string) error {
 	args := []string{
 		"run", "--allow-private-origins", "--log-level", "warn",
 		"--archive-after=-1", // moving the made-up year to files would delay its totals
 
-		"--gateway-listen", gateway, "--admin-listen", admin,
-		"--gossip-listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0",
+		"--gateway-listen", at.gateway, "--admin-listen", at.admin,
+		"--gossip-listen", at.gossip, "--cluster-listen", at.cluster, "--nats-listen", at.nats,
 	}
 
-	n.cmd = n.tool(context.Background(), append(args, flags...)...)
-	n.cmd.Stdout, n.cmd.Stderr = n.log, n.log
+	cmd := n.tool(context.Background(), slices.Concat(args, n.flags, flags)...)
+	cmd.Stdout, cmd.Stderr = n.log, n.log
 	// Use a new process group. Otherwise Ctrl-C in the terminal reaches the node twice, and the
 	// second one stops it immediately.
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := n.cmd.Start(); err != nil {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the node: %w", err)
 	}
-	n.ended = make(chan struct{})
+
+	n.cmd, n.ended = cmd, make(chan struct{})
 	go func() {
 		n.cmd.Wait() //nolint:errcheck // see the exit code
 		close(n.ended)
@@ -65,32 +65,11 @@ func (n *node) start(gateway, admin string, flags ...string) error {
 	return nil
 }
 
-// defaultPort is that of the gateway. The admin pages get the tenth port after it.
-const defaultPort = 8080
-
-// ports returns the addresses of the gateway and the admin pages. If a default port is in use, both
-// have port 0.
-func (o *options) ports() (gateway, admin string, err error) {
-	port := o.port
-	if port == 0 {
-		port = defaultPort
-	}
-	gateway, admin = net.JoinHostPort(o.address, strconv.Itoa(port)), net.JoinHostPort("127.0.0.1", strconv.Itoa(port+10))
-	for _, addr := range []string{gateway, admin} {
-		listener, err := net.Listen("tcp", addr)
-		if err == nil {
-			listener.Close()
-			continue
-		}
-		if o.port == 0 && errors.Is(err, syscall.EADDRINUSE) {
-			return net.JoinHostPort(o.address, "0"), "127.0.0.1:0", nil
-		}
-		return "", "", fmt.Errorf("%w: choose another with make run PORT=N", err)
-	}
-	return gateway, admin, nil
-}
-
+// stop stops the node, if it is running, and waits for it.
 func (n *node) stop() {
+	if n.cmd == nil {
+		return
+	}
 	n.cmd.Process.Signal(syscall.SIGTERM) //nolint:errcheck // it may have exited
 	<-n.ended
 }
@@ -141,6 +120,11 @@ func (n *node) waitReady(ctx context.Context) (status, error) {
 			return s, fmt.Errorf("the node did not become ready: %w", errors.Join(ctx.Err(), err))
 		}
 	}
+}
+
+func (n *node) signInLink(ctx context.Context) (string, error) {
+	out, err := n.command(ctx, "user", "sign-in-link")
+	return firstLine(out), err
 }
 
 func firstLine(s string) string {

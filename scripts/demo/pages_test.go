@@ -23,7 +23,11 @@ type pages struct {
 
 func signIn(t *testing.T, d *runningDemo) *pages {
 	t.Helper()
-	link := regexp.MustCompile(`http://\S+`).FindString(d.command(t, "user", "sign-in-link"))
+	return signInWith(t, regexp.MustCompile(`http://\S+`).FindString(d.command(t, "user", "sign-in-link")))
+}
+
+func signInWith(t *testing.T, link string) *pages {
+	t.Helper()
 	base, _, _ := strings.Cut(link, "/sign-in/")
 	_, secret, _ := strings.Cut(link, "secret=")
 

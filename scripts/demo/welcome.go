@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/tallygate/tallygate/node/welcome"
 )
@@ -101,7 +102,7 @@ func registryName(origin string) string {
 // welcomeText returns the text that is printed when the node is ready.
 func welcomeText(s status, o *options, link, origin string) string {
 	_, port, _ := net.SplitHostPort(s.Gateway)
-	host := strings.TrimSuffix(demoHost+":"+port, ":80")
+	host := downloadHost(s.Gateway)
 	pull := pullCommand(host, func(client string) bool {
 		if client == "docker" { // the daemon may not be running
 			return exec.Command(client, "info").Run() == nil
@@ -129,12 +130,59 @@ func welcomeText(s status, o *options, link, origin string) string {
 	} else {
 		more += "All downloads and companies before " + until.Local().Format("2 January 2006, 15:04") + " are made up. Real installations identify far fewer companies:\n  only those with a network of their own. Delete " + o.dataDir + " to remove the demo or begin again.\n\n"
 	}
-	program := o.tallygate
-	if filepath.Base(program) == program {
-		program = "./" + program
-	}
 	adminURL, _, _ := strings.Cut(link, "/sign-in/")
-	return welcome.Node{Program: program, DataDir: o.dataDir, AdminURL: adminURL, Link: link, Public: s.PublicName, Listeners: s.Listeners, More: more}.Text()
+	return welcome.Node{Program: o.program(), DataDir: o.dataDir, AdminURL: adminURL, Link: link, Public: s.PublicName, Listeners: s.Listeners, More: more}.Text()
+}
+
+// welcomeText returns the text that is printed when all nodes are ready. It suggests that the reader kills the leader,
+// so its link and its commands are for another node, the survivor.
+func (c *cluster) welcomeText(leader, survivor *member, link string) string {
+	var b strings.Builder
+	b.WriteString("\n  Tallygate is running on three nodes. Each one votes and has all events.\n\n")
+
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprint(table, "  Node\tRegion\tDownloads\tAdmin pages\tTo kill it\n")
+	for _, m := range c.members {
+		fmt.Fprintf(table, "  %s\t%s\thttp://%s\thttp://%s\t%s\n", m.name, m.region, downloadHost(m.at.gateway), m.at.admin, m.killCommand())
+	}
+	_ = table.Flush() // a strings.Builder doesn't fail
+
+	command := welcome.Node{Program: c.program(), DataDir: survivor.dataDir}.Command
+	fmt.Fprintf(&b, `
+  Sign in with this single-use link:
+    %s
+    For another one: %s
+`, link, command("user sign-in-link"))
+
+	fmt.Fprintf(&b, `
+  Kill the leader, %s, from a second terminal, and watch http://%s/cluster:
+    %s
+    curl -L http://%s/dl/1.0/linux.tgz -o hello.tgz
+    %s
+`, leader.name, survivor.at.admin, leader.killCommand(), downloadHost(survivor.at.gateway), command("members"))
+
+	fmt.Fprintf(&b, `
+  The year of downloads and its companies are made up. Real installations identify far fewer companies.
+  The nodes keep their data and logs in %s. Delete it to remove the demo or begin again.
+
+  Enter starts a killed node again. Ctrl-C stops all nodes.
+
+`, c.dataDir)
+	return b.String()
+}
+
+// downloadHost returns the host of the demo's download URLs at a gateway's address.
+func downloadHost(gateway string) string {
+	_, port, _ := net.SplitHostPort(gateway)
+	return strings.TrimSuffix(demoHost+":"+port, ":80")
+}
+
+// program returns the binary as the reader runs it.
+func (o *options) program() string {
+	if filepath.Base(o.tallygate) == o.tallygate {
+		return "./" + o.tallygate
+	}
+	return o.tallygate
 }
 
 // pullCommand returns a command that pulls the image with an installed client.
