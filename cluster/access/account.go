@@ -159,7 +159,8 @@ func (c *Control) Approve(ctx context.Context, v Visit, secret, current string, 
 }
 
 // ConfirmPresence is for changes that need more than a session, which may be stolen: its user enters the password or,
-// without one, has just signed in. Errors: *[FieldError], *[WaitError], [ErrBusy], [ErrNoSession].
+// without one, has just signed in. In the setup, a session that could replace the password needn't enter it.
+// Errors: *[FieldError], *[WaitError], [ErrBusy], [ErrNoSession].
 func (c *Control) ConfirmPresence(ctx context.Context, v Visit, secret, current string) error {
 	_, err := c.presentUser(ctx, v, secret, current)
 	return err
@@ -172,11 +173,23 @@ func (c *Control) presentUser(ctx context.Context, v Visit, secret, current stri
 		err = &FieldError{Message: "A token can’t do this. Sign in as a person."}
 	case err != nil:
 	case o.login.Password != "":
-		err = c.verifyCurrent(ctx, v, o, current)
+		err = c.confirmPassword(ctx, v, o, current)
 	default:
 		err = c.checkPresent(o)
 	}
 	return o, err
+}
+
+// confirmPassword checks the password, unless the setup accepts a recent sign-in link instead.
+func (c *Control) confirmPassword(ctx context.Context, v Visit, o own, current string) error {
+	reliesOnLink := v.InSetup && current == "" && o.session.Method == catalog.SignInByLink
+	switch {
+	case !reliesOnLink:
+		return c.verifyCurrent(ctx, v, o, current)
+	case c.needsCurrent(o): // the form was opened in time, so this is no wrong guess
+		return &FieldError{Message: "You signed in more than 15 minutes ago. Enter your password."}
+	}
+	return nil
 }
 
 // Account returns the account of a session's user.

@@ -43,6 +43,7 @@ type Visit struct {
 	Source    Source
 	Device    string // the browser's last [Opened].Device; not trusted
 	UserAgent string
+	InSetup   bool // the request is for a page of the setup; see [Control.ConfirmPresence]
 }
 
 // Opened is a new session, or one with a new secret.

@@ -25,6 +25,7 @@ type mark struct {
 	Href    string `json:"-"`
 	Current bool   `json:"-"`
 	Crowded bool   `json:"-"` // hidden on small screens
+	AtEdge  bool   `json:"-"` // small screens move its label to the left
 }
 
 const (
@@ -80,6 +81,7 @@ func (s *handler) addReleases(ctx context.Context, st state, c *chart, releases 
 		}
 		m.Width = 14 + 7*len([]rune(m.Version))
 		m.Left = -m.Width / 2
+		m.AtEdge = position(bucket, len(c.starts)) > 1-minDistance
 		*marks = append(*marks, m)
 	}
 	slices.SortFunc(*marks, func(a, b mark) int { return a.Bucket - b.Bucket })

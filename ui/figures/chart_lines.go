@@ -232,9 +232,6 @@ func (s *handler) divided(ctx context.Context, st state, p *series) (lines []lin
 	return lines, all, nil
 }
 
-// allSendersSlot is the slot of the total beside senders. The color of totalSlot is too close to that of people.
-const allSendersSlot = totalSlot + 1
-
 // withTotal returns a line for the total, and those of the senders that have at least 1% of it. It returns none
 // if no known sender is left.
 func withTotal(senders []line, all []int64) []line {
@@ -242,7 +239,7 @@ func withTotal(senders []line, all []int64) []line {
 	if !slices.ContainsFunc(senders, func(l line) bool { return l.Slot != greySlot }) {
 		return nil
 	}
-	return slices.Insert(senders, 0, line{Slot: allSendersSlot, Label: "Total", Counts: all})
+	return slices.Insert(senders, 0, line{Slot: sumSlot, Label: "Total", Counts: all})
 }
 
 // addSplits adds the links that divide the chart, and those that change how it is drawn.

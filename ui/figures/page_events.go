@@ -33,6 +33,9 @@ type eventsPage struct {
 
 	Exclusions string // URL of their list; may be empty
 	KeptFrom   string // the first day with events, if days of the period have expired
+
+	ShowsReasons bool   // reasonColumn is among the columns
+	WithReasons  string // URL of the same rows with it
 }
 
 // columnChoice is a column of events. Files and queries use its name, people read its label.
@@ -65,6 +68,9 @@ func eventLabel(column string) string {
 
 // defaultColumns are shown unless others are chosen.
 var defaultColumns = []string{"type", "package", "version", "platform", "client", "country", "company", "domain", "path", "status"}
+
+// reasonColumn says why an event isn't counted.
+const reasonColumn = "uncounted"
 
 // wideColumns hold long texts, which are shortened.
 var wideColumns = []string{"path", "user_agent", "referer", "page", "variables", "digest", "reference"}
@@ -107,6 +113,20 @@ func eventsState(r *http.Request, st state) (_ state, columns []string) {
 	return st, columns
 }
 
+// reasonsURL returns the URL of the request's rows with reasonColumn, which comes first to be seen without scrolling.
+func reasonsURL(r *http.Request, st state, columns []string) string {
+	st.extra = [][2]string{{"column", reasonColumn}}
+	for _, name := range columns {
+		st.extra = append(st.extra, [2]string{"column", name})
+	}
+
+	query := r.URL.Query()
+	if query.Has("before") {
+		st.extra = append(st.extra, [2]string{"before", query.Get("before")}, [2]string{"id", query.Get("id")})
+	}
+	return st.href()
+}
+
 func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	st, err := s.guestState(r.Context(), r.URL.Query(), user)
 	if err != nil {
@@ -129,6 +149,7 @@ func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.U
 	plain := st
 	plain.extra = nil
 	data.Keep = plain.pairs()
+	data.ShowsReasons, data.WithReasons = slices.Contains(columns, reasonColumn), reasonsURL(r, st, columns)
 
 	var before report.Cursor
 	if t, err := time.Parse(time.RFC3339Nano, r.URL.Query().Get("before")); err == nil {

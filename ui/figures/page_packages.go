@@ -55,6 +55,7 @@ type PackageHead struct {
 	manage.PackageLinks
 	Transfer                       *transferNotice // may be nil
 	Share                          string          // URL of the page that creates a shared link; empty: the user may not
+	InstallLines                   string          // URL of the commands that install the package or send its events; empty: it has none
 	Statistics, Releases, Settings string          // URLs of the tabs; Releases may be empty
 	InstallerTab, RepositoriesTab  string          // URLs of the tabs of a file package; may be empty
 	Tab                            string          // the page's: releases, installer, apt or settings; empty: statistics
@@ -75,6 +76,13 @@ func (s *handler) packageHead(st state, saved string) PackageHead {
 	}
 	if s.MayEdit(st.user, p.Owner) {
 		h.Share = display.URL(previewPath(p.Owner, p.ID), st.periodPairs())
+	}
+
+	switch {
+	case p.Installer != nil || len(p.Repositories()) > 0: // the settings lack some of these commands
+		h.InstallLines = display.URL("/releases/readme", [][2]string{{"package", p.ID}})
+	case len(s.Gateway.Commands(p)) > 0:
+		h.InstallLines = h.Settings + "#get-title"
 	}
 	return h
 }

@@ -18,6 +18,8 @@ type cards struct {
 	Cards   []card
 	Line    page.Link    // see [handler.meantLine]
 	Senders []senderPart // divide the selected measure, or the first card if sources are selected; none: no sender is known, or a filter selects one
+
+	OfCompany bool // a filter selects a company, whose page doesn't show that as a filter
 }
 
 type card struct {
@@ -66,6 +68,7 @@ type cardFigures struct {
 
 func (s *handler) cards(ctx context.Context, st state) *cards {
 	p := &cards{frame: frame{ID: "cards", URL: st.at("/panel/cards"), Refresh: st.period.current(st.now)}}
+	p.OfCompany = slices.ContainsFunc(st.filters, func(f report.Filter) bool { return f.Dimension == report.ByCompany && !f.Exclude })
 	main := defaultMeasure(st.pkg)
 
 	f, err := s.cardFigures(ctx, st)

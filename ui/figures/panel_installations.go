@@ -37,6 +37,7 @@ type installations struct {
 // periodEnd names the days that versions and values of installations are of.
 type periodEnd struct {
 	Dates string // empty: unknown
+	When  string // "on 1 Jan" or "during 1–22 Jan"; empty: unknown
 	Early string // a warning, if a month has just begun; may be empty
 }
 
@@ -49,6 +50,11 @@ func newPeriodEnd(end report.PeriodEnd, p period) periodEnd {
 	}
 
 	e := periodEnd{Dates: display.Dates(end.From, end.To)}
+	e.When = "during " + e.Dates
+	if end.Days == 1 {
+		e.When = "on " + e.Dates
+	}
+
 	if end.Days < fewDays && end.Days < p.days() {
 		e.Early = "These counts cover only " + display.Plural(int64(end.Days), "day", "days") +
 			", because they start again each month. Installations that report less often are missing."
@@ -134,6 +140,7 @@ func (s *handler) installations(ctx context.Context, st state) *installations {
 
 	// Versions replace each other, so they alone would look like a fall.
 	if !p.Plain && len(p.Rows) > 1 {
+		lines[0].Slot = sumSlot
 		lines = append(lines, p.Rows...)
 		p.Keyed = true
 	}

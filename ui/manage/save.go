@@ -28,14 +28,18 @@ func SavePackage(s *page.Site, editor Editor, r *http.Request, p *catalog.Packag
 
 // Approve checks the password in a form, and applies an operation. nothing is the sentence for a failure.
 func Approve(s *page.Site, opts Options, w http.ResponseWriter, r *http.Request, op catalog.Op, nothing string) error {
-	err := s.Access.Approve(r.Context(), access.Visit{Source: opts.Address(r)}, s.Session(r), r.PostFormValue("current"), op)
+	err := s.Access.Approve(r.Context(), confirmingVisit(s, opts, r), s.Session(r), r.PostFormValue("current"), op)
 	return confirmationRefused(s, w, err, nothing)
 }
 
 // Confirm only checks the password in a form, for changes that the API makes.
 func Confirm(s *page.Site, opts Options, w http.ResponseWriter, r *http.Request, nothing string) error {
-	err := s.Access.ConfirmPresence(r.Context(), access.Visit{Source: opts.Address(r)}, s.Session(r), r.PostFormValue("current"))
+	err := s.Access.ConfirmPresence(r.Context(), confirmingVisit(s, opts, r), s.Session(r), r.PostFormValue("current"))
 	return confirmationRefused(s, w, err, nothing)
+}
+
+func confirmingVisit(s *page.Site, opts Options, r *http.Request) access.Visit {
+	return access.Visit{Source: opts.Address(r), InSetup: s.Presence(r).InSetup}
 }
 
 func confirmationRefused(s *page.Site, w http.ResponseWriter, err error, nothing string) error {

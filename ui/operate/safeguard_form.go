@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -45,6 +46,10 @@ type safeguardPage struct {
 	Presence page.Presence
 	Setting  safeguardRow
 	Values   url.Values // of the fields that aren't secret
+	Host     string     // that the form tests; may be empty
+
+	// LacksPassword is true if the submitted form has no field for the password. It gets one if the sign-in has become too old.
+	LacksPassword bool
 
 	Done     string // the result of a change
 	Warnings []string
@@ -70,6 +75,8 @@ func (f safeguardForm) render(w http.ResponseWriter, r *http.Request, user *cata
 
 	data := safeguardPage{Presence: f.Presence(r), Setting: row, Refused: no, Warnings: warnings, Tested: r.Method == http.MethodPost && no == nil}
 	data.Values = shownValues(r, row.Summary, data.Presence.Email)
+	data.Host = cmp.Or(hostOf(trimmed(r, "url")), hostOf(trimmed(r, "target")), row.Host())
+	data.LacksPassword = r.Method == http.MethodPost && !r.PostForm.Has("current")
 	if f.inSetup {
 		data.Layout, data.Sequence = f.Layout(r, nil, "Setup: "+row.Title, ""), firststeps.At(firststeps.Backup)
 	} else {

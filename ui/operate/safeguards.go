@@ -2,6 +2,7 @@ package operate
 
 import (
 	"net/http"
+	"net/url"
 	"slices"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
@@ -50,6 +51,23 @@ type safeguardRow struct {
 
 // Trouble returns the setting's problem as a sentence, or "".
 func (r safeguardRow) Trouble() string { return text.Sentence(r.Problem) }
+
+// Host returns the host that the setting connects to, or "".
+func (r safeguardRow) Host() string {
+	if r.Kind == safeguard.KindHeartbeat { // the rest of its URL is secret
+		return r.Target
+	}
+	return hostOf(r.Target)
+}
+
+// hostOf returns the host and port of a URL, or "".
+func hostOf(target string) string {
+	u, err := url.Parse(target)
+	if err != nil {
+		return ""
+	}
+	return u.Host
+}
 
 type toldRow struct {
 	Recipient string

@@ -2,6 +2,7 @@ package page
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
@@ -9,12 +10,28 @@ import (
 
 // Presence says how users can show that they are at the browser, which some changes require: with their password or,
 // without one, by having just signed in. Pages ask it, so that they offer no form that will be refused.
-type Presence struct{ access.Account }
+type Presence struct {
+	access.Account
+	InSetup bool // the request is an operator's, for a page of the setup
+}
 
 // Presence returns that of the request's session. Without a session, it proves nothing.
 func (s *Site) Presence(r *http.Request) Presence {
 	account, _ := s.Access.Account(s.Session(r)) // the zero value is refused
-	return Presence{account}
+	isOperator := account.User != nil && account.User.Operator
+	return Presence{Account: account, InSetup: isOperator && isSetupPath(r.URL.Path)}
+}
+
+func isSetupPath(path string) bool {
+	return strings.HasPrefix(path, "/setup/") || strings.HasPrefix(path, "/releases/readme/setup")
+}
+
+// AsksPassword reports whether the page's forms need the password. See [access.Control.ConfirmPresence].
+func (p Presence) AsksPassword() bool {
+	if p.InSetup {
+		return p.NeedsCurrent
+	}
+	return p.HasPassword
 }
 
 // CanProve reports whether a change that requires presence can succeed.

@@ -184,7 +184,7 @@ func TestWhoCanProvePresence(t *testing.T) {
 		"provider, a while ago": {access.Account{User: kim, Provider: "https://id.test"}, false, false},
 		"token":                 {access.Account{User: kim, ByToken: true, JustSignedIn: true}, false, false},
 	} {
-		p := Presence{tt.account}
+		p := Presence{Account: tt.account}
 		if p.CanProve() != tt.proves || p.NeedsPassword() != tt.needsPassword {
 			t.Errorf("%s: got %t, %t; want %t, %t", name, p.CanProve(), p.NeedsPassword(), tt.proves, tt.needsPassword)
 		}

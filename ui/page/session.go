@@ -202,7 +202,7 @@ func (s *Site) StartSession(w http.ResponseWriter, r *http.Request, opened acces
 	if next == "/" && s.FirstRun != nil && s.FirstRun() {
 		if user, ok := s.Access.Authenticate(opened.Secret); ok && user.Operator && s.Access.May(opened.Secret, catalog.ScopeCluster) {
 			next = "/setup"
-			if account, _ := s.Access.Account(opened.Secret); (Presence{account}).NeedsPassword() {
+			if account, _ := s.Access.Account(opened.Secret); (Presence{Account: account}).NeedsPassword() {
 				next = "/setup/account"
 			}
 		}

@@ -50,3 +50,8 @@ func TestPackagePageExplainsAFall(t *testing.T) {
 		t.Error("the bar of people doesn't select only their line")
 	}
 }
+
+func TestPackagePageLeadsToItsInstallLines(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Operator)
+	s.see(s.see(agentPage).attr("#install-lines", "href")).within(".get").want("curl ")
+}

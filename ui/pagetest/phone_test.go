@@ -11,7 +11,7 @@ import (
 
 // cutOff is a script that returns the figures and menu entries whose text reaches beyond the window, or beyond an
 // element that clips or scrolls.
-const cutOff = `[...document.querySelectorAll(".nav a, .page-tabs a, .tabs a, .segments a, .card > span, .senders li, .end text, td.n, .bar-count")].filter((e) => {
+const cutOff = `[...document.querySelectorAll(".nav a, .page-tabs a, .tabs a, .segments a, .card > span, .senders li, .chart-legend > span, .release:not(.crowded) text, td.n, .bar-count")].filter((e) => {
 	if (!e.checkVisibility()) return false;
 	e.querySelectorAll(".vh").forEach((unseen) => unseen.remove()); // text for screen readers is clipped on purpose
 	const text = new Range();
@@ -42,6 +42,12 @@ func TestPhonesShowAllFiguresAndTheStartOfTheChart(t *testing.T) {
 			equal(t, "cut off on a narrow phone", eval[[]string](b, cutOff), []string{})
 		})
 	}
+}
+
+func TestPhonesGiveThePlotTheirWidth(t *testing.T) {
+	b := showIn(t, open(t, fake.Released), agentPage, fake.Operator, 390)
+	equal(t, "the plot is wide", eval[bool](b, `document.querySelector(".chart-svg").clientWidth > 0.7 * document.querySelector("#series").clientWidth`), true)
+	equal(t, "lines are named", eval[bool](b, `document.querySelector(".chart-legend b").checkVisibility()`), true)
 }
 
 func TestPhonesShowTheDetailsOfProblemsOnRequest(t *testing.T) {

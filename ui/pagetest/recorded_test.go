@@ -57,3 +57,9 @@ func TestTheOnlyOrganizationIsSelected(t *testing.T) {
 	s.opts.Store.Must(catalog.Op{Package: &catalog.Package{ID: "p", Owner: "kim", Type: catalog.NPM, Name: "notes"}})
 	s.see("/").want("All organizations")
 }
+
+func TestActivityNamesTheColumnOfReasonsOnlyIfItIsShown(t *testing.T) {
+	const hint = "“Why not counted” column"
+	s := open(t, nil).as(fake.Operator)
+	s.see(s.see("/events").lacks(hint).link("Show why")).want(hint)
+}

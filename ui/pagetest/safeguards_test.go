@@ -107,3 +107,11 @@ func TestAPassphraseForAnExistingArchiveWarnsOfEarlierCatalogs(t *testing.T) {
 	s.submit("/safeguards/archive", archiveForm(), http.StatusSeeOther).lacks("_restore/")
 	s.submit("/safeguards/archive", archiveForm(), http.StatusSeeOther).want("_restore/", "restore --dry-run")
 }
+
+func TestAFailedConnectionNamesTheHostAndFoldsItsDetails(t *testing.T) {
+	s := open(t, fake.Unguarded).as(fake.Operator)
+	s.opts.Archive.Failure = errors.New("dial tcp 192.0.2.1:443: connect: connection refused")
+
+	d := s.submit("/setup/archive", archiveForm(), http.StatusUnprocessableEntity).want("The test failed. Can’t reach s3.example.org.")
+	d.within(".failure-details").want("connection refused")
+}

@@ -127,7 +127,7 @@ func TestTheSetupAsksForTheKeysOfARepository(t *testing.T) {
 	s := open(t, with(withSteps, withRelease)).as(fake.Operator)
 	d := inSetup(t, s.sendIn(s.see(pastedInSetup), "#edit", http.StatusSeeOther, "offer", "apt")).want("needs signing keys")
 
-	spare := s.sendIn(d, "#apt-keys", http.StatusOK, "current", fake.Password)
+	spare := s.sendIn(d.lacks("Your password"), "#apt-keys", http.StatusOK)
 	equal(t, "menus beside the spare key", len(spare.all(".nav")), 0)
 
 	d = inSetup(t, s.see(spare.link("Done"))).lacks("needs signing keys")

@@ -30,6 +30,12 @@ document.addEventListener("htmx:sendError", (event) => {
 // A form outlives its response, unlike a panel.
 document.addEventListener("submit", (event) => event.target.classList.remove("stale"));
 
+// Polling would close the details of a failure while somebody reads them.
+document.addEventListener("htmx:beforeSwap", ({ detail }) => {
+  const isRead = detail.target.matches("[hx-trigger^=every][hx-select]:has(.failure-details[open])");
+  if (isRead && detail.serverResponse.includes("failure-details")) detail.shouldSwap = false;
+});
+
 // New figures are fetched when events have arrived. What somebody has the focus in,
 // opened, or points at waits until they are done: rows would change places under the
 // pointer. The headline figures have their places, and change at once.
