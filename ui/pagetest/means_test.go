@@ -22,6 +22,6 @@ func TestBothLinesOfTodayAverageTheSameHours(t *testing.T) {
 		return events
 	})
 
-	chart := open(t, mornings).as(fake.Member).see(agentPage + "?period=today&by=total").text("#series")
+	chart := open(t, mornings).as(fake.Member).see(agentPage + "?period=today&by=total").text(".chart-svg")
 	equal(t, chart, strings.Count(chart, "avg. 1/hour"), 2)
 }
