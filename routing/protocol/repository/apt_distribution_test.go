@@ -191,9 +191,7 @@ func TestLateFileOnlyAddsADistribution(t *testing.T) {
 func TestFullIndexHasRoomForTheListsOfAllDistributions(t *testing.T) {
 	leading(t, func(_ *testing.T, w *world) {
 		var names []string
-		for _, name := range distro.Codenames() {
-			names = append(names, name)
-		}
+		names = append(names, distro.Codenames()...)
 		w.release("9", w.builds("9", strings.Join(names, " "))...)
 		for _, v := range strings.Fields("8 7 6 5 4") {
 			w.release(v, w.large(v, 4)...)
