@@ -290,7 +290,7 @@ func (r *Resolver) ask(ctx context.Context, name string, qtype uint16) (*dns.Msg
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
 		case err != nil:
-			why = append(why, fmt.Errorf("%s did not answer for %s (%s)", server, name, cause(err)))
+			why = append(why, fmt.Errorf("can’t reach %s to look up %s (%s)", server, name, cause(err)))
 		case m.Rcode == dns.RcodeSuccess, m.Rcode == dns.RcodeNameError:
 			return m, nil
 		case m.Rcode == dns.RcodeServerFailure:

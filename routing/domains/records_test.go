@@ -79,7 +79,7 @@ func TestNextNameServerIsAskedAfterAFailure(t *testing.T) {
 		t.Errorf("got %+v, want %v from the third server", got, catalog.RecordRight)
 	}
 	r.resolver = &Resolver{servers: []string{silent.address}, timeout: 10 * time.Millisecond}
-	if got := r.target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordUnknown || !strings.Contains(got.Text, "did not answer for get.acme.org (timeout)") {
+	if got := r.target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordUnknown || !strings.Contains(got.Text, "to look up get.acme.org (timeout)") {
 		t.Errorf("got %+v, want a timeout", got)
 	}
 	r.resolver = patientResolver()

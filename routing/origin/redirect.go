@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -90,9 +91,13 @@ const maxRedirects = 10
 func Follow(transport http.RoundTripper, req *http.Request, onward func(next *http.Request) bool) (*http.Response, error) {
 	for range maxRedirects + 1 {
 		resp, err := transport.RoundTrip(req)
+		if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" { // it names only an IP address
+			return nil, fmt.Errorf("connect to %s: %w", req.URL.Host, err)
+		}
 		if err != nil || !IsRedirect(resp.StatusCode) {
 			return resp, err
 		}
+
 		if req, err = Next(resp); err == nil && onward != nil && !onward(req) {
 			return resp, nil
 		}

@@ -21,11 +21,11 @@ var (
 	// serverAnswer matches a server's refusal, which may quote a failed connection of that server.
 	serverAnswer = regexp.MustCompile(`\banswered\b|acme:error`)
 
-	// failedAction matches the words before an error that say what the user has tried.
-	failedAction = regexp.MustCompile(`^([^:]* (?:failed|delivered)): `)
+	// failedAction matches the words before an error that say what was tried, or when it is tried again.
+	failedAction = regexp.MustCompile(`^([^:]* (?:failed|delivered)|next attempt (?:due|at \S+)): `)
 
 	lookedUpHost  = regexp.MustCompile(`(?i)\blookup ([\w.-]*\w)`)
-	requestedHost = regexp.MustCompile(`(?:"https?://(?:[^/"]*@)?|\.mmdb from )([^/"?\s]*[^/"?\s:])`)
+	requestedHost = regexp.MustCompile(`(?:"https?://(?:[^/"]*@)?|\.mmdb from |\b[Cc]onnect to )([^/"?\s]*[^/"?\s:])`)
 	dialedAddress = regexp.MustCompile(`(?i)dial tcp[46]? (\S+): `)
 
 	lastParenthesis = regexp.MustCompile(` \((Can’t reach [^()]+)\)\.`)
@@ -51,7 +51,9 @@ func briefAt(host, message string) string {
 		}
 		parts = append(parts, message[end[0]:end[1]])
 	}
-	return lastParenthesis.ReplaceAllString(strings.Join(parts, ""), ". $1.")
+
+	shortened := strings.ReplaceAll(strings.Join(parts, ""), "; Can’t reach ", ". Can’t reach ")
+	return lastParenthesis.ReplaceAllString(shortened, ". $1.")
 }
 
 // briefClause shortens a clause that is a failed connection, and returns others unchanged.

@@ -106,7 +106,7 @@ func (s *Service) post(ctx context.Context, sub *Subscription, m Message) error 
 
 	resp, err := s.client.Do(req)
 	if err != nil {
-		return withoutURL(err)
+		return withoutURL(err, req.URL.Host)
 	}
 	defer resp.Body.Close() //nolint:errcheck // nothing depends on it
 
@@ -149,13 +149,13 @@ func (s *Service) newRequest(ctx context.Context, sub *Subscription, m Message) 
 	return req, nil
 }
 
-// withoutURL returns the error of a request without the webhook's URL.
-func withoutURL(err error) error {
+// withoutURL returns the error of a request without the webhook's URL, whose path is a secret.
+func withoutURL(err error, host string) error {
 	if errors.Is(err, origin.ErrPrivateAddress) || errors.Is(err, origin.ErrUnresolved) {
 		return errors.New("the webhook has a private address; an operator can allow it with --allow-private-origins")
 	}
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
-		return withURL.Err
+		return fmt.Errorf("connect to %s: %w", host, withURL.Err)
 	}
 	return err
 }

@@ -2,10 +2,12 @@ package container
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -140,6 +142,8 @@ func lookupError(err error) error {
 		return nil
 	}
 
+	var certificate *tls.CertificateVerificationError
+	var connection *net.OpError
 	e := refusalFor(err)
 	switch {
 	case e.status == http.StatusNotFound:
@@ -148,6 +152,10 @@ func lookupError(err error) error {
 		return ErrDenied
 	case isLimit(e.status):
 		return ErrLimited
+	case errors.As(err, &certificate):
+		return fmt.Errorf("%s: %w", e.message, certificate.Err)
+	case errors.As(err, &connection) && !errors.Is(err, origin.ErrPrivateAddress):
+		return fmt.Errorf("%s: %w", e.message, connection)
 	default:
 		return errors.New(e.message)
 	}

@@ -2,6 +2,7 @@ package container
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -78,7 +79,10 @@ func (e *refusal) retryAfter(resp *http.Response) {
 
 // unreachable returns the response for a registry that didn't respond.
 func unreachable(err error) *refusal {
+	var certificate *tls.CertificateVerificationError
 	switch {
+	case errors.As(err, &certificate):
+		return refuse(http.StatusBadGateway, codeUnavailable, "the registry of this image has an invalid certificate").because(err)
 	case errors.Is(err, context.Canceled):
 		// The client has disconnected, so the response doesn't matter.
 		return refuse(499, codeUnknown, "the request was canceled").because(err)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/revision"
@@ -71,7 +72,7 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 
 	plan := &Plan{Version: catalog.BareVersion(strings.TrimSpace(version)), Continues: continues(p)}
 	if err != nil {
-		plan.Unanswered = append(plan.Unanswered, "The releases can't be read from their host at the moment.")
+		plan.Unanswered = append(plan.Unanswered, "The releases can't be read from their host at the moment. "+text.Sentence(err.Error()))
 	}
 	if weekErr != nil || yearErr != nil {
 		plan.Unanswered = append(plan.Unanswered, "The recorded downloads can't be read at the moment.")

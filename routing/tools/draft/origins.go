@@ -272,8 +272,10 @@ func (o *Origins) follow(ctx context.Context, f Finding, address string) Finding
 		f.Text = "The gateway can’t look up this host. If only your proxy can, an operator has to allow it with --allow-private-origins."
 	case errors.Is(err, origin.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		f.Text = "The server didn’t respond in time."
+	case errors.Is(err, origin.ErrBadRedirect):
+		f.Text = "The server redirects too often, or to an invalid URL."
 	case err != nil:
-		f.Text = "The server can’t be reached. Check the host name."
+		f.Text = "The request failed: " + err.Error() + "."
 	case status < 300:
 		f.Found, f.Text = true, "File found."
 	case status == http.StatusNotFound || status == http.StatusGone:
@@ -298,7 +300,7 @@ func (o *Origins) status(ctx context.Context, method, address string) (int, erro
 	for range maxHops {
 		resp, err := o.Transport.RoundTrip(r)
 		if err != nil {
-			return 0, err
+			return 0, fmt.Errorf("connect to %s: %w", r.URL.Host, err)
 		}
 		_, _ = io.CopyN(io.Discard, resp.Body, 1<<10) // so that the connection can be reused
 		_ = resp.Body.Close()

@@ -2,6 +2,7 @@ package draft
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -58,6 +59,9 @@ func (network) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := map[string]error{"unresolved": origin.ErrUnresolved, "private": origin.ErrPrivateAddress, "slow": origin.ErrTimeout}[name]; err != nil {
 		return nil, err
 	}
+	if name == "forged" {
+		return nil, x509.UnknownAuthorityError{}
+	}
 	if name == "hangs" {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
@@ -100,14 +104,15 @@ func TestVerdicts(t *testing.T) {
 		"unsure cr.test/401: The registry requires": {URL: "https://get.test/v2/401/blobs/x", Collection: &catalog.Collection{
 			Owner: "acme", Registry: "cr.test", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true},
 		}},
-		"fails o.test/404: o.test: The server has no file":        download("404"),
-		"fails o.test/403: o.test: The server denies access":      download("403"),
-		"unsure o.test/401: The server denies access":             download("401"),
-		"fails o.test/500: o.test: The server responded with":     download("500"),
-		"fails o.test/302: o.test: The server can’t be reached":   download("302"),
-		"fails o.test/hangs: o.test: The server didn’t respond":   download("hangs"),
-		"fails o.test/unresolved: o.test: The gateway can’t look": download("unresolved"),
-		"unsure o.test/private: The server has a private":         download("private"),
+		"fails o.test/404: o.test: The server has no file":                                      download("404"),
+		"fails o.test/403: o.test: The server denies access":                                    download("403"),
+		"unsure o.test/401: The server denies access":                                           download("401"),
+		"fails o.test/500: o.test: The server responded with":                                   download("500"),
+		"fails o.test/302: o.test: The server redirects too often":                              download("302"),
+		"fails o.test/forged: o.test: The request failed: connect to o.test: x509: certificate": download("forged"),
+		"fails o.test/hangs: o.test: The server didn’t respond":                                 download("hangs"),
+		"fails o.test/unresolved: o.test: The gateway can’t look":                               download("unresolved"),
+		"unsure o.test/private: The server has a private":                                       download("private"),
 		"unsure o.test/{: ": download("{"),
 		"works : The gateway answers it without an origin.": {URL: "https://get.test/x", Package: file()},
 		"fails : No route.":                                                          {Fails: true, Failure: "No route."},
