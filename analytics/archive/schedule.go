@@ -28,7 +28,7 @@ type schedule struct {
 	importRounds []time.Time // when imports have begun rounds
 }
 
-// wait returns after a pause or a trigger. Its error is that of ctx.
+// wait returns after a pause or a trigger. It fails only if ctx ends.
 func (s *schedule) wait(ctx context.Context, pause time.Duration) error {
 	regular := time.After(pause)
 	var quiet <-chan time.Time

@@ -66,7 +66,7 @@ func (c *tokenListCommand) tokens(ctx context.Context) ([]wire.KnownToken, error
 	return tokens, err
 }
 
-// tokensPath returns the path of a caller's own tokens or, for nil, that of all tokens.
+// tokensPath returns the path of a caller's own tokens. For nil, it returns the path of all tokens.
 func tokensPath(caller *api.Caller) string {
 	if caller == nil {
 		return "/v1/tokens"

@@ -46,7 +46,7 @@ func (k Known) Releases() (list []*Release) {
 	return list
 }
 
-// OwnReleases is [Known.Releases] without those of the repository's other products, such as chart-1.2 or v1.2-ui among plain versions.
+// OwnReleases is [Known.Releases] without the repository's other products, such as chart-1.2 or v1.2-ui among plain versions.
 // A prefix that ended before the first plain version is only a former spelling of the product's tags.
 func (k Known) OwnReleases() []*Release {
 	all := k.withoutSuffixProducts(k.Releases())

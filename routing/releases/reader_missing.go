@@ -69,7 +69,7 @@ func (r *Reader) delayHasEnded(p Project) bool {
 	return isDelayed && (!r.opts.Now().Before(d.until) || d.token != r.token(p))
 }
 
-// readMissingAt reads the missing lists of a host between two rounds, including those of new packages.
+// readMissingAt reads the missing lists of a host between two rounds, also for new packages.
 func (r *Reader) readMissingAt(ctx context.Context, host string) {
 	r.mu.Lock()
 	mayUpdate := r.term != 0 && time.Now().After(r.nextUpdate)
@@ -103,7 +103,7 @@ type Backlog struct {
 	Host       string
 	Projects   []Project // sorted
 	Retry      time.Time // of the first project
-	TokenHelps bool      // the limit is that of GitHub's API
+	TokenHelps bool      // GitHub's API sets the limit
 }
 
 // Backlogs returns the backlogs, sorted by host. Only the leader has any.

@@ -15,7 +15,7 @@ type member struct {
 	logFile      *os.File // in the terminal, warnings about a killed node would hide the instructions
 }
 
-// newMember returns the node of a region. Its data directory is within that of the options.
+// newMember returns the node of a region. Its data directory is inside the demo's folder.
 func newMember(o options, region string) *member {
 	name := region + "1"
 	o.dataDir = filepath.Join(o.dataDir, name)

@@ -27,7 +27,7 @@ func (o *options) addressesFrom(port int) addresses {
 	return addresses{gateway: gateway, admin: local(10), gossip: local(20), cluster: local(30), nats: local(40)}
 }
 
-// defaultPort is that of the gateway. The admin pages get the tenth port after it.
+// defaultPort is the gateway's port. The admin pages get the tenth port after it.
 const defaultPort = 8080
 
 // ports returns the addresses of the gateway and the admin pages. If a default port is in use, both

@@ -52,7 +52,7 @@ func readProgress(output string) (p progress, err error) {
 	return p, nil
 }
 
-// progress returns the view of the first node that doesn't see a complete cluster, or else that of the last node.
+// progress returns the view of the first node that doesn't see a complete cluster, or else the last node's view.
 func (c *cluster) progress(ctx context.Context) (p progress, err error) {
 	for _, m := range c.members {
 		output, err := m.command(ctx, "members", "--output", "json")

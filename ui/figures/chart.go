@@ -89,7 +89,7 @@ const (
 	automationSlot
 	greySlot // unknown senders, and the previous period
 	totalSlot
-	sumSlot // the total beside its parts, whose colors are too close to that of totalSlot
+	sumSlot // the total beside its parts, whose colors are too close to totalSlot's color
 )
 
 // lineEnd is the name and the mean beside a line.

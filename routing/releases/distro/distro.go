@@ -35,7 +35,7 @@ const sid = 99
 // Codenames returns the known codenames of both families, sorted.
 func Codenames() []string { return slices.Sorted(maps.Keys(codenames)) }
 
-// derivatives are the codenames of LMDE, Devuan, Parrot and Kali, with those of the Debian releases that they are made from. Clients
+// derivatives maps the codenames of LMDE, Devuan, Parrot and Kali to the Debian releases that they are made from. Clients
 // may ask for them. In the name of a file, they mean nothing.
 var derivatives = map[string]string{
 	"debbie": "buster", "elsie": "bullseye", "faye": "bookworm", "gigi": "trixie",
@@ -117,7 +117,7 @@ func Named(name string) Distribution {
 	return Parse(cmp.Or(derivatives[name], name))
 }
 
-// Month returns about when a distribution appeared, such as 2204, to compare those of both families. One that is unknown
+// Month returns about when a distribution appeared, such as 2204, to compare Debian with Ubuntu. One that is unknown
 // is probably newer than this program.
 func (d Distribution) Month() int {
 	switch {
