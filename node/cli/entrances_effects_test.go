@@ -180,16 +180,22 @@ func (g *entrances) effectsByPage(t *testing.T, c effectsCase) []string {
 		return regexp.MustCompile(`Package saved, but[^<]*`).FindAllString(text, -1)
 	}
 
-	before := g.run(t, "", "export")
+	before := g.exportedEntries(t)
 	_, text := submit(http.StatusConflict)
-	if g.run(t, "", "export") != before {
-		t.Error("the catalog changed before the confirmation")
+	if after := g.exportedEntries(t); after != before {
+		t.Errorf("the catalog changed before the confirmation, from\n%s\nto\n%s", before, after)
 	}
 	fields.Set("ending", inputsOf(t, text).Get("ending"))
 	submit(http.StatusSeeOther)
 
 	question := regexp.MustCompile(`(?s)Not saved yet.*?</ul>`).FindString(text)
 	return strings.Split(html.UnescapeString(strings.ReplaceAll(question, "</code>", "")), "<li>")[1:]
+}
+
+// exportedEntries returns the export without its heading. That names the catalog's version, which background work raises too.
+func (g *entrances) exportedEntries(t *testing.T) string {
+	_, entries, _ := strings.Cut(g.run(t, "", "export"), "\n")
+	return entries
 }
 
 // fill returns the path and the fields of the form, with those that its page provides.
