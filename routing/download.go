@@ -1,13 +1,11 @@
 package routing
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
-	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -38,11 +36,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 
 	file := m.File(rq.path, location)
 	rq.setFile(e, file)
-
-	// A Replayer has no lists of releases, so a line of a log doesn't get today's version.
-	if e.Version == "" || e.Version == latest.Name {
-		e.Version = cmp.Or(g.opts.Releases.VersionBehind(m.Rule.Package, location), e.Version)
-	}
+	rq.setReleaseOfLatestLink(e, file, location)
 
 	reasonOfPath := e.Uncounted // enrich adds the reasons of the request, such as HEAD or a range
 	rq.enrich(e, m.Rule, nil)

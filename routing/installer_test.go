@@ -11,7 +11,6 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
@@ -89,20 +88,14 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 	const project, name, question = "https://git.test/acme/rocket", "rocket-linux-amd64.tgz", "/install.sh?system=Linux/x86_64"
 	sum := func(digit string) string { return strings.Repeat(digit, 64) }
 
-	c := catalog.NewStore()
-	store := &webapi.Store{View: c.View, Sealer: unsealed{}, Actor: catalog.Actor{Kind: "node"}}
-	store.ProposeAs = func(_ context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
-		result, _ := c.Apply(cmd)
-		return result, nil
-	}
-	c.Apply(catalog.NewCommand(now, catalog.Actor{Kind: "local", Operator: true}, rocketCatalog(catalog.Package{
+	store := storeWith(catalog.Package{
 		Installer: &catalog.Installer{Program: "rkt"}, Apt: true, Withdrawn: []catalog.Withdrawal{{Version: "1.4", Reason: "Broken"}},
 		Routes: []catalog.Route{
 			{IncomingPath: "/dl/{version}/{file}.tgz", OutgoingURL: new(project + "/releases/download/v{version}/{file}.tgz"), FailoverOrigins: []string{"https://copy.test/{version}/{file}"}},
 			{IncomingPath: "/newest", OutgoingURL: new(project + "/releases/latest/download/" + name)},
 			{IncomingPath: "/dl/1.0/rocket-linux-amd64.tgz", OutgoingURL: new("https://other.test/x")},
 		},
-	})...))
+	})
 
 	list := &releases.List{Marked: "v1.4", Releases: []releases.Release{
 		{Tag: "v1.4", Files: []releases.File{{Name: name, SHA256: sum("4")}}},
@@ -125,7 +118,7 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 	})
 	defer lists.Close(t.Context())
 
-	rules, _ := table.Build(c.View(), table.Options{BaseDomain: base})
+	rules, _ := table.Build(store.View(), table.Options{BaseDomain: base})
 	g := newTestGateway(t, func(o *routing.Options) {
 		o.Table = func() *table.Table { return rules }
 		o.Releases = lists

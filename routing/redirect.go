@@ -41,15 +41,6 @@ func (g *Gateway) redirect(rq *request) {
 	g.recordDownload(rq, location, host)
 }
 
-// avoidWithdrawn returns the location unchanged, unless it leads to the host's latest release and that is withdrawn.
-// The result then leads to an earlier release.
-func (g *Gateway) avoidWithdrawn(rq *request, location string) string {
-	if p := rq.match.Rule.Package; p != nil && len(p.Withdrawn) > 0 {
-		return g.opts.Releases.AvoidWithdrawn(p, location)
-	}
-	return location
-}
-
 // correctSpelling lets v2.1.0 and 2.1.0 lead to the same release, and count as one version.
 func (g *Gateway) correctSpelling(m *table.Match) {
 	for _, v := range m.Vars {

@@ -28,6 +28,7 @@ type clientRequest struct {
 	fetchedFrom []string // the hosts that were asked for a file that the gateway has sent
 
 	sentFile    bool // the gateway has sent a file of the origin itself
+	fellBack    bool // the host's latest release is withdrawn, so its latest link was replaced
 	otherTarget bool // of a logged request: it may have got another version than its route leads to today
 
 	unrecorded []event.Variable // see [event.Source]; of the next event

@@ -54,6 +54,8 @@ openSUSE_Leap_15.5/rocket.zip - - - -
 Rocket5.1.1.zip 5.1.1 - - -
 rocket-1.2.0 1.2.0 - - -
 rocket-ubuntu22.04.tgz - linux - -
+rocket-ubuntu-22.04.tgz - linux - -
+rocket_Ubuntu_24.10_amd64.zip - linux amd64 -
 rocket-python3.11-1.2.tgz 1.2 - - rocket-python3.11
 rocket-ubuntu-22.04-1.2.0.tar.gz 1.2.0 linux - -
 rocket_macos_14.2_arm64_v1.2.0.zip 1.2.0 macos arm64 -

@@ -1,0 +1,55 @@
+package routing
+
+import (
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/latest"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// avoidWithdrawn returns the location unchanged, unless it leads to the host's latest release and that release is withdrawn.
+// The result then leads to an earlier release.
+func (g *Gateway) avoidWithdrawn(rq *request, location string) string {
+	p := rq.match.Rule.Package
+	if p == nil || len(p.Withdrawn) == 0 {
+		return location
+	}
+
+	instead := g.opts.Releases.AvoidWithdrawn(p, location)
+	if instead != location {
+		rq.fellBack = true
+	}
+	return instead
+}
+
+// setReleaseOfLatestLink gives a download through a host's latest link the version of the release that it leads to, unless the
+// download has a version of its own. A Replayer has no lists of releases, so a line of a log doesn't get today's version.
+func (rq *request) setReleaseOfLatestLink(e *event.Event, file table.File, location string) {
+	rule := rq.match.Rule
+	release := rq.gateway.opts.Releases.VersionBehind(rule.Package, location)
+	if rq.fellBack {
+		_, tag, _ := releases.Locate(location)
+		_, release = releases.SplitTag(tag)
+	}
+
+	if release != "" && !hasOwnVersion(e, file, rule) {
+		e.Version = release
+	}
+}
+
+// hasOwnVersion reports whether a variable or the file's name states the version of a download. A file behind a latest link
+// usually has the same name in every release, so the 12.1 of rocket-cuda-12.1.zip is no such version.
+func hasOwnVersion(e *event.Event, file table.File, rule *table.Rule) bool {
+	if e.Version == "" || e.Version == latest.Name {
+		return false
+	}
+
+	stated := event.Event{Variables: e.Variables}
+	variables.Fill(&stated, rule.Overrides)
+	if stated.Version != "" {
+		return true
+	}
+
+	return !variables.MayNamePlatform(file.Path, e.Version) && !variables.MayNamePlatform(file.Target, e.Version)
+}
