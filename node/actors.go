@@ -15,11 +15,11 @@ import (
 	"github.com/tallygate/tallygate/ui/badge/serve"
 )
 
-// This file is the supervision tree of a node, in the order of the start, and the duties of the leader.
-// docs/architecture.md says what each actor owns and receives, and what a restart does.
+// This file defines a node's supervision tree, in startup order, and the duties of the leader. docs/architecture.md describes
+// what each actor owns and receives, and what happens when it restarts.
 
-// startStorageActors starts the watch on memory, the spool, the recorder, the salts and, on an analytics node,
-// the readers of all nodes' streams, the writer and the care of the store.
+// startStorageActors starts the memory monitor and the actors for the spool, the recorder and the salts. On an analytics node, it
+// also starts the readers of all nodes' streams, the writer and the store's maintenance.
 func (n *storageLayer) startStorageActors() {
 	n.supervise("memory", n.memory)
 	n.supervise("analytics actors", n.analytics.Services()...)
@@ -80,7 +80,7 @@ type dutyFunc = func(ctx context.Context, term uint64) error
 
 // leaderDuties returns the tasks that this node runs while it is the leader. Package cluster has duties of its own.
 func (n *storageLayer) leaderDuties() (duties []cluster.Duty) {
-	// A node may become the leader before its start is complete, so each duty waits for that.
+	// A node may become the leader before it has finished starting, so each duty first waits for the start to complete.
 	add := func(name string, dutyOf func(*adminLayer) dutyFunc) {
 		run := func(ctx context.Context, term uint64) error {
 			started, err := n.serving.wait(ctx)

@@ -46,7 +46,7 @@ func (n *clusterLayer) publicAddresses() (list []netip.Addr) {
 	return list
 }
 
-// baseDomain returns that of --base-domain, or else the gateway's address.
+// baseDomain returns the domain set with --base-domain, or else the gateway's address.
 func (n *clusterLayer) baseDomain() string {
 	return n.cluster.View().Address().Base(n.settings.BaseDomain)
 }
@@ -63,8 +63,8 @@ func (n *listenerLayer) publicURL() string {
 	return url
 }
 
-// asksForAddress reports whether operators get the question for the address when they sign in: only in a cluster
-// that nobody has set up in any way.
+// asksForAddress reports whether operators are asked for the gateway's address when they sign in. They are asked only in a
+// cluster that is still unconfigured: no address, domain or package exists, and no flag sets a base domain or an admin URL.
 func (n *clusterLayer) asksForAddress() bool {
 	view := n.cluster.View()
 	emptyCatalog := view.Address() == nil && view.Count(catalog.KindDomain)+view.Count(catalog.KindPackage) == 0
@@ -72,7 +72,8 @@ func (n *clusterLayer) asksForAddress() bool {
 	return emptyCatalog && defaultFlags
 }
 
-// addressChanged tells the parts that don't read the address each time, and opens ports 80 and 443 for it.
+// addressChanged notifies the certificate issuer and the name server that the gateway's address has changed. If an address is
+// set, it also opens ports 80 and 443.
 func (n *gatewayLayer) addressChanged() {
 	n.issuer.Wake()
 	if names := n.names.Load(); names != nil {
@@ -89,17 +90,18 @@ func (n *gatewayLayer) addressChanged() {
 	}
 }
 
-// laterListener is a listener of the gateway on port 80 or 443 that opens once the gateway has an address. The node
-// keeps running if it can't.
+// laterListener is a listener of the gateway on port 80 or 443 that opens once the gateway has an address. The node keeps running
+// if the port can't be opened.
 type laterListener struct {
 	*server.Server
 	opened chan struct{}
 
-	mu  sync.Mutex // held while it binds, and guards err
+	mu  sync.Mutex // held while the listener binds; guards err
 	err error      // of the last attempt to bind
 }
 
-// newLaterListeners returns the listeners that no flag replaces, by port.
+// newLaterListeners returns the listeners for ports 80 and 443, by port. A port gets no listener if flags configure
+// another one in its place.
 func (n *process) newLaterListeners(certs *certificates.Store, connections *server.ConnLimit) map[int]*laterListener {
 	all := map[int]*laterListener{}
 	for _, port := range n.settings.LaterPorts {
@@ -143,7 +145,8 @@ func (l *laterListener) Serve(ctx context.Context) error {
 	}
 }
 
-// listenAt opens port 80 or 443 unless flags say otherwise. It returns why the node doesn't serve there.
+// listenAt opens port 80 or 443, unless flags configure another listener in its place. If the node doesn't serve on the port, the
+// error explains why.
 func (n *listenerLayer) listenAt(port int) error {
 	if later, ok := n.later[port]; ok {
 		return n.portError(port, later.open())

@@ -36,7 +36,7 @@ type adminHandlers struct {
 
 // newAdminHandlers returns the API with the admin pages.
 func (n *adminLayer) newAdminHandlers(importExport *importexport.Handler) adminHandlers {
-	// The API serves the pages, and the pages call the API in the name of their user.
+	// The API serves the pages, and the pages call the API on behalf of the signed-in user.
 	var adminAPI *admin.API
 	pages := n.newPages(func(session string) http.Handler { return adminAPI.Session(session) })
 	adminAPI = n.newAPI(pages, importExport)
@@ -188,7 +188,8 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 	opts.Operate.Program, _ = os.Executable()                  // if it fails, the pages name only the command
 	opts.Operate.DataDir, _ = filepath.Abs(n.settings.DataDir) // fails only without a working directory
 
-	// The pages of the admin listener don't depend on the address, so that a wrong one locks nobody out.
+	// The pages on the admin listener don't depend on the gateway's address, so operators can still sign in there
+	// if the address is wrong.
 	onListener := ui.New(opts)
 	opts.Secure = true
 	opts.Prefix = address.AdminPath
@@ -236,7 +237,7 @@ func (n *listenerLayer) routeChecker() publish.Checker {
 	return publish.Checker{Table: n.publisher.Table, Port: n.isGatewayPort}
 }
 
-// newAccess returns the control that signs users in.
+// newAccess returns the access control, which signs users in.
 func (n *listenerLayer) newAccess() *access.Control {
 	opts := access.Options{
 		Catalog:    n.cluster,

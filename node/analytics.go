@@ -119,8 +119,8 @@ func (n *storageLayer) analyticsCluster() *analytics.Cluster {
 	}
 }
 
-// commonFormat returns the newest catalog format that all members read, or 0 if that isn't known yet. A node
-// without a catalog knows no members, and would take its own format for theirs.
+// commonFormat returns the newest catalog format that all members read, or 0 if that isn't known yet. A node without a catalog
+// knows no members, and would wrongly assume that they all read its own format.
 func (n *process) commonFormat() int {
 	c := n.joined.get()
 	if c == nil || !c.Known() {

@@ -16,7 +16,8 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// chooseArchive returns the archive of this node's flags, or else the one that follows the catalog.
+// chooseArchive returns the archive that this node's flags configure. Without --archive-url, it returns an archive that follows
+// the setting in the catalog.
 func (n *storageLayer) chooseArchive() analytics.Archive {
 	if n.settings.ArchiveURL != "" {
 		return n.archiveOptions()
@@ -32,7 +33,7 @@ func (n *storageLayer) chooseArchive() analytics.Archive {
 	}
 }
 
-// storedArchive returns the catalog's setting, or nil if there is none.
+// storedArchive returns the archive setting from the catalog, or nil if no archive is set there.
 func (n *process) storedArchive() (*safeguard.Setting[safeguard.Archive], error) {
 	c := n.joined.get()
 	if c == nil || !c.Known() {
@@ -58,13 +59,14 @@ func bucketOf(value safeguard.Archive) archive.Bucket {
 	return archive.Bucket{URL: value.URL, AccessKey: value.AccessKey, SecretKey: value.SecretKey}
 }
 
-// isArchived reports whether the events of this node go to an archive, or may.
+// isArchived reports whether this node's events go to an archive. It also returns true if the archive setting can't be read.
 func (n *process) isArchived() bool {
 	stored, err := n.storedArchive()
 	return n.settings.ArchiveURL != "" || stored.InUse() || err != nil
 }
 
-// newBucketPool returns connections that refuse private addresses, as those of webhooks do.
+// newBucketPool returns a transport for the archive's bucket. Like the transport for webhooks, it refuses private addresses
+// unless the operator has allowed them.
 func (n *process) newBucketPool(timeout time.Duration) http.RoundTripper {
 	pool := origin.New(origin.Options{
 		AllowPrivate:  n.settings.AllowPrivate,
@@ -79,8 +81,8 @@ func (n *process) newBucketPool(timeout time.Duration) http.RoundTripper {
 	return pool.Transport()
 }
 
-// bucketTransport gives large uploads more time. A pool's time limit includes the upload, and with one that suits
-// those, a service that never responds would go unreported for hours.
+// bucketTransport uses a separate connection pool with a longer timeout for large uploads. A pool's timeout includes the upload.
+// If all requests had the long timeout, a service that never responds would go unreported for hours.
 type bucketTransport struct{ small, large http.RoundTripper }
 
 var errPrivateBucket = errors.New("the bucket has a private IP address; to use it, start the node with --archive-url or --allow-private-origins")

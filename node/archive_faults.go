@@ -16,7 +16,8 @@ import (
 
 const onSafeguards = "on the Safeguards page, or with `tallygate safeguards`"
 
-// archiveFaults returns what is wrong with this node's archive, and with that of the catalog.
+// archiveFaults returns the faults of the archive that this node writes, of the archive setting in the catalog, and
+// of former archives.
 func (n *clusterLayer) archiveFaults() faultList {
 	faults := append(n.archiveSettingFaults(), n.leftoverFaults()...)
 	state := n.analytics.ArchiveStatus()
@@ -24,7 +25,7 @@ func (n *clusterLayer) archiveFaults() faultList {
 		return faults
 	}
 
-	var repair, merge string       // the remedies of the kinds suit the flag
+	var repair, merge string       // empty selects the default remedies, which assume --archive-url
 	stored, _ := n.storedArchive() // archiveSettingFaults reports the error
 	isTyped := n.settings.ArchiveURL == "" && stored != nil
 	if isTyped {
@@ -48,7 +49,7 @@ func (n *clusterLayer) archiveFaults() faultList {
 	return faults
 }
 
-// leftoverFaults returns what stayed behind when the archive was moved or removed.
+// leftoverFaults returns faults for data that stayed in a former archive when the archive was moved or removed.
 func (n *clusterLayer) leftoverFaults() (faults faultList) {
 	const giveUp = "To continue without what the former archive has, remove analytics/" + archive.LeftoversFile + " from the node’s data directory."
 	leftovers, err := n.analytics.ArchiveLeftovers()
@@ -64,7 +65,7 @@ func (n *clusterLayer) leftoverFaults() (faults faultList) {
 			})
 		}
 
-		isUnrestored := own != nil && strings.Contains(left.NewerCatalog, own.ClusterID) // a restore begins another cluster
+		isUnrestored := own != nil && strings.Contains(left.NewerCatalog, own.ClusterID) // a restore would have changed the cluster's ID
 		if isUnrestored {
 			faults.add(problems.CatalogOlder, former+" keeps the later catalog as "+left.NewerCatalog,
 				"Copy that file, stop the node, and run `tallygate restore FILE --replace` with the copy and that archive’s passphrase. "+
@@ -89,13 +90,15 @@ func (n *process) mergeRemedy(url string) string {
 }
 
 const (
-	// settingPatience is how long the setting may be unreadable, as while a new key spreads, before that is a problem.
+	// settingPatience is how long the setting may be unreadable, for example while a new cluster key reaches the nodes, before
+	// that is a problem.
 	settingPatience = time.Minute
 	// writerPatience is how long the writer may be down before the archive has certainly missed an update.
 	writerPatience = 20 * time.Minute
 )
 
-// archiveSettingFaults returns why no node may be writing the archive of the catalog.
+// archiveSettingFaults returns a fault if the catalog's archive setting can't be read, or if the node that it names
+// can't write the archive.
 func (n *clusterLayer) archiveSettingFaults() faultList {
 	since, err := n.analytics.ArchiveSettingErr()
 	if err != nil && !errors.Is(err, errNotJoined) && time.Since(since) > settingPatience {
@@ -109,7 +112,8 @@ func (n *clusterLayer) archiveSettingFaults() faultList {
 	return n.writerFaults(stored.Value.Node, time.Now())
 }
 
-// writerFaults returns why the node with an ID can't write the archive. Each node reports it, because that one may be gone.
+// writerFaults returns why the node with an ID can't write the archive. Every node reports this fault, because the
+// writer itself may be gone.
 func (n *clusterLayer) writerFaults(id string, now time.Time) faultList {
 	const another = safeguard.ChooseAnotherWriter + "."
 	fault := func(since time.Time, detail, remedy string) faultList {

@@ -75,8 +75,8 @@ func (b backups) Saved(ctx context.Context, withStatistics bool, diskID string) 
 	return sameDiskAs
 }
 
-// nodeOnDisk returns the name of the node whose data would be lost together with a backup on a disk, or "". That may be
-// another node than the one that the command has asked.
+// nodeOnDisk returns the name of the node whose data would be lost together with a backup on a disk, or "". This isn't
+// necessarily the node that the command contacted.
 func (b backups) nodeOnDisk(ctx context.Context, diskID string) string {
 	if diskID == "" {
 		return ""
@@ -89,7 +89,7 @@ func (b backups) nodeOnDisk(ctx context.Context, diskID string) string {
 	return only.Name
 }
 
-// writeFull takes the catalog after the statistics, so that it has the packages of all events.
+// writeFull copies the catalog after the statistics, so that the catalog contains the packages of all copied events.
 func (b backups) writeFull(ctx context.Context, w io.Writer, o cluster.BackupOptions, statistics *peers.Copy) error {
 	var catalog bytes.Buffer
 	if _, err := b.n.cluster.Backup(ctx, &catalog, o); err != nil {
@@ -127,7 +127,7 @@ func (n *process) archiveOptions() analytics.Archive {
 // archivedCatalog gives the archive the catalog. It implements [archive.Catalog].
 type archivedCatalog struct{ n *process }
 
-// joinPatience is how long the archive waits for the catalog. It starts before the node has joined its cluster.
+// joinPatience is how long the archive waits for the catalog. The archive starts before the node has joined its cluster.
 const joinPatience = time.Minute
 
 func (a archivedCatalog) State(ctx context.Context) (archive.CatalogState, error) {

@@ -144,7 +144,7 @@ func (n *gatewayLayer) certificateOf(name string) domains.Certificate {
 		c.Text = "Valid. You set this certificate, so replace it before it expires."
 	case info.Kind == "files":
 		c.Text = "Valid, from the node's --gateway-tls-cert file."
-		return c // problems with orders don't concern it
+		return c // failed orders don't affect a certificate from a file
 	case n.certs.IsUntrusted(name):
 		c.Text = "Issued, but clients may not trust it, because this node doesn’t know its issuer."
 		c.Todo = untrustedRemedy(name)
@@ -227,7 +227,7 @@ func (n *listenerLayer) servedEverywhere(ctx context.Context, domain, serial str
 	return list
 }
 
-// untrustedRemedy says what to do about an issued certificate that this node's roots don't verify.
+// untrustedRemedy returns the advice for an issued certificate that this node's root certificates don't verify.
 func untrustedRemedy(name string) string {
 	return "If it is from a staging directory, set --acme-directory to the real one, restart, and run `tallygate certificate renew " + shell.Quote(name) + "`. " +
 		"If it is from your own authority, add that to the node’s SSL_CERT_FILE."

@@ -27,7 +27,7 @@ func (n *clusterLayer) openCluster(origins *origin.Pool, publisher *publish.Publ
 		publisher.Offer(view, changes)
 		watched.Commit(view, changes)
 		if started := n.serving.get(); started != nil {
-			started.namesChanged(changes) // the start and the duties check all names anyway
+			started.namesChanged(changes) // earlier changes can be skipped: the start and the duties check all names
 		}
 		n.networksChanged(view, changes)
 		n.analytics.Identify(view, changes)
@@ -128,7 +128,7 @@ type clusterAdmin struct {
 // SetDraining implements [admin.Cluster].
 func (a clusterAdmin) SetDraining(on bool) { a.n.setDraining(on) }
 
-// Remove implements [admin.Cluster]. In an old catalog, the name may belong to a node that is removed already.
+// Remove implements [admin.Cluster]. In an outdated catalog, the name may belong to a node that is removed already.
 func (a clusterAdmin) Remove(ctx context.Context, node string, force bool) (gone *catalog.Node, lost string, err error) {
 	if err := a.CatchUp(ctx); err != nil {
 		return nil, "", err

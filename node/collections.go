@@ -12,8 +12,8 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
-// maxCollected is the maximum number of an organization's images up to which collections add packages. More
-// are probably invented names.
+// maxCollected is the number of images in an organization at which collections stop adding packages. Beyond that number, the
+// names are probably made up.
 const maxCollected = 10_000
 
 var errTooManyImages = &catalog.Error{Code: catalog.CodeTooMany, Message: "organization has reached its image limit; its collections add no more"}
@@ -27,7 +27,7 @@ type collected struct {
 	}
 	node string
 	ids  *atomic.Pointer[catalog.IDs] // for the latest view, or nil
-	file string                       // has the first pulls that wait for a package
+	file string                       // stores the first pulls that wait for a package
 }
 
 // ID implements [container.Packages].

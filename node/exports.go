@@ -50,9 +50,9 @@ func (n *storageLayer) runExport(ctx context.Context, _ uint64) error {
 	return n.export.Run(ctx)
 }
 
-// owners returns the names of all organizations and users, and those that others have given up. Events of
-// deleted owners from the last days may not be exported yet.
-// A name without events gets no file, and no event belongs to two names.
+// owners returns the owner names whose events are exported: all organizations and users, and recent former owners,
+// whose last events may not have been exported yet. Extra names do no harm: a name without events gets no file, and
+// no event belongs to two names.
 func (n *process) owners() (names []string) {
 	view := n.joined.get().View()
 	for o := range view.Organizations() {
@@ -76,7 +76,7 @@ func (n *process) owners() (names []string) {
 	return names
 }
 
-// ownership returns the owners of packages and pixels by ID, and the names of owners by theirs.
+// ownership maps the ID of each package and pixel to its owner's name, and the ID of each organization and user to its own name.
 func (n *process) ownership() map[string]string {
 	view := n.joined.get().View()
 

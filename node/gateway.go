@@ -93,7 +93,7 @@ func (n *storageLayer) locator() func(*http.Request) catalog.Place {
 func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handler, base *http.ServeMux, public *front.Pages) (*routing.Gateway, error) {
 	var limiter *collect.RateLimiter
 	if n.settings.EventsPerSource > 0 {
-		limiter = collect.NewRateLimiter(n.settings.EventsPerSource, collect.DefaultLimits().Objects) // at least one full body
+		limiter = collect.NewRateLimiter(n.settings.EventsPerSource, collect.DefaultLimits().Objects) // a burst allows at least one full body
 	}
 
 	return routing.New(routing.Options{

@@ -19,7 +19,7 @@ func (n *adminLayer) withJoin(next http.Handler) http.Handler {
 		switch r.URL.Path {
 		case join.PathNode:
 			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(n.describeForJoin(r.Context())) // the command has gone
+			_ = json.NewEncoder(w).Encode(n.describeForJoin(r.Context())) // fails only if the command has disconnected
 
 		case join.PathCallBack:
 			if err := n.cluster.CheckReachable(r.Context()); err != nil {
@@ -71,8 +71,8 @@ func (n *adminLayer) describeForJoin(ctx context.Context) join.Node {
 	return d
 }
 
-// copiedSettings returns the settings that must match. It leaves out defaults that don't count on this node: one
-// that answers no DNS queries doesn't know what name servers need.
+// copiedSettings returns the settings that must match. It leaves out unset settings that have no effect on this node. For
+// example, a node that answers no DNS queries doesn't know which values the name servers use.
 func copiedSettings(s *config.Settings) (list []join.Setting) {
 	effective := s.Effective(nil)
 	for _, m := range s.Matching {

@@ -18,7 +18,7 @@ import (
 //
 //  1. B drains, and waits until other nodes have its events (leave).
 //  2. The leader marks B as leaving in the catalog, and asks B which events only B has (wouldLose).
-//  3. If there are none, B acknowledges no further event, so that its answer stays true (lastCopy).
+//  3. If no such events exist, B acknowledges no further event, so that its answer stays true (lastCopy).
 //  4. The leader takes B out of the cluster, or refuses with what would be lost (describeLoss).
 //
 // `tallygate remove B` begins at step 2. If B is down, the leader asks the others whether they have all of its events.
@@ -58,8 +58,8 @@ func (n *listenerLayer) leave(ctx context.Context, force bool) (lost string, err
 		resume()
 	}
 
-	// After any other error, such as a lost response, the node may have left without knowing it. Only a refusal of
-	// the leader that has just asked this node shows that it hasn't.
+	// The node is sure that it is still a member only if the leader has asked about its events and then refused. After any other
+	// error, such as a lost response, the node may have left without knowing it.
 	refused := errors.As(err, new(*cluster.Refusal))
 	wasAsked := n.departure.Load() != earlierDeparture
 	if refused && wasAsked {
@@ -118,11 +118,11 @@ func (n *clusterLayer) handleDepartureCalls() {
 // analytics nodes whether they have its events.
 var unreadableStore = analytics.LastCopy{Stored: true, Unreadable: true}
 
-// lastCopy tells the leader which events only this node has. If the answer lets it go, the node keeps it true: it
-// acknowledges no event until it knows that it is still a member.
+// lastCopy tells the leader which events only this node has. If the answer allows the node to leave, the answer must stay true,
+// so the node acknowledges no further event until it knows that it is still a member.
 func (n *clusterLayer) lastCopy(ctx context.Context) analytics.LastCopy {
 	resume := n.analytics.Recorder().Refuse()
-	_ = n.analytics.Recorder().Flush(ctx) // what it can't write wasn't acknowledged
+	_ = n.analytics.Recorder().Flush(ctx) // events that can't be written were never acknowledged
 	only := n.analytics.LastCopy(ctx)
 
 	mayGo := only == (analytics.LastCopy{}) || only == unreadableStore
@@ -140,7 +140,8 @@ func (n *clusterLayer) lastCopy(ctx context.Context) analytics.LastCopy {
 	return only
 }
 
-// endDeparture ends the wait that the last call of lastCopy began. next ends the following one, and may be nil.
+// endDeparture ends the wait that the last call of lastCopy began, during which the node refuses events. It stores next, which
+// may be nil, as the function that ends the following wait.
 func (n *clusterLayer) endDeparture(next *context.CancelFunc) {
 	stays := n.departure.Swap(next)
 	if stays != nil {
@@ -202,8 +203,8 @@ func (n *clusterLayer) askLastCopy(ctx context.Context, node string, present boo
 	return only, err == nil
 }
 
-// describeLoss returns a message about the events that only one node has, and how to save them. storing has the
-// other nodes that store events.
+// describeLoss returns a message about the events that only one node has, and how to save them. storing lists the other nodes
+// that store events.
 func describeLoss(name string, only analytics.LastCopy, storing []cluster.Member) (lost, remedy string) {
 	const seeStatus = "correct the cause that `tallygate status` shows there"
 	switch {
@@ -234,7 +235,7 @@ func describeLoss(name string, only analytics.LastCopy, storing []cluster.Member
 	return "node " + name + " has " + strings.Join(parts, " and "), copyRemedy(only, storing)
 }
 
-// copyRemedy says how another node gets the events that only one node has.
+// copyRemedy returns advice on how to copy the events that exist on only one node to another node.
 func copyRemedy(only analytics.LastCopy, storing []cluster.Member) string {
 	if only.Awaited != "" {
 		return "wait until " + only.Awaited + " runs and has stored them (nodes with a shorter --retention don't count)"

@@ -184,8 +184,7 @@ func (n *listenerLayer) GatewayTLSAddress() string {
 // AdminAddress returns the address of the admin listener, once started.
 func (n *listenerLayer) AdminAddress() string { return n.adminHTTP.Address() }
 
-// AdminTLSAddress returns the address of the admin listener over HTTPS, once started, or "" if
-// there is none.
+// AdminTLSAddress returns the address of the admin listener over HTTPS, once started, or "" if it is disabled.
 func (n *listenerLayer) AdminTLSAddress() string {
 	if n.adminHTTPS == nil {
 		return ""

@@ -19,10 +19,10 @@ import (
 // occupantTimeout is how long an archive that doesn't respond delays the creation of a cluster.
 const occupantTimeout = 10 * time.Second
 
-// checkLostData returns an error if the node would create a cluster although another node has claimed its archive.
-// That happens to a container that has lost its volume. It would be ready, and respond with 404 to all published URLs.
+// checkLostData returns an error if the node would create a cluster although another node has claimed its archive. That happens
+// to a container that has lost its volume. The empty node would report ready, and respond with 404 to all published URLs.
 //
-// It must run before the node writes to its data directory, so that the next start and a restore find that empty.
+// It must run before the node writes to its data directory, so that the next start and a restore find the directory empty.
 func (n *process) checkLostData(ctx context.Context) error {
 	s := n.settings
 	if s.ArchiveURL == "" || s.Manifest != "" || hasRestoredStatistics(s.DataDir) {
@@ -73,7 +73,7 @@ func lostDataError(s *config.Settings, occupant *archive.Occupant) error {
 	}, "\n"))
 }
 
-// restoreAdvice returns the commands that bring back what an archive has, and what it lacks.
+// restoreAdvice returns the commands that restore a node from its archive, and explains how to recover what the archive lacks.
 func restoreAdvice(s *config.Settings, occupant *archive.Occupant) string {
 	target := pathFlag("--data-dir", s.DataDir)
 	fromArchive := "\n  tallygate restore " + shell.Quote(s.ArchiveURL) + target + pathFlag("--archive-credentials", s.ArchiveCredentials)

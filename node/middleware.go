@@ -26,7 +26,7 @@ type middleware struct {
 	// visit notes a request for the check that the address is reachable from outside.
 	visit func(*http.Request, source.Client, *catalog.Address)
 
-	// challenge and admin return the handler of a request that is theirs, or nil.
+	// challenge and admin return a handler if the request is for an ACME challenge or for the admin pages, and otherwise nil.
 	challenge func(*http.Request) http.Handler
 	admin     func(*http.Request, source.Client, *catalog.Address) http.Handler
 
@@ -34,8 +34,8 @@ type middleware struct {
 	trace           func(next http.Handler) http.Handler
 }
 
-// wrap returns the routes behind all middleware. If a step answers a request, it isn't counted, logged or traced as
-// one for the routes.
+// wrap returns the routes behind all middleware. If a step answers a request, the request doesn't appear in the counts, logs or
+// traces of the routes.
 func (m *middleware) wrap(routes http.Handler) http.Handler {
 	routes = m.redirectToHTTPS(m.trace(routes))
 
@@ -95,8 +95,8 @@ func (m *middleware) hstsSeconds(r *http.Request, client source.Client) int64 {
 func (m *middleware) adminPages(r *http.Request, client source.Client, at *catalog.Address) http.Handler {
 	admin := m.admin(r, client, at)
 
-	// The admin pages send plain HTTP to port 443 themselves, and notice if that loops. A client that
-	// names a port needs that of the HTTPS listener instead, which only redirectToHTTPS knows.
+	// The admin pages redirect plain HTTP to port 443 themselves, and detect redirect loops. A client that names a port must be
+	// sent to the HTTPS listener's port instead, which only redirectToHTTPS knows.
 	namesPort := client.Authority != client.Host
 	if admin != nil && namesPort {
 		return m.redirectToHTTPS(admin)

@@ -59,8 +59,8 @@ type Option func(*Node)
 // so that tests can panic and stall there.
 func WithHook(hook func(point string)) Option { return func(n *Node) { n.hook = hook } }
 
-// WithWelcome sets a function that Run calls once the node serves. If that shows the first sign-in link to a
-// person, set showsLink: the link is then left to the debug log.
+// WithWelcome sets a function that Run calls once the node serves. If the function shows the first sign-in link to a person, set
+// showsLink: the link then appears only in the debug log.
 func WithWelcome(welcome func(*Node), showsLink bool) Option {
 	return func(n *Node) {
 		n.welcome = welcome

@@ -13,7 +13,8 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// newNotifications returns the service that sends notifications, among them those about the finder's problems.
+// newNotifications returns the service that sends notifications, including notifications about the problems that
+// the finder reports.
 func (n *gatewayLayer) newNotifications(finder *problems.Finder) *notify.Service {
 	found := failures{finder}
 	return notify.New(notify.Options{
@@ -78,7 +79,8 @@ func (n *clusterLayer) exampleFailure(_, packageID string) notify.Failure {
 // failures turns problems into what notifications report.
 type failures struct{ finder *problems.Finder }
 
-// ofDomains returns the problems with an owner's domains and their certificates, or with those of a package.
+// ofDomains returns the problems with an owner's domains and their certificates. If packageID isn't empty, it returns only the
+// problems that affect that package.
 func (f failures) ofDomains(owner, packageID string) []notify.Failure {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()

@@ -33,7 +33,7 @@ const (
 // checkFiles is a duty of the leader.
 func (n *clusterLayer) checkFiles(ctx context.Context, term uint64) error {
 	if !n.settings.CheckFiles {
-		// Empty results replace those of an earlier leader on all nodes.
+		// Publish empty results, so that all nodes drop the results of an earlier leader.
 		n.origins.SetFileChecks(origin.FileChecks{Changed: time.Now().UTC()})
 		<-ctx.Done()
 		return ctx.Err()

@@ -95,8 +95,8 @@ func (n *gatewayLayer) listeners() []welcome.Listener {
 	return slices.DeleteFunc(list, func(l welcome.Listener) bool { return l.Address == "" })
 }
 
-// bound returns the address of a listener from its flag, which may have port 0, and the address at which
-// other nodes reach it. It returns "" if that is empty.
+// bound returns the address to which a listener is bound. It takes the host from the listener's flag, and the port from the
+// advertised address, because the flag may specify port 0. It returns "" if advertised is empty.
 func bound(flag, advertised string) string {
 	host, _, _ := net.SplitHostPort(flag)
 	_, port, err := net.SplitHostPort(advertised)

@@ -73,7 +73,7 @@ func (n *adminLayer) recentProblems(ctx context.Context, scope problems.Scope) (
 // faultList collects what is wrong with a node.
 type faultList []problems.Fault
 
-// add adds a fault, unless detail is empty. Without an action, the problem has the usual one of its kind.
+// add adds a fault, unless detail is empty. If action is empty, the problem gets the default remedy for its kind.
 func (l *faultList) add(kind, detail, action string) {
 	if detail != "" {
 		*l = append(*l, problems.Fault{Kind: kind, Detail: detail, Remedy: action})
@@ -236,7 +236,7 @@ func storeFaults(recording *status.Recording) (faults faultList) {
 	return faults
 }
 
-// shorteningFault says what a shorter retention will delete, and when.
+// shorteningFault returns a fault that announces which events a shorter retention will delete, and when.
 func shorteningFault(s status.Shortening) problems.Fault {
 	events := "the events"
 	if s.Events >= 0 {
@@ -299,7 +299,7 @@ func (n *clusterLayer) destroyedEvents(stream status.Stream) problems.Fault {
 	}
 }
 
-// storeRemedy says what to do if the analytics database can't be used.
+// storeRemedy returns the advice for an analytics database that can't be used.
 func (n *storageLayer) storeRemedy() string {
 	if errors.Is(store.MemoryError(n.analytics.StoreErr()), report.ErrMemory) {
 		return "The database has too little memory. Raise --analytics-memory, and restart the node"
@@ -311,7 +311,7 @@ func (n *storageLayer) storeRemedy() string {
 		"If you have neither, or another analytics node has the events, move the folder " + filepath.Join(n.settings.DataDir, "analytics") + " away instead"
 }
 
-// certificateState returns the certificates that need a person, and the domains that depend on them.
+// certificateState returns the certificates that need attention, and the domains that depend on them.
 func (n *listenerLayer) certificateState() problems.CertificateState {
 	now := time.Now()
 	troubled, valid := n.certs.Troubled()

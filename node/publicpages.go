@@ -90,8 +90,8 @@ func (n *listenerLayer) publicGateway() page.Gateway {
 	return g
 }
 
-// pixelBase returns the base domain of pixels. Below localhost, nothing in front of the gateway
-// has the default port.
+// pixelBase returns the base domain for the URLs of pixels. Below localhost, it adds the gateway's port, because no proxy there
+// forwards the default port to the gateway.
 func (n *listenerLayer) pixelBase() string {
 	base := n.baseDomain()
 	if strings.HasSuffix(base, ".localhost") {

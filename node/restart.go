@@ -51,7 +51,7 @@ func (n *gatewayLayer) clientsMustWait() bool {
 	}.mayListOnlySelf()
 }
 
-// cachedAnswers is what a node can tell about the answers of the cluster's name servers that resolvers still use.
+// cachedAnswers holds what this node knows about the cluster's DNS answers that resolvers may still have cached.
 type cachedAnswers struct {
 	members []cluster.Member
 	probed  map[string]probe.Gateway // by node ID
@@ -82,15 +82,16 @@ func (c cachedAnswers) mayListOnlySelf() bool {
 	return len(others) == 0 || onlySelfHas(netip.Addr.Is4) || onlySelfHas(netip.Addr.Is6)
 }
 
-// mayAnswerDNS reports whether a member counts as a name server. Just after a start, gossip hasn't told the roles
-// of the others yet, so the decision of the previous process stands.
+// mayAnswerDNS reports whether a member counts as a name server. Just after a start, this node hasn't learned the other members'
+// roles from gossip yet, so the decision of the previous process stands.
 func (c cachedAnswers) mayAnswerDNS(m cluster.Member) bool {
 	isUnheard := !m.Self && m.Gossip == ""
 	return m.State != cluster.StateLeft && (m.DNS || isUnheard && c.held)
 }
 
-// servedThroughout reports whether a member has served since the oldest answer. In a rolling upgrade, the
-// previous node is back before the answers without it have expired.
+// servedThroughout reports whether a member has served without interruption since the oldest DNS answer that may
+// still be cached. Being up isn't enough: in a rolling upgrade, the previously restarted node is back before the
+// answers that omit it have expired.
 func (c cachedAnswers) servedThroughout(m cluster.Member) bool {
 	stayedAlive := m.State == cluster.StateAlive && m.Since != nil && m.Since.Before(c.oldest)
 

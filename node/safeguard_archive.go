@@ -112,7 +112,8 @@ func probeResultOf(err error) probeResult {
 	return probeResult{}
 }
 
-// probeOnWriter has another node test a bucket. An earlier release doesn't notice a public one.
+// probeOnWriter asks the node that will write the archive to test a bucket. A node of an earlier release doesn't detect that a
+// bucket is public.
 func (s archiveSafeguard) probeOnWriter(ctx context.Context, value safeguard.Archive) (result probeResult, err error) {
 	err = s.n.call(ctx, 2*archiveProbeTimeout, value.Node, pathArchiveTest, value, &result)
 	if rpc.CodeOf(err) == rpc.CodeUnknownPath {

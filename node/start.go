@@ -346,7 +346,8 @@ func buildAdmin(gateway *gatewayLayer) (_ *adminLayer, err error) {
 
 // serve is the last phase: it accepts connections, and tells the other nodes.
 func (n *adminLayer) serve(ctx context.Context) error {
-	// Before the first request, which may use the operator's token, or create the operator itself.
+	// Create the first operator before serving, because the first request may use the operator's token or try to create the
+	// operator itself.
 	if n.cluster.Alone() {
 		if err := n.createFirstOperator(ctx); err != nil {
 			return err
@@ -357,7 +358,7 @@ func (n *adminLayer) serve(ctx context.Context) error {
 	n.startListeners()
 	n.stack.Push("operators' requests", n.drain(operatorTime, n.adminHTTP, n.adminHTTPS, n.socket))
 	n.stack.Push("clients' requests", n.drain(clientTime, n.gateways()...))
-	// These requests don't end by themselves, so the drains above would wait for them until the time is over.
+	// Live feeds and imports can run indefinitely. End them first, or the drains above would wait for them until their timeouts.
 	n.stack.Push("live feed and imports", func(context.Context) error {
 		n.analytics.EndFeed()
 		n.imports.Stop()
@@ -373,7 +374,7 @@ func (n *adminLayer) serve(ctx context.Context) error {
 			return err
 		}
 	}
-	// Not earlier: without a catalog, it would respond that the names don't exist.
+	// The name server starts this late because, without a catalog, it would answer that the names don't exist.
 	if err := n.serveNames(); err != nil {
 		return err
 	}

@@ -1,10 +1,10 @@
-// Package api has the framework of the node's HTTP API and the public API: what is under /v2/, and
-// the part of /v1/ that members of organizations may use. Each operation is declared once, with its
-// path, the required role and scope, and the types of its input and output. The checks, the OpenAPI
-// document at /openapi.json and the tests of permissions are generated from these.
+// Package api contains the framework of the node's HTTP API and the public API: what is under /v2/, and the part of
+// /v1/ that members of organizations may use. Each operation is declared once, with its path, the required role and
+// scope, and the types of its input and output. The checks, the OpenAPI document at /openapi.json and the tests of
+// permissions are generated from these declarations.
 //
-// Paths, formats and codes follow the documents in testdata/reference. docs/reference/api-compatibility.md
-// has the details that these leave open. Imports and exports are declared in the packages that implement them.
+// Paths, formats and codes follow the documents in testdata/reference. docs/reference/api-compatibility.md specifies the details
+// that those documents leave open. Imports and exports are declared in the packages that implement them.
 package api
 
 import (
@@ -37,8 +37,8 @@ import (
 type Options struct {
 	Catalog access.Catalog
 
-	// CatchUp waits until Catalog has all changes that the cluster has confirmed, or returns why it can't.
-	// Nil: it always has them.
+	// CatchUp waits until Catalog contains all changes that the cluster has confirmed, or returns an error. If CatchUp is nil,
+	// Catalog is assumed to be up to date.
 	CatchUp func(context.Context) error
 
 	// Identify returns the sender of a request, or the zero value if it is anonymous.
@@ -50,7 +50,7 @@ type Options struct {
 
 	// Table returns the routing table, or nil before the first one. If Table is nil, no URL can be explained.
 	Table func() *table.Table
-	// Previewer has the gateway's answers to requests that aren't recorded. Nil: there is no such operation.
+	// Previewer computes how the gateway would answer a request, without recording it. If it is nil, the API offers no previews.
 	Previewer *routing.Previewer
 	// Locate returns where an address is. It may be nil.
 	Locate func(netip.Addr) catalog.Place
@@ -58,7 +58,7 @@ type Options struct {
 	// Domains checks DNS records of domains. Nil: the API has no operations for domains.
 	Domains Domains
 
-	// Notifications has the subscriptions of users. Nil: there are no such operations.
+	// Notifications manages the subscriptions of users. If it is nil, the API has no operations for notifications.
 	Notifications *notify.Service
 
 	// Origins returns origins that are checked or failing. Nil: their state is unknown.
@@ -70,9 +70,10 @@ type Options struct {
 	// Outages are mentioned in summaries.
 	Outages explain.Outages
 
-	// SealedMonths is [problems.Finder.SealedMonths]. Nil: there are none.
+	// SealedMonths returns the months that archives have sealed; see [problems.Finder.SealedMonths]. If it is nil, no month
+	// counts as sealed.
 	SealedMonths func(context.Context) []string
-	// Problems returns the list of problems, see [problems.Finder.List]. Nil: there are none.
+	// Problems returns the list of problems; see [problems.Finder.List]. If it is nil, the list is empty.
 	Problems func(context.Context, problems.Scope, time.Duration) (list problems.List, complete bool)
 	// Roster returns the nodes of the cluster without asking them. It may be nil.
 	Roster func() []member.Member
@@ -80,32 +81,32 @@ type Options struct {
 	// Counters returns the public download counters of a package.
 	Counters func(*catalog.Package) []publiccounts.Counter
 
-	// Releases know the versions of packages. Nil: there are no such operations.
+	// Releases finds the versions of packages. If it is nil, the API has no operations for releases.
 	Releases *withdraw.Finder
 
-	// AwaitRelease is [refresh.Waiter.Wait]. Nil: there is no such operation.
+	// AwaitRelease is [refresh.Waiter.Wait]. If it is nil, the API has no operation that waits for a release.
 	AwaitRelease func(ctx context.Context, p *catalog.Package, version string) (refresh.Served, error)
 
 	// Document adds operations of other packages to /openapi.json. It may be nil.
 	Document func(*huma.OpenAPI)
 
-	// Reports returns statistics. Nil: there are no such operations.
+	// Reports provides statistics. If it is nil, the API has no operations for reports.
 	Reports Reports
 
-	// Lookups tell what changes mean for stored events. It may be nil.
+	// Lookups are used to find out how changes affect stored events. It may be nil.
 	Lookups report.Lookups
 
-	// RecordedAs returns the ID that the events of an owner's import have, or an [Error] if it can't be undone.
-	// Nil: it is the import's ID.
+	// RecordedAs returns the ID under which the events of an owner's import were recorded, or an [Error] if the import can't be
+	// undone. If RecordedAs is nil, the import's own ID is used.
 	RecordedAs func(ctx context.Context, owner, importID string) (string, error)
 
-	// CommonFormat returns the newest format of commands that all members can read. If it is nil, that is zero.
+	// CommonFormat returns the newest format of commands that all members can read. If it is nil, the format is zero.
 	CommonFormat func() int
 
 	// OrganizationsPerUser is how many organizations a user may own. Zero: no limit.
 	OrganizationsPerUser int
 
-	BaseDomain string // its names are the gateway's own
+	BaseDomain string // names below it belong to the gateway
 	AdminURL   string // URL of a TLS proxy in front of the listener, or empty
 	Version    string // of this build
 
@@ -220,7 +221,7 @@ func (a *API) QueryParameters(path string) (list []*huma.Param) {
 	return list
 }
 
-// unknown responds to requests without an operation: with 405 if the path has others.
+// unknown responds to requests that match no operation: with 405 if the path supports other methods, and otherwise with 404.
 func (a *API) unknown(w http.ResponseWriter, r *http.Request) {
 	e := &Error{Status: http.StatusNotFound, RequestID: w.Header().Get("X-Request-Id"), Message: r.Method + " " + r.URL.Path + " is not part of this API"}
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {

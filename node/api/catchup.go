@@ -7,12 +7,12 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// PreferCurrent is the value of the header Prefer (RFC 7240) with which a request that only reads gets the
-// leader's catalog or fails. It is for programs that decide on a change by what they read.
+// PreferCurrent is a value of the Prefer header (RFC 7240). With it, even a read-only request is answered from the leader's
+// catalog, or fails. It is for programs that base a change on what they read.
 const PreferCurrent = "catalog=current"
 
-// catchUp gives a call the leader's catalog if it needs that. Operations decide by this node's copy
-// what to change. On an old one, they would find nothing to do, and report success.
+// catchUp waits for the leader's catalog if the call may change the catalog or asks for [PreferCurrent]. Operations decide what
+// to change from this node's copy. With a stale copy, they might find nothing to do and wrongly report success.
 func (c *Call) catchUp() error {
 	opts := &c.api.opts
 	if opts.CatchUp == nil || !c.mayChangeCatalog() && !prefers(c.Request, PreferCurrent) {
@@ -34,8 +34,8 @@ func (c *Call) catchUp() error {
 	return nil
 }
 
-// mayChangeCatalog reports whether the operation plans a change of the catalog, even as a dry run. Those on the
-// cluster itself ask the leader themselves, or must work without one, like drain and backup.
+// mayChangeCatalog reports whether the operation plans a change of the catalog, even as a dry run. Operations below /v1/cluster/
+// don't count: they either ask the leader themselves, or must work without a leader, like drain and backup.
 func (c *Call) mayChangeCatalog() bool {
 	reads := c.Method == http.MethodGet || c.Method == http.MethodHead
 	mayWrite := c.op.scope == catalog.ScopeWrite || c.op.scope == catalog.ScopeCluster

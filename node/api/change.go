@@ -32,11 +32,10 @@ func (c *Call) ifMatch() (*uint64, error) {
 // version.
 const retries = 32
 
-// change reads, decides and writes until there is no concurrent change. ops decides by c.view, which
-// is the newest one each time, and returns the operations. The first one that is not about a domain
-// changes the object on whose current state the others depend. If the caller specifies a version, it is
-// tried once, and after a concurrent change the response is 409 with the result of show, which returns the
-// object as in responses. show may be nil for new objects.
+// change plans a change of the catalog and proposes it, and starts over after a concurrent change. For each attempt, c.view is
+// set to the newest catalog, and ops returns the operations. The first operation that isn't about a domain must change the object
+// on whose state the other operations depend. If the caller specifies a version, only one attempt is made, and a conflict results
+// in 409 with the current object. show returns that object in the form of a response; it may be nil for new objects.
 func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 	if show == nil {
 		show = func() any { return nil }
@@ -158,9 +157,9 @@ func (a *API) CheckServable(view *catalog.View, cmd *catalog.Command) []*catalog
 	return errs
 }
 
-// WithoutRepeats returns the errors of what the gateway can't serve, without those that repeat an error of
-// the catalog. If both reject a route, or both an object's domain name and the claim for it are rejected,
-// only the first error is useful.
+// WithoutRepeats returns the errors in unserved (what the gateway can't serve) without the redundant ones. It drops an error
+// about a route if known (the catalog's errors) already rejects that route. It drops errors about domain claims if unserved also
+// rejects another kind of object, because that object's error is more useful.
 func WithoutRepeats(unserved, known []*catalog.Error) []*catalog.Error {
 	claimsOnly := !slices.ContainsFunc(unserved, func(e *catalog.Error) bool { return e.Kind != catalog.KindDomain })
 	return slices.DeleteFunc(slices.Clone(unserved), func(e *catalog.Error) bool {
@@ -170,7 +169,8 @@ func WithoutRepeats(unserved, known []*catalog.Error) []*catalog.Error {
 	})
 }
 
-// rejectionErrors returns all errors of a command that the gateway can't serve, and nil for others.
+// rejectionErrors returns nil if the gateway can serve a command. Otherwise, it returns the reasons, together with the catalog's
+// validation errors.
 func (a *API) rejectionErrors(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
 	unserved := a.CheckServable(view, cmd)
 	if len(unserved) == 0 {
@@ -178,7 +178,7 @@ func (a *API) rejectionErrors(view *catalog.View, cmd *catalog.Command) []*catal
 	}
 	known := catalog.Validate(view, cmd)
 	if slices.ContainsFunc(known, func(e *catalog.Error) bool { return e.Code == catalog.CodeForbidden }) {
-		return known // the others may name packages that the caller can't see
+		return known // the errors in unserved may name packages that the caller can't see
 	}
 	return append(known, WithoutRepeats(unserved, known)...)
 }
@@ -213,8 +213,7 @@ func metaOf(view *catalog.View, op *catalog.Op) *catalog.Meta {
 	return meta
 }
 
-// await waits until this node has another version of an object than the rejected one, because the leader
-// has it first.
+// await waits up to two seconds for this node to receive the concurrent change that made the leader reject an operation.
 func (a *API) await(ctx context.Context, rejected *catalog.Op) error {
 	deadline := time.Now().Add(2 * time.Second)
 	return loop.Until(ctx, 5*time.Millisecond, func() bool {

@@ -8,7 +8,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
-// CompaniesQuery selects a part of the list of companies. Its period is that of a summary, so that its rows are those of the page.
+// CompaniesQuery selects a part of the list of companies. It selects the period in the same way as a summary, so that the API
+// returns the same rows as the page shows.
 type CompaniesQuery struct {
 	SummaryQuery
 	Stage  report.Stage `query:"stage" enum:"all,new,growing,declining,quiet" default:"all" doc:"Which companies to list. The response has the definition"`

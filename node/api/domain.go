@@ -112,7 +112,8 @@ func (a *API) domains() {
 	})
 }
 
-// as sets the owner for whom the caller acts, if the path doesn't contain it.
+// as sets the owner for whom the caller acts, for operations whose path names no owner. It returns an error unless the caller has
+// the needed role for that owner.
 func (c *Call) as(owner string, need catalog.Role) error {
 	c.owner, c.role = owner, ""
 	if c.view.HasOwner(owner) {
@@ -240,8 +241,8 @@ func (c *Call) domainOf(p *catalog.Package, id string) (*output[Domain], error) 
 	return nil, notFound()
 }
 
-// removeDomain removes the domain of the path from a package. The claim is deleted too if nothing else
-// uses it, unless an operator has asserted it.
+// removeDomain removes the domain named in the path from a package. The claim is deleted too if nothing else uses it, unless an
+// operator has asserted it.
 func (c *Call) removeDomain(p *catalog.Package) ([]catalog.Op, error) {
 	id := c.PathValue("domain_id")
 	if _, err := c.domainOf(p, id); err != nil {
@@ -265,7 +266,7 @@ func (c *Call) removeDomain(p *catalog.Package) ([]catalog.Op, error) {
 	return nil, nil
 }
 
-// showDomains returns the domains of a package, followed by the owner's default host if it uses that.
+// showDomains returns the domains of a package, followed by the owner's default host if the package is served there.
 func (c *Call) showDomains(p *catalog.Package) []Domain {
 	link := func(id string) DomainLinks {
 		return DomainLinks{Self: c.url("/v2/packages", p.Owner, p.ID, "domains", id)}

@@ -24,14 +24,13 @@ func NewEditor(opts Options) *Editor {
 	return &Editor{&API{opts: opts}}
 }
 
-// editable has the kinds of objects that pages may change.
+// editable lists the kinds of objects that pages may change.
 var editable = []catalog.Kind{catalog.KindPackage, catalog.KindPixel, catalog.KindCollection, catalog.KindDomain}
 
-// Edit puts and deletes packages, pixels, collections and domains, either all or none, and
-// returns when they are served here. It also claims the domains that packages name for their
-// owner. Concurrent changes are detected by the version in an operation, once this node has the
-// other change. Errors: [catalog.Refusal], with the operations of ops; *[effects.Unconfirmed];
-// or that the cluster can't be changed now.
+// Edit puts and deletes packages, pixels, collections and domains, either all or none, and returns when they are served here. It
+// also claims the domains that packages name for their owner. If an object no longer has the version that its operation expects,
+// Edit briefly waits for the concurrent change to reach this node, and then refuses. The error is a [catalog.Refusal] with
+// indexes into ops, an *[effects.Unconfirmed], or the reason why the cluster can't be changed.
 func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string, confirmed effects.Confirmation, ops ...catalog.Op) error {
 	view := e.api.opts.Catalog.View()
 	orphans := effects.NewOrphanSearch(ctx, e.api.opts.Lookups, id.Actor(requestID))
@@ -88,7 +87,7 @@ func (e *Editor) validate(view *catalog.View, cmd *catalog.Command, from []int) 
 	return refusal(errs, from)
 }
 
-// Preview returns the effects of Edit that [effects.Preview] finds. There are none if it would refuse ops.
+// Preview returns the effects that [effects.Preview] predicts for an edit. It returns nil if Edit would refuse ops.
 func (e *Editor) Preview(id access.Identity, ops ...catalog.Op) effects.List {
 	view := e.api.opts.Catalog.View()
 	cmd, _, err := e.command(view, id, "", ops, nil)
@@ -113,7 +112,7 @@ func (e *Editor) command(view *catalog.View, id access.Identity, requestID strin
 			return nil, nil, catalog.Refusal{refused}
 		}
 		if d := ops[i].Domain; d != nil && d.State == "" {
-			// A new claim starts in the same state as everywhere.
+			// A new claim starts in the same state as a claim made through the API.
 			claim := newClaim(id, d.Owner, d.Name)
 			claim.Domain.ID = d.ID
 			ops[i] = claim
@@ -142,8 +141,8 @@ func again(view *catalog.View, op *catalog.Op, orphans func() []catalog.Orphan) 
 	}
 }
 
-// refusal returns errors with the indexes of the caller's operations. Errors of claims that were added here
-// are left out if there are others, because they follow from those.
+// refusal converts errs to a refusal whose indexes refer to the caller's operations. If any of the caller's operations failed,
+// errors about automatically added claims are left out, because they are only a consequence.
 func refusal(errs []*catalog.Error, from []int) error {
 	callers := func(e *catalog.Error) bool { return e.Op >= len(from) || from[e.Op] >= 0 }
 	out := make(catalog.Refusal, 0, len(errs))

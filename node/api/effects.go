@@ -22,8 +22,8 @@ func (a *API) table() *table.Table {
 	return a.opts.Table()
 }
 
-// Effects returns the effects of a command that is about to be proposed. An invalid one has none. It returns an error if
-// the request comes from a page whose user has yet to confirm them.
+// Effects returns the effects of a command that is about to be proposed. An invalid command has no effects. Effects returns an
+// error if the request comes from a page whose user has yet to confirm the effects.
 func (c *Call) Effects(before *catalog.View, cmd *catalog.Command) (effects.List, error) {
 	if len(catalog.Validate(before, cmd)) > 0 {
 		return nil, nil
@@ -44,7 +44,7 @@ func (c *Call) WarnOf(list effects.List) {
 	c.Warn(list.Limit(maxEndedInHeader, effects.EndedAddress, effects.Collision).Limit(maxWarnings).Texts()...)
 }
 
-// orphans returns the search of this request.
+// orphans returns this request's search for orphaned packages and pixels, and creates the search on first use.
 func (c *Call) orphans() *effects.OrphanSearch {
 	if c.orphanSearch == nil {
 		c.orphanSearch = effects.NewOrphanSearch(c.Context(), c.api.opts.Lookups, c.Actor())

@@ -10,7 +10,7 @@ import (
 	catalogfile "github.com/tallygate/tallygate/cluster/catalog/document"
 )
 
-// Entry is an object as a catalog file has it.
+// Entry is an object in the form in which a catalog file describes it.
 type Entry struct {
 	ID          string         `json:"id"`
 	Keys        map[string]any `json:"keys" doc:"Keys of the entry. Only admins get token_hashes"`

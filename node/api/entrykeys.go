@@ -9,7 +9,8 @@ import (
 	catalogfile "github.com/tallygate/tallygate/cluster/catalog/document"
 )
 
-// replacedKeys has the keys of an export that can't stay beside another key.
+// replacedKeys maps a key to the keys that conflict with it. When a change sets the key, the conflicting keys are removed from
+// the exported entry.
 var replacedKeys = map[string][]string{
 	"image":         {"backend_registry", "repository_name"},
 	"access_tokens": {"token_hashes"},
@@ -47,8 +48,8 @@ func changeKeys(keys, changes map[string]any) error {
 	return nil
 }
 
-// keepPublishedName gives the changed entry of a package the name under which it is published, unless the changes
-// have a key for that. In a file, the name would follow the repository or the package's name.
+// keepPublishedName preserves the name under which a package is published, unless the changes set public_name or project. By the
+// rules for catalog files, the published name would otherwise follow the repository or the package's name.
 func keepPublishedName(doc *catalogfile.Document, was *catalog.Package, changes map[string]any) {
 	_, namesImage := changes["public_name"]
 	_, namesProject := changes["project"]
@@ -61,8 +62,8 @@ func keepPublishedName(doc *catalogfile.Document, was *catalog.Package, changes 
 	}
 }
 
-// keepUnverified adds the unverified domains of an object to its changed entry, as an export does, unless the changes
-// name domains. Otherwise, an operator who changes any other key would have them served without a DNS check.
+// keepUnverified adds the unverified domains of an object to its changed entry, as an export does, unless the changes name
+// domains. Otherwise, an operator who changes any other key would cause these domains to be served without a DNS check.
 func keepUnverified(doc *catalogfile.Document, view *catalog.View, object any, changes map[string]any) {
 	if changes["domains"] != nil || changes["public_domain"] != nil {
 		return

@@ -68,7 +68,7 @@ func erasuresOfOwner(c *Call) iter.Seq[*catalog.Erasure] {
 	})
 }
 
-// ownPixel returns the owner's pixel with an ID, or nil. It may have events, but no longer be in the catalog.
+// ownPixel returns the owner's pixel with an ID, or nil. It also finds deleted pixels, because their events may still be stored.
 func (c *Call) ownPixel(id string) *catalog.Pixel {
 	if id == "" {
 		return nil
@@ -84,7 +84,7 @@ func (c *Call) ownPixel(id string) *catalog.Pixel {
 	return px
 }
 
-// erasablePixel returns the owner's pixel with an ID or a name. If the catalog has none, it may be a deleted one.
+// erasablePixel returns the owner's pixel with an ID or a name. If no current pixel matches, it looks among the deleted pixels.
 func erasablePixel(c *Call, named string) (*catalog.Pixel, error) {
 	px := cmp.Or(c.ownPixel(named), c.view.PixelByName(c.owner, named))
 	if px == nil {
@@ -131,7 +131,8 @@ func (c *Call) formerPackages() []*catalog.Package {
 	return c.former
 }
 
-// erasablePackage returns the owner's package with an ID or a name. If the catalog has none, it may be a former one.
+// erasablePackage returns the owner's package with an ID or a name. If no current package matches, it looks among
+// [Call.formerPackages].
 func erasablePackage(c *Call, named string) (*catalog.Package, error) {
 	id, err := packageID(c, "package", named)
 	hasName := func(t catalog.PackageType) bool { return c.view.PackageByName(c.owner, t, named) != nil }

@@ -65,7 +65,7 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 		return nil, c.reportError(err)
 	}
 
-	// Only counts includes events in which the variable is empty.
+	// stored misses the events in which the variable is empty, while counts includes them.
 	out := ErasurePreview{Events: max(stored.Total().Requests, counts[variable]), Similar: similarVariables(variable, counts)}
 
 	inURLs, err := find(report.Selection{URLPattern: variables.ParameterPattern(variable)})

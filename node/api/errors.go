@@ -19,8 +19,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/member"
 )
 
-// Error is an error response. Below /v2/, it has the form of the reference, with some more fields;
-// elsewhere, it is problem+json (RFC 9457). Clients can decode both forms.
+// Error is an error response. Below /v2/, it has the format that the documents in testdata/reference specify, with some more
+// fields; elsewhere, it is problem+json (RFC 9457). Clients can decode both forms.
 type Error struct {
 	Code    string `json:"code,omitempty" doc:"Error code"`
 	Message string `json:"message" doc:"What is wrong and how to fix it"`

@@ -93,7 +93,8 @@ func (a *API) exclusions() {
 	register(a, preview, previewExclusion)
 }
 
-// visibleExclusions returns all of the owner's to its members, and to admins of packages those that they may delete.
+// visibleExclusions returns the exclusions that the caller may see. The owner's members see all exclusions. Admins of single
+// packages see only the exclusions that they may delete.
 func visibleExclusions(c *Call) []*catalog.Exclusion {
 	return slices.DeleteFunc(c.view.ExclusionsInForce(c.owner), func(x *catalog.Exclusion) bool { return c.role == "" && !c.mayChangeExclusion(x) })
 }
@@ -148,7 +149,8 @@ func deleteExclusion(c *Call, _ *none) (*none, error) {
 		return nil, c.onlyUndoing()
 	}
 
-	// An inherited exclusion is stored first, which takes it out of the deleted owner's record.
+	// An exclusion inherited from a deleted owner is stored first and then deleted. Storing it removes it from the
+	// deleted owner's record.
 	steps := []catalog.Op{{Delete: &catalog.Ref{Kind: catalog.KindExclusion, ID: x.ID}}}
 	if c.view.Exclusion(x.ID) == nil {
 		steps = slices.Insert(steps, 0, exclusions.put(x))
@@ -210,7 +212,7 @@ func previewExclusion(c *Call, in *struct{ Body ExclusionBody }) (*output[Exclus
 
 // storedEvents counts the stored events that a valid exclusion would cover.
 func storedEvents(c *Call, x *catalog.Exclusion) (report.Preview, error) {
-	if x.CIDR != "" { // they have no addresses
+	if x.CIDR != "" { // stored events contain no IP addresses
 		return report.Preview{}, nil
 	}
 	if c.api.opts.Reports == nil {
@@ -249,7 +251,7 @@ func (b *ExclusionBody) exclusion(c *Call, id string) (_ *catalog.Exclusion, err
 	return x, nil
 }
 
-// sealedMonths returns those of the cluster's archives.
+// sealedMonths returns the months that the cluster's archives have sealed.
 func (c *Call) sealedMonths() []string {
 	if c.api.opts.SealedMonths == nil {
 		return nil

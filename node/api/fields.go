@@ -44,7 +44,7 @@ func (c *Call) checkFields() error {
 // of a domain's checks.
 var volatile = []string{"_links", "updated_at", "checked_at", "next_check_at", "records", "certificate", "summary", "todo"}
 
-// resolve returns the schema to which s may refer.
+// resolve returns the schema that s refers to, or s itself if it isn't a reference.
 func (a *API) resolve(s *huma.Schema) *huma.Schema {
 	if s.Ref != "" {
 		return a.huma.OpenAPI().Components.Schemas.SchemaFromRef(s.Ref)

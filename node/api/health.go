@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// Health has the problems, and the state of domains and origins as seen by this node.
+// Health lists the problems, and the state of domains and origins as seen by this node.
 type Health struct {
 	NeedsAttention problems.List `json:"needs_attention" nullable:"false" doc:"All problems, the critical ones first. The list of an owner has none of the nodes"`
 	Incomplete     bool          `json:"incomplete,omitempty" doc:"Some checks didn't end in time, so there may be more problems"`
@@ -49,7 +49,7 @@ type OriginHealth struct {
 	Owners      []string `json:"owners" nullable:"false" doc:"Owners of these packages and collections"`
 }
 
-// HealthQuery is what both operations take.
+// HealthQuery holds the query parameters of both health operations.
 type HealthQuery struct {
 	Problems bool `query:"problems" doc:"Return only domains and origins with problems"`
 }
@@ -140,7 +140,7 @@ func (a *API) health(view *catalog.View, claims iter.Seq[*catalog.Domain], packa
 			return slices.ContainsFunc(use.Packages, func(p *catalog.Package) bool { return p.ID == r.PackageID })
 		})
 		switch {
-		case ok && (!bad.Up || bad.Failures > 0): // few requests may be all that show it
+		case ok && (!bad.Up || bad.Failures > 0): // with little traffic, a few failures may be the only sign of an outage
 			h.State, h.Since, h.Error = "down", (*Time)(&bad.Since), bad.Error
 		case i >= 0:
 			r := &bad.Refusals[i]

@@ -39,7 +39,7 @@ type operation struct {
 	tag          string
 
 	subject subject
-	need    catalog.Role  // at least; of the subject. Default: member for GET, else admin
+	need    catalog.Role  // minimum role for the subject. Default: member for GET, else admin
 	scope   catalog.Scope // default: read for GET, else write
 	status  int           // of success. Default: 204 for DELETE, else 200
 
@@ -99,7 +99,7 @@ func (op *operation) complete() {
 
 var pathParameter = regexp.MustCompile(`\{(\w+)\}`)
 
-// descriptions of parameters that every operation with them has.
+// descriptions holds the descriptions of parameters that are the same in all operations.
 var descriptions = map[string]string{
 	"collection_id": "Collection ID", "tracking_pixel_id": "Tracking pixel ID", "organization_member": "Username of the member",
 	"If-Match": "ETag of the object as you last read it. If the object has changed since, nothing is written, and the response is 409 with the current object",
@@ -145,16 +145,16 @@ type Call struct {
 	countingFor  *catalog.Package
 	counting     map[string]string // of the routes of countingFor
 
-	role         catalog.Role // of the caller with the subject
-	owner        string       // its name
+	role         catalog.Role // the caller's role for the operation's subject
+	owner        string       // name of the subject's owner
 	pkg          *catalog.Package
 	organization *catalog.Organization
 	user         *catalog.User
 
 	schema   *huma.Schema   // of the body; nil if none exists
 	sent     bytes.Buffer   // the body as it was sent
-	fields   []string       // that the body may have
-	repeated map[string]any // fields of the body that aren't among them
+	fields   []string       // the fields that the operation accepts in the body
+	repeated map[string]any // the other fields in the body
 }
 
 type callKey struct{}
@@ -164,7 +164,7 @@ func callOf(ctx context.Context) *Call {
 	return c
 }
 
-// Actor returns the caller as the audit log has it.
+// Actor returns the caller as the audit log records it.
 func (c *Call) Actor() catalog.Actor { return c.Caller.Actor(c.RequestID) }
 
 // none is the input of operations without parameters, and the output of those without a response body.
@@ -287,7 +287,7 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 		c.role = id.Role(c.view, c.owner)
 		seen = c.role != ""
 		if scope == catalog.ScopeWrite && (id.User == nil || id.User.ID != c.user.ID) {
-			scope = catalog.ScopeCluster // operators, who could then act as this user
+			scope = catalog.ScopeCluster // an operator who changes another user could then act as that user
 		}
 	case ofOperator:
 		if !id.Operator() {
@@ -319,7 +319,7 @@ func (a *API) failure(c *Call, err error) *Error {
 	var e *Error
 	if !errors.As(err, &e) {
 		e = clusterError(err)
-		if e != nil && public { // its clients know only this code, so the message tells the causes apart
+		if e != nil && public { // clients of the public API know only this code, so the message distinguishes the causes
 			e = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: e.Message}
 		}
 	}

@@ -71,7 +71,7 @@ func (a *API) organizations() {
 			o := &catalog.Organization{ID: id}
 			editOrganization(o, b)
 			var owner []catalog.Op
-			if c.Caller.User != nil { // operators at the node's socket are no user
+			if c.Caller.User != nil { // a caller on the node's socket isn't a user
 				owner = []catalog.Op{{Membership: &catalog.Membership{ID: id, OrganizationID: id, UserID: c.Caller.User.ID, Role: catalog.RoleOwner}}}
 			}
 			return o, owner, c.mayOwnAnother()
@@ -113,8 +113,8 @@ func editOrganization(o *catalog.Organization, b *OrganizationBody) {
 	}
 }
 
-// mayOwnAnother returns an error if the caller owns as many organizations as one may. Operators may have
-// more, and give them to others.
+// mayOwnAnother returns an error if the caller already owns the maximum number of organizations. Operators have no limit, so they
+// can create organizations for other users.
 func (c *Call) mayOwnAnother() error {
 	limit := c.api.opts.OrganizationsPerUser
 	if limit == 0 || c.Caller.User == nil || c.Caller.Operator() {

@@ -116,7 +116,7 @@ func (b *NewPackage) fit(t catalog.PackageType) error {
 		{"outgoing_url", b.OutgoingURL != nil},
 		{"access_tokens", b.AccessTokens != nil},
 	} {
-		belongsToRoute := f.name == "mirrors" && t.Allows("routes") // unlike files, this API has no short form for them
+		belongsToRoute := f.name == "mirrors" && t.Allows("routes") // unlike catalog files, this API sets such mirrors only on a route
 		if f.sent && (!t.Allows(f.name) || belongsToRoute) {
 			return invalid(catalog.CodeFieldNotForType, f.name, f.name+" doesn't apply to packages of type "+string(t)+"; leave it out")
 		}
@@ -315,7 +315,7 @@ func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op,
 	return nil, nil
 }
 
-// PreferPublishedName in the header Prefer keeps the published name of a package that PUT renames. By default, that
+// PreferPublishedName in the header Prefer keeps the published name of a package that PUT renames. By default, the published name
 // follows the package's name if both were the same, because the request has no other field for it.
 const PreferPublishedName = "published-name=keep"
 
@@ -368,8 +368,8 @@ func (c *Call) mayTransfer(to string) error {
 	return nil
 }
 
-// listPackages mounts a list of an owner's packages by name, then type. A cursor is a name, as a caller
-// may make it up, or TYPE:NAME, as our links have it.
+// listPackages mounts an operation that lists an owner's packages, sorted by name and then by type. The cursor is either a plain
+// name, which callers can construct themselves, or TYPE:NAME, which our links use.
 func listPackages[T any](a *API, op operation, show func(*Call, *catalog.Package) T) {
 	op.method, op.subject, op.partial = http.MethodGet, ofOwner, true
 	register(a, op, func(c *Call, in *struct {

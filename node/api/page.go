@@ -86,8 +86,8 @@ func only[T any](all iter.Seq[T], keep func(T) bool) iter.Seq[T] {
 	}
 }
 
-// site returns the scheme and host by which the caller has reached this API. Behind a proxy, they are those
-// of the proxy, so that no link leads a token to plain HTTP.
+// site returns the scheme and host by which the caller has reached this API. Behind a proxy, it returns the proxy's URL, so that
+// no link makes a client send its token over plain HTTP.
 func (a *API) site(r *http.Request, id access.Identity) string {
 	if (id.Local || address.Arrived(r)) && a.opts.Site != nil {
 		return a.opts.Site() // a socket has no host, and a request to the gateway's address no longer has its path

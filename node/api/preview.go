@@ -112,7 +112,7 @@ func previewRequests(c *Call, in *struct{ Body PreviewQuery }) (*output[Previews
 	return &output[Previews]{Body: Previews{previews}}, nil
 }
 
-// previewCall has what the requests of a [PreviewQuery] share.
+// previewCall holds the state that the requests of a [PreviewQuery] share.
 type previewCall struct {
 	*Call
 	table  *table.Table

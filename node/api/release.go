@@ -46,7 +46,7 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 	if err != nil {
 		c.Warn("the host didn't answer, so releases may be missing")
 	}
-	for _, w := range c.pkg.Withdrawn { // its host may not have it any more
+	for _, w := range c.pkg.Withdrawn { // the package's host may no longer list a withdrawn version
 		if w.UndoneAt.IsZero() && !slices.ContainsFunc(found, func(r withdraw.Release) bool { return withdraw.Covers(c.pkg, w.Version, r.Version) }) {
 			found = append(found, withdraw.Release{Version: w.Version})
 		}

@@ -67,7 +67,8 @@ func (in *ReportQuery) query(c *Call, now time.Time) (q report.Query, err error)
 	return q, nil
 }
 
-// lastDays returns the period for the parameter days, which is the same as that of a summary.
+// lastDays returns the period that the parameter days selects. As in a summary, the period ends with the last whole
+// day by default.
 func (in *ReportQuery) lastDays(end, now time.Time) (from, to time.Time) {
 	if in.To == "" {
 		end = report.DaysAfter(now, 0)

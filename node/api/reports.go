@@ -115,7 +115,7 @@ func (a *API) reports() {
 		return
 	}
 	mountReport(a, "totals", "getReportTotals", "Count downloads, views, events, unique sources and companies", func(ctx context.Context, in *ReportQuery, q report.Query) (out TotalsReport, err error) {
-		if q.Measure == report.DownloadSources { // unique_origins would be taken for it
+		if q.Measure == report.DownloadSources { // totals lack this measure, and callers would mistake unique_origins for it
 			return out, report.ErrQuery
 		}
 

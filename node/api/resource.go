@@ -10,8 +10,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// resource has the common parts of the operations on objects of one kind. O is their type in the catalog,
-// and T that in responses.
+// resource holds the common parts of the operations on objects of one kind. O is the objects' type in the catalog, and T is their
+// type in responses.
 type resource[O, T any] struct {
 	find func(c *Call) *O      // returns the object that the path names, or nil if none exists that the caller may see
 	show func(c *Call, o *O) T // returns the object as in responses
@@ -37,7 +37,7 @@ func get[O, T any](a *API, r resource[O, T], op operation) {
 	register(a, op, func(c *Call, _ *none) (*output[T], error) { return r.respond(c, r.find(c)) })
 }
 
-// list mounts an operation that returns the objects of all, page by page.
+// list mounts an operation that returns the objects that the function all yields, page by page.
 func list[O, T any](a *API, r resource[O, T], op operation, all func(c *Call) iter.Seq[*O]) {
 	op.method = http.MethodGet
 	register(a, op, func(c *Call, in *Paging) (*output[listOf[T]], error) {
@@ -114,8 +114,8 @@ func remove[O, T any](a *API, r resource[O, T], op operation) {
 	})
 }
 
-// create stores a new object and returns it. build returns the object, with id if it has no other, and
-// operations that belong to it. It is called again after concurrent changes.
+// create stores a new object and returns it. build returns the object, using id unless the object needs another ID, and any
+// further operations that the object requires. build is called again after concurrent changes.
 func (r resource[O, T]) create(c *Call, build func(id string) (*O, []catalog.Op, error)) (*O, error) {
 	id := catalog.NewID()
 	var ref catalog.Ref
@@ -132,8 +132,8 @@ func (r resource[O, T]) create(c *Call, build func(id string) (*O, []catalog.Op,
 	return stored[O](c, ref, err)
 }
 
-// edit changes the object of the path and returns it. change gets a copy of the object, and may
-// return operations that belong to the change. It is called again after concurrent changes.
+// edit changes the object that the path names and returns it. change gets a copy of the object, and may return operations that
+// belong to the change. It is called again after concurrent changes.
 func (r resource[O, T]) edit(c *Call, change func(o *O) ([]catalog.Op, error)) (*O, error) {
 	var ref catalog.Ref
 	err := c.change(r.current(c), func() ([]catalog.Op, error) {
@@ -185,7 +185,7 @@ func (r resource[O, T]) sortKey() func(o *O) string {
 	}
 }
 
-// current returns a function that returns the object of the path as in responses.
+// current returns a function that finds the object named in the path, and converts it to a response.
 func (r resource[O, T]) current(c *Call) func() any {
 	return func() any {
 		if o := r.find(c); o != nil {

@@ -232,8 +232,8 @@ func (a *API) explain() {
 	})
 }
 
-// ownRules returns an explanation without other owners' rules. If one of them is selected, it says
-// so without naming the owner.
+// ownRules returns an explanation without other owners' rules. If another owner's rule is selected, the summary only states that
+// no route of this owner serves the URL.
 func ownRules(e table.Explanation, owner string) Explanation {
 	out := Explanation{Owner: e.Owner, Summary: e.Summary, Location: e.Location, Counting: e.Counting, Candidates: []Candidate{}}
 	if e.Owner != owner || slices.ContainsFunc(e.Candidates, func(c table.Candidate) bool { return c.Owner != owner && c.Wins }) {

@@ -64,8 +64,8 @@ func (a *API) search() {
 	})
 }
 
-// visible returns the objects of the owners that the caller belongs to, or of one of them. Operators see
-// those of all owners.
+// visible returns the objects of every owner that the caller belongs to; operators see the objects of all owners. If owner isn't
+// empty, the result is limited to that owner.
 func visible[O any](c *Call, owner string, all func() iter.Seq[O], of func(owner string) iter.Seq[O]) iter.Seq[O] {
 	if owner != "" && c.Caller.Role(c.view, owner) == "" {
 		return func(func(O) bool) {}

@@ -57,7 +57,7 @@ func (in *SummaryQuery) query(c *Call, now time.Time) (report.Query, error) {
 	return q, err
 }
 
-// SummaryReport has what the page of an owner or a package shows first.
+// SummaryReport holds the figures that the page of an owner or a package shows first.
 type SummaryReport struct {
 	TotalsReport
 	Measure report.Measure `json:"measure" doc:"What change, today, days and the lists count"`
@@ -165,7 +165,7 @@ func (a *API) addLists(ctx context.Context, q report.Query, out *SummaryReport) 
 		if err != nil {
 			return err
 		}
-		if by == report.ByCompany { // the coverage has the unknown ones
+		if by == report.ByCompany { // requests from unknown companies appear in the coverage instead
 			rows = slices.DeleteFunc(rows, func(r report.Row) bool { return r.Key == "" })
 		}
 		*list = append([]report.Row{}, rows[:min(len(rows), summaryRows)]...)
@@ -221,7 +221,7 @@ func (a *API) addInstallations(ctx context.Context, q report.Query, c trend.Comp
 	return nil
 }
 
-// addChange compares the period with an earlier one, or says why it can't.
+// addChange adds a comparison with an earlier period to a summary, or the reason why the periods can't be compared.
 func (a *API) addChange(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) error {
 	result, err := a.explainer(q.Owner).Explain(ctx, q, c, previousPeriod)
 	out.Change = result.WithDowntime(a.opts.Outages.Describe(q.Period(), c, previousPeriod, a.opts.Now())).String()
@@ -237,7 +237,8 @@ func (a *API) addChange(ctx context.Context, q report.Query, c trend.Comparison,
 	return report.UnlessExpired(err)
 }
 
-// rule returns what the period is compared with. As on the pages, a number of days is never taken for a month.
+// rule returns the rule that chooses the earlier period to compare with. As on the pages, a period given as a number of days is
+// never treated as a calendar month.
 func (in *SummaryQuery) rule(q report.Query) trend.Rule {
 	if in.From == "" {
 		return trend.Rule{}

@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Admins of a package may import into it, so they may undo that. Their exclusions always name the package: the catalog
+// Admins of a package may import into it, so they may undo those imports. Their exclusions always name the package: the catalog
 // checks rights again, and knows nothing of imports.
 
 // administers reports whether the caller may import into a package of the owner.
@@ -31,8 +31,8 @@ func (c *Call) onlyUndoing() error {
 	return forbidden("admins of a package can only undo imports into it; ask an admin of " + c.owner)
 }
 
-// permittedExclusions returns the exclusion if the caller may create it. For admins of packages, it divides an undo
-// into one for each package that has events of the import. The first one keeps the ID.
+// permittedExclusions returns the exclusion if the caller may create it. If an admin of single packages undoes an import, it
+// returns one exclusion for each package that received events from the import. The first exclusion keeps the ID of x.
 func (c *Call) permittedExclusions(x *catalog.Exclusion) (list []*catalog.Exclusion, err error) {
 	switch {
 	case c.mayChangeExclusion(x):

@@ -78,9 +78,9 @@ func (i *Issuer) account() (*account, error) {
 		}
 	}
 
-	// While the issuers know different keys, HTTP-01 only works for the first one.
+	// During a key change, the issuers may know different keys. HTTP-01 then works only for the first issuer.
 	key := a.key
-	if list := i.directories(); len(list) > 0 { // other nodes also ask a leader without issuers
+	if list := i.directories(); len(list) > 0 { // other nodes may ask the leader even if it has no issuers
 		key = a.at(list[0])
 	}
 	a.thumbprint, err = (&acme.Account{PrivateKey: key}).Thumbprint()
@@ -148,8 +148,8 @@ func (t *term) moveAccount() error {
 		return err
 	}
 
-	// While the key changes, Generation is still that of the old key: in a restored cluster, the original
-	// cluster's, which may be higher.
+	// During a key change, Generation still belongs to the old account key, so it is compared only if a.next is nil. In a
+	// restored cluster, the old value comes from the original cluster, and may be higher than the current generation.
 	isCurrent := a.next == nil && a.Cluster == id && generation <= max(a.Generation, 1)
 	if isCurrent {
 		return nil
@@ -192,8 +192,8 @@ func (t *term) moveAccount() error {
 	if err != nil {
 		return err
 	}
-	// If the backup of another cluster had the new key, or the cluster's key was replaced meanwhile, the next
-	// check replaces it again.
+	// If the new account key came from another cluster's backup, or the cluster's key was rotated meanwhile, the next check
+	// replaces the account key again.
 	if err := t.putAccount(accountSecret{Cluster: a.Cluster, Key: a.Next, Generation: a.NextGeneration}, a.version); err != nil {
 		return err
 	}

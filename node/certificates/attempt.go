@@ -19,7 +19,7 @@ import (
 func (t *term) get(name string) error {
 	_, _, urgent, _ := t.next(name)
 	if !urgent && t.failedBefore(name) {
-		// Others don't wait for names whose validation fails slowly, however many there are.
+		// Retries have their own limit, so that names whose validation fails slowly can't take all slots and delay other names.
 		if !t.acquire(t.retries) {
 			return errNotLeader
 		}
@@ -135,7 +135,7 @@ type attempt struct {
 	answered  bool // an issuer accepted or refused the order, so that validations may have failed
 }
 
-// solvers returns those of the challenge types to try.
+// solvers selects the solvers for the challenge types that this attempt tries.
 func (o *attempt) solvers(all map[string]acmez.Solver) map[string]acmez.Solver {
 	types := slices.Sorted(maps.Keys(all))
 	some := make(map[string]acmez.Solver, len(types))
@@ -160,8 +160,8 @@ func (t *term) begin(view *catalog.View, name string, before state) (*attempt, s
 	if !before.Resume.IsZero() {
 		o.first = max(before.Attempts-1, 0) // the last attempt was interrupted, so its type hasn't failed
 	}
-	// One failure is often due to the type, such as a closed port. More are not, and several attempts
-	// are then more useful than several types.
+	// A first failure is often specific to the challenge type, for example a closed port. Repeated failures usually aren't, so
+	// the remaining validations are then better spent on several attempts than on several types.
 	o.types = max((maxValidations-len(recent))/2, 1)
 
 	s := before
@@ -175,7 +175,7 @@ func (t *term) begin(view *catalog.View, name string, before state) (*attempt, s
 		s.Error = "the order was interrupted"
 	}
 
-	s.Resume = now // the first leader may have been stopped by chance
+	s.Resume = now // an interrupted first attempt is repeated at once: the leader may have stopped by chance
 	if before.Attempts > 0 {
 		s.Resume = t.retry(view, name, s, before.Attempts-1)
 	}
@@ -186,7 +186,7 @@ func (t *term) begin(view *catalog.View, name string, before state) (*attempt, s
 	return o, s
 }
 
-// store stores the state of a name if the catalog still has the one in the view.
+// store stores the state of a name, unless the stored state has changed since view was taken.
 func (t *term) store(view *catalog.View, name string, s state) error {
 	op, err := sealOp(view, t.i.store.opts.Sealer, statePrefix+name, s)
 	if err != nil {
@@ -245,7 +245,7 @@ func (t *term) order(ctx context.Context, o *attempt) (stored, error) {
 		isEarly := old.pair != nil && cert.SetAt.Before(old.set.Add(old.life()/2))
 		if isEarly {
 			cert.Early = old.early
-			if !o.requested { // only repetitions without a person are a fault
+			if !o.requested { // an early renewal that an operator requested isn't a fault
 				cert.Early++
 			}
 		}
@@ -270,7 +270,7 @@ func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old pars
 	if isNeededSoon {
 		wait = shortDownloadTime
 		if o.state.Attempts%2 == 0 {
-			replaces = nil // it may be the reason for the failures, whatever the issuer reports
+			replaces = nil // naming the old certificate may cause the failures, whatever the issuer reports
 		}
 	}
 
@@ -293,7 +293,7 @@ func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old pars
 			delete(o.state.Orders, a.key())
 		case !o.urgent && now.Sub(earlier.At).Abs() <= wait:
 			return nil, "", failure
-		} // or else it is kept until the issuer accepts another order
+		} // otherwise, the earlier order is kept until the issuer accepts a new one
 	}
 
 	signer, key, err := newKey()
@@ -346,8 +346,8 @@ func (t *term) retry(view *catalog.View, name string, s state, failures int) tim
 	return next.UTC()
 }
 
-// earlier returns the state as if everything had happened earlier. A clock that was ahead would
-// otherwise delay the next attempt by any time.
+// earlier returns the state with all its times moved back by a duration. Without this correction, a clock that was ahead could
+// delay the next attempt indefinitely.
 func (s state) earlier(by time.Duration) state {
 	s.At, s.Next = s.At.Add(-by), s.Next.Add(-by)
 	if !s.Resume.IsZero() {

@@ -272,10 +272,10 @@ var (
 	domainLimit  = regexp.MustCompile(`(?i)\balready issued for:? "?([a-z0-9.-]*[a-z0-9])"?`)
 )
 
-// scopeOf returns what a rate limit applies to, by the words of Let's Encrypt: the whole
-// account (empty), a registered domain and all names below it (".example.org"), or one name
-// ("www.example.org"). Limits on one set of names or on failed validations are limits on one
-// name here, since each certificate is for one name. So is every limit with unknown words.
+// scopeOf returns what a rate limit applies to, judging by the wording of Let's Encrypt's errors: the whole account (empty), a
+// registered domain and all names below it (".example.org"), or one name ("www.example.org"). Limits on one set of names or on
+// failed validations are limits on one name here, since each certificate is for one name. A limit with unknown wording also
+// counts as a limit on one name.
 func scopeOf(detail, name string) string {
 	if name == "" || accountLimit.MatchString(detail) {
 		return ""
@@ -326,7 +326,7 @@ func isRateLimit(p acme.Problem) bool {
 	return p.Type == acme.ProblemTypeRateLimited || p.Status == http.StatusTooManyRequests
 }
 
-// responses has what the ACME library doesn't return with errors.
+// responses records details of an issuer's responses that the ACME library leaves out of its errors.
 type responses struct {
 	status     int    // of the last response that asked for fewer requests
 	retryAfter string // its Retry-After header

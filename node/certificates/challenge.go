@@ -70,7 +70,7 @@ func (i *Issuer) thumbprint(ctx context.Context) (string, error) {
 	return answer.Thumbprint, nil
 }
 
-// pending has the TLS-ALPN-01 challenges (RFC 8737) of this node's active orders.
+// pending holds the TLS-ALPN-01 challenges (RFC 8737) of this node's active orders.
 type pending struct {
 	mu sync.Mutex
 	by map[string]string // key authorization by host name
@@ -333,8 +333,8 @@ func (i *Issuer) dnsSolver(term uint64) acmez.Solver {
 // hookSolver solves DNS-01 with the operator's program.
 type hookSolver struct{ *certmagic.DNS01Solver }
 
-// CleanUp implements [acmez.Solver]. The program always runs, but nobody waits for it after the order's
-// context has ended: the node may be stopping, or the next leader's duties may wait for this one's.
+// CleanUp implements [acmez.Solver]. It always runs the program, but stops waiting for it when the order's context ends. The node
+// may be stopping, or the duties of the next term may be waiting for this term's duties to end.
 func (s hookSolver) CleanUp(ctx context.Context, c acme.Challenge) error {
 	done := make(chan error, 1)
 	go func() { done <- s.DNS01Solver.CleanUp(ctx, c) }()

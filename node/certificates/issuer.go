@@ -28,7 +28,7 @@ type IssuerOptions struct {
 	// Directories are the URLs of the issuers (RFC 8555, section 7.1.1). If one fails, the next is
 	// used. If empty, this node orders no certificates.
 	Directories []string
-	LetsEncrypt string              // directory to use instead if there are none, once the catalog's address accepts its terms
+	LetsEncrypt string              // used if Directories is empty, once the operator has accepted its terms for the gateway's address
 	Email       string              // contact address for the issuers, or empty
 	Bindings    map[string]acme.EAB // external accounts by directory, or nil
 
@@ -64,7 +64,7 @@ type IssuerOptions struct {
 const (
 	maxPause     = 12 * time.Hour
 	jobTime      = 5 * time.Minute
-	patience     = 8 * time.Second // of a handshake that waits for the leader
+	patience     = 8 * time.Second // how long a handshake waits for the leader
 	obsoleteTime = 7 * 24 * time.Hour
 )
 
@@ -228,8 +228,8 @@ func (i *Issuer) need(view *catalog.View, name string) (at time.Time, needed boo
 	return f.renewal(), true
 }
 
-// coveredUntil returns when hosts below a wildcard need their own certificates: when the wildcard's should
-// have been renewed, but can't be or wasn't.
+// coveredUntil returns the time from which the hosts below a wildcard need their own certificates. If the wildcard certificate
+// can't be renewed, that is its usual renewal time. Otherwise, it is the time at which the renewal is overdue.
 func (i *Issuer) coveredUntil(view *catalog.View, w string) time.Time {
 	f, ok := i.store.about(view, acmePrefix+w)
 	if !ok {
@@ -244,11 +244,11 @@ func (i *Issuer) coveredUntil(view *catalog.View, w string) time.Time {
 // renewal returns the time after two thirds of the certificate's lifetime.
 func (f facts) renewal() time.Time { return f.to.Add(-f.life() / 3) }
 
-// latest returns when a sixth of the certificate's lifetime is left, for attempts that fail.
+// latest returns the latest time to renew a certificate. It leaves a sixth of the lifetime for retries.
 func (f facts) latest() time.Time { return f.to.Add(-f.life() / 6) }
 
-// handover returns when to order a successor for an uploaded certificate: a day before one for 90 days
-// expires, which leaves time for attempts that fail.
+// handover returns when to order a successor for an uploaded certificate. For a 90-day certificate, that is one day before it
+// expires, which leaves time for retries.
 func (f facts) handover() time.Time {
 	return f.to.Add(-min(max(f.life()/90, 10*time.Minute), 72*time.Hour))
 }
@@ -259,8 +259,9 @@ func (f facts) life() time.Duration { return f.to.Sub(f.from) }
 // further one. Let's Encrypt issues five a week for a name.
 const earlyPause = 48 * time.Hour
 
-// earliest returns the time before which a certificate isn't replaced, although that is due at the given
-// time: then a clock is wrong, or the issuer's suggestions are. An issuer may ask once to replace a new one.
+// earliest returns the earliest time at which a certificate may be replaced, given that its renewal is due at due. This keeps a
+// wrong clock, or wrong suggestions from the issuer, from causing orders in quick succession. An issuer's first request to
+// replace a new certificate is followed without delay.
 func (f facts) earliest(due time.Time) time.Time {
 	switch {
 	case due.Sub(f.from) >= f.life()/4:

@@ -12,13 +12,13 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
-// term has the state and duties of this node while it is the leader.
+// term holds the state and duties of this node while it is the leader.
 type term struct {
 	i           *Issuer
 	number      uint64
 	ctx         context.Context
 	slots       chan struct{} // for active orders
-	retries     chan struct{} // for those after a failure, which also need a slot
+	retries     chan struct{} // for orders after a failure, which also need a slot
 	work        sync.WaitGroup
 	authorities []*authority
 
@@ -172,7 +172,7 @@ func (t *term) scan() {
 
 	for d := range view.Domains() {
 		if view.Address().Has(d.Name) && t.i.store.find(d.Name).pair == nil {
-			continue // its record may not exist yet; the check of the address or a first visit orders it
+			continue // the DNS record may not exist yet; the address check or the first visit orders the certificate
 		}
 		if d.State.Serves() && t.isDue(view, d.Name, now) {
 			t.want(d.Name)
@@ -204,8 +204,8 @@ func (t *term) scan() {
 		name := strings.TrimPrefix(secret.Name, acmePrefix)
 		_, _, serves := t.i.store.opts.Names.Owner(view, name)
 		switch {
-		case !serves: // or a wildcard, which hosts may still use
-			// This node's clock may be wrong, so an issuer's must agree that the certificate has expired.
+		case !serves: // includes wildcards, which hosts may still use
+			// This node's clock may be wrong, so an issuer's clock must agree that the certificate has expired.
 			f, ok := t.i.store.about(view, secret.Name)
 			expiredLongAgo := ok && now.Sub(f.to) > obsoleteTime && issued.After(f.to)
 			if expiredLongAgo {
@@ -223,8 +223,8 @@ func (t *term) scan() {
 
 		switch {
 		case !needed && len(s.recent(now)) > 0:
-			// The issuer still counts the failed validations if the domain is added again. It then
-			// gets another attempt as soon as they permit.
+			// The issuer still counts the failed validations if the domain is added again. Keep them, but reset the attempts, so
+			// that the domain is then tried as soon as the issuer's limit allows.
 			if s.Attempts == 0 || s.active(now) {
 				break
 			}
@@ -263,9 +263,9 @@ func (t *term) lastIssued(view *catalog.View) (last time.Time) {
 	return last
 }
 
-// scanBelowWildcards starts jobs for owners' hosts whose wildcard certificate is about to expire. After that,
-// they get theirs at the first visit. Let's Encrypt issues 50 certificates a week for a domain, so hosts
-// without packages wait for the others, and until a twelfth of the wildcard's lifetime is left.
+// scanBelowWildcards starts jobs for owners' hosts whose wildcard certificate is about to expire. Once the wildcard has expired,
+// a host gets its certificate at the first visit. Let's Encrypt issues 50 certificates a week for a domain, so hosts without
+// packages wait until the hosts with packages have certificates and only a twelfth of the wildcard's lifetime is left.
 func (t *term) scanBelowWildcards(view *catalog.View, now time.Time) {
 	var unused []string
 	waiting := false // a host with packages has no valid certificate of its own

@@ -136,7 +136,7 @@ func (s *Store) Failing() []string {
 	}
 
 	prefixes := []string{ownPrefix}
-	if !s.renews() { // or else a failed renewal has a state
+	if !s.renews() { // with automatic renewal, the stored states above already show the failures
 		prefixes = append(prefixes, acmePrefix)
 	}
 	for _, prefix := range prefixes {
@@ -159,8 +159,9 @@ func (s *Store) Failing() []string {
 	return slices.Sorted(maps.Keys(failing))
 }
 
-// Troubled returns the certificates of the catalog that need a person, by name, and the number of valid ones.
-// They can't be issued, renewed or read, or are served and expire soon. It decrypts only these.
+// Troubled returns the certificates in the catalog that need attention, sorted by name, and the number of valid certificates. A
+// certificate needs attention if it can't be issued, renewed or read, or if it is served and expires soon. For the other
+// certificates, the cached facts are enough.
 func (s *Store) Troubled() (list []Info, valid int) {
 	view, now := s.opts.View(), s.opts.Now()
 	suspects := map[string]bool{}
@@ -206,8 +207,8 @@ func (s *Store) Troubled() (list []Info, valid int) {
 	return list, valid
 }
 
-// firstUploaded returns when the first of the served certificates that were uploaded expires, or the zero
-// time if there is none.
+// firstUploaded returns the earliest expiry time among the uploaded certificates that are served, or the zero time if no such
+// certificate exists.
 func (s *Store) firstUploaded() (first time.Time) {
 	view, now := s.opts.View(), s.opts.Now()
 	for secret := range view.Secrets(ownPrefix) {
@@ -221,7 +222,7 @@ func (s *Store) firstUploaded() (first time.Time) {
 		if !expiresFirst {
 			continue
 		}
-		if now.Before(f.to) || !s.current(name).valid() { // or else another one has replaced it
+		if now.Before(f.to) || !s.current(name).valid() { // skip an expired certificate that a valid one has replaced
 			first = f.to
 		}
 	}
@@ -368,15 +369,14 @@ func (s *Store) Put(domain string, certPEM, keyPEM []byte) (catalog.Op, Info, er
 	return op, infoOf(name, st.Owner, "own", pair, s.opts.Now().UTC()), nil
 }
 
-// holder returns the owner for whom a certificate for a name is stored: the one who is served
-// there, or else the one who claims it. Both are empty if none exists, and an operator is
-// responsible for it.
+// holder returns the owner and the claim for which a name's certificate is stored: the owner who is served at the name, or else
+// the owner who claims it. If there is no such owner, both results are empty, and an operator is responsible for the certificate.
 func (s *Store) holder(view *catalog.View, name string) (owner, claim string, err error) {
 	if d := view.ServingDomain(name); d != nil {
 		return d.Owner, d.ID, nil
 	}
 	if s.opts.Names.isAdmin(view, name) {
-		return "", "", nil // anyone can claim it
+		return "", "", nil // anyone can claim the admin host, so an unverified claim doesn't count
 	}
 
 	var owners []string

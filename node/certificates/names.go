@@ -13,7 +13,7 @@ type Names struct {
 	Admin  string   // host of the admin listener over HTTPS, or empty
 }
 
-// The labels between an owner's name and the base domain, and pixels'.
+// The labels that come right before the base domain, in owners' hosts and in the host for pixels.
 const (
 	dockerLabel  = "docker"
 	gatewayLabel = "gateway"

@@ -83,7 +83,7 @@ const renewTime = 2 * time.Minute
 // certificate. After an error of an issuer, the leader keeps trying both. A leaked certificate that needs no
 // successor is only revoked, and the result is what [Store.Of] returns.
 //
-// Errors: [*Mistake], those of the issuers.
+// The error is a [*Mistake] for an invalid request, or comes from the issuers.
 func (s *Store) Renew(ctx context.Context, domain string, leaked bool) (Info, error) {
 	name, err := Canonical(domain)
 	if err != nil {
@@ -258,7 +258,7 @@ func (t *term) askIssuer(name string) bool {
 	if secret == nil || !t.asksAbout(name, secret.Version) {
 		return false
 	}
-	cert, ok := store.read(view, secret) // not open, which would displace cached certificates that handshakes need
+	cert, ok := store.read(view, secret) // store.open would displace cached certificates that handshakes need
 	if !ok {
 		return false
 	}

@@ -47,7 +47,8 @@ func (t *term) revocationOf(view *catalog.View, name string) uint64 {
 	return 0
 }
 
-// dropOrders forgets a name's unfinished orders, whose keys may have leaked, where [term.revocationOf] can't show that.
+// dropOrders forgets a name's unfinished orders, because their keys may have leaked. It is for the cases in which
+// [term.revocationOf] can't identify such orders.
 func (t *term) dropOrders(name string) error {
 	view := t.view()
 	s, _ := t.i.failure(view, name)
@@ -77,8 +78,8 @@ func (t *term) revocations() (list []*x509.Certificate) {
 	return list
 }
 
-// finishRevocations continues after failures and changes of the leader. It has certificates that are still in
-// use replaced, and revokes the others.
+// finishRevocations completes revocations that a failure or a change of the leader has interrupted. It schedules a renewal for
+// the certificates that are still in use, and revokes the other certificates.
 func (t *term) finishRevocations() (err error) {
 	for _, leaf := range t.revocations() {
 		name, version, used := t.storedAs(t.view(), leaf)
@@ -104,7 +105,7 @@ func (t *term) storedAs(view *catalog.View, leaf *x509.Certificate) (name string
 	return "", 0, false
 }
 
-// revoke has a certificate revoked that isn't in use, and removes it from the catalog.
+// revoke asks the issuers to revoke a certificate that isn't in use, and removes the certificate from the catalog.
 func (t *term) revoke(ctx context.Context, leaf *x509.Certificate) error {
 	if name, _, used := t.storedAs(t.view(), leaf); used {
 		return fmt.Errorf("it is used by %s", name)
@@ -136,8 +137,8 @@ func (t *term) revoke(ctx context.Context, leaf *x509.Certificate) error {
 	return nil
 }
 
-// askToRevoke asks the issuers in turn to revoke a certificate, until one does. It is no error if they refuse
-// one that has expired, or if an issuer's clock agrees that it has.
+// askToRevoke asks the issuers in turn to revoke a certificate, until one does. A failure is ignored for an expired certificate,
+// provided that all issuers definitely refuse the request, or that an issuer's clock confirms the expiry.
 func (t *term) askToRevoke(ctx context.Context, leaf *x509.Certificate) error {
 	var failed []error
 	obsolete := t.i.opts.now().After(leaf.NotAfter)

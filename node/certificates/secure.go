@@ -20,7 +20,7 @@ import (
 func (s *Store) Redirects(sources *source.Resolver, port func() string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		client := sources.Resolve(r)
-		// Apache replaces Host and tells no scheme, so the client may be using HTTPS already.
+		// Apache replaces Host and doesn't forward the scheme, so the client may be using HTTPS already.
 		unsure := client.Host != source.Host(r.Host) && r.Header["X-Forwarded-Proto"] == nil && r.Header["Forwarded"] == nil
 		if unsure || !redirectable(r) || !s.Secure(client.Host) || port() == "" {
 			next.ServeHTTP(w, r)
@@ -58,8 +58,8 @@ func redirectable(r *http.Request) bool {
 	return !ignoresRedirects(r.UserAgent())
 }
 
-// forwardedFromHTTPS reports whether any proxy says that it received the request over HTTPS. A client that lies
-// only misses the redirect.
+// forwardedFromHTTPS reports whether a forwarding header states that a proxy received the request over HTTPS. The proxy needn't
+// be trusted: a client that forges the header only misses the redirect.
 func forwardedFromHTTPS(h http.Header) bool {
 	says := func(name string) string {
 		return strings.ReplaceAll(strings.ToLower(strings.Join(h[name], ",")), `"`, "")

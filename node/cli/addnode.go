@@ -87,7 +87,7 @@ func askSocket(ctx context.Context, dataDir, method, path string, out any) error
 	case lacksOperation(err):
 		return errors.New("the running node is older than this program; restart it with this version")
 	case errors.As(err, new(*api.Error)):
-		return errors.New(err.Error()) // report would omit what callers add to it
+		return errors.New(err.Error()) // for an *api.Error, report would omit the text that callers wrap around it
 	}
 	return err
 }

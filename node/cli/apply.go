@@ -65,7 +65,7 @@ func (c *applyCommand) Run(ctx context.Context, env *environment) error {
 	return nil
 }
 
-// withOutcome adds what became of a file to the error with which a node has rejected it.
+// withOutcome extends the error for a rejected file with whether any part of the file was applied.
 func withOutcome(err error) error {
 	refused, ok := errors.AsType[*api.Error](err)
 	switch {

@@ -43,7 +43,7 @@ func (c *sqlCommand) Run(ctx context.Context, env *environment) error {
 	}
 
 	in := map[string]string{"query": query, "format": c.Format}
-	if owner != "" { // older nodes don't know it
+	if owner != "" { // older nodes don't know this field
 		in["owner"] = owner
 	}
 	body, err := json.Marshal(in)
@@ -134,7 +134,7 @@ func (c *statusCommand) Run(ctx context.Context, env *environment) error {
 	for _, p := range s.NeedsAttention {
 		rows = append(rows, [2]string{"problem", p.Title + ". " + p.Detail()})
 	}
-	for _, check := range s.Checks { // an earlier release has no list, and being drained is no problem
+	for _, check := range s.Checks { // earlier releases send no list of problems, and the list omits draining
 		if check.Message != "" && (s.NeedsAttention == nil || !check.OK) {
 			rows = append(rows, [2]string{"check", check.Name + ": " + check.Message})
 		}

@@ -33,8 +33,8 @@ type passphrase struct {
 	PassphraseFile string `name:"passphrase-file" aliases:"archive-passphrase-file" env:"TALLYGATE_PASSPHRASE_FILE" help:"File with the backup's passphrase in its first line. Default: the value of $$TALLYGATE_PASSPHRASE." placeholder:"FILE"`
 }
 
-// read returns the passphrase, and the one that earlier releases read. They differ if it was saved with a
-// byte order mark or in UTF-16, or if a variable ends with a line break.
+// read returns the passphrase, and also the passphrase as earlier releases read it. The two differ if the file was saved with a
+// byte order mark or in UTF-16, or if the variable ends with a line break.
 func (p *passphrase) read() (secret, former string, err error) {
 	if p.PassphraseFile == "" {
 		former = os.Getenv("TALLYGATE_PASSPHRASE")
@@ -135,7 +135,7 @@ func (c *backupCommand) confirm(ctx context.Context, env *environment, withStati
 	}
 }
 
-// save writes a backup to a file, and keeps that. copied is nil if it has no statistics.
+// save writes a backup to f and gives the file its final name. copied is nil if the backup contains no statistics.
 func (c *backupCommand) save(ctx context.Context, env *environment, f *outputFile, secret string, earlier *status.EarlierBackup) (size int64, copied *status.CopyInfo, err error) {
 	answer, err := c.request(ctx, env, wire.BackupRequest{
 		Passphrase:   secret,
@@ -154,7 +154,7 @@ func (c *backupCommand) save(ctx context.Context, env *environment, f *outputFil
 	if copied == nil && c.RequireStatistics {
 		return 0, nil, errors.New("no backup was saved, because the statistics can't be copied; fix the cause above, or save the rest with --catalog-only")
 	}
-	if copied != nil && answer.Header.Get("Warning") == "" { // a node of an earlier release sends none
+	if copied != nil && answer.Header.Get("Warning") == "" { // nodes of earlier releases send no warning
 		warnOfLack(env.stderr, copied.Shortfall)
 	}
 
@@ -252,7 +252,7 @@ func receiveBackup(env *environment, to io.Writer, answer *http.Response) (size 
 	return size, nil
 }
 
-// statisticsOf returns what a response says about the statistics of its backup, or nil if that has none.
+// statisticsOf returns what a response says about the statistics of its backup, or nil if the backup contains no statistics.
 func statisticsOf(header http.Header) *status.CopyInfo {
 	var copied status.CopyInfo
 	encoded, _ := base64.StdEncoding.DecodeString(header.Get(wire.BackupStatistics))
@@ -262,7 +262,7 @@ func statisticsOf(header http.Header) *status.CopyInfo {
 	return &copied
 }
 
-// describeBackup says what the file has.
+// describeBackup describes the contents of a saved backup for the user.
 func describeBackup(w io.Writer, copied *status.CopyInfo) {
 	if copied == nil {
 		fmt.Fprintln(w, "it has the catalog, and no statistics")

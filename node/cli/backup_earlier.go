@@ -31,8 +31,9 @@ func lastCompleteBackup(file, secret string) *status.EarlierBackup {
 	return nil
 }
 
-// checkOldest returns an error if the oldest backup of a file's series, which a script deletes next, has another passphrase.
-// Its events are unknown then. That happens if a lost server is set up again before its backup is restored.
+// checkOldest returns an error if the oldest backup in a file's series uses a different passphrase. A script would delete that
+// backup next, and without the passphrase we can't check that the new backup contains its events. This happens if a lost server
+// is set up again before its backup is restored.
 func checkOldest(file, secret string) error {
 	series := seriesOf(file)
 	if len(series) == 0 {

@@ -193,7 +193,7 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 	}
 
 	if len(args) == 0 {
-		_, _ = parser.Parse([]string{"--help"}) // prints the help, and then misses a command
+		_, _ = parser.Parse([]string{"--help"}) // prints the help, and then fails because no command is given
 		return exitUsage
 	}
 	if run := commandsWithoutSettings[args[0]]; run != nil && len(args) == 1 {
@@ -277,8 +277,8 @@ func flatten(err error) []string {
 	return strings.Split(err.Error(), "\n")
 }
 
-// refusalLines returns the lines that show why a node rejected a request. Errors with a title have further
-// ones indented below.
+// refusalLines returns the lines that show why a node rejected a request. If the error has a title, the individual errors are
+// indented below it.
 func refusalLines(e *api.Error) []string {
 	first, indent := e.Error(), "  "
 	if e.Title == "" {

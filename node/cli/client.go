@@ -35,7 +35,7 @@ type remote struct {
 
 	warnings   io.Writer // for warnings of the node; nil: not shown
 	changing   bool      // the command decides on a change by what it reads, so it needs the leader's catalog
-	loginUser  string    // if Token is that of a login, its user
+	loginUser  string    // the user's name, if Token comes from a stored login
 	namedData  bool      // a flag or a variable has set DataDir
 	unselected error     // why the logins select no gateway; it matters only to commands that send a request
 }
@@ -128,8 +128,8 @@ func (c *remote) do(ctx context.Context, method, path string, query url.Values, 
 	return resp, nil
 }
 
-// proxyError returns what a response means that a proxy in front of the node has written, or nil for one of the
-// node: these are neither web pages nor redirects, and their errors are JSON.
+// proxyError returns an error with a remedy if a response comes from a proxy in front of the node, and nil otherwise. It relies
+// on the node's API never sending web pages or redirects, and sending its errors as JSON.
 func proxyError(r *http.Response) error {
 	kind := mediaType(r)
 	page := kind == "text/html"
@@ -309,7 +309,7 @@ func (c *remote) noNode(canRun bool) error {
 	}
 
 	gateway := "`tallygate login DOMAIN`, or with --addr and --token"
-	if hasData { // it comes before a login
+	if hasData { // a local data directory takes precedence over a stored login
 		gateway = "--addr, and a login or --token"
 	}
 	if !canRun {

@@ -203,7 +203,7 @@ func (c *explainCommand) preview(ctx context.Context, requests []compare.Request
 	}), err
 }
 
-// failureOfComparison returns an error for differences, and for a comparison that can't show that there are none.
+// failureOfComparison returns an error if a comparison found differences, or if it was too incomplete to rule them out.
 func failureOfComparison(r *compare.Report) error {
 	var errs []error
 	if r.Different > 0 {

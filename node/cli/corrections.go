@@ -95,7 +95,8 @@ func excludedText(total api.ExcludedCounts) string {
 	return cmp.Or(strings.Join(parts, ", "), count(int(total.Requests), "uncounted request"))
 }
 
-// announceErasure says which events have the variable, and returns an error unless the user confirms the erasure.
+// announceErasure prints a preview of the events that contain the variable, and returns an error unless the user
+// confirms the erasure.
 func (c *createCommand) announceErasure(ctx context.Context, env *environment, t target, fields map[string]any) error {
 	variable, _ := fields["variable"].(string)
 	pkg, _ := fields["package"].(string)
@@ -123,7 +124,7 @@ func (c *createCommand) announceErasure(ctx context.Context, env *environment, t
 	return c.confirmErasure(ctx, env, isTerminal(env.stdin), cmp.Or(pkg, pixel), variable)
 }
 
-// confirmErasure says that an erasure is final. It returns an error unless --yes is given or the user agrees at a terminal.
+// confirmErasure warns that an erasure is final. It returns an error unless --yes is given or the user agrees at a terminal.
 func (c *createCommand) confirmErasure(ctx context.Context, env *environment, atTerminal bool, pkg, variable string) error {
 	fmt.Fprintln(env.stderr, display.ErasureNote)
 	switch {

@@ -16,7 +16,7 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 )
 
-// entryPath returns the path at which the API has the target with the keys of the catalog file.
+// entryPath returns the API path that reads and writes the target with the keys of the catalog file.
 func (t *target) entryPath() string {
 	all := "/v1/entries/" + url.PathEscape(t.words[0]) + "/" + t.kind.section
 	if !t.one {
@@ -122,7 +122,8 @@ func asKeys(fields map[string]any) map[string]any {
 		}
 	}
 
-	// restricted follows from the tokens. Without them, it stays and is refused: anyone could send events.
+	// The catalog file has no key restricted, because the tokens imply it. If restricted is true without tokens, the key is kept
+	// so that the node refuses the request. Dropping it would silently let anyone send events.
 	if fmt.Sprint(keys["restricted"]) == "false" || keys["token_hashes"] != nil || keys["access_tokens"] != nil {
 		delete(keys, "restricted")
 	}
@@ -132,7 +133,7 @@ func asKeys(fields map[string]any) map[string]any {
 // derivedFields are in the output of get, but can't be set.
 var derivedFields = []string{"_links", "created_at", "updated_at", "default_host"}
 
-// listFields have lists of words, which an argument may separate with commas.
+// listFields are the fields whose values are lists of words. An argument may separate the words with commas.
 var listFields = []string{"domains", "failover_registries", "public_counts", "hidden_public_counts", "variables"}
 
 // tidyFields removes the fields that can't be set, splits lists, and spells domains as nodes do.
@@ -189,7 +190,8 @@ func (c *remote) dropUnchanged(ctx context.Context, t target, fields map[string]
 	return nil
 }
 
-// sameText reports whether two values are equal if numbers and booleans are read as text, as those of files are.
+// sameText reports whether two values are equal when numbers and booleans are compared as text. Values from files
+// are read as text.
 func sameText(a, b any) bool {
 	switch a := a.(type) {
 	case map[string]any:

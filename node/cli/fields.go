@@ -145,8 +145,8 @@ func (c *remote) bodyFields(ctx context.Context, method string, t target) (map[s
 
 var parameter = regexp.MustCompile(`\{[^}]+\}`)
 
-// convertFields converts the text of fields to the types that the API has for them, and rejects fields that it doesn't
-// have. If no fields are known, it leaves both to the node.
+// convertFields converts the text of fields to the types that the API expects, and rejects fields that the API doesn't know. If
+// no fields are known, it leaves both to the node.
 func convertFields(kind *objectKind, known map[string]schema, fields map[string]any) error {
 	if len(known) == 0 {
 		return nil
@@ -178,8 +178,8 @@ func convertFields(kind *objectKind, known map[string]schema, fields map[string]
 	return nil
 }
 
-// needsEntry reports whether fields have to be sent as keys of the catalog file: one isn't among the known ones, or is
-// the installer, which that file writes in other ways than the API.
+// needsEntry reports whether fields must be sent as keys of the catalog file. That is the case if the API doesn't know one of the
+// fields, or if the installer is written in the file's form instead of the API's.
 func needsEntry(kind *objectKind, known map[string]schema, fields map[string]any) bool {
 	if kind.section == "" || len(known) == 0 {
 		return false

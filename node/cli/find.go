@@ -34,7 +34,7 @@ func isNotFound(err error) bool {
 	if !errors.As(err, &e) {
 		return false
 	}
-	aboutField := e.Field != "" || e.Title != "" && len(e.Errors) > 0 // the latter below /v1/
+	aboutField := e.Field != "" || e.Title != "" && len(e.Errors) > 0 // below /v1/, field errors are listed in Errors
 	return e.Code == string(catalog.CodeNotFound) && !aboutField
 }
 
@@ -80,7 +80,7 @@ func (c *remote) findPackage(ctx context.Context, t *target) error {
 		return nil
 	}
 	id, err := c.packageID(ctx, t.words[0], t.words[at])
-	if err == nil && id == "overview" { // no ID, but the path of a list
+	if err == nil && id == "overview" { // "overview" is the path of a list, not an ID
 		return t.missed(&api.Error{Code: string(catalog.CodeNotFound)})
 	}
 	t.path = t.kind.at(slices.Replace(slices.Clone(t.words), at, at+1, id))

@@ -22,12 +22,13 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// Default data directories: that of `tallygate run`, and that of the Linux packages. Tests replace the latter.
+// usualData is the default data directory of `tallygate run`. packagedData is the data directory of the Linux
+// packages; tests replace it.
 const usualData = "./data"
 
 var packagedData = "/var/lib/tallygate"
 
-// dataDir returns the default data directory of commands: ./data, or else that of the package.
+// dataDir returns the default data directory of commands. It is ./data, unless only the directory of the Linux packages exists.
 func dataDir() string {
 	if _, err := os.Stat(usualData); err != nil {
 		if _, err := os.Stat(packagedData); err == nil {
@@ -37,8 +38,8 @@ func dataDir() string {
 	return usualData
 }
 
-// localNode returns a default data directory that has a node's data, or "". The node may be stopped, and a
-// directory of another user counts as one.
+// localNode returns the default data directory that contains a node's data, or "". The node needn't be running. A directory that
+// this user may not read is assumed to contain a node's data.
 func localNode() string {
 	for _, dir := range []string{usualData, packagedData} {
 		if _, err := os.Stat(filepath.Join(dir, "node.id")); err == nil || errors.Is(err, fs.ErrPermission) {
@@ -118,8 +119,8 @@ func isLoopback(u *url.URL) bool {
 	return ip.IsLoopback() || u.Hostname() == "localhost"
 }
 
-// adminURLs returns where a gateway may have its API, the most likely first. All are on its host, and use HTTPS
-// unless it says otherwise or is this machine.
+// adminURLs returns the possible URLs of a gateway's API, the most likely first. All of them are on the gateway's host. They use
+// HTTPS, unless gateway names another scheme or is this machine.
 func adminURLs(gateway *url.URL) (urls []string) {
 	var paths []string
 	for p := gateway.Path; len(p) > 1; p = path.Dir(p) { // people paste the URL of any page

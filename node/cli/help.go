@@ -12,8 +12,8 @@ import (
 	"github.com/tallygate/tallygate/node/config"
 )
 
-// settingGroups are the sections of `run --help`, in their order. A setting is in the first one that has its
-// name, or its beginning with a dash.
+// settingGroups are the sections of `run --help`, in their order. A setting belongs to the first section that lists its name, or
+// a prefix of its name that ends with a dash.
 var settingGroups = []struct {
 	title string
 	names []string
@@ -101,7 +101,7 @@ func withHelpFlag(args []string) []string {
 	return append(slices.Clone(args[1:]), "--help")
 }
 
-// commandsElsewhere has our commands by the names that other programs have for them.
+// commandsElsewhere maps command names that users know from other programs to our commands.
 var commandsElsewhere = map[string]string{
 	"serve": "run", "server": "run", "start": "run",
 	"init": "setup", "list": "get", "ls": "get", "add": "create", "rm": "delete",

@@ -92,7 +92,8 @@ func (c *importCommand) importFile(ctx context.Context, env *environment, name s
 	from, size := io.Reader(body), int64(-1)
 	if f, ok := body.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			// A log may grow meanwhile. Its key must be that of the bytes that are sent.
+			// A log may grow during the import. Fix its size here, so that the idempotency key covers exactly the
+			// bytes that are sent.
 			file = io.NewSectionReader(f, 0, info.Size())
 			from, size = wholeFile{file}, file.Size()
 		}
@@ -177,7 +178,7 @@ func (c *importCommand) query() url.Values {
 	return query
 }
 
-// upload sends a body, and waits until reports include its events. status is that of the response.
+// upload sends a body, and waits until reports include its events. status is the HTTP status code of the response.
 func (c *importCommand) upload(ctx context.Context, env *environment, body io.Reader, header ...string) (i wire.Import, status int, err error) {
 	watching, done := watching(ctx, env, "adding to reports")
 	defer done()
@@ -217,7 +218,7 @@ func (c *importCommand) conclude(env *environment, i wire.Import, status int) er
 
 const resume = "run the same command again to continue; no event is counted twice"
 
-// wholeFile fails if its file gets shorter, so that a part doesn't count as the import of all of it.
+// wholeFile is a reader that fails if its file shrinks, so that a partial upload isn't recorded as an import of the whole file.
 type wholeFile struct{ file *io.SectionReader }
 
 func (w wholeFile) Read(p []byte) (int, error) {
@@ -228,8 +229,8 @@ func (w wholeFile) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// describe returns the headers that tell nodes of earlier releases the format and compression of
-// the body. Others look at the content.
+// describe returns the headers that tell nodes of earlier releases the format and compression of the body. Newer
+// nodes look at the content.
 func (c *importCommand) describe(in *bufio.Reader) (header []string) {
 	_, _ = in.Peek(2) // an error will occur again when the body is sent
 	head, _ := in.Peek(in.Buffered())

@@ -30,8 +30,9 @@ const (
 	// followTimeout limits a request. The node itself waits up to 30 s for a full spool.
 	followTimeout = 2 * time.Minute
 
-	// A request has up to maxFollowed bytes of new lines. Up to maxContext of the lines before them show the node which
-	// downloads and pulls they continue. That is work for the node, so each contextPerPause of it adds a pause.
+	// A request carries up to maxFollowed bytes of new lines. It also repeats up to maxContext bytes of the preceding lines, so
+	// that the node can tell which downloads and pulls the new lines continue. Rereading the context is work for the node, so
+	// every contextPerPause bytes of context add one pause between requests.
 	maxFollowed     = 4 << 20
 	maxContext      = 1 << 20
 	contextPerPause = 128 << 10
@@ -127,7 +128,7 @@ func (f *follower) run(ctx context.Context) error {
 	}
 }
 
-// pause waits some times [followPause], and notices rotations meanwhile.
+// pause waits for the given multiple of [followPause], and checks for rotations of the log meanwhile.
 func (f *follower) pause(ctx context.Context, times int) error {
 	for range times {
 		select {
@@ -166,7 +167,8 @@ func (f *follower) retry(ctx context.Context, send func() error) error {
 	}
 }
 
-// sendAllFiles imports the files as they are. The followed one is among them, so that its last rotation splits no download.
+// sendAllFiles imports the current contents of all files. It includes the followed file, so that a download whose requests span
+// the last rotation counts once.
 func (f *follower) sendAllFiles(ctx context.Context) error {
 	// A rotation may have removed a file while the node was away.
 	names := slices.DeleteFunc(slices.Clone(f.Files), func(name string) bool {

@@ -21,9 +21,8 @@ import (
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
-// keys returns the idempotency key of a file, which is the SHA-256 of its decompressed content,
-// and those of earlier versions of the file that may already be imported. With them, the node
-// imports only the new lines of a log that has grown.
+// keys returns the idempotency key of a file, which is the SHA-256 of its decompressed content, and the keys of earlier versions
+// of the file that may already be imported. With these keys, the node imports only the new lines of a log that has grown.
 func (c *importCommand) keys(ctx context.Context, f io.ReadSeeker) (key string, earlier []string, err error) {
 	known, err := c.imported(ctx)
 	if err != nil {
@@ -58,8 +57,9 @@ func (c *importCommand) keys(ctx context.Context, f io.ReadSeeker) (key string, 
 // maxContinues is the number of keys that fit into a header of most proxies.
 const maxContinues = 100
 
-// probable returns the keys to send, if there are many: the longest ones that known imports have, then
-// others, because older nodes don't list the targets of imports.
+// probable selects at most maxContinues keys to send. It prefers keys that match a known import, and then keys of
+// longer prefixes. Keys without a match fill the remaining room: older nodes don't list the targets of imports, so
+// a match may be missed.
 func probable(keys []string, known []wire.Import) []string {
 	if len(keys) <= maxContinues {
 		return keys
@@ -86,7 +86,7 @@ func probable(keys []string, known []wire.Import) []string {
 	return all[len(all)-maxContinues:]
 }
 
-// keysOf returns the key of a text, and those of its beginnings of the given sizes, which ascend.
+// keysOf returns the key of a whole text, and the keys of its prefixes of the given sizes. The sizes must be in ascending order.
 func keysOf(r io.Reader, sizes []int64) (key string, beginnings []string, err error) {
 	h, in, at := sha256.New(), bufio.NewReaderSize(r, 64<<10), int64(0)
 	sum := func() string { return imports.ContentKey + hex.EncodeToString(h.Sum(nil)) }

@@ -177,7 +177,7 @@ func writeLogs(form *multipart.Writer, logs []logFile) error {
 	return form.Close()
 }
 
-// copyLog copies a log as it was when it was examined, so that a busy one has an end.
+// copyLog copies a log up to the size that it had when it was examined, so that the copy ends even if the log keeps growing.
 func copyLog(to io.Writer, log logFile) error {
 	f, err := os.Open(log.name)
 	if err != nil {

@@ -182,7 +182,8 @@ func describeLeftOut(reason string) string {
 	return cmp.Or(leftOutTexts[reason], strings.ReplaceAll(reason, "-", " ")) // such as status-404
 }
 
-// failureOf returns the error of the command for an import that has ended, or nil. status is that of the response.
+// failureOf returns the error of the command for an import that has ended, or nil. status is the HTTP status code
+// of the response.
 func failureOf(i wire.Import, status int) error {
 	has := func(kind string) bool {
 		return slices.ContainsFunc(i.Errors, func(l imports.Log) bool { return l.Type == kind })

@@ -30,7 +30,7 @@ type login struct {
 	Token string `json:"token"`
 }
 
-// errNoSettings is returned for an account without a directory for settings, such as that of a service.
+// errNoSettings is returned if the user's account has no configuration directory, as is common for service accounts.
 var errNoSettings = errors.New("can't store logins")
 
 // readLogins reads the user's logins. A missing file has none.
@@ -71,8 +71,8 @@ func (l *logins) at(adminURL string) login {
 	return slicesx.Find(l.Gateways, func(g login) bool { return g.URL == adminURL })
 }
 
-// named returns the login that a domain or URL stands for, or zero. Without a path, it stands for the only
-// login with its host and port, and with its scheme if it has one.
+// named returns the login that a domain or URL stands for, or zero. If gateway includes no path, it also matches a login at
+// another path, provided that only one login has the same host, port and (if given) scheme.
 func (l *logins) named(gateway string) login {
 	wanted, err := parseGateway(gateway)
 	if err != nil {

@@ -39,7 +39,7 @@ func splitOwner(word string) []string {
 	return []string{owner, name}
 }
 
-// spellDomains gives the domains in a command's arguments the form in which nodes have them.
+// spellDomains converts the domains in a command's arguments to the canonical form that nodes store.
 func (g *grammar) spellDomains() {
 	for _, name := range []*string{
 		&g.Domain.Add.Name, &g.Domain.Check.Name, &g.Domain.Remove.Name,

@@ -40,7 +40,7 @@ type notificationsListCommand struct {
 
 func (c *notificationsListCommand) Run(ctx context.Context, env *environment) error {
 	var page struct{ Results []api.Notification }
-	if err := c.ask(ctx, "GET", c.path(ctx, ""), url.Values{"per_page": {"1000"}}, nil, &page); err != nil { // a user has fewer
+	if err := c.ask(ctx, "GET", c.path(ctx, ""), url.Values{"per_page": {"1000"}}, nil, &page); err != nil { // one page holds all of a user's notifications
 		return err
 	}
 	return list(c.output, env.stdout, page.Results, "ID,ABOUT,CHANNEL,RECIPIENT,KINDS,PROBLEM", func(n api.Notification) []any {

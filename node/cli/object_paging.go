@@ -28,7 +28,7 @@ func (c *remote) list(ctx context.Context, path string, query url.Values) ([]any
 		if err != nil {
 			return nil, err
 		}
-		query = cloneWith(query, at.Query()) // the link's path begins with that of the admin URL, which may not be the one in use
+		query = cloneWith(query, at.Query()) // use only the link's query: its path has the admin URL's prefix, which may not apply here
 	}
 }
 
@@ -59,7 +59,8 @@ func pageOf(value any, header http.Header) (items []any, next string) {
 	return items, next
 }
 
-// afterLast returns the URL of the page after one of imports, which has no links. An empty page is the last.
+// afterLast returns the URL of the next page for the list of imports, whose responses contain no links. An empty
+// page is the last.
 func afterLast(page []any) string {
 	if len(page) == 0 {
 		return ""

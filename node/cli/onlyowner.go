@@ -18,8 +18,8 @@ func (e nameError) Unwrap() error { return e.error }
 
 func isNameError(err error) bool { return errors.As(err, new(nameError)) }
 
-// tryOnlyOwner calls show with a command's arguments. If they name nothing and begin with no owner, it calls show
-// again with the caller's only owner before them. Commands that change something must not guess like this.
+// tryOnlyOwner calls show with a command's arguments. If the arguments match nothing and don't start with an owner, it prepends
+// the caller's only owner and calls show again. Commands that change something must not guess like this.
 func (c *remote) tryOnlyOwner(ctx context.Context, words []string, show func(words []string) error) error {
 	asTyped := show(words)
 	if !isNameError(asTyped) || !c.lacksOwner(ctx, words) {

@@ -81,7 +81,7 @@ func list[T any](o output, w io.Writer, items []T, titles string, cells func(T) 
 	return t.Flush()
 }
 
-// oneLine replaces control characters, with which a text from strangers could command the terminal.
+// oneLine replaces control characters, so that untrusted text can't send escape sequences to the terminal.
 func oneLine(s string) string { return text.ReplaceFunc(s, unicode.IsControl, ' ') }
 
 // encode writes a value as JSON or YAML, with the same names and order of fields.

@@ -55,7 +55,8 @@ func damagedParquet(err error) error {
 	return fmt.Errorf("the Parquet file is incomplete or damaged (%s); copy or export it again", err.Error())
 }
 
-// parquetAsLines reads a regular file or, if that is nil, a temporary copy of a pipe.
+// parquetAsLines converts Parquet to lines of JSON. It reads the regular file or, if the file is nil, a temporary
+// copy of the pipe.
 func parquetAsLines(file *io.SectionReader, pipe io.Reader) (_ *parquetLines, err error) {
 	release := func() {}
 	if file == nil {
@@ -121,7 +122,7 @@ func parquetColumns(schema *parquet.Schema) ([]parquetColumn, error) {
 			return nil, fmt.Errorf("the column %s of the Parquet file is a list or a structure, so another program has changed the export; import the original file", c.name)
 		}
 
-		leaf, _ := schema.Lookup(path...) // it is one of the schema's
+		leaf, _ := schema.Lookup(path...) // the path comes from the schema, so the lookup succeeds
 		if logical := leaf.Node.Type().LogicalType(); logical != nil {
 			_, isUUID := logical.Value.(*format.UUIDType)
 			c.isText = !isUUID

@@ -48,11 +48,12 @@ func (c *recoverCommand) recoverVoter(env *environment) error {
 	return err
 }
 
-// missingEventsText takes the lost node.
+// missingEventsText is a format string whose argument is the lost node.
 const missingEventsText = "- Older events are missing too, because this node had no complete copy. To add them, run `tallygate restore FILE --statistics-only` with a backup while this node is stopped, " +
 	"and start it without --no-analytics. If you have no backup but the data directory of %s, start that node once, out of DNS, and run `tallygate backup FILE` there.\n"
 
-// survivorText takes the catalog's version, the lost node, the path of the new key, and missingEventsText or "".
+// survivorText is a format string. Its arguments are the catalog's version, the lost node, the path of the new key, and
+// missingEventsText or "".
 const survivorText = `this node is now a new cluster, with the catalog (version %[1]d), secrets and events that it had
 - The last changes and events of %[2]s may be missing. Check recent withdrawals, revoked tokens and disabled users.
 %[4]s- %[2]s must return with an empty data directory: move its data directory aside, and let it join with the new key. With its old data, it would be a second cluster.

@@ -244,7 +244,7 @@ func (c *keysCommand) change(ctx context.Context, env *environment, path string)
 	if err != nil && c.SignWith != "" {
 		return err
 	}
-	out, err := os.OpenFile(c.NewSpare, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // first, because there is no second copy
+	out, err := os.OpenFile(c.NewSpare, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // before the change, because the spare key is sent only once
 	if err != nil {
 		return err
 	}

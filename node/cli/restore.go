@@ -97,7 +97,7 @@ func (c *restoreCommand) describeCheck(env *environment, contents *restore.Conte
 	fmt.Fprintln(env.stdout, "the backup is intact; nothing was changed")
 }
 
-// describeContents says what a backup has, and when that was up to date.
+// describeContents prints what a backup contains, and when each part was saved.
 func (c *restoreCommand) describeContents(env *environment, b *restore.Contents, statistics string) {
 	switch {
 	case c.StatisticsOnly:
@@ -241,7 +241,8 @@ func retentionFlag(r *restore.Result) string {
 	return "--retention " + retention.Flag(*r.Retention)
 }
 
-// retentionAdvice says how long the restored node keeps events. A service isn't started with the printed command.
+// retentionAdvice returns a note on how long the restored node keeps events. The flag in the printed start command isn't enough,
+// because a node that runs as a service isn't started with that command.
 func retentionAdvice(r *restore.Result) string {
 	switch {
 	case r.Retention == nil || (r.Statistics != nil && r.Statistics.Retention == nil):

@@ -65,9 +65,9 @@ func welcomeOption(s *config.Settings, env *environment) node.Option {
 	}, wanted && terminal && isTerminal(env.stderr))
 }
 
-// surviveSignals keeps the process running, until stop is called, after signals that don't ask a server to end: SIGHUP
-// from logrotate or a closed terminal, and SIGPIPE when the reader of the log has gone. They are caught instead of
-// ignored, because hooks and credential helpers would inherit that.
+// surviveSignals keeps the process running, until stop is called, after signals that don't ask a server to end: SIGHUP from
+// logrotate or a closed terminal, and SIGPIPE when the reader of the log has gone. They are caught instead of ignored, because
+// hooks and credential helpers would inherit ignored signals.
 func surviveSignals(logger *slog.Logger) (stop func()) {
 	hangups, pipes := make(chan os.Signal, 1), make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)

@@ -207,7 +207,7 @@ func secretIn(env *environment, flag, file string, decode func([]byte) string) (
 	switch {
 	case secret == "":
 		return "", usage("the file of %s is empty", flag)
-	case !utf8.ValidString(secret): // JSON would replace the letters
+	case !utf8.ValidString(secret): // JSON encoding would replace the invalid bytes
 		return "", usage("the file of %s has letters that aren't UTF-8; save it as UTF-8", flag)
 	}
 	return secret, nil

@@ -16,7 +16,7 @@ func readSecret(in io.Reader, what, flag string) (string, error) {
 	}
 
 	secret := text.Secret(data)
-	if !utf8.ValidString(secret) { // JSON would replace the letters
+	if !utf8.ValidString(secret) { // JSON encoding would replace the invalid bytes
 		return "", usage("the %s on standard input has letters that aren't UTF-8; save the file as UTF-8", what)
 	}
 	if secret == "" {

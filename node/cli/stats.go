@@ -104,7 +104,7 @@ func (c *statsCommand) show(ctx context.Context, env *environment, name string) 
 	return writeSummary(env.stdout, name, &summary)
 }
 
-// clientsQuery returns the query for the top clients in a summary, from that for the summary.
+// clientsQuery derives the query for the top clients from a summary's query.
 func clientsQuery(query url.Values, s *api.SummaryReport) url.Values {
 	query = cloneWith(query, url.Values{
 		"by": {string(analytics.ByClient)}, "limit": {strconv.Itoa(shownClients)}, "measure": {string(s.Measure)},
@@ -114,7 +114,7 @@ func clientsQuery(query url.Values, s *api.SummaryReport) url.Values {
 	return query
 }
 
-// statsError returns the error about a parameter as one about the command's flag or argument.
+// statsError rewords an error about an API parameter so that it names the command's flag or argument.
 func statsError(e api.FieldError, owner, pkg string) error {
 	switch {
 	case e.Field != "package":
@@ -249,7 +249,7 @@ func writeChart(w io.Writer, days []analytics.Point) {
 	}
 
 	var sums []int64
-	for part := range slices.Chunk(days[len(days)%step:], step) { // a shorter bar would look like a fall
+	for part := range slices.Chunk(days[len(days)%step:], step) { // a bar for fewer days would look like a drop
 		var sum int64
 		for _, day := range part {
 			sum += day.Count

@@ -84,7 +84,7 @@ func (v *validator) days(field, value, wants string) time.Duration {
 	return time.Duration(n) * 24 * time.Hour
 }
 
-// archiveRetention returns the value of that flag, or nil if it isn't set. node is the node's retention.
+// archiveRetention returns the value of --archive-retention, or nil if it isn't set. node is the node's retention.
 func (v *validator) archiveRetention(c *Config, node time.Duration) *time.Duration {
 	const field = "archive-retention"
 	if c.ArchiveRetention == "" {
@@ -213,7 +213,7 @@ func (v *validator) nats(c *Config) NATS {
 	s := NATS{URL: c.NATSURL, Credentials: c.NATSCreds, Certificate: c.NATSCert, Key: c.NATSKey, Replicas: c.NATSReplicas}
 	for server := range strings.SplitSeq(s.URL, ",") {
 		if !serverURL(server) {
-			// The client's errors would quote it, with a password or token.
+			// Check the URL here, because the NATS client's errors would quote it, including a password or token.
 			v.wrong("nats-url", "", "must be URLs such as nats://nats.example.org:4222, separated by commas; "+encodePassword)
 			break
 		}

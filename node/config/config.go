@@ -369,7 +369,7 @@ func (v *validator) warn(field, value, message string) {
 	v.warnings = append(v.warnings, &FieldError{Field: field, Value: value, Message: message})
 }
 
-// unused rejects flags that are set although they have no effect. values has them by name.
+// unused rejects flags that are set although they have no effect. values maps the flags' names to their values.
 func (v *validator) unused(message string, values map[string]string) {
 	for _, field := range slices.Sorted(maps.Keys(values)) {
 		if values[field] != "" {

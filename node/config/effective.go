@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/routing/address"
 )
 
-// Effective is a marked setting in the form in which nodes compare it. It contains no secret.
+// Effective is a setting marked with [MatchTag], in the form in which nodes compare it. It contains no secret.
 //
 // Nodes of different releases compare these texts. If the form of one changes, a rolling upgrade shows a difference.
 type Effective struct {

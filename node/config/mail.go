@@ -52,7 +52,7 @@ func (v *validator) mail(c *Config) *Mail {
 		v.wrong(server, c.SMTPURL, "must have a port from 1 to 65535")
 	}
 	m.Port = port
-	// It isn't an error, because a server can use any port.
+	// This is only a warning, because a server can use any port.
 	if m.TLS && (m.Port == 587 || m.Port == 25) {
 		v.warn(server, c.SMTPURL, fmt.Sprintf("servers use STARTTLS on port %d; use smtp:// instead of smtps://", m.Port))
 	} else if !m.TLS && m.Port == 465 {

@@ -8,7 +8,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/safeguard"
 )
 
-// CheckMail returns a typed mail setting in the form that is stored. Error: [*safeguard.FieldError].
+// CheckMail validates a mail setting that a user has entered, and returns it in the form that is stored. Its error is a
+// [*safeguard.FieldError].
 func CheckMail(setting safeguard.Mail) (safeguard.Mail, error) {
 	setting.Server = strings.TrimSpace(setting.Server)
 	setting.User = strings.TrimSpace(setting.User)

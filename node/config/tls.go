@@ -57,8 +57,8 @@ func (v *validator) gatewayTLS(c *Config) *GatewayTLS {
 	return s
 }
 
-// laterPorts returns the ports that the gateway opens once it has an address. It opens none if flags show that
-// something else serves them. Cloudflare doesn't: it connects to these ports.
+// laterPorts returns the ports that the gateway opens once it has an address. It returns no ports if the flags show that
+// something else, such as a proxy, serves them. Cloudflare doesn't count as such a proxy, because it connects to these ports.
 func laterPorts(c *Config) (ports []int) {
 	const usual = ":8080"
 	hasOwnProxy := slices.ContainsFunc(c.Proxies, func(proxy string) bool { return !isCloudflare(proxy) })

@@ -42,7 +42,8 @@ func Quoted(value string) bool {
 	return n > 1 && (value[0] == '"' || value[0] == '\'') && value[n-1] == value[0]
 }
 
-// QuotesKept is the warning about a secret in quotes. They aren't removed, because it may be in use with them.
+// QuotesKept is the warning about a secret in quotes. The quotes aren't removed, because the secret may already be
+// in use with them.
 const QuotesKept = inQuotes + " (docker --env-file keeps them)" + removeQuotes
 
 const inQuotes, removeQuotes = "is in quotes, which count as part of it", "; remove them unless you mean them"

@@ -40,12 +40,12 @@ func (v *validator) unusedPort() {
 
 const variablePrefix = "TALLYGATE_"
 
-// foreignVariable matches the names, without the prefix, of variables that aren't meant as settings: those that
-// Kubernetes sets for services named tallygate or tallygate-…, those of tests, and the version in a deployment.
+// foreignVariable matches the names, without the prefix, of variables that aren't meant as settings: the variables that
+// Kubernetes sets for services named tallygate or tallygate-…, the variables for tests, and the version in a deployment.
 var foreignVariable = regexp.MustCompile(`(^|_)(PORT$|PORT_[0-9]+_|SERVICE_HOST$|SERVICE_PORT_)|^(E2E|TEST)_|^VERSION$`)
 
-// MistypedVariables returns a warning for each environment variable that no command of app reads, and whose
-// name is close to that of a setting of command.
+// MistypedVariables returns a warning for each environment variable that no command of app reads, and whose name resembles the
+// variable for one of command's settings.
 func MistypedVariables(app *kong.Application, command *kong.Node) (warnings []error) {
 	settings := append(variablesOf(command), "ADMIN_TOKEN")
 	known := slices.Concat(variablesOf(app.Node), settings, []string{"PASSPHRASE"})

@@ -12,8 +12,8 @@ import (
 	"github.com/tallygate/tallygate/routing/address"
 )
 
-// Advice returns what the operator must do before running the plan's script. n is the node that made the plan, and
-// networks are those to which its machine is attached.
+// Advice returns what the operator must do before running the plan's script. n is the node that made the plan, and networks lists
+// the networks to which its machine is attached.
 func (p *Plan) Advice(n *Node, networks []netip.Prefix) string {
 	var b strings.Builder
 	section := func(title string, lines ...string) {
@@ -26,7 +26,7 @@ func (p *Plan) Advice(n *Node, networks []netip.Prefix) string {
 
 	// After a recovery, join names only the lost node.
 	if !n.HasJoin || len(n.Others) == 0 {
-		// Not before: a node without packages stops if it finds another cluster at its only seed.
+		// This must wait until after the join: a node without packages stops if it finds another cluster at its only seed.
 		section("After the join, put this into the settings of this node, so that it creates no second cluster if it loses its data. It needs no restart:",
 			fmt.Sprintf("join: [%q]", p.Address))
 	}

@@ -42,7 +42,7 @@ func parseConfig(text []byte) (*configFile, error) {
 	return f, nil
 }
 
-// apply changes the settings to those of a plan.
+// apply sets the settings that a plan specifies, and removes the settings that must keep their defaults.
 func (f *configFile) apply(p *Plan) {
 	f.set("name", p.Name)
 	f.set("region", p.Region)

@@ -152,7 +152,8 @@ func (in *installer) incomplete(ctx context.Context, cause error) error {
 	return fmt.Errorf("the node runs, but the join is incomplete: %w\n%s", cause, in.howToRepeat())
 }
 
-// howToRepeat warns of editing the address by hand, which the script would undo.
+// howToRepeat returns advice on running the script again. For a wrong address it recommends a new script, because the old script
+// would undo a manual correction.
 func (in *installer) howToRepeat() string {
 	return fmt.Sprintf("fix that, and run the script again. If %s isn't this server's address, print a new script with `tallygate add-node` instead", in.plan.Address)
 }

@@ -73,7 +73,7 @@ func (in *installer) setting(name string) string {
 	return cmp.Or(in.service.variable(name), in.config.get(name))
 }
 
-// checkData returns an error unless the data directory is unused, or that of the plan's node.
+// checkData returns an error unless the data directory is unused, or already belongs to the node that the plan describes.
 func (in *installer) checkData() error {
 	key, err := keys.ParseKey([]byte(in.plan.Key))
 	if err != nil {
@@ -110,7 +110,7 @@ func (in *installer) checkData() error {
 	return nil
 }
 
-// afterRemoval returns the remedy for a server whose data is that of a removed member.
+// afterRemoval returns the remedy for a server that still holds the data of a removed member.
 func (in *installer) afterRemoval() string {
 	return "only if this node was removed from the cluster, " + setAside(in.dataDir)
 }
@@ -160,7 +160,7 @@ func (in *installer) checkSettings(ctx context.Context) error {
 // checkPorts returns an error if a new node can't connect to the one that made the plan.
 func (in *installer) checkPorts(ctx context.Context) error {
 	if keys.WasMember(in.dataDir) {
-		return nil // it knows the other members, too
+		return nil // a member doesn't depend on that node, because it knows the other members too
 	}
 
 	var errs []error

@@ -114,7 +114,7 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 	return string(bytes.TrimSpace(out)), nil
 }
 
-// hiddenDirs has the directories that options of the unit hide from the service.
+// hiddenDirs lists the directories that options of the unit hide from the service.
 var hiddenDirs = map[string]string{
 	"/home/": "ProtectHome", "/root/": "ProtectHome", "/run/user/": "ProtectHome",
 	"/tmp/": "PrivateTmp", "/var/tmp/": "PrivateTmp",

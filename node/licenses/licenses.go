@@ -1,4 +1,4 @@
-// Package licenses has the licenses and notices of all that a released binary contains.
+// Package licenses embeds the licenses and notices of everything that a released binary contains.
 package licenses
 
 import _ "embed"

@@ -40,8 +40,8 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg, from netip.Addr, udp bo
 			if rand.IntN(2) == 0 {
 				return nil
 			}
-			// The other half must retry over TCP, where addresses can't be forged, so that a
-			// resolver in a victim's network still gets its response.
+			// The other half of the responses is truncated, which makes the client retry over TCP, where addresses can't be
+			// forged, so that a resolver in a victim's network still gets its response.
 			r.Answer, r.Ns, r.Extra, r.Truncated = nil, nil, nil, true
 		}
 	}

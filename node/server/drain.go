@@ -47,7 +47,7 @@ func (s *Server) Drain(ctx context.Context) error {
 	return shutDown(ctx, servers)
 }
 
-// markDrained keeps Serve from starting again, and returns what is left to close.
+// markDrained keeps Serve from starting again, and returns the servers and the listener that the caller must close.
 func (s *Server) markDrained() ([]*http.Server, net.Listener, *http3Server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

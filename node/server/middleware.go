@@ -62,8 +62,8 @@ func ambiguous(r *http.Request) bool {
 	return false
 }
 
-// body is a request body that removes the read deadline at its end. net/http continues to read to
-// detect disconnects, and would take an expired deadline for one.
+// body is a request body that removes the read deadline at its end. net/http continues to read to detect disconnects, and would
+// mistake an expired deadline for a disconnect.
 type body struct {
 	io.ReadCloser
 	control *http.ResponseController

@@ -237,7 +237,7 @@ func (s *Server) startRun() (*http.Server, net.Listener, *http3Server, error) {
 		ReadHeaderTimeout: s.opts.HeaderTime, // bounds TLS handshakes, too
 		IdleTimeout:       idleTime,
 		MaxHeaderBytes:    maxHeaderBytes,
-		// Its messages name client addresses, which must not reach a log.
+		// net/http's messages contain client addresses, which must not reach a log.
 		ErrorLog: log.New(io.Discard, "", 0),
 	}
 	s.http = append(s.http, srv)

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// ListenerStore keeps TCP listeners open for the next process. Addresses are those of [Options].
+// ListenerStore keeps TCP listeners open for the next process. Listeners are identified by their address as it is
+// written in [Options].
 type ListenerStore interface {
 	// Has reports whether a listener is stored.
 	Has(address string) bool
@@ -47,8 +48,8 @@ func (s *Server) listen() (net.Listener, error) {
 	return config.Listen(context.Background(), s.opts.Network, s.address)
 }
 
-// keptPatience is the least [Options].Patience of a kept listener. Without it, closing an idle connection could
-// cross the next request of a busy client.
+// keptPatience is the minimum [Options].Patience of a kept listener. Without it, closing an idle connection could race with the
+// next request of a busy client.
 const keptPatience = time.Second
 
 // drainKept is [Server.Drain] for a kept listener. It leaves new connections in the kernel's queue

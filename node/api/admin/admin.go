@@ -73,8 +73,8 @@ type Options struct {
 
 	Address *address.Service
 
-	// BaseURL returns the URL of the pages for sign-in links, and ListenerURL the one that doesn't depend on the
-	// gateway's address. ListenerURL may be nil.
+	// BaseURL returns the URL of the admin pages, for sign-in links. ListenerURL returns their URL on the admin listener, which
+	// doesn't depend on the gateway's address. ListenerURL may be nil.
 	BaseURL, ListenerURL func() string
 
 	// Origin is the site that browsers see, if a proxy changes the Host of requests, or empty.
@@ -173,7 +173,7 @@ func (a *API) Remote() http.Handler {
 	}
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, "/v1/") && !strings.HasPrefix(r.URL.Path, "/v2/") {
-			a.opts.Pages.ServeHTTP(w, r) // rejects it with a page
+			a.opts.Pages.ServeHTTP(w, r) // the pages reject the request with an error page
 			return
 		}
 		e := page.OtherSite(r)
@@ -191,8 +191,8 @@ func (a *API) Local() http.Handler {
 
 type localKey struct{}
 
-// Session returns the handler for requests of the pages on behalf of a signed-in user, by the session's secret.
-// It isn't reachable from outside.
+// Session returns a handler through which the pages call the API on behalf of a signed-in user, who is identified by the
+// session's secret. The handler isn't reachable from outside.
 func (a *API) Session(secret string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a.root.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), sessionKey{}, secret)))
@@ -278,7 +278,7 @@ func (a *API) propose(c *api.Call, ops ...catalog.Op) error {
 	return nil
 }
 
-// remove deletes the object of the path.
+// remove deletes the object that the request's path names.
 func (a *API) remove(kind catalog.Kind) func(*api.Call, *none) (none, error) {
 	return func(c *api.Call, _ *none) (none, error) {
 		id := c.PathValue("id")

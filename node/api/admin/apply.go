@@ -44,19 +44,19 @@ const (
 	maxApplyOps = 2000
 )
 
-// ApplyOptions has the file to apply, and the actor.
+// ApplyOptions describe the file to apply and who applies it.
 type ApplyOptions struct {
 	Catalog    access.Catalog
-	BaseDomain string                                                 // its names can't be claimed
-	Check      func(*catalog.View, *catalog.Command) []*catalog.Error // as in [api.Options]. Default: that of a [publish.Checker]
+	BaseDomain string                                                 // names below it can't be claimed
+	Check      func(*catalog.View, *catalog.Command) []*catalog.Error // as in [api.Options]. By default, a [publish.Checker] is used
 
-	// CommonFormat returns [document.PlanOptions].Format. If it is nil, that is zero.
+	// CommonFormat returns the value for [document.PlanOptions].Format. If CommonFormat is nil, the format is zero.
 	CommonFormat func() int
 
 	// Table returns the routing table, for [effects.Change]. It may be nil.
 	Table func() *table.Table
 
-	// Lookups tell what the changes mean for stored events. It may be nil.
+	// Lookups are used to find out how the changes affect stored events. It may be nil.
 	Lookups report.Lookups
 
 	Name     string // of the file, for messages
@@ -79,7 +79,7 @@ type ApplyOptions struct {
 	Owns func(owner string) bool
 }
 
-// Applied has the changes that were applied or, in a dry run, would be.
+// Applied lists the changes that were applied or, in a dry run, would be.
 type Applied struct {
 	Plan    *document.Plan
 	Version uint64 // of the catalog that contains the changes
@@ -87,10 +87,9 @@ type Applied struct {
 	Effects effects.List
 }
 
-// Apply makes the catalog match a file. If the file has errors, nothing is applied, and the
-// *api.Error lists the first ones. A large file is applied in several commands, each of them atomic.
-// If one is rejected because the catalog has changed, the problem says so, and applying the
-// file again continues from there.
+// Apply makes the catalog match a file. If the file has errors, nothing is applied, and the *api.Error lists the first ones. A
+// large file is applied in several commands, each of them atomic. If a command is rejected because the catalog has changed, the
+// error reports whether a part was applied, and applying the file again makes the remaining changes.
 //
 // It plans on this node's catalog, so the caller must have caught up with the leader.
 func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
@@ -98,8 +97,8 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 		o.Now = time.Now()
 	}
 
-	// The plan reports the errors of reading the file again, in the file's order and together
-	// with those of the catalog.
+	// Parse errors are ignored here. The plan reports them together with the catalog's validation errors, in the
+	// order of the file.
 	var doc *document.Document
 	if o.Manifest {
 		doc, _ = manifest.Parse(o.Name, o.Data, manifest.Options{Owner: o.Owner})
@@ -125,7 +124,7 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 	}
 }
 
-// replanWait is how long a rejected file waits for the catalog that it conflicts with.
+// replanWait is how long Apply waits for this node to receive the newer catalog that made the leader reject a file.
 const replanWait = 2 * time.Second
 
 // awaitVersion reports whether this node gets a version of the catalog in time.
@@ -219,7 +218,7 @@ func onlyMismatches(errs []*catalog.Error) bool {
 
 func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	q := c.URL.Query()
-	q[wire.DryRunParam] = slices.DeleteFunc(q[wire.DryRunParam], func(value string) bool { return value == "" }) // as for the other flags
+	q[wire.DryRunParam] = slices.DeleteFunc(q[wire.DryRunParam], func(value string) bool { return value == "" }) // an empty value means unset, as for the other flags
 	dryRun, err := wire.IsDryRun(q)
 	if err != nil {
 		return &api.Error{Status: http.StatusBadRequest, Title: "wrong " + wire.DryRunParam, Message: err.Error()}
@@ -291,7 +290,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 // maxWarnTime limits the search for redirect loops.
 const maxWarnTime = time.Second
 
-// shortened returns the effects for the body of a response.
+// shortened limits the ended addresses and the collisions in a list of effects, for the body of a response.
 func shortened(list effects.List) effects.List {
 	return list.Limit(maxEnded, effects.EndedAddress, effects.Collision)
 }
@@ -351,7 +350,7 @@ type commandResult struct {
 	Version uint64 `json:"version"` // of the catalog that contains the changes
 
 	Warnings   []string `json:"warnings,omitempty"`
-	Exclusions []string `json:"exclusions,omitempty"` // IDs of those that the warnings name
+	Exclusions []string `json:"exclusions,omitempty"` // IDs of the exclusions that the warnings name
 }
 
 // command applies operations on catalog objects, either all or none. It is for programs that
@@ -407,7 +406,7 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 	return commandResult{cmd.ID, result.Version, shortened(found).Texts(), found.Exclusions()}, nil
 }
 
-// configurable has the kinds of objects that commands may create, update and delete.
+// configurable lists the kinds of objects that commands may create, update and delete.
 var configurable = []catalog.Kind{
 	catalog.KindOrganization, catalog.KindPackage, catalog.KindDomain, catalog.KindPixel, catalog.KindCollection,
 	catalog.KindNetwork,

@@ -16,8 +16,9 @@ type Archive interface {
 	EraseSealed(ctx context.Context, view *catalog.View, dryRun bool) (status.SealedErasure, error)
 }
 
-// eraseSealed accepts tokens, because it only completes erasures that a person has confirmed. Its path isn't below
-// /v1/cluster/, so it gets the leader's catalog, and misses none of them.
+// eraseSealed applies the erasures to the archive's sealed months. It accepts tokens, because it only completes erasures that a
+// person has already confirmed. Its path isn't below /v1/cluster/, so the node first catches up with the leader's catalog, and no
+// erasure is missed.
 func (a *API) eraseSealed(w http.ResponseWriter, c *api.Call) error {
 	var in wire.EraseSealedRequest
 	if err := readJSON(c, &in); err != nil {

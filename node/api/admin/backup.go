@@ -22,7 +22,8 @@ type Backups interface {
 	OpenStatistics(ctx context.Context, earlier *status.EarlierBackup) (*peers.Copy, error)
 	// Write writes a backup of the catalog, with the statistics unless they are nil.
 	Write(ctx context.Context, w io.Writer, r wire.BackupRequest, statistics *peers.Copy) error
-	// Saved records that a backup exists on a disk, whose ID is empty if it is unknown. It returns [wire.BackupReceipt.SameDiskAs].
+	// Saved records that a backup was saved. disk is the ID of the disk that holds the file, or empty if it is unknown. Saved
+	// returns the value for [wire.BackupReceipt.SameDiskAs].
 	Saved(ctx context.Context, withStatistics bool, disk string) (sameDiskAs string)
 }
 
@@ -67,7 +68,8 @@ func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
 	return nil
 }
 
-// logBackup names who takes a backup. It is called before the first byte, because even a part may have all secrets.
+// logBackup logs who takes a backup. It is called before the first byte is sent, because even a partial backup may
+// contain all secrets.
 func (a *API) logBackup(c *api.Call, withStatistics bool) {
 	by := "local socket"
 	if user := c.Caller.User; user != nil {
@@ -109,8 +111,8 @@ func (a *API) openStatistics(w http.ResponseWriter, r *api.Call, earlier *status
 	return statistics, nil
 }
 
-// backupStall is how long a client may take nothing. A store makes one copy at a time, so a reader that hangs
-// would hold up later backups, and other nodes that catch up.
+// backupStall is how long a client may stop reading a backup before the transfer fails. A store makes one copy at a time, so a
+// stalled client would block later backups, and also other nodes that need a copy to catch up.
 const backupStall = 5 * time.Minute
 
 // backupWriter writes a backup to a client.

@@ -34,7 +34,7 @@ type Cluster interface {
 const (
 	membersTimeout = 2 * time.Second
 	rotateTimeout  = 2 * time.Minute
-	leaveTimeout   = time.Minute // also of a removal
+	leaveTimeout   = time.Minute // also limits the removal of another node
 )
 
 func (a *API) mountCluster() {
@@ -128,7 +128,7 @@ func (a *API) readyz(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if address.Arrived(r) {
-		checks = []wire.Check{} // their messages have paths, addresses and errors, and anybody can ask there
+		checks = []wire.Check{} // the gateway's address is public, and the messages contain paths, addresses and errors
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
@@ -150,7 +150,7 @@ const (
 // covers the next N seconds.
 func profile(w http.ResponseWriter, c *api.Call) error {
 	switch name := c.PathValue("name"); name {
-	case "cpu", "profile": // the latter is its name in tools that know net/http/pprof
+	case "cpu", "profile": // tools that expect net/http/pprof request the CPU profile as "profile"
 		pprof.Profile(w, c.Request)
 	case "trace":
 		pprof.Trace(w, c.Request)

@@ -11,14 +11,14 @@ import (
 
 // notForCookies are the operations for which a browser's session isn't enough, because it may be stolen.
 var notForCookies = []string{
-	// Their pages ask for the password.
+	// The pages for these operations ask for the password again.
 	"POST /v1/cluster/backup",
 	"POST /v1/cluster/backup/saved",
 	"PUT /v1/safeguards/",
 	"POST /v1/safeguards/",
 	"DELETE /v1/safeguards/",
 
-	// With a new token, password or sign-in link, the session could do the above.
+	// With a new token, password or sign-in link, the holder of a stolen session could use the operations above.
 	"POST /v1/tokens",
 	"POST /v1/users/{name}/tokens",
 	"POST /v1/users",
@@ -34,7 +34,8 @@ func mayApplyUsers(caller access.Identity) bool {
 	return !hasOnlySession && caller.May(catalog.ScopeCluster)
 }
 
-// refuseCookies refuses requests for [notForCookies] that have only a session. The pages get past it with [API.Session].
+// refuseCookies refuses requests for [notForCookies] that have only a session. The pages bypass this check by
+// calling [API.Session].
 func (a *API) refuseCookies(next http.Handler) http.Handler {
 	listed := http.NewServeMux()
 	for _, pattern := range notForCookies {

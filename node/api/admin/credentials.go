@@ -125,8 +125,8 @@ func (a *API) setCredential(c *api.Call, in *wire.NewCredential) (out wire.Crede
 
 const noKeyYet = "the cluster has no encryption key before it elects its first leader; try again in a moment"
 
-// changeKeys makes or replaces the keys of an owner's repositories, and returns the new spare key. Only the
-// socket may, because neither a token nor a session shows that a person is there.
+// changeKeys makes or replaces the keys of an owner's repositories, and returns the new spare key. It is allowed only through the
+// node's socket, because neither a token nor a session proves that a person is present.
 func (a *API) changeKeys(c *api.Call, kind catalog.Repository, in *repository.KeyChange) (string, error) {
 	if c.Actor().Kind != "local" {
 		return "", &api.Error{Status: http.StatusForbidden, Title: "a person must do this", Message: "use the package's page, which asks for your password, or the command line on a node"}

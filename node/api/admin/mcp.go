@@ -124,7 +124,8 @@ func (a *API) mountMCP() {
 
 	handler := mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, &mcp.StreamableHTTPOptions{
 		Stateless: true, JSONResponse: true,
-		// It rejects proxies on this machine that keep the Host. Pages of other sites have no token.
+		// The library's protection would reject local proxies that keep the Host header. It isn't needed, because pages of other
+		// sites have no token.
 		DisableLocalhostProtection: true,
 	})
 	a.mux.HandleFunc("/v1/mcp", a.public.Handle(false, catalog.ScopeRead, func(w http.ResponseWriter, c *api.Call) error {
@@ -132,7 +133,7 @@ func (a *API) mountMCP() {
 		if err != nil {
 			return &api.Error{Status: http.StatusRequestEntityTooLarge, Title: "the request body is larger than 1 MiB"}
 		}
-		if bytes.HasPrefix(bytes.TrimSpace(body), []byte("[")) { // they would count as one request for --api-per-source
+		if bytes.HasPrefix(bytes.TrimSpace(body), []byte("[")) { // a whole batch would count as one request for --api-per-source
 			return &api.Error{Status: http.StatusBadRequest, Title: "batches are not supported", Message: "send one JSON-RPC message per request"}
 		}
 		r := c.WithContext(context.WithValue(c.Context(), toolCallerKey{}, c.Request))
@@ -153,10 +154,10 @@ func requestFor(report string) func(arguments) (method, path string, body any) {
 	}
 }
 
-// toolCallerKey is for the HTTP request that calls a tool.
+// toolCallerKey is the context key for the HTTP request that calls a tool.
 type toolCallerKey struct{}
 
-// callTool sends a request to h in the name of the tool's caller, and returns the response.
+// callTool sends a request to h on behalf of the tool's caller, and returns the response.
 func (a *API) callTool(ctx context.Context, h http.Handler, method, path string, body any) (result *mcp.CallToolResult, err error) {
 	defer func() {
 		if p := recover(); p != nil { // net/http doesn't recover in this goroutine
@@ -185,7 +186,7 @@ func (a *API) callTool(ctx context.Context, h http.Handler, method, path string,
 		compact = w.body // CSV
 	}
 
-	// Warnings get a text of their own, so that programs can still parse the first.
+	// Warnings go into a separate text, so that programs can still parse the result in the first text.
 	content := []mcp.Content{&mcp.TextContent{Text: compact.String()}}
 	if warnings := api.Warnings(w.header); len(warnings) > 0 {
 		content = append(content, &mcp.TextContent{Text: "Warning: " + strings.Join(warnings, "\nWarning: ")})
@@ -243,8 +244,8 @@ func (in arguments) query() url.Values {
 	return q
 }
 
-// reportParameters describes the parameters of some reports, as in /openapi.json. The description of those that only some
-// reports have begins with the names of these.
+// reportParameters describes the parameters of the named reports, as in /openapi.json. If a parameter applies only to some of the
+// reports, its description begins with the names of those reports.
 func (a *API) reportParameters(names ...string) schema {
 	out, reports := schema{}, map[string][]string{}
 	for _, name := range names {

@@ -12,8 +12,8 @@ import (
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
-// mountSafeguards mounts the settings for archive, mail and heartbeat. Changes need the rights of a backup, because whoever
-// sets the archive gets every secret.
+// mountSafeguards mounts the settings for archive, mail and heartbeat. Changing them needs the same rights as taking a backup,
+// because a caller who chooses where the archive goes can obtain every secret.
 func (a *API) mountSafeguards() {
 	handle(a, "GET /v1/safeguards", catalog.ScopeRead, a.safeguards)
 	handle(a, "GET /v1/safeguards/{kind}", catalog.ScopeRead, a.safeguard)

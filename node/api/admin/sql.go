@@ -111,7 +111,8 @@ func (a *API) sql(w http.ResponseWriter, c *api.Call, in sqlRequest) error {
 		return err
 	}
 
-	// DuckDB begins with HEAD. If that has no Content-Length, it fetches the whole result once, and no ranges.
+	// DuckDB first sends HEAD. If the response has no Content-Length, DuckDB fetches the whole result once instead
+	// of requesting ranges.
 	if c.Method == http.MethodHead {
 		w.Header().Set("Content-Type", format.ContentType())
 		return nil

@@ -55,7 +55,8 @@ func (a *API) mountUsers() {
 	})
 }
 
-// link returns a sign-in link. Operators also get it for the admin listener, to correct a wrong address.
+// link returns a sign-in link. Operators also get a URL on the admin listener, so that they can sign in to correct the gateway's
+// address if it is wrong.
 func (a *API) link(user, secret string, expires time.Time) *wire.SignInLink {
 	link := &wire.SignInLink{URL: LinkURL(a.opts.BaseURL(), secret), User: user, ExpiresAt: expires}
 	if u := a.opts.Catalog.View().UserByName(user); a.opts.ListenerURL != nil && (u == nil || u.Operator) && a.opts.ListenerURL() != a.opts.BaseURL() {
@@ -87,7 +88,8 @@ func (a *API) newUser(w http.ResponseWriter, c *api.Call) error {
 		return err
 	}
 
-	// The name may be the former one of another owner, whose default hosts then end.
+	// The name may be a former name of another owner. Taking it ends the default hosts that still serve that owner
+	// under the name.
 	named := catalog.Op{User: &catalog.User{ID: catalog.NewID(), Name: in.Name}}
 	found, err := c.Effects(a.opts.Catalog.View(), catalog.NewCommand(a.opts.Now(), c.Actor(), named))
 	if err != nil {
@@ -153,7 +155,7 @@ func userError(err error) error {
 	case errors.As(err, &refused):
 		rejected := api.Rejected(refused)
 		for i, e := range refused {
-			rejected.Errors[i].Field = e.Field // of the request; a login is only known by its ID
+			rejected.Errors[i].Field = e.Field // use the plain field name, because a login could only be identified by its ID
 		}
 		return rejected
 	case errors.Is(err, access.ErrBusy):
@@ -162,7 +164,7 @@ func userError(err error) error {
 	return err
 }
 
-// AllScopes has all scopes of tokens.
+// AllScopes lists all scopes that a token can have.
 var AllScopes = []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite, catalog.ScopeExport, catalog.ScopeSQL, catalog.ScopeCluster}
 
 func (a *API) mountTokens() {

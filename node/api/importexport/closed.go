@@ -31,7 +31,7 @@ func (c *closedDays) contain(t time.Time) bool {
 		return true
 	}
 	if !t.Before(c.thisMonth) {
-		return false // so following a log asks no other node
+		return false // the current month can't be sealed, so following a live log needs no requests to other nodes
 	}
 
 	sealed := c.sealed()

@@ -28,7 +28,7 @@ type Exports interface {
 // maxDays is the maximum period of an export of events. Longer periods can be exported in parts.
 const maxDays = 10 * 366
 
-// formatsOf has the formats of each kind of export.
+// formatsOf lists the formats of each kind of export.
 var formatsOf = map[exports.Kind][]exports.Format{
 	exports.Events:     {exports.CSV, exports.NDJSON, exports.Parquet},
 	exports.Companies:  {exports.CSV, exports.NDJSON},
@@ -121,8 +121,8 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 	}
 }
 
-// warnOfExpiredDays adds a warning if an export of events lacks days of its period. Other exports keep their totals.
-// If the store can't tell, the export goes on without the warning.
+// warnOfExpiredDays adds a warning to an export of events if some days of its period have expired. Other exports need no warning,
+// because totals outlive the events. If the store doesn't answer, the export continues without the warning.
 func (h *Handler) warnOfExpiredDays(ctx context.Context, response http.Header, q exports.Query) {
 	if q.Kind != exports.Events || h.opts.Backlog == nil {
 		return
@@ -264,7 +264,7 @@ func onlyPackages(view *catalog.View, r *http.Request, q *exports.Query) error {
 			tests = append(tests, func(p *catalog.Package) bool { return string(p.Type) == kind })
 			continue
 		}
-		// A * of a name may stand for slashes: names of images have some.
+		// Image names contain slashes, so a * must match slashes too.
 		pattern := strings.ReplaceAll(strings.ToLower(word), "/", "\x00")
 		if _, err := path.Match(pattern, ""); err != nil {
 			return invalidQuery("query: each word must be an ID, a name with * as a wildcard, or type:TYPE")
@@ -273,7 +273,7 @@ func onlyPackages(view *catalog.View, r *http.Request, q *exports.Query) error {
 			if p.ID == word {
 				return true
 			}
-			ok, _ := path.Match(pattern, strings.ReplaceAll(strings.ToLower(p.Name), "/", "\x00")) // the pattern was tried
+			ok, _ := path.Match(pattern, strings.ReplaceAll(strings.ToLower(p.Name), "/", "\x00")) // the pattern was validated above
 			return ok
 		})
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
-// Tallygate's exports as Parquet and JSON lines, the view events and the files of the archive say what was decided
-// about each request. An import keeps that, because it can't decide again: the method, the headers and the address
-// are gone.
+// Tallygate's exports as Parquet and JSON lines, the SQL view "events" and the archive's files record how each request was
+// classified. An import keeps this classification. It can't classify the request again, because the method, the headers and the
+// address are gone.
 
-// lacksOwnColumns is the warning about other tables of events.
+// lacksOwnColumns is the warning for a table of events that doesn't contain Tallygate's own columns.
 const lacksOwnColumns = "the file doesn't say which requests counted, and has no sender, architecture or domain: " +
 	"HEAD requests and checksums in it become downloads, and its requests count twice if you also import the log that they came from. " +
 	"Tallygate's exports as Parquet or JSON lines have all that"
@@ -35,8 +35,8 @@ var interpretedTexts = []string{
 	"confidence", "unique_id", // see keepOwnColumns
 }
 
-// findOwnColumns adds Tallygate's own columns to those that were found, if the table is one of its exports.
-// In other tables, a column such as client may have an address.
+// findOwnColumns adds Tallygate's own columns to those that were found, if the table is one of its exports. In other tables, a
+// column such as client may contain an IP address.
 func findOwnColumns(header []string, found map[string]int) (own bool) {
 	index := func(name string) int {
 		return slices.IndexFunc(header, func(h string) bool { return text.Letters(h) == text.Letters(name) })
@@ -45,7 +45,7 @@ func findOwnColumns(header []string, found map[string]int) (own bool) {
 		return false
 	}
 
-	// In the view events and in the archive, package and pixel are names, and the IDs have columns of their own.
+	// In the SQL view "events" and in the archive, package and pixel are names, and the IDs have columns of their own.
 	names := append(slicesx.Map(event.Columns, (*event.Column).ExportName), "package_id", "pixel_id", "uncounted_if_included")
 	for _, name := range names {
 		_, isFound := found[name]
@@ -56,7 +56,7 @@ func findOwnColumns(header []string, found map[string]int) (own bool) {
 	return true
 }
 
-// confidenceWords undoes the conversion of exports.
+// confidenceWords maps the numbers that exports write for a confidence back to the stored words.
 var confidenceWords = map[string]string{"0.9": "high", "0.6": "medium", "0.3": "low"}
 
 // keepOwnColumns replaces what was derived for an event by the values of the current row.
@@ -71,7 +71,7 @@ func (r *rows) keepOwnColumns(e *event.Event, to artifact) {
 	}
 
 	if r.has("variables") {
-		set := r.variables() // without those that follow from the User-Agent
+		set := r.variables() // only the row's variables; none are derived from the User-Agent
 		e.Variables = to.withoutCredentials(set.List())
 	}
 	if bot, err := strconv.ParseBool(r.get("bot")); err == nil {
@@ -92,8 +92,8 @@ func (r *rows) keepOwnColumns(e *event.Event, to artifact) {
 	r.keepCounting(e, derivedReason)
 }
 
-// keepIdentity gives an event the unique ID and the imports of the current row. With them, its original file is
-// recognized, and an undo still applies.
+// keepIdentity copies the unique ID and the import IDs of the current row to an event. The unique ID lets a later import of the
+// original file recognize the event. The import IDs keep an undo of the original import in effect.
 func (r *rows) keepIdentity(e *event.Event) {
 	e.UniqueID = cmp.Or(event.Cut(r.get("unique_id"), event.MaxString), e.UniqueID)
 	if !r.lines.h.keepsRecords() {
@@ -107,8 +107,8 @@ func (r *rows) keepIdentity(e *event.Event) {
 	}
 }
 
-// keepCounting sets whether an event counts apart from exclusions, which the store applies again. Only those of addresses
-// are final, and those in a file that doesn't name their kind.
+// keepCounting restores from the current row whether an event counts. It generally disregards exclusions, because the store
+// applies them again. An exclusion is final if it was by IP address, or if the file doesn't state its kind.
 func (r *rows) keepCounting(e *event.Event, derivedReason string) {
 	switch kind := r.get("exclusion"); kind {
 	case event.ByQuery, event.ByImport, event.ByCIDR:
@@ -119,11 +119,11 @@ func (r *rows) keepCounting(e *event.Event, derivedReason string) {
 	counted, err := strconv.ParseBool(r.get("counted"))
 	uncounted := err == nil && !counted
 	switch {
-	case e.Exclusion == event.ByImport && e.ImportID == "": // no undo could name it
+	case e.Exclusion == event.ByImport && e.ImportID == "": // without an import ID, no undo could match the event again
 		e.Uncounted = event.Excluded
 	case e.Exclusion != "" && r.has("uncounted_if_included"):
 		e.Uncounted = event.Cut(r.get("uncounted_if_included"), variables.MaxValue)
-	case uncounted && r.get("countable") == "true": // as the archive has it
+	case uncounted && r.get("countable") == "true": // this is how the archive marks a further request of a pull
 		e.Uncounted = event.SamePull
 	case uncounted:
 		e.Uncounted = cmp.Or(e.Uncounted, derivedReason, event.Head)

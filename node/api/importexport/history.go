@@ -17,7 +17,8 @@ import (
 
 // Stores tells imports what the cluster has stored.
 type Stores interface {
-	// Lookup returns the store to ask, or nil if the cluster has none. AwaitLookup waits until it has all that was recorded.
+	// Lookup returns the store to ask, or nil if the cluster has none. AwaitLookup waits until that store contains
+	// all recorded events.
 	Lookup() lookup.Store
 	AwaitLookup(ctx context.Context) error
 
@@ -62,8 +63,8 @@ func (h *Handler) catchUp(ctx context.Context) {
 	_ = h.opts.CatchUp(ctx)
 }
 
-// readHistory asks a store for records. If they have to be complete, it waits for the store or returns
-// [imports.ErrNoStore]. Otherwise, it returns what it gets soon.
+// readHistory asks a store for the records of earlier imports. If complete is set, it waits for the store or returns
+// [imports.ErrNoStore]. Otherwise, it waits only briefly, and returns an empty history if the store doesn't answer.
 func (h *Handler) readHistory(ctx context.Context, q lookup.Query, complete bool) (history, error) {
 	store := h.store()
 	if store == nil {
@@ -118,7 +119,8 @@ func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *cata
 		return nil
 	}
 
-	// The lines of an access log count once by their IDs alone, so it can be imported while the analytics nodes are down.
+	// The lines of an access log are deduplicated by their IDs alone, so a log can be imported while the analytics
+	// nodes are down.
 	hasUndos := len(q.Undone) > 0
 	needsStore := !q.DryRun && (!q.AccessLog || hasUndos)
 
@@ -127,7 +129,7 @@ func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *cata
 	if err != nil {
 		return err
 	}
-	if past.store == nil && needsStore && hasUndos { // it has an earlier release
+	if past.store == nil && needsStore && hasUndos { // the store may run an earlier release, which keeps no records
 		return imports.ErrNoStore
 	}
 

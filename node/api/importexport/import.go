@@ -240,7 +240,7 @@ type deadlineReader struct {
 	control *http.ResponseController
 	timeout time.Duration
 	stopped atomic.Bool
-	err     error // is repeated, because a request's body returns io.EOF after it has broken off
+	err     error // returned by all later reads, because a request's body returns io.EOF after it has broken off
 }
 
 func (p *deadlineReader) Read(b []byte) (n int, err error) {
@@ -265,8 +265,8 @@ func (p *deadlineReader) interrupt() {
 	_ = p.control.SetReadDeadline(time.Unix(1, 0)) // otherwise, the read ends by its own deadline
 }
 
-// admit returns an error unless the caller may use the imports of the owner in a request, or those of
-// one package.
+// admit returns an error unless the caller has the scope and the role for the owner in the request's path or, if p isn't nil, for
+// that package. It also fails if this node can't record events.
 func (h *Handler) admit(r *http.Request, p *catalog.Package, scope catalog.Scope, role catalog.Role) error {
 	err := permit(h.opts.View(), identityOf(r.Context()), r.PathValue("owner"), p, scope, role)
 	if err == nil && h.opts.Imports == nil {

@@ -25,7 +25,7 @@ type Options struct {
 	View     func() *catalog.View
 	Imports  *imports.Manager // nil if this node can't record events
 	States   *peers.Imports   // of all nodes; default: only Imports
-	Stores   Stores           // nil: there are none
+	Stores   Stores           // nil if no store can be asked
 	Exports  Exports
 	Enricher routing.Enricher
 	Clients  routing.Clients
@@ -39,7 +39,8 @@ type Options struct {
 	// MissingNetworks returns the files of the network databases that Enricher lacks. It may be nil.
 	MissingNetworks func() []string
 
-	// RequestPackage asks for a package for an image of a collection that an access log has pulls of. It may be nil.
+	// RequestPackage requests a new package for an image that matches a collection, when an access log contains pulls of the
+	// image. It may be nil.
 	RequestPackage func(collection *catalog.Collection, repository string)
 
 	// Expired reports whether new events at a time would be dropped, because its day is older
@@ -59,7 +60,7 @@ type Options struct {
 	// CatchUp waits until View has the leader's catalog. It may be nil.
 	CatchUp func(context.Context) error
 
-	// Format returns the newest format of catalog commands that all members read. Nil: that of this build.
+	// Format returns the newest format of catalog commands that all members read. If it is nil, this build's format is assumed.
 	Format func() int
 
 	// IdleTimeout is how long a client may send nothing before its request ends. The default is one minute.

@@ -25,7 +25,7 @@ import (
 type lines struct {
 	h      *Handler
 	owner  string
-	to     artifact // if unknown, each line contains it
+	to     artifact // the target of all lines; if unknown, each line names its own target
 	limits collect.Limits
 	closed *closedDays
 
@@ -120,14 +120,14 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 	return e, nil
 }
 
-// parse parses a line. As on the gateway, the variables that its package doesn't record can't make it too large.
+// parse parses a line. As on the gateway, variables that the package doesn't record don't count towards the size limits.
 func (l *lines) parse(line []byte, now time.Time) ([]collect.Object, *collect.Fault) {
 	objects, fault := collect.Parse(line, nil, l.limits, now)
 	if fault == nil || fault.Status != http.StatusRequestEntityTooLarge {
 		return objects, fault
 	}
 
-	// Only the line may name its package.
+	// The package may be named only in the line itself, so first parse just $package.
 	limits := l.limits
 	limits.Needs = func(name string) bool { return name == "$package" }
 	named, _ := collect.Parse(line, nil, limits, now)
@@ -145,13 +145,13 @@ func (l *lines) parse(line []byte, now time.Time) ([]collect.Object, *collect.Fa
 	return collect.Parse(line, nil, limits, now)
 }
 
-// entrance returns that of an imported event.
+// entrance returns the [routing.Entrance] for an imported event. Imports count as trusted senders.
 func (l *lines) entrance(e *event.Event) routing.Entrance {
 	return routing.Entrance{Package: l.view.Package(e.PackageID), Overrides: l.overrides, Trusted: true}
 }
 
-// exportedRow returns the decoder of a line that has the columns of an events export: those of the API
-// as NDJSON, or of the view events in SQL. It returns nil for other lines.
+// exportedRow returns a row decoder for a JSON line whose keys are the columns of an events export, either the API's NDJSON
+// export or the SQL view "events". It returns nil for other lines.
 func (l *lines) exportedRow(line []byte) *rows {
 	var object map[string]any
 	dec := json.NewDecoder(bytes.NewReader(line))

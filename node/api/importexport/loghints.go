@@ -9,14 +9,14 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// logHints finds signs that the figures of access logs are wrong in a way that only their owner can decide.
+// logHints looks for signs that the figures from access logs may be wrong, where only the owner of the logs can tell for sure.
 type logHints struct {
 	choseRedirects bool
 
 	// Numbers of events.
 	events, withAgent, withAddress, forwarded, byCDN, hiddenByCloudflare int
 
-	// The packages with files that count: those that the server has sent, and those that it has redirected to.
+	// The packages with counted downloads, by whether the server sent the file itself or redirected the client.
 	sent, redirected  map[string]bool
 	sentAndRedirected bool
 
@@ -44,7 +44,8 @@ func (h *logHints) add(r *accesslog.Request, e *event.Event) {
 	}
 }
 
-// addTime looks for the places where [accesslog.IDs] takes equal lines for repeated ones.
+// addTime detects overlapping files and jumps back in time. At such places, [accesslog.IDs] may mistake separate requests with
+// identical lines for duplicates.
 func (h *logHints) addTime(r *accesslog.Request) {
 	// A CDN's IDs tell requests apart, and so do microseconds.
 	mayBeEqual := r.ID == "" && r.Time.Nanosecond()%int(time.Millisecond) == 0
@@ -55,7 +56,8 @@ func (h *logHints) addTime(r *accesslog.Request) {
 		h.newFile, h.start = false, r.Time
 	}
 
-	// One late line is a slow download, which Apache logs with the time of its start. So are its parts.
+	// A single late line is just a slow download, because Apache logs the time at which a request began. Partial responses are
+	// skipped, because a slow download can produce many late ones.
 	if r.Status != http.StatusPartialContent {
 		isLate := mayBeEqual && h.end.Sub(r.Time) > accesslog.RankWindow
 		h.jumpsBack = h.jumpsBack || isLate && h.wasLate

@@ -26,7 +26,7 @@ type logOptions struct {
 	server    string
 	redirects routing.Redirects
 	context   int64 // see [wire.ContextParam]
-	follows   bool  // the request has that parameter
+	follows   bool  // the request includes [wire.ContextParam]
 }
 
 func parseLogOptions(query url.Values) (o logOptions, err error) {
@@ -70,7 +70,7 @@ type logs struct {
 	opts     logOptions
 	ids      *accesslog.IDs
 	replayer *routing.Replayer
-	latest   time.Time // that a request may have
+	latest   time.Time // requests with a later time are rejected
 	closed   *closedDays
 
 	parts  *multipart.Reader // nil if the body is one file
@@ -199,7 +199,7 @@ func (l *logs) Next() (imports.Line, error) {
 	}
 }
 
-// decode returns what a line leads to.
+// decode converts a log line to an event, or to the reason why the line is left out or unreadable.
 func (l *logs) decode(text string) imports.Line {
 	request, err := l.parser.Parse(text, l.lines.Cut())
 	switch {
@@ -223,7 +223,7 @@ func (l *logs) decode(text string) imports.Line {
 	}
 
 	isUnmatched := result.LeftOut == routing.NoRoute || result.LeftOut == routing.OtherHost
-	if isUnmatched && request.Status < http.StatusBadRequest { // not what scanners have tried in vain
+	if isUnmatched && request.Status < http.StatusBadRequest { // skip failed requests, such as the probes of scanners
 		line.Unmatched = &imports.Unmatched{Host: request.Host, Path: request.Path()}
 	}
 

@@ -34,7 +34,8 @@ var documentedParameters = sync.OnceValue(func() map[string][]string {
 	return names
 })
 
-// booleans are the parameters that are ignored if they are neither true nor false. A dry run is refused then.
+// booleans lists the parameters that are ignored if their value is neither true nor false. The parameter for a dry run isn't
+// listed, because an invalid value there must make the request fail.
 var booleans = []string{"counted", "bots", progressParam, wire.AllParam}
 
 // withCheckedParameters returns an operation that gets only its documented parameters, with booleans spelled true or false.

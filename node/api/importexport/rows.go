@@ -214,7 +214,8 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 	return e, nil
 }
 
-// addresses returns those in the columns of the current row that aren't stored as they are. One may be the client's.
+// addresses returns the IP addresses in the current row's pseudonym columns and unknown columns, which aren't stored as they are.
+// One of the addresses may be the client's.
 func (r *rows) addresses() (list []netip.Addr) {
 	values := []string{r.get("origin_id"), r.get("endpoint_id")}
 	for _, i := range r.unknown {
@@ -240,7 +241,8 @@ var (
 
 const months = `(Jan|Feb|Mar|Mär|Mrz|Apr|May|Mai|Jun|Jul|Aug|Sep|Oct|Okt|Nov|Dec|Dez)`
 
-// artifact returns the artifact of the current row. Its IDs survive a rename, and its names a move to another cluster.
+// artifact returns the artifact of the current row. It uses both IDs and names: IDs survive a rename, and names survive a move to
+// another cluster.
 func (r *rows) artifact() (artifact, *imports.Log) {
 	if to, ok := r.belongsBy("package_id", "pixel_id"); ok {
 		return to, nil
@@ -349,7 +351,7 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 	return e
 }
 
-// isoCountry maps common codes that aren't those of ISO 3166-1.
+// isoCountry maps common nonstandard country codes to their ISO 3166-1 codes.
 var isoCountry = map[string]string{"UK": "GB", "EL": "GR"}
 
 // decimalComma matches a version that a spreadsheet saved as a number, as in tables with
@@ -402,7 +404,7 @@ func valueText(v any) string {
 	case string:
 		return v
 	}
-	text, _ := json.Marshal(v) // of a decoded value it never fails
+	text, _ := json.Marshal(v) // encoding a decoded value never fails
 	return string(text)
 }
 
@@ -420,7 +422,7 @@ func pseudonym(s string) [16]byte {
 	return [16]byte(sum[:16])
 }
 
-// unreadable has the reasons why values of known columns are ignored.
+// unreadable holds the reasons why values of known columns are ignored.
 var unreadable = map[string]string{
 	"variables": "not a JSON object", "origin_country": "not a country code of two letters",
 	"origin_latitude": "not a number of degrees", "origin_longitude": "not a number of degrees",

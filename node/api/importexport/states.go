@@ -22,7 +22,8 @@ import (
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
-// This file serves the states of imports. Nodes know those that they have run, and stores all that have ended.
+// This file serves the states of imports. Each node knows the imports that it has run, and the stores know all
+// imports that have ended.
 
 // stateError returns the response if the state of an import can't be read, or nil for nil.
 func (h *Handler) stateError(w http.ResponseWriter, r *http.Request, err error) error {
@@ -42,8 +43,8 @@ func (h *Handler) stateError(w http.ResponseWriter, r *http.Request, err error) 
 	return refuse(http.StatusServiceUnavailable, "unavailable", "a node that may have this import is not responding; try again later")
 }
 
-// find returns the import in a request as the caller may see it, if the caller has the scope and role. whole is
-// false if that is only a part.
+// find returns the import that a request names, reduced to what the caller may see. The caller needs the scope and the role.
+// whole is false if the caller may see only a part of the import.
 func (h *Handler) find(w http.ResponseWriter, r *http.Request, scope catalog.Scope, role catalog.Role) (_ imports.Import, whole bool, err error) {
 	v, err := h.viewerOf(r, scope, role)
 	if err != nil {
@@ -65,7 +66,7 @@ func (h *Handler) find(w http.ResponseWriter, r *http.Request, scope catalog.Sco
 // state returns the latest state of an import. It may have begun before its owner was renamed.
 func (h *Handler) state(ctx context.Context, names []string, id string) (imports.Import, error) {
 	var found []imports.Import
-	var unknown error // why a node or a store may know more
+	var unknown error // set if a node or a store that may know the import didn't answer
 	for _, owner := range names {
 		i, err := h.opts.States.Get(ctx, owner, id)
 		if err == nil {
@@ -112,7 +113,7 @@ const (
 
 func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) error {
 	scope := catalog.ScopeRead
-	if identityOf(r.Context()).May(catalog.ScopeWrite) { // tallygate import needs the list to find what a log had before
+	if identityOf(r.Context()).May(catalog.ScopeWrite) { // tallygate import needs the list to find earlier imports of a log
 		scope = catalog.ScopeWrite
 	}
 	v, err := h.viewerOf(r, scope, catalog.RoleMember)
@@ -150,7 +151,8 @@ func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) error {
 		return invalidParameter("after must be the ID of an import")
 	}
 
-	// Clients look among the finished imports for the beginning of a file, and would import it again.
+	// Clients search the finished imports for the beginning of their file. With an incomplete list, they would
+	// import that part again.
 	found, err := h.list(r.Context(), v, slices.Equal(states, []imports.Status{imports.Done}))
 	if err != nil {
 		return h.stateError(w, r, err)
@@ -201,7 +203,7 @@ func (h *Handler) abortImport(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if !whole && i.Target == "" {
-		// It has lines of other packages, so only the admins of the owner that runs it may end it.
+		// The import may contain lines of other packages, so only admins of the owner who runs the import may stop it.
 		view := h.opts.View()
 		isOwnImport := slices.Contains(view.NamesOf(r.PathValue("owner")), i.Owner)
 		if !isOwnImport || h.admit(r, nil, catalog.ScopeWrite, catalog.RoleAdmin) != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 )
 
-// RecordedAs returns the ID that the events of an owner's import have. It implements [api.Options].RecordedAs.
+// RecordedAs returns the ID under which the events of an owner's import were recorded. It implements [api.Options].RecordedAs.
 func (h *Handler) RecordedAs(ctx context.Context, owner, id string) (string, error) {
 	if h.opts.States == nil {
 		return "", refuse(http.StatusServiceUnavailable, "unavailable", "this node can't look up imports right now")
@@ -32,8 +32,8 @@ func (h *Handler) RecordedAs(ctx context.Context, owner, id string) (string, err
 	return i.RecordedAs, nil
 }
 
-// checkRowsOf returns an error unless the owner has rows of an import. Those that came with an export, or with a backup
-// of an earlier release, have no record.
+// checkRowsOf returns an error unless the store contains events of the owner that belong to an import. This finds imports that
+// have no record, because their events came from an export or from a backup of an earlier release.
 func (h *Handler) checkRowsOf(ctx context.Context, v *viewer, id string) error {
 	if store := h.store(); store != nil {
 		counts, err := store.CountImported(ctx, id)

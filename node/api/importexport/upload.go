@@ -67,7 +67,7 @@ func (h *Handler) newUpload(ctx context.Context, header http.Header, body io.Rea
 	return u, nil
 }
 
-// mediaTypes are those that clients declare for the formats of an upload.
+// mediaTypes lists the content types that clients declare for the supported formats.
 var mediaTypes = []string{
 	"text/csv", "text/tab-separated-values", "application/vnd.ms-excel",
 	"application/ndjson", "application/x-ndjson", "application/jsonl", "application/json",
@@ -76,7 +76,7 @@ var mediaTypes = []string{
 	wire.ImportMedia,
 }
 
-// hasLogs reports whether an upload that is open has access logs.
+// hasLogs reports whether an opened upload contains access logs.
 func (u *upload) hasLogs() bool { return u.Records == nil }
 
 // Summary implements [imports.Summarizer].
@@ -87,8 +87,8 @@ func (u *upload) Summary() []imports.Log {
 	return nil
 }
 
-// open reads the beginning of the body. It returns an error for a format that can't be imported. If the body
-// can't be read, its first record has the error.
+// open reads the beginning of the body. It returns an error for a format that can't be imported. If the body can't be read, the
+// error is returned when the first record is read.
 func (u *upload) open() error {
 	in, err := imports.Decompress(u.from, u.zipped)
 	if err != nil {

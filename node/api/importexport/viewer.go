@@ -15,7 +15,7 @@ type viewer struct {
 	owner string
 	names []string // of the owner, the current one first
 
-	shared []string // the packages of somebody who has only some; nil: all
+	shared []string // for a user with access to single packages, their IDs; nil: all packages
 }
 
 // newViewer returns the viewer for the members of an owner.
@@ -23,8 +23,8 @@ func newViewer(view *catalog.View, owner string) *viewer {
 	return &viewer{view: view, ids: view.IDs(), owner: owner, names: view.NamesOf(owner)}
 }
 
-// viewerOf returns the viewer for a caller who has a scope, and a role for the owner in a request. The admins of
-// single packages can import too, so they see the imports into these.
+// viewerOf returns the viewer for the caller, who needs the scope and the role for the owner in the request's path. Admins of
+// single packages can import too, so they get a viewer that is limited to their packages.
 func (h *Handler) viewerOf(r *http.Request, scope catalog.Scope, role catalog.Role) (*viewer, error) {
 	view, owner := h.opts.View(), r.PathValue("owner")
 
@@ -56,18 +56,18 @@ func (v *viewer) show(i imports.Import) (_ imports.Import, ok bool) {
 	return i.PartFor(subjects), len(subjects) > 0
 }
 
-// seesAll reports whether the owner has made an import, and the viewer has all of its packages.
+// seesAll reports whether the owner has made an import, and the viewer may see all packages in that import.
 func (v *viewer) seesAll(i *imports.Import) bool {
 	mayNameOthers := v.shared != nil && i.Target == ""
 	return v.hasMade(i) && !mayNameOthers && len(v.subjectsOf(i)) == len(i.Subjects())
 }
 
-// hasMade reports whether an import is the owner's, and not that of other people who had its name before.
+// hasMade reports whether this owner made an import, as opposed to an earlier owner with the same name.
 func (v *viewer) hasMade(i *imports.Import) bool {
 	return slices.Contains(v.names, i.Owner) && !i.CreatedAt.Before(v.ids.Since(i.Owner))
 }
 
-// subjectsOf returns the packages and pixels of an import that the viewer has.
+// subjectsOf returns the IDs of an import's packages and pixels that the viewer may see.
 func (v *viewer) subjectsOf(i *imports.Import) (list []string) {
 	for _, id := range i.Subjects() {
 		owner := v.ownerOf(id)

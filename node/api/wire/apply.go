@@ -12,7 +12,7 @@ import (
 // MaxApplyBytes is the maximum size of a catalog file. 100,000 packages take about 30 MB.
 const MaxApplyBytes = 512 << 20
 
-// PartlyApplied is the title of the error for a large file of which a later command was rejected.
+// PartlyApplied is the title of the error for a large file whose first commands were applied before a later command was rejected.
 const PartlyApplied = "the first part of the file was applied, and the rest was rejected"
 
 // ProgressHeader shows the progress of long operations, as DONE/TOTAL, in 102 responses (RFC

@@ -13,7 +13,7 @@ type BackupRequest struct {
 	// Earlier makes the statistics count as incomplete if they lack events of that backup.
 	Earlier *status.EarlierBackup `json:"earlier,omitempty"`
 
-	// Confirm is true if the client will tell when it has saved the file. Otherwise, the backup counts when it is sent.
+	// Confirm is true if the client will confirm that it has saved the file. Otherwise, the backup counts as soon as it is sent.
 	Confirm bool `json:"confirm,omitempty"`
 }
 

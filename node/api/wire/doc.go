@@ -1,4 +1,4 @@
-// Package wire has the bodies, headers and limits that the command line shares with the handlers in packages admin and
+// Package wire defines the bodies, headers and limits that the command line shares with the handlers in packages admin and
 // importexport. Those handlers import DuckDB. This package doesn't, so a client can use it without linking a database.
 //
 // The types of the public API, and the errors of all operations, are in package api. Those that describe analytics

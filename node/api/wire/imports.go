@@ -33,7 +33,7 @@ const (
 	ContextParam   = "context" // the number of first lines that aren't imported, but decide how the next ones count
 )
 
-// The reasons in [imports.Summary.LeftOut], besides those of package routing.
+// Reasons in [imports.Summary.LeftOut]. Package routing defines further reasons.
 const (
 	NoRequest = "no-request"
 	Expired   = "expired"

@@ -36,13 +36,13 @@ type Status struct {
 	// Steps are the first steps after the installation. They are omitted if all are done.
 	Steps []firststeps.Step `json:"first_steps,omitempty"`
 
-	// NeedsAttention has all problems of the cluster. The two fields below have some of this node only.
+	// NeedsAttention lists all problems of the cluster. The two fields below list only certain problems of this node.
 	NeedsAttention problems.List `json:"needs_attention"`
 
 	// Registries has problems of registries that owners have to fix.
 	Registries []container.Problem `json:"registries,omitempty"`
 
-	// Problems are further ones that operators have to fix, each with the remedy.
+	// Problems lists further problems that operators have to fix, each with its remedy.
 	Problems []string `json:"problems,omitempty"`
 
 	ResidentBytes int64  `json:"resident_bytes"`
@@ -95,6 +95,6 @@ type ClusterStatus struct {
 	Problem        string          `json:"problem,omitempty"` // why the configuration can't be changed now
 	CatalogVersion uint64          `json:"catalog_version"`   // the newest that any member has
 	KeyGeneration  int             `json:"key_generation"`
-	RotationStage  string          `json:"rotation_stage,omitempty"` // trust or use, while the key is rotated
+	RotationStage  string          `json:"rotation_stage,omitempty"` // "trust" or "use", while the key is rotated
 	Members        []member.Member `json:"members"`
 }

@@ -19,7 +19,7 @@ type KnownUser struct {
 	Sessions     int       `json:"sessions"`
 	CreatedAt    time.Time `json:"created_at,omitzero"`
 
-	// OnlyOwnerOf has the organizations without an enabled owner, after this user was disabled.
+	// OnlyOwnerOf lists the organizations that are left without an enabled owner after this user was disabled.
 	OnlyOwnerOf []string `json:"only_owner_of,omitempty"`
 }
 

@@ -1,5 +1,5 @@
-// Package certinfo has the types in which a node describes certificates. The command line decodes them
-// without the code that orders and stores certificates.
+// Package certinfo defines the types in which a node describes certificates. The command line decodes them without the code that
+// orders and stores certificates.
 package certinfo
 
 import "time"
@@ -30,7 +30,7 @@ type Info struct {
 // Served is the certificate that clients get from one node.
 type Served struct {
 	Node    string `json:"node"`
-	Serial  string `json:"serial,omitempty"` // hexadecimal; empty if there is none or it is unknown
+	Serial  string `json:"serial,omitempty"` // hexadecimal; empty if the node serves no certificate, or the serial is unknown
 	Current bool   `json:"current"`          // the node serves the new certificate
 	Text    string `json:"text"`             // description, with the remedy if it serves another one
 }

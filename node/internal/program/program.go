@@ -24,8 +24,8 @@ func Command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// Output runs a command and returns its standard output. It waits until the program ends, but not for
-// children that continue in the background, such as agents. Errors: [ErrTooLong], those of [exec.Cmd.Run].
+// Output runs a command and returns its standard output. It waits until the program ends, but not for children that continue in
+// the background, such as agents. The error is [ErrTooLong], or comes from [exec.Cmd.Run].
 func Output(cmd *exec.Cmd) ([]byte, error) {
 	var out output
 	cmd.Stdout = &out

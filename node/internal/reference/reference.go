@@ -1,5 +1,5 @@
-// Package reference helps tests write the generated pages of docs/reference, and check that they are current.
-// The tests are beside the code that they describe, and their names begin with TestReference.
+// Package reference helps tests write the generated pages of docs/reference, and check that they are current. The tests are in
+// the same packages as the code that they describe, and their names begin with TestReference.
 package reference
 
 import (

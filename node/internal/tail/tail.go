@@ -72,8 +72,8 @@ type Lines struct {
 	Behind bool // they aren't the latest: they have reached the limit, or are from a rotated file
 }
 
-// Read returns the next lines, of up to limit bytes, with up to before bytes of those before them. They are empty if
-// there are no new ones.
+// Read returns the next lines, up to limit bytes. For context, the result also includes up to before bytes of the preceding
+// lines. The result is empty if the log has no new lines.
 func (t *Tail) Read(limit, before int) (Lines, error) {
 	if err := t.Check(); err != nil {
 		return Lines{}, err

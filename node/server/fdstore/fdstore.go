@@ -22,7 +22,7 @@ import (
 // Store is the listeners that systemd holds for this service, by their address as the settings
 // spell it. Without systemd, it stays empty. It is safe for concurrent use.
 type Store struct {
-	socket string // of systemd; empty if there is none
+	socket string // systemd's notification socket; empty without systemd
 	logger *slog.Logger
 
 	mu      sync.Mutex // guards sockets
@@ -55,7 +55,7 @@ const namePrefix = "tcp/"
 // nameOf returns the name of a listener in the store. Names must not contain colons.
 func nameOf(address string) string { return namePrefix + strings.ReplaceAll(address, ":", "/") }
 
-// addressOf reverses [nameOf]. It reports false for other names, such as those of socket units.
+// addressOf reverses [nameOf]. It reports false for other names, such as the names that socket units give their sockets.
 func addressOf(name string) (string, bool) {
 	address, ok := strings.CutPrefix(name, namePrefix)
 	return strings.ReplaceAll(address, "/", ":"), ok
@@ -68,7 +68,8 @@ func (s *Store) Has(address string) bool {
 	return s.sockets[address] != nil
 }
 
-// Get returns the stored listener for an address, or nil if there is none. Closing it leaves the socket open.
+// Get returns the stored listener for an address, or nil if no listener is stored. Closing the returned listener leaves the
+// stored socket open.
 func (s *Store) Get(address string) (net.Listener, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,8 +82,8 @@ func (s *Store) Get(address string) (net.Listener, error) {
 	return net.FileListener(stored.file)
 }
 
-// Put stores a listener, unless it is stored already. It leaves out those that asked for any free
-// port, because several can have that address.
+// Put stores a listener, unless it is stored already. It skips addresses with port 0, because several listeners can be configured
+// with the same such address.
 func (s *Store) Put(address string, l *net.TCPListener) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,7 +120,7 @@ func (s *Store) CloseUnused(except ...string) {
 	}
 }
 
-// Clear empties the store. Listeners that servers have taken stay open until these close them.
+// Clear empties the store. Listeners that servers have taken stay open until the servers close them.
 func (s *Store) Clear() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -172,7 +172,7 @@ func (o *Operations) ask(ctx context.Context) (members []cluster.Member, insight
 	return members, insights
 }
 
-// Nodes returns what is known of all nodes, for the list of problems.
+// Nodes asks all running nodes for their observations, and returns the state of every member, for the list of problems.
 func (o *Operations) Nodes(ctx context.Context) (nodes []problems.Node) {
 	members, insights := o.ask(ctx)
 	gateways := o.opts.Gateways()

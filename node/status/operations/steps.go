@@ -202,8 +202,8 @@ func (o *Operations) httpsStep(ctx context.Context, host string) firststeps.Step
 	return s
 }
 
-// checkTLS reports why clients get no valid certificate for a host. It has none issued. Without
-// an HTTPS listener, it asks the proxy in front of the gateway.
+// checkTLS reports why clients get no valid certificate for a host. It never causes a certificate to be ordered. Without an HTTPS
+// listener, it asks the proxy in front of the gateway.
 func (o *Operations) checkTLS(ctx context.Context, host string) error {
 	config := &tls.Config{ServerName: host, RootCAs: o.opts.Authorities}
 	if !o.opts.HTTPS {

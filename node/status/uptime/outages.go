@@ -13,7 +13,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
-// Files beside those of the days. Their names don't end in .json, because every release reads such files as days.
+// These files share a directory with the daily uptime records. Their names don't end in .json, because every release reads such
+// files as daily records.
 const (
 	// lastRanFile exists while the node is the only member of a cluster, and contains that cluster's ID. Its modification
 	// time is when the node last ran: a node with a full disk still serves downloads, and setting a time needs no space.
@@ -43,8 +44,8 @@ func (o outage) wholeMinutes() (from, to time.Time) {
 	return o.From.Truncate(time.Minute).Add(time.Minute), o.To.Truncate(time.Minute)
 }
 
-// Outages has the times in which this node was the only member of its cluster, and didn't run. No other node can
-// observe those. It is safe for concurrent use.
+// Outages records the periods in which this node was the only member of its cluster, and didn't run. No other node can observe
+// these periods. It is safe for concurrent use.
 //
 // Only a start ends an outage. If the clock jumps forward while the node runs, or the machine sleeps, that is a gap.
 type Outages struct {
@@ -123,8 +124,8 @@ func (o *Outages) addOutageUntil(now time.Time) {
 		return
 	}
 
-	// Checks after that time prove it wrong: an earlier release ran meanwhile, or the clock was behind in the last run.
-	// The first minute may have a check from just before a crash.
+	// If the log contains checks during the supposed outage, the node wasn't down: an earlier release ran meanwhile, or the clock
+	// was behind in the last run. The first minute may have a check from just before a crash.
 	if o.log.checkedBetween(from.Add(time.Minute), to) {
 		return
 	}
@@ -173,7 +174,7 @@ func (o *Outages) save() {
 func (o *Outages) saveLastRan() error {
 	path := o.path(lastRanFile)
 	if !o.alone {
-		return durable.Remove(path) // the others may go on serving, even if they are removed before this node's next start
+		return durable.Remove(path) // other members may keep serving, even if they are removed before this node's next start
 	}
 
 	if _, ok := o.lastRan(); !ok {
@@ -194,9 +195,9 @@ func (o *Outages) isSettled() bool {
 	return running-o.started >= settleTime
 }
 
-// past returns the outages that are over. One that ends in the future shows that the clock was ahead at a start, and has
-// been set back. The outage of this start is then cut, possibly to nothing. That of an earlier start is left out, because its
-// real end is unknown. o.mu is held.
+// past returns the outages that are over. If an outage ends in the future, the clock was ahead when the node started, and has
+// been set back. If the current start ended that outage, its end is corrected, which may shrink it to nothing. If an earlier
+// start ended it, the outage is left out, because its real end is unknown. o.mu is held.
 func (o *Outages) past() (list []outage) {
 	now, running := o.clock()
 	start := now.Add(o.started - running)
@@ -225,9 +226,9 @@ func (o *Outages) All() (spans []report.Span) {
 	return spans
 }
 
-// Settled returns the outages that operators may be told of, oldest first. A message can't be taken back, so there are none
-// until the clock has had time to be corrected. Those from before a restore are left out, because the restored catalog may not
-// know that they were reported.
+// Settled returns the outages that may be reported to operators, oldest first. A message can't be taken back, so Settled returns
+// nil until the machine has had time to correct its clock. Outages from before a restore are left out, because the restored
+// catalog may not know that they were already reported.
 func (o *Outages) Settled() (spans []report.Span) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -70,8 +70,8 @@ func NewService(opts Options) *Service {
 // String returns the actor's name for the supervisor's log.
 func (s *Service) String() string { return "service status" }
 
-// regions returns which gateways were checked in each region, and whether one responds: those
-// of other nodes, and this node's own.
+// regions sums up the probe results by region: a region is up if one of its gateways responds. others covers the gateways of
+// other nodes, and own covers this node's gateway.
 func (s *Service) regions(gateways map[string]probe.Gateway) (others, own map[string]probe.Gateway) {
 	others, own = map[string]probe.Gateway{}, map[string]probe.Gateway{}
 	for _, m := range s.opts.Members() {

@@ -33,8 +33,8 @@ type Record struct {
 	Day    string  `json:"day"` // 2006-01-02, UTC
 	Region string  `json:"region"`
 	Own    bool    `json:"own,omitempty"` // only the node's own gateway was asked
-	Seen   Minutes `json:"seen"`          // at least one node has checked
-	Down   Minutes `json:"down"`          // and a check found no gateway that responds
+	Seen   Minutes `json:"seen"`          // minutes with at least one check
+	Down   Minutes `json:"down"`          // minutes in which a check found no responding gateway
 }
 
 type key struct {
