@@ -27,17 +27,17 @@ func (n *clusterLayer) archiveFaults() faultList {
 
 	var repair, merge string       // empty selects the default remedies, which assume --archive-url
 	stored, _ := n.storedArchive() // archiveSettingFaults reports the error
-	isTyped := n.settings.ArchiveURL == "" && stored != nil
-	if isTyped {
+	fromCatalog := n.settings.ArchiveURL == "" && stored != nil
+	if fromCatalog {
 		repair = "Check the bucket and its keys, and test the archive " + onSafeguards + "."
 		merge = n.mergeRemedy(stored.Value.URL)
 	}
 
 	if state.Error != "" {
-		faults = append(faults, problems.Fault{Kind: problems.ArchiveFails, Detail: state.Error, Remedy: repair, At: state.FailingSince, OfSafeguard: isTyped})
+		faults = append(faults, problems.Fault{Kind: problems.ArchiveFails, Detail: state.Error, Remedy: repair, At: state.FailingSince, OfSafeguard: fromCatalog})
 	}
 	if state.TableError != "" {
-		faults = append(faults, problems.Fault{Kind: problems.TableFails, Detail: state.TableError, Remedy: repair, OfSafeguard: isTyped})
+		faults = append(faults, problems.Fault{Kind: problems.TableFails, Detail: state.TableError, Remedy: repair, OfSafeguard: fromCatalog})
 	}
 
 	if months := state.Unmerged; len(months) > 0 {
@@ -90,18 +90,18 @@ func (n *process) mergeRemedy(url string) string {
 }
 
 const (
-	// settingPatience is how long the setting may be unreadable, for example while a new cluster key reaches the nodes, before
+	// settingGracePeriod is how long the setting may be unreadable, for example while a new cluster key reaches the nodes, before
 	// that is a problem.
-	settingPatience = time.Minute
-	// writerPatience is how long the writer may be down before the archive has certainly missed an update.
-	writerPatience = 20 * time.Minute
+	settingGracePeriod = time.Minute
+	// writerGracePeriod is how long the writer may be down before the archive has certainly missed an update.
+	writerGracePeriod = 20 * time.Minute
 )
 
 // archiveSettingFaults returns a fault if the catalog's archive setting can't be read, or if the node that it names
 // can't write the archive.
 func (n *clusterLayer) archiveSettingFaults() faultList {
 	since, err := n.analytics.ArchiveSettingErr()
-	if err != nil && !errors.Is(err, errNotJoined) && time.Since(since) > settingPatience {
+	if err != nil && !errors.Is(err, errNotJoined) && time.Since(since) > settingGracePeriod {
 		return faultList{{Kind: problems.ArchiveFails, Detail: err.Error(), Remedy: "Save the archive again " + onSafeguards + ".", At: since, OfSafeguard: true}}
 	}
 
@@ -132,7 +132,7 @@ func (n *clusterLayer) writerFaults(id string, now time.Time) faultList {
 
 	for _, m := range n.cluster.Roster() {
 		since := *cmp.Or(m.Since, &n.started)
-		if m.ID == id && !isRunningMember(m) && now.Sub(since) > writerPatience {
+		if m.ID == id && !isRunningMember(m) && now.Sub(since) > writerGracePeriod {
 			return fault(since, "its node, "+writer.Name+", is down", "Start it, or "+another)
 		}
 	}

@@ -127,11 +127,11 @@ func (n *process) archiveOptions() analytics.Archive {
 // archivedCatalog gives the archive the catalog. It implements [archive.Catalog].
 type archivedCatalog struct{ n *process }
 
-// joinPatience is how long the archive waits for the catalog. The archive starts before the node has joined its cluster.
-const joinPatience = time.Minute
+// joinTimeout is how long the archive waits for the catalog. The archive starts before the node has joined its cluster.
+const joinTimeout = time.Minute
 
 func (a archivedCatalog) State(ctx context.Context) (archive.CatalogState, error) {
-	ctx, cancel := context.WithTimeout(ctx, joinPatience)
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 
 	hasCatalog := func() bool {

@@ -104,16 +104,16 @@ type txtAnswer struct {
 
 // Times for waiting until all name servers return the same record.
 const (
-	txtPatience    = 30 * time.Second
+	txtTimeout     = 30 * time.Second
 	txtPause       = 200 * time.Millisecond
 	txtCallTimeout = 3 * time.Second
 )
 
 // awaitTXT returns when the name servers of all running nodes return a TXT record, because an
-// issuer may query any of them. It doesn't wait longer than txtPatience: if a node
+// issuer may query any of them. It doesn't wait longer than txtTimeout: if a node
 // doesn't respond, resolvers ask the next.
 func (n *gatewayLayer) awaitTXT(ctx context.Context, name, value string) {
-	ctx, cancel := context.WithTimeout(ctx, txtPatience)
+	ctx, cancel := context.WithTimeout(ctx, txtTimeout)
 	defer cancel()
 
 	hasRecord := make(map[string]bool) // by node ID

@@ -14,8 +14,8 @@ const (
 	// After that, the others elect one.
 	handOverTimeout = 3 * time.Second
 
-	// clientPatience is how long a stop waits for the gateway's clients to disconnect.
-	clientPatience = 2 * time.Second
+	// disconnectTimeout is how long a stop waits for the gateway's clients to disconnect.
+	disconnectTimeout = 2 * time.Second
 
 	// clientTime and operatorTime limit active requests during a stop. A long download must not use up the
 	// time that later steps need to store events.

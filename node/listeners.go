@@ -50,7 +50,7 @@ func (n *process) gatewayOptions(connections *server.ConnLimit) server.Options {
 		Balancers: n.settings.Balancers,
 		ConnLimit: connections,
 		Store:     n.kept,
-		Patience:  clientPatience,
+		Patience:  disconnectTimeout,
 		Logger:    n.component("gateway"),
 		Hook:      n.hookAt("gateway "),
 	}

@@ -117,7 +117,7 @@ func (e *Editor) command(view *catalog.View, id access.Identity, requestID strin
 			claim.Domain.ID = d.ID
 			ops[i] = claim
 		}
-		again(view, &ops[i], orphans)
+		reuseID(view, &ops[i], orphans)
 	}
 	ops, from, errs := catalog.Transfers(view, ops)
 	if len(errs) > 0 {
@@ -127,8 +127,8 @@ func (e *Editor) command(view *catalog.View, id access.Identity, requestID strin
 	return catalog.NewCommand(e.api.opts.Now(), id.Actor(requestID), append(claims, ops...)...), append(slices.Repeat([]int{-1}, len(claims)), from...), nil
 }
 
-// again reuses the ID of a deleted or orphaned package or pixel with the same name.
-func again(view *catalog.View, op *catalog.Op, orphans func() []catalog.Orphan) {
+// reuseID reuses the ID of a deleted or orphaned package or pixel with the same name.
+func reuseID(view *catalog.View, op *catalog.Op, orphans func() []catalog.Orphan) {
 	switch {
 	case op.Package != nil && view.Package(op.Package.ID) == nil:
 		p := *op.Package

@@ -145,7 +145,7 @@ func (i *Issuer) challenge(ctx context.Context, name string) (*tls.Certificate, 
 	authorization := i.pending.get(name)
 	if authorization == "" {
 		// Anyone can send such a handshake, and it continues after the client disconnects.
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 		defer cancel()
 		var answer challengeAnswer
 		if err := i.ask(ctx, pathChallenge, nameRequest{Name: name}, &answer); err != nil {

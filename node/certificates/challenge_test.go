@@ -25,8 +25,8 @@ func TestChallengeHandshakeTimesOutWithoutALeader(t *testing.T) {
 		if pair, err := i.challenge(ctx, "stranger.example"); pair != nil || err == nil {
 			t.Errorf("got %v, %v; want an error", pair, err)
 		}
-		if waited := time.Since(begun); waited > patience {
-			t.Errorf("the handshake waited %s, want at most %s", waited, patience)
+		if waited := time.Since(begun); waited > leaderTimeout {
+			t.Errorf("the handshake waited %s, want at most %s", waited, leaderTimeout)
 		}
 	})
 }

@@ -149,8 +149,8 @@ func TestNoCertificateIsOrderedBeforeTheSwitch(t *testing.T) {
 		other.opts.CheckSwitch = func(*catalog.Domain) <-chan struct{} { checks++; return checked }
 		start := time.Now()
 		expectAlert(t, other.store, name)
-		if waited := time.Since(start); waited != patience {
-			t.Errorf("a handshake waited %s for a check that doesn't end, want %s", waited, patience)
+		if waited := time.Since(start); waited != leaderTimeout {
+			t.Errorf("a handshake waited %s for a check that doesn't end, want %s", waited, leaderTimeout)
 		}
 
 		close(checked)
@@ -256,7 +256,7 @@ func TestOtherNodesAskTheLeader(t *testing.T) {
 		for range 3 {
 			go func() { served <- other.store.choose(t.Context(), host) }()
 		}
-		pass(patience / 2) // an election
+		pass(leaderTimeout / 2) // an election
 		run(t, leader)
 		for range 3 {
 			if f := <-served; f.kind != "acme" {

@@ -62,10 +62,10 @@ type IssuerOptions struct {
 
 // Times and limits for issuing certificates.
 const (
-	maxPause     = 12 * time.Hour
-	jobTime      = 5 * time.Minute
-	patience     = 8 * time.Second // how long a handshake waits for the leader
-	obsoleteTime = 7 * 24 * time.Hour
+	maxPause      = 12 * time.Hour
+	jobTime       = 5 * time.Minute
+	leaderTimeout = 8 * time.Second // how long a handshake waits for the leader
+	obsoleteTime  = 7 * 24 * time.Hour
 )
 
 // Issuer orders certificates by ACME. As one of its duties, the leader orders them for all
@@ -294,7 +294,7 @@ func (i *Issuer) obtainAfter(ctx context.Context, checked <-chan struct{}, name 
 		return i.obtain(ctx, name)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, patience) // for both steps
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout) // for both steps
 	defer cancel()
 	select {
 	case <-checked:
@@ -324,7 +324,7 @@ func (i *Issuer) obtain(ctx context.Context, name string) error {
 		// Continue if the first client disconnects, because others may wait, too.
 		ctx := context.WithoutCancel(ctx)
 		go func() {
-			ctx, cancel := context.WithTimeout(ctx, patience)
+			ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 			defer cancel()
 			w.err = i.ask(ctx, pathObtain, nameRequest{name, versionOf(view, acmePrefix+name)}, nil)
 			if w.err == nil {

@@ -51,16 +51,16 @@ func (c *importCommand) keys(ctx context.Context, f io.ReadSeeker) (key string, 
 		}
 	}
 	_, err = f.Seek(0, io.SeekStart)
-	return key, probable(earlier, known), err
+	return key, likeliestKeys(earlier, known), err
 }
 
 // maxContinues is the number of keys that fit into a header of most proxies.
 const maxContinues = 100
 
-// probable selects at most maxContinues keys to send. It prefers keys that match a known import, and then keys of
+// likeliestKeys selects at most maxContinues keys to send. It prefers keys that match a known import, and then keys of
 // longer prefixes. Keys without a match fill the remaining room: older nodes don't list the targets of imports, so
 // a match may be missed.
-func probable(keys []string, known []wire.Import) []string {
+func likeliestKeys(keys []string, known []wire.Import) []string {
 	if len(keys) <= maxContinues {
 		return keys
 	}

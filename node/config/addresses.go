@@ -140,8 +140,8 @@ func (v *validator) advertise(field, value string) string {
 	return a.String()
 }
 
-// apart rejects two listeners on the same port.
-func (v *validator) apart(field, a, other, b string) {
+// distinctPorts rejects two listeners on the same port.
+func (v *validator) distinctPorts(field, a, other, b string) {
 	_, portA, errA := net.SplitHostPort(a)
 	_, portB, errB := net.SplitHostPort(b)
 	if errA == nil && errB == nil && portA == portB && portA != "0" && (a == b || wildcard(a) || wildcard(b)) {

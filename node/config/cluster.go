@@ -36,9 +36,9 @@ func (v *validator) cluster(c *Config) Cluster {
 		KeyFile:      c.ClusterKeyFile,
 		NeverVote:    c.Voter == "never",
 	}
-	v.apart("gossip-listen", s.GossipListen, "cluster-listen", s.Listen)
-	v.apart("gossip-listen", s.GossipListen, "nats-listen", s.NATSListen)
-	v.apart("cluster-listen", s.Listen, "nats-listen", s.NATSListen)
+	v.distinctPorts("gossip-listen", s.GossipListen, "cluster-listen", s.Listen)
+	v.distinctPorts("gossip-listen", s.GossipListen, "nats-listen", s.NATSListen)
+	v.distinctPorts("cluster-listen", s.Listen, "nats-listen", s.NATSListen)
 	for _, seed := range c.Join {
 		s.Join = append(s.Join, v.seed("join", seed))
 	}

@@ -66,7 +66,7 @@ func (v *validator) dns(c *Config) DNS {
 	}
 	if c.DNSListen != "" && c.DNSListen != "off" {
 		s.Listen = v.address("dns-listen", c.DNSListen)
-		v.apart("gossip-listen", os.ExpandEnv(c.GossipListen), "dns-listen", s.Listen)
+		v.distinctPorts("gossip-listen", os.ExpandEnv(c.GossipListen), "dns-listen", s.Listen)
 		if s.TTL < time.Second || s.TTL > time.Hour {
 			v.wrong("dns-ttl", s.TTL.String(), "must be between 1s and 1h")
 		}

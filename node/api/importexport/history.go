@@ -37,8 +37,8 @@ func (h history) states() []imports.Import {
 	return slicesx.Map(h.records, func(m imports.Match) imports.Import { return m.Import })
 }
 
-// briefly is how long a request waits for an answer that it can do without.
-const briefly = 3 * time.Second
+// optionalTimeout is how long a request waits for an answer that it can do without.
+const optionalTimeout = 3 * time.Second
 
 // store returns the store to ask, or nil.
 func (h *Handler) store() lookup.Store {
@@ -58,7 +58,7 @@ func (h *Handler) catchUp(ctx context.Context) {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, briefly)
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
 	_ = h.opts.CatchUp(ctx)
 }
@@ -89,7 +89,7 @@ func (h *Handler) readHistory(ctx context.Context, q lookup.Query, complete bool
 
 func (h *Handler) askForRecords(ctx context.Context, store lookup.Store, q lookup.Query, complete bool) (lookup.Records, error) {
 	if !complete {
-		ctx, cancel := context.WithTimeout(ctx, briefly)
+		ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 		defer cancel()
 		return store.ImportRecords(ctx, q)
 	}

@@ -19,11 +19,11 @@ const pathUptime = "/v1/uptime" // requests the records of a node
 
 // Timing of updates of the public status page. The number of visitors doesn't change its cost.
 const (
-	servicePause    = 10 * time.Second // interval between requests to other nodes
-	serviceAge      = time.Minute      // age of the state after which visitors wait for a new one
-	servicePatience = 3 * time.Second  // maximum time that visitors wait
-	serviceTimeout  = 2 * time.Second  // for the other nodes' responses
-	witnesses       = 12               // maximum number of other nodes to ask
+	servicePause   = 10 * time.Second // interval between requests to other nodes
+	serviceAge     = time.Minute      // age of the state after which visitors wait for a new one
+	visitorTimeout = 3 * time.Second  // maximum time that visitors wait
+	serviceTimeout = 2 * time.Second  // for the other nodes' responses
+	witnesses      = 12               // maximum number of other nodes to ask
 )
 
 // uptimeRequest requests the records since a day.
@@ -117,7 +117,7 @@ func (s *Service) Service(ctx context.Context) *operate.Service {
 	}
 	select {
 	case <-fresh:
-	case <-time.After(servicePatience):
+	case <-time.After(visitorTimeout):
 	case <-ctx.Done():
 	}
 	return s.state.Load()
