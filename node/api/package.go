@@ -389,8 +389,10 @@ func listPackages[T any](a *API, op operation, show func(*Call, *catalog.Package
 			if in.Name != "" && p.Name != in.Name {
 				break
 			}
-			if in.After != "" && p.Name == afterName && (afterType == "" || string(p.Type) <= afterType) ||
-				len(in.Types) > 0 && !slices.Contains(in.Types, string(p.Type)) {
+			hasCursorName := in.After != "" && p.Name == afterName
+			onEarlierPage := hasCursorName && (afterType == "" || string(p.Type) <= afterType)
+			hasWantedType := len(in.Types) == 0 || slices.Contains(in.Types, string(p.Type))
+			if onEarlierPage || !hasWantedType {
 				continue
 			}
 			if c.role == "" || need != "" {

@@ -99,7 +99,17 @@ func (c *Call) visiblePackages(owner string) iter.Seq[*catalog.Package] {
 			return
 		}
 		for perm := range c.view.PermissionsOfUser(c.Caller.User.ID) {
-			if p := c.view.Package(perm.PackageID); p != nil && (owner == "" || p.Owner == owner) && c.Caller.Role(c.view, p.Owner) == "" && !yield(p) {
+			p := c.view.Package(perm.PackageID)
+			if p == nil {
+				continue
+			}
+			if owner != "" && p.Owner != owner {
+				continue
+			}
+			if c.Caller.Role(c.view, p.Owner) != "" {
+				continue // already listed above, with all packages of its owner
+			}
+			if !yield(p) {
 				return
 			}
 		}

@@ -333,7 +333,9 @@ func takeUnknownFlags(model *kong.Application, args []string) (known []string, p
 		flag, ok := flags[name]
 		if !ok {
 			problems = append(problems, fmt.Errorf("unknown flag --%s%s", name, config.Suggest(name, names)))
-			if !inline && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") && len(node.Positional) == 0 && len(node.Children) == 0 {
+			wordFollows := i+1 < len(args) && !strings.HasPrefix(args[i+1], "-")
+			takesOnlyFlags := len(node.Positional) == 0 && len(node.Children) == 0
+			if !inline && wordFollows && takesOnlyFlags {
 				i++ // probably its value
 			}
 			continue

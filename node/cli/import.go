@@ -246,7 +246,8 @@ func (c *importCommand) describe(in *bufio.Reader) (header []string) {
 		n, _ := io.ReadFull(decoded, start) // fails if the body is shorter
 		start = bytes.TrimSpace(start[:n])
 	}
-	if c.Format == "csv" || c.Format == "auto" && len(start) > 0 && start[0] != '{' && start[0] != '[' {
+	looksLikeCSV := len(start) > 0 && start[0] != '{' && start[0] != '['
+	if c.Format == "csv" || c.Format == "auto" && looksLikeCSV {
 		return append(header, "Content-Type", "text/csv")
 	}
 	return append(header, "Content-Type", "application/x-ndjson")

@@ -64,7 +64,8 @@ func (c *importCommand) printImport(env *environment, i wire.Import) error {
 		fmt.Fprintf(env.stdout, "import %s: %s, %s imported, %d failed\n", i.ID, i.Status, events, i.Failed)
 	}
 
-	if i.Status == imports.Done && i.Imported > 0 && !i.Reported && !c.DryRun && !c.Follow {
+	storedEvents := i.Status == imports.Done && i.Imported > 0 && !c.DryRun
+	if storedEvents && !i.Reported && !c.Follow {
 		fmt.Fprintln(env.stderr, "the events are stored; reports will include them when the analytics nodes have caught up (see tallygate status)")
 	}
 	if i.Status == imports.Done && i.Total == 0 {

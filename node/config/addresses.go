@@ -116,7 +116,9 @@ func (v *validator) seed(field, value string) string {
 	}
 	host, port, err := net.SplitHostPort(text)
 	_, notAddress := netip.ParseAddr(host)
-	if err != nil || !goodPort(port) || port == "0" || notAddress != nil && !hostName.MatchString(host) {
+	validHost := notAddress == nil || hostName.MatchString(host)
+	validPort := goodPort(port) && port != "0"
+	if err != nil || !validHost || !validPort {
 		v.wrong(field, value, "must be HOST or HOST:PORT of a member, such as node1.example.org or 192.0.2.7:"+GossipPort)
 		return ""
 	}
@@ -144,7 +146,13 @@ func (v *validator) advertise(field, value string) string {
 func (v *validator) distinctPorts(field, a, other, b string) {
 	_, portA, errA := net.SplitHostPort(a)
 	_, portB, errB := net.SplitHostPort(b)
-	if errA == nil && errB == nil && portA == portB && portA != "0" && (a == b || wildcard(a) || wildcard(b)) {
+	if errA != nil || errB != nil {
+		return
+	}
+
+	sameFixedPort := portA == portB && portA != "0"
+	hostsOverlap := a == b || wildcard(a) || wildcard(b)
+	if sameFixedPort && hostsOverlap {
 		v.wrong(other, b, "uses the same port as --"+field+"; choose another")
 	}
 }

@@ -451,7 +451,9 @@ func (v *validator) credentialHelpers(field string, texts []string) (list []Cred
 		if name, port, err := net.SplitHostPort(registry); err == nil && goodPort(port) {
 			host = name
 		}
-		if program == "" || host == "" || owned && owner == "" || strings.ContainsAny(host, ":/@ ") {
+		validHost := host != "" && !strings.ContainsAny(host, ":/@ ")
+		emptyOwner := owned && owner == ""
+		if program == "" || !validHost || emptyOwner {
 			v.wrong(field, text, "must be [OWNER@]REGISTRY=NAME, such as acme@123456789012.dkr.ecr.eu-west-1.amazonaws.com=ecr-login")
 			continue
 		}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"net/url"
 	"os"
 	"regexp"
 	"strings"
@@ -32,11 +33,17 @@ type OIDC struct {
 // prefixes matches the paths that --admin-url can have.
 var prefixes = regexp.MustCompile(`^(/[A-Za-z0-9_-]+)*/*$`)
 
+// isValidAdminURL reports whether a URL has a path that --admin-url allows, and no query, fragment or credentials.
+func isValidAdminURL(u *url.URL) bool {
+	hasExtraParts := u.RawQuery != "" || u.Fragment != "" || u.User != nil
+	return prefixes.MatchString(u.EscapedPath()) && !hasExtraParts
+}
+
 // signIn checks the flags for signing in to the admin pages.
 func (v *validator) signIn(c *Config) SignIn {
 	var s SignIn
 	if c.AdminURL != "" {
-		if u := webURL(c.AdminURL); u == nil || !prefixes.MatchString(u.EscapedPath()) || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
+		if u := webURL(c.AdminURL); u == nil || !isValidAdminURL(u) {
 			v.wrong("admin-url", c.AdminURL, "must be a URL such as https://gate.example.org or https://tools.example.org/tallygate; its path can have letters, digits, - and _")
 		} else {
 			s.Origin, s.Prefix = browserOrigin(u), strings.TrimRight(u.Path, "/")

@@ -151,7 +151,9 @@ func ParsePlace(text string) (Place, error) {
 	north, east, ok := strings.Cut(text, ":")
 	latitude, err1 := strconv.ParseFloat(north, 64)
 	longitude, err2 := strconv.ParseFloat(east, 64)
-	if !ok || err1 != nil || err2 != nil || !(math.Abs(latitude) <= 90) || !(math.Abs(longitude) <= 180) {
+	parsed := ok && err1 == nil && err2 == nil
+	inRange := math.Abs(latitude) <= 90 && math.Abs(longitude) <= 180 // false for NaN
+	if !parsed || !inRange {
 		return Place{}, fmt.Errorf("%q is neither a country code nor LATITUDE:LONGITUDE", text)
 	}
 	return Place{latitude, longitude}, nil

@@ -269,7 +269,12 @@ func (l *lines) lookUp(pkg, px string) artifact {
 // Any other text in a line could contain one.
 func loggableID(id string) string {
 	u, err := uuid.Parse(id)
-	if err != nil || len(id) != 36 || u.Variant() != uuid.RFC4122 || u.Version() != 4 && u.Version() != 7 {
+	if err != nil || len(id) != 36 {
+		return ""
+	}
+
+	hasSafeVersion := u.Version() == 4 || u.Version() == 7
+	if u.Variant() != uuid.RFC4122 || !hasSafeVersion {
 		return ""
 	}
 	return strings.ToLower(id)

@@ -83,13 +83,25 @@ func (s *Service) regions(gateways map[string]probe.Gateway) (others, own map[st
 		if m.Self {
 			into = own
 		}
-		// The region is up since the first of its responding gateways came up, or down since the last one failed.
-		now, known := into[m.Region]
-		if !known || g.Up && !now.Up || g.Up == now.Up && g.Since.Before(now.Since) == g.Up {
+		current, known := into[m.Region]
+		if !known || decidesRegion(g, current) {
 			into[m.Region] = g
 		}
 	}
 	return others, own
+}
+
+// decidesRegion reports whether g, rather than current, determines the state of their region. A region is up since the first
+// of its responding gateways came up, or down since its last gateway failed.
+func decidesRegion(g, current probe.Gateway) bool {
+	switch {
+	case g.Up != current.Up:
+		return g.Up
+	case g.Up:
+		return g.Since.Before(current.Since)
+	default:
+		return !g.Since.Before(current.Since)
+	}
 }
 
 // Record adds the results of a round of probes to the log.
