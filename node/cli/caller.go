@@ -24,8 +24,8 @@ func (c *remote) nonOperator(ctx context.Context) *api.Caller {
 	return &caller
 }
 
-// ownerOrDefault returns the named owner, or else the only one of a caller who is no operator. For operators, the
-// default is "", which means all owners. syntax is how the command names an owner.
+// ownerOrDefault returns the named owner, or else the caller's [defaultOwner]. For operators, the default is "" instead, which
+// means all owners. syntax shows how the command names an owner, for the error message.
 func (c *remote) ownerOrDefault(ctx context.Context, named, syntax string) (string, error) {
 	if named != "" {
 		return named, nil
@@ -34,17 +34,23 @@ func (c *remote) ownerOrDefault(ctx context.Context, named, syntax string) (stri
 	if caller == nil {
 		return "", nil
 	}
-
-	names := organizationNames(caller)
-	switch len(names) {
-	case 0:
-		return caller.User, nil
-	case 1:
-		return names[0], nil
-	}
-	return "", usage("name an organization with `%s`: %s", syntax, display.Enumerate(names, "or"))
+	return defaultOwner(caller, "name an organization with `"+syntax+"`")
 }
 
-func organizationNames(caller *api.Caller) []string {
-	return slicesx.Map(caller.Organizations, func(m api.OrganizationMembership) string { return m.OrganizationName })
+// defaultOwner returns the owner to use if a command names none: the caller's only organization. Without a membership, an
+// operator gets the gateway's only organization or a usage error, and any other user gets their own name. A member of several
+// organizations gets a usage error that begins with prompt and lists the organizations.
+func defaultOwner(caller *api.Caller, prompt string) (string, error) {
+	names := slicesx.Map(caller.Organizations, func(m api.OrganizationMembership) string { return m.OrganizationName })
+	switch {
+	case len(names) == 1:
+		return names[0], nil
+	case len(names) > 1:
+		return "", usage("%s: %s", prompt, display.Enumerate(names, "or"))
+	case caller.OnlyOrganization != "":
+		return caller.OnlyOrganization, nil
+	case caller.Operator:
+		return "", usage("name an organization or a user; `tallygate get organization` lists the organizations")
+	}
+	return caller.User, nil
 }

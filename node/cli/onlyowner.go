@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/node/api"
 )
 
@@ -57,23 +56,11 @@ func (c *remote) lacksOwner(ctx context.Context, words []string) bool {
 	return isNotFound(c.ask(ctx, http.MethodGet, packages, url.Values{"per_page": {"1"}}, nil, new(any)))
 }
 
-// onlyOwner returns the caller's organization or, without any, the caller's own name.
+// onlyOwner asks the node who the caller is, and returns the caller's [defaultOwner].
 func (c *remote) onlyOwner(ctx context.Context) (string, error) {
 	var caller api.Caller
 	if err := c.ask(ctx, http.MethodGet, "/v1/whoami", nil, nil, &caller); err != nil {
 		return "", err
 	}
-
-	names := organizationNames(&caller)
-	switch {
-	case len(names) == 1:
-		return names[0], nil
-	case len(names) > 1:
-		return "", usage("name an organization: %s", display.Enumerate(names, "or"))
-	case caller.OnlyOrganization != "":
-		return caller.OnlyOrganization, nil
-	case caller.Operator:
-		return "", usage("name an organization or a user; `tallygate get organization` lists the organizations")
-	}
-	return caller.User, nil
+	return defaultOwner(&caller, "name an organization")
 }
