@@ -171,7 +171,7 @@ func (a *API) permissions() {
 	array(a, permissions, operation{subject: ofPackage, path: path, id: "getPackagePermissions", summary: "List the permissions for a package. Members of its organization have access without one", tag: tag},
 		func(c *Call) iter.Seq[*catalog.Permission] {
 			return func(yield func(*catalog.Permission) bool) {
-				// A user who owns the package is listed first, although no permission is stored for that role.
+				// A user who owns the package is included, although no permission is stored for that role.
 				if owner := c.view.UserByName(c.owner); owner != nil {
 					ownership := &catalog.Permission{UserID: owner.ID, Level: catalog.RoleOwner}
 					if !yield(ownership) {

@@ -259,7 +259,7 @@ func (f facts) life() time.Duration { return f.to.Sub(f.from) }
 // further one. Let's Encrypt issues five a week for a name.
 const earlyPause = 48 * time.Hour
 
-// earliest returns the earliest time at which a certificate may be replaced, given that its renewal is due at due. This keeps a
+// earliest returns the earliest time at which a certificate may be replaced, given its scheduled renewal time. This keeps a
 // wrong clock, or wrong suggestions from the issuer, from causing orders in quick succession. An issuer's first request to
 // replace a new certificate is followed without delay.
 func (f facts) earliest(due time.Time) time.Time {

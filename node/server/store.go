@@ -48,8 +48,8 @@ func (s *Server) listen() (net.Listener, error) {
 	return config.Listen(context.Background(), s.opts.Network, s.address)
 }
 
-// minDisconnectTimeout is the minimum [Options].Patience of a kept listener. Without it, closing an idle connection could race with the
-// next request of a busy client.
+// minDisconnectTimeout is the minimum [Options].Patience of a kept listener. Without it, closing an idle connection could
+// race with the next request of a busy client.
 const minDisconnectTimeout = time.Second
 
 // drainKept is [Server.Drain] for a kept listener. It leaves new connections in the kernel's queue

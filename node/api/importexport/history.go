@@ -65,6 +65,7 @@ func (h *Handler) catchUp(ctx context.Context) {
 
 // readHistory asks a store for the records of earlier imports. If complete is set, it waits for the store or returns
 // [imports.ErrNoStore]. Otherwise, it waits only briefly, and returns an empty history if the store doesn't answer.
+// While a member runs a release that keeps no records, a failed request returns an empty history even if complete is set.
 func (h *Handler) readHistory(ctx context.Context, q lookup.Query, complete bool) (history, error) {
 	store := h.store()
 	if store == nil {
