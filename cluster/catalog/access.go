@@ -15,8 +15,8 @@ type Token struct {
 
 	ExpiresAt time.Time `json:"expires_at,omitzero"` // zero: never
 
-	// MadeBy is the ID of the token that created this one, if any. Both end together, so that a
-	// thief of the first can't keep the second.
+	// MadeBy is the ID of the token that created this token, if any. Deleting the creator deletes this token too, so that a thief
+	// can't keep access by creating another token.
 	MadeBy string `json:"made_by,omitempty"`
 
 	// LastUsedAt is accurate to [UseInterval]. It is zero if the token was never used.
@@ -240,9 +240,9 @@ func (tx *transaction) recordUse(c *checker, u *TokenUse) {
 // one, for requests in progress and nodes that don't have the change yet.
 const MayRotate = time.Minute
 
-// Confirmed reports whether the browser has used the session's latest secret. Nodes store a session
-// unchanged to record that, which sets UpdatedAt. Nodes of earlier releases don't, but set RotatedAt
-// slightly before UpdatedAt, so their sessions count as confirmed.
+// Confirmed reports whether the browser has used the session's latest secret. A node records that use by storing the session
+// unchanged, which moves UpdatedAt away from RotatedAt. Nodes of earlier releases record no use, but they set RotatedAt slightly
+// before UpdatedAt, so their sessions count as confirmed.
 func (s *Session) Confirmed() bool { return !s.UpdatedAt.Equal(s.RotatedAt) }
 
 // hashes returns the hashes with which a session can be found.

@@ -17,7 +17,7 @@ const LocalBase = "gateway.localhost"
 // MaxFormerAddresses is the number of earlier addresses that are still served.
 const MaxFormerAddresses = 8
 
-// Address says where people reach the gateway. It is the base domain, has the admin pages, and can also be the
+// Address is where people reach the gateway. It is the base domain, serves the admin pages, and can also be the
 // domain of one owner's packages.
 type Address struct {
 	ID string `json:"id"` // always [AddressObject]
@@ -28,10 +28,10 @@ type Address struct {
 	// IP is where the DNS record must point, if the nodes don't know. It may be empty.
 	IP string `json:"ip,omitempty"`
 
-	// LetsEncrypt is set if the operator has accepted the terms of that issuer.
+	// LetsEncrypt is set if the operator has accepted the terms of Let's Encrypt.
 	LetsEncrypt bool `json:"lets_encrypt,omitempty"`
 
-	// Former has the earlier names, the latest first. It is set when the command is applied.
+	// Former lists the earlier names, the latest first. It is set when the command is applied.
 	Former []string `json:"former,omitempty"`
 
 	Meta
@@ -69,7 +69,7 @@ func (a *Address) checkDelete(c *checker) {
 	c.fail("", CodeOperationInvalid, "the address can't be deleted; store one without a name instead")
 }
 
-// Has reports whether a host is the address, or was. a may be nil.
+// Has reports whether host is the current address or a former address. a may be nil.
 func (a *Address) Has(host string) bool {
 	return a != nil && host != "" && (host == a.Name || slices.Contains(a.Former, host))
 }
@@ -82,8 +82,8 @@ func (a *Address) Host() string {
 	return a.Name
 }
 
-// Base returns the base domain of a node whose setting is configured: the address replaces only [LocalBase].
-// a may be nil.
+// Base returns the base domain in effect on a node. configured is the node's own setting, which the address overrides only if it
+// is [LocalBase]. a may be nil.
 func (a *Address) Base(configured string) string {
 	if configured == LocalBase && a.Host() != "" {
 		return a.Name
@@ -91,7 +91,8 @@ func (a *Address) Base(configured string) string {
 	return configured
 }
 
-// FormerBases returns the base domains that the address has replaced on such a node. a may be nil.
+// FormerBases returns the base domains that the address has replaced on a node: the former addresses, and the node's own setting,
+// configured. It returns nil if that setting is still in effect. a may be nil.
 func (a *Address) FormerBases(configured string) []string {
 	if a.Base(configured) == configured {
 		return nil
@@ -99,11 +100,11 @@ func (a *Address) FormerBases(configured string) []string {
 	return append(slices.Clone(a.Former), configured)
 }
 
-// Address returns the gateway's address, or nil if no operator has answered the question for it.
+// Address returns the gateway's address, or nil if no operator has decided on it yet.
 func (v *View) Address() *Address { return get[Address](v, byID, AddressObject) }
 
-// DefaultDomain returns the gateway's address if new packages of an owner should be served there, or "". The
-// first owner for whom an operator adds a package gets it.
+// DefaultDomain returns the gateway's address if new packages of an owner should be served there, or "". The first owner for whom
+// an operator adds a package gets the address as a domain.
 func (v *View) DefaultDomain(owner string, operator bool) string {
 	name := v.Address().Host()
 	d := v.ServingDomain(name)

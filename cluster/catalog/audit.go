@@ -17,8 +17,8 @@ const (
 	// MaxAuditBytes limits the size of the entries, and so of the memory and the snapshots that
 	// they use.
 	MaxAuditBytes = 64 << 20
-	// MaxAuditValueBytes is the maximum length of Before or After. A longer value has the field
-	// omitted_bytes instead of its longest fields, or before format 5, instead of all.
+	// MaxAuditValueBytes is the maximum length of Before or After. In a longer value, the field omitted_bytes replaces the
+	// longest fields. Before format 5, it replaces all fields.
 	MaxAuditValueBytes = 64 << 10
 
 	auditEntryBytes = 256 // size of an entry without its text
@@ -64,8 +64,7 @@ type auditTrail struct {
 	bytes  int
 }
 
-// append returns the log with additional entries, whose numbers it sets, and without those
-// beyond the limits.
+// append returns the log with additional entries, which it numbers. The oldest entries are dropped if the log exceeds its limits.
 func (t auditTrail) append(entries []*AuditEntry) auditTrail {
 	if len(entries) == 0 {
 		return t
@@ -196,9 +195,10 @@ func isAudited(ch Change, actor Actor, before *View) bool {
 	case isUpdate && ch.Kind == KindSession:
 		return false // sessions are renewed automatically, not by a user
 	case isUpdate && was.meta().Version == is.meta().Version:
-		return false // a recorded use
+		return false // only the use of a token was recorded
 	case isUpdate && ch.Kind == KindSecret && actor.Kind == "node":
-		// Nodes renew secrets automatically, public counts every day, which would displace all other entries.
+		// Nodes update secrets automatically, such as the public counts every day. Entries for these updates
+		// would displace all other entries.
 		return before.Format() < countsFormat
 	}
 	return true
@@ -409,7 +409,7 @@ func changedSecrets(before, after reflect.Value, prefix string) (names []string)
 
 // AuditQuery selects entries of the audit log. Empty fields match all.
 type AuditQuery struct {
-	Owner string // name of the organization or user whose objects were changed, also under its former names, but not by others who had a name before
+	Owner string // name of the organization or user whose objects were changed; includes its former names, but not earlier holders of a name
 	Kind  Kind
 	ID    string // of the object
 	By    string // name of the user, whose tokens are included
@@ -443,7 +443,8 @@ func (v *View) Audit(q AuditQuery) iter.Seq[*AuditEntry] {
 	}
 }
 
-// ByRequester returns the entry with the actor for whom a node has made the change, if it was [Actor.Delegated].
+// ByRequester returns the entry with the original requester as its actor, if a node made the change on the requester's behalf
+// ([Actor.Delegated]). Other entries are returned unchanged.
 func (e *AuditEntry) ByRequester() *AuditEntry {
 	kind, isDelegated := strings.CutPrefix(e.Actor.Kind, delegatedPrefix)
 	if !isDelegated {
@@ -460,7 +461,8 @@ type ownerFilter struct {
 	names []string                    // the current and the former ones
 	taken func() map[string]nameClaim // as in [IDs]
 
-	// mayBeOthers is set if the owner may have got one of its names after the entry, which is then about someone else.
+	// mayBeOthers is set if the owner may have acquired one of its names after the entry was written. The entry would then be
+	// about an earlier holder of the name.
 	mayBeOthers bool
 }
 
@@ -497,11 +499,11 @@ func (e *AuditEntry) transferredFrom() string {
 // Without it, all entries count as old.
 const AnnouncedChanges = "announced-changes"
 
-// PublicCounts begins the names of secrets with public download counts.
+// PublicCounts is the name prefix of the secrets that hold public download counts.
 const PublicCounts = "public-counts/"
 
-// isFetchedData reports whether a secret has data that the leader fetched from other services, or built from that.
-// They change every day, so queries only return these changes if they ask for secrets.
+// isFetchedData reports whether the named secret holds data that the leader fetched from other services, or built from such data.
+// These secrets change every day, so a query returns their changes only if it asks for secrets.
 func isFetchedData(name string) bool {
 	return strings.HasPrefix(name, PublicCounts) || strings.HasPrefix(name, ReleaseLists) || Apt.isIndex(name) || RPM.isIndex(name)
 }

@@ -180,8 +180,8 @@ func reduceFields(before, after []auditField) {
 	}
 }
 
-// changedElements returns the elements that only one of two lists has. Order matters, so if the others
-// were reordered, it also returns those from the first to the last one that moved.
+// changedElements returns the elements that occur in only one of two lists. Order matters, so if shared elements were reordered,
+// it also returns all elements from the first that moved to the last that moved.
 func changedElements(before, after []string) (b, a []string) {
 	// Both lists of positions have the same length.
 	inBefore, inAfter := sharedWith(before, after), sharedWith(after, before)
@@ -199,8 +199,8 @@ func changedElements(before, after []string) (b, a []string) {
 	return slices.DeleteFunc(before, unchanged), slices.DeleteFunc(after, unchanged)
 }
 
-// sharedWith returns the positions of a list's elements that another list has too. A repeated element
-// counts as often as both have it.
+// sharedWith returns the positions of the elements in list that also occur in other. A repeated element counts
+// as often as it occurs in both lists.
 func sharedWith(list, other []string) (positions []int) {
 	left := make(map[string]int, len(other))
 	for _, element := range other {

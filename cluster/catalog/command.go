@@ -83,15 +83,14 @@ type Actor struct {
 // delegatedPrefix begins the kind of a delegated actor. Earlier releases accept any kind.
 const delegatedPrefix = "node for "
 
-// Delegated returns the actor of a command that a node proposes with its own rights, at the request of a. The node
-// must have checked that request. [View.Audit] shows a.
+// Delegated returns the actor for a command that a node proposes with its own rights on behalf of the requester a. The node must
+// have checked the request. [View.Audit] shows the requester.
 func (a Actor) Delegated() Actor {
 	a.Kind, a.Operator = delegatedPrefix+a.Kind, true
 	return a
 }
 
-// Op puts, deletes or converts one object, or records the use of some. Exactly one of the pointers
-// is set.
+// Op puts, deletes or converts one object, or records the use of tokens. Exactly one of the pointers is set.
 type Op struct {
 	Organization *Organization `json:"organization,omitempty"`
 	User         *User         `json:"user,omitempty"`
@@ -122,7 +121,7 @@ type Op struct {
 
 	Delete *Ref `json:"delete,omitempty"`
 
-	// Convert converts a user to an organization. IfVersion is that of the user.
+	// Convert converts a user to an organization. IfVersion is compared with the user's version.
 	Convert *Conversion `json:"convert,omitempty"`
 
 	// Used records that tokens were used.
@@ -131,7 +130,8 @@ type Op struct {
 	// Approve undoes a withdrawal or confirms a replaced file.
 	Approve *Approval `json:"approve,omitempty"`
 
-	// AptKeys and RPMKeys set the keys of an owner's repositories. IfVersion is that of their secret.
+	// AptKeys and RPMKeys set the keys of an owner's repositories. IfVersion is compared with the version of
+	// the secret that holds the keys.
 	AptKeys *RepositoryKeys `json:"apt_keys,omitempty"`
 	RPMKeys *RepositoryKeys `json:"rpm_keys,omitempty"`
 
@@ -139,8 +139,8 @@ type Op struct {
 	// means no condition.
 	IfVersion *uint64 `json:"if_version,omitempty"`
 
-	// DiscardNotes creates Package without the notes that were [Kept] for it. An empty list can't say so, because
-	// it is encoded like a missing one.
+	// DiscardNotes creates Package without the notes that were [Kept] when it was deleted. An empty list of notes can't express
+	// this, because it is encoded like a missing list.
 	DiscardNotes bool `json:"discard_notes,omitempty"`
 }
 
@@ -259,7 +259,7 @@ func (v *View) FormatFor(actor Actor, ops []Op) int {
 	tx := &transaction{View: v, actor: actor}
 	for i := range ops {
 		if ops[i].Package != nil {
-			break // exclusions that follow are those of [Transfers], which need no newer format
+			break // later exclusions were added by [Transfers], and need no newer format
 		}
 
 		x := ops[i].Exclusion
@@ -366,7 +366,7 @@ func DecodeCommand(b []byte) (*Command, error) {
 		return nil, fmt.Errorf("%w: format %d, but this version reads up to %d", ErrCommandFormat, format, Format)
 	}
 	if _, ok := errors.AsType[*cbor.UnknownFieldError](err); ok {
-		// The version that wrote the command applies it. If this one rejected it, their catalogs would diverge.
+		// A node of the release that wrote the command applies it. If this node rejected it, their catalogs would diverge.
 		return nil, fmt.Errorf("%w: it has an unknown field of a newer version", ErrCommandFormat)
 	}
 

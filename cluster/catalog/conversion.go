@@ -80,8 +80,8 @@ func (conv *Conversion) check(c *checker) bool {
 	return true
 }
 
-// ConvertedTo returns the organization to which a user was converted after a time, and in which the user still is, or nil.
-// The first one counts, because it got what the user owned at that time.
+// ConvertedTo returns the organization to which a user was converted after the given time, if the user is still a member, or else
+// nil. After several conversions, it returns the first organization, which received what the user owned at that time.
 func (v *View) ConvertedTo(userID string, after time.Time) *Organization {
 	candidates := map[string]*Organization{} // created by the user, perhaps in a conversion
 	for m := range v.MembershipsOfUser(userID) {

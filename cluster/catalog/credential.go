@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// Credential is a user name and a password for a container registry. The gateway uses it to pull
-// more manifests of public images than the registry allows without one and, if the owner enables
-// it, to serve private images to clients with a gateway token.
+// Credential is a user name and a password for a container registry. The gateway uses it to pull more manifests of public images
+// than the registry allows anonymously and, if the owner enables it, to serve private images to clients with a gateway token.
 type Credential struct {
 	ID       string `json:"id"`
 	Owner    string `json:"owner,omitempty" memory:"shared"` // empty for the operator's credential, for public images of every owner
@@ -18,8 +17,8 @@ type Credential struct {
 	// Sealed is the encrypted password, bound to "credential/ID". Only nodes can read it.
 	Sealed []byte `json:"sealed" audit:"secret"`
 
-	// TokenHost is the host[:port] of the token server that gets the password. It is only required
-	// if that is neither the registry's host nor the known one of a public registry.
+	// TokenHost is the host[:port] of the token server that gets the password. It may be empty if the token server runs on the
+	// registry's host, or is the known token server of a public registry.
 	TokenHost string `json:"token_host,omitempty"`
 
 	// ServePrivate allows serving private images to clients with a gateway token who may read the

@@ -346,7 +346,7 @@ var schema = numbered(map[Kind][]index{
 	},
 })
 
-// numbered orders the indexes by the number of their kind, and adds those by ID.
+// numbered orders the indexes by the number of their kind, and adds an index by ID for each kind.
 func numbered(by map[Kind][]index) (all [len(kinds)][]index) {
 	for i, kind := range kinds {
 		indexes, ok := by[kind]

@@ -21,11 +21,12 @@ func defaultHost(owner string, t PackageType, base string) string {
 	return owner + ".gateway." + base
 }
 
-// UsesDefaultHost reports whether the package has no domains, or lists its default host beside them.
+// UsesDefaultHost reports whether the default host serves the package: either the package has no domains, or it lists the default
+// host in addition to them.
 func (p *Package) UsesDefaultHost() bool { return len(p.Domains) == 0 || p.ListsDefaultHost }
 
-// ListDefaultHost sets whether the default host serves the package beside its domains, which must be set first.
-// Without domains there is no choice to store, so such a package needs no newer format.
+// ListDefaultHost sets whether the default host serves the package in addition to its domains. Set Domains first. A package
+// without domains always uses its default host, so the flag stays false, and the package needs no newer format.
 func (p *Package) ListDefaultHost(listed bool) { p.ListsDefaultHost = listed && len(p.Domains) > 0 }
 
 // DomainNames returns the names of a package's domains, followed by "" if it uses its default host.
@@ -43,7 +44,7 @@ func (p *Package) DomainNames() []string {
 // MeansDefaultHost reports whether a name that someone lists among a package's domains stands for its default host:
 // [DefaultHostWord], or the host's name, also from before the owner or the gateway was renamed. base is the node's setting.
 func (v *View) MeansDefaultHost(p *Package, name, base string) bool {
-	isDomain := v.Claim(p.Owner, name) != nil // it was added under another base domain
+	isDomain := v.Claim(p.Owner, name) != nil // the name was claimed while the gateway had another base domain
 	if isDomain || !p.Type.HasHosts() {
 		return false
 	}

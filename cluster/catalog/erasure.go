@@ -22,7 +22,7 @@ type Erasure struct {
 	// [View.NewErasure] sets this and Paths. Since format 8.
 	LastOwner string `json:"last_owner,omitempty"`
 
-	// Apply sets these from the catalog of that moment, so that all nodes erase the same, whenever they do it.
+	// Apply sets these fields from the catalog at that moment, so that all nodes erase the same data, however late they do it.
 	CountedAs string   `json:"counted_as,omitempty"` // its entry in [Organization.VariableOverrides]
 	Paths     []string `json:"paths,omitempty"`      // the incoming paths of routes that may have the variable
 
@@ -65,7 +65,7 @@ func (v *View) objectOf(e *Erasure) *erasedObject {
 	return nil
 }
 
-// pathsWith returns [Erasure.Paths].
+// pathsWith returns the package's incoming paths that may contain a variable, for [Erasure.Paths].
 func (p *Package) pathsWith(variable string) (paths []string) {
 	for _, r := range p.Routes {
 		if r.Kind != RegexpRoute && strings.Contains(r.IncomingPath, variable) {
@@ -75,7 +75,8 @@ func (p *Package) pathsWith(variable string) (paths []string) {
 	return paths
 }
 
-// Column returns the name under which the variable fills a column of events, if it is one of theirs: its own, or its override.
+// Column returns the name that decides which column of events the variable fills, if any: the variable's
+// override, or else its own name.
 func (e *Erasure) Column() string { return cmp.Or(e.CountedAs, e.Variable) }
 
 // filledFilters are the filters whose values a variable fills, by [Erasure.Column].
@@ -154,7 +155,7 @@ func (e *Erasure) checkOthers(c *checker, object *erasedObject) {
 // Erasure returns the erasure with an ID, or nil.
 func (v *View) Erasure(id string) *Erasure { return get[Erasure](v, byID, id) }
 
-// Erasures returns those of all packages and pixels, ordered by ID.
+// Erasures returns the erasures of all packages and pixels, ordered by ID.
 func (v *View) Erasures() iter.Seq[*Erasure] { return list[Erasure](v, byID, "") }
 
 // ErasuresOf returns the erasures of a package, ordered by ID.
@@ -162,7 +163,8 @@ func (v *View) ErasuresOf(packageID string) iter.Seq[*Erasure] {
 	return list[Erasure](v, byPackage, join(packageID, ""))
 }
 
-// ErasuresOfPixel returns the erasures that name a pixel, ordered by ID. Those of its package apply to it too.
+// ErasuresOfPixel returns the erasures that name a pixel, ordered by ID. The erasures of the pixel's package also apply to the
+// pixel, but aren't included.
 func (v *View) ErasuresOfPixel(pixelID string) iter.Seq[*Erasure] {
 	return list[Erasure](v, byPackage, join("", pixelID, ""))
 }

@@ -17,8 +17,9 @@ func (v *View) ErasuresMissingIn(other *View) (missing []*Erasure) {
 	return missing
 }
 
-// WithErasuresOf returns a [View.Branch] that also has the erasures of a catalog which it replaces. Their packages
-// needn't exist. It leaves out the exclusions that had to be deleted before these erasures, and returns them.
+// WithErasuresOf returns a [View.Branch] of v that also contains the erasures of the catalog that v replaces. The erasures'
+// packages needn't exist in v. Exclusions that filter by an erased variable would select the wrong events, so they are left out
+// and returned in dropped.
 func (v *View) WithErasuresOf(replaced *View) (_ *View, dropped []*Exclusion) {
 	erasures := replaced.ErasuresMissingIn(v)
 	var added []object
@@ -44,10 +45,11 @@ func (v *View) WithErasuresOf(replaced *View) (_ *View, dropped []*Exclusion) {
 	return next, dropped
 }
 
-// breaks reports whether an exclusion would select other events of the erasure's package or pixel. Without the
+// breaks reports whether the erasure would change which events of its package or pixel an exclusion selects. Without the
 // variable, "variable:env!=production" would match all events, and "variable:env=test" none.
 func (e *Erasure) breaks(x *Exclusion, object *erasedObject) bool {
-	// The events of a pixel keep the package that it had at their time, which may be any.
+	// An event keeps the package that its pixel belonged to at the time, so an exclusion for any of the owner's
+	// packages may apply.
 	coversOwner := (x.PackageID == "" || e.PixelID != "") && x.Owner == object.owner
 	coversPackage := x.PackageID != "" && x.PackageID == object.packageID
 	if !coversOwner && !coversPackage {

@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// Errors of Restore and DecodeCommand, in addition to those of their input.
+// Errors of Restore and DecodeCommand. Restore also returns the errors of its reader.
 var (
 	// ErrSnapshotDamaged is returned for a snapshot that is incomplete or has a wrong checksum.
 	ErrSnapshotDamaged = errors.New("catalog snapshot is damaged")

@@ -18,7 +18,7 @@ const CorrectionsFormat = 7
 // undo imports into it.
 const PackageCorrectionsFormat = 8
 
-// Limits of corrections. Each new event is compared with all of its owner's.
+// Limits of corrections. They are needed because each new event is compared with all corrections of its owner.
 const (
 	MaxExclusions = 200 // of an owner
 	MaxErasures   = 200 // of a package
@@ -36,7 +36,8 @@ type Exclusion struct {
 
 	PackageID string `json:"package_id,omitempty"`
 
-	// From and To are dates in UTC, which are included, or times (RFC 3339). A time in To is the first that isn't included.
+	// From and To are dates in UTC, or times (RFC 3339). From is inclusive. A date in To is inclusive, and a
+	// time in To is exclusive.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
 
@@ -153,7 +154,8 @@ func (x *Exclusion) check(c *checker, before object) {
 	}
 }
 
-// restoresExclusion reports whether an exclusion of a deleted package returns to the catalog, as an inherited one does.
+// restoresExclusion reports whether x is an exclusion for a deleted package that was in the catalog before and is being stored
+// again, as happens to inherited exclusions.
 func (tx *transaction) restoresExclusion(x *Exclusion) bool {
 	if tx.format < PackageCorrectionsFormat || tx.Package(x.PackageID) != nil {
 		return false
@@ -252,7 +254,7 @@ func (tx *transaction) transferExclusions(p *Package, to string) {
 // Exclusion returns the exclusion with an ID, or nil.
 func (v *View) Exclusion(id string) *Exclusion { return get[Exclusion](v, byID, id) }
 
-// Exclusions returns those of all owners, ordered by ID.
+// Exclusions returns the exclusions of all owners, ordered by ID.
 func (v *View) Exclusions() iter.Seq[*Exclusion] { return list[Exclusion](v, byID, "") }
 
 // ExclusionsOf returns an owner's exclusions, ordered by ID.

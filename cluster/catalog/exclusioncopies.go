@@ -11,8 +11,8 @@ import (
 // Exclusions belong to an owner, but events to a package. So a command that gives an owner a package also creates the
 // exclusions that its events need there. They are ordinary operations, which members of an earlier release apply too.
 
-// CoversPackage reports whether the exclusion may select events of a package, if its owner has that. An empty ID
-// stands for pixels without a package.
+// CoversPackage reports whether the exclusion may select events of a package, provided that the package belongs to the
+// exclusion's owner. An empty ID stands for pixels without a package.
 func (x *Exclusion) CoversPackage(id string) bool {
 	filters, _ := url.ParseQuery(x.Query) // check has parsed it
 	included := !filters.Has("package") || slices.Contains(filters["package"], id)
@@ -32,8 +32,9 @@ func (x *Exclusion) CopyFor(owner, packageID string) *Exclusion {
 	return &Exclusion{Owner: owner, PackageID: packageID, Query: strings.Join(filters, "&"), Import: x.Import, From: x.From, To: x.To}
 }
 
-// withExclusions adds operations after each one that gives an owner a package, a pixel or a collection. They copy
-// the exclusions of a package's old owner, and store those that the owner has inherited. from is as in [Transfers].
+// withExclusions inserts operations after each operation that gives an owner a package, a pixel or a
+// collection. The inserted operations copy the exclusions of a package's old owner, and store the exclusions
+// that the new owner has inherited. from is as in [Transfers].
 func withExclusions(v *View, ops []Op, from []int) (out []Op, outFrom []int, errs []*Error) {
 	if !v.mayNeedExclusions(ops) {
 		return ops, from, nil
@@ -85,8 +86,8 @@ func (v *View) mayNeedExclusions(ops []Op) bool {
 	return creates && v.hasDeletedOwnerWithExclusions()
 }
 
-// Handover returns the owners between whom an operation transfers a package, a pixel or a collection. from is
-// empty if it creates one. Both are empty for all other operations.
+// Handover returns the owners between whom an operation transfers a package, a pixel or a collection. from is empty if the
+// operation creates such an object. Both are empty for all other operations.
 func (v *View) Handover(op *Op) (from, to string) {
 	o, _ := op.object()
 	to, _ = Served(o)
@@ -105,9 +106,9 @@ func (v *View) Handover(op *Op) (from, to string) {
 type exclusionCopies struct {
 	before, after *View
 	inForce       []*Exclusion            // before the change
-	inherited     []*Exclusion            // after it
+	inherited     []*Exclusion            // after the change
 	deleted       map[Ref]bool            // by the change
-	has           map[string][]*Exclusion // after it, with the added ones, by owner
+	has           map[string][]*Exclusion // each owner's exclusions after the change, including the added copies
 }
 
 // neededBy returns the exclusions to create after an operation.

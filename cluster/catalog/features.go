@@ -37,7 +37,7 @@ var features = []feature{
 	{countsFormat, "update checks", inPackage((*Package).HasUpdateChecks)},
 	{countsFormat, "counts of a route", inRoute(func(r Route) bool { return r.Counts != nil })},
 	{countsFormat, "latest version of a route", inRoute(func(r Route) bool { return r.LatestVersion != "" })},
-	// The audit log has no entries for their updates, which older nodes would add.
+	// Updates of these secrets get no entry in the audit log, but older nodes would add one.
 	{countsFormat, "data from other services", func(op *Op) bool { return op.Secret != nil && isFetchedData(op.Secret.Name) }},
 
 	{UploadTimeFormat, "upload times", inPackage(hasUploadTimes)},
@@ -60,7 +60,7 @@ var features = []feature{
 	{CorrectionsFormat, "network of type other", func(op *Op) bool { return op.Network != nil && op.Network.Type == Other }},
 	{CorrectionsFormat, "latest of the host", inPackage(func(p *Package) bool { return p.LatestOfHost })},
 	{CorrectionsFormat, "telemetry", inPackage(func(p *Package) bool { return p.Telemetry != nil })},
-	// Some may be undone. Older formats count these towards the limit.
+	// Some withdrawals may be undone. Older formats count undone withdrawals towards the limit.
 	{CorrectionsFormat, "many withdrawals", inPackage(func(p *Package) bool { return len(p.Withdrawn) > MaxWithdrawals })},
 
 	{PackageCorrectionsFormat, "erasure from a deleted package", func(op *Op) bool { return op.Erasure != nil && op.Erasure.LastOwner != "" }},

@@ -84,8 +84,7 @@ func (v *View) NamesOf(owner string) []string {
 	return names
 }
 
-// reservedFor returns the keys of those for whom a name is reserved: an organization and its former
-// owners, or a user.
+// reservedFor returns an index key for everyone the name is reserved for: an organization and its former owners, or a user.
 func (f *FormerName) reservedFor() []string {
 	keys := []string{join(f.OwnerID, f.ID)}
 	for _, userID := range f.Heirs {

@@ -14,8 +14,8 @@ import (
 // that is created again gets its old id, and continues its counts.
 type IDs struct {
 	view    *View
-	deleted map[string]Deletion    // by ID; OwnerID is that of today's heir
-	named   map[deletedName]string // the ID of the last one
+	deleted map[string]Deletion    // by ID; OwnerID is the owner to whom the counts belong today
+	named   map[deletedName]string // the ID of the object that was last deleted under each name
 	taken   map[string]nameClaim   // who got a name that other people had before, by name
 
 	orphans func() map[string][]Orphan // by kind, owner and name; may be nil
@@ -27,7 +27,7 @@ type deletedName struct {
 	ownerID, name string
 }
 
-// IDs reads the records of all that was deleted.
+// IDs builds an [IDs] from the records of deleted packages, deleted pixels and former owners.
 func (v *View) IDs() *IDs {
 	ids := &IDs{view: v, deleted: map[string]Deletion{}, named: map[deletedName]string{}, taken: map[string]nameClaim{}}
 	deletions, owners := v.past()
@@ -94,7 +94,8 @@ func (ids *IDs) Deleted(id string) (owner, name string) {
 	return ids.view.nameToday(d.OwnerID, d.Owner), d.Name
 }
 
-// nameToday returns the name under which reports show an owner, which may be deleted. was is an earlier name of it.
+// nameToday returns the name under which reports show an owner, which may be deleted. The argument was is an
+// earlier name of the owner.
 func (v *View) nameToday(ownerID, was string) string {
 	if name, ok := v.ownerNameByID(ownerID); ok {
 		return name
@@ -105,7 +106,8 @@ func (v *View) nameToday(ownerID, was string) string {
 	return was
 }
 
-// DeletedPackage returns what a [Deletion] has of a package, with the owner of [IDs.Deleted], or nil.
+// DeletedPackage rebuilds a deleted package from its [Deletion], or returns nil. Only the ID, the type, the recorded paths, and
+// the owner and name from [IDs.Deleted] are set.
 func (ids *IDs) DeletedPackage(id string) *Package {
 	d := ids.deleted[id]
 	if d.Kind != KindPackage {
@@ -150,8 +152,8 @@ func (ids *IDs) DeletedPackages(owner string) (list []*Package) {
 // contains these characters.
 const DeletedSuffix = " (deleted)"
 
-// Unknown returns the owner of a package or pixel that the catalog knows nothing about, by
-// the last known name of its owner. If other people got the name later, it isn't theirs.
+// Unknown returns the owner to show for a package or pixel of which the catalog has no record. owner is the name of its last
+// known owner. If other people have taken that name, the object isn't theirs, and [DeletedSuffix] is added.
 func (ids *IDs) Unknown(owner string) string {
 	if ids.taken[owner].By.Version > 0 && ids.view.HasOwner(owner) {
 		return owner + DeletedSuffix
@@ -159,15 +161,15 @@ func (ids *IDs) Unknown(owner string) string {
 	return owner
 }
 
-// Since returns when the people of an owner got its name, if other people had it before. What happened
-// earlier is not theirs.
+// Since returns when an owner took over its name from other people, or the zero time if it didn't. What happened under the name
+// before that time doesn't belong to the owner.
 func (ids *IDs) Since(owner string) time.Time { return ids.taken[owner].Time }
 
 // Pixel returns the ID of a deleted pixel or an orphan with this name, or "".
 func (ids *IDs) Pixel(owner, name string) string { return ids.former(owner, KindPixel, "", name) }
 
-// Package returns the ID that a new package needs to continue existing counts: that of a
-// deleted package or an orphan with its name, or the ID that pulls of its image were recorded with. It
+// Package returns the ID that a new package needs to continue existing counts. This is the ID of a deleted
+// package or an orphan with the same name, or else the ID under which pulls of its image were recorded. It
 // returns "" if the package has no earlier counts.
 func (ids *IDs) Package(p *Package) string {
 	if ids.view.PackageByName(p.Owner, p.Type, p.Name) != nil {

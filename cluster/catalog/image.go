@@ -37,12 +37,12 @@ type PrivatePulls struct {
 	// Otherwise, no credentials are forwarded.
 	AllowPrivatePulls bool `json:"allow_private_pulls,omitempty"`
 
-	// TokenHost is the host[:port] of the token server that may get credentials. It is only
-	// required if that is neither the registry's host nor the known one of a public registry.
+	// TokenHost is the host[:port] of the token server that may get credentials. It may be empty if the token server runs on the
+	// registry's host, or is the known token server of a public registry.
 	TokenHost string `json:"token_host,omitempty"`
 
-	// ServeStored serves the image with the owner's [Credential] for its registry, if that has
-	// ServePrivate, to clients with a gateway token who may read the owner's packages.
+	// ServeStored serves the image to clients with a gateway token who may read the owner's packages. The gateway pulls it with
+	// the owner's [Credential] for the registry, in which ServePrivate must be set.
 	ServeStored bool `json:"serve_with_stored_credentials,omitempty"`
 }
 
@@ -64,7 +64,7 @@ func (i *Image) PublicName() string {
 	return cmp.Or(i.Name, i.Repository)
 }
 
-// Registries returns all registries: the general ones in their order, then those of mirrors.
+// Registries returns the hosts of all registries, in this order: the main registry, the failover registries, the mirrors.
 func (i *Image) Registries() []string {
 	list := originsOf(i.Registry, i.FailoverRegistries, i.Mirrors)
 	for j, s := range list {

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// Deleting an owner removes its exclusions from the catalog, but its events stay. Whose these are changes with the people of the
-// name's next owner ([heirs]), and the exclusions follow the events.
-// They return to the catalog when that owner gets a package ([withExclusions]).
+// Deleting an owner removes its exclusions from the catalog, but its events stay. The next owner of the name inherits the events
+// if the same people run it ([heirs]), and the exclusions follow the events. The exclusions return to the catalog when the heir
+// gets a package ([withExclusions]).
 
-// InheritedExclusions returns the exclusions of deleted owners that aren't in the catalog again. Each has the owner
-// to whom the deleted one's counts belong today.
+// InheritedExclusions returns the exclusions of deleted owners that haven't returned to the catalog. In each exclusion, Owner is
+// the owner to whom the deleted owner's counts belong today.
 func (v *View) InheritedExclusions() (list []*Exclusion) {
 	if !v.hasDeletedOwnerWithExclusions() {
 		return nil

@@ -13,9 +13,8 @@ const (
 	MaxRecoveryCodes     = 16
 )
 
-// Login is how a user signs in. It is a separate object, so that changes to the user can
-// neither reveal nor lose it. A user without one can only sign in with an operator's links. It
-// has the same ID as the user.
+// Login is how a user signs in. It is a separate object, so that changes to the user can neither reveal nor lose it. A user
+// without a login can only sign in with an operator's links. A login has the same ID as its user.
 type Login struct {
 	ID string `json:"id"`
 

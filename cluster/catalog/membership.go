@@ -24,8 +24,8 @@ func (r Role) Level() int {
 // Includes reports whether the role has the permissions of another one.
 func (r Role) Includes(other Role) bool { return r.Level() >= other.Level() && other.Level() > 0 }
 
-// Membership is a user's role in an organization, at most one for each. Once an organization has an
-// owner, it always keeps one.
+// Membership is a user's role in an organization, where each user has at most one role. An organization never
+// loses its last owner.
 type Membership struct {
 	ID             string `json:"id"`
 	OrganizationID string `json:"organization_id"`
@@ -64,8 +64,8 @@ func (m *Membership) kind() Kind    { return KindMembership }
 func (m *Membership) id() string    { return m.ID }
 func (m *Membership) label() string { return m.UserID + "@" + m.OrganizationID }
 
-// cascade revokes the invitations of a user who may no longer create them. Otherwise, a removed
-// member could return with one. A member who is removed also loses access to single packages.
+// cascade revokes the invitations of a user who may no longer create them. Otherwise, a removed member could return with an
+// invitation. A member who is removed also loses access to single packages.
 func (m *Membership) cascade(tx *transaction, after object) {
 	var role Role // empty if the member was removed
 	if after, ok := after.(*Membership); ok {
@@ -278,7 +278,7 @@ func (tx *transaction) isNew(o object) bool {
 	return ch != nil && ch.Before == nil
 }
 
-// isOnlyOwner reports whether a stored membership is that of its organization's only owner.
+// isOnlyOwner reports whether a stored membership belongs to the only owner of its organization.
 func (tx *transaction) isOnlyOwner(m *Membership) bool {
 	return m.Role == RoleOwner && tx.countOwners(m.OrganizationID) == 1
 }
@@ -324,9 +324,8 @@ func (v *View) InvitationsOf(organizationID string) iter.Seq[*Invitation] {
 	return list[Invitation](v, byOwner, join(organizationID, ""))
 }
 
-// Role returns a user's role for an owner, by the user's ID and the owner's name: that of the
-// membership in an organization, or owner for the user's own name. It returns "" if there is
-// none. An operator's permissions are not included.
+// Role returns the role that a user, given by ID, holds for an owner, given by name. For an organization, it is the role in the
+// user's membership. For the user's own name, it is [RoleOwner]. Otherwise, it is "". An operator's permissions are not included.
 func (v *View) Role(userID, owner string) Role {
 	if userID == "" {
 		return ""

@@ -241,7 +241,7 @@ var CountryNames = sync.OnceValue(func() map[string]string {
 	return names
 })
 
-// RegionOf returns the region of a country, or "" for other codes than those of countries.
+// RegionOf returns the region of a country, or "" if code isn't a country code.
 func RegionOf(code string) string { return countries()[code].region }
 
 // CountryCode returns the code of a country that a person names or abbreviates, such as GB for UK, or

@@ -11,7 +11,7 @@ type Note struct {
 	ID     string `json:"id"`
 	Date   string `json:"date"` // such as 2026-11-30
 	Text   string `json:"text"`
-	Shared bool   `json:"shared,omitempty"` // also visible on shared links, to anyone who has one
+	Shared bool   `json:"shared,omitempty"` // also visible to anyone with a shared link
 }
 
 func (c *checker) notes(notes []Note) {
@@ -29,7 +29,7 @@ func (c *checker) notes(notes []Note) {
 	}
 }
 
-// PackagesWithNotes returns an owner's packages that have notes, or those of all owners for "".
+// PackagesWithNotes returns an owner's packages that have notes. An empty owner selects all owners.
 func (v *View) PackagesWithNotes(owner string) iter.Seq[*Package] {
 	if owner == "" {
 		return list[Package](v, byNotes, "")

@@ -25,7 +25,7 @@ func (ids *IDs) WithOrphans(find func() []Orphan) *IDs {
 	with.orphans = sync.OnceValue(func() map[string][]Orphan {
 		byName := map[string][]Orphan{}
 		for _, o := range find() {
-			// The node that found it may have an older catalog.
+			// Check the orphan again, because the node that found it may have an older catalog.
 			changedHands := ids.taken[o.Owner].By.Version > 0
 			if !changedHands && !ids.Knows(o.Kind, o.ID) {
 				key := join(string(o.Kind), o.Owner, o.Name)

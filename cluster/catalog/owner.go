@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Organization owns packages, domains and pixels. Its name must also differ from those of all
-// users, because both are used as OWNER in host names and paths.
+// Organization owns packages, domains and pixels. An organization can't share its name with a user, because both kinds of names
+// are used as OWNER in host names and paths.
 type Organization struct {
 	ID   string `json:"id"`
 	Name string `json:"name" memory:"shared"` // a DNS label in lower case, unique among organizations and users

@@ -41,7 +41,8 @@ type Package struct {
 	Index  *PythonProject `json:"index,omitempty"`  // python packages
 	Events *EventAccess   `json:"events,omitempty"` // event packages
 
-	// ListsDefaultHost keeps the owner's own host beside Domains. It is false without domains. Since format 11.
+	// ListsDefaultHost serves the package on the owner's own host in addition to Domains. It is false if
+	// Domains is empty. Since format 11.
 	ListsDefaultHost bool `json:"lists_default_host,omitempty"`
 
 	// FirstMatch tries the package's routes in their order, instead of the most specific one first. Since format 8.
@@ -79,8 +80,7 @@ type PackageDomain struct {
 
 // EventAccess defines who may post events.
 type EventAccess struct {
-	// Restricted requires a Bearer token whose SHA-256 (hex) is in TokenHashes. If that is
-	// empty, no one may post.
+	// Restricted requires a Bearer token whose SHA-256 (hex) is in TokenHashes. If the list is empty, no one may post.
 	Restricted  bool     `json:"restricted,omitempty"`
 	TokenHashes []string `json:"token_hashes,omitempty" audit:"secret"`
 }

@@ -5,14 +5,15 @@ import "slices"
 // PackageFlag is a key of a package that is true or false.
 type PackageFlag struct {
 	Key   string
-	Types []PackageType // that may have it
+	Types []PackageType // the types of packages that allow the flag
 	Of    func(*Package) *bool
 
 	// Stays keeps the value if a catalog file lacks the key, because people set it on a page of its own.
 	Stays bool
 }
 
-// PackageFlags are checked, read from files, exported and compared by this table. A new one also needs a line in [features].
+// PackageFlags is the table by which flags are checked, read from files, exported and compared. A new flag also
+// needs a line in [features].
 var PackageFlags = []PackageFlag{
 	{Key: "apt", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.Apt }, Stays: true},
 	{Key: "rpm", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.RPM }, Stays: true},

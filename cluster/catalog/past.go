@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// Events outlive their packages and owners. So the catalog keeps a small record of each one that is gone, from which
-// [IDs] tells whose the events are. Only Apply writes these records (past_record.go).
+// Events outlive their packages and owners. So the catalog keeps a small record of each package, pixel and owner that is gone,
+// and [IDs] uses these records to find out who owns the events. Only Apply writes the records (past_record.go).
 
 // PastFormat is the format that introduced [Deletion] and [FormerOwner].
 const PastFormat = 9
 
-// Deletion is the record of a deleted package or pixel, with its ID. It ends when an object gets that ID again.
+// Deletion is the record of a deleted package or pixel, stored under the object's ID. The record is removed
+// when an object gets that ID again.
 type Deletion struct {
 	ID      string      `json:"id"`
 	Kind    Kind        `json:"kind"`
@@ -22,8 +23,8 @@ type Deletion struct {
 	Name    string      `json:"name"`
 	Owner   string      `json:"owner"` // the name at that time
 	OwnerID string      `json:"owner_id"`
-	Paths   []string    `json:"paths,omitempty"` // those with variables; see [Erasure.Paths]
-	Kept    *Kept       `json:"kept,omitempty"`  // nil once a package has it again
+	Paths   []string    `json:"paths,omitempty"` // the incoming paths that contain variables; see [Erasure.Paths]
+	Kept    *Kept       `json:"kept,omitempty"`  // nil once it was returned to a package
 
 	Meta // of the deletion
 }
@@ -43,11 +44,11 @@ type FormerOwner struct {
 	Name    string `json:"name"`
 	Fate    fate   `json:"fate"`
 
-	// Only deleted owners have these.
+	// These fields are set only for deleted owners.
 	Admins     []string        `json:"admins,omitempty"`                    // IDs of an organization's last owners and admins
-	Operators  []string        `json:"operators,omitempty"`                 // those of them who were operators then
+	Operators  []string        `json:"operators,omitempty"`                 // the Admins who were operators at the time of the deletion
 	EmailHash  string          `json:"email_hash,omitempty" audit:"secret"` // of a user, to recognize the person in a new account
-	Exclusions []leftExclusion `json:"exclusions,omitempty"`                // that aren't in the catalog again
+	Exclusions []leftExclusion `json:"exclusions,omitempty"`                // the exclusions that haven't returned to the catalog
 
 	Next nameClaim `json:"next,omitzero"` // zero while the name is free
 
@@ -73,14 +74,14 @@ const (
 	ownerDeleted   fate = "deleted"
 )
 
-// ownerAt is an owner after a version of the catalog. The version matters, because what a user had before a
-// [Conversion] belongs to the organization.
+// ownerAt identifies an owner at a version of the catalog. The version matters, because what a user owned before a [Conversion]
+// belongs to the organization.
 type ownerAt struct {
 	ID      string `json:"id"`
 	Version uint64 `json:"version"`
 }
 
-// nameClaim is the creation of an owner, or its renaming.
+// nameClaim records that an owner took a name, by being created or renamed.
 type nameClaim struct {
 	By     ownerAt   `json:"by"`
 	Time   time.Time `json:"time"`
@@ -91,8 +92,8 @@ type nameClaim struct {
 type leftExclusion struct {
 	Exclusion Exclusion `json:"exclusion"`
 
-	// RepeatedBy are owners that have created the same exclusion under another ID, as from a catalog file.
-	// They don't inherit this one, which would outlast the deletion of theirs.
+	// RepeatedBy lists the owners that have created the same exclusion under another ID, for example from a catalog file. They
+	// don't inherit this exclusion, because it would stay in force after they deleted their own copy.
 	RepeatedBy []ownerAt `json:"repeated_by,omitempty"`
 }
 
@@ -125,8 +126,9 @@ func hashEmail(address string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// recordsPast reports whether the catalog has the records. Otherwise, they are derived from the audit log when they are needed.
-// A restored catalog keeps its records, also before it has the record of its new cluster.
+// recordsPast reports whether the catalog stores [Deletion] and [FormerOwner] records. Otherwise, the records
+// are derived from the audit log when they are needed. A restored catalog keeps storing them, even before the
+// [Cluster] object of its new cluster exists.
 func (v *View) recordsPast() bool {
 	if cl := v.Cluster(); cl != nil && cl.Format >= PastFormat {
 		return true
@@ -134,7 +136,8 @@ func (v *View) recordsPast() bool {
 	return v.FormatOfPast() > 0
 }
 
-// FormatOfPast returns the oldest format whose members can read the stored records, or 0 if there are none.
+// FormatOfPast returns the oldest format that supports the stored [Deletion] and [FormerOwner] records, or 0 if
+// no record is stored.
 func (v *View) FormatOfPast() int {
 	switch {
 	case hasAny(list[Deletion](v, byName, "")):

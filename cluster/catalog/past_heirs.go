@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// heirs tells to whom the events of a former owner belong today. Those of a deleted owner go to the next owner of its
-// name if that consists of the same people, and are hidden from it otherwise.
+// heirs determines who owns the events of a former owner today. A deleted owner's events go to the next owner of its name if the
+// same people run both owners. Otherwise, the next owner can't see them.
 type heirs struct {
 	view   *View
 	former map[string][]*FormerOwner // by OwnerID, the oldest first
@@ -20,7 +20,7 @@ func newHeirs(v *View, owners []*FormerOwner) *heirs {
 	return h
 }
 
-// of returns the ID of the owner that has today what another one had. That may be the same one.
+// of returns the ID of the owner to whom the given owner's events belong today. This may be the given owner itself.
 func (h *heirs) of(owner ownerAt) string {
 	for _, f := range h.former[owner.ID] {
 		if f.Version > owner.Version && h.passesOn(f) {
@@ -30,7 +30,7 @@ func (h *heirs) of(owner ownerAt) string {
 	return owner.ID
 }
 
-// before is [heirs.of] for what an owner had just before the command of a record.
+// before is like [heirs.of], for the owner as it was just before the command that wrote record.
 func (h *heirs) before(ownerID string, record Meta) string {
 	return h.of(ownerAt{ownerID, record.Version - 1})
 }
@@ -41,8 +41,9 @@ func (h *heirs) passesOn(f *FormerOwner) bool {
 	return isTaken && (f.Fate == ownerConverted || f.Fate == ownerDeleted && h.areSamePeople(f))
 }
 
-// areSamePeople reports whether one of the last owners and admins has owned the next owner of the name. Operators are
-// in many organizations, which they create for others, so they only count if the next one has no other owners.
+// areSamePeople reports whether one of the deleted owner's last owners and admins has also owned its successor,
+// the next holder of the name. Operators belong to many organizations, which they create for others, so
+// operators count only if the successor has no other owners.
 func (h *heirs) areSamePeople(f *FormerOwner) bool {
 	before, after := f.Admins, f.Next.Owners
 	if f.Kind == KindUser {

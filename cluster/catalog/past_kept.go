@@ -2,7 +2,7 @@ package catalog
 
 import "slices"
 
-// Somebody deletes the wrong package, and applies the catalog file again. The file doesn't know that a version was
+// Suppose that somebody deletes the wrong package, and applies the catalog file again. The file doesn't know that a version was
 // withdrawn on a page. So the package's [Deletion] keeps such decisions, and Apply puts them back.
 
 // KeptFormat is the format that introduced [Kept].
@@ -46,9 +46,9 @@ func (v *View) WantsKeptFormat(cmd *Command) bool {
 	})
 }
 
-// KeptFor returns the deletion whose [Kept] a new package gets, or nil. That is the one with its ID, or else the last
-// one with its type and name, because files and manifests may choose another ID. Like the counts, it only goes to
-// the same owner or its heir.
+// KeptFor returns the deletion whose [Kept] a new package gets, or nil. It prefers the deletion with the package's ID. Files and
+// manifests may choose another ID, so it falls back to the last deletion with the package's type and name. Like the counts, the
+// kept data only goes to the same owner or its heir.
 func (v *View) KeptFor(p *Package) *Deletion {
 	sameID := get[Deletion](v, byID, p.ID)
 	if sameID != nil && sameID.Kept != nil && v.inherits(p.Owner, sameID) {
@@ -66,7 +66,7 @@ func (v *View) KeptFor(p *Package) *Deletion {
 	return last
 }
 
-// inherits reports whether a deleted package belongs to the owner that has a name today.
+// inherits reports whether a deleted package belongs to the current owner with the given name.
 func (v *View) inherits(owner string, d *Deletion) bool {
 	if org := v.OrganizationByID(d.OwnerID); org != nil {
 		return org.Name == owner
@@ -77,8 +77,8 @@ func (v *View) inherits(owner string, d *Deletion) bool {
 	return heir != "" && heir == v.OwnerID(owner)
 }
 
-// returnKept gives the packages that the operations have created what was kept for them. It runs after all
-// operations, because these may also create the owner again.
+// returnKept adds the [Kept] data to each package that the operations have created again. It runs after all operations, because
+// they may also create the package's owner again.
 func (tx *transaction) returnKept(ops []Op) {
 	for i := range ops {
 		op := &ops[i]

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Before [PastFormat], only the audit log knows what is gone. The command that raises the format stores what the log
-// still has. That is part of Apply, so the result for a given log must never change.
+// Before [PastFormat], only the audit log records deleted packages, pixels and owners. The command that raises the format
+// converts the remaining entries to records. This conversion is part of Apply, so its result for a given log must never change.
 
 // WantsPastFormat reports whether the leader should raise the format before a command: it deletes something whose events
 // stay, or the audit log may soon forget an earlier deletion.
@@ -69,7 +69,7 @@ type auditReader struct {
 	deletions []*Deletion
 	former    []*FormerOwner
 
-	// What later entries have told.
+	// Facts from the newer entries, which were read already.
 	seen       map[Ref]bool
 	holders    map[string]string     // IDs of renamed or deleted owners, by their name at the time of the entry
 	claims     map[string]nameClaim  // who took a name next
@@ -78,7 +78,7 @@ type auditReader struct {
 	operators  map[string]bool       // whether users were operators at the time of the entry, if that has changed
 	exclusions []createdExclusion
 
-	// What later entries of the same command have told.
+	// Facts from the newer entries of the same command.
 	remains             []Change // see [FormerOwner.keepRemains]
 	createdOrganization string   // name
 }
@@ -88,7 +88,8 @@ type createdExclusion struct {
 	by ownerAt
 }
 
-// decodeAudited reads a value of an entry. It may be empty or shortened, and that of an update has only the changed fields.
+// decodeAudited decodes the Before or After of an audit entry, and ignores errors. The value may be empty or shortened. For an
+// update, it contains only the changed fields.
 func decodeAudited(value string, into any) { _ = json.Unmarshal([]byte(value), into) }
 
 func (e *AuditEntry) when() Meta {
@@ -119,7 +120,7 @@ func (r *auditReader) wasOperator(userID string) bool {
 }
 
 func (r *auditReader) readOwner(e *AuditEntry) {
-	var was, is User // or the name of an organization
+	var was, is User // also used to decode the name of an organization
 	decodeAudited(e.Before, &was)
 	decodeAudited(e.After, &is)
 
@@ -213,7 +214,8 @@ func (r *auditReader) readExclusion(e *AuditEntry) {
 	}
 }
 
-// readRemains notes an object if the entry deletes it, because an owner may have been deleted just before.
+// readRemains remembers an object that the entry deletes, in case it was deleted along with its owner. The owner's entry is
+// older, and so is read later.
 func (r *auditReader) readRemains(e *AuditEntry, was object) {
 	if e.After == "" {
 		decodeAudited(e.Before, was)
@@ -221,7 +223,8 @@ func (r *auditReader) readRemains(e *AuditEntry, was object) {
 	}
 }
 
-// logsDeletedOwnerWithExclusions is much faster than [pastInAuditLog], because it decodes nothing.
+// logsDeletedOwnerWithExclusions reports whether the audit log shows a command that deleted both an owner and an exclusion. It is
+// much faster than [pastInAuditLog], because it decodes nothing.
 func (v *View) logsDeletedOwnerWithExclusions() bool {
 	var version uint64 // of the command that deleted an exclusion
 	for e := range v.AuditBefore(0) {

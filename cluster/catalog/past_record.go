@@ -11,7 +11,7 @@ func (tx *transaction) recordPast(ops []Op) {
 		return
 	}
 
-	changes := tx.changes // without those of the records
+	changes := tx.changes // the changes so far; writing the records appends more
 	if !tx.before.recordsPast() {
 		tx.migratePast()
 	}
@@ -64,7 +64,8 @@ func newFormerOwner(kind Kind, id, name string, when Meta) *FormerOwner {
 	return &FormerOwner{ID: fmt.Sprintf("%s@%d", name, when.Version), Kind: kind, OwnerID: id, Name: name, Fate: ownerRenamed, Meta: when}
 }
 
-// recordFormerOwner records that an owner gives up its name. The later changes include what is deleted with it.
+// recordFormerOwner records that an owner gives up its name in ch. later is the rest of the command's changes, which includes the
+// objects that are deleted with the owner.
 func (tx *transaction) recordFormerOwner(ch Change, later []Change) {
 	f := newFormerOwner(ch.Kind, ch.ID, ownerName(ch.Before), tx.newMeta())
 	successor := tx.Organization(f.Name)
@@ -80,7 +81,8 @@ func (tx *transaction) recordFormerOwner(ch Change, later []Change) {
 	tx.set(f)
 }
 
-// keepRemains keeps what the heir of a deleted owner needs of the objects that were deleted with it.
+// keepRemains saves data from the objects that were deleted with an owner: the admins and the hash of the e-mail address, which
+// identify an heir, and the exclusions, which the heir inherits.
 func (f *FormerOwner) keepRemains(changes []Change, wasOperator func(userID string) bool) {
 	for _, ch := range changes {
 		if ch.After != nil {
@@ -127,7 +129,7 @@ func (tx *transaction) recordClaim(name, ownerID string) {
 	tx.set(f)
 }
 
-// usersWhoOwn returns the IDs of an organization's owners, or that of a user.
+// usersWhoOwn returns the IDs of the users who own an organization. If ownerID is a user, it returns that user's ID.
 func (v *View) usersWhoOwn(ownerID string) (userIDs []string) {
 	if v.User(ownerID) != nil {
 		return []string{ownerID}
@@ -141,7 +143,7 @@ func (v *View) usersWhoOwn(ownerID string) (userIDs []string) {
 	return userIDs
 }
 
-// predecessors returns the records of those whose names an owner has taken.
+// predecessors returns the records of the former owners whose names an owner has taken.
 func (v *View) predecessors(ownerID string) []*FormerOwner {
 	return slices.Collect(list[FormerOwner](v, byOwner, join(ownerID, "")))
 }
@@ -207,7 +209,8 @@ func (tx *transaction) recordNewExclusion(x *Exclusion) {
 	}
 }
 
-// withRepetition returns a copy of the record that notes who has repeated one of its exclusions, or the record itself if x is none of them.
+// withRepetition returns a copy of the record that notes that creator has repeated one of the record's exclusions as x. It
+// returns the record itself if x repeats no exclusion, or if creator is already noted.
 func (f *FormerOwner) withRepetition(x *Exclusion, creator ownerAt) *FormerOwner {
 	i := slices.IndexFunc(f.Exclusions, func(l leftExclusion) bool { return l.isRepeatedIn(*x) })
 	if i < 0 || slices.ContainsFunc(f.Exclusions[i].RepeatedBy, func(o ownerAt) bool { return o.ID == creator.ID }) {

@@ -13,7 +13,7 @@ type Permission struct {
 	UserID    string `json:"user_id"`
 	Level     Role   `json:"level"`
 
-	// OrganizationID is that of the package's owner, or empty if a user owns it. Since format 6.
+	// OrganizationID is the ID of the organization that owns the package, or empty if a user owns it. Since format 6.
 	OrganizationID string `json:"organization_id,omitempty"`
 
 	// InvitationID is set by a command that accepts an invitation, as in [Membership]. Since format 6.
@@ -22,8 +22,8 @@ type Permission struct {
 	Meta
 }
 
-// NewPermission returns a permission that gives a user a role for a package. It replaces the one that
-// the user has, or else gets the ID.
+// NewPermission returns a permission that gives a user a role for a package. If the user already has a permission for the
+// package, the new permission takes its ID, and so replaces it. Otherwise, id is used.
 func (v *View) NewPermission(id string, p *Package, userID string, level Role) *Permission {
 	perm := &Permission{ID: id, PackageID: p.ID, UserID: userID, Level: level}
 	if was := v.PermissionOf(p.ID, userID); was != nil {
@@ -126,8 +126,8 @@ func (v *View) GrantingRole(userID string, p *Package) Role {
 	return v.PackageRole(userID, p)
 }
 
-// MayStillInvite reports whether the creator of an invitation to a package could create it now. Otherwise,
-// someone who lost access could return with one.
+// MayStillInvite reports whether the creator of an invitation to a package could create it now. Otherwise, someone who lost
+// access could return with an invitation.
 func (v *View) MayStillInvite(i *Invitation, p *Package) bool {
 	if i.InvitedBy == "" {
 		return true
@@ -157,9 +157,9 @@ func (tx *transaction) removeAccess(packageID string) {
 	removeAll(tx, tx.InvitationsTo(packageID))
 }
 
-// checkAddressChange rejects new names, domains and paths from an admin of only this package of an organization.
-// Its packages share domains, so these could take the downloads of the others, and conflicts would reveal them.
-// It reports whether the change is allowed.
+// checkAddressChange rejects a new name, domain or path if the actor administers only this package, and not its organization. An
+// organization's packages share domains, so a new address could capture another package's downloads, and a conflict would reveal
+// that package. It reports whether the change is allowed.
 func (c *checker) checkAddressChange(before, after *Package) bool {
 	staysInOrganization := before != nil && before.Owner == after.Owner && c.tx.Organization(before.Owner) != nil
 	if c.trusted() || !staysInOrganization {
@@ -231,8 +231,8 @@ func (v *View) MaySee(user *User, p *Package) bool {
 	return user.Operator || v.PackageRole(user.ID, p) != ""
 }
 
-// PackageRole returns a user's role for a package: that for its owner, or a higher one granted by a
-// permission.
+// PackageRole returns a user's role for a package: the user's role for the package's owner, or a higher role
+// that a permission grants.
 func (v *View) PackageRole(userID string, p *Package) Role {
 	role := v.Role(userID, p.Owner)
 	if userID == "" || role == RoleOwner {

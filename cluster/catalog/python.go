@@ -8,7 +8,7 @@ import (
 	"unique"
 )
 
-// PyPI is the index of Python packages that name no other one and list no files.
+// PyPI is the default index, for Python packages that name no index and list no files.
 const PyPI = "https://pypi.org/simple/"
 
 // PythonProject is a project in a package index (PEP 503).
@@ -24,8 +24,8 @@ type PythonProject struct {
 	PlainHTTP       bool         `json:"plain_http,omitempty"` // RepositoryURL may be http; only operators may set it
 }
 
-// Indexes returns the URLs of all package indexes: the general ones in their order, then those of
-// mirrors. It returns nil if only Files are served.
+// Indexes returns the URLs of all package indexes, in this order: the main index, the failover indexes, the mirrors. It returns
+// nil if only Files are served.
 func (p *PythonProject) Indexes() []string {
 	if p.RepositoryURL == "" {
 		return nil
@@ -49,7 +49,7 @@ type PythonFile struct {
 	UploadTime string `json:"upload_time,omitempty"`
 }
 
-// CanonicalTime returns a time as package indexes have it (PEP 700): in UTC, as in
+// CanonicalTime returns a time in the form that package indexes use (PEP 700): in UTC, as in
 // 2026-11-30T09:05:00Z. Without an offset, s is in UTC.
 func CanonicalTime(s string) (string, error) {
 	for _, layout := range []string{time.RFC3339, "2006-01-02 15:04:05Z07:00", time.DateTime, "2006-01-02T15:04:05", time.DateOnly} {
@@ -172,7 +172,8 @@ func (c *checker) indexURL(field, s string, plainHTTP bool) string {
 	return unique.Make(s).Value() // share the memory, because most projects use a few indexes
 }
 
-// hashBytes are the lengths of the hashes that an index may contain, those of Python's hashlib.
+// hashBytes maps the hash algorithms that an index may use to the length of their hashes in bytes. The names
+// come from Python's hashlib.
 var hashBytes = map[string]int{
 	"md5": 16, "sha1": 20, "sha224": 28, "sha256": 32, "sha384": 48, "sha512": 64,
 	"sha3_224": 28, "sha3_256": 32, "sha3_384": 48, "sha3_512": 64, "blake2b": 64, "blake2s": 32,

@@ -10,11 +10,11 @@ import (
 	"unicode"
 )
 
-// ReleaseLists begins the names of secrets with the releases of projects, which the leader reads from their
-// hosts. What people decide about releases is part of the package instead.
+// ReleaseLists is the name prefix of the secrets that list the releases of projects, which the leader reads from their hosts.
+// What people decide about releases is part of the package instead.
 const ReleaseLists = "releases/"
 
-// ReleasesFormat is the format that introduced what is in this file.
+// ReleasesFormat is the format that introduced withdrawals, approvals, advisories and installers.
 const ReleasesFormat = 6
 
 // Limits of a package.
@@ -30,8 +30,8 @@ const (
 
 // Withdrawal stops the downloads of one version of a package.
 //
-// Storing a package adds its withdrawals to those that it had, so that neither a form nor an older
-// catalog file undoes one. Only an [Approval] does.
+// Storing a package adds its withdrawals to the stored withdrawals, so that neither a form nor an older catalog file undoes a
+// withdrawal. Only an [Approval] does.
 type Withdrawal struct {
 	Version string `json:"version"`
 	Reason  string `json:"reason"`
@@ -40,11 +40,11 @@ type Withdrawal struct {
 	// provides one. It may be empty.
 	Previous string `json:"previous,omitempty"`
 
-	// Digests are those of an image's tags of this version, by tag. They identify the image after its tags were
-	// deleted at the registry. Storing a package only adds tags.
+	// Digests maps the image tags of this version to their digests. The digests identify the image after its tags were deleted at
+	// the registry. Storing a package only adds tags.
 	Digests map[string]string `json:"digests,omitempty"`
 
-	// The others are set when the command is applied.
+	// The remaining fields are set when the command is applied.
 	At       time.Time `json:"at,omitzero"`
 	By       string    `json:"by,omitempty"`
 	UndoneAt time.Time `json:"undone_at,omitzero"`
@@ -60,8 +60,8 @@ type ConfirmedFile struct {
 	By      string    `json:"by,omitempty"`
 }
 
-// Approval undoes the withdrawal of a version or, with File, confirms a replaced file. Tokens can't give it,
-// because a stolen one may be why the version was withdrawn.
+// Approval undoes the withdrawal of a version or, with File, confirms a replaced file. Tokens can't approve, because a stolen
+// token may be why the version was withdrawn.
 type Approval struct {
 	PackageID string `json:"package_id"`
 	Version   string `json:"version"`
@@ -84,13 +84,14 @@ type Advisory struct {
 
 // Installer switches on the install scripts of a package, at /install/NAME.sh and /install/NAME.ps1.
 type Installer struct {
-	Program string `json:"program,omitempty"` // name of the installed file; default: that of the package
+	Program string `json:"program,omitempty"` // name of the installed file; default: the package's name
 
 	// Programs are further programs of the archive to install. The list may include the first one.
 	Programs []string `json:"programs,omitempty"`
 
-	// Main puts the scripts at /install.sh and /install.ps1, too. If it is nil, it stays as it was; a
-	// new installer gets it unless its domains have another one. It is never nil in a stored package.
+	// Main also serves the scripts at /install.sh and /install.ps1. If Main is nil, an existing installer keeps
+	// its value, and a new installer becomes the main installer unless its hosts already serve another
+	// installer. Main is never nil in a stored package.
 	Main *bool `json:"main,omitempty"`
 
 	// Files overrule the choice of files. Keys are systems such as "linux/amd64/musl", values names such
@@ -120,7 +121,8 @@ func (p *Package) HasWithdrawals() bool {
 	return slices.ContainsFunc(p.Withdrawn, func(w Withdrawal) bool { return w.UndoneAt.IsZero() })
 }
 
-// Withdrawal returns the withdrawal of exactly this version, or nil. The package revision finds the one that stops a build.
+// Withdrawal returns the withdrawal of exactly this version, or nil. To find the withdrawal that stops a build,
+// use the Go package revision.
 func (p *Package) Withdrawal(version string) *Withdrawal {
 	for i := range p.Withdrawn {
 		w := &p.Withdrawn[i]
@@ -138,7 +140,8 @@ func (p *Package) Withdraw(w Withdrawal) (reason string) {
 		w.Reason = known.Reason
 	}
 
-	// The new one is first, where errors are reported. The others decide the format of the command.
+	// The new withdrawal comes first, so that its errors are reported at index 0. The stored withdrawals stay in the list,
+	// because their number affects the format of the command.
 	p.Withdrawn = slices.Concat([]Withdrawal{w}, p.Withdrawn)
 	return w.Reason
 }
@@ -187,7 +190,7 @@ func (p *Package) checkReleases(c *checker, before *Package) {
 	}
 }
 
-// withdrawals checks withdrawals, and returns them with those that the package had.
+// withdrawals checks the given withdrawals, and merges them with the package's stored withdrawals.
 func (c *checker) withdrawals(given []Withdrawal, before *Package) []Withdrawal {
 	merged := &Package{Withdrawn: slices.Clone(before.Withdrawn)}
 	for i, w := range given {
@@ -234,9 +237,9 @@ func (w *Withdrawal) check(c *checker, i int) {
 	}
 }
 
-// limitWithdrawals checks the number of withdrawals, and returns them without the first undone ones if those are too many.
-// Before [CorrectionsFormat], undone ones count towards the limit. Only that format lets a package have more, so the
-// results of older logs don't change.
+// limitWithdrawals checks the number of withdrawals in force, and drops the earliest undone withdrawals if there are too many of
+// them. Before [CorrectionsFormat], undone withdrawals count towards the limit too. A list can outgrow the limit only from that
+// format on, so the results of older logs don't change.
 func (c *checker) limitWithdrawals(list []Withdrawal, before *Package) []Withdrawal {
 	undone := 0
 	if c.tx.format >= CorrectionsFormat || len(before.Withdrawn) > MaxWithdrawals {
@@ -255,7 +258,7 @@ func (c *checker) limitWithdrawals(list []Withdrawal, before *Package) []Withdra
 	return list
 }
 
-// digests checks the digests of tags, and returns them with those that are stored, which don't change.
+// digests checks the given digests of tags, and merges them with the stored digests. A stored digest never changes.
 func (c *checker) digests(field string, given, stored map[string]string) map[string]string {
 	if len(given) == 0 {
 		return stored

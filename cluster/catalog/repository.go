@@ -33,7 +33,7 @@ func (r Repository) Extension() string {
 	return ".deb"
 }
 
-// Indexes begins the names of the secrets with signed indexes, which the leader builds.
+// Indexes returns the name prefix of the secrets that hold the signed indexes, which the leader builds.
 func (r Repository) Indexes() string { return string(r) + "/index/" }
 
 func (r Repository) isIndex(secretName string) bool {
@@ -54,8 +54,9 @@ func (p *Package) Repositories() (kinds []Repository) {
 	return kinds
 }
 
-// RepositoryPackages returns the packages in the repository of an owner and a domain, which is empty for the owner's own
-// host. Without these, it returns those of all repositories of a kind, each once for each of its domains.
+// RepositoryPackages returns the packages in the repository of an owner and a domain. The domain is empty for
+// the owner's own host. Without ownerAndDomain, it returns the packages of all repositories of the kind, and
+// lists a package once for each of its domains.
 func (v *View) RepositoryPackages(kind Repository, ownerAndDomain ...string) []*Package {
 	prefix := join(slices.Concat([]string{string(kind)}, ownerAndDomain, []string{""})...)
 	return slices.Collect(list[Package](v, byServed, prefix))
@@ -68,7 +69,7 @@ type RepositoryKeys struct {
 	Sealed []byte `json:"sealed" audit:"secret"`
 }
 
-// SetKeys returns the operation that replaces a version of the keys.
+// SetKeys returns the operation that replaces the keys, provided that their secret still has the version ifVersion.
 func (r Repository) SetKeys(k *RepositoryKeys, ifVersion uint64) Op {
 	if r == RPM {
 		return Op{RPMKeys: k, IfVersion: &ifVersion}

@@ -51,8 +51,8 @@ type Route struct {
 	// PlatformURLs are outgoing templates for the clients of some [RoutePlatforms], in place of all others. Since format 8.
 	PlatformURLs map[string]string `json:"platform_urls,omitempty"`
 
-	// Version fills {version} in the outgoing templates of a path that has none. It is [LatestVersion], a series such as
-	// 1.4, or a variable of the path that has one, such as {series}. Since format 8.
+	// Version fills {version} in the outgoing templates if the incoming path lacks that variable. It is [LatestVersion], a series
+	// such as 1.4, or a path variable that holds a series, such as {series}. Since format 8.
 	Version string `json:"version,omitempty"`
 
 	// AlwaysProxy makes the gateway send the origin's file itself, if that is small. Since format 8.
@@ -66,7 +66,8 @@ type Route struct {
 	// signatures, checksums and indexes don't count.
 	Counts *bool `json:"counts,omitempty"`
 
-	// LatestVersion is the newest version for update checks. Empty: that of the package's files.
+	// LatestVersion is the version that update checks report as the newest. If it is empty, they report the
+	// newest version of the package's files.
 	LatestVersion string `json:"latest_version,omitempty"` // since format 3
 
 	// Domain limits the route to one of the package's domains. Empty: all.
@@ -75,7 +76,7 @@ type Route struct {
 	CreatedAt time.Time `json:"created_at"`
 }
 
-// Origins returns all outgoing templates: the general ones in their order, then those of mirrors.
+// Origins returns the outgoing templates in this order: OutgoingURL, the failover origins, the mirrors.
 func (r *Route) Origins() []string {
 	if r.OutgoingURL == nil {
 		return nil
@@ -83,8 +84,8 @@ func (r *Route) Origins() []string {
 	return originsOf(*r.OutgoingURL, r.FailoverOrigins, r.Mirrors)
 }
 
-// PathTemplate returns the incoming path without its query. Events have it in place of a path with values that
-// must not be recorded.
+// PathTemplate returns the incoming path without its query. Events store it instead of the real path if that path contains values
+// that must not be recorded.
 func (r *Route) PathTemplate() string {
 	if r.Kind == RegexpRoute {
 		return r.IncomingPath
@@ -198,7 +199,7 @@ func (r *Route) checkOrigins(c *checker, i int, in incoming) {
 	})
 }
 
-// checkUpdates checks what only routes for update checks have, and what they can't have.
+// checkUpdates checks the fields that only routes for update checks may set, and the fields that these routes must not set.
 func (r *Route) checkUpdates(c *checker, i int, p *Package) {
 	latest := at("routes", i, "latest_version")
 	if r.Kind != CheckRoute {

@@ -9,7 +9,7 @@ import (
 // SetupObject is the ID of the only object of kind [KindSetup].
 const SetupObject = "setup"
 
-// Safeguards begins the names of the secrets with the settings for mail, archive and heartbeat.
+// Safeguards is the name prefix of the secrets that hold the settings for mail, archive and heartbeat.
 const Safeguards = "safeguards/"
 
 // SafeguardsFormat is the format that introduced these secrets. An older leader would ignore them, and silently send nothing.
@@ -18,7 +18,7 @@ const SafeguardsFormat = 10
 // maxDismissedSteps is far more than there are steps. The catalog doesn't know their names, which releases may add to.
 const maxDismissedSteps = 32
 
-// Setup has what operators have decided during the first steps. It is in the catalog so that it also holds for nodes that
+// Setup records what operators have decided during the first steps. It is in the catalog so that it also holds for nodes that
 // join, and after a restore.
 type Setup struct {
 	ID string `json:"id"` // always [SetupObject]
@@ -29,10 +29,12 @@ type Setup struct {
 	// DismissedSteps are the names of the steps that the overview doesn't list.
 	DismissedSteps []string `json:"dismissed_steps,omitempty"`
 
-	// BackupRequested is when an operator last asked for a backup on the pages. Its changes put that into the audit log.
+	// BackupRequested is when an operator last asked for a backup on the pages. It is stored so that each
+	// request appears in the audit log.
 	BackupRequested time.Time `json:"backup_requested,omitzero"`
 
-	// Tested is when an operator last tested each safeguard, by its kind. It is there for the audit log, too.
+	// Tested is when an operator last tested each safeguard, by its kind. It is stored so that each test
+	// appears in the audit log.
 	Tested map[string]time.Time `json:"tested,omitempty"`
 
 	Meta
@@ -63,7 +65,7 @@ func (s *Setup) check(c *checker, _ object) {
 
 func (s *Setup) checkDelete(c *checker) { c.operatorOnly("id", true) }
 
-// Setup returns a shallow copy of the decisions, which has the version 0 if there are none.
+// Setup returns a shallow copy of the stored [Setup]. If none is stored, it returns an empty Setup with version 0.
 func (v *View) Setup() Setup {
 	if s := get[Setup](v, byID, SetupObject); s != nil {
 		return *s

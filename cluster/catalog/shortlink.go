@@ -17,8 +17,8 @@ const LatestVersion = "latest"
 // RoutePlatforms are the keys of [Route.PlatformURLs].
 var RoutePlatforms = []string{"linux", "macos", "windows"}
 
-// ForPlatform returns the route as the clients of a platform see it, or nil if they get the general one. Failover origins and
-// mirrors have the general file, so it has none.
+// ForPlatform returns the route as the clients of a platform see it, or nil if the platform has no URL of its own. The result
+// omits failover origins and mirrors, because they serve the general file.
 func (r *Route) ForPlatform(platform string) *Route {
 	url, ok := r.PlatformURLs[platform]
 	if !ok {
@@ -33,7 +33,7 @@ func (r *Route) ForPlatform(platform string) *Route {
 	return &own
 }
 
-// Targets returns every URL to which the route may lead: [Route.Origins], and then those of [Route.Platforms].
+// Targets returns every URL to which the route may lead: [Route.Origins], followed by the URL for each of [Route.Platforms].
 func (r *Route) Targets() []string {
 	targets := r.Origins()
 	for _, platform := range r.Platforms() {
@@ -50,7 +50,8 @@ func (r *Route) Platforms() []string {
 	return slices.Sorted(maps.Keys(r.PlatformURLs))
 }
 
-// SeriesVariable returns the variable of the path that has the series, as with the version "{line}", or "".
+// SeriesVariable returns the name of the path variable that holds the series, such as "line" if Version is "{line}". It returns
+// "" if Version names no variable.
 func (r *Route) SeriesVariable() string {
 	name, ok := strings.CutPrefix(r.Version, "{")
 	if !ok {

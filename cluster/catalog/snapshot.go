@@ -242,7 +242,7 @@ func (sr *snapshotReader) records(load func(number byte, body []byte) error) err
 	return nil
 }
 
-// verifyChecksum reads the checksum, and compares it with that of everything before it.
+// verifyChecksum reads the stored checksum, and compares it with the hash of all bytes before it.
 func (sr *snapshotReader) verifyChecksum() error {
 	var stored [sha256.Size]byte
 	if _, err := io.ReadFull(sr.in, stored[:]); err != nil {

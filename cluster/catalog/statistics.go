@@ -112,7 +112,7 @@ func (v *View) SegmentByName(owner, name string) *Segment {
 	return get[Segment](v, byOwner, join(owner, name))
 }
 
-// Segments returns those of all owners, ordered by ID.
+// Segments returns the segments of all owners, ordered by ID.
 func (v *View) Segments() iter.Seq[*Segment] { return list[Segment](v, byID, "") }
 
 // SegmentsOf returns an owner's segments, ordered by name.
@@ -131,7 +131,7 @@ func (v *View) SharesOf(owner string) iter.Seq[*Share] {
 	return list[Share](v, byOwner, join(owner, ""))
 }
 
-// WithInstallations returns the packages that count installations: of an owner or, unless packageID is empty, only that one.
+// WithInstallations returns an owner's packages that count installations. If packageID is set, it considers only that package.
 func (v *View) WithInstallations(owner, packageID string) (list []*Package) {
 	for p := range v.PackagesOf(owner) {
 		selected := packageID == "" || p.ID == packageID

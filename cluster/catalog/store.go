@@ -86,8 +86,8 @@ func (s *Store) ApplyEncoded(cmd *Command, encoded []byte) (Result, []Change) {
 // WriteSnapshot writes the current state; see [View.WriteSnapshot].
 func (s *Store) WriteSnapshot(w io.Writer) error { return s.View().WriteSnapshot(w) }
 
-// Restore replaces the state with that of a snapshot. After an error, the state is unchanged.
-// Errors: [ErrSnapshotDamaged], [ErrSnapshotFormat], and those of r.
+// Restore replaces the state with the content of a snapshot. After an error, the state is unchanged. Errors:
+// [ErrSnapshotDamaged], [ErrSnapshotFormat], and any error from reading r.
 func (s *Store) Restore(r io.Reader) error {
 	v, err := readSnapshot(r)
 	if err != nil {
@@ -212,8 +212,8 @@ func (v *View) Preview(actor Actor, now time.Time, ops []Op) (next *View, change
 	return &View{db: tx.db, version: tx.next}, remaining(tx.changes)
 }
 
-// With is like [View.Preview] for an operator, but the result has what [View.IDs] needs. Before [PastFormat], that is
-// the audit log, which gets only the entries about owners and exclusions.
+// With is like [View.Preview] for an operator, but the result also includes the records that [View.IDs] needs. Before
+// [PastFormat], these records are derived from the audit log, to which With adds only the entries about owners and exclusions.
 func (v *View) With(ops []Op) *View {
 	cmd := &Command{Format: Format, Actor: Actor{Kind: "local", Operator: true}}
 	tx := newTransaction(v, cmd)
@@ -234,11 +234,10 @@ func (v *View) Try(cmd *Command) (next *View, changes []Change, errs []*Error) {
 	return next, changes, result.Errors
 }
 
-// Branch returns a state that starts another history: that of a new cluster restored from a
-// backup of this one. Each object is passed to edit, which gets a pointer to a catalog type and
-// returns it, a replacement of the same type and ID, or nil to leave it out. The remaining
-// objects keep their times and versions, and the catalog its version, so that clients' cached
-// objects stay valid.
+// Branch returns a state that starts a separate history, for a new cluster that is restored from a backup of
+// this catalog. Each object is passed to edit, which gets a pointer to a catalog type and returns it, a
+// replacement of the same type and ID, or nil to leave it out. The remaining objects keep their times and
+// versions, and the catalog its version, so that clients' cached objects stay valid.
 //
 // Nothing is validated again, so edit must preserve the invariants of Apply. seed identifies
 // the new history. It is part of the digest, so that replicas of this or another branch don't

@@ -11,7 +11,7 @@ type Telemetry struct {
 	// InstallationID is the variable that identifies an installation. Only a pseudonym of its value is recorded.
 	InstallationID string `json:"installation_id,omitempty"`
 
-	// If Declared is true, only Variables are recorded, and version, platform and page.
+	// If Declared is true, only the listed Variables and the default variables version, platform and page are recorded.
 	Declared  bool     `json:"declared,omitempty"`
 	Variables []string `json:"variables,omitempty"`
 
@@ -29,8 +29,8 @@ const maxVariableBytes = 128
 // defaultVariables need no declaration. Pixels are documented with both spellings of page.
 var defaultVariables = []string{"version", "platform", "page", "Page"}
 
-// TelemetryChange has the settings that a catalog file or a request names. Those that are nil stay as they are.
-// Otherwise, applying an older file would undo a restriction that was made on a page.
+// TelemetryChange holds the settings that a catalog file or a request names. Settings that are nil stay as they are. Otherwise,
+// applying an older file would undo a restriction that was made on a page.
 type TelemetryChange struct {
 	InstallationID *string
 	Variables      []string // empty but not nil: only the default ones
@@ -71,8 +71,8 @@ func (p *Package) TelemetrySettings() Telemetry {
 // Restricts reports whether some variables are not recorded as they are sent. t may be nil.
 func (t *Telemetry) Restricts() bool { return t != nil && (t.InstallationID != "" || t.Declared) }
 
-// Declares reports whether a variable is declared, or is a default one of a package that declares its variables. The
-// installation ID never is. t may be nil.
+// Declares reports whether the package declares its variables, and name is a declared or a default variable. The installation ID
+// never counts as declared. t may be nil.
 func (t *Telemetry) Declares(name string) bool {
 	if t == nil || !t.Declared || name == t.InstallationID {
 		return false
@@ -80,7 +80,7 @@ func (t *Telemetry) Declares(name string) bool {
 	return slices.Contains(t.Variables, name) || slices.Contains(defaultVariables, name)
 }
 
-// Keeps reports whether an event keeps a variable that it has. t may be nil.
+// Keeps reports whether the named variable is recorded with an event. t may be nil.
 func (t *Telemetry) Keeps(name string) bool {
 	if t == nil {
 		return true
@@ -106,7 +106,8 @@ func (p *Package) checkTelemetry(c *checker, before *Package) {
 		return
 	}
 
-	// The settings stay if the last update check is deleted, so that one that is added again records no more than it did.
+	// The settings stay when the last update check is deleted, so that a check that is added later records no
+	// more data than before.
 	unchanged := before != nil && before.Telemetry != nil && t.equal(before.Telemetry)
 	if !p.TakesTelemetry() && !unchanged {
 		c.fail(t.firstKey(), CodeFieldNotForType, "is only for event packages and update checks; remove it, or add a route with kind check to a file package")

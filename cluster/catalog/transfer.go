@@ -37,19 +37,20 @@ func Transfers(v *View, ops []Op) (out []Op, from []int, errs []*Error) {
 // claimKey identifies an owner's claim on a domain name, and its new owner.
 type claimKey struct{ owner, name, to string }
 
-// transfers finds the operations that must come before those of a change. Operations are identified by their index in ops.
+// transfers finds the extra operations that must precede a change, to detach objects and to move claims. The change's own
+// operations are identified by their index in ops.
 type transfers struct {
 	view *View
 	ops  []Op
 
 	first    int                // the first operation that needs others before it, or len(ops)
 	detached map[int]bool       // the operations whose objects are detached first
-	claims   []claimKey         // those to transfer, in the order of the operations
+	claims   []claimKey         // the claims to transfer, in the order of the operations
 	moving   map[claimKey][]int // the operations that take the domain along
 	lastPuts map[Ref]int        // see lastPut; nil until it is needed
 }
 
-// findDomains records the domains that the i-th operation, which puts after, takes to another owner.
+// findDomains records the domains that operation i moves to another owner. after is the object that the operation writes.
 func (t *transfers) findDomains(i int, after object) {
 	from, oldDomains := Served(t.view.find(after.kind(), after.id()))
 	to, newDomains := Served(after)
@@ -72,7 +73,8 @@ func (t *transfers) findDomains(i int, after object) {
 	}
 }
 
-// findNames records the objects whose names the i-th operation takes, if a later operation gives them other names.
+// findNames finds the objects whose names operation i takes. If a later operation renames such an object, the object is marked to
+// be detached first. after is the object that operation i writes.
 func (t *transfers) findNames(i int, after object) {
 	for _, name := range Names(after) {
 		holder, _ := t.view.db.tables[kindIndex(name.kind)][name.index].Get(name.key)
@@ -113,8 +115,8 @@ type Name struct {
 	key   string
 }
 
-// Names returns the names of a package, a pixel or a collection: its own for its owner, and those
-// under which it is served.
+// Names returns the names of a package, a pixel or a collection: the name that is unique within its owner, and
+// the names under which it is served.
 func Names(o any) (names []Name) {
 	owner, _ := Served(o)
 	if owner == "" {
@@ -151,7 +153,8 @@ func Served(object any) (owner string, domains []string) {
 	return "", nil
 }
 
-// complete returns the operations with those that detach objects and transfer claims. The results are as in [Transfers].
+// complete returns the change's operations, plus the operations that detach objects and transfer claims. The
+// results are as in [Transfers].
 func (t *transfers) complete() (out []Op, from []int, errs []*Error) {
 	from = make([]int, len(t.ops))
 	for i := range from {
@@ -237,7 +240,7 @@ func (t *transfers) detach(op *Op) Op {
 	return step
 }
 
-// detached returns a copy of the package without domains and routes, whose names are all the temporary one.
+// detached returns a copy of the package without domains and routes, in which temporary replaces all names.
 func (p *Package) detached(temporary string) *Package {
 	detached := *p
 	detached.Name = temporary
@@ -254,8 +257,8 @@ func (p *Package) detached(temporary string) *Package {
 	return &detached
 }
 
-// withRouteTimesOf returns a copy of the package whose routes have the creation times of the stored ones, unless they
-// have their own. Apply can't find these times after the package was detached.
+// withRouteTimesOf returns a copy of the package in which routes without a creation time get the time of the stored route. Apply
+// can't find these times after the package was detached.
 func (p *Package) withRouteTimesOf(stored *Package) *Package {
 	with := *p
 	with.Routes = slices.Clone(p.Routes)

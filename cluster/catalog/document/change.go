@@ -71,10 +71,10 @@ func (p *Plan) WriteDiff(w io.Writer, color bool) error {
 	return d.w.Flush()
 }
 
-// keysBelowTitle returns the keys of a new object, without its ID and those that its name shows.
+// keysBelowTitle returns the keys of a new object, except its ID and the keys that its title already shows.
 func keysBelowTitle(c Change) keys {
 	ks := keysOf(c.After)
-	if c.Kind == catalog.KindExclusion { // its name has the others
+	if c.Kind == catalog.KindExclusion { // the title shows all keys except the reason
 		return slices.DeleteFunc(ks, func(k key) bool { return k.name != "reason" })
 	}
 

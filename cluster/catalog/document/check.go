@@ -93,7 +93,7 @@ func (p *planner) alreadyReported(pos *Position, field string) bool {
 	})
 }
 
-// within reports whether a path is another one or below it.
+// within reports whether path equals other, or lies below it.
 func within(path, other string) bool {
 	rest, ok := strings.CutPrefix(path, other)
 	if !ok {
@@ -144,7 +144,7 @@ func (p *planner) checkOwners() bool {
 		p.checkOwner(&x.Position, "owner", x.Owner)
 	}
 
-	// These have IDs, by which an entry could take another owner's object.
+	// The following entries can have IDs, with which an entry could take over another owner's object.
 	for _, k := range p.doc.Packages {
 		p.checkOwner(&k.Position, "owner", k.Owner)
 		current := p.view.Package(k.ID)

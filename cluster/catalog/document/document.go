@@ -78,17 +78,16 @@ type Package struct {
 	catalog.Package
 	Position Position
 
-	// SoftID uses ID only for a new package. A package with the same owner, type and name keeps its
-	// ID.
+	// SoftID means that ID is used only for a new package. A package with the same owner, type and name keeps its ID.
 	SoftID bool
 
-	// Installs is the key installer if that is true or false. True keeps the settings of an existing one.
+	// Installs is the value of the key installer, if that value is a boolean. True keeps the settings of an existing installer.
 	Installs *bool
 
-	// givenFlags are the keys of [catalog.PackageFlags] that the entry has.
+	// givenFlags are the keys of [catalog.PackageFlags] that the entry sets.
 	givenFlags []string
 
-	// TelemetryChange has the keys about telemetry. The settings of missing ones stay.
+	// TelemetryChange holds the entry's telemetry keys. A setting whose key is missing stays unchanged.
 	TelemetryChange catalog.TelemetryChange
 }
 
@@ -97,7 +96,7 @@ type Collection struct {
 	catalog.Collection
 	Position Position
 
-	// SoftID is the same as for packages, with the owner, domain and pattern.
+	// SoftID means that ID is used only for a new collection. A collection with the same owner, domain and pattern keeps its ID.
 	SoftID bool
 }
 
@@ -141,7 +140,7 @@ func (p *Position) Mark(field, shown string, line, column int) {
 	p.marks = append(p.marks, fieldPosition{field, shown, int32(line), int32(column)})
 }
 
-// Break marks the object as having errors, so that no further ones are reported for them.
+// Break marks the object as having errors, so that follow-up errors aren't reported.
 func (p *Position) Break() { p.broken = true }
 
 // Find returns the position of a field, or else of the nearest enclosing field with a position, or

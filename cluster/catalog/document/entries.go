@@ -63,7 +63,7 @@ func (e entry) read(into any, keys ...string) {
 	}
 }
 
-// mark records the position of a key's value as that of a field, for errors of the catalog.
+// mark records where a key's value is in the file, so that the catalog's errors about field can point there.
 func (e entry) mark(key, field string) {
 	n := e.Get(key)
 	if n != nil {
@@ -316,7 +316,7 @@ func (p *parser) pkg(m *syntax.Mapping) {
 	e.end(keyCorrections)
 }
 
-// keysOfType reads the keys that depend on the type of a package, and reports those of other types.
+// keysOfType reads the keys that depend on the type of a package, and rejects keys that only other types allow.
 func (e entry) keysOfType(k *Package) {
 	e.flags(k)
 	if k.Type.Allows("image") {
@@ -452,7 +452,7 @@ func (e entry) pythonFile() (f catalog.PythonFile) {
 	return f
 }
 
-// RouteKeys are the keys of a route that a package with one route can have itself.
+// RouteKeys are the keys of a route that may be written directly on a package with a single route.
 var RouteKeys = []string{
 	"incoming_path", "outgoing_url", "kind", "failover_origins", "mirrors", "platform_urls", "version", "always_proxy",
 	"redirect_status", "counts", "latest_version",
@@ -497,8 +497,8 @@ func (e entry) routes(k *Package) (routes []catalog.Route) {
 func (e entry) route() (r catalog.Route) {
 	e.Required("incoming_path", "set it to the path that clients request, such as /dl/{version}/rocket.tgz")
 
-	// Without a URL, the route responds with 200 and counts. An empty one is an error, most
-	// likely an empty variable of a template.
+	// Without a URL, the route responds with 200 and counts. An empty URL is an error, most likely an empty
+	// variable of a template.
 	e.mark("outgoing_url", "outgoing_url")
 	if hasValue(e.Get("outgoing_url")) {
 		url := e.Required("outgoing_url", "use the origin's URL, or null to count requests and return status 200")
@@ -543,14 +543,14 @@ func (e entry) mirror() (m catalog.Mirror) {
 
 	for i, clients := range m.For {
 		if canonical, err := catalog.CanonicalClients(clients); err == nil {
-			m.For[i] = canonical // the catalog reports errors in others
+			m.For[i] = canonical // the catalog reports invalid clients
 		}
 	}
 	return m
 }
 
-// notes reads the notes of a package or an organization. They are nil if the key is missing, and the
-// existing notes stay: people add them on pages.
+// notes reads the notes of a package or an organization. It returns nil if the key is missing. The existing notes then stay,
+// because people also add notes on the admin pages.
 func (e entry) notes() (notes []catalog.Note) {
 	if e.Has("notes") {
 		notes = []catalog.Note{}

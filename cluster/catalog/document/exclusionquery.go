@@ -8,8 +8,8 @@ import (
 
 // readQuery translates the values in the query of a new exclusion. It returns false after an error.
 //
-// An entry for one of the existing exclusions keeps its text, even if that would be refused today. Otherwise, an
-// unchanged file would fail after an upgrade, or exclude other events.
+// An entry that matches an existing exclusion keeps its query, even if that query would be refused today. Otherwise, an unchanged
+// file would fail after an upgrade, or exclude other events.
 func (p *planner) readQuery(desired *catalog.Exclusion, existing []*catalog.Exclusion, pos *Position) bool {
 	exists := slices.ContainsFunc(existing, func(x *catalog.Exclusion) bool { return isEntryFor(*desired, x) })
 	if exists || p.opts.ReadFilters == nil {
@@ -25,7 +25,7 @@ func (p *planner) readQuery(desired *catalog.Exclusion, existing []*catalog.Excl
 	return true
 }
 
-// isEntryFor reports whether an entry selects the events of an exclusion, whoever owns them.
+// isEntryFor reports whether an entry of the file selects the same events as the exclusion x, even if their owners differ.
 func isEntryFor(entry catalog.Exclusion, x *catalog.Exclusion) bool {
 	isTransferred := entry.Owner != x.Owner
 	entry.Owner = x.Owner
@@ -45,8 +45,8 @@ func isEntryFor(entry catalog.Exclusion, x *catalog.Exclusion) bool {
 	return moved && entry.SameEvents(x)
 }
 
-// existingExclusions returns for each owner its exclusions in force, and those of the owners from whom the plan
-// transfers packages to it.
+// existingExclusions returns the exclusions in force, by owner. If the plan transfers a package, the new owner's list also
+// includes the old owner's exclusions.
 func (p *planner) existingExclusions() map[string][]*catalog.Exclusion {
 	if len(p.doc.Exclusions) == 0 {
 		return nil

@@ -37,8 +37,8 @@ func (p *parser) exclusion(m *syntax.Mapping) {
 	p.doc.Exclusions = append(p.doc.Exclusions, x)
 }
 
-// planExclusions plans the entries. Others are pruned only if the file has the key, so that a file whose author doesn't
-// know of them brings no events back.
+// planExclusions plans the file's exclusions. Unlisted exclusions are pruned only if the file contains the key exclusions.
+// Otherwise, an author who doesn't know about them would bring excluded events back.
 func (p *planner) planExclusions() {
 	existing := p.existingExclusions()
 	var listed []*catalog.Exclusion
@@ -64,8 +64,8 @@ func (p *planner) planExclusions() {
 	}
 }
 
-// copiesOneOf reports whether an exclusion is what a transfer makes of another owner's entry. If it were pruned, applying
-// the file with the transfer a second time would bring the events back.
+// copiesOneOf reports whether x is the copy that a package's transfer makes of another owner's entry. If the copy were pruned,
+// applying the same file a second time would bring the excluded events back.
 func copiesOneOf(x *catalog.Exclusion, entries []*catalog.Exclusion) bool {
 	if x.PackageID == "" || x.Reason != "" {
 		return false
@@ -106,8 +106,8 @@ func (p *planner) planExclusion(desired *catalog.Exclusion, pos *Position) {
 	p.put(catalog.Op{Exclusion: desired}, exclusionName(desired), current, desired, desired.Version, step{pos: pos, rank: rankExclusion})
 }
 
-// currentExclusion returns the exclusion of the same events, or nil. One that follows its package to
-// another owner is returned with that owner.
+// currentExclusion returns the stored exclusion that selects the same events as desired, or nil. If the exclusion follows its
+// package to another owner, it is returned with the new owner.
 func (p *planner) currentExclusion(desired *catalog.Exclusion) *catalog.Exclusion {
 	owner := desired.Owner
 	k := p.view.Package(desired.PackageID)
@@ -139,8 +139,8 @@ func (p *planner) plannedOwner(packageID string) string {
 	return k.Owner
 }
 
-// movePackageToQuery makes the package a filter, which may name a deleted one. It returns false if
-// the exclusion can't have such a filter.
+// movePackageToQuery replaces the exclusion's PackageID by a filter in its query, because a filter may name a deleted package. It
+// returns false if the exclusion can't have such a filter.
 func movePackageToQuery(x *catalog.Exclusion) bool {
 	filters, _ := url.ParseQuery(x.Query) // the catalog reports errors
 	if x.Import != "" || x.CIDR != "" || filters.Has("package") {
@@ -187,7 +187,7 @@ func (p *planner) isPackageID(owner, value string) bool {
 	return lastOwner == owner
 }
 
-// exclusionName returns the owner and all that selects the events.
+// exclusionName returns a name made of the exclusion's owner and the fields that select its events.
 func exclusionName(x *catalog.Exclusion) string {
 	name := x.Owner
 	for _, k := range keysOf(x) {

@@ -73,7 +73,8 @@ func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Packa
 	return e.w.Flush()
 }
 
-// withPackageName replaces package_id by the name of the package, which people prefer, if the owner has it. k may be nil.
+// withPackageName replaces the key package_id by the package's name, which people prefer, if the package k
+// belongs to owner. k may be nil.
 func withPackageName(ks keys, k *catalog.Package, owner string) keys {
 	if k != nil && k.Owner == owner {
 		i := slices.IndexFunc(ks, func(k key) bool { return k.name == "package_id" })

@@ -6,7 +6,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// flags reads those of [catalog.PackageFlags] that the type of a package allows.
+// flags reads each of the [catalog.PackageFlags] that the package's type allows.
 func (e entry) flags(k *Package) {
 	for _, flag := range catalog.PackageFlags {
 		if !k.Type.Allows(flag.Key) {

@@ -125,7 +125,7 @@ func (p *planner) waiveVersions() {
 		if s.op.Pixel != nil && leaving[s.change.Before.(*catalog.Pixel).PackageID] {
 			s.op.IfVersion = nil
 		}
-		// So does the transfer of a package with its exclusions.
+		// Transferring a package moves its exclusions, which changes their versions too.
 		if s.op.Exclusion != nil && leaving[s.op.Exclusion.PackageID] {
 			s.op.IfVersion = nil
 		}

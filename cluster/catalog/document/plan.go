@@ -8,16 +8,17 @@ import (
 
 // PlanOptions configure [Document.Plan].
 type PlanOptions struct {
-	// Prune deletes packages, domains, pixels and collections that are not in the document, if
-	// their owners are. Organizations, users and images of a collection in the document are never
-	// deleted, and exclusions only if the document has their key.
+	// Prune deletes the packages, domains, pixels and collections that belong to the document's owners but aren't listed in it.
+	// Organizations, users and images of a listed collection are never deleted. Exclusions are deleted only if the document
+	// contains the key exclusions.
 	Prune bool
 
 	// Includes reports whether a collection's pattern includes an image. Prune requires it.
 	Includes func(pattern, image string) bool
 
-	// ReadFilters returns the query of a new exclusion with the values that events have, or why they can't have
-	// one. Packages already have their IDs. If it is nil, queries stay as they are.
+	// ReadFilters translates the values in a new exclusion's query to the form in which events store them. It
+	// returns an error for a value that no event can have. Package names have already been replaced by IDs. If
+	// ReadFilters is nil, queries stay as they are.
 	ReadFilters func(query string) (string, error)
 
 	Owner string        // default for entries; if empty, entries without an owner are errors
@@ -56,7 +57,7 @@ type Plan struct {
 
 	Unchanged int // objects that already have the desired state
 
-	// completed are the Ops with those for transfers, and from[i] is the index in Ops to which completed[i] belongs.
+	// completed is Ops plus the operations that transfers need. from[i] is the index in Ops to which completed[i] belongs.
 	completed []catalog.Op
 	from      []int
 
@@ -110,7 +111,7 @@ func (d *Document) Plan(view *catalog.View, opts PlanOptions) (*Plan, []*Problem
 	return plan, nil
 }
 
-// Completed returns the operations with those that [catalog.Transfers] adds.
+// Completed returns Ops together with the operations that [catalog.Transfers] adds.
 func (p *Plan) Completed() []catalog.Op { return p.completed }
 
 // Empty reports whether there are no changes.

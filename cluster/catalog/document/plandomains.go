@@ -46,8 +46,8 @@ func (p *planner) ensureClaim(c claim) *desiredClaim {
 	return w
 }
 
-// planDomains is called after everything that is served on a domain, because a separate entry has
-// more data than a reference.
+// planDomains plans the claims. It runs after the objects that are served on domains, because a domain's own entry is more
+// detailed than a reference to the domain, and overrides it.
 func (p *planner) planDomains() {
 	for _, d := range p.doc.Domains {
 		owner := p.addOwner(d.Owner, &d.Position)
@@ -137,8 +137,8 @@ func (p *planner) prune() {
 	}
 }
 
-// prunePackages deletes an owner's packages that are not in the document. Those that one of its collections may have
-// created are kept, with their claims.
+// prunePackages deletes an owner's packages that are not in the document. It keeps packages that one of the document's
+// collections may have created, and their claims.
 func (p *planner) prunePackages(owner string) {
 	var collections []*catalog.Collection
 	for _, c := range p.doc.Collections {

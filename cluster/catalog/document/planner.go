@@ -99,7 +99,8 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 	return p
 }
 
-// idsWithOwners returns the IDs for a catalog that has the file's owners, because a new one may regain deleted packages.
+// idsWithOwners returns the [catalog.IDs] as they will be once the file's owners exist, because a new owner may
+// inherit deleted packages.
 func (p *planner) idsWithOwners() *catalog.IDs {
 	var owners []catalog.Op
 	for _, s := range p.steps {
@@ -131,7 +132,7 @@ func (p *planner) register(pos *Position, field, what string, key ...string) (un
 	return true
 }
 
-// addOwner records the owner of an entry, and returns it. If it has none, it reports that and returns "".
+// addOwner records the owner of an entry, and returns it. For an entry without an owner, it reports an error and returns "".
 func (p *planner) addOwner(owner string, pos *Position) string {
 	owner = cmp.Or(owner, p.opts.Owner)
 	if owner == "" {
@@ -220,8 +221,8 @@ func (p *planner) planOrganization(o *Organization) {
 	p.put(catalog.Op{Organization: &desired}, desired.Name, current, &desired, desired.Version, step{pos: &o.Position})
 }
 
-// notesWithIDs returns the notes of an object with the IDs of its existing notes, which stay if the file
-// has no list.
+// notesWithIDs returns the desired notes with IDs. A note with the date and text of a current note keeps that note's ID. If the
+// file has no list of notes, the current notes stay.
 func (p *planner) notesWithIDs(desired, current []catalog.Note) []catalog.Note {
 	if desired == nil {
 		return current
@@ -309,8 +310,8 @@ func collectionKeyOf(c *catalog.Collection) string {
 	return c.Owner + "\x00" + c.Domain + "\x00" + c.Pattern
 }
 
-// readIDs records the IDs of entries, and what makes those with soft IDs unique, so that an object
-// of another entry isn't mistaken for a renamed one.
+// readIDs records the fixed IDs in the file, and the unique keys of the entries with soft IDs. With these, an object that belongs
+// to another entry isn't mistaken for a renamed object.
 func (p *planner) readIDs() {
 	for _, k := range p.doc.Packages {
 		if k.SoftID {
@@ -448,7 +449,7 @@ func (p *planner) planPixel(x *Pixel, owner string) {
 	p.put(catalog.Op{Pixel: &desired}, owner+"/"+desired.Name, current, &desired, desired.Version, s)
 }
 
-// freeID returns the ID that continues counts, or a new one if it is empty or another entry has it.
+// freeID returns id, under which earlier counts were recorded. It returns a new ID if id is empty or another entry uses it.
 func (p *planner) freeID(kind catalog.Kind, id string) string {
 	ref := catalog.Ref{Kind: kind, ID: id}
 	if id == "" || p.kept[ref] || p.fixedIDs[ref] {

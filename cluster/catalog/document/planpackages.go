@@ -91,7 +91,8 @@ func (p *planner) planHosts(s *step, k *Package, desired *catalog.Package) {
 	desired.ListDefaultHost(len(desired.Domains) < len(k.Domains))
 }
 
-// fieldOfEntry returns the entry's field for one of the catalog. They differ for domains that follow the default host.
+// fieldOfEntry translates a field of the catalog's object to the field of the file's entry. The indexes of domains may differ,
+// because only the entry lists the default host among them.
 func (s *step) fieldOfEntry(field string) string {
 	for stored, listed := range s.domainIndexes {
 		if rest, ok := strings.CutPrefix(field, indexed("domains", stored)); ok {
@@ -101,8 +102,8 @@ func (s *step) fieldOfEntry(field string) string {
 	return field
 }
 
-// keptFor returns a package with only the withdrawals and notes that a new one gets back from its deletion. The plan
-// shows them, and the file changes them as if the package had never been deleted.
+// keptFor returns a package that contains only the withdrawals and notes that desired gets back from an earlier deletion. The
+// plan shows them, and the file changes them as if the package had never been deleted.
 func (p *planner) keptFor(desired *catalog.Package) *catalog.Package {
 	d := p.ids().View().KeptFor(desired)
 	isOfOtherEntry := d != nil && d.ID != desired.ID && p.fixedIDs[catalog.Ref{Kind: catalog.KindPackage, ID: d.ID}]
@@ -133,7 +134,7 @@ func inherit(current, desired *catalog.Package) {
 	keepRouteIDs(current, desired)
 	desired.Index = withUploadTimes(desired.Index, current.Index, "", "")
 
-	// People add and hide these on pages.
+	// People also add and hide public counts on the admin pages.
 	if desired.PublicCounts == nil {
 		desired.PublicCounts = current.PublicCounts
 	}
@@ -159,8 +160,8 @@ func (p *planner) setUploadTimes(current, desired *catalog.Package) {
 
 func uploadTime(t time.Time) string { return t.UTC().Truncate(time.Second).Format(time.RFC3339) }
 
-// withUploadTimes returns a project in which files without an upload time have that of the same file in current.
-// If current has the file without a time, it gets ifUndated. If current doesn't have it, it gets ifNew.
+// withUploadTimes returns the desired project with its missing upload times filled in. A file gets the upload time of the same
+// file in current. It gets ifUndated if current lists the file without a time, and ifNew if current doesn't list the file.
 func withUploadTimes(desired, current *catalog.PythonProject, ifNew, ifUndated string) *catalog.PythonProject {
 	if desired == nil || len(desired.Files) == 0 {
 		return desired
@@ -231,8 +232,8 @@ func keepRouteIDs(current, desired *catalog.Package) {
 		}
 	}
 
-	// A new regular expression is taken for a correction of one that is gone. It keeps that one's rank among those
-	// that match the same paths, which are tried in the order of their age.
+	// A new regular expression is treated as a correction of a removed expression, and takes over its route's ID and age. So it
+	// keeps its rank: expressions that match the same path are tried in the order of their age.
 	for i := range desired.Routes {
 		r := &desired.Routes[i]
 		if r.ID != "" || r.Kind != catalog.RegexpRoute {

@@ -104,8 +104,8 @@ func mergeInstaller(k *Package, current *catalog.Installer) *catalog.Installer {
 	return nil
 }
 
-// mergeAdvisories returns the advisories of the file, with the current dates where it has none. If it has no list, the
-// current ones stay.
+// mergeAdvisories returns the file's advisories, and fills in missing dates from the current advisories. If the file has no list,
+// the current advisories stay.
 func mergeAdvisories(inFile, current []catalog.Advisory) []catalog.Advisory {
 	if inFile == nil {
 		return current
@@ -121,8 +121,9 @@ func mergeAdvisories(inFile, current []catalog.Advisory) []catalog.Advisory {
 	return merged
 }
 
-// mergeWithdrawals returns the current withdrawals and the new ones of the file. A file may be older than what happened to a
-// version, so it only adds versions that were never withdrawn. They keep their places in the file, where errors are reported.
+// mergeWithdrawals returns the current withdrawals together with the file's new withdrawals. The file may be
+// outdated, so it can only add versions that were never withdrawn. The file's entries keep their indexes, so
+// that errors are reported at the right place.
 func mergeWithdrawals(inFile, current []catalog.Withdrawal) []catalog.Withdrawal {
 	merged := slices.Clone(inFile)
 	for _, w := range current {

@@ -21,7 +21,7 @@ func Settings(object any) []Setting {
 	return settings
 }
 
-// linesOf returns the lines that a diff has for a key, without the key's own name.
+// linesOf returns the lines that a diff shows for a key, without the key's own name.
 func linesOf(k key) (lines []string) {
 	for _, f := range appendFields(nil, "", keys{k}) {
 		part := strings.TrimPrefix(strings.TrimPrefix(f.name, k.name), ".")

@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
-// telemetry reads the keys that say what a package records of events and update checks.
+// telemetry reads the keys that define what a package records from events and update checks.
 func (e entry) telemetry(k *Package) {
 	change := &k.TelemetryChange
 	e.recordedVariables(change)
@@ -25,7 +25,8 @@ func (e entry) telemetry(k *Package) {
 	}
 }
 
-// telemetryOfRoute reads installation_id and variables where an update check has them. They are settings of its package.
+// telemetryOfRoute reads installation_id and variables from the route of an update check, as settings of the route's package. It
+// rejects these keys on other routes.
 func (e entry) telemetryOfRoute(k *Package, r catalog.Route) {
 	if r.Kind == catalog.CheckRoute {
 		e.field = ""
@@ -40,7 +41,8 @@ func (e entry) telemetryOfRoute(k *Package, r catalog.Route) {
 	}
 }
 
-// recordedVariables adds the keys installation_id and variables to a change, which may have them from an update check.
+// recordedVariables reads the keys installation_id and variables into change. It reports a conflict if an update check has
+// already set other values.
 func (e entry) recordedVariables(change *catalog.TelemetryChange) {
 	reportConflict := func(key string) {
 		e.Report(key, "an update check of this package has another value for "+key, "set it only once, for the package")

@@ -12,17 +12,18 @@ import (
 
 // Request is what one request changed.
 type Request struct {
-	Entries []*catalog.AuditEntry // those about the subject, newest first
+	Entries []*catalog.AuditEntry // the entries about the subject, newest first
 
 	All         int    // number of its entries, also about other subjects
-	First, Last uint64 // their numbers
+	First, Last uint64 // the numbers of the request's first and last entry
 }
 
 // Subject reports whether an entry is about something. It is called with the entries of one pass
 // through the log, newest first.
 type Subject func(e *catalog.AuditEntry) bool
 
-// Requests joins consecutive entries of one command or request, and returns those about a subject. Nil: all.
+// Requests groups consecutive entries by command or request, and returns the requests that concern a subject.
+// If about is nil, it returns all requests.
 func Requests(entries iter.Seq[*catalog.AuditEntry], about Subject) iter.Seq[Request] {
 	return func(yield func(Request) bool) {
 		var r Request
@@ -66,7 +67,7 @@ func Package(view *catalog.View, id string) Subject {
 	}
 }
 
-// Domain selects the changes of the claims on a domain name, and those that put something on it or took it off.
+// Domain selects the changes of the claims on a domain name, and the changes that attach objects to the domain or detach them.
 func Domain(name string) Subject {
 	quoted := `"` + name + `"`
 	return func(e *catalog.AuditEntry) bool {
@@ -114,8 +115,8 @@ func Person(view *catalog.View, user *catalog.User) Subject {
 	}
 }
 
-// refersTo selects the changes of objects with an ID in a field. An update has only the changed fields, so the
-// ID is then in the object as it is, or in the later entry that deleted it.
+// refersTo selects the changes of objects whose given field contains id. The entry of an update lists only the changed fields, so
+// the ID is then looked up in a later entry about the object, or else in the current object.
 func refersTo(view *catalog.View, field, id string) Subject {
 	value, _ := json.Marshal(id) // never fails for a string
 	pair := `"` + field + `":` + string(value)

@@ -14,7 +14,7 @@ var ErrSource = errors.New("names no source of public counts")
 
 const sourceForms = "use github.com/OWNER/REPOSITORY, docker.io/NAME, pypi:NAME, npm:NAME, homebrew:NAME, homebrew-cask:NAME, crates:NAME, or the address of its page there"
 
-// services maps the service names that people write to those in the result of [Source].
+// services maps the service names that people write to the names that [Source] returns.
 var services = map[string]string{
 	"github": "github", "github.com": "github", "github releases": "github",
 	"dockerhub": "dockerhub", "docker": "dockerhub", "docker hub": "dockerhub", "docker.io": "dockerhub",

@@ -14,7 +14,7 @@ import (
 type builder struct {
 	doc   *document.Document
 	r     *syntax.Reader
-	owner string // of rules without one
+	owner string // default for rules that name no owner
 
 	groups      []*group // in the order of their first rules
 	byKey       map[groupKey]*group
@@ -97,7 +97,7 @@ func (b *builder) addOwner(u *rule) {
 	b.doc.Organizations = append(b.doc.Organizations, o)
 }
 
-// ensureGroup returns the package of a rule, and creates it for the first one.
+// ensureGroup returns the package of a rule, and creates it for the package's first rule.
 func (b *builder) ensureGroup(u *rule, id string, kind catalog.PackageType, split string) *group {
 	key := groupKey{u.owner, id, kind, split}
 	if g, ok := b.byKey[key]; ok {
@@ -119,14 +119,14 @@ func (b *builder) ensureGroup(u *rule, id string, kind catalog.PackageType, spli
 	return g
 }
 
-// setName sets the name of the package: that of the first rule with one, or else the one derived from
-// the first rule.
+// setName records the name that a rule gives the package, and the name derived from the rule. The first given name wins. If no
+// rule gives a name, the first derived name is used.
 func (g *group) setName(name, derived string) {
 	g.derived = cmp.Or(g.derived, derived)
 	g.pkg.Name = cmp.Or(g.pkg.Name, name)
 }
 
-// addDomain adds a domain to the package, unless it has it.
+// addDomain adds a domain to the package, unless the package already lists it.
 func (g *group) addDomain(u *rule, domain string) {
 	if slices.ContainsFunc(g.pkg.Domains, func(d catalog.PackageDomain) bool { return d.Name == domain }) {
 		return

@@ -134,7 +134,7 @@ func (u *rule) common() (id, domain, name string) {
 	return u.required("package-id"), document.CanonicalDomain(u.required("domain")), u.text("package-name")
 }
 
-// mark records the position of a key as that of an object's field.
+// mark records where a key is in the manifest, so that the catalog's errors about field can point there.
 func (u *rule) mark(pos *document.Position, field, key string) {
 	at := u.position(field, key)
 	pos.Mark(at.field, at.path, at.line, at.column)
@@ -248,7 +248,8 @@ func (b *builder) telemetryV1(u *rule) {
 		return
 	}
 
-	// One package has one set of tokens: rules with other ones must not open it.
+	// A package has one set of tokens. Rules with other tokens get a separate package, so that they grant no
+	// access to this package.
 	split := "open"
 	if access != nil {
 		split = strings.Join(access.TokenHashes, " ")
