@@ -29,7 +29,7 @@ type Catalog interface {
 	Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error)
 }
 
-// Errors that callers decide on.
+// Errors that callers can act on.
 var (
 	// ErrUnknownSecret is returned for a link or token that is unknown, used or expired. Clients
 	// must not learn which.
@@ -56,11 +56,12 @@ type Options struct {
 	Now     func() time.Time // nil: time.Now
 	Logger  *slog.Logger     // nil: slog.Default
 
-	// Refresh waits until View has the changes that other nodes have already confirmed. Nil: it always
-	// has them.
+	// Refresh waits until the catalog's View includes the changes that other nodes have already confirmed. If Refresh is nil, the
+	// View is assumed to be up to date.
 	Refresh func(ctx context.Context) error
 
-	// Confirmed receives the changes that View returns. Nil: the times in the catalog count.
+	// Confirmed must be fed the catalog's changes, to record when this node learns that a session's new secret is in use. If it
+	// is nil, the times in the catalog are used.
 	Confirmed *Confirmations
 
 	// Provider, if set, is an OpenID provider by which users can sign in.
@@ -83,7 +84,7 @@ type Control struct {
 	metrics   *metrics
 
 	uses      uses
-	unwritten atomic.Int64 // Unix seconds until which sessions aren't rotated, since the cluster couldn't be changed
+	unwritten atomic.Int64 // Unix seconds; sessions aren't rotated before then, because a change of the catalog has failed
 }
 
 // New returns a Control.
@@ -146,9 +147,9 @@ func Hash(secret string) string {
 // refreshWait is how long a request waits for changes of other nodes.
 const refreshWait = 2 * time.Second
 
-// lookup finds the object of a secret, and returns it with the catalog that contains it. Behind a load
-// balancer, a secret may arrive a few milliseconds after another node has created it. So before this
-// node refuses one, it gets the latest changes.
+// lookup finds the object that a secret belongs to, and returns it with the view that contains it. Behind a load balancer, a
+// secret may arrive a few milliseconds after another node has created it. So this node fetches the latest changes before it
+// rejects an unknown secret.
 func lookup[T any](c *Control, secret string, byHash func(view *catalog.View, hash string) *T) (*catalog.View, *T) {
 	hash := Hash(secret)
 	view := c.catalog.View()
@@ -161,7 +162,7 @@ func lookup[T any](c *Control, secret string, byHash func(view *catalog.View, ha
 	return view, byHash(view, hash)
 }
 
-// Await waits briefly until this node has a version of the catalog that a browser has seen on another one.
+// Await waits briefly until this node's catalog reaches a version that a browser has seen on another node.
 func (c *Control) Await(version uint64) {
 	if c.refresh != nil && c.catalog.View().Version() < version {
 		c.getChanges()
@@ -230,9 +231,9 @@ func (c *Control) AddToken(ctx context.Context, actor catalog.Actor, userName, n
 	return c.propose(ctx, c.Command(actor, ops...))
 }
 
-// EndsWith reports whether a new token is revoked with the one that creates it; see [catalog.Token].MadeBy.
-// An operator's token with the scope cluster can create its own successor. Ending both wouldn't stop a
-// thief, who can create tokens and links for any user.
+// EndsWith reports whether a new token is revoked together with creator, the token that creates it; see [catalog.Token].MadeBy.
+// An operator's token with the scope cluster is exempt, so that it can create its own successor. Revoking both wouldn't stop a
+// thief, because such a token can create tokens and links for any user.
 func EndsWith(token, creator *catalog.Token, operator bool) bool {
 	return token.UserID == creator.UserID && (!operator || !slices.Contains(creator.Scopes, catalog.ScopeCluster))
 }
@@ -357,9 +358,8 @@ func (id Identity) MayGiveAway(v *catalog.View, p *catalog.Package) bool {
 // useDelay is the interval at which a node records which tokens were used.
 const useDelay = time.Minute
 
-// uses has the tokens whose use on this node isn't recorded in the catalog yet. So that requests
-// never wait for the catalog, the node records them together every useDelay, and each token at most
-// once per [catalog.UseInterval].
+// uses collects the tokens whose use on this node isn't recorded in the catalog yet. So that requests never wait for the catalog,
+// the node records them together every useDelay, and each token at most once per [catalog.UseInterval].
 type uses struct {
 	mu  sync.Mutex // guards ids
 	ids map[string]bool
@@ -407,8 +407,8 @@ func (c *Control) Serve(ctx context.Context) error {
 	}
 }
 
-// WriteUses records in the catalog which tokens were used here. Uses are lost if the cluster
-// can't be changed now; the next one is recorded.
+// WriteUses records in the catalog which tokens were used on this node. If the catalog can't be changed, these uses are dropped,
+// and a token's next use is recorded instead.
 func (c *Control) WriteUses(ctx context.Context) {
 	ids := c.uses.take()
 	if len(ids) == 0 {

@@ -20,11 +20,11 @@ var (
 	ErrUnknown = errors.New("it no longer exists")
 )
 
-// freshLink is how long users who signed in with an operator's link may set a password and
-// remove a second factor without entering the lost ones.
+// freshLink is how long after signing in with an operator's link a user may set a password or remove the second factor without
+// entering the current password or a code, which the user may have lost.
 const freshLink = 15 * time.Minute
 
-// freshSignIn is how long signing in shows that a user without a password is present.
+// freshSignIn is how long a sign-in counts as proof that the user is present.
 const freshSignIn = 15 * time.Minute
 
 // Account is the data that users see about their own account.
@@ -34,7 +34,7 @@ type Account struct {
 	Provider     string // issuer of the linked identity, or empty
 	HasPassword  bool
 	NeedsCurrent bool // changes require the current password
-	JustSignedIn bool // then a new token doesn't
+	JustSignedIn bool // the sign-in is so recent that creating a token requires no password
 
 	Factor   bool       // signing in requires a second factor
 	Recovery int        // number of unused recovery codes
@@ -54,7 +54,7 @@ type Enrolment struct {
 	URI    string // to show as a QR code
 }
 
-// own has the state for a user's change to their own account.
+// own holds the state that is needed when users change their own accounts.
 type own struct {
 	view    *catalog.View
 	user    *catalog.User
@@ -108,8 +108,8 @@ func (c *Control) needsCurrent(o own) bool {
 	return o.login.Password != "" && !fresh
 }
 
-// confirm checks the current password if it is required, so that an unlocked screen isn't enough to
-// take over an account. Users without one must have just signed in.
+// confirm checks the current password if it is required, so that an unlocked screen isn't enough to take over an account. Users
+// without a password must have just signed in.
 func (c *Control) confirm(ctx context.Context, v Visit, o own, current string) error {
 	if !c.needsCurrent(o) {
 		return c.checkPresent(o)
@@ -158,9 +158,9 @@ func (c *Control) Approve(ctx context.Context, v Visit, secret, current string, 
 	return c.propose(ctx, c.Command(o.actor(), op))
 }
 
-// ConfirmPresence is for changes that need more than a session, which may be stolen: its user enters the password or,
-// without one, has just signed in. In the setup, a session that could replace the password needn't enter it.
-// Errors: *[FieldError], *[WaitError], [ErrBusy], [ErrNoSession].
+// ConfirmPresence guards changes for which a session isn't enough, because sessions can be stolen. The user must enter the
+// password, and a user without a password must have just signed in. During the setup, a recent sign-in with a link also suffices,
+// because such a session could replace the password anyway. Errors: *[FieldError], *[WaitError], [ErrBusy], [ErrNoSession].
 func (c *Control) ConfirmPresence(ctx context.Context, v Visit, secret, current string) error {
 	_, err := c.presentUser(ctx, v, secret, current)
 	return err
@@ -186,7 +186,7 @@ func (c *Control) confirmPassword(ctx context.Context, v Visit, o own, current s
 	switch {
 	case !reliesOnLink:
 		return c.verifyCurrent(ctx, v, o, current)
-	case c.needsCurrent(o): // the form was opened in time, so this is no wrong guess
+	case c.needsCurrent(o): // the form didn't ask for a password, so this doesn't count as a wrong guess
 		return &FieldError{Message: "You signed in more than 15 minutes ago. Enter your password."}
 	}
 	return nil
@@ -316,7 +316,7 @@ func (c *Control) ConfirmFactor(ctx context.Context, secret, typed string) (reco
 	if f == nil || f.Confirmed {
 		return nil, &FieldError{Field: "", Message: "No authenticator app is being set up. Reload the page and try again."}
 	}
-	if err := c.checkPresent(o); err != nil { // every session sees a setup that another one has begun
+	if err := c.checkPresent(o); err != nil { // another session of the user may have begun the setup
 		return nil, err
 	}
 

@@ -7,15 +7,15 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Confirmations are the times at which this node received that browsers use the latest secrets of their
-// sessions. A time in the catalog is from another node, whose clock may differ by more than
-// [catalog.MayRotate]. The zero value is ready, and safe for concurrent use.
+// Confirmations records when this node learned that a browser uses the latest secret of its session. The time
+// in the catalog may come from another node, whose clock may differ by more than [catalog.MayRotate]. The zero
+// value is ready, and safe for concurrent use.
 type Confirmations struct {
 	mu       sync.Mutex
 	received map[string]time.Time // by session
 }
 
-// Commit records the sessions in changes of the catalog. now is this node's time.
+// Commit records which sessions the changes confirm, and forgets deleted and unconfirmed sessions. now is this node's time.
 func (c *Confirmations) Commit(changes []catalog.Change, now time.Time) {
 	for _, ch := range changes {
 		if ch.Kind != catalog.KindSession {
@@ -40,8 +40,8 @@ func (c *Confirmations) Commit(changes []catalog.Change, now time.Time) {
 	}
 }
 
-// of returns when a session was confirmed. If that was before this node started, it is the time in the
-// catalog.
+// of returns when a session was confirmed. For a session that was confirmed before this node started, it
+// returns the time in the catalog.
 func (c *Confirmations) of(s *catalog.Session) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// newcomer is an account at the identity provider that has passed all checks of a sign-in, but whose subject
-// and address no user has. With an invitation, it can become a user.
+// newcomer is an account at the identity provider that has passed all checks of a sign-in, but whose subject and e-mail address
+// belong to no user. With an invitation, it can become a user.
 type newcomer struct {
 	Identity catalog.Identity `json:"identity"`
 	Email    string           `json:"email"`

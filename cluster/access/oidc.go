@@ -26,8 +26,8 @@ type ProviderOptions struct {
 	ClientID     string
 	ClientSecret string
 
-	// TrustEmail accepts addresses that the provider doesn't call verified. If it sends none, a user
-	// name that is an address counts as one.
+	// TrustEmail accepts e-mail addresses that the provider doesn't mark as verified. If the provider sends no address, a user
+	// name in the form of an address is used instead.
 	TrustEmail bool
 
 	// RedirectURL returns the public URL of /sign-in/openid/return, to which the provider redirects
@@ -43,10 +43,10 @@ type ProviderOptions struct {
 type Provider struct {
 	opts ProviderOptions
 
-	problem atomic.Pointer[string] // why nobody can sign in; nil: none is known
+	problem atomic.Pointer[string] // why sign-ins fail for all users; nil if no problem is known
 
 	discovering singleflight.Group
-	discovered  atomic.Pointer[discovery] // nil until it has succeeded
+	discovered  atomic.Pointer[discovery] // nil until a discovery has succeeded
 }
 
 // discovery is what a provider says about itself.
@@ -71,8 +71,8 @@ func (p *Provider) Name() string {
 	return p.opts.Issuer
 }
 
-// endpoints returns the provider's endpoints. Concurrent calls share one discovery, also if it fails, so that
-// nobody waits for the timeouts of others. After a failure, the next call tries again.
+// endpoints returns the provider's endpoints. Concurrent calls share one discovery and its result, so that they don't queue up
+// behind each other's timeouts. After a failure, the next call tries again.
 func (p *Provider) endpoints(ctx context.Context) (*oidc.Provider, *oauth2.Config, error) {
 	if _, err, _ := p.discovering.Do("", func() (any, error) { return nil, p.discover(ctx) }); err != nil {
 		return nil, nil, err
@@ -108,7 +108,7 @@ func (p *Provider) discover(ctx context.Context) error {
 	}
 
 	endpoint := found.Endpoint()
-	// If both or none are listed, the first sign-in tries them.
+	// If the provider lists both methods or neither, the first sign-in finds out which method works.
 	basic := slices.Contains(metadata.Methods, "client_secret_basic")
 	post := slices.Contains(metadata.Methods, "client_secret_post")
 	if basic && !post {
@@ -125,9 +125,9 @@ func (p *Provider) discover(ctx context.Context) error {
 	return nil
 }
 
-// exchange returns the tokens for a code. Until it is known how the provider takes the client secret, it
-// tries both ways. The library would do that, too, but return only the second error: at Entra ID, that
-// says that the first request has used up the code.
+// exchange trades an authorization code for tokens. Until it knows whether the provider expects the client secret in the header
+// or in the parameters, it tries both. The library would do the same, but return only the second error. At Entra ID, the second
+// error merely reports that the first request has used up the code.
 func (p *Provider) exchange(ctx context.Context, config oauth2.Config, code, verifier string) (*oauth2.Token, error) {
 	if config.Endpoint.AuthStyle != oauth2.AuthStyleAutoDetect {
 		return config.Exchange(ctx, code, oauth2.VerifierOption(verifier))
@@ -276,8 +276,8 @@ type claims struct {
 	infoErr error // why the user info couldn't be read; nil if it was, or wasn't needed
 }
 
-// looseText also accepts a list, as AD FS sends for several values, and takes the first. It ignores other types,
-// because the claim may not be needed.
+// looseText is a claim that is a string or a list of strings, which AD FS sends for several values. It keeps the first element of
+// a list. Other JSON types are ignored, because the claim may not be needed.
 type looseText string
 
 func (t *looseText) UnmarshalJSON(text []byte) error {
@@ -296,7 +296,8 @@ func (b *looseBoolean) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// algorithms are all that use public keys. The provider's own list changes when it gets another kind of key.
+// algorithms lists all signature algorithms that use public keys. The provider's own list isn't used, because it changes when the
+// provider gets another kind of key.
 var algorithms = []string{oidc.RS256, oidc.RS384, oidc.RS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.EdDSA}
 
 // claims exchanges the code of a sign-in for the provider's data about the user.

@@ -21,7 +21,7 @@ type RefusedError struct {
 	Message string // cause and remedy for the user
 
 	cause    error // for operators, with the provider's words; nil if only the user can help
-	everyone bool  // nobody can sign in until an operator or the provider has removed the cause
+	everyone bool  // sign-ins fail for all users until an operator or the provider removes the cause
 }
 
 func (e *RefusedError) Error() string { return e.Message }
@@ -36,7 +36,7 @@ func misconfigured(message, format string, args ...any) *RefusedError {
 	return &RefusedError{Message: message + " Ask an operator to check the gateway’s log.", cause: fmt.Errorf(format, args...), everyone: true}
 }
 
-// noteProvider logs why a sign-in failed, and keeps what concerns all users for [Control.ProviderProblem].
+// noteProvider logs why a sign-in failed. If the cause affects all users, it is also saved for [Control.ProviderProblem].
 func (c *Control) noteProvider(v Visit, err error) {
 	var refused *RefusedError
 	if !errors.As(err, &refused) || refused.cause == nil {
@@ -44,7 +44,7 @@ func (c *Control) noteProvider(v Visit, err error) {
 	}
 
 	text := trust.Explain(refused.cause.Error())
-	// A provider may repeat what it got.
+	// The provider's message may echo the client secret or the user's address.
 	secret := c.provider.opts.ClientSecret
 	if secret != "" {
 		text = strings.ReplaceAll(text, secret, "[secret]")
@@ -59,7 +59,8 @@ func (c *Control) noteProvider(v Visit, err error) {
 	}
 }
 
-// ProviderProblem returns why nobody can sign in with the identity provider, in its own words, or "".
+// ProviderProblem returns why sign-ins with the identity provider fail for all users, including the provider's own explanation.
+// It returns "" if no such problem is known.
 func (c *Control) ProviderProblem() string {
 	if c.provider != nil {
 		if problem := c.provider.problem.Load(); problem != nil {

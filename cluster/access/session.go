@@ -76,9 +76,9 @@ func (c *Control) begin(user *catalog.User, v Visit, method catalog.SignInMethod
 	return Opened{Secret: secret, Expires: s.ExpiresAt}, s
 }
 
-// deleteExpired returns operations that delete a user's expired sessions and links, and the oldest
-// sessions above the limit after next. Somebody who only knows the password can't end
-// sessions with a second factor.
+// deleteExpired returns operations that delete a user's expired sessions and sign-in links. They also delete the oldest sessions
+// if the operations in next would exceed the limit. Pending sessions have a separate limit, so that somebody who knows only the
+// password can't displace sessions that have passed the second factor.
 func (c *Control) deleteExpired(view *catalog.View, userID string, next []catalog.Op) []catalog.Op {
 	var ops []catalog.Op
 	drop := func(kind catalog.Kind, id string) {
@@ -186,8 +186,7 @@ func (c *Control) hasExpired(s *catalog.Session) bool {
 	return c.expired(s.ExpiresAt) || c.expired(used.Add(SessionIdle))
 }
 
-// find returns the session with a secret, or nil if it is invalid, and the catalog in which it was
-// found.
+// find returns the view that it searched, and the session that a secret belongs to. The session is nil if the secret isn't valid.
 func (c *Control) find(secret string) (*catalog.View, *catalog.Session) {
 	view, s := lookup(c, secret, (*catalog.View).SessionByHash)
 	if s == nil || !strings.HasPrefix(secret, sessionPrefix) || c.hasExpired(s) || s.Hash != Hash(secret) && c.hasEnded(s) {
@@ -196,9 +195,9 @@ func (c *Control) find(secret string) (*catalog.View, *catalog.Session) {
 	return view, s
 }
 
-// hasEnded reports whether a session's previous secret is no longer valid. It ends MayRotate after the
-// first use of the new one. Until then, the browser may not have received the new one, because the
-// connection broke, the computer was closed, or the user went on to another page.
+// hasEnded reports whether a session's previous secret is no longer valid. It expires MayRotate after the first use of the new
+// secret. Before that use, the browser may not have received the new secret, because the connection broke, the computer was
+// closed, or the user left the page.
 func (c *Control) hasEnded(s *catalog.Session) bool {
 	return s.Confirmed() && c.expired(c.confirmed.of(s).Add(catalog.MayRotate))
 }
@@ -212,7 +211,7 @@ func (c *Control) Session(secret string) (Identity, bool) {
 	return c.identityBy(view, s)
 }
 
-// confirmSecret records that a session's new secret is in use, which ends the previous one.
+// confirmSecret records that a session's new secret is in use, so that the previous secret expires.
 func (c *Control) confirmSecret(view *catalog.View, s *catalog.Session) {
 	if c.isPostponed() {
 		return
@@ -222,13 +221,13 @@ func (c *Control) confirmSecret(view *catalog.View, s *catalog.Session) {
 	version := s.Version
 	cmd := c.Command(c.actorOfSession(view, s), catalog.Op{Session: s, IfVersion: &version})
 	if !cmd.Time.After(s.RotatedAt) { // the clock of the node that rotated it is ahead
-		cmd.Time = s.RotatedAt.Add(-1) // differs, for [catalog.Session.Confirmed]
+		cmd.Time = s.RotatedAt.Add(-1) // [catalog.Session.Confirmed] needs a time that differs from RotatedAt
 	}
 	c.postponed(c.propose(ctx, cmd))
 }
 
-// Alive returns the current user of a valid session, by its ID, after it was recognized by its
-// secret.
+// Alive returns the user of the session with the given ID, if the session is still valid. The caller must have authenticated the
+// session by its secret before.
 func (c *Control) Alive(id string) (*catalog.User, bool) {
 	view := c.catalog.View()
 	s := view.Session(id)
@@ -272,11 +271,10 @@ func (c *Control) May(sessionSecret string, scope catalog.Scope) bool {
 	return ok && id.May(scope)
 }
 
-// Rotate gives an active session a new secret from time to time; ok reports whether the browser has to
-// store one. The previous secret remains valid until the new one is used, and a little longer (see
-// [catalog.MayRotate]). A browser that continues to send it didn't get the new one, and gets it again.
-// If the previous secret is used later, two clients have it, and one of them isn't the user, so the
-// session ends for both.
+// Rotate gives an active session a new secret from time to time; ok reports whether the browser has to store one. The previous
+// secret remains valid until the new one is used, and a little longer (see [catalog.MayRotate]). A browser that keeps sending the
+// previous secret has missed the new secret, so Rotate sends it again. If the previous secret is used later, two clients have it,
+// and one of them isn't the user, so the session ends for both.
 func (c *Control) Rotate(ctx context.Context, secret string) (opened Opened, ok bool) {
 	view := c.catalog.View()
 	if !strings.HasPrefix(secret, sessionPrefix) || c.isPostponed() {
@@ -333,8 +331,8 @@ func (c *Control) rotated(s *catalog.Session, secret string) (Opened, *catalog.S
 // rotationKeyName is the name of the secret with the key for [nextSecret].
 const rotationKeyName = "session-rotation"
 
-// rotationKey returns the cluster's key for [nextSecret], and creates it if necessary. Without one, it
-// returns random bytes, and the new secret can't be sent again.
+// rotationKey returns the cluster's key for [nextSecret], and creates it if necessary. If the key can't be created or read, it
+// returns random bytes, and a session's new secret then can't be sent a second time.
 func (c *Control) rotationKey(ctx context.Context) []byte {
 	key := randomBytes(32)
 	if c.sealer == nil {
@@ -363,9 +361,9 @@ func (c *Control) rotationKey(ctx context.Context) []byte {
 	return key
 }
 
-// nextSecret derives the secret that follows another one. So all nodes give the same one to a browser
-// that sends several requests at once, or didn't get the first response. Only nodes know the key, so a
-// stolen secret doesn't reveal later ones.
+// nextSecret derives a session's next secret from its current secret. So all nodes give the same secret to a
+// browser that sends several requests at once, or that missed the first response. Only nodes know the key, so a
+// stolen secret doesn't reveal later secrets.
 func nextSecret(key []byte, secret string) string {
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte(secret))
@@ -381,7 +379,8 @@ func (c *Control) postponed(err error) {
 	}
 }
 
-// isPostponed reports whether rotation is paused. A longer pause was set by a clock that was ahead.
+// isPostponed reports whether rotation is paused. It ignores a pause longer than rotatePause, which can only
+// come from a clock that was ahead.
 func (c *Control) isPostponed() bool {
 	left := time.Unix(c.unwritten.Load(), 0).Sub(c.now())
 	return left > 0 && left <= rotatePause

@@ -97,8 +97,8 @@ func (c *Control) createSession(ctx context.Context, view *catalog.View, user *c
 		return Opened{}, err
 	}
 
-	// A proof is checked for a while. What it is checked against may have changed, which has
-	// ended the sessions that there were.
+	// Checking credentials takes a while, and the login may have changed in the meantime. Such a change ends the user's existing
+	// sessions, but may have missed this new session.
 	current := c.catalog.View().Login(user.ID)
 	if current == nil || !stillSufficient(login, current) {
 		return Opened{}, errors.Join(ErrRefused, c.SignOut(ctx, opened.Secret))
@@ -106,8 +106,7 @@ func (c *Control) createSession(ctx context.Context, view *catalog.View, user *c
 	return opened, nil
 }
 
-// stillSufficient reports whether the credentials that a user has proved with one state of their
-// login are still sufficient with another.
+// stillSufficient reports whether credentials that were checked against the login shown still suffice for the login as it is now.
 func stillSufficient(shown, now *catalog.Login) bool {
 	asksCode := func(l *catalog.Login) bool { return l.Factor != nil && l.Factor.Confirmed }
 	return now.Password == shown.Password && asksCode(now) == asksCode(shown) && (now.Identity != nil || shown.Identity == nil)
@@ -225,8 +224,8 @@ func (c *Control) factorSecret(view *catalog.View, login *catalog.Login) ([]byte
 	return c.sealer.Open(view, factorName(login.ID), login.Factor.Sealed)
 }
 
-// deviceName returns the name under which a browser's secret is sealed. It includes the password's
-// hash, so that a new password invalidates all of them.
+// deviceName returns the name under which a browser's secret is sealed. It includes the password's hash, so that a new password
+// invalidates the secrets of all browsers.
 func deviceName(l *catalog.Login) string { return "known-device/" + l.ID + "/" + Hash(l.Password) }
 
 // device returns the key under which a known browser's attempts are counted, or "" if the user

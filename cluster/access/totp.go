@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// One-time passwords as every authenticator app has them (RFC 6238 with RFC 4226,
-// section 5.3): HMAC-SHA-1, 30 s, 6 digits.
+// One-time passwords in the form that every authenticator app supports (RFC 6238 with RFC 4226, section 5.3):
+// HMAC-SHA-1, 30 s, 6 digits.
 const (
 	codePeriod      = 30 * time.Second
 	codeDigits      = 6

@@ -47,7 +47,8 @@ func (c *Control) CreateUser(ctx context.Context, actor catalog.Actor, in NewUse
 	return user, c.propose(ctx, c.Command(actor, ops...))
 }
 
-// checkEmail rejects addresses that the catalog accepts but that nobody has.
+// checkEmail rejects text that the catalog would accept but that is no real e-mail address, such as an address
+// in typographic quotes.
 func checkEmail(address string) error {
 	if address == "" || text.IsAddress(address) {
 		return nil
@@ -252,8 +253,8 @@ func endInvitations(view *catalog.View, userID string) (ops []catalog.Op) {
 	return ops
 }
 
-// endSessions returns operations that end a user's sessions and delete unused sign-in links, except for
-// the session or link with the ID but.
+// endSessions returns operations that end a user's sessions and delete unused sign-in links, except for the session or link whose
+// ID is given in the argument but.
 func endSessions(view *catalog.View, userID, but string) (ops []catalog.Op) {
 	for s := range view.SessionsOf(userID) {
 		if s.ID != but {
@@ -272,9 +273,9 @@ func remove(kind catalog.Kind, id string) catalog.Op {
 	return catalog.Op{Delete: &catalog.Ref{Kind: kind, ID: id}}
 }
 
-// changeAndEnd changes how a user signs in, and ends everything that was started before,
-// including sessions that are started while the change is in progress, because an attacker may
-// keep trying. [Control.createSession] rejects later ones. The first operation stores the login.
+// changeAndEnd changes how a user signs in, and ends the user's earlier access. The first of ops stores the login, and left
+// returns the operations that delete the remaining sessions, links or tokens. An attacker may keep signing in, so sessions that
+// start while the change is in progress are ended too. [Control.createSession] rejects sign-ins that finish later.
 func (c *Control) changeAndEnd(ctx context.Context, actor catalog.Actor, left func(*catalog.View) []catalog.Op, ops ...catalog.Op) error {
 	userID := ops[0].Login.ID
 	self := userOf(c.catalog.View(), actor) == userID
@@ -319,7 +320,7 @@ func gone(err error) bool {
 	return errors.As(err, &refused) && refused.Code == catalog.CodeNotFound
 }
 
-// Invited is the data of an invitation for people who have its link.
+// Invited is what the holder of an invitation's link may see about the invitation.
 type Invited struct {
 	Organization string           // or the owner of Package
 	Package      *catalog.Package // nil: the invitation is for the organization
@@ -339,7 +340,8 @@ func (c *Control) invitation(secret string) (*catalog.View, *catalog.Invitation,
 		return view, i, Invited{Organization: p.Owner, Package: p, Role: i.Role, Email: i.Email}
 	}
 
-	// The catalog revokes invitations when a membership changes, but operators invite without one.
+	// Check the inviter's role again. The catalog revokes invitations when the inviter's membership changes, but operators can
+	// invite without being members.
 	org := view.OrganizationByID(i.OrganizationID)
 	inviter := Identity{User: c.enabled(view, i.InvitedBy)}
 	if org == nil {
@@ -424,7 +426,7 @@ func (c *Control) invitedUser(view *catalog.View, name string) (*catalog.User, e
 		return nil, &FieldError{Field: "name", Message: "is already taken; choose another one, or sign in if it is yours"}
 	}
 
-	trial := user // a catalog keeps the objects of a command
+	trial := user // a copy, because the catalog keeps the objects of a command
 	_, _, errs := view.Try(c.Command(catalog.Actor{Kind: "user", ID: user.ID}, catalog.Op{User: &trial}))
 	if len(errs) > 0 {
 		return nil, invitationGone(catalog.Refusal(errs))
