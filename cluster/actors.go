@@ -57,8 +57,8 @@ func (c *Cluster) openDuties() error {
 // stuckAfter is how long a duty may take to end before it is reported.
 const stuckAfter = 10 * time.Second
 
-// StuckDuties returns an error that names the leader's duties that should have ended and still run, with
-// the remedy, or nil if there are none.
+// StuckDuties returns an error that names the leader's duties that should have ended but still run. The error includes the
+// remedy. It is nil if no duty is stuck.
 func (c *Cluster) StuckDuties() error { return c.stuckDuties(time.Now()) }
 
 func (c *Cluster) stuckDuties(now time.Time) error {

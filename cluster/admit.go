@@ -77,8 +77,8 @@ func (c *Cluster) returningMember(in rpc.JoinRequest) *catalog.Node {
 
 // certifyStranded issues a certificate without a leader, and reports whether it did.
 //
-// Voter B is off during a forced rotation, and its operator gives it the new key. Voter C fails. A needs B's
-// vote to become the leader, but rejects B's certificate, which is from the old authority.
+// Suppose that voter B is off during a forced rotation, and its operator gives it the new key. Voter C fails. A needs B's vote to
+// become the leader, but rejects B's certificate, which is from the old authority.
 func (c *Cluster) certifyStranded(in rpc.JoinRequest, node *catalog.Node) (rpc.JoinAnswer, bool) {
 	key := c.ring.Key()
 	if !in.Stranded || !node.Voter || in.KeyGeneration != key.Newest() {
@@ -95,9 +95,8 @@ func (c *Cluster) certifyStranded(in rpc.JoinRequest, node *catalog.Node) (rpc.J
 	return answer, err == nil
 }
 
-// contactReturning contacts the gossip of a member that asks to be admitted while there is no leader
-// to do it. After a restart of all nodes at new addresses, this is how voters find each
-// other, and only then can they elect one.
+// contactReturning contacts the gossip port of a member that asks to be admitted while there is no leader. After all nodes have
+// restarted at new addresses, this is how voters find each other, so that they can elect a leader.
 func (c *Cluster) contactReturning(in rpc.JoinRequest) {
 	if c.isRunning(in.NodeID) {
 		return
@@ -115,7 +114,7 @@ const pathAdmit = "/v1/admit"
 // admission is a join request that a member forwards to the leader.
 type admission struct {
 	Request rpc.JoinRequest `json:"request"`
-	Offset  time.Duration   `json:"offset"` // of the node's clock to the members' median
+	Offset  time.Duration   `json:"offset"` // how far the node's clock is from the members' median
 }
 
 // handleAdmission handles a forwarded join request on the leader.
@@ -253,7 +252,7 @@ func (c *Cluster) checkCompatible(in rpc.JoinRequest, offset time.Duration) erro
 	return c.checkClock(in, offset)
 }
 
-// checkClock rejects a new node whose clock is too far off. For a known one, it only logs that; see maxClockOff.
+// checkClock rejects a new node whose clock is too far off. For a known node, it only logs the offset; see maxClockOff.
 func (c *Cluster) checkClock(in rpc.JoinRequest, offset time.Duration) error {
 	if offset.Abs() <= maxClockOff {
 		return nil
@@ -366,8 +365,7 @@ func (c *Cluster) admissionAnswer(in rpc.JoinRequest, version uint64) (rpc.JoinA
 
 	current := c.ring.Key()
 	if in.KeyGeneration < current.Newest() {
-		// The node has proven to know an older generation of the key, so it can decrypt the new one
-		// with that.
+		// The node has proven that it knows an older generation of the key, so the new key is encrypted with that generation.
 		if old, err := current.Using(in.KeyGeneration); err == nil {
 			out.SealedKey = old.SealNext(current)
 		}

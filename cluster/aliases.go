@@ -18,7 +18,7 @@ type (
 	peer = member.Peer
 )
 
-// Their values. See package [member].
+// The constants of these types. See package [member].
 const (
 	RoleLeader  = member.RoleLeader
 	RoleVoter   = member.RoleVoter

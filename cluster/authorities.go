@@ -85,8 +85,8 @@ func (c *Cluster) handleAuthorities(ctx context.Context, _ struct{}) ([][]byte, 
 	return c.sealedAuthorities(), nil
 }
 
-// completeAuthorities gets the private keys of authorities that this voter lacks from another one,
-// because it was off during a forced rotation. As the leader, it could issue no certificates without them.
+// completeAuthorities fetches from another voter the authorities' private keys that this voter lacks, because it was off
+// during a forced rotation. Without these keys, it could issue no certificates as the leader.
 func (c *Cluster) completeAuthorities(ctx context.Context) error {
 	for c.await(ctx, c.lacksAuthority) {
 		if err := c.fetchAuthorities(ctx); err != nil && ctx.Err() == nil {

@@ -31,8 +31,8 @@ func (c *Cluster) allowed(peer keys.NodeIdentity) error {
 		return nil
 	}
 
-	// B leaves and returns while this node is cut off. This catalog still says that B has left, but B's
-	// certificate is newer than the catalog, or the leader has named B as a voter.
+	// The peer may have left and returned while this node was cut off, so that this catalog still lists it as left. It is
+	// accepted if its certificate is newer than the catalog, or if the leader has named it as a voter.
 	hasLeft := n.State == catalog.NodeLeft && !c.votes(peer.ID) && peer.AsOf <= view.Version()
 
 	switch {
@@ -80,9 +80,9 @@ func (c *Cluster) votes(id string) bool {
 	return outdated && slices.Contains(named, id)
 }
 
-// checkVote rejects raft connections of a former voter that still has its certificate, because it
-// was off when it lost its vote. Newer certificates than this node's catalog are accepted, so that
-// a voter that was off itself can be reached by the current voters.
+// checkVote rejects raft connections from a former voter that was off when it lost its vote, and so still holds
+// a voter's certificate. A certificate issued after that loss is accepted: this node's catalog may be outdated,
+// and the current voters must be able to reach it.
 func (c *Cluster) checkVote(peer keys.NodeIdentity) error {
 	n := c.View().NodeByID(peer.ID)
 	lostVote := n != nil && !n.Voter && n.Unseated > 0
@@ -106,7 +106,7 @@ func (c *Cluster) ServerTLS() *tls.Config {
 	return c.ring.ServerTLS(keys.TLSOptions{Allowed: c.allowed})
 }
 
-// ClientTLS returns the configuration for connections to such a listener of a node.
+// ClientTLS returns the configuration for connections to a node's listener that uses [Cluster.ServerTLS].
 func (c *Cluster) ClientTLS(node string) *tls.Config {
 	return c.ring.ClientTLS(node, keys.TLSOptions{Allowed: c.allowed})
 }

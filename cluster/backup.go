@@ -22,8 +22,8 @@ type BackupOptions struct {
 // backupWait is how long a backup waits for the leader's newest changes.
 const backupWait = 10 * time.Second
 
-// Backup writes a backup of the catalog with all acknowledged changes or, if no leader responds, as
-// this node has it. Errors: [ErrNotJoined], those of [backup.Write].
+// Backup writes a backup of the catalog with all acknowledged changes. If no leader responds, it backs up the catalog that this
+// node serves. Errors: [ErrNotJoined], and any error of [backup.Write].
 func (c *Cluster) Backup(ctx context.Context, w io.Writer, o BackupOptions) (backup.Header, error) {
 	if !c.Known() {
 		return backup.Header{}, fmt.Errorf("%w, so it has no catalog; back up another node", ErrNotJoined)

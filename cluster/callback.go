@@ -13,8 +13,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
-// A node whose own address is wrong still joins, because it opens those connections itself. But no member
-// can read its events or make it a voter. So it asks one to call back.
+// A node that advertises a wrong address can still join, because it opens those connections itself. But no member can read its
+// events or make it a voter. So the node asks a member to call it back.
 
 const pathCallBack = "/v1/call-back"
 
@@ -69,7 +69,7 @@ func (c *Cluster) askForCallBack(ctx context.Context, address string) bool {
 	request := callBackRequest{ID: c.opts.NodeID, Name: c.opts.Name, Address: address}
 	var answer callBackAnswer
 	if err := c.client.Call(ctx, rpc.Peer{ID: members[0].ID}, pathCallBack, request, &answer); err != nil {
-		return false // the member is down, or of an earlier release
+		return false // the member is down, or runs an earlier release
 	}
 
 	c.noteCallBack(members[0].Name, request, answer.Reached)
@@ -82,13 +82,14 @@ func (c *Cluster) handleCallBack(ctx context.Context, in callBackRequest) (callB
 
 	var report Report
 	err := c.client.Call(ctx, rpc.Peer{ID: in.ID, Address: in.Address}, pathReport, struct{}{}, &report)
-	reached := err == nil || errors.Is(err, rpc.ErrRefused) // it may not know this node yet
+	reached := err == nil || errors.Is(err, rpc.ErrRefused) // a refusal counts: the callee may not know this node yet
 
 	c.noteCallBack(c.opts.Name, in, reached)
 	return callBackAnswer{Reached: reached}, nil
 }
 
-// failedCall is a call back that didn't arrive. Both nodes keep it, because others can't ask the one that they can't reach.
+// failedCall records a call back that didn't arrive. Both the caller and the callee keep the record, because other nodes can't
+// ask an unreachable node about its problems.
 type failedCall struct {
 	calleeID string
 	at       time.Time

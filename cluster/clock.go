@@ -31,8 +31,8 @@ func (c *Cluster) clockOffsets(ctx context.Context) (offsets []time.Duration) {
 	return offsets
 }
 
-// distanceFromMedian returns how far a clock is from the median of others. With an even number of them, it is
-// the distance from the nearer of the middle two, because nobody knows which of two members is wrong.
+// distanceFromMedian returns how far a clock is from the median of the other clocks. With an even number of other clocks, it
+// measures from the nearer of the middle two, because either of them could be the wrong clock.
 func distanceFromMedian(clock time.Duration, others []time.Duration) time.Duration {
 	low, high := middleValues(others)
 	if (clock - low).Abs() < (clock - high).Abs() {

@@ -66,7 +66,7 @@ type Cluster struct {
 	// Owned by the callbacks of the replica and of raft's state machine (view.go).
 	progress    progress
 	contradicts atomic.Bool // the raft state differs from the served view; the next write repairs that
-	diverged    atomic.Bool // whether that has happened since the start
+	diverged    atomic.Bool // whether contradicts was ever set since the start
 
 	// Owned by the callbacks of gossip (gossip.go).
 	otherGossip sighting    // of another cluster
@@ -75,7 +75,7 @@ type Cluster struct {
 	nameTaken   atomic.Bool // gossip of a node was rejected because of its name; findLeader resets it
 
 	// Owned by the service "cluster admission" (join.go).
-	joinAgain    chan struct{} // wakes it
+	joinAgain    chan struct{} // wakes the service
 	joined       joinedState
 	otherAtSeed  sighting      // of another cluster
 	admitted     chan struct{} // closed when the cluster has admitted this node
@@ -89,12 +89,12 @@ type Cluster struct {
 	viewFormat int // of the last view, or 0; owned by viewChanged
 
 	// Owned by the service "cluster watch" (watch.go).
-	woken        chan struct{} // wakes it
+	woken        chan struct{} // wakes the service
 	watched      signal        // notified after each check
 	commonFormat atomic.Int32  // 0: not known yet; a caller that needs it sooner also updates it
 
 	// Owned by the service "cluster certificate" (certificates.go).
-	renewNow chan struct{} // wakes it
+	renewNow chan struct{} // wakes the service
 
 	// Owned by Leave, on the node that leaves (leave.go).
 	leaving      atomic.Bool // this node has asked to leave the cluster

@@ -26,8 +26,8 @@ func (c *Cluster) maintainDataKeys(ctx context.Context, term uint64) error {
 	}
 }
 
-// errOtherGeneration is returned while this node doesn't use the key that the catalog says. Other nodes
-// may lack its generation, or delete it.
+// errOtherGeneration is returned while this node uses another generation of the key than the catalog prescribes. Other nodes may
+// lack this node's generation, or delete it.
 var errOtherGeneration = errors.New("the leader doesn't use the cluster's key yet")
 
 // generationInUse returns the generation of the key that all nodes are to send with.

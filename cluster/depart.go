@@ -44,9 +44,8 @@ type departed struct {
 
 // departures is the leader's state for taking nodes out of the cluster.
 type departures struct {
-	// mu is held for a whole departure, also while the leader waits for other nodes. B and C have the only
-	// copies of some events, and both ask to leave. If the leader checked C before B had left, each would count
-	// on the other's copy.
+	// mu is held for a whole departure, also while the leader waits for other nodes. Suppose that B and C hold the only copies of
+	// some events, and both ask to leave. If the leader checked C before B had left, each would count on the other's copy.
 	mu sync.Mutex
 
 	// The departure in progress writes these, and the duty "voters" reads them.
@@ -57,7 +56,7 @@ type departures struct {
 // outgoingNode is the node that the leader is taking out of the cluster.
 type outgoingNode struct {
 	mu sync.Mutex // guards id; held while a node gets a vote
-	id string     // empty if there is none
+	id string     // empty while no node is being taken out
 }
 
 func (o *outgoingNode) set(id string) {

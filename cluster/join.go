@@ -186,7 +186,7 @@ func (c *Cluster) decideStrangers(failed []error) (alone bool, refused *Refusal)
 		return false, nil
 	}
 
-	// A cluster of one that has packages, or was restored, is wanted.
+	// A cluster of one that has packages, or was restored, wasn't created by accident. It continues alone.
 	inUse := c.Alone() && (c.View().Count(catalog.KindPackage) > 0 || len(restoredFrom(c.opts.Dir)) > 0)
 	if inUse {
 		return true, nil
@@ -196,7 +196,7 @@ func (c *Cluster) decideStrangers(failed []error) (alone bool, refused *Refusal)
 	for _, err := range failed {
 		var ownFault bool
 		if !c.Known() || c.Alone() {
-			// A wrong --join or key file, which an unreachable seed doesn't refute.
+			// --join or the key file is probably wrong. An unreachable seed is no evidence against that.
 			ownFault = fromStranger(err) || errors.Is(err, rpc.ErrUnreachable)
 		} else {
 			// This node may have missed a rotation.
@@ -310,14 +310,15 @@ func (c *Cluster) joinRequest(csr []byte) rpc.JoinRequest {
 	}
 }
 
-// stranded reports whether this node is a voter that only a new certificate lets take part in an election.
+// stranded reports whether this node is a voter that needs a new certificate before it can take part in an election.
 func (c *Cluster) stranded() bool {
 	return c.ring.Identity().Voter && c.ring.RenewAt().IsZero()
 }
 
 // applyJoinAnswer stores what the leader sent to this node.
 func (c *Cluster) applyJoinAnswer(answer rpc.JoinAnswer) error {
-	// Before the key, which followRotation would delete unless it knows that the catalog is outdated.
+	// Record the admission before storing the key. followRotation would delete the new key unless it knows that
+	// the catalog is outdated.
 	c.joined.setAdmitted(answer)
 
 	if len(answer.SealedKey) > 0 {
@@ -356,8 +357,8 @@ func (c *Cluster) applyJoinAnswer(answer rpc.JoinAnswer) error {
 
 // storeJoinCertificate uses the certificate of an admission, unless the present one is better.
 func (c *Cluster) storeJoinCertificate(cert []byte) error {
-	// The leader admits B, and makes it a voter before B has processed the answer. The certificate in the answer
-	// is from before that, and the other voters would reject it.
+	// The leader may have made this node a voter before the node processed the answer. The certificate in the answer then
+	// predates the promotion, and the other voters would reject it.
 	votes := c.raft.group() != nil && c.ring.Identity().Voter
 	if votes && !c.ring.NeedsRenewal(time.Now()) {
 		return nil

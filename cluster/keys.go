@@ -87,7 +87,7 @@ func (c *Cluster) kindOfStart(hasKeyFile, hasLog bool) (startKind, error) {
 
 	clusterExists := hasKeyFile || keys.WasMember(c.opts.Dir)
 	if clusterExists && !hasLog {
-		return newNode, nil // its certificate is damaged, or it lost all but the key file elsewhere: see awaitContact
+		return newNode, nil // its certificate is damaged, or only a key file outside the data directory is left: see awaitContact
 	}
 	if hasLog {
 		return restart, &Refusal{Reason: fmt.Sprintf("the files in %s are missing or can't be read. Put them back from a copy of the data directory, or run `tallygate restore`. Keep %s: the secrets of the catalog need it",
@@ -143,8 +143,8 @@ func (c *Cluster) replacedCluster(id string) bool {
 	})
 }
 
-// updateKeyFile writes the cluster key to the operator's key file if that has an older generation. With the
-// file, the node can return after it has lost its data directory.
+// updateKeyFile writes the cluster key to the operator's key file if the file contains an older generation. With the file, the
+// node can return after it has lost its data directory.
 func (c *Cluster) updateKeyFile() error {
 	path, key := c.keyPath(), c.ring.Key()
 	if path == c.ownKeyPath() {

@@ -23,7 +23,8 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 		return "", &Refusal{Reason: "this is the only node of its cluster, so it can't leave; stop it instead"}
 	}
 
-	// The leader checks this again, but can only guess if it doesn't reach this node, and doesn't if the node has left already.
+	// Check whether events would be lost. The leader checks too, but it can only guess if it doesn't reach this node, and it
+	// skips the check if the node has left already.
 	self := c.View().NodeByID(c.opts.NodeID)
 	if !force && self != nil && c.opts.WouldLose != nil {
 		lost, remedy := c.opts.WouldLose(ctx, self)
@@ -56,9 +57,9 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 
 // leftUnanswered reports whether the error of a call to the leader shows that this node has left.
 //
-// B asks to leave. The leader commits that, but the response is lost with the connection. B asks again, and the
-// leader refuses its certificate. That is only proof if B's catalog shows it too, or if the leader accepted the
-// certificate before: it also refuses one that has expired.
+// Suppose that B asks to leave. The leader commits that, but the response is lost with the connection. B asks again, and the
+// leader refuses its certificate. That is only proof if B's catalog shows it too, or if the leader accepted the certificate
+// before: it also refuses one that has expired.
 func (c *Cluster) leftUnanswered(err error) bool {
 	return errors.Is(err, rpc.ErrRefused) && (c.certAccepted.Load() || !c.isMember(c.opts.NodeID))
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
 )
 
-// A restore always creates a new cluster. If only one member was lost, the former cluster continues beside it.
+// A restore always creates a new cluster. If only one member was lost, the former cluster keeps running
+// alongside the new cluster.
 
 const (
 	otherClusterEvery = 15 * time.Second

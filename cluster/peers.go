@@ -31,8 +31,8 @@ func openPeers(dir string) *peers {
 	return p
 }
 
-// learn stores the addresses of current members. It keeps those of absent nodes while they are
-// members in the catalog.
+// learn stores the addresses of running members. It keeps an absent node's addresses as long as the catalog
+// lists the node as a member.
 func (p *peers) learn(members []membership.Member, belongs func(id string) bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -14,8 +14,8 @@ const (
 	pathDemote  = "/v1/voter/demote"
 )
 
-// voterRequest contains what a voter needs in addition to other members, or what a former voter gets
-// instead. The first request has no certificate, and its response asks for one.
+// voterRequest promotes or demotes a node. It carries the node's new certificate and, for a promotion, the keys that only voters
+// hold. The leader's first request contains no certificate, and the node answers with a certificate request.
 type voterRequest struct {
 	Certificate []byte   `json:"certificate,omitempty"`
 	Authorities [][]byte `json:"authorities,omitempty"` // trusted ones, DER

@@ -14,7 +14,7 @@ import (
 // Timings of proposals.
 const (
 	proposeTimeout = 15 * time.Second // if the caller has no deadline
-	// stuckTimeout replaces it while too few voters respond to elect a leader.
+	// stuckTimeout replaces proposeTimeout while too few voters respond to elect a leader.
 	stuckTimeout = 3 * time.Second
 	// proposeEach is added for each operation: a file of 100,000 packages takes a while to decide.
 	proposeEach = time.Millisecond
@@ -78,7 +78,8 @@ func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 	}
 
 	if len(result.Errors) > 0 {
-		// Callers explain a rejection by the catalog that caused it. It stands even if that doesn't arrive.
+		// Wait for the catalog version that caused the rejection, because callers use it to explain the error. The rejection
+		// stands even if that version doesn't arrive.
 		_ = c.progress.wait(ctx, result.Version)
 		return result, nil
 	}

@@ -113,7 +113,7 @@ func (s *raftMember) leave(forget bool) error {
 	return nil
 }
 
-// halt stops raft with end, if it runs. mu is held.
+// halt stops raft by calling end, if raft is running. mu is held.
 func (s *raftMember) halt(end func(*consensus.Consensus) error) error {
 	group := s.group()
 	if group == nil {
@@ -152,9 +152,9 @@ func (s *raftMember) restartIfWedged() {
 	}
 }
 
-// dropUnusable deletes files of an earlier membership with which this node can't join the group of a
-// leader with a catalog version: snapshots without a log, or a log from before a recovery. raft would
-// continue that log without the recovery's snapshot, and this node would stay in the lost history.
+// dropUnusable deletes files of an earlier membership that would keep this node from joining the group: snapshots without a log,
+// or a log from before a recovery. raft would continue such a log without the recovery's snapshot, and this node would stay in
+// the lost history. version is the leader's catalog version.
 func (s *raftMember) dropUnusable(version uint64) error {
 	group := s.group()
 	fromBeforeRecovery := group != nil && catalog.Renumberings(group.Status().CatalogVersion) < catalog.Renumberings(version)

@@ -39,8 +39,8 @@ type LogState struct {
 	served *catalog.View // nil unless the node is a member in it
 }
 
-// Inspect reads the log of a stopped node, and the catalog that it served. That may be newer and have more
-// voters, because a voter without a leader fetches the catalog from other voters, but not the log.
+// Inspect reads the log of a stopped node, and the catalog that it served. The catalog may be newer and have more voters, because
+// a voter without a leader fetches the catalog from other voters, but not the log.
 func Inspect(dir, nodeID string, logger *slog.Logger) (LogState, error) {
 	s, err := consensus.Inspect(dir, nodeID, logger)
 	names := make(map[string]string)
@@ -76,9 +76,9 @@ func Inspect(dir, nodeID string, logger *slog.Logger) (LogState, error) {
 }
 
 // Recover turns a stopped voter into a cluster of one that continues from its log or its newer catalog. If a
-// majority of the voters is still alive, this would fork history, so every other voter must be
-// listed as lost; see [consensus.Recover]. Errors: a *[Refusal] that names a voter that is
-// missing from Lost, or one in Lost that still responds, and those of [consensus.Recover].
+// majority of the voters is still alive, this would fork history, so every other voter must be listed as lost;
+// see [consensus.Recover]. Errors: a *[Refusal] that names a voter that is missing from Lost, or one in Lost
+// that still responds, and any error of [consensus.Recover].
 func Recover(o RecoverOptions) error {
 	state, err := Inspect(o.Dir, o.NodeID, o.Logger)
 	if err != nil && !errors.Is(err, consensus.ErrRecovering) {
@@ -251,7 +251,8 @@ func (s *voterSearch) probe(p peer, at string) {
 
 	unverified := errors.Is(err, keys.ErrUntrusted) || errors.Is(err, keys.ErrExpired)
 	if err != nil {
-		// A certificate that can't be verified doesn't prove whose it is, so only the address does.
+		// A certificate that can't be verified doesn't identify the node, so the response counts only at the
+		// node's known address.
 		responds := identity != nil || unverified && at == p.Cluster
 		isVoter := slices.Contains(s.voters, p.ID) || identity != nil && identity.Voter
 		r = Report{Votes: responds && isVoter}
@@ -320,8 +321,8 @@ func (s LogState) NodeName(id string) string {
 	return cmp.Or(s.Names[id], id)
 }
 
-// nodeID returns the ID of the node with a name, preferably of a voter, because a replaced node had the
-// name before. For an unknown name, it returns that.
+// nodeID returns the ID of the node with the given name. It prefers a voter, because a replaced node may have had the same name.
+// An unknown name is returned unchanged.
 func (s LogState) nodeID(name string) string {
 	found := name
 	for id, of := range s.Names {

@@ -58,8 +58,8 @@ func (c *Cluster) outdated(ctx context.Context, cause error) error {
 	return fmt.Errorf("%w: %w; try again, or use another node", ErrOutdated, cause)
 }
 
-// Refresh is like [Cluster.CatchUp] for callers that can do without: it asks once, and doesn't wait
-// for an election. Errors: [ErrNoLeader], that of an unreachable leader, ctx's.
+// Refresh is like [Cluster.CatchUp], for callers that can continue with an outdated catalog: it asks once, and doesn't wait for
+// an election. Errors: [ErrNoLeader], the error of the call to the leader, and ctx's error.
 func (c *Cluster) Refresh(ctx context.Context) error {
 	if c.leads() {
 		_, err := c.confirmedVersion(ctx)
@@ -83,8 +83,8 @@ func (c *Cluster) Refresh(ctx context.Context) error {
 	return c.progress.wait(ctx, version)
 }
 
-// confirmedVersion returns the catalog's version if a majority confirms that this node is the leader.
-// Errors: those of [consensus.Consensus.ConfirmLeadership].
+// confirmedVersion returns the catalog's version if a majority confirms that this node is the leader. It returns the same errors
+// as [consensus.Consensus.ConfirmLeadership].
 func (c *Cluster) confirmedVersion(ctx context.Context) (uint64, error) {
 	group := c.raft.group()
 	if group == nil {

@@ -14,17 +14,17 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
-// A node that lost its data directory returns under its name with a new identity, so that it never votes
-// with an empty log for the voter that it was. It replaces its predecessor, the node that had the name. If
-// that returns after all, it hands over its events under another name, and stops.
+// A node that lost its data directory returns under its name with a new identity, so that it never votes with an empty log for
+// the voter that it was. It replaces its predecessor, the node that had the name. If the predecessor returns after all, it hands
+// over its events under another name, and stops.
 
 // codeReplacing is the code of the response to a node that may join when its predecessor has been away
 // for long enough.
 const codeReplacing = "replacing"
 
-// replacePredecessor runs on the leader. It takes the node whose name a new node has out of the cluster, if
-// it is away. The grace period is longer than a restart, so that a second machine with the same name
-// doesn't replace a node that is being upgraded.
+// replacePredecessor runs on the leader. If a new node uses the name of a member that is away, it takes that
+// member out of the cluster. The grace period is longer than a restart, so that a second machine with the same
+// name doesn't replace a node that is being upgraded.
 func (c *Cluster) replacePredecessor(ctx context.Context, in rpc.JoinRequest) error {
 	old := c.View().NodeByName(in.Name)
 	if old == nil || old.ID == in.NodeID {
@@ -65,7 +65,7 @@ func (c *Cluster) responds(ctx context.Context, id string) bool {
 
 // awayFor returns how long gossip has considered a node to be away, or zero if it doesn't.
 func (c *Cluster) awayFor(id string) time.Duration {
-	since := c.started // it was away before
+	since := c.started // if gossip doesn't know the node, it has been away since this node started
 	if m, ok := c.gossip.Member(id); ok {
 		if m.State.Present() {
 			return 0
@@ -100,8 +100,8 @@ func decideReplaced(in rpc.JoinRequest, key ed25519.PublicKey, known, successor 
 
 // isReplaced reports whether a node was replaced by the one that has its name.
 //
-// B is away, and an empty node takes its name: B's record is marked as left. B returns with events, and is a
-// member again under its replacedName until it has handed them over. In both states, it counts as replaced.
+// Suppose that B is away, and an empty node takes its name: B's record is marked as left. B returns with events, and is a member
+// again under its replacedName until it has handed them over. In both states, it counts as replaced.
 func isReplaced(in rpc.JoinRequest, known, successor *catalog.Node) bool {
 	if known == nil || successor == nil || successor.ID == known.ID {
 		return false

@@ -33,7 +33,7 @@ type RestoreOptions struct {
 	// Former is the [StoredCatalog], whose erasures are kept. It may be nil.
 	Former *catalog.View
 
-	// LostVoter is the name of [Survivor.Voter] if the backup is that of [BackUpSurvivor].
+	// LostVoter is the name of [Survivor.Voter] if [BackUpSurvivor] made the backup.
 	LostVoter string
 
 	// Adapt changes the restored catalog before the new cluster begins with it. It may be nil.
@@ -54,7 +54,7 @@ type Restored struct {
 // after an interrupted restore would otherwise create an empty cluster.
 const restoringFileName = "restoring"
 
-// interruptedRestore returns the *[Refusal] for a data directory that has that file.
+// interruptedRestore returns the *[Refusal] for a data directory in which a restore was interrupted.
 func interruptedRestore(dir string) error {
 	if exists(filepath.Join(dir, survivorFolder, survivorBackup)) {
 		return &Refusal{Reason: fmt.Sprintf("the recovery of %s was interrupted; run `tallygate recover` again before you start the node", dir)}
@@ -62,11 +62,11 @@ func interruptedRestore(dir string) error {
 	return &Refusal{Reason: fmt.Sprintf("restoring a backup into %s was interrupted; run `tallygate restore` again before you start the node", dir)}
 }
 
-// replacedPrefix begins the names of the directories with what restores replaced.
+// replacedPrefix is the name prefix of the directories to which restores move the replaced files.
 const replacedPrefix = "replaced-"
 
-// restoredFileName is the name of a file with the IDs of the clusters that were restored or replaced, one
-// in a line. The operator's key file may still be that of such a cluster.
+// restoredFileName is the name of a file that lists the IDs of the clusters that were restored or replaced, one per line. The
+// operator's key file may still belong to such a cluster.
 const restoredFileName = "restored"
 
 func restoredFrom(dir string) []string {
@@ -74,7 +74,7 @@ func restoredFrom(dir string) []string {
 	return strings.Fields(string(b))
 }
 
-// noteRestored adds the cluster of a backup to the file of restoredFrom, and the one that it replaces.
+// noteRestored adds two IDs to the file restoredFileName: the backup's cluster, and the cluster that the restore replaces.
 func noteRestored(dir, clusterID string) error {
 	ids := append(restoredFrom(dir), clusterID)
 	if key, err := keys.ReadKey(filepath.Join(dir, keyFileName)); err == nil {
@@ -86,7 +86,7 @@ func noteRestored(dir, clusterID string) error {
 	return durable.WriteFile(filepath.Join(dir, restoredFileName), []byte(lines))
 }
 
-// catalogFiles are what a data directory has of its cluster.
+// catalogFiles are the files and directories in a data directory that belong to its cluster.
 var catalogFiles = []string{"raft", "keys", keyFileName, "replica"}
 
 // CheckRestore returns the *[Refusal] that [Restore] would return for a data directory, without changing it.
@@ -103,10 +103,11 @@ func CheckRestore(dir string, replace bool) error {
 	return nil
 }
 
-// StoredCatalog returns the catalog that a stopped node has last served, or that a restore has installed since. It is empty if
-// there is none. With an error, it returns what it could read.
+// StoredCatalog returns the catalog that a stopped node served last, or that a restore installed afterwards. The view is
+// empty if no catalog is stored. With an error, StoredCatalog returns what it could read.
 //
-// After an interrupted restore, it is the one that was moved aside, because the statistics may still belong to that.
+// After an interrupted restore, it returns the catalog that was moved aside, because the statistics may still belong to
+// that catalog.
 func StoredCatalog(dir string) (*catalog.View, error) {
 	var places []string
 	aside, err := os.ReadFile(filepath.Join(dir, restoringFileName))
@@ -142,13 +143,13 @@ func catalogIn(dir string) (*catalog.View, error) {
 	return consensus.ReadBeginning(dir)
 }
 
-// Restore creates a new cluster from a backup in a data directory. The node must not run, and is
-// then started normally. An interrupted restore can be repeated. Errors: a *[Refusal] if the
-// directory contains a catalog and Replace is not set, and those of the backup.
+// Restore creates a new cluster from a backup in a data directory. The node must not run, and is then started normally. An
+// interrupted restore can be repeated. Errors: a *[Refusal] if the directory contains a catalog and Replace is not set, and any
+// error from reading the backup.
 func Restore(o RestoreOptions) (*Restored, error) {
 	restoring := filepath.Join(o.Dir, restoringFileName)
-	// While the former files are moved, the marker contains where to. What is there later belongs to the
-	// interrupted restore.
+	// While the former files are being moved aside, the marker file names their destination. Once the marker is empty, any
+	// catalog files in the directory are left over from the interrupted restore.
 	aside, err := os.ReadFile(restoring)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -203,8 +204,8 @@ func Restore(o RestoreOptions) (*Restored, error) {
 	return &Restored{Header: b.Header, Lost: lost}, nil
 }
 
-// filesToReplace returns the catalogFiles that a data directory has. If they are left over from an interrupted
-// restore, it deletes them instead.
+// filesToReplace returns the catalogFiles that exist in a data directory. If they are left over from an
+// interrupted restore, it deletes them instead.
 func filesToReplace(dir string, leftOver bool) (names []string, err error) {
 	for _, name := range catalogFiles {
 		if leftOver {

@@ -29,8 +29,8 @@ func (c *Cluster) followRotation(view *catalog.View) error {
 
 	switch {
 	case key.Newest() > newest && !c.caughtUp(view):
-		// The key is from a rotation that this node has missed. If the current catalog doesn't have it
-		// either, the rotation was lost in a recovery, and the key is deleted.
+		// The key comes from a rotation that this node has missed, so wait for the current catalog. If that catalog doesn't know
+		// the key either, the rotation was lost in a recovery, and the key is deleted then.
 		return nil
 	case !key.Holds(cl.KeyGeneration) && (r == nil || c.caughtUp(view)):
 		return c.useOwnKey(cl.KeyGeneration)
@@ -61,8 +61,8 @@ func (c *Cluster) followRotation(view *catalog.View) error {
 	return nil
 }
 
-// settleKey makes this node use the cluster's generation while there is no rotation. It deletes the others
-// when neither its certificate nor a secret needs them.
+// settleKey makes this node use the cluster's generation while there is no rotation. It deletes the other generations when
+// neither the node's certificate nor a secret needs them.
 func (c *Cluster) settleKey(view *catalog.View) error {
 	cl := view.Cluster()
 	if err := errors.Join(c.useGeneration(cl.KeyGeneration), c.trustAuthorities(cl)); err != nil {
@@ -90,8 +90,8 @@ func (c *Cluster) settleKey(view *catalog.View) error {
 	return nil
 }
 
-// useOwnKey returns to the key in the data directory if that has the cluster's generation. The operator's
-// file is then from a rotation that was lost in a recovery.
+// useOwnKey returns to the key in the data directory if that key contains the cluster's generation. The operator's file is then
+// from a rotation that was lost in a recovery.
 func (c *Cluster) useOwnKey(generation int) error {
 	own, err := keys.ReadKey(c.ownKeyPath())
 	if err != nil || !own.Holds(generation) {

@@ -25,7 +25,7 @@ import (
 var ErrNotSurvivor = errors.New("this node is not the non-voter of a cluster of two")
 
 const (
-	// survivorFolder has the backup and a copy of the old keys until the node starts, so that a recovery can be repeated.
+	// survivorFolder holds the backup and a copy of the old keys until the node starts, so that a recovery can be repeated.
 	survivorFolder = "recover.tmp"
 	// survivorBackup is written last: if it exists, the folder is complete.
 	survivorBackup = "catalog.backup"
@@ -37,7 +37,7 @@ const (
 // Survivor is the stopped non-voter of a cluster of two, as it was before its recovery.
 type Survivor struct {
 	Voter  *catalog.Node // the other member
-	View   *catalog.View // that it served last
+	View   *catalog.View // the catalog that the survivor served last
 	Sealer *keys.Sealer  // for the secrets of View
 
 	BackupFile, KeyFile string // for [Restore]

@@ -35,7 +35,7 @@ func (c *Cluster) raiseFormatIfUseful(ctx context.Context, group *consensus.Cons
 	forPast := canReach(catalog.PastFormat) && view.WantsPastFormat(decoded)
 	forKept := canReach(catalog.KeptFormat) && view.WantsKeptFormat(decoded)
 	isUseful := forLists || forPast || forKept
-	if !isUseful || decoded.Governs() { // it may change the cluster's record, too
+	if !isUseful || decoded.Governs() { // such a command may write the cluster's record, which raising the format changes
 		return
 	}
 
@@ -59,9 +59,8 @@ func (c *Cluster) proposeRaisingFormat(ctx context.Context, group *consensus.Con
 	return propose()
 }
 
-// unableToRead returns the names of members that can't read a format. Missing members count with
-// their last known format. Members that haven't been seen since this node started can read the
-// present one.
+// unableToRead returns the names of members that can't read a format. Missing members count with their last known format. Members
+// that haven't been seen since this node started are assumed to read the present format.
 func (c *Cluster) unableToRead(view *catalog.View, format int) (names []string) {
 	for n := range view.Nodes() {
 		if n.State != catalog.NodeMember || n.ID == c.opts.NodeID {

@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// firstFormatFile has the [catalog.Format] of the version with which a node began. The format of a new cluster rises too,
+// firstFormatFile stores the [catalog.Format] of the version with which a node began. The format of a new cluster rises too,
 // because it begins at 1, but its nodes have no earlier version to go back to. Versions up to 0.6.0 don't write the file.
 const firstFormatFile = "first-format"
 

@@ -123,8 +123,9 @@ func (w *watch) checkNode(n *catalog.Node) {
 	}
 }
 
-// findLeader looks for a leader that announced itself before this node knew it as a voter. If none of the
-// known voters runs, no peer can provide the catalog that lists it, but an admission names the current ones.
+// findLeader looks for a leader that announced itself before this node knew it as a voter. If none of the known
+// voters runs, no peer can provide the catalog that lists the leader. This node then requests its admission
+// again, because the answer names the current voters.
 func (c *Cluster) findLeader() {
 	claimed := c.nameTaken.Swap(false) // the leader may be a node that this catalog rejects
 	voterRuns := false

@@ -61,7 +61,7 @@ type seal struct {
 	// anyone who doesn't know the passphrase.
 	Sum      []byte            `json:"sum"`
 	DataKeys map[string][]byte `json:"data_keys"` // unencrypted, by ID
-	// Attachments are those of [Options].
+	// Attachments are the secrets from outside the catalog, by name; see [Options.Attachments].
 	Attachments map[string][]byte `json:"attachments,omitempty"`
 }
 
@@ -140,7 +140,7 @@ func readLength(r io.Reader, most int) (int, error) {
 	return int(n), nil
 }
 
-// readBlock reads a block of writeBlock with at most most bytes.
+// readBlock reads a block that writeBlock wrote. most is the maximum size in bytes.
 func readBlock(r io.Reader, most int) ([]byte, error) {
 	n, err := readLength(r, most)
 	if err != nil {

@@ -95,8 +95,8 @@ func IsFull(r *bufio.Reader) bool {
 // maxWindow limits the memory that a damaged file can ask for.
 const maxWindow = 64 << 20
 
-// OpenFull reads a full backup up to its database. The file is known to be whole only when that returns
-// [io.EOF]. Errors, also of the database: those of [Read].
+// OpenFull reads a full backup up to the start of its database. The file is only known to be intact once [Full.Database] has
+// returned [io.EOF]. OpenFull and the database's reader return the same errors as [Read].
 func OpenFull(r io.Reader, passphrase string) (*Full, error) {
 	var start [len(magic) + 2]byte
 	if err := readFull(r, start[:]); err != nil {
@@ -174,11 +174,11 @@ func damage(err error) error {
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
 		return fmt.Errorf("%w: the file is incomplete; copy it again", ErrDamaged)
 	}
-	// Without %w, because callers take io.EOF and its like for the end of the file.
+	// Don't wrap err: callers would mistake io.EOF and similar errors for the regular end of the file.
 	return fmt.Errorf("%w: the file is incomplete or was changed (%s); copy it again", ErrDamaged, err.Error())
 }
 
-// passphraseKey is a recipient and an identity of age that derives its key as all our passphrases do.
+// passphraseKey implements age's Recipient and Identity. It encrypts age's file key with [keys.SealForPassphrase].
 type passphraseKey string
 
 const passphraseStanza = "tallygate-passphrase"

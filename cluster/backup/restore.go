@@ -22,7 +22,7 @@ type Backup struct {
 	// dataKeys decrypt the secrets, by ID. They are nil without a passphrase, until Unlock.
 	dataKeys map[string][]byte
 
-	// Attachments are those of [Options], or nil.
+	// Attachments are the secrets from outside the catalog, by name, or nil; see [Options.Attachments].
 	Attachments map[string][]byte
 }
 
@@ -32,11 +32,10 @@ func Is(data []byte) bool { return bytes.HasPrefix(data, []byte(magic)) }
 // View returns the catalog in the backup.
 func (b *Backup) View() *catalog.View { return b.view }
 
-// Read reads a whole backup. It allocates memory only as data arrives, because a damaged length
-// may be far too large. passphrase is empty for a backup without one. Errors: [ErrDamaged],
-// [ErrFormat], catalog.ErrSnapshotFormat; keys.ErrPassphrase for a wrong or missing passphrase;
-// [ErrUnsealed] for a passphrase with a backup that has none, because that file may have
-// replaced one that did; and errors of r.
+// Read reads a whole backup. It allocates memory only as data arrives, because a damaged length may be far too large. passphrase
+// is empty for a backup without one. Errors: [ErrDamaged], [ErrFormat], catalog.ErrSnapshotFormat; keys.ErrPassphrase for a wrong
+// or missing passphrase; [ErrUnsealed] if a passphrase is given for an unprotected backup, because somebody may have swapped a
+// protected backup for this file; and errors of r.
 func Read(r io.Reader, passphrase string) (*Backup, error) {
 	b, err := read(r, passphrase)
 	if err != nil {
@@ -79,7 +78,7 @@ func read(r io.Reader, passphrase string) (*Backup, error) {
 	return b, b.unseal(sealed, sum, passphrase)
 }
 
-// checkSealed returns an error unless there is a passphrase exactly if the file needs one.
+// checkSealed returns an error if the file needs a passphrase and none is given, or the other way round.
 func checkSealed(sealed bool, passphrase string) error {
 	switch {
 	case sealed && passphrase == "":
@@ -189,10 +188,10 @@ type Restored struct {
 	Lost []string
 }
 
-// Restore returns the initial state of a new cluster, whose sealer encrypts the data keys. It omits
-// the old cluster's own object, its nodes, sessions and sign-in links. Secrets that can't be
-// decrypted are omitted and listed; without a passphrase and [Backup.Unlock], these are all. Second
-// factors are always kept, because a password alone would be sufficient otherwise.
+// Restore returns the initial state of a new cluster, whose sealer encrypts the data keys. It omits the old
+// cluster's own object, its nodes, sessions and sign-in links. Secrets that can't be decrypted are omitted and
+// listed; a backup without a passphrase loses its secrets unless [Backup.Unlock] was called. Second factors
+// are always kept, because a password alone would be sufficient otherwise.
 func (b *Backup) Restore(sealer *keys.Sealer) (*Restored, error) {
 	wrapped := make(map[string]*catalog.DataKey, len(b.dataKeys))
 	for dk := range b.view.DataKeys() {

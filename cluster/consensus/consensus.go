@@ -83,8 +83,8 @@ type Options struct {
 	NodeID string         // must not change during the lifetime of Dir
 	Store  *catalog.Store // must be empty; it is filled from the snapshot and the log
 
-	// Known is the latest catalog that the node has from elsewhere, or nil. If this member stopped
-	// with the same one, Store starts with it, and the snapshot and the log aren't read again.
+	// Known is the latest catalog that the node has from elsewhere, or nil. If this member stopped with the same catalog, Store
+	// starts with Known, and the snapshot and the log aren't read again.
 	Known *catalog.View
 
 	// OnApplied is called with the commands of each batch that changed the catalog, in order, one
@@ -143,8 +143,8 @@ type Consensus struct {
 	appliedIn atomic.Uint64 // the last term in which AwaitApplied has succeeded
 
 	joining  uint64                // catalog version that this new member has to reach, or zero
-	timeouts raft.ReloadableConfig // of elections, once it has
-	electing atomic.Bool           // it takes part in elections
+	timeouts raft.ReloadableConfig // the election timeouts that apply once the member has reached that version
+	electing atomic.Bool           // whether this member takes part in elections
 
 	closing chan struct{} // closed when Close is called
 	ended   chan struct{} // closed when raft has ended
@@ -162,8 +162,8 @@ func loggerOrDiscard(logger *slog.Logger) *slog.Logger {
 // into the store. Any other member returns immediately, with its last snapshot in the store, and
 // gets the rest when there is a leader. OnCommit was called once by then, with nil changes.
 //
-// Errors: [ErrDamaged], [ErrInUse], [ErrOtherNode], [ErrRecovering], those of
-// [catalog.DecodeCommand] for a log written by a newer version, and those of the file system.
+// Errors: [ErrDamaged], [ErrInUse], [ErrOtherNode], [ErrRecovering], an error of [catalog.DecodeCommand] for a log written by a
+// newer version, and errors of the file system.
 func Open(opts Options) (*Consensus, error) {
 	if opts.NodeID == "" || opts.Dir == "" || opts.Store == nil {
 		return nil, errors.New("open consensus: Dir, NodeID and Store must be set")
@@ -213,10 +213,9 @@ func Open(opts Options) (*Consensus, error) {
 	return c, nil
 }
 
-// joinTimeout replaces the timeouts of elections until a new member has the catalog with which it
-// joined. If it belonged to the group before, it first gets groups from that time, in which it may be
-// the only voter. It would elect itself, and accept changes that no other member has. It gets a vote
-// afterwards, see Progress.
+// joinTimeout replaces the election timeouts until a new member has reached the catalog version at which it joined. A member that
+// belonged to the group before first replays old configurations, in which it may be the only voter. With normal timeouts, it
+// would elect itself, and accept changes that no other member has. It gets a vote only after it has caught up; see Progress.
 const joinTimeout = 24 * time.Hour
 
 // awaitJoined lets a new member take part in elections once it has caught up.
@@ -440,12 +439,12 @@ func (c *Consensus) Status() Status {
 	}
 }
 
-// Progress returns the index of the last applied entry, and how many bytes of snapshots
-// this member has written and read. While it receives a snapshot, only the second grows.
+// Progress returns the index of the last applied entry, and how many bytes of snapshots this member has written and read. While
+// it receives a snapshot, only bytes grows.
 //
-// The index is zero until a new member takes part in elections, so that it gets no vote before: if the
-// leader failed, it would neither elect itself nor vote for others. raft's own index is too early, as it
-// includes entries that the catalog doesn't have yet. Until then, bytes also grows with the catalog.
+// The index is zero until a new member takes part in elections, so that it gets no vote before: if the leader failed, it would
+// neither elect itself nor vote for others. raft's own index is too early, as it includes entries that the catalog doesn't have
+// yet. While the index is zero, bytes also grows with the catalog.
 func (c *Consensus) Progress() (index, bytes uint64) {
 	bytes = c.files.snapshots.moved.Load()
 	if !c.electing.Load() {
@@ -462,8 +461,8 @@ const drainTimeout = 5 * time.Second
 // the first and return its error.
 func (c *Consensus) Close() error { return c.stop(false) }
 
-// Suspend is Close for a node that will start again with the same files. It takes a snapshot
-// first, see snapshotBeforeStop, and saves where the state machine stopped, see stopped.
+// Suspend is like Close, for a node that will start again with the same files. It first takes a snapshot (see
+// snapshotBeforeStop), and saves where the state machine stopped (see saveStopped).
 func (c *Consensus) Suspend() error { return c.stop(true) }
 
 func (c *Consensus) stop(suspend bool) error {

@@ -1,8 +1,8 @@
 package consensus
 
-// This file has all corrections of hashicorp/raft, which is used as it is published. Each names its
-// upstream report (raft#N is https://github.com/hashicorp/raft/issues/N) and a test that fails without
-// it. To see whether a new release of the library needs one, remove it and run its test.
+// This file contains all corrections of hashicorp/raft, which is used as it is published. Each correction names its upstream
+// report (raft#N is https://github.com/hashicorp/raft/issues/N) and a test that fails without it. To see whether a new release of
+// the library needs one, remove it and run its test.
 
 import (
 	"bytes"
@@ -51,11 +51,11 @@ var (
 	keyVoteCandidate = []byte("LastVoteCand")
 )
 
-// stableStore has raft's term and vote. After the start, only raft's main goroutine writes to it.
+// stableStore stores raft's term and vote. After the start, only raft's main goroutine writes to it.
 type stableStore struct {
 	raft.StableStore
 	disk     diskWaiter
-	started  atomic.Bool // before that, an error is returned and ends the start
+	started  atomic.Bool // until it is set, a failed write isn't retried, and aborts the start
 	voteTerm uint64      // of the vote that is being written
 }
 
@@ -139,10 +139,10 @@ func (l *logStore) DeleteRange(from, to uint64) error {
 	return l.LogStore.DeleteRange(from, to)
 }
 
-// alignLog deletes the entries that don't belong to the history of a snapshot: all, if the log has
-// another entry at the snapshot's end, and those before a gap, if it has none there (the raft paper,
-// figure 13). raft keeps them, and gets the snapshot again and again. alignLog returns the last
-// entry that contradicted the snapshot, or zero.
+// alignLog deletes the entries that don't belong to the history of a snapshot (the raft paper, figure 13). If the entry at the
+// snapshot's index has another term, it deletes the whole log. If there is no entry at that index, it deletes the entries before
+// the index. raft keeps such entries, and gets the snapshot again and again. alignLog returns the last entry that contradicted
+// the snapshot, or zero.
 //
 // raft#697 and raft#704, TestSnapshotDiscardsALogThatContradictsIt.
 func alignLog(log raft.LogStore, snapshot entryID) (discarded uint64, err error) {
@@ -167,7 +167,7 @@ func alignLog(log raft.LogStore, snapshot entryID) (discarded uint64, err error)
 	return last, log.DeleteRange(first, last)
 }
 
-// alignLog aligns the log with the latest snapshot, in case the node crashed right after it received that.
+// alignLog aligns the log with the latest snapshot, in case the node crashed right after it received the snapshot.
 //
 // raft#697, TestStartDiscardsALogThatContradictsTheSnapshot.
 func (f *files) alignLog() error {
@@ -385,9 +385,9 @@ func limitCommit(req *raft.AppendEntriesRequest) {
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, lastEntryOf(req))
 }
 
-// continueSnapshot makes raft skip its check of the previous entry if the snapshot ends with that. If
-// a response is lost or late, the leader sends the entries again. raft looks for the previous entry
-// only in the log, so it would reject the first ones after a snapshot, and get the snapshot again and again.
+// continueSnapshot makes raft skip its check of the previous entry if the snapshot ends with that entry. If a response is lost or
+// late, the leader sends the entries again. raft looks for the previous entry only in the log, so it would reject the first ones
+// after a snapshot, and get the snapshot again and again.
 //
 // raft#86 and raft#205, TestNewMemberCatchesUpIfAResponseAfterItsSnapshotIsLost.
 func (t *transport) continueSnapshot(req *raft.AppendEntriesRequest) {
@@ -446,11 +446,10 @@ func (t *transport) Close() error {
 
 var errSilent = errors.New("no voter that could take over responds and has the whole log")
 
-// awaitSuccessor returns the position of the first candidate that accepts the log up to its current
-// end, in a request sent after the call began. raft leaves a transfer in the queue of a voter that
-// doesn't respond. The next transfer to it blocks, and if this node loses the leadership meanwhile,
-// it refuses all changes whenever it leads again. A heartbeat isn't enough, because another goroutine
-// sends it. Errors: errSilent, those of awaitResponses.
+// awaitSuccessor returns the position of the first candidate that accepts the log up to its current end, in a request sent after
+// the call began. raft leaves a transfer in the queue of a voter that doesn't respond. The next transfer to it blocks, and if
+// this node loses the leadership meanwhile, it refuses all changes whenever it leads again. A heartbeat isn't enough, because
+// another goroutine sends it. Errors: errSilent, and any error of awaitResponses.
 //
 // raft#696, TestLeadershipIsNotOfferedToAVoterThatHangs.
 func (c *Consensus) awaitSuccessor(ctx context.Context, candidates []Server) (position int, err error) {
@@ -477,7 +476,7 @@ var ErrWedged = errors.New("the leader refuses all changes, because a transfer o
 // ErrNoCommit is returned by [Consensus.Stuck] while the leader's entries aren't committed.
 var ErrNoCommit = errors.New("the leader has a majority, but can't commit changes")
 
-// A leader is checked stallChecks times in its stall timeout. It is a problem after half of them.
+// A leader is checked stallChecks times in its stall timeout. It is reported as stuck after half as many checks without progress.
 const stallChecks = 10
 
 // commitWatch is the state of [Consensus.watchCommits].
@@ -513,7 +512,7 @@ func (c *Consensus) watchCommits() {
 	defer tick.Stop()
 
 	var before entryID // the commit index and the term at the last check
-	checks := 0        // in a row without progress. Unlike the time, it doesn't grow while the process is frozen
+	checks := 0        // consecutive checks without progress; unlike a duration, the count doesn't grow while the process is frozen
 	for {
 		select {
 		case <-tick.C:

@@ -145,9 +145,9 @@ func (c *Consensus) runTerm(ctx context.Context, own Leadership, duties []Duty, 
 	}
 }
 
-// AwaitApplied returns when this leader has applied everything that earlier leaders committed. Until then,
-// its catalog may lack acknowledged changes. After it has succeeded in a term, it writes nothing to the log.
-// Errors: [ErrNotLeader], [ErrClosed], that of [Status], ctx's.
+// AwaitApplied returns when this leader has applied everything that earlier leaders committed. Until then, its catalog may lack
+// acknowledged changes. After it has succeeded in a term, it writes nothing to the log. Errors: [ErrNotLeader], [ErrClosed], the
+// error in [Status.Err], and ctx's error.
 func (c *Consensus) AwaitApplied(ctx context.Context) error {
 	now, _ := c.Leadership()
 	if now.Leader != string(c.id) {

@@ -239,8 +239,8 @@ func (f *files) joining() (uint64, error) {
 // identify checks that the files belong to this node, marks them on the first start, and
 // reports whether to bootstrap a cluster of one.
 //
-// The group's own records are not sufficient: a joining node briefly knows only a group without
-// itself, and a removed node does so permanently. version is that of the catalog when the node joins.
+// The group's own records are not sufficient: a joining node briefly knows only a group without itself, and a removed node does
+// so permanently. version is the catalog version at which the node joins.
 func (f *files) identify(id raft.ServerID, join bool, version uint64) (bootstrap bool, err error) {
 	exists, err := raft.HasExistingState(f.store, f.store, f.snapshots)
 	if err != nil {
@@ -278,8 +278,8 @@ func (f *files) identify(id raft.ServerID, join bool, version uint64) (bootstrap
 	return f.undoBootstrap()
 }
 
-// undoBootstrap reports whether raft was interrupted between the two writes of its bootstrap, the first term and the
-// first entry, and then undoes the first. A node that has ever led has a later term.
+// undoBootstrap reports whether raft's bootstrap was interrupted after it wrote the first term and before it wrote the first
+// entry. If so, it resets the term. A node that has ever led has a later term.
 func (f *files) undoBootstrap() (bool, error) {
 	key := []byte("CurrentTerm")
 	term, termErr := f.store.GetUint64(key)
@@ -294,9 +294,9 @@ func (f *files) undoBootstrap() (bool, error) {
 // ErrNotEmpty is returned by Begin if dir already contains a log.
 var ErrNotEmpty = errors.New("raft data already exists")
 
-// Begin creates, in an empty dir, the files of a cluster of one with the view as its first
-// state, for example from a restored backup. [Open] continues from there as from any snapshot.
-// address is that of Options.Transport for this node, or its ID if there is no transport.
+// Begin creates, in an empty dir, the files of a cluster of one with the view as its first state, for example from a restored
+// backup. [Open] continues from there as from any snapshot. address is this node's address in Options.Transport, or the node's ID
+// if there is no transport.
 //
 // After a crash, either the whole state exists or none, and Begin may be called again. Errors:
 // [ErrNotEmpty], [ErrInUse], [ErrDamaged], [ErrOtherNode], and errors of the file system.
@@ -374,7 +374,7 @@ func Remove(dir string) error {
 	return os.RemoveAll(removed)
 }
 
-// FinishRemoval deletes what an interrupted [Remove] has left.
+// FinishRemoval deletes the files that an interrupted [Remove] left behind.
 func FinishRemoval(dir string) error { return os.RemoveAll(removedPath(dir)) }
 
 func removedPath(dir string) string { return filepath.Join(dir, "raft.removed") }
@@ -383,8 +383,8 @@ func removedPath(dir string) string { return filepath.Join(dir, "raft.removed") 
 // one and the log after it still contain the full state. See logStore.
 const keptSnapshots = 2
 
-// snapshotStore replaces a damaged snapshot only by one from which the log continues. raft
-// itself would accept any older one, and lose the entries in between.
+// snapshotStore falls back from a damaged snapshot to an older snapshot only if the log continues from there. raft itself would
+// accept any older snapshot, and lose the entries in between.
 type snapshotStore struct {
 	raft.SnapshotStore
 	dir    string

@@ -83,8 +83,8 @@ func (c *Consensus) RemoveServer(ctx context.Context, id string) error {
 	})
 }
 
-// SilentVotersError is the reason why a voter can't be removed: too few of the others respond to elect
-// a leader. As this also takes a majority to undo, the group could never change again.
+// SilentVotersError is the reason why a voter can't be removed: too few of the others respond to elect a leader. Undoing the
+// removal would also take a majority, so the group could never change again.
 type SilentVotersError struct {
 	Voters int      // that would remain
 	Silent []string // IDs of those that don't respond

@@ -152,10 +152,9 @@ func (c *Consensus) TransferLeadership(ctx context.Context, to ...string) error 
 	return failed
 }
 
-// ConfirmLeadership returns when this node's catalog has every change that any leader had
-// acknowledged before the call (Ongaro's thesis, section 6.4). A leader that was frozen or cut off
-// may not know of its successor, so a majority of the voters must accept a request that was sent
-// after the call began. Errors: those of [Consensus.AwaitApplied].
+// ConfirmLeadership returns when this node's catalog has every change that any leader had acknowledged before the call (Ongaro's
+// thesis, section 6.4). A leader that was frozen or cut off may not know of its successor, so a majority of the voters must
+// accept a request that was sent after the call began. It returns the same errors as [Consensus.AwaitApplied].
 func (c *Consensus) ConfirmLeadership(ctx context.Context) error {
 	began := time.Now()
 	own, _ := c.Leadership()
@@ -163,8 +162,8 @@ func (c *Consensus) ConfirmLeadership(ctx context.Context) error {
 		return err
 	}
 
-	// This sends heartbeats at once. It is no proof, because it also counts members without a vote,
-	// and responses to earlier heartbeats.
+	// VerifyLeader sends heartbeats at once. Its result is no proof, because it also counts members without a vote, and responses
+	// to earlier heartbeats.
 	if err := c.within(ctx, func() error { return c.raft.VerifyLeader().Error() }); err != nil {
 		return err
 	}
@@ -184,8 +183,8 @@ func (c *Consensus) ConfirmLeadership(ctx context.Context) error {
 	})
 }
 
-// awaitResponses waits until a condition about the responses of other members is true. Errors:
-// [ErrNotLeader] unless this node has the leadership own all the time, [ErrClosed], ctx's cause.
+// awaitResponses waits until a condition about the responses of other members is true. own is this node's leadership at the
+// start. Errors: [ErrNotLeader] if that leadership ends, [ErrClosed], and ctx's cause.
 func (c *Consensus) awaitResponses(ctx context.Context, own Leadership, condition func() bool) error {
 	for {
 		responded := c.trans.responses.next()

@@ -85,8 +85,9 @@ func (c *Consensus) propose(ctx context.Context, encoded, fence []byte) (catalog
 	return result, nil
 }
 
-// recentCommands is more than a group commits while a proposal is repeated, about 15 s. The
-// catalog itself remembers [catalog.RememberedCommands], which many writers exceed in two seconds.
+// recentCommands is how many results [recent] keeps. It exceeds the number of commands that a group commits in
+// the 15 s or so during which a proposal is repeated. The catalog itself remembers
+// [catalog.RememberedCommands], which many writers exceed in two seconds.
 const recentCommands = 1 << 16
 
 // recent contains the results of recently applied commands by ID, so that a repeated command is

@@ -63,9 +63,8 @@ const epochBits = 32
 // Epoch is the number of recoveries before a term.
 func Epoch(term uint64) uint64 { return term >> epochBits }
 
-// Inspect returns the end of the log in dir, which belongs to a stopped node. If several voters
-// remain, recover from the one with the highest LastTerm, then the highest LastIndex. Errors:
-// those of [Open].
+// Inspect returns the end of the log in dir, which belongs to a stopped node. If several voters remain, recover from the one with
+// the highest LastTerm, then the highest LastIndex. Inspect returns the same errors as [Open].
 func Inspect(dir, nodeID string, logger *slog.Logger) (LogState, error) {
 	files, err := openExisting(dir, nodeID, loggerOrDiscard(logger))
 	if err != nil {
@@ -90,9 +89,8 @@ func Inspect(dir, nodeID string, logger *slog.Logger) (LogState, error) {
 // versions continue far beyond them ([catalog.View.Renumbered]). All other nodes then consider
 // the new history the newer one, and load it as a snapshot.
 //
-// The node must not be running. The recovery needs no network and can be repeated. Until it has
-// finished, Open returns [ErrRecovering]. Other errors: [ErrNotVoter], [ErrVoterLeft], and
-// those of [Open].
+// The node must not be running. The recovery needs no network and can be repeated. Until it has finished, Open returns
+// [ErrRecovering]. Other errors: [ErrNotVoter], [ErrVoterLeft], and any error of [Open].
 func Recover(r Recovery) error {
 	logger := loggerOrDiscard(r.Logger)
 	if r.Address == "" || r.Time.IsZero() {
@@ -203,9 +201,9 @@ func (f *files) logState() (LogState, error) {
 
 // possibleVoters returns the sorted IDs of the nodes that may have a vote.
 //
-// The last change of the group may not be committed, so the previous one may still apply. raft
-// allows only one uncommitted change. But the leader takes a node's vote in the catalog only after
-// its removal from the group is committed.
+// The last change of the group may not be committed, so the previous one may still apply. raft allows only one uncommitted
+// change. Unseated nodes don't count as previous voters, because the leader revokes a node's vote in the catalog only after its
+// removal from the group is committed.
 func possibleVoters(previous, latest []Server, unseated []string) (ids []string) {
 	for _, server := range previous {
 		if server.Voter && !slices.Contains(unseated, server.ID) {

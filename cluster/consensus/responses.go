@@ -7,19 +7,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// response is what a member has last accepted from this node as its leader. The times are those at
-// which the requests were sent, because a response may be old when it is read.
+// response is what a member has last accepted from this node as its leader. The times record when the requests were sent, because
+// a response may be old when it is read.
 type response struct {
 	accepted   time.Time // any request
 	replicated time.Time // a request that isn't a heartbeat
 	index      uint64    // of the last entry that the member had then
 }
 
-// responses has the latest response of each member. The zero value is ready for use.
+// responses holds the latest response of each member. The zero value is ready for use.
 type responses struct {
 	mu      sync.Mutex // guards the fields below
 	members map[string]response
-	changed chan struct{} // nil if nobody waits
+	changed chan struct{} // closed by the next response; nil while no goroutine waits
 }
 
 // record notes that a member has accepted a request.

@@ -29,8 +29,7 @@ const (
 	fileCertificate = "keys/node.crt"
 	fileAuthorities = "keys/authorities.crt"
 	fileSigners     = "keys/authority.key"
-	// formerFileKey is a second copy of the cluster key, of versions that wrote it first. It is
-	// deleted when the key changes.
+	// formerFileKey is a second copy of the cluster key, which earlier versions wrote first. It is deleted when the key changes.
 	formerFileKey = "keys/cluster.key"
 
 	pemPrivateKey  = "PRIVATE KEY"
@@ -78,8 +77,8 @@ func (f keyringFiles) makeNodeKey(path string) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// key returns the node's cluster key, or the operator's if that is later. other is the one
-// not selected, if any.
+// key returns the node's own cluster key, or the operator's key if that key is newer. other is the key that
+// wasn't chosen, if any.
 func (f keyringFiles) key(given *Key) (chosen, other *Key, err error) {
 	former, err := readKeyIfExists(f.path(formerFileKey))
 	if err != nil {
@@ -109,8 +108,8 @@ func readKeyIfExists(path string) (*Key, error) {
 	return k, err
 }
 
-// laterKey returns the key that uses the later generation, or else the one that contains the later
-// generation, and then the other one. Either may be nil.
+// laterKey returns two keys, the later key first. It compares the generations in use, and then the newest generations that the
+// keys contain. Either key may be nil.
 func laterKey(given, kept *Key) (later, other *Key, err error) {
 	switch {
 	case given == nil:
@@ -174,8 +173,9 @@ func (f keyringFiles) signers(k, other *Key, log *slog.Logger) []*Authority {
 	return signers
 }
 
-// restrict makes the files private again. Kubernetes lets the group write each file of a volume that it mounts, and
-// copies lose modes. The two keys stay as they are if everybody could read them: the operator must learn of that.
+// restrict makes the files private again. Kubernetes lets the group write each file of a volume that it mounts, and copies lose
+// modes. The cluster key and the node's key keep their modes if all users have access to them, because the operator must learn
+// that they were exposed.
 func (f keyringFiles) restrict(log *slog.Logger) {
 	for _, name := range []string{fileKey, formerFileKey, fileNodeKey, fileCertificate, fileAuthorities, fileSigners} {
 		info, err := os.Stat(f.path(name))

@@ -206,7 +206,7 @@ func (p *keyParser) finish() error {
 	return p.key.check()
 }
 
-// ReadKey reads a cluster key file. Errors: those of [ParseKey], [ErrFileMode], and of the file
+// ReadKey reads a cluster key file. Errors: [ErrFileMode], any error of [ParseKey], and errors of the file
 // system, such as fs.ErrNotExist.
 func ReadKey(path string) (*Key, error) {
 	b, err := readSecretFile(path, maxKeyFileBytes)
@@ -250,7 +250,7 @@ func (g Generation) LogValue() slog.Value { return slog.StringValue(g.String()) 
 
 const tooOpen = 0o027
 
-// Private reports whether a file with a key may have a mode.
+// Private reports whether a mode is restrictive enough for a file that contains a key.
 func Private(mode os.FileMode) bool { return mode&tooOpen == 0 }
 
 // readSecretFile reads a file with a key. It rejects files that other users can read or the group

@@ -46,9 +46,8 @@ type state struct {
 	signers     []*Authority        // only on voters
 }
 
-// OpenKeyring reads the key material in a node's data directory, or creates it at the first start.
-// key is the operator's key file. If the one in dir is later, that is used. If key is nil, there
-// must be one in dir.
+// OpenKeyring reads the key material in a node's data directory, or creates it at the first start. key is the operator's key
+// file. If dir contains a later key, the later key is used. If key is nil, dir must contain a key.
 //
 // Certificates and authorities that can't be read, or that the key doesn't pin, are ignored
 // with a warning, because the cluster provides them again. Errors: [ErrIdentity] if the files
@@ -140,9 +139,8 @@ func (r *Keyring) CSR() ([]byte, error) {
 	return csr, nil
 }
 
-// RenewAt returns when the node should request a new certificate: after two thirds of the
-// current one's lifetime. Zero means now, because there is none, or the generation in use has
-// another authority.
+// RenewAt returns when the node should request a new certificate: after two thirds of the current certificate's lifetime. The
+// zero time means now, because the node has no certificate from the authority of the generation in use.
 func (r *Keyring) RenewAt() time.Time {
 	s := r.state.Load()
 	if s.leaf == nil || s.authorityOf(s.leaf) == nil || pinOf(s.authorityOf(s.leaf)) != s.key.active().Pin {
@@ -237,9 +235,8 @@ func parseAuthorities(k *Key, ders [][]byte) ([]*x509.Certificate, error) {
 	return authorities, nil
 }
 
-// SetAuthority adds an authority with its private key, for voters. One that the key doesn't pin
-// yet is kept until it does, because the leader distributes the next authority before it starts
-// a rotation.
+// SetAuthority adds an authority with its private key, for voters. The authority is kept even if the cluster key doesn't pin it
+// yet, because the leader distributes the next authority before it starts a rotation.
 func (r *Keyring) SetAuthority(a *Authority) error {
 	return r.change("store the cluster's certificate authority", func(s *state) error {
 		pin := a.Pin()

@@ -185,8 +185,8 @@ func verify(cert *x509.Certificate, roots *x509.CertPool, clusterID string, now 
 	return id, idErr
 }
 
-// verifyPinned verifies a member with only the cluster key. The member sends its certificate and
-// that of its authority.
+// verifyPinned verifies a member with only the cluster key. chain contains the member's certificate, followed
+// by its authority's certificate.
 func verifyPinned(k *Key, chain []*x509.Certificate, now time.Time) error {
 	if len(chain) == 0 {
 		return fmt.Errorf("%w: the --join address sent no certificate", ErrUntrusted)

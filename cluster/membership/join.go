@@ -38,12 +38,11 @@ const (
 	rejoinAtOnce = 3           // peers that are retried in one round
 )
 
-// Join contacts the seeds, given as host, host:port or IP (names are resolved to all their
-// addresses), and then a member learned from them: immediately, and again after one and three
-// seconds. Otherwise, nodes that join through different seeds at the same time would find each
-// other only at the next state sync. It returns how many seeds responded. If none did, it
-// returns an error for each: [ErrKey], [ErrHungUp], [ErrOwnAddress], or that of the network.
-// Seeds that didn't respond are retried in the background.
+// Join contacts the seeds, given as host, host:port or IP (names are resolved to all their addresses), and then
+// a member learned from them: immediately, and again after one and three seconds. Otherwise, nodes that join
+// through different seeds at the same time would find each other only at the next state sync. It returns how
+// many seeds responded. If none did, it returns an error for each seed: [ErrKey], [ErrHungUp], [ErrOwnAddress],
+// or a network error. Seeds that didn't respond are retried in the background.
 func (m *Membership) Join(ctx context.Context, addrs []string) (int, error) {
 	var (
 		mu      sync.Mutex
@@ -219,7 +218,7 @@ func (m *Membership) presentPeers() []netip.AddrPort {
 
 const (
 	rejoinMin  = time.Second      // between two attempts in a small cluster, ± 25%
-	rejoinMax  = 5 * time.Second  // in one of fifty nodes and more, where many try
+	rejoinMax  = 5 * time.Second  // the same in a cluster of fifty or more nodes, where many nodes try
 	longGone   = 10 * time.Minute // a member that is gone for longer is tried every rejoinMax
 	pingsFirst = 5                // in this many attempts, all but one start with a ping
 )

@@ -272,7 +272,7 @@ func (m *Membership) SetKeys(primary []byte, all [][]byte) error {
 		return fmt.Errorf("gossip key: %w", err)
 	}
 
-	// From the end: memberlist moves what follows a removed key within the slice that
+	// Remove keys starting from the end. memberlist shifts the keys that follow a removed key, in a slice that
 	// receivers may be reading.
 	keys := slices.Clone(m.ring.GetKeys())
 	for _, key := range slices.Backward(keys) {
@@ -439,7 +439,8 @@ type Options struct {
 	// anyone can forge. It must be fast, and may be nil.
 	OnOtherCluster func()
 
-	// OnOtherKey is called when gossip of this cluster can't be decrypted, with the same conditions.
+	// OnOtherKey is called when gossip of this cluster can't be decrypted, which anyone can cause. It must be
+	// fast, and may be nil.
 	OnOtherKey func()
 
 	// Events receives changes of members, one at a time, on a separate goroutine. If it is more

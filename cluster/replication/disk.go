@@ -246,7 +246,7 @@ func (d *disk) fail(err error) {
 	loop.Wake(d.stepped)
 }
 
-// close stops the writer, writes what is left and syncs it.
+// close stops the writer, and then writes and syncs the pending changes.
 func (d *disk) close() error {
 	if d == nil {
 		return nil

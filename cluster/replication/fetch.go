@@ -159,8 +159,8 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// fetchDeltas asks voters until one has the deltas after a version. behind is true if none has
-// them, and one is ahead.
+// fetchDeltas asks voters until one has the deltas after a version. behind is true if no voter has the deltas,
+// although a voter's catalog is newer.
 func (r *Replica) fetchDeltas(ctx context.Context, version uint64, voters []Peer) (got fetched, behind bool) {
 	got.err = errNoPeers
 	for _, peer := range voters {

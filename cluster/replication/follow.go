@@ -59,7 +59,7 @@ type follower struct {
 	more     bool // the last fetch brought something, and there is more
 
 	mismatch bool      // the catalog here may be wrong, so a voter's snapshot replaces it
-	checked  time.Time // the last time that an announcement caused that
+	checked  time.Time // when an announcement last set mismatch
 	stalled  bool      // this build can't read the next command
 }
 

@@ -21,9 +21,8 @@ const keptDamaged = 3
 
 const damagedPrefix = "replica.damaged-"
 
-// openDisk reads the state stored below root and opens its log; the caller starts the writer. It adds
-// the deltas to recent, for peers. Damaged files are set aside. Errors: those of a directory or
-// a log that can't be opened.
+// openDisk reads the state stored below root and opens its log; the caller starts the writer. It adds the deltas to recent, for
+// peers. Damaged files are set aside. It fails if the directory or the log can't be opened.
 func openDisk(root string, files fileSystem, recent *Log, logger *slog.Logger, m *replicaMetrics) (*disk, error) {
 	if files == nil {
 		files = osFiles{}

@@ -83,10 +83,9 @@ type message struct {
 	from    string
 }
 
-// Open reads the catalog from disk and makes it the view. OnCommit was called once by then, with nil
-// changes. Damaged files are set aside and logged. The catalog may then be an older one, or empty,
-// until Serve gets the missing changes from peers. Errors: those of a disk that can't be read or
-// written at all.
+// Open reads the catalog from disk and makes it the view. OnCommit was called once by then, with nil changes. Damaged files are
+// set aside and logged. The catalog may then be an older one, or empty, until Serve gets the missing changes from peers. Open
+// fails if the disk can't be read or written at all.
 func Open(opts Options) (*Replica, error) {
 	if opts.ClusterID == "" {
 		return nil, errors.New("open replica: ClusterID must be set")
@@ -127,7 +126,7 @@ func Open(opts Options) (*Replica, error) {
 	return r, nil
 }
 
-// Load returns the catalog that a stopped node has served last. Errors: those of [Open].
+// Load returns the catalog that a stopped node served last. It returns the same errors as [Open].
 func Load(dir string, logger *slog.Logger) (*catalog.View, error) {
 	r, err := Open(Options{Dir: dir, ClusterID: "unused", Logger: logger}) // nothing is signed or verified
 	if err != nil {

@@ -32,7 +32,7 @@ type DeltasRequest struct {
 	// Unsigned accepts deltas without a signature, because the certificate proves that the peer
 	// is a voter. Without it, the answer ends before the first delta that the leader hasn't signed.
 	Unsigned bool `json:"unsigned,omitempty"`
-	Seals    bool `json:"seals,omitempty"` // voters of earlier releases ask for signatures, and do without
+	Seals    bool `json:"seals,omitempty"` // sent by voters of earlier releases to ask for signatures, which they don't need
 }
 
 // DeltasAnswer contains as many deltas as exist and fit, or none if the peer doesn't have From.

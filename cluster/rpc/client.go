@@ -21,8 +21,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/keys"
 )
 
-// Timeouts of the client. After the first two together, calls fail that wait for an unreachable
-// node.
+// Timeouts of the client. Calls that wait for an unreachable node fail after pingAfter plus pingTimeout.
 const (
 	pingAfter   = 750 * time.Millisecond // without data from the peer
 	pingTimeout = 750 * time.Millisecond
@@ -123,8 +122,8 @@ func NewClient(opts ClientOptions) *Client {
 // deadline. Without one it has Timeout, and the call fails if no data arrives for that long: a
 // large response may take any time on a slow link.
 //
-// Errors: an [Error] returned by the handler; [ErrUnreachable], [ErrWrongNode], [ErrRefused],
-// [ErrTooLarge], [ErrClosed]; those of ctx.
+// Errors: an [Error] returned by the handler; [ErrUnreachable], [ErrWrongNode], [ErrRefused], [ErrTooLarge],
+// [ErrClosed]; ctx's error.
 func (c *Client) Call(ctx context.Context, peer Peer, path string, in, out any) error {
 	start := time.Now()
 	err := c.call(ctx, peer, path, in, out)

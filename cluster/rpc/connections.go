@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/keys"
 )
 
-// connections lists the open connections, so that those of a removed node can be closed.
+// connections lists the open connections, so that a removed node's connections can be closed.
 type connections struct {
 	gauge *prometheus.GaugeVec
 
@@ -134,7 +134,7 @@ func source(addr net.Addr) netip.Prefix {
 	return p
 }
 
-// enter takes a slot, or returns false if there is none. leave releases it.
+// enter takes a slot for a source. It returns false if the total limit or the source's limit is reached. leave releases the slot.
 func (l *limiter) enter(s netip.Prefix) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

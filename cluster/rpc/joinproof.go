@@ -26,7 +26,7 @@ const (
 	maxJoinRequest = 32 << 10 // bytes; the sender is not authenticated yet
 	maxJoinAnswer  = 4 << 20  // bytes; a thousand members need 200 KB
 	joinTimeout    = 15 * time.Second
-	// admitTimeout is shorter, so that the joining node learns why it wasn't admitted.
+	// admitTimeout is shorter than joinTimeout, so that the joining node learns why it wasn't admitted.
 	admitTimeout = joinTimeout - 3*time.Second
 )
 

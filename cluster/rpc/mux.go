@@ -294,8 +294,8 @@ func (m *Mux) raftListener() *connListener {
 	return l
 }
 
-// Disconnect closes all connections with a node, including those of raft, after the catalog has
-// removed it and Allowed rejects new ones. [Client.Forget] closes those of a client.
+// Disconnect closes all connections with a node, including raft's connections. Call it after the catalog has removed the node, so
+// that Allowed rejects new connections. To close a client's connection, use [Client.Forget].
 func (m *Mux) Disconnect(nodeID string) {
 	n := m.live.closeWhere(func(c *liveConn) bool { return c.peer.ID == nodeID && nodeID != "" })
 	if n > 0 {

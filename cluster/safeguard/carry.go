@@ -21,8 +21,8 @@ func appendInUse[V Value](values []Value, view *catalog.View, sealer Sealer) []V
 	return append(values, stored.Value)
 }
 
-// Carry returns a restored catalog in which values replace its settings, and are in use in the new cluster with an ID.
-// It is for a cluster that takes the original's place, and hasn't started yet.
+// Carry returns the restored catalog with its settings replaced by values. They are saved under the new cluster's ID, so that
+// they aren't paused. Use it for a cluster that takes the original's place, and hasn't started yet.
 func Carry(restored *catalog.View, sealer Sealer, cluster string, values []Value) (*catalog.View, error) {
 	byName := map[string]Value{}
 	for _, value := range values {

@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// completable is a value whose secrets may be left out, because no form can show them. They are kept only for the same host:
-// otherwise, whoever may change a setting could have its secrets sent to them.
+// completable is a value whose secrets the operator may leave out, because no form can show them. The stored secrets are reused
+// only if the host stays the same. Otherwise, anyone who may change a setting could send its secrets to their own server.
 type completable[V Value] interface {
 	Value
 	comparable
 
-	// completed returns the value with the omitted parts of the stored one.
+	// completed returns the value with its omitted fields filled in from the stored setting.
 	completed(stored Setting[V]) (V, error)
 }
 

@@ -19,7 +19,7 @@ type TestError struct{ Err error }
 func (e *TestError) Error() string { return "the test failed: " + e.Err.Error() }
 func (e *TestError) Unwrap() error { return e.Err }
 
-// Manager has the rules for changing the settings. Its callers check rights.
+// Manager checks, tests and stores changes of the settings. Its callers check permissions.
 type Manager struct {
 	View   func() *catalog.View
 	Sealer Sealer
@@ -36,8 +36,8 @@ type Manager struct {
 // Propose changes the catalog in an operator's name.
 type Propose func(ops ...catalog.Op) error
 
-// Set stores a typed value once it has passed its test. Mail without a recipient is stored untested.
-// Errors include *[FieldError], *[TestError] and [ErrNotSet].
+// Set stores a value that an operator entered, once it has passed its test. Mail without a recipient is stored untested. Errors
+// include *[FieldError], *[TestError] and [ErrNotSet].
 func (m *Manager) Set(ctx context.Context, propose Propose, typed Value, recipient string) (warnings []Warning, err error) {
 	view := m.View()
 	c, err := m.check(view, typed)
@@ -52,7 +52,7 @@ func (m *Manager) Set(ctx context.Context, propose Propose, typed Value, recipie
 		}
 	}
 
-	// Also for the same passphrase, or the response would confirm a guess.
+	// Warn even if the passphrase is unchanged. Otherwise, the response would confirm a guessed passphrase.
 	archive, _ := typed.(Archive)
 	if archive.Passphrase != "" && KindArchive.Secret(view) != nil {
 		warnings = append(warnings, EarlierCatalogs)
@@ -60,7 +60,8 @@ func (m *Manager) Set(ctx context.Context, propose Propose, typed Value, recipie
 	return warnings, m.store(view, propose, c.value)
 }
 
-// Test uses a typed value without storing it. An empty value stands for the stored one. Its errors are those of [Manager.Set].
+// Test tries out a value that an operator entered, without storing it. An empty value stands for the stored value. Test returns
+// the same errors as [Manager.Set].
 func (m *Manager) Test(ctx context.Context, propose Propose, typed Value, recipient string) ([]Warning, error) {
 	c, err := m.check(m.View(), typed)
 	if err != nil {
@@ -116,7 +117,7 @@ type checked struct {
 	test  func(ctx context.Context, recipient string) error
 }
 
-// check completes a typed value from the stored one, and has its service check it.
+// check completes an entered value from the stored value, and asks the setting's service to check it.
 func (m *Manager) check(view *catalog.View, typed Value) (checked, error) {
 	switch typed := typed.(type) {
 	case Archive:
@@ -149,7 +150,7 @@ func checkWith[V completable[V]](service Service[V], view *catalog.View, sealer 
 	return checked{value, test}, err
 }
 
-// test writes to the audit log first, because a test that fails has also used the secrets.
+// test tries out a checked value. It records the attempt in the audit log first, because even a failed test has used the secrets.
 func (m *Manager) test(ctx context.Context, propose Propose, c checked, recipient string) ([]Warning, error) {
 	setup := m.View().Setup()
 	tested := map[string]time.Time{}

@@ -7,7 +7,8 @@ import (
 
 // Service is the part of a node that uses a setting. Its methods work on any node of the cluster, and their errors contain no secrets.
 type Service[V Value] interface {
-	// Check returns a typed value in the form that is stored, with its defaults. It connects to nothing. A mistake is a *[FieldError].
+	// Check returns an entered value in the form that is stored, with its defaults. It connects to nothing. A
+	// mistake is a *[FieldError].
 	Check(value V) (V, error)
 
 	// Test really uses a checked value, without storing it. Only mail has a recipient. See also [ErrPublic].
@@ -17,7 +18,7 @@ type Service[V Value] interface {
 	Status(ctx context.Context) Status
 }
 
-// Status is what is known about the use of a setting. It contains no secrets.
+// Status describes whether a setting works. It contains no secrets.
 type Status struct {
 	LastSuccess time.Time `json:"last_success,omitzero"`
 	Updating    bool      `json:"updating,omitempty"`    // the archive is being written

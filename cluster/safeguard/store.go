@@ -22,7 +22,7 @@ type Setting[V Value] struct {
 // InUse reports whether there is a setting, and it isn't paused. s may be nil.
 func (s *Setting[V]) InUse() bool { return s != nil && !s.Paused }
 
-// content is what a secret has.
+// content is the decrypted content of a setting's secret.
 type content[V Value] struct {
 	Cluster string `json:"cluster"`
 	Value   V      `json:"value"`
@@ -64,7 +64,7 @@ func Save(view *catalog.View, sealer Sealer, value Value) (catalog.Op, error) {
 	return catalog.Op{Secret: secret, IfVersion: &version}, nil
 }
 
-// seal returns the content of the secret that puts a value into use in the cluster with an ID.
+// seal encrypts a value as the content of its secret. cluster is the ID of the cluster that may use the value.
 func seal(view *catalog.View, sealer Sealer, cluster string, value Value) ([]byte, error) {
 	kind := value.Kind()
 	plain, err := json.Marshal(content[Value]{Cluster: cluster, Value: value})

@@ -68,9 +68,10 @@ func summarize[V Value](ctx context.Context, service Service[V], view *catalog.V
 	return s, value
 }
 
-// AfterDeparture says what to do about the archive once the node with an ID is gone. It is empty unless that node is the writer.
+// AfterDeparture returns the warning to show when the archive's writer leaves the cluster. node is the ID of the departing node.
+// For any other node, it returns nil.
 func (m *Manager) AfterDeparture(node string) []Warning {
-	stored, _ := Load[Archive](m.View(), m.Sealer) // the cluster reports one that can't be decrypted
+	stored, _ := Load[Archive](m.View(), m.Sealer) // the cluster reports a setting that can't be decrypted
 	if !stored.InUse() || stored.Value.Node != node {
 		return nil
 	}
@@ -87,7 +88,7 @@ func pausedValues(view *catalog.View, sealer Sealer) []Value {
 }
 
 func ifPaused[V Value](view *catalog.View, sealer Sealer) []Value {
-	stored, _ := Load[V](view, sealer) // one that can't be decrypted can't be resumed, and its summary says so
+	stored, _ := Load[V](view, sealer) // an undecryptable setting can't be resumed; its summary shows the error
 	if stored == nil || !stored.Paused {
 		return nil
 	}

@@ -2,7 +2,7 @@ package safeguard
 
 import "github.com/tallygate/tallygate/cluster/lib/shell"
 
-// This file has what both pages and commands say.
+// This file contains the texts that pages and commands share.
 
 // CredentialsFile is the form of the file "credentials" that [RestoreCommand] reads.
 const CredentialsFile = "[default]\naws_access_key_id = ACCESS_KEY\naws_secret_access_key = SECRET_KEY"
@@ -33,8 +33,8 @@ var texts = map[Kind]struct{ flag, passed, afterRemoval string }{
 // Flag returns the flag that replaces the setting on a node, or "".
 func (k Kind) Flag() string { return texts[k].flag }
 
-// Passed says what a successful test has shown.
+// Passed returns the message for a successful test of the setting.
 func (k Kind) Passed() string { return texts[k].passed }
 
-// AfterRemoval says what follows from removing the setting.
+// AfterRemoval returns the message that explains the consequences of removing the setting.
 func (k Kind) AfterRemoval() string { return texts[k].afterRemoval }

@@ -17,8 +17,8 @@ import (
 
 // Cluster is what a Manager needs from the cluster around the group.
 type Cluster interface {
-	// Candidates returns the members in the catalog, with their state according to gossip. A
-	// member that gossip hasn't reported yet is not alive since the start of this node.
+	// Candidates returns the members in the catalog, with their state according to gossip. A member that gossip hasn't reported
+	// yet counts as dead since the start of this node.
 	Candidates() []Candidate
 
 	// AwaitOthers returns when there is more than one candidate, or when ctx ends. It may return earlier.
@@ -67,11 +67,11 @@ const (
 	minRetry     = 5 * time.Second        // pause before a failed candidate is tried again
 	maxRetry     = 5 * time.Minute
 
-	// keepsUp is within what time a node must apply what was committed before, to get a vote. A
-	// voter that needs longer can cost the leader its majority: entries may have megabytes.
+	// keepsUp is the time within which a node must apply the entries committed so far, to get a vote. A slower voter can cost the
+	// leader its majority, because an entry may contain megabytes.
 	keepsUp = 2 * time.Second
 
-	// catchUpTimeout is how long a node may take in all. Until then, no other voter is replaced.
+	// catchUpTimeout limits the total time in which a node must catch up. Meanwhile, no other voter is replaced.
 	catchUpTimeout = 10 * time.Minute
 )
 
@@ -177,8 +177,8 @@ func (m *Manager) plan(ctx context.Context, term uint64) bool {
 	return true
 }
 
-// candidates returns the members, and marks those that failed recently. A new leader may not have
-// heard from all members yet, so they are dead since its start at the earliest.
+// candidates returns the members, and marks those that failed recently. A new leader may not have heard from all members yet, so
+// no member counts as dead for longer than this node has led.
 func (m *Manager) candidates() []Candidate {
 	members := m.opts.Cluster.Candidates()
 	for i := range members {
@@ -193,7 +193,7 @@ func (m *Manager) candidates() []Candidate {
 	return members
 }
 
-// failed makes the planner skip a candidate for a while. For a future voter, that is longer each time.
+// failed makes the planner skip a candidate for a while. For a future voter, the pause doubles with each failure.
 func (m *Manager) failed(step Step) {
 	if step.Action == Transfer { // changes wait during each attempt, and another voter may respond
 		m.failures[step.NodeID] = &failure{pause: minRetry, until: m.now().Add(minRetry)}

@@ -236,9 +236,8 @@ func (s *survey) replace() (Step, bool) {
 			return step, true
 		}
 
-		// Without a candidate, it remains a voter, unless it is no longer in the catalog and
-		// only makes a majority harder to reach. A voter without a log is replaced by itself
-		// and starts again.
+		// Without a replacement, v remains a voter, unless it can't vote anyway and only makes a majority harder to reach: it is
+		// no longer in the catalog, or has lost its log. A voter without a log can be added again afterwards.
 		rest := without(s.voters, v)
 		cannotVote := v.member == nil || v.lost
 		if cannotVote && s.live(rest) >= quorum(len(rest)) {

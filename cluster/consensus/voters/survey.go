@@ -130,7 +130,7 @@ func (s *survey) setTarget() {
 	}
 
 	if s.spreads && s.target == 5 {
-		fit := 0 // voters that leave no region a majority of five
+		fit := 0 // how many voters are available if no region gets more than two
 		for _, n := range capacity {
 			fit += min(n, 2)
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// Interval is the time in which few lines of one kind are written.
+	// Interval is the period to which the limit of lines applies.
 	Interval = time.Minute
 	// MaxKinds is how many kinds of lines are distinguished; lines of further kinds are
 	// suppressed.

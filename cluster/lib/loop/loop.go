@@ -17,7 +17,7 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Until calls done, with a pause between calls, until it returns true. It returns the context's error if that ends before.
+// Until calls done, with a pause between calls, until it returns true. It returns the context's error if the context ends first.
 func Until(ctx context.Context, pause time.Duration, done func() bool) error {
 	for !done() {
 		if err := Sleep(ctx, pause); err != nil {

@@ -1,4 +1,4 @@
-// Package lru has caches of a fixed size that drop the entry that was used least recently.
+// Package lru provides caches of a fixed size that drop the entry that was used least recently.
 //
 // They are the caches of hashicorp/golang-lru, behind interfaces. Go compiles the methods of a generic struct again in
 // each package that can reach it through a field, which makes the packages of node compile 50% slower.

@@ -23,8 +23,8 @@ type Shares struct {
 	Analytics int64 // the default of DuckDB's limit
 	Heap      int64 // near this size, Go collects garbage more often; 0: no limit
 
-	// Small is set if freed memory must return to the system at once. Go, jemalloc and glibc each keep some
-	// for later, and together more than such a machine has.
+	// Small is set if freed memory must return to the system at once. Go, jemalloc and glibc each hold on to freed memory, and
+	// together they would hold more than a small machine has.
 	Small   bool
 	garbage int64 // of a small machine, between two collections
 }

@@ -15,7 +15,7 @@ import (
 
 const (
 	sampleEvery = 15 * time.Second
-	lackShown   = time.Hour // a node that lacks memory may not respond until that is over
+	lackShown   = time.Hour // how long a shortage is reported, because the node may not respond until the shortage is over
 
 	// Without free memory, Linux drops a program's code or swaps, and reads the same pages again and again.
 	// An import that just fits into 512 MB needs up to 700 such reads between two samples, and more with less readahead.
@@ -24,8 +24,8 @@ const (
 	mostPercent = 90 // of the machine's memory
 )
 
-// Watch notices that this process lacks memory. It reads only the process's own figures, because the systemd unit
-// hides those of the machine. It is safe for concurrent use.
+// Watch notices that this process lacks memory. It reads only the process's own figures, because the systemd unit hides the
+// machine's figures. It is safe for concurrent use.
 type Watch struct {
 	total int64
 	log   *slog.Logger
@@ -58,7 +58,8 @@ func (w *Watch) Serve(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// judge takes a sample: the bytes that the system can't drop, and the major page faults since the start.
+// judge evaluates a sample, and records a lack of memory. used is the number of bytes that the system can't reclaim, and faults
+// the number of major page faults since the start.
 func (w *Watch) judge(now time.Time, used int64, faults uint) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -31,8 +31,8 @@ func (s *Set) CounterVec(name, help string, labels ...string) *prometheus.Counte
 	return add(s, prometheus.NewCounterVec(prometheus.CounterOpts{Name: s.prefix + name, Help: help}, labels))
 }
 
-// Counters adds counters with one label, and sets those of the values to zero: a rate needs a
-// zero to start from.
+// Counters adds counters with one label. It creates the counter for each of the given label values at once,
+// because a rate needs a zero to start from.
 func (s *Set) Counters(name, help, label string, values ...string) *prometheus.CounterVec {
 	c := s.CounterVec(name, help, label)
 	for _, v := range values {
@@ -51,7 +51,7 @@ func (s *Set) Gauge(name, help string) prometheus.Gauge {
 	return add(s, prometheus.NewGauge(prometheus.GaugeOpts{Name: s.prefix + name, Help: help}))
 }
 
-// Gauges adds gauges with one label, and sets those of the values to zero.
+// Gauges adds gauges with one label. It creates the gauge for each of the given label values at once, set to zero.
 func (s *Set) Gauges(name, help, label string, values ...string) *prometheus.GaugeVec {
 	g := add(s, prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: s.prefix + name, Help: help}, []string{label}))
 	for _, v := range values {
@@ -95,7 +95,7 @@ func (s *Set) Register(r prometheus.Registerer) error {
 	return nil
 }
 
-// MustRegister panics where Register returns an error: two parts have metrics of one name.
+// MustRegister is like Register, but panics on an error, such as two metrics with the same name.
 func (s *Set) MustRegister(r prometheus.Registerer) {
 	if err := s.Register(r); err != nil {
 		panic(err)

@@ -29,8 +29,8 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Split returns the texts of the first [*Error] in err's tree, without those of errors that wrap it. Any other error,
-// such as one that another node sent as text, is returned whole as the cause.
+// Split returns the cause and the remedy of the first [*Error] in err's tree, without the text that wrapping errors add. Any
+// other error, such as one that another node sent as text, is returned whole as the cause.
 func Split(err error) (cause, remedy string) {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Cause.Error(), e.Remedy

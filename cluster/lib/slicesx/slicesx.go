@@ -1,4 +1,4 @@
-// Package slicesx has the functions for slices that package slices lacks.
+// Package slicesx provides the functions for slices that package slices lacks.
 package slicesx
 
 import (

@@ -30,8 +30,8 @@ func isInvisible(r rune) bool {
 // beforeValue matches the part of a line before its value.
 var beforeValue = regexp.MustCompile(`^[ \t-]*"?[\w-]*"? *:? *$`)
 
-// nameInvisible reports invisible characters that may have caused errors: those before a value, and
-// those in lines with an error, which they replace.
+// nameInvisible reports invisible characters that may have caused errors, because they stand before a value or in a line with an
+// error. The report replaces the line's original error.
 func (r *Reader) nameInvisible(text []byte) {
 	number, last := 0, math.MaxInt
 	if r.more > 0 {

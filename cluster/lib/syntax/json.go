@@ -152,7 +152,7 @@ func (s *jsonStream) advance(pass func(byte) bool, until int) {
 // stopped returns the offset of the byte that caused an error.
 func (s *jsonStream) stopped(err error) int {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		// The offset is that of the byte, or of the next one.
+		// The offset points either at the offending byte or at the byte after it.
 		at := min(int(syntax.Offset), len(s.data)-1)
 		if at > 0 && !strings.Contains(err.Error(), "'"+string(s.data[at])+"'") {
 			at--

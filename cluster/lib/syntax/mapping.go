@@ -294,7 +294,7 @@ func (m *Mapping) reportUnknown(key *Node, fix string) {
 	})
 }
 
-// Adopt marks the mapping as having errors if an inner one has.
+// Adopt marks the mapping as having errors if the inner mapping has errors.
 func (m *Mapping) Adopt(inner *Mapping) { m.broken = m.broken || inner.broken }
 
 // Unread returns the keys that were not read yet.

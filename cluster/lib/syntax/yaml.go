@@ -101,7 +101,7 @@ func (p piece) read(document int, visit func(Entry)) error {
 			return nil
 		}
 		if top.Kind != yaml.MappingNode || top.Column != 1 {
-			return errNotMapping // or the indentation differs from that of the lists around it
+			return errNotMapping // or the piece is indented differently from the lists around it
 		}
 		emit(document, top, visit)
 		return nil

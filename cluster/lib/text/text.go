@@ -2,7 +2,7 @@
 // parts of the node use it, so that a file has the same meaning whatever program saved it. It also
 // formats counts, lists and foreign text for messages.
 //
-// It is part of the catalog because every other folder may import that.
+// It is in cluster/lib because every other folder may import from there.
 package text
 
 import (
@@ -37,7 +37,7 @@ func NewReader(r io.Reader, charset string) (io.Reader, error) {
 	d := &decoder{declared: transform.Nop}
 	switch charset = strings.ToLower(strings.TrimSpace(charset)); charset {
 	case "", "utf-8", "utf8", "us-ascii", "ascii":
-	case "utf-16": // the byte order is that of the mark, or of the first character
+	case "utf-16": // the byte order mark, or else the first character, shows the byte order
 	default:
 		e, err := htmlindex.Get(charset)
 		if err != nil {
@@ -176,9 +176,9 @@ func (d *decoder) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err er
 	return d.chosen.Transform(dst, src, atEOF)
 }
 
-// detect returns the encoding of text that starts in UTF-16 or UTF-32, or nil. Without a
-// mark, it is UTF-16 if the first character is ASCII, as text of ours always begins:
-// neither UTF-8 nor a code page has zero bytes.
+// detect returns the encoding of text that starts in UTF-16 or UTF-32, or nil. Without a mark, it is UTF-16 if the first
+// character is ASCII, as it is in all our formats. In UTF-16, such a character includes a zero byte, which text in UTF-8 or a
+// code page never contains.
 func detect(head []byte) encoding.Encoding {
 	has := func(prefix string) bool { return bytes.HasPrefix(head, []byte(prefix)) }
 	switch {

@@ -1,4 +1,4 @@
-// Package timex has min and max for times. Of equal times, they return the first, with its zone.
+// Package timex provides min and max for times. If times are equal, the functions return the first of them, with its zone.
 package timex
 
 import (
