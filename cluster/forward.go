@@ -138,7 +138,7 @@ func (c *Cluster) whileElectable(ctx context.Context) (context.Context, context.
 		for loop.Sleep(ctx, retryMax) == nil {
 			timeout := proposeTimeout
 			if c.withoutQuorum() {
-				timeout = cmp.Or(c.opts.patience, stuckTimeout)
+				timeout = cmp.Or(c.opts.leaderTimeout, stuckTimeout)
 			}
 
 			if c.Leader() != "" {

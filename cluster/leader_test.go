@@ -35,7 +35,7 @@ func TestErrorsWithoutALeaderNameMissingVoters(t *testing.T) {
 			t.Errorf("after %v: logged=%v", after, w.logged)
 		}
 	}
-	last.Cluster.opts.patience = time.Millisecond
+	last.Cluster.opts.leaderTimeout = time.Millisecond
 	_, _, removal := last.Remove(t.Context(), "n1", false) // without a deadline
 	_, change := last.Propose(t.Context(), organization("acme"))
 	_, leave := last.Leave(t.Context(), false)
@@ -53,7 +53,7 @@ func TestChangesWithoutADeadlineSurviveAnElection(t *testing.T) {
 	leader := awaitLeader(t, nodes)
 	followers := others(nodes, leader)
 	for _, n := range followers {
-		n.Cluster.opts.patience = time.Nanosecond
+		n.Cluster.opts.leaderTimeout = time.Nanosecond
 	}
 	noError(t, leader.raft.leave(false)) // stops without a transfer of leadership
 	for i, n := range followers {

@@ -72,7 +72,7 @@ func (c *Cluster) AwaitStaying(ctx context.Context) {
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 
-	pause := cmp.Or(c.opts.patience, departTimeout+reportTimeout)
+	pause := cmp.Or(c.opts.leaderTimeout, departTimeout+reportTimeout)
 	for loop.Sleep(ctx, pause) == nil {
 		pause = searchEvery
 

@@ -81,7 +81,7 @@ type Options struct {
 
 	// Shorter in tests:
 	settle, stable time.Duration // of voters.Planner
-	patience       time.Duration // replaces stuckTimeout, and the first pause of AwaitStaying
+	leaderTimeout  time.Duration // replaces stuckTimeout, and the first pause of AwaitStaying
 	stall          time.Duration // see consensus.Options.StallTimeout
 
 	wrapTransport func(*rpc.RaftTransport) raft.Transport // for tests that simulate faults

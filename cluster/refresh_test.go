@@ -40,7 +40,7 @@ func TestNodeThatIsCutOffCannotCatchUp(t *testing.T) {
 	voter.write("acme")
 	voter.stop()
 
-	edge = edge.restart(func(o *Options) { o.patience = time.Millisecond })
+	edge = edge.restart(func(o *Options) { o.leaderTimeout = time.Millisecond })
 	err := edge.CatchUp(t.Context())
 	if !errors.Is(err, ErrOutdated) || !errors.Is(err, ErrNoLeader) || strings.Contains(err.Error(), "applied") {
 		t.Errorf("got %v, want an error about the missing leader", err)

@@ -11,7 +11,7 @@ import (
 func TestNodeThatLeftWithoutKnowingItJoinsAgain(t *testing.T) {
 	leader := start(t, testOptions(t, "n1"))
 	opts := joinOptions(t, leader, "n2", "eu")
-	opts.patience = time.Millisecond
+	opts.leaderTimeout = time.Millisecond
 	other := start(t, opts)
 	awaitStable(t, []*node{leader, other}, 1)
 	other.leaving.Store(true)

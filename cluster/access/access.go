@@ -83,8 +83,8 @@ type Control struct {
 	confirmed *Confirmations
 	metrics   *metrics
 
-	uses      uses
-	unwritten atomic.Int64 // Unix seconds; sessions aren't rotated before then, because a change of the catalog has failed
+	uses           uses
+	postponedUntil atomic.Int64 // Unix seconds; sessions aren't rotated before then, because a change of the catalog has failed
 }
 
 // New returns a Control.

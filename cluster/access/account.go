@@ -97,8 +97,8 @@ func (o own) change(mutation func(*catalog.Login)) catalog.Op {
 	return catalog.Op{Login: &next, IfVersion: &version}
 }
 
-// others returns operations that end the user's other sessions and delete unused sign-in links.
-func (o own) others(view *catalog.View) []catalog.Op {
+// endOtherSessions returns operations that end the user's other sessions and delete unused sign-in links.
+func (o own) endOtherSessions(view *catalog.View) []catalog.Op {
 	return endSessions(view, o.user.ID, o.session.ID)
 }
 
@@ -261,12 +261,12 @@ func (c *Control) ChangePassword(ctx context.Context, v Visit, secret, current, 
 	c.knowDevice(o.view, &catalog.Login{ID: o.user.ID, Password: hash}, &opened)
 
 	setPassword := o.change(func(l *catalog.Login) { l.Password = hash })
-	err = c.changeAndEnd(ctx, o.actor(), o.others, setPassword, catalog.Op{Session: session})
-	return opened, c.settled(err)
+	err = c.changeAndEnd(ctx, o.actor(), o.endOtherSessions, setPassword, catalog.Op{Session: session})
+	return opened, c.explainConflict(err)
 }
 
-// settled returns a message for the user if err is a conflict with a concurrent change.
-func (c *Control) settled(err error) error {
+// explainConflict returns a message for the user if err is a conflict with a concurrent change.
+func (c *Control) explainConflict(err error) error {
 	var e *catalog.Error
 	if errors.As(err, &e) && (e.Code == catalog.CodeVersionMismatch || e.Code == catalog.CodeNotFound) {
 		return &FieldError{Field: "", Message: "Your account was changed at the same time in another session. Reload the page and try again."}
@@ -297,7 +297,7 @@ func (c *Control) BeginFactor(ctx context.Context, v Visit, secret, current stri
 	}
 
 	addFactor := o.change(func(l *catalog.Login) { l.Factor = &catalog.Factor{Sealed: sealed} })
-	return c.settled(c.propose(ctx, c.Command(o.actor(), addFactor)))
+	return c.explainConflict(c.propose(ctx, c.Command(o.actor(), addFactor)))
 }
 
 func enrolment(u *catalog.User, secret []byte) Enrolment {
@@ -336,7 +336,7 @@ func (c *Control) ConfirmFactor(ctx context.Context, secret, typed string) (reco
 		l.Factor.Step = step
 		l.Factor.Recovery = hashes
 	})
-	return recovery, c.settled(c.changeAndEnd(ctx, o.actor(), o.others, confirmFactor))
+	return recovery, c.explainConflict(c.changeAndEnd(ctx, o.actor(), o.endOtherSessions, confirmFactor))
 }
 
 // RemoveFactor disables the second factor, or cancels its setup. A user without a password must
@@ -370,7 +370,7 @@ func (c *Control) RemoveFactor(ctx context.Context, v Visit, secret, current, ty
 	}
 
 	removeFactor := o.change(func(l *catalog.Login) { l.Factor = nil })
-	return c.settled(c.propose(ctx, c.Command(o.actor(), removeFactor)))
+	return c.explainConflict(c.propose(ctx, c.Command(o.actor(), removeFactor)))
 }
 
 // EndSession ends one of the user's own sessions on every node, or all except the current one if the
@@ -391,7 +391,7 @@ func (c *Control) EndSession(ctx context.Context, secret, id string) error {
 
 	switch {
 	case len(ops) > 0:
-		return c.settled(c.propose(ctx, c.Command(o.actor(), ops...)))
+		return c.explainConflict(c.propose(ctx, c.Command(o.actor(), ops...)))
 	case id != "":
 		return ErrUnknown
 	}
@@ -451,5 +451,5 @@ func (c *Control) EndOwnToken(ctx context.Context, secret, id string) error {
 	if t := o.view.Token(id); t == nil || t.UserID != o.user.ID {
 		return ErrUnknown
 	}
-	return c.settled(c.propose(ctx, c.Command(o.actor(), catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindToken, ID: id}})))
+	return c.explainConflict(c.propose(ctx, c.Command(o.actor(), catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindToken, ID: id}})))
 }

@@ -138,11 +138,11 @@ func (h *hasher) in(ctx context.Context, known bool, f func()) error {
 		defer h.waiting.Add(-1)
 	}
 
-	patience := time.NewTimer(hashWait)
-	defer patience.Stop()
+	timeout := time.NewTimer(hashWait)
+	defer timeout.Stop()
 	select {
 	case slots <- struct{}{}:
-	case <-patience.C:
+	case <-timeout.C:
 		return ErrBusy
 	case <-ctx.Done():
 		return ctx.Err()

@@ -189,16 +189,16 @@ func (c *Control) hasExpired(s *catalog.Session) bool {
 // find returns the view that it searched, and the session that a secret belongs to. The session is nil if the secret isn't valid.
 func (c *Control) find(secret string) (*catalog.View, *catalog.Session) {
 	view, s := lookup(c, secret, (*catalog.View).SessionByHash)
-	if s == nil || !strings.HasPrefix(secret, sessionPrefix) || c.hasExpired(s) || s.Hash != Hash(secret) && c.hasEnded(s) {
+	if s == nil || !strings.HasPrefix(secret, sessionPrefix) || c.hasExpired(s) || s.Hash != Hash(secret) && c.previousSecretExpired(s) {
 		return view, nil
 	}
 	return view, s
 }
 
-// hasEnded reports whether a session's previous secret is no longer valid. It expires MayRotate after the first use of the new
+// previousSecretExpired reports whether a session's previous secret is no longer valid. It expires MayRotate after the first use of the new
 // secret. Before that use, the browser may not have received the new secret, because the connection broke, the computer was
 // closed, or the user left the page.
-func (c *Control) hasEnded(s *catalog.Session) bool {
+func (c *Control) previousSecretExpired(s *catalog.Session) bool {
 	return s.Confirmed() && c.expired(c.confirmed.of(s).Add(catalog.MayRotate))
 }
 
@@ -291,7 +291,7 @@ func (c *Control) Rotate(ctx context.Context, secret string) (opened Opened, ok 
 	actor := c.actorOfSession(view, s)
 
 	if s.Hash != Hash(secret) {
-		if c.hasEnded(s) {
+		if c.previousSecretExpired(s) {
 			c.log.Warn("session ended because an old session cookie was used; it may have been stolen", "session", s.ID)
 			end := catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSession, ID: s.ID}, IfVersion: &version}
 			c.postponed(c.propose(ctx, c.Command(actor, end)))
@@ -375,14 +375,14 @@ func nextSecret(key []byte, secret string) string {
 func (c *Control) postponed(err error) {
 	var refusal catalog.Refusal
 	if err != nil && !errors.As(err, &refusal) {
-		c.unwritten.Store(c.now().Add(rotatePause).Unix())
+		c.postponedUntil.Store(c.now().Add(rotatePause).Unix())
 	}
 }
 
 // isPostponed reports whether rotation is paused. It ignores a pause longer than rotatePause, which can only
 // come from a clock that was ahead.
 func (c *Control) isPostponed() bool {
-	left := time.Unix(c.unwritten.Load(), 0).Sub(c.now())
+	left := time.Unix(c.postponedUntil.Load(), 0).Sub(c.now())
 	return left > 0 && left <= rotatePause
 }
 

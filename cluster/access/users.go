@@ -254,15 +254,15 @@ func endInvitations(view *catalog.View, userID string) (ops []catalog.Op) {
 }
 
 // endSessions returns operations that end a user's sessions and delete unused sign-in links, except for the session or link whose
-// ID is given in the argument but.
-func endSessions(view *catalog.View, userID, but string) (ops []catalog.Op) {
+// ID is given in the argument exceptID.
+func endSessions(view *catalog.View, userID, exceptID string) (ops []catalog.Op) {
 	for s := range view.SessionsOf(userID) {
-		if s.ID != but {
+		if s.ID != exceptID {
 			ops = append(ops, remove(catalog.KindSession, s.ID))
 		}
 	}
 	for l := range view.SignInLinksOf(userID) {
-		if l.ID != but {
+		if l.ID != exceptID {
 			ops = append(ops, remove(catalog.KindSignInLink, l.ID))
 		}
 	}

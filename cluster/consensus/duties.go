@@ -77,8 +77,8 @@ const (
 	dutySettled  = time.Minute // after which the next pause is the shortest again
 )
 
-// dutyPatience is how long RunDuties waits at its end for duties that ignore their context.
-const dutyPatience = 5 * time.Second
+// dutyStopTimeout is how long RunDuties waits at its end for duties that ignore their context.
+const dutyStopTimeout = 5 * time.Second
 
 // RunDuties runs the duties whenever this node is the leader, until ctx ends or Close is called. A
 // duty that doesn't return when it should delays only itself: it never runs twice at once, not even
@@ -109,7 +109,7 @@ func (c *Consensus) awaitDuties(running *sync.WaitGroup) {
 	go func() { running.Wait(); close(ended) }()
 	select {
 	case <-ended:
-	case <-time.After(dutyPatience):
+	case <-time.After(dutyStopTimeout):
 		c.log.Error("a leader duty doesn't end; continuing without it")
 	}
 }

@@ -26,9 +26,9 @@ const (
 	// time.
 	fetchMin = 250 * time.Millisecond
 	fetchMax = 10 * time.Second
-	// fruitless is the number of fetches without a result after which an announced version is
+	// maxEmptyFetches is the number of fetches without a result after which an announced version is
 	// considered false.
-	fruitless = 3
+	maxEmptyFetches = 3
 	// checkEvery is the minimum time between two snapshots fetched because a voter announced a
 	// different digest.
 	checkEvery = 30 * time.Second
@@ -359,7 +359,7 @@ func (f *follower) applyFetched(got fetched) {
 	} else {
 		f.backoff = min(max(2*f.backoff, fetchMin), fetchMax)
 		f.failures++
-		if got.latest && f.failures >= fruitless {
+		if got.latest && f.failures >= maxEmptyFetches {
 			f.head = version
 			f.replica.heard.Store(version) // if it was true, it will be announced again
 		}

@@ -135,24 +135,24 @@ func (c *Client) Call(ctx context.Context, peer Peer, path string, in, out any) 
 }
 
 func (c *Client) call(ctx context.Context, peer Peer, path string, in, out any) error {
-	var patience time.Duration // zero: ctx has a deadline
+	var timeout time.Duration // zero: ctx has a deadline
 	var stalled *time.Timer
 	if _, ok := ctx.Deadline(); !ok {
-		patience = c.timeout
+		timeout = c.timeout
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
 		defer cancel(nil)
-		stalled = time.AfterFunc(patience, func() { cancel(errNoAnswer) })
+		stalled = time.AfterFunc(timeout, func() { cancel(errNoAnswer) })
 		defer stalled.Stop()
 	}
-	resp, err := c.send(ctx, peer, path, in, patience)
+	resp, err := c.send(ctx, peer, path, in, timeout)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
 	var body io.Reader = resp.Body
 	if stalled != nil {
-		body = progress{body, stalled, patience}
+		body = progress{body, stalled, timeout}
 	}
 	b, err := readBounded(body, resp.ContentLength, maxAnswer)
 	switch {
@@ -167,14 +167,14 @@ func (c *Client) call(ctx context.Context, peer Peer, path string, in, out any) 
 // progress restarts a timeout whenever data was read.
 type progress struct {
 	io.Reader
-	timer    *time.Timer
-	patience time.Duration
+	timer   *time.Timer
+	timeout time.Duration
 }
 
 func (p progress) Read(b []byte) (int, error) {
 	n, err := p.Reader.Read(b)
 	if n > 0 {
-		p.timer.Reset(p.patience)
+		p.timer.Reset(p.timeout)
 	}
 	return n, err
 }
