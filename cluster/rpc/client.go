@@ -1,5 +1,4 @@
 //nolint:staticcheck // x/net/http2 is deprecated, and net/http has no pool by node id yet: see DESIGN.md
-//nolint:staticcheck // x/net/http2 is deprecated, and net/http has no pool by node id yet: see DESIGN.md
 package rpc
 
 import (
