@@ -189,7 +189,12 @@ func (c *Control) hasExpired(s *catalog.Session) bool {
 // find returns the view that it searched, and the session that a secret belongs to. The session is nil if the secret isn't valid.
 func (c *Control) find(secret string) (*catalog.View, *catalog.Session) {
 	view, s := lookup(c, secret, (*catalog.View).SessionByHash)
-	if s == nil || !strings.HasPrefix(secret, sessionPrefix) || c.hasExpired(s) || s.Hash != Hash(secret) && c.previousSecretExpired(s) {
+	if s == nil || !strings.HasPrefix(secret, sessionPrefix) || c.hasExpired(s) {
+		return view, nil
+	}
+
+	isPreviousSecret := s.Hash != Hash(secret)
+	if isPreviousSecret && c.previousSecretExpired(s) {
 		return view, nil
 	}
 	return view, s

@@ -514,11 +514,16 @@ func (q *AuditQuery) matches(e *AuditEntry) bool {
 		return false
 	}
 
-	return (q.Kind == "" || e.Kind == q.Kind) &&
-		(q.ID == "" || e.ID == q.ID) &&
-		(q.By == "" || e.Actor.Name == q.By) &&
-		(q.From.IsZero() || !e.Time.Before(q.From)) &&
-		(q.To.IsZero() || e.Time.Before(q.To))
+	kindMatches := q.Kind == "" || e.Kind == q.Kind
+	idMatches := q.ID == "" || e.ID == q.ID
+	actorMatches := q.By == "" || e.Actor.Name == q.By
+	if !kindMatches || !idMatches || !actorMatches {
+		return false
+	}
+
+	tooEarly := !q.From.IsZero() && e.Time.Before(q.From)
+	tooLate := !q.To.IsZero() && !e.Time.Before(q.To)
+	return !tooEarly && !tooLate
 }
 
 // Action returns what happened to the object: "create", "update" or "delete".

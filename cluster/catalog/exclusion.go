@@ -71,9 +71,10 @@ func parseDateOrTime(s string) (t time.Time, isDate, ok bool) {
 
 // SameEvents reports whether two exclusions differ in nothing but their IDs and reasons.
 func (x *Exclusion) SameEvents(y *Exclusion) bool {
-	return x.Owner == y.Owner && x.PackageID == y.PackageID &&
-		x.Query == y.Query && x.Import == y.Import && x.CIDR == y.CIDR &&
-		x.From == y.From && x.To == y.To
+	sameScope := x.Owner == y.Owner && x.PackageID == y.PackageID
+	sameSelection := x.Query == y.Query && x.Import == y.Import && x.CIDR == y.CIDR
+	samePeriod := x.From == y.From && x.To == y.To
+	return sameScope && sameSelection && samePeriod
 }
 
 // hasFilter reports whether the query includes or excludes values by a name.

@@ -224,7 +224,10 @@ func ValidNodeID(id string) bool {
 // validClusterID reports whether an ID can be the host of a URI: one DNS label in lower case, such
 // as a UUID.
 func validClusterID(id string) bool {
-	if id == "" || len(id) > 63 || strings.ToLower(id) != id || id[0] == '-' || id[len(id)-1] == '-' {
+	if id == "" || len(id) > 63 || strings.ToLower(id) != id {
+		return false
+	}
+	if id[0] == '-' || id[len(id)-1] == '-' {
 		return false
 	}
 	for _, c := range []byte(id) {

@@ -179,7 +179,13 @@ func (f keyringFiles) signers(k, other *Key, log *slog.Logger) []*Authority {
 func (f keyringFiles) restrict(log *slog.Logger) {
 	for _, name := range []string{fileKey, formerFileKey, fileNodeKey, fileCertificate, fileAuthorities, fileSigners} {
 		info, err := os.Stat(f.path(name))
-		if err != nil || info.Mode()&tooOpen == 0 || info.Mode()&0o007 != 0 && (name == fileKey || name == fileNodeKey) {
+		if err != nil || Private(info.Mode()) {
+			continue
+		}
+
+		openToAllUsers := info.Mode()&0o007 != 0
+		isClusterOrNodeKey := name == fileKey || name == fileNodeKey
+		if openToAllUsers && isClusterOrNodeKey {
 			continue
 		}
 		if err := os.Chmod(f.path(name), 0o600); err != nil {

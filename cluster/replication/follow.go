@@ -158,10 +158,19 @@ func (f *follower) announced(m message) {
 		f.recordAnnounced(m.version)
 		return
 	}
-	self, n := view.NodeByID(f.replica.opts.NodeID), view.NodeByID(m.from)
-	if m.version < view.Version() || prefixOf(view, m.digest) || n == nil || !n.Voter || self != nil && self.Voter {
-		return // a voter's catalog comes from raft
+	conflicts := m.version == view.Version() && !prefixOf(view, m.digest)
+	if !conflicts {
+		return
 	}
+
+	// Only a voter's announcement casts doubt on this catalog, and not if this node votes too: a voter's catalog comes from raft.
+	self, sender := view.NodeByID(f.replica.opts.NodeID), view.NodeByID(m.from)
+	senderVotes := sender != nil && sender.Voter
+	selfVotes := self != nil && self.Voter
+	if !senderVotes || selfVotes {
+		return
+	}
+
 	if now := time.Now(); f.checked.IsZero() || now.Sub(f.checked) >= checkEvery {
 		f.checked = now
 		f.mismatch = true
@@ -298,7 +307,10 @@ func (f *follower) plan() {
 	if f.replica.voting.Load() {
 		f.backoff, f.failures = 0, 0 // raft has brought what the fetches didn't
 	}
-	if f.replica.opts.Fetch == nil || f.replica.voting.Load() || f.stalled || heard <= version && !urgent {
+
+	mayFetch := f.replica.opts.Fetch != nil && !f.replica.voting.Load() && !f.stalled
+	needsFetch := heard > version || urgent
+	if !mayFetch || !needsFetch {
 		f.next.stop()
 		return
 	}

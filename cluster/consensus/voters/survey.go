@@ -88,7 +88,14 @@ func (p Planner) survey(members []Candidate, servers []consensus.Server, changed
 // hasNoLog reports whether a voter runs without raft because its log was damaged. A new voter, or
 // one that is starting, may not have announced raft yet.
 func (s *survey) hasNoLog(n *node) bool {
-	return n.alive() && !n.member.Open && n.id != s.planner.Self && s.now.Sub(n.member.Since) >= s.planner.Grace && s.now.Sub(s.changed) >= s.planner.Grace
+	runsWithoutRaft := n.alive() && !n.member.Open
+	if !runsWithoutRaft || n.id == s.planner.Self {
+		return false
+	}
+
+	justStarted := s.now.Sub(n.member.Since) < s.planner.Grace
+	groupJustChanged := s.now.Sub(s.changed) < s.planner.Grace
+	return !justStarted && !groupJustChanged
 }
 
 // setTarget sets the number of voters. It grows with the members that are ready, and doesn't shrink
@@ -184,7 +191,14 @@ func (s *survey) explainRemoval(n *node) string {
 // ready reports whether a member may become a voter now.
 func (s *survey) ready(n *node) bool {
 	m := n.member
-	return m != nil && m.Alive && !m.Never && m.Compatible && !m.Draining && !m.Resting && s.now.Sub(m.Since) >= s.planner.Settle
+	if m == nil || !m.Alive {
+		return false
+	}
+
+	mayVote := !m.Never && m.Compatible
+	isAvailable := !m.Draining && !m.Resting
+	hasSettled := s.now.Sub(m.Since) >= s.planner.Settle
+	return mayVote && isAvailable && hasSettled
 }
 
 // stable reports whether neither the group nor its voters have changed for a while.

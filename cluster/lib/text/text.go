@@ -99,7 +99,8 @@ func QuotesAround(value string) bool {
 	const opening, closing = "“„‟«‘‚‛”’", "”“»’‘"
 	first, n := utf8.DecodeRuneInString(value)
 	last, m := utf8.DecodeLastRuneInString(value)
-	return len(value) >= n+m && n > 1 && m > 1 && strings.ContainsRune(opening, first) && strings.ContainsRune(closing, last)
+	hasTwoMultibyteEnds := len(value) >= n+m && n > 1 && m > 1
+	return hasTwoMultibyteEnds && strings.ContainsRune(opening, first) && strings.ContainsRune(closing, last)
 }
 
 // Message and fix for such a value.
