@@ -200,9 +200,9 @@ func (c *Control) find(secret string) (*catalog.View, *catalog.Session) {
 	return view, s
 }
 
-// previousSecretExpired reports whether a session's previous secret is no longer valid. It expires MayRotate after the first use of the new
-// secret. Before that use, the browser may not have received the new secret, because the connection broke, the computer was
-// closed, or the user left the page.
+// previousSecretExpired reports whether a session's previous secret is no longer valid. It expires MayRotate after the first
+// use of the new secret. Before that use, the browser may not have received the new secret, because the connection broke, the
+// computer was closed, or the user left the page.
 func (c *Control) previousSecretExpired(s *catalog.Session) bool {
 	return s.Confirmed() && c.expired(c.confirmed.of(s).Add(catalog.MayRotate))
 }

@@ -254,7 +254,7 @@ func endInvitations(view *catalog.View, userID string) (ops []catalog.Op) {
 }
 
 // endSessions returns operations that end a user's sessions and delete unused sign-in links, except for the session or link whose
-// ID is given in the argument exceptID.
+// ID is exceptID.
 func endSessions(view *catalog.View, userID, exceptID string) (ops []catalog.Op) {
 	for s := range view.SessionsOf(userID) {
 		if s.ID != exceptID {
