@@ -1,16 +1,15 @@
-// Package filecheck finds files that clients are redirected to but that don't exist. The gateway
-// answers with the redirect and never learns whether the download worked.
+// Package filecheck finds files that clients are redirected to but that don't exist. The gateway answers with the redirect and
+// never learns whether the download worked.
 //
-// The leader requests the files that several clients downloaded lately from their origins. It
-// records failures, and their end, as events. So every node can show them, and the next leader
-// continues from there.
+// The leader requests the files that several clients downloaded lately from their origins. It records failures, and their end, as
+// events. So every node can show them, and the next leader continues from there.
 //
-// A false alarm is worse than a late one. Only a repeated 404 or 410 counts, and an origin that
-// answered before and hasn't for a while. The checks know nothing of a client's request but its path:
-// files whose URL also depends on query parameters are left out.
+// A false alarm is worse than a late one. Only two things count as failures: a repeated 404 or 410, and a long silence from an
+// origin that used to respond. The checks know nothing of a client's request but its path: files whose URL also depends on query
+// parameters are left out.
 //
-// It also finds origins that currently refuse such files, for example because a quota is exceeded, so
-// that clients are sent to the next one.
+// It also finds origins that currently refuse such files, for example because a quota is exceeded, so that clients are sent to the
+// next one.
 package filecheck
 
 import (
@@ -42,7 +41,7 @@ type Options struct {
 	Reports  Reports
 	Recorder Recorder
 	Origins  *origin.Pool
-	Latest   *latest.Versions // as the gateway's
+	Latest   *latest.Versions // resolves "latest" the same way as the gateway
 	Logger   *slog.Logger
 }
 
@@ -56,21 +55,21 @@ type Reports interface {
 type Recorder interface{ Record(e *event.Event) }
 
 const (
-	period   = 24 * time.Hour // of the downloads whose files are checked
+	period   = 24 * time.Hour // files downloaded within this period are checked
 	maxFiles = 500            // checked files, most downloaded first
 	pace     = 500 * time.Millisecond
 
-	checkInterval   = time.Hour       // of a file that exists
+	checkInterval   = time.Hour       // between checks of a file that exists
 	confirmInterval = time.Minute     // between the first 404 and the second check
 	recheckInterval = 5 * time.Minute // of a missing file, and of an origin that doesn't answer
-	recordInterval  = 6 * time.Hour   // of a lasting failure; must be shorter than the period of the pages
-	settled         = 5 * time.Minute // after which a recorded event is in the reports
+	recordInterval  = 6 * time.Hour   // between records of a lasting failure; must be shorter than the period that pages read
+	settled         = 5 * time.Minute // time for a recorded event to appear in reports
 
 	// An origin is down after this many requests without a response, over at least this time.
 	failuresToDown = 3
 	silenceToDown  = 15 * time.Minute
 
-	maxPath = 1024 // bytes; events may have longer paths in part only
+	maxPath = 1024 // bytes; events may truncate longer paths
 )
 
 // Checker checks files while this node is the leader. Only [Checker.Run] uses its state.
@@ -85,9 +84,9 @@ type Checker struct {
 type file struct {
 	report.Redirect
 	target
-	next    time.Time // check
+	next    time.Time // when the next check is due
 	missing time.Time // first 404 in a row, or zero
-	existed bool      // in an earlier check
+	existed bool      // an earlier check found the file
 
 	status   int       // recorded failure, or zero
 	recorded time.Time // when status was recorded
@@ -106,7 +105,7 @@ type host struct {
 	answered time.Time // last response
 	silent   time.Time // first request without a response since then, or zero
 	failures int       // requests without a response since then
-	next     time.Time // request
+	next     time.Time // earliest time for the next request
 }
 
 // New returns a checker.
@@ -132,7 +131,7 @@ func (c *Checker) Run(ctx context.Context, _ uint64) error {
 				case <-ctx.Done():
 				}
 			}
-			// Reading takes at most a hundredth of the time.
+			// The slower an update is, the longer the pause after it, so that updates take about 1% of the time at most.
 			elapsed := time.Since(now)
 			update = now.Add(elapsed + min(max(100*elapsed, time.Minute), time.Hour))
 		}
@@ -186,7 +185,7 @@ func (c *Checker) update(ctx context.Context, now time.Time) error {
 			continue
 		}
 		f := add(report.Redirect{PackageID: r.PackageID, Path: r.Path, Domain: r.Domain})
-		if f.status == 0 && now.Sub(f.recorded) > settled { // recorded by another leader, or its end was lost
+		if f.status == 0 && now.Sub(f.recorded) > settled { // another leader recorded the failure, or the recovery event was lost
 			f.status, f.missing, f.recorded, f.next = r.Status, r.Since, r.Last, now
 			if f.status == unavailable {
 				f.missing = time.Time{}
@@ -195,7 +194,7 @@ func (c *Checker) update(ctx context.Context, now time.Time) error {
 	}
 	for _, f := range c.files {
 		switch {
-		case f.host == "": // new; due needs its host
+		case f.host == "": // a new file; Checker.due needs to know its host
 			f.target = c.locate(ctx, f)
 		case f.status != 0 && c.locate(ctx, f) != f.target:
 			f.next = now // so that a corrected route ends the failure soon
@@ -224,7 +223,7 @@ func (c *Checker) match(ctx context.Context, f *file, m *table.Match) bool {
 	client := c.clients.Recognize(f.UserAgent)
 	m.ChoosePlatform(client.Platform)
 
-	// Other variables are from the query, which may decide where clients are redirected to.
+	// Any variable outside this list came from the query string, which may affect where clients are redirected to.
 	known := slices.Concat(m.Vars, client.Extra, []event.Variable{{Name: variables.PackageName}, {Name: variables.CI}})
 	if m.Rule.Package.Apt {
 		known = append(known, event.Variable{Name: variables.Distro}, event.Variable{Name: variables.DistroVersion})
@@ -308,7 +307,7 @@ func (c *Checker) check(ctx context.Context, f *file, now time.Time) {
 	case ctx.Err() != nil:
 		return
 	case origin.Unreachable(err):
-		f.next = now // when the origin may be asked again
+		f.next = now // retry as soon as the origin may be asked again
 		c.recordNoResponse(f.host, now)
 		return
 	case err != nil: // The request wasn't sent, for example because the address is private.
@@ -326,7 +325,7 @@ func (c *Checker) check(ctx context.Context, f *file, now time.Time) {
 	case status >= 200 && status < 300 || status == http.StatusRequestedRangeNotSatisfiable: // an empty file has no first byte
 		f.missing, f.existed = time.Time{}, true
 		c.record(f, 0, now, now)
-	default: // This may only concern the gateway.
+	default: // The origin may give this response only to the gateway, and still serve clients.
 		if f.status == 0 {
 			f.missing = time.Time{}
 		}
@@ -384,7 +383,8 @@ func (c *Checker) recordNoResponse(name string, now time.Time) {
 // unavailable is the recorded status of files whose origin doesn't respond.
 const unavailable = http.StatusBadGateway
 
-// record stores a failure, or with status 0 its end, unless it is known.
+// record stores a file's failure as an event, or its recovery if status is 0. An unchanged failure is stored again only after
+// recordInterval.
 func (c *Checker) record(f *file, status int, since, now time.Time) {
 	if status == f.status && (status == 0 || now.Sub(f.recorded) < recordInterval) {
 		return

@@ -18,16 +18,16 @@ import (
 // Limits of requests to origins. Only the leader sends them, so the limits apply to the whole cluster. Object stores
 // charge for requests, or have a daily quota.
 const (
-	originInterval = 2 * time.Minute  // of a package's files at an origin with a failover
-	singleInterval = 10 * time.Minute // without one; the result only changes messages
-	hostInterval   = 10 * time.Second // of a host's files, whatever the number of packages
+	originInterval = 2 * time.Minute  // between checks of a package's files at an origin that has a failover
+	singleInterval = 10 * time.Minute // the same without a failover, where the result only affects messages
+	hostInterval   = 10 * time.Second // between requests to one host, whatever the number of packages
 	confirmPause   = 2 * time.Second  // after an error
-	errorsToRefuse = 3                // in a row, for up to as many files
+	errorsToRefuse = 3                // consecutive errors, on up to as many files, that count as a refusal
 
 	firstPause   = 30 * time.Second // while an origin refuses; doubles up to originInterval
-	longestPause = 10 * time.Minute // the same while a quota is exceeded
-	longestWait  = time.Hour        // that an origin can ask for
-	stable       = 10 * time.Minute // after which the next pause is short again
+	longestPause = 10 * time.Minute // upper limit of the pause while a quota is exceeded
+	longestWait  = time.Hour        // longest wait that an origin can ask for
+	stable       = 10 * time.Minute // once an origin has served for this long, the next pause is short again
 	confirmTime  = time.Minute      // for errorsToRefuse errors
 
 	originsAtOnce = 16
@@ -44,12 +44,12 @@ type fileSet struct {
 
 	next    time.Time
 	running bool
-	served  int           // responses that were no refusal
-	file    int           // index of the next one to request
-	errors  int           // in a row
-	since   time.Time     // first of them
-	pause   time.Duration // while it refuses; kept until it served for a while, in case it keeps failing
-	up      time.Time     // when it served again
+	served  int           // number of responses that weren't refusals
+	file    int           // index of the next file to request
+	errors  int           // number of consecutive errors
+	since   time.Time     // time of the first of these errors
+	pause   time.Duration // between requests during a refusal; kept for a while afterwards, in case the origin fails again
+	up      time.Time     // when the origin began to serve again
 	refusal *origin.Refusal
 }
 
@@ -101,7 +101,7 @@ func (o *origins) request(ctx context.Context, s *fileSet) func() requested {
 		if compare && r.err == nil && r.answer.Missing() {
 			r.lacking = slices.ContainsFunc(others[i], served)
 		}
-		// All files of the package would move, so a failover must have those that this origin serves.
+		// A failover moves all files of the package, so the other origins must have every file that this origin serves.
 		for k := 0; r.lacking && !mirror && k < len(files); k++ {
 			r.lacking = k == i || len(others[k]) == 0 || slices.ContainsFunc(others[k], served) || !served(files[k])
 		}
@@ -202,7 +202,7 @@ func (o *origins) answered(r requested, now time.Time) (changed bool) {
 	s, a := r.fileSet, r.answer
 	switch {
 	case errors.Is(r.err, origin.ErrTimeout) && o.pool.Responds(s.origin):
-		a.Silent = true // for this file
+		a.Silent = true // the origin responds, but not for this file
 	case r.err != nil:
 		// All nodes check for themselves whether they reach an origin.
 		s.next = now.Add(max(s.pause, firstPause))
@@ -258,7 +258,7 @@ func (o *origins) served(s *fileSet, a *origin.Answer, now time.Time) (changed b
 	case a.Served():
 		s.errors = 0
 		if s.replaceable() {
-			s.file++ // which may be missing
+			s.file++ // check the next file too, because it may be missing
 		}
 	default: // The file is missing or private, which says nothing about others.
 		s.file++

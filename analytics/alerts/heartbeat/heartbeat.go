@@ -37,7 +37,7 @@ type Sender struct {
 	client *http.Client
 
 	mu      sync.Mutex          // guards the fields below
-	monitor safeguard.Heartbeat // which status and failure are about
+	monitor safeguard.Heartbeat // the monitor that status and failure refer to
 	status  safeguard.Status
 	failure failure
 }
@@ -96,7 +96,8 @@ func (s *Sender) Run(ctx context.Context, _ uint64) error {
 	return ctx.Err()
 }
 
-// beat sends a heartbeat if the cluster is well. It returns why none was delivered, or "", and whether it made no request.
+// beat sends a heartbeat if the cluster is healthy. problem explains why no heartbeat was delivered, and is empty on success.
+// isWithheld is true if no request was made.
 func (s *Sender) beat(ctx context.Context, monitor safeguard.Heartbeat) (problem string, isWithheld bool) {
 	checking, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -27,7 +27,7 @@ var errInvalidURL = &safeguard.FieldError{Field: "url", Message: "must be the pi
 // otherSignal matches the URLs of a check at Healthchecks that also answer "OK", but don't mark it as up.
 var otherSignal = regexp.MustCompile(`/[0-9a-f-]{36}(/start|/fail|/log)/?$`)
 
-// Check returns a typed setting in the form that is stored. Error: [*safeguard.FieldError].
+// Check validates a setting that an operator has entered, and returns it in the form that is stored. Error: [*safeguard.FieldError].
 func Check(monitor safeguard.Heartbeat) (safeguard.Heartbeat, error) {
 	monitor.URL = strings.TrimSpace(monitor.URL)
 
@@ -43,8 +43,8 @@ func Check(monitor safeguard.Heartbeat) (safeguard.Heartbeat, error) {
 	return monitor, nil
 }
 
-// Send requests a monitor's URL once, and returns an error unless the monitor has accepted that. Errors contain neither the
-// URL nor the response, which may repeat it.
+// Send requests a monitor's URL once, and returns an error unless the monitor accepts the heartbeat. Errors contain neither the
+// URL nor the response, which may repeat the URL.
 func (s *Sender) Send(ctx context.Context, monitor safeguard.Heartbeat) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, monitor.URL, nil)
 	if err != nil {

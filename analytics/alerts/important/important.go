@@ -21,13 +21,14 @@ type Change struct {
 	Actor catalog.Actor
 	Time  time.Time
 
-	// Roles has the roles that users had for the package or the owner before the change, by their IDs.
+	// Roles maps user IDs to the roles that the users had for the package or the owner before the change.
 	Roles map[string]catalog.Role
 
 	origins *originChange // if set, What depends on which origins the owner has used
 }
 
-// Concerns reports whether a user should hear of the change. People hear of their tokens' changes, but not of their own.
+// Concerns reports whether a user should be notified of the change. Users are notified of changes made with their tokens, but not
+// of changes that they made in person.
 func (c *Change) Concerns(userID string) bool {
 	isOwnChange := c.Actor.Kind == "user" && c.Actor.ID == userID
 	return c.Roles[userID].Includes(catalog.RoleAdmin) && !isOwnChange
@@ -107,7 +108,7 @@ func (s *state) undo(entries []*catalog.AuditEntry) (changes []*Change) {
 	return changes
 }
 
-// describeActor says who has sent a command.
+// describeActor returns the name of the person who sent a command, with the token or the inviter if there is one.
 func (s *state) describeActor(entries []*catalog.AuditEntry) string {
 	actor := entries[0].Actor
 	if actor.Kind == "token" {

@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// originsOf counts how often a package names each origin. An origin is a host, at forges and registries with its repository.
+// originsOf counts how often a package names each origin. An origin is a host or, for forges and registries, a host and a repository.
 func originsOf(p *catalog.Package) map[string]int {
 	origins := map[string]int{}
 	for i := range p.Routes {
@@ -40,7 +40,7 @@ func originsOf(p *catalog.Package) map[string]int {
 	return origins
 }
 
-// urlParts has the host and the path of a URL or its template in its groups. Browsers take a backslash for a slash.
+// urlParts captures the host and the path of a URL or a URL template. Browsers treat a backslash as a slash.
 var urlParts = regexp.MustCompile(`^(?:[^/]*//)?(?:[^/\\?#]*@)?([^/\\?#]*)([^?#]*)`)
 
 // repositories match a host and a path at a forge or a registry. Their groups have the host and the repository. The first one that

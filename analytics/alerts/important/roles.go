@@ -31,7 +31,8 @@ func (g grant) scope() catalog.Ref {
 	return catalog.Ref{Kind: catalog.KindOrganization, ID: g.OrganizationID}
 }
 
-// undoGrant takes the change of a membership or a permission back. It is important if it concerns an admin or an owner.
+// undoGrant reverts the change of a membership or a permission. It returns an important change if the old or the new role is admin
+// or owner.
 func (s *state) undoGrant(e *catalog.AuditEntry) []*Change {
 	before, after := decode[grant](e.Before), decode[grant](e.After)
 	if before.role() == after.role() {
@@ -52,7 +53,8 @@ func (s *state) undoGrant(e *catalog.AuditEntry) []*Change {
 	return []*Change{{Owner: e.Owner, PackageID: g.PackageID, What: what}}
 }
 
-// grantOf returns the user and the scope of an entry's membership or permission, which the entry of an update lacks.
+// grantOf returns the user and the scope of the membership or permission that an audit entry refers to. The entry of an update
+// contains neither, so they are looked up.
 func (s *state) grantOf(e *catalog.AuditEntry) grant {
 	ref := catalog.Ref{Kind: e.Kind, ID: e.ID}
 	if e.Action() != "update" {

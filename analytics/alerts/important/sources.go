@@ -14,7 +14,7 @@ import (
 type source struct {
 	ownerID string
 	name    string         // of a collection: its pattern
-	origins map[string]int // how often its settings name each
+	origins map[string]int // how often the settings name each origin
 
 	registry string     // of a collection
 	website  websiteUse // of a package
@@ -59,7 +59,7 @@ func newCollection(ownerID, registry, pattern string) source {
 	return source{ownerID: ownerID, name: pattern, registry: registry, origins: map[string]int{registry + "/" + pattern: 1}}
 }
 
-// undoSource takes the change of a package or a collection back, and returns what may be important about it.
+// undoSource reverts the change of a package or a collection, and returns the parts of the change that may be important.
 func (s *state) undoSource(e *catalog.AuditEntry) (changes []*Change) {
 	ref := catalog.Ref{Kind: e.Kind, ID: e.ID}
 	formerOwner := cmp.Or(decode[struct{ Owner string }](e.Before).Owner, e.Owner)
@@ -146,7 +146,7 @@ func (s *state) describeNewOrigins(changes []*Change) {
 			c.What += " Until then, it used " + enumerate(c.origins.before) + "."
 		}
 
-		if !isPerson(c.Actor) { // a person's origin is named with each package that gets it
+		if !isPerson(c.Actor) { // an origin that a person added is reported for every package that gets it
 			for _, origin := range unused {
 				used[origin] = true
 			}

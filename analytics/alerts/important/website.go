@@ -5,8 +5,8 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// websiteUse has what decides whether a package's website is an origin: without a route to releases, installers
-// and repositories take the releases of the website. See [releases.Products].
+// websiteUse holds the settings that decide whether a package's website counts as an origin. If no route leads to releases,
+// installers and repositories use the website's releases. See [releases.Products].
 type websiteUse struct {
 	url           string
 	installers    int // the installer and the repositories
@@ -26,7 +26,8 @@ func websiteUseOf(p *catalog.Package) websiteUse {
 	return use
 }
 
-// before returns the use before a change. was and is have only the fields and routes that changed.
+// before returns the websiteUse as it was before a change. Its arguments are the old and the new package from an audit entry,
+// which contain only the fields and routes that changed.
 func (u websiteUse) before(was, is *catalog.Package) websiteUse {
 	removed, added := websiteUseOf(was), websiteUseOf(is)
 	if removed.url != added.url {

@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// maxChangesText is the length in bytes from which a message only counts further changes. Chats cut long texts.
+// maxChangesText is the length in bytes at which a message stops listing changes and only counts the rest. Chats truncate long texts.
 const maxChangesText = 3000
 
 // announceChanges adds messages about the important changes in a view to their recipients. The same command
@@ -90,7 +90,8 @@ func (s *Service) addPendingChanges(view *catalog.View, changes []*important.Cha
 	return recipients
 }
 
-// recipientsOfChange returns the subscriptions that get a change. An owner without one gets it by e-mail.
+// recipientsOfChange returns the subscriptions to notify of a change. An owner without a matching subscription gets an automatic
+// e-mail subscription.
 func (s *Service) recipientsOfChange(view *catalog.View, c *important.Change, byUser map[string][]*Subscription) (list []*Subscription) {
 	for userID, role := range c.Roles {
 		if !c.Concerns(userID) || view.IsDisabled(userID) {
@@ -114,8 +115,8 @@ func (s *Service) recipientsOfChange(view *catalog.View, c *important.Change, by
 	return list
 }
 
-// covers reports whether the subscription is for a change of a package or, without one, of a whole owner. It doesn't
-// ask whether the user can still see them, because the change may have ended that.
+// covers reports whether the subscription includes changes of a package or, if packageID is empty, changes that affect the whole
+// owner. It doesn't check that the user can still see the package or owner, because the change may have removed the user's access.
 func (sub *Subscription) covers(view *catalog.View, ownerID, packageID string) bool {
 	switch {
 	case !sub.Confirmed || sub.SegmentID != "":

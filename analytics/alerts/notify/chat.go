@@ -14,7 +14,8 @@ import (
 // object is an object in JSON.
 type object = map[string]any
 
-// Characters of a URL: those that may end it, and all. Languages that put no space after a URL are left out.
+// urlEnd matches a character that may end a URL, and urlChar any character of a URL. Both leave out the scripts of languages that
+// put no space after a URL.
 const (
 	urlEnd  = `[\p{Latin}\p{Cyrillic}\p{Greek}0-9_/=-]`
 	urlChar = `(?:` + urlEnd + `|[.~:?#@!$&+,;%])`
@@ -117,7 +118,7 @@ func teamsLink(title, url string) object {
 func discordBody(m Message, details, unsubscribe string) object {
 	return object{
 		"content":          discordText(m, details, unsubscribe),
-		"allowed_mentions": object{"parse": []string{}}, // a name such as @everyone notifies nobody
+		"allowed_mentions": object{"parse": []string{}}, // keeps a name such as @everyone from notifying anyone
 	}
 }
 

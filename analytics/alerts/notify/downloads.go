@@ -33,16 +33,16 @@ type Moved struct {
 // and minTimes are stricter than the limit of [trend.Chance].
 const (
 	comparedWeeks  = 8
-	minWeeks       = 4  // for a new package
+	minWeeks       = 4  // weeks of history that a new package needs
 	minDifference  = 50 // downloads
-	minTimes       = 2  // as many, or as few
-	movedDivisor   = 5  // a value is mentioned for a fifth of the difference
+	minTimes       = 2  // factor above or below the median
+	movedDivisor   = 5  // a value is mentioned if it explains a fifth of the difference
 	companiesShown = 10
-	maxCompanies   = 200 // that are checked
+	maxCompanies   = 200 // number of companies that are checked
 )
 
-// compareWithMedian returns the median of earlier counts of a weekday, the most recent first, and whether
-// the new count is usual. One earlier count may have been exceptional.
+// compareWithMedian returns the median of a weekday's earlier counts, and whether the new count n is usual. earlier begins with
+// the most recent count. n needn't exceed the highest or lowest earlier count to be unusual, because that count may be an outlier.
 func compareWithMedian(n int64, earlier []int64) (median int64, isUsual bool) {
 	for len(earlier) > 0 && earlier[len(earlier)-1] == 0 {
 		earlier = earlier[:len(earlier)-1] // before the first download
@@ -106,7 +106,7 @@ func (s *Service) checkDownloads(ctx context.Context, sub *Subscription, about s
 	return messages, nil
 }
 
-// explainDifference returns what explains most of a difference.
+// explainDifference returns the versions, countries and other values that account for much of a day's difference in downloads.
 func (s *Service) explainDifference(ctx context.Context, about subject, at time.Time, difference int64) ([]Moved, error) {
 	byRelease := report.ReleaseDimension(s.opts.View().Package(about.packageID))
 	dimensions := []report.Dimension{byRelease, report.ByCountry, report.ByClient, report.ByCompany}
@@ -179,7 +179,7 @@ func (s *Service) unusual(about subject, at time.Time, u *Unusual) Message {
 	return m
 }
 
-// checkCompanies returns a message about the companies whose first download was since a day.
+// checkCompanies returns a message about the companies whose first download was on or after the given day.
 func (s *Service) checkCompanies(ctx context.Context, about subject, since time.Time) ([]Message, error) {
 	q := s.query(about, since, s.opts.Now().UTC().Truncate(day))
 	hasCompany := report.Filter{Dimension: report.ByCompany, Values: []string{""}, Exclude: true}

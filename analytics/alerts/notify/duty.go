@@ -52,13 +52,13 @@ type progress struct {
 	nextAttempt time.Time // if the recipient didn't accept a message
 	pause       time.Duration
 	mailer      *mailer // of the last attempt to send e-mail, or nil
-	isWaiting   bool    // the log says that messages wait for the heartbeat
+	isWaiting   bool    // it has been logged that messages are waiting for the heartbeat
 
-	workingSince map[string]time.Time // of what had failed, by its key in Subscription.Failing
-	firstSeen    map[string]time.Time // of the problems of the cluster, by Failure.Key
+	workingSince map[string]time.Time // when each failure ended, by its key in Subscription.Failing
+	firstSeen    map[string]time.Time // when each cluster problem was first seen, by Failure.Key
 }
 
-// fillSince sets the beginning of problems that have none to when they were first seen, so that brief ones get no message.
+// fillSince sets each missing Since to the time when the problem was first seen, so that brief problems cause no message.
 func (p *progress) fillSince(list []Failure, now time.Time) {
 	firstSeen := make(map[string]time.Time, len(list))
 	for i, f := range list {
@@ -166,8 +166,9 @@ func (s *Service) mayAttempt(sub *Subscription, p *progress) bool {
 	return !s.opts.Now().Before(p.nextAttempt)
 }
 
-// end deletes a subscription whose user can't see its subject any more. The change that has ended it may be an important one,
-// so it stays until the messages about such changes are made and delivered. announced is the catalog up to which they are made, or nil.
+// end deletes a subscription whose user can no longer see its subject. The change that removed the access may be an important
+// change, so the subscription stays until the messages about such changes are created and delivered. announced is the latest view
+// of the catalog for which these messages were created, or nil.
 func (s *Service) end(ctx context.Context, term uint64, sub *Subscription, announced *catalog.View) {
 	view := s.opts.View()
 	sub.Pending = slices.DeleteFunc(sub.Pending, func(m Message) bool { return !sub.mayGet(view, m) })
@@ -175,7 +176,7 @@ func (s *Service) end(ctx context.Context, term uint64, sub *Subscription, annou
 		return
 	}
 
-	// Deleting a former operator's subscription would hide that nobody hears of the cluster's problems.
+	// Keep a former operator's subscription if no other is usable. Deleting it would hide that cluster problems go unreported.
 	if sub.isForCluster(view) && len(s.whyAllUnusable(s.list(""))) > 0 {
 		return
 	}
@@ -357,7 +358,7 @@ func one(m Message, err error) ([]Message, error) { return []Message{m}, err }
 // keyPrefixes begin the keys in Subscription.Failing, because an origin may have the name of a domain.
 var keyPrefixes = map[Kind]string{OriginFailure: "", DomainFailure: "domain ", ClusterProblem: "cluster "}
 
-// prefixOf returns the one of keyPrefixes that a key begins with. The host of an origin has no space.
+// prefixOf returns the entry of keyPrefixes that a key begins with. It relies on an origin's host containing no space.
 func prefixOf(key string) string { return key[:strings.Index(key, " ")+1] }
 
 // collectFailures adds a message for each failure of a kind that the subscriber doesn't know yet, and reports whether
@@ -481,7 +482,8 @@ func (s *Service) recordUndelivered(ctx context.Context, term uint64, sub *Subsc
 	s.store(ctx, term, sub)
 }
 
-// asksToStop reports whether a webhook wants no more messages. Standard Webhooks say so with 410, and Discord also with 404.
+// asksToStop reports whether a webhook wants no more messages. Standard Webhooks signal this with status 410, and Discord also
+// with 404.
 func asksToStop(err error, channel Channel) bool {
 	rejected, ok := errors.AsType[*statusError](err)
 	if !ok {

@@ -8,19 +8,19 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// DiskWatch is the actor that tells operators of this node's full disk while no leader can. A node that can't write neither
-// leads nor stores a message, so this is the only one that is sent unstored.
+// DiskWatch is the actor that notifies operators of this node's full disk while no leader can. A node that can't write can neither
+// lead nor store a message, so this notification is the only one that is sent without being stored first.
 type DiskWatch struct {
 	service *Service
 	find    func(storeFailed bool) *Failure
 
-	since    time.Time            // when the disk was first seen full; zero: it isn't
+	since    time.Time            // when the disk was first seen full; zero if it isn't full
 	attempts map[string]*progress // by the ID of the subscription
 	unsent   map[string]Message   // likewise; a repeated message keeps its ID
 }
 
-// WatchDisk returns the actor. find returns nil unless the disk is full. Its failure is silent while a leader can report it.
-// storeFailed says whether this node failed to store its last message as the leader.
+// WatchDisk returns a DiskWatch. find must return nil unless the disk is full, and a Silent failure while a leader can report the
+// disk. storeFailed is true if this node, as the leader, failed to store its last message.
 func (s *Service) WatchDisk(find func(storeFailed bool) *Failure) *DiskWatch {
 	return &DiskWatch{service: s, find: find, attempts: make(map[string]*progress), unsent: make(map[string]Message)}
 }
@@ -58,13 +58,13 @@ func (w *DiskWatch) round(ctx context.Context) {
 		isActive := isVisible && sub.Confirmed && !view.IsDisabled(sub.UserID)
 		isWanted := slices.Contains(sub.Kinds, ClusterProblem) && sub.allows(view, ClusterProblem)
 		if isActive && isWanted {
-			w.tell(ctx, sub, about, *full)
+			w.notify(ctx, sub, about, *full)
 		}
 	}
 }
 
-// tell sends the message, unless the recipient got it within a day, or has just refused it.
-func (w *DiskWatch) tell(ctx context.Context, sub *Subscription, about subject, full Failure) {
+// notify sends the message, unless the recipient got it within the last day or a failed delivery is still backing off.
+func (w *DiskWatch) notify(ctx context.Context, sub *Subscription, about subject, full Failure) {
 	s := w.service
 	p := w.attempts[sub.ID]
 	if p == nil {

@@ -25,8 +25,8 @@ type login struct {
 	user, password string
 	token          string // instead of the password
 
-	// method is the only one to use if the server offers it: the one that works or, if all were refused, the
-	// first one. Many servers lock out clients after a few refused attempts.
+	// method, if set and offered by the server, is the only login method to try. It is the method that worked or, if all were
+	// refused, the first that was tried. Many servers lock out clients after a few refused attempts.
 	method string
 
 	tried      []string
@@ -87,8 +87,8 @@ func (l *login) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	return l.Auth.Start(server)
 }
 
-// record takes the result of an attempt, and returns the error of the first one: it is the least likely to be
-// about the method.
+// record notes the result of a login attempt. After a failure, it returns the first attempt's error, which is the least likely to
+// be caused by the login method.
 func (l *login) record(err error) error {
 	var answer *textproto.Error
 	switch {
@@ -119,7 +119,7 @@ func (l *login) takeRetry() bool {
 
 func isTemporary(answer *textproto.Error) bool { return answer.Code/100 == 4 }
 
-// remedies has what to do about the responses of usual mail servers. The first match counts.
+// remedies maps the responses of common mail servers to advice. The first match is used.
 var remedies = []struct {
 	response *regexp.Regexp
 	remedy   string

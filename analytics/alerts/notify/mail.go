@@ -71,7 +71,8 @@ func (m *Mail) tokenSource() oauth2.TokenSource {
 		return config.TokenSource(ctx, &oauth2.Token{RefreshToken: m.RefreshToken})
 	}
 
-	// Only Microsoft lets applications send mail in this way, and it needs the scope. Others can have theirs in the URL.
+	// Only Microsoft lets applications send mail in this way, and it needs the scope. For other providers, the scope can be part
+	// of the URL.
 	config := &clientcredentials.Config{ClientID: m.ClientID, ClientSecret: m.ClientSecret, TokenURL: m.TokenURL}
 	u, err := url.Parse(m.TokenURL)
 	hasScope := err == nil && u.Query().Has("scope")
@@ -186,7 +187,7 @@ func (c *mailer) deliver(ctx context.Context, msg *gomail.Msg, to string, login 
 	return nil
 }
 
-// startSession greets the server on a new connection, and encrypts that if it can.
+// startSession greets the server on a new connection, and encrypts the connection if possible.
 func (c *mailer) startSession(ctx context.Context, conn net.Conn) (*smtp.Client, error) {
 	deadline := time.Now().Add(mailTimeout)
 	if err := conn.SetDeadline(deadline); err != nil {
@@ -277,8 +278,8 @@ func (c *mailer) transmit(client *smtp.Client, msg *gomail.Msg, to string) error
 	return data.Close()
 }
 
-// verify checks the server's certificate as crypto/tls does, except that one which is itself in CAs can have any name.
-// Relays often have a self-signed one for localhost, or with only a common name.
+// verify checks the server's certificate as crypto/tls does, but skips the name check if the certificate itself is in CAs. Relays
+// often have a self-signed certificate for localhost, or one with only a common name.
 func (c *mailer) verify(state tls.ConnectionState) error {
 	leaf := state.PeerCertificates[0] // a client's handshake fails without one
 	opts := x509.VerifyOptions{Roots: c.CAs, Intermediates: x509.NewCertPool()}

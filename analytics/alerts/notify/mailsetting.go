@@ -18,7 +18,7 @@ var ErrMailPaused = errors.New("e-mail is paused after a restore; an operator ca
 
 var errNoMail = errors.New("no mail server is set; an operator can set one on the Safeguards page, or with --smtp-url on each server")
 
-// currentMailer returns the mailer of this node's flags, or else that of the catalog's setting.
+// currentMailer returns the mailer that this node's flags configure or, without such flags, a mailer for the catalog's mail setting.
 func (s *Service) currentMailer() (*mailer, error) {
 	if s.mailer != nil {
 		return s.mailer, nil
@@ -134,7 +134,7 @@ var settingWords = strings.NewReplacer(
 	"--smtp-url", "the mail setting",
 )
 
-// reword returns a remedy, which names flags, for the place where the server was set.
+// reword adapts a remedy that names flags if the mail server is configured in the catalog instead.
 func (c *mailer) reword(remedy string) string {
 	if c.isStored {
 		return settingWords.Replace(remedy)

@@ -42,7 +42,7 @@ const (
 	kindAdvisory         Kind = "advisory"
 )
 
-// kindImportantChange is for the admins and owners among the recipients of those messages.
+// kindImportantChange goes to the same subscriptions as messages about releases, but only if the user is an admin or owner.
 const kindImportantChange Kind = "important-change"
 
 // Kinds of messages about the subscription itself.
@@ -109,7 +109,7 @@ func (s *Service) failure(kind Kind, about subject, f Failure) Message {
 	return m
 }
 
-// recovery returns the message that a failure is over. kind and key are those of the failure.
+// recovery returns the message that a failure is over. kind and key identify the failure.
 func (s *Service) recovery(kind Kind, about subject, key string) Message {
 	what := "with " + key
 	if kind == ClusterProblem {

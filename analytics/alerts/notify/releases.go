@@ -16,16 +16,16 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// announcedPrefix and the ID of a package name the secret with the news that were announced, and their times.
-// It belongs to no subscription, so new subscribers get nothing about the past.
+// announcedPrefix, followed by a package ID, names the secret that lists the news already announced, with their times. The secret
+// belongs to no subscription, so new subscribers get no old news.
 const announcedPrefix = "announced/"
 
-// newsAge is how long something is news. The first reading of a project finds the advisories of years.
+// newsAge is the age beyond which news isn't announced. The first reading of a project finds advisories that are years old.
 const newsAge = 30 * day
 
 // news is something that happened to a release.
 type news struct {
-	key         string // among the news of its package
+	key         string // unique among the news of one package
 	at          time.Time
 	kind        Kind
 	title, text string
@@ -59,7 +59,8 @@ func (s *Service) newsOf(p *catalog.Package, since time.Time) (list []news) {
 	return list
 }
 
-// decisionNews returns the withdrawals and confirmations of a package. What hasn't happened has a zero time.
+// decisionNews returns the withdrawals and confirmations of a package. Each withdrawal also yields an item for its undoing, whose
+// time is zero while the withdrawal is in force.
 func decisionNews(p *catalog.Package) (list []news) {
 	add := func(kind Kind, at time.Time, by, what, done, text string) {
 		list = append(list, news{
@@ -78,8 +79,8 @@ func decisionNews(p *catalog.Package) (list []news) {
 	return list
 }
 
-// advisoryNews returns the advisories that were published after a package was created. One with several entries is
-// repeated, each time with the versions of all.
+// advisoryNews returns the advisories that were published after a package was created. An advisory with several entries appears
+// once per entry, each time with the versions of all its entries.
 func advisoryNews(p *catalog.Package, advisories []catalog.Advisory) (list []news) {
 	for _, a := range advisories {
 		if !a.Published.After(p.CreatedAt) || strings.EqualFold(a.Affected, "none") {
@@ -159,8 +160,8 @@ func (s *Service) announce(ctx context.Context, term, done uint64) uint64 {
 
 var errMoreNews = errors.New("more messages than a subscription can keep")
 
-// announceNews adds the news of a package to the pending messages of its recipients. The same command records
-// that, so no leader does it again.
+// announceNews adds the news of a package to the pending messages of its recipients. The same command marks the news as announced,
+// so that a later leader doesn't repeat it.
 func (s *Service) announceNews(ctx context.Context, term uint64, p *catalog.Package) error {
 	view := s.opts.View()
 	since := s.opts.Now().Add(-newsAge)
@@ -249,8 +250,8 @@ func (s *Service) addPendingNews(ctx context.Context, p *catalog.Package, n news
 	}
 }
 
-// recipients returns those of some subscriptions that cover a package, and a new one for each other owner
-// with an e-mail address. unreached are the names of the remaining owners.
+// recipients returns the subscriptions in among that cover a package, plus an automatic subscription for each unsubscribed owner
+// whom e-mail can reach. unreached lists the names of the remaining owners.
 func (s *Service) recipients(view *catalog.View, p *catalog.Package, among []*Subscription) (list []*Subscription, unreached []string) {
 	for _, sub := range among {
 		about, ok := sub.subject(view)

@@ -50,7 +50,7 @@ type Options struct {
 	Failures func(ctx context.Context) (FailuresOf, error)
 	Example  func(owner, packageID string) Failure
 
-	// Domains returns an owner's domains that are about to fail, or only those of one package.
+	// Domains returns an owner's domains that are about to fail. A non-empty packageID limits the result to that package's domains.
 	Domains func(owner, packageID string) []Failure
 
 	// Cluster returns the problems of the nodes. Their Since may be zero.
@@ -92,7 +92,7 @@ type Failure struct {
 	Since  time.Time
 	Title  string // "ghcr.io has been unavailable since 22:30 UTC."
 	Detail string // effects and remedy
-	Silent bool   // it gets no message, but the problem of an earlier one isn't over
+	Silent bool   // send no message, but don't treat an already reported failure as resolved
 }
 
 // Service has the subscriptions, and sends their messages. It is safe for concurrent use.

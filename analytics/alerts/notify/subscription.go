@@ -69,7 +69,7 @@ type Subscription struct {
 	// Failing has the failures that a message was sent about, and when. A key is one of keyPrefixes and a [Failure.Key].
 	Failing map[string]time.Time `json:"failing,omitempty"`
 
-	// Recovered has those of them that a message was sent about because they work again.
+	// Recovered marks the keys of Failing for which a recovery message was sent.
 	Recovered map[string]bool `json:"recovered,omitempty"`
 
 	// LastOutage is the beginning of the last outage that a message was sent about.
@@ -148,7 +148,7 @@ type subject struct {
 	packageID string
 	path      string // of its page
 	filters   string // of a segment
-	events    bool   // it has events instead of downloads
+	events    bool   // the subject counts events instead of downloads
 }
 
 // measure returns what is counted for the subject.
@@ -192,8 +192,8 @@ func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
 	return subject{name: owner, owner: owner, path: "/?owner=" + url.QueryEscape(owner)}, true
 }
 
-// ownerNow returns the ID of the owner of the packages that the subscription is for. If its user was
-// converted to an organization, that has them.
+// ownerNow returns the ID of the current owner of the subscription's packages. If the original owner was a user who has been
+// converted to an organization, it returns the organization's ID.
 func (sub *Subscription) ownerNow(view *catalog.View) string {
 	if view.User(sub.OwnerID) == nil {
 		return sub.OwnerID
@@ -300,7 +300,7 @@ func (s *Service) save(sub *Subscription) (*catalog.Command, error) {
 	return s.seal(sub.ID, sub.secretName(), sub.version, sub)
 }
 
-// seal returns the command that stores a value as a secret, if that still has a version.
+// seal returns the command that stores a value as an encrypted secret, provided that the secret is still at the given version.
 func (s *Service) seal(id, name string, version uint64, value any) (*catalog.Command, error) {
 	plain, err := json.Marshal(value)
 	if err != nil {
@@ -328,9 +328,8 @@ func (s *Service) propose(ctx context.Context, by catalog.Actor, cmd *catalog.Co
 	return errors.Join(err, result.Err())
 }
 
-// Subscribe stores a new subscription, and sets its ID. An e-mail address first gets a message
-// that asks for confirmation. Errors: [*Mistake], [*DeliveryError], [ErrTooMany], those of
-// Options.Propose.
+// Subscribe stores a new subscription, and sets its ID. An e-mail address first gets a message that asks for confirmation. Errors:
+// [*Mistake], [*DeliveryError], [ErrTooMany], and any error from Options.Propose.
 func (s *Service) Subscribe(ctx context.Context, by catalog.Actor, sub *Subscription) error {
 	if err := s.check(sub); err != nil {
 		return err

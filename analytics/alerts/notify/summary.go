@@ -26,11 +26,11 @@ type Summary struct {
 	Sources       float64 `json:"sources_per_day,omitempty"`       // all sources, on an average day
 	Installations float64 `json:"installations_per_day,omitempty"` // on an average day
 
-	DownloadSources *float64 `json:"download_sources_per_day,omitempty"` // nil: the measure is another, or they aren't known
+	DownloadSources *float64 `json:"download_sources_per_day,omitempty"` // nil if unknown, or if the measure isn't downloads
 
-	Companies []StageOfCompanies `json:"companies,omitempty"` // the stages that have any
+	Companies []StageOfCompanies `json:"companies,omitempty"` // only stages with at least one company
 
-	Problems []string `json:"problems,omitempty"` // the open ones of the cluster, as in the first paragraph of the text
+	Problems []string `json:"problems,omitempty"` // the cluster's open problems, as in the first paragraph of the text
 }
 
 // Count is a row of a message.
@@ -60,7 +60,7 @@ func monthOf(t time.Time) time.Time {
 	return report.Month.Start(t.UTC())
 }
 
-// period is the time of a summary, from its first day until to, with the period before.
+// period is the week or month [from, to) that a summary covers, with the rule and the words for comparing it to the previous one.
 type period struct {
 	kind     Kind
 	when     string // "last week"
@@ -87,7 +87,7 @@ const (
 	topProblems  = 10
 )
 
-// problemsUnknown stands in for the open problems, because a summary without any says that all is well.
+// problemsUnknown replaces the list of open problems if they can't be read. A summary that lists none would imply that all is well.
 const problemsUnknown = "The cluster couldn’t be checked. Run tallygate health."
 
 // weeklySummary returns the message about the week before now. For those who follow the cluster, it begins with the open
@@ -148,7 +148,7 @@ func (s *Service) summary(ctx context.Context, about subject, p period) (Message
 		return failed(err)
 	}
 
-	// Analytics nodes of earlier releases don't have this list, and the rest is of use without it.
+	// Analytics nodes of earlier releases can't list companies. The summary is still useful without them.
 	companies, err := s.addCompanies(ctx, sum, q, c)
 	if err != nil {
 		s.opts.Logger.Warn("cannot list companies for a summary", "err", err)
@@ -247,7 +247,8 @@ func (s *Service) addAverages(ctx context.Context, sum *Summary, q report.Query,
 	return " An average day (UTC) had " + display.Enumerate(parts, "and") + ".", nil
 }
 
-// addSources adds the sources of an average day, and returns those that belong beside the measure.
+// addSources adds the average number of sources per day to the summary. It returns the average that the text should show: download
+// sources if they apply and are known, and otherwise all sources.
 func (s *Service) addSources(ctx context.Context, sum *Summary, q report.Query, c trend.Comparison) (trend.Average, error) {
 	beside, err := s.trends().KnownSources(ctx, q)
 	if err != nil {
@@ -345,7 +346,8 @@ func table(heading string, rows []Count) string {
 	return text
 }
 
-// change compares a count with that of an earlier period, such as "the week before". It returns "" if they aren't compared.
+// change returns a clause that compares a count with an earlier count, or "" if they aren't compared. than names the earlier
+// period, such as "the week before".
 func change(c trend.Comparison, now, before int64, than string) string {
 	earlier := than + " (" + display.Number(before) + ")"
 	perDay := ""

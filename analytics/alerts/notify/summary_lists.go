@@ -8,8 +8,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// addTop adds the top versions of a package, or the top packages of an owner, and returns the lists of the text.
-// For an owner with one package, the text is that of the package, but programs still find packages in the JSON.
+// addTop adds the top versions of a package, or the top packages of an owner, and returns the lists for the message text. If an
+// owner has only one package, the text lists that package's versions and platforms, but the JSON still lists packages.
 func (s *Service) addTop(ctx context.Context, sum *Summary, q report.Query) (string, error) {
 	if q.PackageID == "" {
 		packages, err := s.opts.Reports.Top(ctx, q, report.ByPackage, topRows)
@@ -31,7 +31,7 @@ func (s *Service) addTop(ctx context.Context, sum *Summary, q report.Query) (str
 	return tableIfKnown("Top versions", versions) + tableIfKnown("Top platforms", platforms), report.UnlessExpired(err)
 }
 
-// hasOnePackage reports whether an owner has one package, and no former one is among those that were counted.
+// hasOnePackage reports whether an owner has exactly one package, and counted includes no other package, such as a deleted one.
 func (s *Service) hasOnePackage(owner string, counted []report.Row) bool {
 	id := ""
 	for p := range s.opts.View().PackagesOf(owner) {

@@ -44,8 +44,8 @@ func body(c Channel, m Message, details, unsubscribe string) any {
 // statusError is returned if a webhook rejects a message.
 type statusError struct {
 	code   int
-	reason string        // as the webhook says, or empty
-	wait   time.Duration // as the webhook asks, or zero
+	reason string        // given by the webhook, or empty
+	wait   time.Duration // delay that the webhook asks for, or zero
 }
 
 func (e *statusError) Error() string {
@@ -160,5 +160,5 @@ func withoutURL(err error, host string) error {
 	return err
 }
 
-// undelivered matches failures with status 200: those of Teams' connectors and Slack's API, and pages.
+// undelivered matches responses that mean failure despite status 200: errors from Teams connectors and Slack's API, and HTML pages.
 var undelivered = regexp.MustCompile(`(?i)^\s*(?:webhook message delivery failed|\{\s*"ok"\s*:\s*false|<!doctype html|<html)`)

@@ -31,8 +31,8 @@ func (v viewer) backupProblems(c *Cluster) List {
 	return v.oldBackup(state)
 }
 
-// halfBackup returns the problem of a backup that lacked statistics, until a later one has them. After a week without
-// another attempt, the other kinds say more.
+// halfBackup returns a problem if the last backup lacked statistics. A week after that backup, it returns nothing, because the
+// other backup problems are then more informative.
 func (v viewer) halfBackup(c *Cluster, state BackupState) List {
 	mayHaveStore := func(n Node) bool { return n.Analytics || n.Report == nil }
 	if !slices.ContainsFunc(c.Nodes, mayHaveStore) {
@@ -132,8 +132,8 @@ func (v viewer) oldBackup(state BackupState) List {
 	}}
 }
 
-// backupAdvice returns the remedy for a part that was last backed up at a time. If later copies exist, reason is a
-// sentence with a leading space that says why they don't count.
+// backupAdvice returns the remedy for a missing or old backup. last is the time of the latest backup that counts. If newer copies
+// exist, reason explains why they don't count, as a sentence with a leading space.
 func (v viewer) backupAdvice(state BackupState, last time.Time) (reason string, action Action) {
 	isRecent := func(copied time.Time) bool { return copied.After(last) && v.now.Sub(copied) <= backupOverdue }
 	switch {

@@ -8,9 +8,10 @@ import (
 	"github.com/tallygate/tallygate/cluster/member"
 )
 
-// BackupState says what would be left after the loss of a server. Problems, the list of checks and the first steps all use it.
+// BackupState describes which copies of the data would survive the loss of a server. Problems, the list of checks and the first
+// steps all use it.
 type BackupState struct {
-	// These are the times of the last copies that would be left.
+	// The times of the latest copies that would survive.
 	catalog, statistics time.Time
 	// These are the times of the last copies on a node's own disk.
 	localCatalog, localStatistics time.Time
@@ -52,8 +53,8 @@ func (s BackupState) Complete() time.Time {
 	return s.catalog
 }
 
-// Flaw says why the existing copies aren't a complete backup, such as "missing the catalog". It returns "" if
-// they are one, or if there are none.
+// Flaw returns the reason why the existing copies aren't a complete backup, such as "missing the catalog". It returns "" if the
+// backup is complete, or if no copies exist.
 func (s BackupState) Flaw() string {
 	switch {
 	case !s.Complete().IsZero():

@@ -12,17 +12,17 @@ import (
 type Fault struct {
 	Kind   string    `json:"kind"`
 	Detail string    `json:"detail"`           // what happened, such as an error
-	Title  string    `json:"title,omitempty"`  // replaces that of the kind
-	Remedy string    `json:"remedy,omitempty"` // replaces that of the kind
+	Title  string    `json:"title,omitempty"`  // overrides the kind's default title
+	Remedy string    `json:"remedy,omitempty"` // overrides the kind's default remedy
 	At     time.Time `json:"at,omitzero"`      // when a registry's fault was last seen, or an archive or notifications began to fail
 
 	OfSafeguard bool `json:"of_safeguard,omitempty"` // its remedy is on the Safeguards page
 
 	Host  string `json:"host,omitempty"`  // of a registry or forge
-	Owner string `json:"owner,omitempty"` // who has to fix it; empty: an operator
+	Owner string `json:"owner,omitempty"` // the owner who must fix the fault; empty if an operator must
 }
 
-// Kinds of faults. They are also those of the problems.
+// Kinds of faults. A problem that results from a fault has the same kind.
 const (
 	NotReady             = "not-ready"
 	HTTPSClosed          = "https-closed"
@@ -58,19 +58,19 @@ const (
 
 	PasswordRefused = "password-refused" // by a registry
 	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
-	RegistryLimit   = "registry-limit"   // is nearly used up
+	RegistryLimit   = "registry-limit"   // a registry's limit is nearly used up
 
 	ForgeTokenRefused = "forge-token-refused"
-	ForgeLimit        = "forge-limit" // leaves packages without a list of releases
+	ForgeLimit        = "forge-limit" // a forge's limit leaves packages without a list of releases
 )
 
-// faultText describes a kind of fault. NODES in the title stands for their names.
+// faultText describes a kind of fault. NODES in the title stands for the names of the affected nodes.
 type faultText struct {
 	check                 Check
 	critical              bool
 	title, effect, remedy string
 	public                string // title for people who aren't operators; empty: they don't see it
-	local                 bool   // they see only the fault of the node that they use
+	local                 bool   // non-operators see the fault only on the node that they are using
 }
 
 const seeLog = "See the server’s log."
@@ -181,7 +181,7 @@ func (f Fault) ofRegistry() bool {
 type sharedFault struct {
 	Fault
 	nodes []string
-	local bool // the asking node is one of them
+	local bool // the asking node has the fault too
 }
 
 // faults returns the faults of all nodes, each once.
@@ -207,7 +207,7 @@ func (c *Cluster) faults() (list []sharedFault) {
 func (v viewer) faultProblems(c *Cluster) (list List) {
 	for _, f := range c.faults() {
 		text, known := faultTexts[f.Kind]
-		if !known { // of a newer release
+		if !known { // a kind from a newer release
 			text = faultText{check: Downloads, title: "There is a problem on NODES", effect: "Its effect on downloads is unknown."}
 		}
 		p := Problem{Check: text.check, Kind: f.Kind, Severity: criticalIf(text.critical), Effect: cmp.Or(text.effect, continues)}
@@ -243,8 +243,8 @@ func (v viewer) faultProblems(c *Cluster) (list List) {
 
 var errNotChecked = errors.New("a check for problems has not ended")
 
-// unchecked returns a problem if statistics couldn't be read, because all may not be well then. It is left
-// out if a known problem explains it.
+// unchecked returns a problem if statistics couldn't be read, because other problems may then go undetected. It returns nothing if
+// a known failure of the store explains the error.
 func (v viewer) unchecked(known List, errs ...error) List {
 	err := cmp.Or(errs...)
 	if err == nil || !v.seesCluster() || slices.ContainsFunc(known, func(p Problem) bool { return p.Kind == StoreFails }) {

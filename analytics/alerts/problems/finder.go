@@ -29,8 +29,8 @@ const (
 )
 
 const (
-	// patience is how long callers wait for new observations while those of the last minute would do.
-	patience = 200 * time.Millisecond
+	// refreshTimeout is how long a caller waits for new observations if cached ones, less than a minute old, can be used instead.
+	refreshTimeout = 200 * time.Millisecond
 	// readTimeout limits how long one check runs.
 	readTimeout = 30 * time.Second
 )
@@ -39,7 +39,7 @@ const (
 type Options struct {
 	View         func() *catalog.View
 	Cluster      func(ctx context.Context) Cluster                     // asks all nodes
-	Reaches      func(ctx context.Context, nodeID, origin string) bool // lets a node send a request
+	Reaches      func(ctx context.Context, nodeID, origin string) bool // makes a node send a request to the origin
 	Reports      Reports
 	Domain       func(*catalog.View, *catalog.Domain) domains.Status
 	Certificates func() CertificateState
@@ -139,8 +139,8 @@ func (f *Finder) Find(ctx context.Context, maxAge time.Duration) *Findings {
 	return s
 }
 
-// FindOrigins returns only the observations about origins from which downloads fail. Unless there are
-// some, it asks no other node, because notifications call it several times a minute.
+// FindOrigins returns only the observations about origins from which downloads fail. It asks other nodes only if there are such
+// origins, because notifications call it several times a minute.
 func (f *Finder) FindOrigins(ctx context.Context) (*Findings, error) {
 	s := &Findings{f: f}
 	if s.failures, s.Complete = f.failures.get(ctx, f.question(Fresh)); !s.Complete {
@@ -192,8 +192,8 @@ func (f *Finder) FindCluster(ctx context.Context) (*Findings, error) {
 	return s, nil
 }
 
-// List returns the problems in a scope. It only waits if downloads of more than 1,000 packages fail: then it
-// reads those of the scope. After an error, the list may lack them.
+// List returns the problems in a scope. It blocks only if downloads of more than 1,000 packages fail: the cached list of failures
+// is then truncated, so List queries the failures of the scope. After an error, some of these failures may be missing.
 func (s *Findings) List(ctx context.Context, scope Scope) (List, error) {
 	v := viewer{scope, s.f.opts.View(), s.f.opts.Now()}
 	failures := s.failures
@@ -205,7 +205,7 @@ func (s *Findings) List(ctx context.Context, scope Scope) (List, error) {
 		}
 	}
 	list := append(List{}, v.nodeProblems(&s.nodes)...)
-	if scope.PackageID != "" { // only what affects its downloads or statistics
+	if scope.PackageID != "" { // keep only the problems that affect the package's downloads or statistics
 		list = slices.DeleteFunc(list, func(p Problem) bool { return !p.Critical() && faultTexts[p.Kind].public == "" })
 	}
 	list = append(list, v.originProblems(failures, &s.nodes)...)
@@ -233,7 +233,7 @@ func (f *Finder) Describe(to chan<- *prometheus.Desc) { to <- problemsMetric }
 
 // Collect implements [prometheus.Collector]. A slow check doesn't delay it: the next scrape has the result.
 func (f *Finder) Collect(to chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(f.ctx, patience)
+	ctx, cancel := context.WithTimeout(f.ctx, refreshTimeout)
 	defer cancel()
 	list, _ := f.List(ctx, Scope{Cluster: true}, slowAge)
 	for _, check := range Checks() {
@@ -267,7 +267,7 @@ type cachedCheck[T any] struct {
 	value   T
 	began   time.Time // zero: there is no value
 	took    time.Duration
-	version uint64        // of the catalog when it began
+	version uint64        // the catalog's version when the check began
 	running chan struct{} // closed when the running check ends; nil: none runs
 }
 
@@ -303,7 +303,7 @@ func (s *cachedCheck[T]) start(q question) <-chan struct{} {
 func (s *cachedCheck[T]) run(value T) {
 	began, version := time.Now(), s.f.opts.View().Version()
 	defer func() {
-		if p := recover(); p != nil { // it must not end the downloads
+		if p := recover(); p != nil { // a panic in a check must not take the gateway down
 			s.f.opts.Logger.Error("a check for problems panicked", "panic", p, "stack", string(debug.Stack()))
 		}
 		s.f.mu.Lock()
@@ -323,7 +323,7 @@ func (s *cachedCheck[T]) get(ctx context.Context, q question) (value T, ok bool)
 	s.f.mu.Unlock()
 	if usable {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, q.asked.Add(patience))
+		ctx, cancel = context.WithDeadline(ctx, q.asked.Add(refreshTimeout))
 		defer cancel()
 	}
 	for done := s.start(q); done != nil && ctx.Err() == nil; done = s.start(q) {

@@ -21,16 +21,17 @@ type CertificateState struct {
 type Certificate struct {
 	Name     string
 	Uploaded bool
-	Expires  time.Time // zero: there is none
-	WarnAt   time.Time // from when it should have been replaced
+	Expires  time.Time // zero if no certificate exists
+	WarnAt   time.Time // when its replacement becomes overdue
 	Problem  string    // why there is no new one; may be empty
 
-	// Shared is set if Name is a domain that uses the certificate of a wildcard or a file. That is reported, too.
+	// Shared is set if Name is a domain that uses a wildcard certificate or one from a file. The shared certificate itself is
+	// reported too.
 	Shared bool
 }
 
 type hostFacts struct {
-	domains      []domains.Status // those with problems
+	domains      []domains.Status // only domains with problems
 	served       int
 	certificates CertificateState
 }
@@ -47,7 +48,7 @@ func (f *Finder) readHosts(context.Context, hostFacts) hostFacts {
 	return facts
 }
 
-// seesDomain reports whether a domain is in the scope: that of its owner, or of a package that uses it.
+// seesDomain reports whether a domain is in the scope, which must include the domain's owner or a package that uses the domain.
 func (v viewer) seesDomain(d *catalog.Domain) bool {
 	uses := func(id string) bool {
 		p := v.view.Package(id)

@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	linkPeriod = 24 * time.Hour // of the downloads whose links are checked
+	linkPeriod = 24 * time.Hour // links downloaded within this period are checked
 	maxLinks   = 5000           // of all packages, most downloaded first
 )
 
-// linkFacts are the links for "latest" that renamed files have left at an old release.
+// linkFacts lists the "latest" links that are stuck at an old release because later releases renamed the file.
 type linkFacts struct {
 	stale map[string][]staleLink // by package ID, most downloaded first
 
-	// The links in use outlast a change of the catalog, because their query reads a day's events.
+	// used is kept across changes of the catalog, because querying it reads a whole day of events.
 	used      []report.Redirect
 	nextQuery time.Time
 }

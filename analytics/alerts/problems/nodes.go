@@ -18,8 +18,8 @@ import (
 const (
 	// grace is how long a node may be away or behind, as it is during a restart.
 	grace = time.Minute
-	// renewalOverdue is the remaining lifetime of a node's certificate at which its renewal has failed.
-	// It lives for a month, and is renewed in the last third.
+	// renewalOverdue is the remaining lifetime below which the renewal of a node's certificate must have failed. A certificate is
+	// valid for a month, and is renewed in the last third of that time.
 	renewalOverdue = 7 * 24 * time.Hour
 	// enoughDisk is the free space in bytes that is enough on a disk of any size.
 	enoughDisk = 20e9
@@ -47,27 +47,28 @@ type Node struct {
 type Observed struct {
 	Faults []Fault `json:"faults,omitempty"`
 
-	// Backup is when it last copied the catalog to a backup or archive on another disk, and StatisticsBackup the statistics.
+	// Backup is when the node last copied the catalog to a backup or archive on another disk. StatisticsBackup is the same for
+	// statistics.
 	Backup           time.Time `json:"backup,omitzero"`
 	StatisticsBackup time.Time `json:"statistics_backup,omitzero"`
 	// LocalBackup and LocalStatisticsBackup are the same for copies on the disk of the original.
 	LocalBackup           time.Time `json:"local_backup,omitzero"`
 	LocalStatisticsBackup time.Time `json:"local_statistics_backup,omitzero"`
-	// Disks identifies the file systems with its data.
+	// Disks identifies the file systems that hold the node's data.
 	Disks []string `json:"disks,omitempty"`
-	// HalfBackup is its last backup that lacked statistics.
+	// HalfBackup is the node's last backup that lacked statistics.
 	HalfBackup status.HalfBackup `json:"half_backup,omitzero"`
 
-	// FirstDay and LastEvent are the bounds of what its store has. They are zero without a store.
+	// FirstDay and LastEvent are the time range of the data in the node's store. They are zero without a store.
 	FirstDay  time.Time `json:"first_day,omitzero"`
 	LastEvent time.Time `json:"last_event,omitzero"`
 
-	// Sealed are the months, such as 2026-03, that its archive has sealed.
+	// Sealed are the months, such as 2026-03, that the node's archive has sealed.
 	Sealed []string `json:"sealed,omitempty"`
-	// ArchiveRetention is how long its archive keeps events, if that is longer than the node does; zero means forever.
+	// ArchiveRetention is how long the node's archive keeps events, if longer than the node itself does. Zero means forever.
 	ArchiveRetention *time.Duration `json:"archive_retention,omitempty"`
 
-	// Settings are those that must match on other nodes, by the names of their flags.
+	// Settings holds the settings that must match on other nodes, by flag name.
 	Settings map[string]Setting `json:"settings,omitempty"`
 }
 
@@ -89,7 +90,8 @@ func (f *Finder) readNodes(ctx context.Context, last nodeFacts) nodeFacts {
 	return facts
 }
 
-// rememberSealed gives the nodes that didn't answer the sealed months of their last answer. These stay sealed while a node is down.
+// rememberSealed copies the sealed months from the previous answer of each node that didn't answer this time. Months stay sealed
+// while a node is down.
 func (c *Cluster) rememberSealed(last []Node) {
 	for _, earlier := range last {
 		i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.ID == earlier.ID })
@@ -110,12 +112,12 @@ func (c *Cluster) named(meets func(*Node) bool) (names []string) {
 	return names
 }
 
-// responds reports whether the other nodes hear from it.
+// responds reports whether the other nodes hear from the node.
 func (n *Node) responds() bool {
 	return n.State == member.StateAlive || n.State == member.StateDraining
 }
 
-// serves reports whether it takes new clients.
+// serves reports whether the node accepts new clients.
 func (n *Node) serves() bool { return n.State == member.StateAlive && n.Gateway == nil }
 
 // since returns when the node got its state. Nothing is known of the time before the asking node started.
@@ -132,8 +134,8 @@ func (c *Cluster) voters() (all, up int) {
 	return len(c.named(votes)), len(c.named(func(n *Node) bool { return votes(n) && n.responds() }))
 }
 
-// clockOffsets returns how far the clock of each node is ahead of most others, by name. The reports compare
-// it with the asking node, whose own clock may be the wrong one.
+// clockOffsets returns how far the clock of each node is ahead of most others, by name. The nodes' reports give offsets from the
+// asking node, whose own clock may be wrong, so with three or more nodes the median is the reference.
 func (c *Cluster) clockOffsets() map[string]time.Duration {
 	offsets := map[string]time.Duration{}
 	var all []time.Duration

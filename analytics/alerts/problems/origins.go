@@ -131,7 +131,7 @@ func (l failures) requests() (n int64) {
 	return n
 }
 
-// pulls returns the number of failed pulls. Older nodes tell only the requests.
+// pulls returns the number of failed pulls. Older nodes report only the number of requests, which is used instead.
 func (l failures) pulls() (n int64) {
 	for _, f := range l {
 		n += cmp.Or(f.Pulls, f.Requests)
@@ -139,7 +139,7 @@ func (l failures) pulls() (n int64) {
 	return n
 }
 
-// effectOn says how many requests for some packages failed or, for images, how many pulls.
+// effectOn returns a sentence with the number of failed requests for the named packages or, for images, the number of failed pulls.
 func (l failures) effectOn(packages string) string {
 	if slices.ContainsFunc(l, func(f report.Failure) bool { return f.Pulls == 0 }) {
 		return display.Plural(l.requests(), "request", "requests") + " for " + packages + " failed."
@@ -151,8 +151,8 @@ func isMissing(f report.Failure) bool {
 	return f.Path != "" && (f.Status == http.StatusNotFound || f.Status == http.StatusGone)
 }
 
-// about returns a problem with an origin and its failures, without texts. The host of a failure is the key of
-// its notifications, so it must stay as it is.
+// about returns a problem for an origin and its failures. The caller adds the texts. The problem takes its host unchanged from the
+// oldest failure, because notifications use the host as their key.
 func about(kind, host string, failed failures) Problem {
 	p := Problem{Check: Origins, Kind: kind, Host: host, Severity: criticalIf(len(failed) > 0), Notify: len(failed) > 0}
 	for i, f := range failed {
@@ -166,8 +166,8 @@ func about(kind, host string, failed failures) Problem {
 	return p
 }
 
-// originProblems returns one problem for each cause. What nodes know of an origin explains its failed
-// downloads best, so it gets them first.
+// originProblems returns one problem for each cause. Failed downloads are first attributed to the registry faults and outages that
+// nodes report, which explain them best. The remaining failures become problems of their own.
 func (v viewer) originProblems(facts failureFacts, c *nodeFacts) (list List) {
 	var failed failures
 	for _, f := range facts.list {
@@ -210,8 +210,8 @@ func (v viewer) hasNewPassword(f report.Failure) bool {
 	return p.Image != nil && cr != nil && cr.UpdatedAt.After(f.Last)
 }
 
-// users returns the IDs of the packages in the scope that use an origin, and the number of such collections.
-// An owner that isn't empty limits both.
+// users returns the IDs of the packages in the scope that use an origin, and the number of such collections. If owner isn't empty,
+// only that owner's packages and collections count.
 func (v viewer) users(use *Use, owner string) (ids []string, collections int) {
 	if use == nil {
 		return nil, 0
@@ -261,7 +261,7 @@ func (v viewer) registryProblem(f sharedFault, c *nodeFacts, failed *failures) L
 	switch {
 	case f.Owner == "" && !v.seesCluster(), f.Owner != "" && len(ids)+collections == 0:
 		return nil
-	case f.Kind == PasswordRefused && (cr == nil || cr.UpdatedAt.After(f.At)): // nodes remember it for an hour
+	case f.Kind == PasswordRefused && (cr == nil || cr.UpdatedAt.After(f.At)): // nodes remember a refused password for an hour
 		return nil
 	case f.Kind == RegistryLimit:
 		return v.limitProblem(f, ids)
@@ -325,8 +325,8 @@ func (v viewer) limitProblem(f sharedFault, ids []string) List {
 	return List{p}
 }
 
-// stranded reports whether the gateway itself needs an origin for a package, and none that can replace it works.
-// Clients get files from their origins directly, whether a node reaches those or not.
+// stranded reports whether the gateway itself must reach an origin to serve a package, and neither that origin nor any alternative
+// works. Routes don't count: clients fetch those files directly from the origin, whether or not a node can reach it.
 func stranded(p *catalog.Package, host string, outages []outage) bool {
 	works := func(address string) bool {
 		return !slices.ContainsFunc(outages, func(o outage) bool { return o.down && o.host == hostOf(schemeAndHost(address)) })

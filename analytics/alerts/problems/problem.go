@@ -71,10 +71,10 @@ type Problem struct {
 	Packages []string  `json:"package_ids,omitempty" doc:"Affected packages"`
 	Nodes    []string  `json:"nodes,omitempty" doc:"Names of the affected nodes. Only operators see them"`
 
-	// Notify is set if subscribers get a message. Those about releases are sent by what happened instead.
+	// Notify is set if subscribers get a message about the problem. Messages about releases are triggered by the change itself instead.
 	Notify bool `json:"-"`
 
-	node   string // name of the node, if each one has such a problem of its own
+	node   string // the node's name, for kinds of problems that are reported per node
 	blocks string // what can't be downloaded now, other than packages: "those from get.example.org"
 }
 
@@ -132,7 +132,7 @@ func (l List) sort() {
 	})
 }
 
-// Scope selects problems. The zero value selects those of all owners, but none of the cluster.
+// Scope selects problems. The zero value selects the problems of all owners, but no cluster problems.
 type Scope struct {
 	User      *catalog.User // only what this user may see, with actions that they may take; nil: like an operator
 	Owner     string        // only problems of this owner
@@ -159,7 +159,7 @@ type viewer struct {
 // mayAll reports whether no permission limits the scope.
 func (v viewer) mayAll() bool { return v.User == nil || v.User.Operator }
 
-// operator reports whether texts and actions are those for operators.
+// operator reports whether to use the texts and actions that are meant for operators.
 func (v viewer) operator() bool { return v.mayAll() && !v.Public }
 
 // seesCluster reports whether the scope has all problems of nodes.
@@ -191,7 +191,7 @@ func (v viewer) moment(t time.Time) string {
 	return t.UTC().Format("2 Jan, 15:04 UTC")
 }
 
-// sentence makes a sentence of a message, such as that of an error.
+// sentence turns a message, such as an error's text, into a sentence with a capital letter and a full stop.
 func sentence(text string) string {
 	if text = strings.TrimRight(text, ". "); text == "" {
 		return ""

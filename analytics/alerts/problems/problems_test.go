@@ -692,7 +692,7 @@ func TestChecksRunOnDemandAndOnceForAll(t *testing.T) {
 		// Pages don't wait long for newer findings, and a slow check rests five times as long.
 		w.hang = make(chan struct{})
 		time.Sleep(time.Second)
-		if asked := time.Now(); !f.Find(t.Context(), Recent).Complete || time.Since(asked) != patience {
+		if asked := time.Now(); !f.Find(t.Context(), Recent).Complete || time.Since(asked) != refreshTimeout {
 			t.Errorf("a page waited for %v, or its findings are incomplete", time.Since(asked))
 		}
 		time.Sleep(2 * time.Second)

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	vulnerableDays = 7    // of the downloads that make a vulnerable version a problem
-	maxVersions    = 1000 // whose downloads are read
+	vulnerableDays = 7    // a vulnerable version is a problem if it was downloaded within this many days
+	maxVersions    = 1000 // number of versions whose downloads are read
 	maxLinked      = 50   // versions in the filter of a link
 
-	// countsAge is how long the downloads of a package with advisories are kept. Each needs queries of its own.
+	// countsAge is how long the download counts of a package with advisories are cached. Each package needs its own queries.
 	countsAge = 5 * time.Minute
 )
 
@@ -30,10 +30,11 @@ type releaseFacts struct {
 	packages []packageFacts // those with advisories, replaced files or releases that are left out
 	err      error
 
-	withReleases, checked int // numbers of packages, and of those whose advisories were read
+	withReleases, checked int // numbers of packages with releases, and of packages whose advisories were read
 }
 
-// describe says what was checked. It doesn't call downloads safe, because advisories can be unclear about a version.
+// describe returns a phrase about how many packages were checked for advisories. It doesn't call downloads safe, because
+// advisories can be unclear about a version.
 func (facts releaseFacts) describe() (text string, unchecked bool) {
 	if facts.checked == 0 || facts.err != nil {
 		return "vulnerabilities not checked", true
@@ -103,8 +104,8 @@ func (f *Finder) readReleases(ctx context.Context, last releaseFacts) (facts rel
 	return facts
 }
 
-// Unconfirmed returns the files of a package that were replaced, unless a person has confirmed that or withdrawn
-// their version.
+// Unconfirmed returns the files of a package that were replaced, unless a person has confirmed the replacement or withdrawn the
+// version.
 func Unconfirmed(p *catalog.Package, known []releases.Known) (list []releases.Replacement) {
 	for _, k := range known {
 		list = append(list, slices.DeleteFunc(k.Unconfirmed(), func(r releases.Replacement) bool {
@@ -118,7 +119,7 @@ func Unconfirmed(p *catalog.Package, known []releases.Known) (list []releases.Re
 func Comparable(p *catalog.Package, version string) string {
 	if p.Type == catalog.Docker {
 		if version = container.VersionOf(version); strings.Count(version, ".") < 2 && !releases.IsPreRelease(version) {
-			version += ".9999" // a tag such as 1.4 moves on to the repair
+			version += ".9999" // a moving tag such as 1.4 counts as the newest release of its line
 		}
 	}
 	return version

@@ -16,7 +16,7 @@ type Setting struct {
 	// agree, even while a change of the catalog has reached only one of them.
 	Given string `json:"given,omitempty"`
 
-	// Idle is set if the feature that it belongs to is off. That matters only if it is on elsewhere.
+	// Idle is set if the setting's feature is off on this node. A difference then matters only if the feature is on elsewhere.
 	Idle bool `json:"idle,omitempty"`
 
 	settled bool // the node has had the value for at least [grace]
@@ -26,8 +26,9 @@ func (s Setting) matches(other Setting) bool {
 	return s.Digest == other.Digest || s.Given != "" && s.Given == other.Given
 }
 
-// settleSettings notes which values have lasted. Settings change only at a start, so a node's uptime shows that.
-// The last observations bridge restarts and missed answers, which would otherwise end the warning and begin it again.
+// settleSettings marks the values that a node has had for at least [grace]. Settings change only at startup, so the node's uptime
+// is enough to decide this. The previous observations bridge restarts and missed answers, which would otherwise clear the warning
+// and raise it again.
 func (c *nodeFacts) settleSettings(last *nodeFacts) {
 	earlier := map[string]map[string]Setting{} // by the node's name
 	if c.at.Sub(last.at) <= 2*slowAge {
@@ -58,13 +59,12 @@ func (c *nodeFacts) settleSettings(last *nodeFacts) {
 
 // settingGroup is the nodes that agree on a setting.
 type settingGroup struct {
-	Setting // settled if it is on any of them
+	Setting // settled if it is settled on any of the nodes
 	nodes   []string
 }
 
-// disagreement returns the names of the nodes in a group for each value of a setting, the smallest group first.
-// It returns nil unless a difference has lasted. A node that doesn't report the setting is left out: it has no use
-// for it, or its release doesn't compare it.
+// disagreement groups the names of the nodes by their value of a setting, the smallest group first. It returns nil unless the
+// difference has lasted. Nodes that don't report the setting are left out: they don't use it, or their release doesn't compare it.
 func (c *Cluster) disagreement(name string) (sides [][]string) {
 	var groups []settingGroup
 	inUse := false

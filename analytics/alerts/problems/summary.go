@@ -31,7 +31,7 @@ func (s *Findings) Summaries(list List) (all []Summary) {
 	return all
 }
 
-// describe returns what a check has found if that is no problem.
+// describe returns the summary text for a check that found no problem.
 func (s *Findings) describe(check Check) (text string, unused bool) {
 	c := &s.nodes
 	var delay, skew time.Duration

@@ -84,13 +84,13 @@ func registryURL(registry string, plainHTTP bool) string {
 	return "https://" + container.RegistryHost(registry)
 }
 
-// hostOf returns a form of an origin in which events, health checks and routes name it alike.
+// hostOf normalizes an origin's address, so that the spellings in events, health checks and routes compare equal.
 func hostOf(address string) string {
 	return container.RegistryHost(strings.TrimPrefix(origin.Key(address), "http://"))
 }
 
-// failingUses returns who uses the origins that fail for any node, by [hostOf]. It reads all packages, but
-// only if there are such origins.
+// failingUses returns the packages and collections that use each origin that fails for any node, by [hostOf]. It reads all
+// packages, but only if there are such origins.
 func failingUses(view *catalog.View, c *nodeFacts) map[string]*Use {
 	uses := map[string]*Use{}
 	for _, o := range c.outages() {
