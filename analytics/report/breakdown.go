@@ -100,7 +100,7 @@ type Coverage struct {
 	Company int64 `json:"company"` // from a known business, school or authority
 	Hosting int64 `json:"hosting"` // from clouds and data centres
 	ISP     int64 `json:"isp"`     // from access providers: households, phones, offices
-	Unknown int64 `json:"unknown"` // from unknown networks, and those of the type other
+	Unknown int64 `json:"unknown"` // from unknown networks, and from networks of the type "other"
 }
 
 // Coverage returns the counts with and without a company. It returns ErrQuery for unique sources.

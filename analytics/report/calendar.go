@@ -268,11 +268,12 @@ func WholeDays(from, to time.Time) int {
 	return int((to.Sub(from) + 12*time.Hour).Hours() / 24)
 }
 
-// SoFar returns the end of the previous period, which starts at before, for a comparison with
-// the current one, which started at from and isn't over: a morning is compared with a morning.
-// For more than a week, it is a full hour, so that the totals of expired days can be used. For more
-// than two months, it is the nearest midnight: the events of half a day are often in files, and reading
-// them takes longer than everything else.
+// SoFar returns where to cut off the previous period so that it compares fairly with the current, unfinished period: a morning is
+// compared with a morning. The previous period starts at before, and the current one at from.
+//
+// If more than a week has passed, the result is a full hour, so that the totals of expired days can be used. After more than two
+// months, it is the nearest midnight: the events of half a day are often in files, and reading them takes longer than everything
+// else.
 func SoFar(before, from, now time.Time) time.Time {
 	end := before.Add(now.Sub(from))
 	days := now.Sub(from).Hours() / 24

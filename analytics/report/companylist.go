@@ -72,8 +72,8 @@ func (s Stage) Definition(q Query, earlier string, perDay bool) string {
 	}
 }
 
-// knowsReturns reports whether the query can tell that a company came back after the period. That follows from the day on
-// which it was last seen, to which only filters on packages apply.
+// knowsReturns reports whether the query can detect that a company came back after the period. This relies on the day when the
+// company was last seen, which ignores all filters except package filters.
 func (q Query) knowsReturns() bool {
 	_, others := q.splitFilters()
 	return len(others) == 0
@@ -82,7 +82,7 @@ func (q Query) knowsReturns() bool {
 // CompanyList selects a part of the list of companies.
 type CompanyList struct {
 	Earlier Span    `json:"earlier,omitzero"` // period to compare with; zero: none
-	Scale   float64 `json:"scale"`            // length of the query's period, divided by that of Earlier
+	Scale   float64 `json:"scale"`            // length of the query's period divided by the length of Earlier
 	Days    Span    `json:"days,omitzero"`    // days (UTC) over which sources are averaged; zero: sources aren't counted
 
 	Stage  Stage  `json:"stage"`  // empty: all
@@ -233,7 +233,7 @@ func (r *Reader) Companies(ctx context.Context, q Query, list CompanyList) (foun
 	return found, err
 }
 
-// companyTable begins a statement with the tables companies, which has those that match the search, and history.
+// companyTable begins a statement that defines the tables "companies", with the companies that match the search, and "history".
 // earlier may be nil.
 func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, list CompanyList) error {
 	measure := measures[p.query.Measure].column

@@ -29,7 +29,7 @@ const (
 
 	// isView selects fetches of tracking pixels, including imported ones.
 	isView = `(counted AND (type = 'pixel-fetch' OR pixel_id IS NOT NULL))`
-	// isCollected selects collected events. Those of event packages can have any type.
+	// isCollected selects collected events. In an event package, they can have any type.
 	isCollected = `(counted AND pixel_id IS NULL AND type <> 'pixel-fetch' AND (type = 'event' OR package_type IS NOT DISTINCT FROM 'event'))`
 	// isDownload selects all other counted rows: pulls, files, Python distributions, installations,
 	// and types of imports.
@@ -53,7 +53,8 @@ type measure struct {
 	column    string // has the count in rollups; empty if counts can't be added up
 }
 
-// addsUp reports whether the counts of parts add up to that of the whole. Those of sources don't.
+// addsUp reports whether the measure's counts can be summed over parts. Counts of sources can't, because a source may be in
+// several parts.
 func (m measure) addsUp() bool { return m.column != "" }
 
 var measures = map[Measure]measure{
@@ -72,8 +73,7 @@ var measures = map[Measure]measure{
 // without a required end of the period.
 var ErrQuery = errors.New("query not understood")
 
-// check returns [ErrQuery] unless all dimensions are known, including those of the filters. Statements
-// are built only after this check.
+// check returns [ErrQuery] if by or a filter names an unknown dimension. Statements are built only after this check.
 func check(filters []Filter, by ...Dimension) error {
 	for _, f := range filters {
 		if !f.isEmpty() {
@@ -138,7 +138,7 @@ func (q *Query) owned(s *Statement, subject string) {
 	}
 }
 
-// where adds the conditions of a query, except those of the measure.
+// where adds a query's WHERE clause. It leaves out the measure's condition.
 func (s *Statement) where(q Query, known knownSpellings) {
 	s.Add(" WHERE true")
 	q.owned(s, RowSubject)
@@ -166,7 +166,8 @@ func (s *Statement) filter(f Filter, known knownSpellings) {
 	s.filterOn(f, known, column)
 }
 
-// filterOn adds a filter for the expression that column adds. A company may be a recorded or a shown name.
+// filterOn adds a filter's condition. The function column writes the expression to compare. A company may be given by its recorded
+// name or by the name that reports show.
 func (s *Statement) filterOn(f Filter, known knownSpellings, column func()) {
 	if f.Contains != "" {
 		s.Add(" AND contains(lower(")
@@ -233,7 +234,7 @@ func (s *Statement) Between(from, to time.Time) {
 	}
 }
 
-// equal adds the condition that a column has a value, unless that is empty.
+// equal adds the condition that a column has a value, or nothing if the value is empty.
 func (s *Statement) equal(column, value string) {
 	if value != "" {
 		s.Add(" AND "+column+" = ?", value)

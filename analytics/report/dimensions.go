@@ -50,8 +50,8 @@ type LabeledDimension struct {
 	Many string // "Countries"
 }
 
-// LabeledDimensions has all dimensions except variables, in the order of menus and URLs. A row with the name of a text
-// column makes that a filter and a list. The catalog must know it too: see its filterFormats.
+// LabeledDimensions has all dimensions except variables, in the order of menus and URLs. Adding an entry named after a text column
+// makes the column available as a filter and as a list. Add the dimension to the catalog's filterFormats too.
 var LabeledDimensions = []LabeledDimension{
 	{ByPackage, "Package", "Packages"},
 	{ByVersion, "Version", "Versions"},

@@ -88,8 +88,9 @@ func anyFailure(ctx context.Context, p *plan, q Query) (found bool, err error) {
 	return found, err
 }
 
-// failedPackages adds the query for packages that the gateway couldn't get from their origins. A failure ends when the same thing
-// is served. After failureWindow, anything else of the package will do, but a cached manifest says nothing about layers.
+// failedPackages adds the query for packages that the gateway couldn't get from their origins. A failure ends when the same path
+// or reference is served again. After failureWindow, any successful request for the package ends it. Layers are judged separately,
+// because a cached manifest doesn't show that layers work.
 func failedPackages(s *Statement, p *plan, q Query) {
 	const (
 		ofRoute = "type = '" + event.BinaryDownload + "' AND package_type = 'file'"
@@ -143,7 +144,7 @@ type Redirect struct {
 	PackageID string `json:"package_id"`
 	Path      string `json:"path"`
 
-	// The rest is from the download with the fewest variables.
+	// The fields below are from the download with the fewest variables.
 	Domain    string   `json:"domain"`
 	Variables []string `json:"variables"` // names
 	UserAgent string   `json:"user_agent"`

@@ -13,11 +13,11 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Installations are the active installations of a package: the different clients that checked for
-// updates, or sent events with an installation ID.
+// Installations are the active installations of a package: the different clients that checked for updates, or sent events with an
+// installation ID.
 //
-// Pseudonyms change with the month (UTC), so an installation would count twice in a week of two
-// months. Each figure is therefore that of one month.
+// Pseudonyms change with the month (UTC), so an installation would count twice in a week of two months. Each figure is therefore
+// counted within a single month.
 type Installations struct {
 	Count    int64              `json:"count" doc:"Different installations in that month of the period which has the most"`
 	Points   []Point            `json:"points" nullable:"false" doc:"One point per hour, day, week or month, at its start. They can't be added up, because most installations are in several"`
@@ -68,7 +68,7 @@ const (
 	// maxVersions is the maximum number of versions in a report. Clients can make them up.
 	maxVersions = 1000
 
-	// leadDays are searched before a period, to tell whether counting began in it.
+	// leadDays is the number of days searched before a period, to find out whether counting began during the period.
 	leadDays = 31
 )
 
@@ -105,7 +105,7 @@ func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found
 		}
 		found.Count = whole[0].largest().passing()
 
-		// The versions at the end are those of days in UTC.
+		// The versions at the end of the period are counted over UTC days.
 		if !days.From.Equal(q.From) || !days.To.Equal(q.To) {
 			whole, err = p.installed(ctx, days, nil)
 			if err != nil {
@@ -184,7 +184,7 @@ func (m installedInMonth) passing() (total int64) {
 // installedByMonth has the installations of a bucket by the start of each of its months.
 type installedByMonth map[time.Time]installedInMonth
 
-// largest returns the month with the most installations, and of equal ones the latest.
+// largest returns the month with the most installations, or the latest of them in a tie.
 func (months installedByMonth) largest() (most installedInMonth) {
 	for _, month := range slices.SortedFunc(maps.Keys(months), time.Time.Compare) {
 		if months[month].all >= most.all {
@@ -269,8 +269,8 @@ func (q Query) splitFilters() (scope Query, others []Filter) {
 	return scope, others
 }
 
-// seen returns the times of the first and the last installation of a query, regardless of their values. Both are zero
-// if there is none.
+// seen returns the times when an installation was first and last seen in a query. Only package filters apply. Both times are zero
+// if no installation was seen.
 func (p *plan) seen(ctx context.Context, q Query) (first, last time.Time, err error) {
 	scope, _ := q.splitFilters()
 

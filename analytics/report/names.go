@@ -15,8 +15,7 @@ type Subject struct {
 	PixelID, Pixel     string
 }
 
-// id returns the ID that determines the current owner of an event: that of the package, or else of
-// the pixel.
+// id returns the ID that determines the current owner of an event: the package ID, or else the pixel ID.
 func (s *Subject) id() string { return cmp.Or(s.PackageID, s.PixelID) }
 
 // Names are the owners and names in stored rows that have changed since. It is immutable.
@@ -37,8 +36,8 @@ type Names struct {
 	pixels   map[string]string
 }
 
-// NewNames compares subjects as rows have them with the same ones today. owners are today's
-// names of the owners in rows.
+// NewNames finds the names that have changed. today maps each subject as recorded in rows to the same subject today. owners maps
+// each recorded owner name to today's name.
 func NewNames(today map[Subject]Subject, owners map[string]string) *Names {
 	n := &Names{
 		owners:         map[string]string{},
@@ -92,7 +91,7 @@ func (n *Names) addTransfer(s Subject, from, to string) {
 	}
 }
 
-// owner returns today's name of an owner that rows call recorded.
+// owner returns today's name of an owner, given the name recorded in rows.
 func (n *Names) owner(recorded string) string {
 	if n == nil {
 		return recorded
@@ -108,7 +107,7 @@ func (n *Names) Owner(recorded Subject) string {
 	return cmp.Or(n.transferred[recorded.id()], n.owner(recorded.Owner))
 }
 
-// Package returns today's name of a package that rows call recorded.
+// Package returns today's name of a package, given its ID and the name recorded in rows.
 func (n *Names) Package(id, recorded string) string {
 	if n == nil {
 		return recorded
@@ -116,7 +115,7 @@ func (n *Names) Package(id, recorded string) string {
 	return cmp.Or(n.packages[id], recorded)
 }
 
-// Pixel returns today's name of a pixel that rows call recorded.
+// Pixel returns today's name of a pixel, given its ID and the name recorded in rows.
 func (n *Names) Pixel(id, recorded string) string {
 	if n == nil {
 		return recorded
@@ -184,7 +183,7 @@ func (n *Names) Owned(owner, subject string) (condition string, args []any) {
 	return " AND " + condition, args
 }
 
-// RowSubject are the columns of ids in events and in most rollups.
+// RowSubject lists the ID columns of events and of most rollups.
 const RowSubject = "package_id, pixel_id"
 
 // Today wraps a table, view or subquery so that it shows the current owners, and the current

@@ -52,8 +52,7 @@ func (r *Reader) Pulled(ctx context.Context, q Query, limit int) (map[string][]P
 	return out, err
 }
 
-// addExpiredTags adds the versions in the daily totals that out lacks, up to limit for each package.
-
+// addExpiredTags adds the versions in the daily totals that are missing from out, up to limit for each package.
 func (r *Reader) addExpiredTags(ctx context.Context, q Query, limit int, out map[string][]Pulled) error {
 	packages, err := r.Top(ctx, q, ByPackage, maxRows)
 	if err != nil {

@@ -71,7 +71,7 @@ const (
 // CountsSources reports whether the measure is a number of unique sources.
 func (m Measure) CountsSources() bool { return m == UniqueSources || m == DownloadSources }
 
-// Sources returns the unique sources to show beside a measure: those of downloads beside downloads, and otherwise all.
+// Sources returns the measure of unique sources that accompanies m: [DownloadSources] for downloads, and otherwise [UniqueSources].
 func (m Measure) Sources() Measure {
 	if m == "" || m == Downloads || m == DownloadSources {
 		return DownloadSources

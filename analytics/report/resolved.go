@@ -28,7 +28,7 @@ func ReleaseDimension(p *catalog.Package) Dimension {
 	return ByVersion
 }
 
-// ReleaseDimension is the function of that name for the packages that the query selects.
+// ReleaseDimension returns [ByResolvedVersion] if the query selects any image, and otherwise [ByVersion].
 func (q Query) ReleaseDimension(view *catalog.View) Dimension {
 	if q.PackageID != "" {
 		return ReleaseDimension(view.Package(q.PackageID))
@@ -85,7 +85,7 @@ var HasFinalTag = "regexp_matches(coalesce(image_tag, ''), " + literal(plainVers
 
 // preferredTag aggregates the rows of image_tags for one digest. It takes the tag with the lowest of these values, where false is lower than true.
 var preferredTag = "arg_min(image_tag, (" + strings.Join([]string{
-	// The plainest tag names the release. In v1.4.0-12-gabc1234 or alpine-3.19.1, the numbers are of something else.
+	// The plainest tag names the release. In v1.4.0-12-gabc1234 or alpine-3.19.1, the numbers aren't the version of this release.
 	"len(regexp_extract_all(image_tag, '[-_]'))",
 	"NOT regexp_matches(image_tag, '^v?[0-9]')",
 

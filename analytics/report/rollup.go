@@ -192,8 +192,8 @@ const AddDownloadSources = `ALTER TABLE rollup_uniques ADD COLUMN download_origi
 	ALTER TABLE rollup_month_uniques ADD COLUMN download_origin_ids BLOB;
 `
 
-// DeriveDownloadSources follows [AddDownloadSources]. Where a day has neither views nor events, all its sources are those of
-// downloads, even if it has expired. The store fills in the others from their rows, and merges the months again.
+// DeriveDownloadSources follows [AddDownloadSources]. On a day without views and events, every source is a download source, so the
+// count is known even if the day has expired. The store fills in the other days from their rows, and merges the months again.
 const DeriveDownloadSources = `WITH mixed AS (SELECT DISTINCT day, owner, package_id FROM rollup_type WHERE views + events > 0 AND NOT bot),
 	scopes AS (SELECT day, 'package' AS scope, owner, package_id FROM mixed
 		UNION SELECT day, 'owner', owner, NULL FROM mixed
@@ -211,8 +211,9 @@ func UnrollStatements(first, end int64) (list []Statement) {
 	return list
 }
 
-// RollupStatements make the rollups of the days [first, end), given as days since 1970, that have none.
-// They read the rows into the temporary table rolling, which has the rollups of all dimensions, and once more for the digests.
+// RollupStatements create the rollups of the days [first, end), given as days since 1970. These days must have no rollups yet. The
+// statements read the rows twice: once into the temporary table "rolling", which holds the rollups of all dimensions, and once for
+// the digests.
 func RollupStatements(first, end int64) []Statement {
 	list := []Statement{createRolling(first, end)}
 	for _, text := range slices.Concat(combineRareValues(), insertRollups()) {

@@ -123,7 +123,7 @@ func (s *Selection) Has(e *event.Event) bool {
 	return !slices.ContainsFunc(s.Filters, func(f Filter) bool { return !f.passes(e) })
 }
 
-// RestoreFiltered gives an event the values that it had before, where a filter would otherwise treat it differently.
+// RestoreFiltered copies values from before back into e, for each filter that would otherwise treat the two events differently.
 func (s *Selection) RestoreFiltered(e, before *event.Event) {
 	for _, f := range s.Filters {
 		if f.passes(e) == f.passes(before) {
@@ -183,7 +183,7 @@ type Preview struct {
 	// KeptFrom is the first day that can be corrected, if earlier days of the period have only totals. Otherwise it is zero.
 	KeptFrom time.Time `json:"kept_from,omitzero"`
 
-	// Seen is the period from the first request of Days to just after the last, in whole seconds. It is zero if there is none.
+	// Seen is the period from the first request of Days to just after the last, in whole seconds. It is zero if Days is empty.
 	Seen Span `json:"seen,omitzero"`
 }
 

@@ -204,8 +204,8 @@ func (p *plan) sourcesByRows(ctx context.Context, b *buckets, sp span, scan func
 	return p.each(ctx, &s, scan)
 }
 
-// mergedSeries counts unique sources in buckets of several days. It merges the stored IDs of days
-// with those of other rows. Small numbers are exact, large ones are estimates.
+// mergedSeries counts unique sources in buckets of several days. It merges the IDs stored for rolled-up days with the IDs in the
+// remaining rows. Small numbers are exact, large ones are estimates.
 func (p *plan) mergedSeries(ctx context.Context, b *buckets) ([]Point, error) {
 	if b.step != Month {
 		p.months = nil // the uniques of a month can't be divided into weeks or days
@@ -242,7 +242,7 @@ func (p *plan) mergedSeries(ctx context.Context, b *buckets) ([]Point, error) {
 	return points, nil
 }
 
-// sourcesByBucket returns the IDs of sources, stored ones and those of rows, by the start of their bucket in UTC.
+// sourcesByBucket returns the source IDs of each bucket, keyed by the bucket's start in UTC. It combines stored IDs and IDs from rows.
 func (p *plan) sourcesByBucket(ctx context.Context, b *buckets) (map[time.Time]*Uniques, error) {
 	uniques := map[time.Time]*Uniques{}
 	ofBucket := func(bucket int64) *Uniques {

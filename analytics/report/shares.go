@@ -20,12 +20,12 @@ type TopReader interface {
 	Top(ctx context.Context, q Query, by Dimension, limit int) ([]Row, error)
 }
 
-// TopWithShares is [Reader.Top] with rows that say which part of a value's events passes the filters on the dimension of. With
-// "variable:status=failed" by version, that is each version's rate of failures. Filters on other dimensions apply to both counts.
-// If of is empty, the rows have no shares.
+// TopWithShares is [Reader.Top], but each row also has a share: the fraction of the value's events that pass the filters on the
+// dimension "of". For example, "variable:status=failed" by version gives each version's failure rate. Filters on other dimensions
+// apply to both counts. If "of" is empty, the rows have no shares.
 //
-// The list has the values with the most events that pass, then others, so that a value with one event doesn't displace those
-// that matter. It is sorted by share, the highest first.
+// Values are chosen by their number of passing events, so that a value with one event doesn't displace important ones. Other
+// values fill the remaining places. The list is sorted by share, highest first.
 func TopWithShares(ctx context.Context, r TopReader, q Query, by, of Dimension, limit int) ([]Row, error) {
 	if of != "" && !q.HasShare(by, of) {
 		return nil, ErrShare
@@ -75,7 +75,8 @@ type EachValueReader interface {
 	ValuesOfEach(ctx context.Context, q Query, by []Dimension, per Unit, limit int) (map[Dimension]Values, error)
 }
 
-// ValuesOfEachWithShares is [ValuesWithShares] for several dimensions. Those that can't have the share get a list without it.
+// ValuesOfEachWithShares is [ValuesWithShares] for several dimensions. A dimension for which [Query.HasShare] is false gets a list
+// without shares.
 func ValuesOfEachWithShares(ctx context.Context, r EachValueReader, q Query, by []Dimension, per Unit, of Dimension, limit int) (map[Dimension]Values, error) {
 	found, err := r.ValuesOfEach(ctx, q, by, per, limit)
 	if err != nil || of == "" {
@@ -149,7 +150,8 @@ func addShares(rows, totals []Row, limit int) []Row {
 	return rows
 }
 
-// totalsOf returns the counts of the values in rows. If withOthers is true, it returns those of all values, if they fit into a list.
+// totalsOf returns the counts that the query whole gives for the values in rows. If withOthers is true, it returns the counts of
+// all values, provided that they fit into a list.
 func totalsOf(list lister, whole Query, by Dimension, rows []Row, withOthers bool) ([]Row, error) {
 	if !withOthers {
 		keys := slicesx.Map(rows, func(row Row) string { return row.Key })
@@ -163,7 +165,8 @@ func totalsOf(list lister, whole Query, by Dimension, rows []Row, withOthers boo
 	return completeTotals(list, whole, by, rows, totals)
 }
 
-// completeTotals returns totals, the list of whole. If that was cut off, it reads the counts of the values in rows instead.
+// completeTotals returns totals, which is the list for the query whole. If that list was truncated, it queries the counts of just
+// the values in rows instead.
 func completeTotals(list lister, whole Query, by Dimension, rows, totals []Row) ([]Row, error) {
 	if len(totals) < maxRows || len(rows) == 0 {
 		return totals, nil
@@ -176,7 +179,8 @@ func (q Query) HasShare(by, of Dimension) bool {
 	return by.Known() && len(q.withoutShare(by, of).Filters) < len(q.Filters)
 }
 
-// withoutShare returns the query without the filters on of. Those on the list's own dimension select its rows, and stay.
+// withoutShare returns the query without the filters on the dimension "of". Filters on the list's own dimension stay, because they
+// select the list's rows.
 func (q Query) withoutShare(by, of Dimension) Query {
 	q.Filters = slices.DeleteFunc(slices.Clone(q.Filters), func(f Filter) bool {
 		definesShare := f.Dimension == of || of == AllFilters

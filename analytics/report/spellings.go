@@ -40,7 +40,7 @@ func (known knownSpellings) listOf(names []string) Statement {
 	return selectSpellings(names)
 }
 
-// findSpellings sets p.spellings to those of the companies in the query's filters.
+// findSpellings looks up all spellings of the companies in the query's filters, and stores them in p.spellings.
 func (p *plan) findSpellings(ctx context.Context) error {
 	for _, f := range p.query.Filters {
 		if !f.namesCompanies() {

@@ -162,7 +162,7 @@ func (p *plan) countUniques(ctx context.Context, uniques map[Dimension]map[strin
 		return err
 	}
 
-	// Others stays unknown: a rollup doesn't say which rows it stands for.
+	// The count for Others stays unknown, because a rollup doesn't record which values it has combined.
 	for _, d := range by {
 		for key, n := range uniques[d] {
 			if key != Others {

@@ -30,7 +30,7 @@ func (r *Reader) Totals(ctx context.Context, q Query) (Totals, error) {
 // endpoints from rows. What needs expired rows is [Unknown].
 func (p *plan) summedTotals(ctx context.Context, t *Totals) (err error) {
 	by, _ := p.query.filteredBy()
-	table := p.query.rollup(cmp.Or(by, ByType)) // without a filter any table will do, and that of types is the smallest
+	table := p.query.rollup(cmp.Or(by, ByType)) // without a filter any table will do, and the table by type is the smallest
 	if len(p.hours) > 0 {
 		table = p.query.hourRollup()
 	}

@@ -215,8 +215,8 @@ func (p *plan) uniquesByRows(ctx context.Context, t *Totals) error {
 	return p.scanRow(ctx, &s, &t.UniqueSources, &t.UniqueEndpoints)
 }
 
-// hasStoredUniques reports whether stored uniques can answer the query. They are those of an owner or
-// a package; all pixels of an owner have them together.
+// hasStoredUniques reports whether stored uniques can answer the query. Uniques are stored per owner and per package, but not per
+// pixel: all pixels of an owner share one set.
 func (q *Query) hasStoredUniques() bool {
 	if len(q.Filters) > 0 || q.Bots || q.PixelID != "" {
 		return false
@@ -270,7 +270,7 @@ var storedSources = map[Measure]struct{ count, ids string }{
 }
 
 // withKnownSources returns a plan that can count the query's sources. Totals from before version 13 of the schema may lack
-// those of downloads. The plan then reads rows, and the error is [ErrExpired] if they are gone.
+// download sources. The plan then reads rows, and the error is [ErrExpired] if the rows have expired.
 func (p *plan) withKnownSources(ctx context.Context) (*plan, error) {
 	if p.query.Measure != DownloadSources || len(p.days) == 0 {
 		return p, nil

@@ -1,4 +1,4 @@
-// Package adoption says how fast the newest version of a package spreads, and who still uses old ones.
+// Package adoption reports how fast the newest version of a package spreads, and who still uses old ones.
 package adoption
 
 import (
@@ -55,8 +55,8 @@ func isStable(r withdraw.Release) bool {
 	return hasMinor && !r.Pre && !releases.IsPreRelease(r.Version)
 }
 
-// Spread returns a sentence that compares the share of the newest minor version at the end of a query's period with that of
-// the version before at the same age, or "". listed are the releases, highest first.
+// Spread returns a sentence about how fast the newest minor version is adopted, or "". It compares that version's share at the end
+// of the query's period with the previous version's share at the same age. listed are the releases, highest first.
 func Spread(ctx context.Context, reports Reports, p *catalog.Package, q report.Query, listed []withdraw.Release, now time.Time) (string, error) {
 	q.To = lastWeek(q.Period(), now).To
 	q.From = report.DaysAfter(q.To, -year)
@@ -108,8 +108,8 @@ func newHistory(series []report.ValueSeries) *history {
 	return h
 }
 
-// addReleases sets minors and releasedOn. listed is sorted highest first, so the first release of a minor version
-// overwrites the day of its later ones. start is that of the year.
+// addReleases sets minors and releasedOn. listed is sorted highest first, so the first release of a minor version overwrites the
+// day of its later ones. start is the first day of the history.
 func (h *history) addReleases(listed []withdraw.Release, start time.Time) {
 	for _, r := range listed {
 		minor := Minor(r.Version)
@@ -131,7 +131,8 @@ func (h *history) addReleases(listed []withdraw.Release, start time.Time) {
 	}
 }
 
-// weekBefore returns the downloads of a minor version and of all in the week before a day, as far as the version existed.
+// weekBefore returns the downloads of a minor version and of all versions in the week before a day. It skips the days before the
+// version's release.
 func (h *history) weekBefore(minor string, end int) (part, whole int64) {
 	for day := max(end-week, h.releasedOn[minor], 0); day < end; day++ {
 		part += h.byMinor[minor][day]
@@ -194,8 +195,9 @@ func formatAge(days int) string {
 // EstablishedWeeks is the number of weeks that [Established] needs.
 const EstablishedWeeks = 13
 
-// Established returns the highest version that has been out for 90 days, or "". Lower ones are old. Releases
-// without a date count if they were downloaded in the first of the weeks, which are the last ones by version.
+// Established returns the highest version that has been out for 90 days, or "". Lower versions count as old. weeks holds each
+// version's weekly downloads for the last [EstablishedWeeks] weeks. A release without a date qualifies if it was downloaded in the
+// first of these weeks.
 func Established(listed []withdraw.Release, weeks []report.ValueSeries, now time.Time) string {
 	for _, r := range listed {
 		if isStable(r) && isOutLongEnough(r, weeks, now) {
@@ -217,8 +219,8 @@ func isOutLongEnough(r withdraw.Release, weeks []report.ValueSeries, now time.Ti
 	})
 }
 
-// Lines returns the lines of the downloaded versions, the highest first, and the function that names a version's line.
-// They are major versions, or minor ones if there is only one of those.
+// Lines returns the release lines of the downloaded versions, highest first, and a function that maps a version to its line. Lines
+// are major versions, or minor versions if only one major version was downloaded.
 func Lines(downloads []report.Row) (lines []string, of func(version string) string) {
 	majors := downloadedLines(downloads, Major)
 	if len(majors) > 1 {
@@ -319,8 +321,8 @@ func Users(pairs []report.Pair, concern func(version string) Concern) (list []Us
 	return list
 }
 
-// MovedTo returns the version that a company has downloaded last, if that was at least a week after its last download of
-// the user's versions, or "". pairs are those of company and version.
+// MovedTo returns the version that the company downloaded most recently, provided that this was at least a week after u.Last.
+// Otherwise, it returns "". Each pair is a company and a version.
 func (u User) MovedTo(pairs []report.Pair) (version string) {
 	last := u.Last.AddDate(0, 0, 6)
 	for _, p := range pairs {

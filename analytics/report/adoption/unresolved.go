@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
-// Unresolved returns the number of an image's pulls whose release is unknown. pulls are by resolved version, where these
-// keep a tag such as latest. A version of fewer than three numbers is a release only if it is listed.
+// Unresolved returns the number of an image's pulls whose release is unknown. pulls is grouped by resolved version, so unresolved
+// pulls still appear under a tag such as latest. A version of fewer than three numbers is a release only if it is listed.
 func Unresolved(p *catalog.Package, listed []withdraw.Release, pulls []report.Row) (n int64) {
 	if p.Type != catalog.Docker {
 		return 0

@@ -25,7 +25,7 @@ func clean(name string) string {
 	}
 }
 
-// steps return a shorter name, or the same.
+// steps are the rules of clean. Each returns a shorter name, or the name unchanged.
 var steps = []func(string) string{withoutHandle, tradeName, withoutFirstForm, withoutLastForm, withoutQuotes}
 
 // hasLetters reports whether s has at least n letters or digits.
@@ -50,12 +50,12 @@ var (
 	// likelyHandle matches words in capitals with a hyphen or a final number. Before a dash, they are handles.
 	likelyHandle = regexp.MustCompile(`^[A-Z0-9_]+(-[A-Z0-9_-]+|[A-Z]\d+)$`)
 
-	// handleEnd matches what makes a handle of a name, as in EXAMPLE-AS-AP.
+	// handleEnd matches the suffix that turns a name into a network handle, as in EXAMPLE-AS-AP.
 	handleEnd = regexp.MustCompile(`-ASN?\d*(-[A-Z]{2})?$`)
 )
 
-// withoutHandle removes the name of a network, which some databases put before that of its holder:
-// "FMR-AS4 - FMR LLC", "AS64500 - Example", "Example - Example".
+// withoutHandle removes the name of a network, which some databases put before the holder's name: "FMR-AS4 - FMR LLC", "AS64500 -
+// Example", "Example - Example".
 func withoutHandle(name string) string {
 	if left, right, ok := strings.Cut(name, " - "); ok {
 		isWord := !strings.Contains(left, " ")
@@ -83,7 +83,7 @@ func withoutHandle(name string) string {
 	return name
 }
 
-// tradeName returns the name under which a holder does business. The holder's own is often that of a person.
+// tradeName returns the name under which a holder does business. The holder's legal name is often a person's name.
 func tradeName(name string) string {
 	for _, marker := range [...]string{" trading as ", " d/b/a ", " D/B/A ", " dba ", " DBA ", " t/a ", " T/A "} {
 		if _, trade, ok := strings.Cut(name, marker); ok && !legalForms[fold(trade)] {

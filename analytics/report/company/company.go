@@ -14,7 +14,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Name returns the name to show: that of the company's group, or the recorded one without handle and legal form.
+// Name returns the name to show for a company: the name of its group if it belongs to one, or else the recorded name without
+// handle and legal form.
 func Name(recorded string) string {
 	name := clean(recorded)
 	g := groupOf(name)

@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// The lists have forms as fold returns them, so "sro" is also "s.r.o." and "S. R. O.".
+// The lists spell legal forms as fold returns them, so "sro" also matches "s.r.o." and "S. R. O.".
 const (
 	// formsAnywhere may come before or after a name.
 	formsAnywhere = `llc jllc ltd jsc pjsc cjsc ojsc ooo oao zao pao tov uab sia oy doo fop sarl pt
@@ -51,7 +51,7 @@ var (
 	// connectives neither begin nor end a name. A form next to one is a part of the name: "Resort & Spa".
 	connectives = setOf("of and & + the for in at de del da do dos das di du des der und et y por")
 
-	// institutions are named with the word after them: "Australian Broadcasting Corporation".
+	// institutions are words after which a legal form is part of the name: "Australian Broadcasting Corporation".
 	institutions = setOf("broadcasting school municipal city development")
 
 	// placeWords are in the names of American and Australian authorities, in which CO, NV or SA is a state.

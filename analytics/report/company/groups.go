@@ -14,7 +14,7 @@ var groupsFile string
 // group is a large organization, often with networks under several names.
 type group struct{ name, domain string }
 
-// groups has the groups by the patterns of their spellings.
+// groups maps the pattern of each spelling to its group.
 var groups = sync.OnceValue(func() map[string]*group {
 	byPattern := map[string]*group{}
 	for line := range dataLines(groupsFile) {
@@ -32,7 +32,7 @@ var groups = sync.OnceValue(func() map[string]*group {
 	return byPattern
 })
 
-// patternOf returns the key of a spelling, or for a beginning its words and a star.
+// patternOf returns the lookup key of a spelling. If the spelling is a prefix, marked by " *", the key is its words and a star.
 func patternOf(spelling string) string {
 	if beginning, ok := strings.CutSuffix(spelling, " *"); ok {
 		return strings.Join(words(beginning), " ") + " *"
@@ -40,10 +40,10 @@ func patternOf(spelling string) string {
 	return keyOf(words(clean(spelling)))
 }
 
-// longestBeginning is the most words that a beginning may have.
+// longestBeginning is the maximum number of words in a prefix pattern.
 const longestBeginning = 5
 
-// groupOf returns the group of a cleaned name, or nil. The whole name decides, or else its longest beginning.
+// groupOf returns the group of a cleaned name, or nil. A match of the whole name wins, and otherwise the longest matching prefix.
 func groupOf(name string) *group {
 	all := words(name)
 	if g, ok := groups()[keyOf(all)]; ok {

@@ -38,8 +38,8 @@ func ExclusionNotes(x *catalog.Exclusion, preview report.Preview) (notes []strin
 		"Finished export files don't change.")
 }
 
-// SealedNotes returns a sentence about those of the sealed months that a correction of a period would have changed, or none.
-// A zero time is no limit.
+// SealedNotes returns a sentence that names the sealed months within the period of a correction, which the correction doesn't
+// change. It returns nil if the period has no sealed month. A zero time means no limit.
 func SealedNotes(sealed []string, from, to time.Time) []string {
 	missed := slices.DeleteFunc(slices.Clone(sealed), func(month string) bool {
 		start, _ := time.Parse(monthLayout, month) // invalid: long ago
@@ -63,7 +63,7 @@ func SealedErasureNotes(sealed []string) []string {
 
 const monthLayout = "2006-01"
 
-// Months returns some months such as 2026-03, which are in order, with the consecutive ones as ranges.
+// Months formats a sorted list of months such as 2026-03, and joins consecutive months into ranges.
 func Months(months []string) string {
 	follows := func(i int) bool {
 		before, _ := time.Parse(monthLayout, months[i-1]) // invalid: no month follows

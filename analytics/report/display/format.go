@@ -1,5 +1,5 @@
-// Package display words numbers, durations, codes and the addresses of pages for people. Pages and
-// notifications use it, so that both say the same.
+// Package display formats numbers, durations, codes and the addresses of pages for people. Pages and notifications use it, so that
+// both say the same.
 package display
 
 import (
@@ -88,7 +88,7 @@ func Capital(s string) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-// Percent formats a share. Only none is 0%, and only all is 100%.
+// Percent formats a share. It never rounds to 0% or 100%.
 func Percent(part, whole int64) string {
 	p := 100 * float64(part) / float64(max(whole, 1))
 	switch {
@@ -103,7 +103,7 @@ func Percent(part, whole int64) string {
 	}
 }
 
-// Day formats a day in UTC, with its year unless that is the one of now.
+// Day formats a day in UTC, and includes the year unless it is the current year.
 func Day(t, now time.Time) string {
 	if t.UTC().Year() == now.UTC().Year() {
 		return t.UTC().Format("2 Jan")

@@ -72,7 +72,7 @@
 //	Downloads with curl rose 12-fold.                       to at least ten times as many
 //
 // Percentages compare the two periods, and are rounded. If these differ in length, as months do, they compare the counts
-// per day, and the headline says so. Next to a release, they compare the days before and
+// per day, and the headline adds "per day". Next to a release, they compare the days before and
 // after it: see [Around].
 //
 // The text ends with what people did, unless they are the cause, sent all downloads or none, or neither they

@@ -13,7 +13,7 @@ import (
 // notableDowntime is the share of a period above which downtime is mentioned. A smaller loss would be called steady.
 const notableDowntime = 0.02
 
-// Outages returns the times in which the gateway was down. They don't overlap. Nil has none.
+// Outages returns the times in which the gateway was down. They don't overlap. A nil Outages means that there were no outages.
 type Outages func() []report.Span
 
 // Describe returns a sentence about the downtime in a period and in the one that it is compared with, whose name is than.
@@ -63,8 +63,8 @@ func Length(d time.Duration) string {
 	return display.Plural(max(1, int64(d.Round(unit)/unit)), name, name+"s")
 }
 
-// WithDowntime returns the result with a sentence from [Outages.Describe], which may be empty. Downtime affects all
-// values alike, so the result doesn't go on to say that there is no single cause.
+// WithDowntime returns the result with a sentence from [Outages.Describe] added. Unless the sentence is empty, it also removes "No
+// single cause.": downtime affects all values alike, so it may well be the cause.
 func (r Result) WithDowntime(sentence string) Result {
 	r.Downtime = sentence
 

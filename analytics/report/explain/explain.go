@@ -31,14 +31,14 @@ func Dimensions() []report.Dimension { return []report.Dimension{Package, Networ
 
 // Input is what [Explain] needs.
 type Input struct {
-	First          time.Time   // start of the first day of all series; its zone is that of the days
+	First          time.Time   // start of the first day of all series, in the time zone that defines the days
 	Before, Period report.Span // whole days; Before is the earlier one
-	Scale          float64     // see [trend.Comparison]; 0: 1
+	Scale          float64     // see [trend.Comparison]; zero means 1
 	Series         []Series
 	Releases       []Release
 
-	// Step is that of the chart next to the text. Days are compared around a release if it is [report.Day],
-	// otherwise weeks. The default is days for a period under [WeeksFrom] days.
+	// Step is the bucket size of the chart next to the text. With [report.Day], the days around a release are compared, and
+	// otherwise the weeks. The default is days for a period shorter than [WeeksFrom] days.
 	Step report.Bucket
 
 	Noun string // what is counted, in the plural; default "downloads"
@@ -158,13 +158,13 @@ func (f *finding) findSender(d *data) string {
 // findValue returns the value of [Dimensions] that is the best cause among the downloads of a sender, or nil. within is
 // the sum of these downloads. It sets f.tooFew and f.releasesOf.
 func (f *finding) findValue(d *data, sender string, within value) (best *value) {
-	// A cause must explain the change of the total as well as that of the sender.
+	// A cause must explain both the change of the total and the sender's change, so use the larger of the two.
 	change := math.Copysign(max(math.Abs(f.total.change()), math.Abs(within.change())), f.total.change())
 
 	for _, dimension := range Dimensions() {
 		v, found := cause(d.values(dimension, sender), within, change)
 		if found == isMove && dimension == Network {
-			break // its country and client would only be what is left of the move
+			break // changes by country or client would only be side effects of the move between networks
 		}
 		if found == isTooSmall {
 			f.tooFew = true
@@ -199,7 +199,7 @@ func (f *finding) setCause(d *data, sender string, v value) {
 	}
 }
 
-// releasesOfPackage returns the releases of the package with a key. For an empty key, there are none.
+// releasesOfPackage returns the releases of the package with a key. It returns nil for an empty key.
 func releasesOfPackage(releases []Release, key string) []Release {
 	if key == "" {
 		return nil
@@ -249,7 +249,7 @@ func cause(values []value, whole value, change float64) (value, verdict) {
 		unlisted = unlisted.without(other)
 	}
 
-	// One value that grows, such as a new mirror, can hide in the sum that all others fell.
+	// In a sum, one growing value, such as a new mirror, can hide that all others fell. So the median rate counts too.
 	sign := math.Copysign(1, change)
 	usualRate := max(sign*rest.rate(), sign*medianRate(append(others, unlisted)))
 

@@ -23,7 +23,7 @@ type Reports interface {
 type Reader struct {
 	Reports Reports
 
-	// By has those of [Dimensions] that may be named.
+	// By is the subset of [Dimensions] in which a cause may be named.
 	By []report.Dimension
 
 	// Step is as in [Input].
@@ -108,9 +108,9 @@ func (r Reader) byDays(ctx context.Context, q report.Query, c trend.Comparison, 
 	return Explain(in), nil
 }
 
-// Releases returns the releases of the query's package, the highest or most downloaded first. If its host
-// has no dates, as for images, they are the versions that were first downloaded in the query's period after its
-// first week, and are higher than all before them.
+// Releases returns the releases of the query's package, the highest or most downloaded first. If the package's host provides no
+// release dates, as for images, releases are inferred from downloads. A version then counts as a release if it first appears at
+// least a week after the period's first download, and is higher than all versions seen before.
 func (r Reader) Releases(ctx context.Context, q report.Query) ([]Release, error) {
 	listed := r.Listed(ctx, q.PackageID)
 	if len(listed) > 0 {

@@ -11,10 +11,9 @@ import (
 // WeeksFrom is the length in days from which a period is shown and compared in weeks.
 const WeeksFrom = 60
 
-// Around returns the days to compare before and after a release, which are equally many and within known.
-// In weeks, they are up to three whole weeks on each side, without the week of the release. Otherwise, or
-// if there is no such week yet, they are seven days on each side of its day. ok is false if those aren't known.
-// Days are those of the zone of known.
+// Around returns two equally long spans to compare, one before and one after a release. With inWeeks, each span is up to three
+// whole weeks, and the week of the release is left out. Otherwise, or if no whole week fits into known, they are the seven days on
+// each side of the release day. ok is false if even these don't fit into known. Days are in known's time zone.
 func Around(release time.Time, known report.Span, inWeeks bool) (before, after report.Span, ok bool) {
 	release = release.In(known.From.Location())
 	areKnown := func(before, after report.Span) bool {
@@ -88,7 +87,7 @@ func (d *data) inWeeks() bool {
 
 // stepOf returns the first day of a value's new level, if a sudden and lasting step makes up most of its change.
 func (d *data) stepOf(v value) (day int, ok bool) {
-	// With the sign, a change in the direction of the value's is positive.
+	// Multiplying by sign makes a change positive if it has the same direction as the value's overall change.
 	sign := math.Copysign(1, v.change())
 	end := len(v.counts)
 	weekFrom := func(day int) float64 { return sign * v.sum(days{day, day + week}) }

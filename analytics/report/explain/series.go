@@ -138,7 +138,8 @@ func (v value) noise() float64 { return v.noiseOf(v.length, v.before+v.now) }
 // fewPerDay is the number of downloads a day below which most days are equal, so that they don't show the noise.
 const fewPerDay = 5
 
-// noiseOf returns the standard deviation of a sum of some days. For few downloads, it is that of independent ones.
+// noiseOf returns the standard deviation of a sum of some days. With few downloads, the daily counts show too little noise, so the
+// deviation expected of independent downloads is the lower bound.
 func (v value) noiseOf(length int, sum float64) float64 {
 	observed := v.dailyNoise() * math.Sqrt(float64(length))
 	ifIndependent := math.Sqrt(max(min(sum, fewPerDay*float64(length)), 1))

@@ -16,7 +16,8 @@ const noSingleCause = "No single cause."
 // Text is one or more sentences, in parts so that pages can link names.
 type Text []Part
 
-// Part is some words. If they name the cause or the release, Dimension is that of the cause or [report.ByVersion].
+// Part is a run of words in a [Text]. Dimension is the cause's dimension if the words name the cause, [report.ByVersion] if they
+// name the release, and otherwise empty.
 type Part struct {
 	Words     string
 	Dimension report.Dimension
@@ -98,8 +99,9 @@ func subject(noun string, scale float64) string {
 	return noun
 }
 
-// Incomplete returns the text that replaces a comparison with a period in which counting began. See [trend.Incomplete].
-// than is the name of that period, and before its count. Without one, it is plain that nothing can be compared.
+// Incomplete returns the text that replaces a comparison with a period in which counting began. See [trend.Incomplete]. than is
+// the name of that period, and before its count. If that count is zero, the result is empty, because it is obvious that nothing
+// can be compared.
 func Incomplete(than string, before int64) Result {
 	if before <= 0 {
 		return Result{}
@@ -136,7 +138,7 @@ type finding struct {
 	Result
 	total, people value
 	subject       value   // the cause, or else the total
-	share         float64 // of the change: that of the sender, or else of the value
+	share         float64 // fraction of the change due to the sender or, without a sender, to the value
 	step          *step   // of the subject; may be nil
 	tooFew        bool    // with more downloads, there might be a cause
 }
@@ -184,7 +186,7 @@ func (f finding) worded(in Input) Result {
 		}
 		r.Headline = slices.Concat(plain(who), did)
 
-		// This headline compares the days around the release, so the sentence about people must say what it compares.
+		// This headline compares the days around the release, so the sentence about people must name the period that it compares with.
 		than = in.Than
 	case f.Sender != "":
 		r.Headline = plain(total + f.shareWords() + map[string]string{People: " by people.", Automation: " automation."}[f.Sender])

@@ -26,8 +26,8 @@ func OfSegment(query string) []report.Filter {
 	return forPages(readStored(limited(parameters)))
 }
 
-// readStored translates only the names that pages show, such as Germany. So "type=install" alone means package-install.
-// Beside its code, as a [Reader] writes it, such a name also means itself.
+// readStored reads stored filters, and translates only the names that pages show, such as Germany. So "type=install" alone means
+// package-install. If the query also lists the name's code, which is how a [Reader] writes it, the name is taken literally.
 func readStored(parameters url.Values) []report.Filter {
 	return collect(parameters, func(key, text string) []string {
 		d, _ := parseKey(key)

@@ -89,7 +89,7 @@ func synonym(d report.Dimension, value string) string {
 	return ""
 }
 
-// Shown returns the values of a filter without those that [Reader.Values] adds for another one.
+// Shown returns the values of a filter without the synonyms that [Reader.Values] has added.
 func Shown(f report.Filter) []string {
 	return slices.DeleteFunc(slices.Clone(f.Values), func(value string) bool {
 		return value != "" && slices.ContainsFunc(f.Values, func(other string) bool { return synonym(f.Dimension, other) == value })

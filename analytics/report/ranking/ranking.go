@@ -57,7 +57,7 @@ type Reader struct {
 	Compare func(context.Context, report.Query) (trend.Comparison, error)
 }
 
-// recentDays are those in which the latest version is looked for.
+// recentDays is how many days back the latest version is looked for.
 const recentDays = 13 * 7
 
 // Measure returns what is counted for a package. Event packages have no downloads.
@@ -218,8 +218,8 @@ func (r Reader) describeGroup(ctx context.Context, g group, rows map[string]*Row
 	return nil
 }
 
-// wholeBuckets returns the period without the buckets that are cut or not over, which would look like a fall. They are those
-// of UTC, like daily totals.
+// wholeBuckets returns the period without the buckets that are cut or not over, which would look like a fall. Buckets are in UTC,
+// like daily totals.
 func (r Reader) wholeBuckets() report.Span {
 	days := report.UTCDays(r.Query.Period(), r.Now)
 	return report.Span{

@@ -57,7 +57,8 @@ func (r Reader) InUTC(q report.Query) report.Query {
 	return q
 }
 
-// finishedDays returns the days from began on that are over, or else today. began may be zero.
+// finishedDays narrows days to the finished days on or after began, which may be zero. If no such day has finished, it returns
+// only the first day.
 func (r Reader) finishedDays(days report.Span, began time.Time) report.Span {
 	today := report.Day.Start(r.Now.UTC())
 
@@ -70,7 +71,8 @@ func (r Reader) finishedDays(days report.Span, began time.Time) report.Span {
 	return days
 }
 
-// earlierDays returns the days to compare some days of a query with. ok is false if they aren't over.
+// earlierDays returns the earlier days to compare with days, which is a part of the query's period. ok is false if no comparison
+// was asked for, or if days hasn't ended yet.
 func (r Reader) earlierDays(q report.Query, c Comparison, days report.Span) (earlier report.Span, ok bool) {
 	if c.Verdict == NotAsked || days.To.After(r.Now) {
 		return earlier, false
@@ -132,9 +134,9 @@ func (r Reader) firstDayWith(ctx context.Context, q report.Query, m report.Measu
 	return points[first].Time.UTC(), err
 }
 
-// KnownSources returns the query for the sources to show beside its measure: those of [report.Measure.Sources], or all
-// sources if the store doesn't know which have downloaded. This applies to days that expired in version 0.5.0 or earlier, and
-// to nodes of such a version. Their refusal of the measure is the only sign of that, so it tries a cheap series.
+// KnownSources returns the query for the sources to show next to q's measure. It uses [report.Measure.Sources], but falls back to
+// all sources if the store doesn't know which sources downloaded. This happens for days that expired in version 0.5.0 or earlier,
+// and on nodes of such a version. The only sign of it is that they refuse the measure, so KnownSources probes with a cheap series.
 func (r Reader) KnownSources(ctx context.Context, q report.Query) (report.Query, error) {
 	q.Measure = q.Measure.Sources()
 	if q.Measure == report.UniqueSources {
@@ -214,7 +216,7 @@ func (r Reader) SourcesByMonth(ctx context.Context, q report.Query) (months []Mo
 	return months, report.UnlessExpired(err)
 }
 
-// Installations returns the installations of a query on an average day, and those of each day (UTC).
+// Installations returns the installations of a query on an average day, and the count for each day (UTC).
 func (r Reader) Installations(ctx context.Context, q report.Query, c Comparison) (a Average, daily report.Installations, err error) {
 	inUTC := r.InUTC(q)
 	daily, err = r.Reports.Installations(ctx, inUTC, report.Day)

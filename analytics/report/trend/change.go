@@ -64,7 +64,7 @@ func classify(now, before float64) Change {
 	case now > before:
 		return Change{Kind: Rose, Percent: percent}
 	}
-	return Change{Kind: Fell, Percent: min(percent, 99)} // only none is 100% fewer
+	return Change{Kind: Fell, Percent: min(percent, 99)} // 100% is reserved for a fall to zero
 }
 
 // Up reports whether the figure rose.

@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// MaxPackages is the number of packages whose counts are read. The others seem to have none.
+// MaxPackages is the number of packages whose counts are read. Any further packages appear to have a count of zero.
 const MaxPackages = 10_000
 
 // StackReader returns counts over time, by value. See [report.Reader].

@@ -13,14 +13,14 @@ const week = 7 // days
 // With is what a period is compared with.
 type With string
 
-// The choices. Their values are those of the pages' URLs.
+// The choices. The pages use the same values in their URLs.
 const (
 	PeriodBefore With = ""
 	YearBefore   With = "year"
 	Nothing      With = "none"
 )
 
-// Rule says which earlier period corresponds to a period.
+// Rule determines which earlier period corresponds to a period.
 type Rule struct {
 	With With
 

@@ -55,7 +55,8 @@ type Comparison struct {
 	// Earlier is the period to compare with. While the later one isn't over, it ends at the corresponding time.
 	Earlier report.Span
 
-	// Scale is the length of the later period divided by that of Earlier. It is 1 unless they differ by days, as months do.
+	// Scale is the length of the later period divided by the length of Earlier. It is 1 unless the periods differ by days, as
+	// months do.
 	Scale float64
 
 	Running bool // the later period isn't over
@@ -104,7 +105,7 @@ func (r Reader) Compare(ctx context.Context, q report.Query, rule Rule) (Compari
 	counted, err := r.countedBefore(ctx, q.During(sinceDeadline))
 	switch {
 	case errors.Is(err, report.ErrExpired):
-		c.Verdict = Comparable // what has expired was counted
+		c.Verdict = Comparable // events can only have expired if counting had begun
 	case err != nil:
 		return Comparison{}, err
 	case counted:
@@ -118,7 +119,7 @@ func (r Reader) Compare(ctx context.Context, q report.Query, rule Rule) (Compari
 // OK reports whether changes are shown.
 func (c Comparison) OK() bool { return c.Verdict == Comparable }
 
-// PerDay reports whether the periods differ in length, so that changes are those of the counts per day.
+// PerDay reports whether the periods differ in length, so that counts per day are compared instead of totals.
 func (c Comparison) PerDay() bool { return c.OK() && c.Scale != 1 }
 
 // Before returns a query for the earlier period.
