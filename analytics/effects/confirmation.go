@@ -19,12 +19,12 @@ type Confirmation struct {
 // Unconfirmed is the error for a change that wasn't made, because its effects need a confirmation.
 type Unconfirmed struct {
 	Effects List   // all of them
-	Digest  string // confirms exactly these, so a change that has come to end more is refused again
+	Digest  string // confirms exactly these effects; if they have changed by then, the change is refused again
 }
 
 func (u *Unconfirmed) Error() string { return "the change needs a confirmation: " + u.Effects[0].Text }
 
-// Check returns an *[Unconfirmed] if there are effects that need a confirmation, and c is not about them.
+// Check returns an *[Unconfirmed] if some effects need a confirmation and c doesn't confirm exactly these effects.
 func (c Confirmation) Check(list List) error {
 	serious := slices.DeleteFunc(slices.Clone(list), func(e Effect) bool { return !e.needsConfirmation })
 	if len(serious) == 0 || c.All {
@@ -40,7 +40,8 @@ func (c Confirmation) Check(list List) error {
 	return &Unconfirmed{list, digest}
 }
 
-// Guard accompanies a request that a page sends to the API within the node. The API itself asks nobody.
+// Guard carries the user's confirmation with a request that a page sends to the API within the node. API requests without a Guard
+// never need a confirmation.
 type Guard struct {
 	Confirmation Confirmation
 	Err          error // set if the guard has stopped the change

@@ -1,7 +1,7 @@
-// Package effects answers what a change of the catalog does that its author may not expect.
+// Package effects finds the consequences of a catalog change that its author may not expect.
 //
-// [Of] finds the effects for every entrance. The API and apply make the change, and show them as warnings. Pages
-// first ask for a [Confirmation] of those that end an address, or that change the figures of what is transferred.
+// The API, apply and the pages all use [Of] to find the effects. The API and apply make the change, and show its effects as
+// warnings. Pages first ask for a [Confirmation] if an address would no longer be served, or if a transfer would change figures.
 package effects
 
 import (
@@ -27,9 +27,9 @@ type Change struct {
 	Caller  access.Identity  // effects name only the packages and exclusions that it may see
 
 	Before  *catalog.View
-	Table   *table.Table   // of Before; nil if nothing is served yet
+	Table   *table.Table   // the routing table for Before; nil if nothing is served yet
 	Lookups report.Lookups // may be nil
-	Orphans *OrphanSearch  // that chose the IDs of new objects; may be nil
+	Orphans *OrphanSearch  // the search that chose the IDs of new objects; may be nil
 
 	CommonFormat func() int // returns the newest format that all members can read; may be nil
 }

@@ -92,7 +92,8 @@ func (f *exclusionFinder) transferredPackage(ctx context.Context, p *catalog.Pac
 	}
 }
 
-// mayMatch is false for the undo of an import that is known to have no events of a transferred package.
+// mayMatch reports whether an exclusion may match events of a transferred package. It is false only if the exclusion undoes an
+// import that is known to contain no events of the package.
 func (f *exclusionFinder) mayMatch(ctx context.Context, x *catalog.Exclusion, p *catalog.Package, from string) bool {
 	if x.Import == "" || f.lookups == nil {
 		return true
@@ -105,7 +106,8 @@ func (f *exclusionFinder) mayMatch(ctx context.Context, x *catalog.Exclusion, p 
 	})
 }
 
-// transferredPixel only warns, because no exclusion can be narrowed to a pixel. Views that have a package follow that.
+// transferredPixel warns of the exclusions that start or stop applying to a transferred pixel. It can only warn, because an
+// exclusion can't be narrowed to a pixel. The views of a pixel that belongs to a package follow the package.
 func (f *exclusionFinder) transferredPixel(x *catalog.Pixel, from string) {
 	if f.before.Pixel(x.ID).PackageID != "" && x.PackageID != "" {
 		return
@@ -155,7 +157,8 @@ func (f *exclusionFinder) relabeled(ctx context.Context, networks []string) {
 	f.warn(RelabeledExclusions, begin, "events of the changed networks stop counting, because they begin to match", "to count them, exclude by network_owner instead")
 }
 
-// relabelings returns a change for each name that the networks have in events. Without an entry, that name decides the company.
+// relabelings returns a change for each name that the networks have in events. If the catalog has no entry for a network, the name
+// in the event decides the company.
 func (f *exclusionFinder) relabelings(ctx context.Context, networks []string) (all []judge.Relabeling) {
 	var changes []judge.Relabeling
 	var asns []uint32

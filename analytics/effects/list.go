@@ -45,10 +45,10 @@ type Effect struct {
 	Text string // a warning with its remedy, which reads the same before and after the change
 
 	Ended      *table.EndedAddress // may be nil
-	Exclusions []string            // IDs of those that Text names
+	Exclusions []string            // IDs of the exclusions that Text names
 
 	needsConfirmation bool   // clients lose an address, or a transfer changes figures
-	gist              string // Text without the IDs that each attempt chooses anew; empty if it has none
+	gist              string // Text without generated IDs, which differ on each attempt; empty if Text contains none
 }
 
 // List has the effects of a change.

@@ -19,8 +19,9 @@ type OrphanSearch struct {
 	err   error
 }
 
-// NewOrphanSearch returns a search that asks when it is first needed. It finds nothing if lookups is nil or the actor is
-// no operator: the catalog can't tell whether other people had the owner's name in the history that a restore has dropped.
+// NewOrphanSearch returns a search that queries the statistics on first use. It finds nothing if lookups is nil or the actor isn't
+// an operator: the owner's name may have belonged to someone else in the history that a restore dropped, and the catalog can't
+// know.
 func NewOrphanSearch(ctx context.Context, lookups report.Lookups, actor catalog.Actor) *OrphanSearch {
 	if lookups == nil || !actor.Operator {
 		return &OrphanSearch{}
@@ -41,7 +42,8 @@ func (s *OrphanSearch) Find() []catalog.Orphan {
 	return s.found
 }
 
-// warnings says which new packages and pixels continue restored statistics, and which might have. s may be nil.
+// warnings returns a warning for each new package or pixel that continues restored statistics, or that has only an uncertain
+// match. s may be nil.
 func (s *OrphanSearch) warnings(before *catalog.View, ops []catalog.Op) (warnings []string) {
 	if s == nil {
 		return nil

@@ -87,7 +87,7 @@ func newOverlaps(view *catalog.View, t *table.Table, caller access.Identity, for
 	return list
 }
 
-// collisions returns those between packages that the caller may see.
+// collisions returns an effect for each collision between two packages that the caller may see.
 func collisions(view *catalog.View, t *table.Table, caller access.Identity, all []table.Collision) (list List) {
 	for _, c := range all {
 		if maySee(view, caller, c.Package) && maySee(view, caller, c.Rule.Package) {
@@ -97,7 +97,8 @@ func collisions(view *catalog.View, t *table.Table, caller access.Identity, all 
 	return list
 }
 
-// takesPath reports whether a new collision takes a path from what serves it in t. An installer that is hidden from the start has no users.
+// takesPath reports whether a new collision takes a path away from something that currently serves it in t. An installer that was
+// hidden from the start has no users to lose.
 func takesPath(t *table.Table, c table.Collision) bool {
 	h := t.Host(c.Host)
 	if h == nil {

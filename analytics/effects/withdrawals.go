@@ -32,7 +32,8 @@ func (c Change) deletedDecisions() (list List) {
 	return list
 }
 
-// keepsDecisions reports whether deletions get a [catalog.Kept]. The leader raises the format for that if all members can read it.
+// keepsDecisions reports whether deletions get a [catalog.Kept]. This needs a newer catalog format, to which the leader switches
+// if all members can read it.
 func (c Change) keepsDecisions() bool {
 	if c.Before.Format() >= catalog.KeptFormat {
 		return true

@@ -26,11 +26,11 @@ const (
 type image struct {
 	pkg    *catalog.Package
 	wanted []wanted
-	pulls  int64 // of all that are wanted
+	pulls  int64 // total of all wanted digests
 
 	searched time.Time // when the last search began
 	likely   []string  // the tags that this search asks for next
-	others   []string  // and those that it asks for afterwards, until all digests are found
+	others   []string  // the tags that it asks for afterwards, until all digests are found
 
 	pausedUntil time.Time
 }
@@ -38,7 +38,7 @@ type image struct {
 // wanted is a digest whose release is looked for.
 type wanted struct {
 	Pulled
-	searches int // that began when it was due
+	searches int // number of searches that began while this digest was due
 	searched time.Time
 
 	// found is true once a search has seen the digest under a tag such as 1.5, 1.5.0-alpine or 1.5.0-rc.1. Lower
@@ -113,7 +113,7 @@ func (img *image) needsSearch() bool {
 	return len(img.likely) == 0 && !img.searchedRecently() && slices.ContainsFunc(img.wanted, wanted.isDue)
 }
 
-// noteSearch moves the due digests on in their schedule.
+// noteSearch records the start of a search, which advances the retry schedule of each digest that is due.
 func (img *image) noteSearch() {
 	img.searched = time.Now()
 	for i, w := range img.wanted {

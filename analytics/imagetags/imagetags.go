@@ -54,7 +54,7 @@ const (
 	settleTime = 10 * time.Second
 
 	interval = 10 * time.Second // the shortest pause between two turns
-	turnTime = 10 * time.Second // after which a registry gets no further question, until the new pulls have been read
+	turnTime = 10 * time.Second // after this time, requests to a registry stop until the new pulls have been read
 
 	// pauseFactor keeps the query for pulls below 2% of the time in a large store.
 	pauseFactor = 50
@@ -72,7 +72,7 @@ type Finder struct {
 	Package    func(id string) *catalog.Package // nil for a deleted one
 	Logger     *slog.Logger
 
-	images map[string]*image // those with unresolved pulls, by package ID
+	images map[string]*image // images with unresolved pulls, by package ID
 }
 
 func (f *Finder) String() string { return "image tags" }
@@ -102,7 +102,7 @@ func (f *Finder) update(pulled []Pulled) {
 		byPackage[p.PackageID] = append(byPackage[p.PackageID], p)
 	}
 
-	// A resolved image stays for a while, so that its next search keeps its distance.
+	// Keep a resolved image for a while, so that its next search still waits for searchDistance.
 	for id, img := range f.images {
 		if byPackage[id] == nil && img.searchedRecently() {
 			byPackage[id] = []Pulled{}

@@ -103,7 +103,8 @@ func countGitHub(ctx context.Context, c *client, of string, h *History, now time
 			if !isDownload(a.Name) {
 				continue
 			}
-			// An older asset that wasn't listed last time, such as that of a hidden release, was counted before.
+			// An old asset that was missing from the last listing, for example because its release was hidden, has already been
+			// counted.
 			if known || h.Read.IsZero() || a.Uploaded.After(h.Read) || r.Published.After(h.Read) {
 				added += parts[a.ID] - last
 				versions[r.Tag] += parts[a.ID] - last

@@ -23,13 +23,13 @@ type History struct {
 	First time.Time `json:"first,omitzero"`
 	Days  []int64   `json:"days,omitempty"`
 
-	// Parts are the last counts that add up to a total: those of release assets, by ID.
+	// Parts holds the last count of each release asset, by asset ID. These counts add up to a total.
 	Parts map[int64]int64 `json:"parts,omitempty"`
 
 	// Versions are the counts of versions, if the channel publishes them.
 	Versions map[string]int64 `json:"versions,omitempty"`
 
-	// Until is when a channel accepts requests again. Only the history of a channel itself has it.
+	// Until is when a channel accepts requests again. It is set only in the channel's own record, not in a counter's history.
 	Until time.Time `json:"until,omitzero"`
 }
 
@@ -38,7 +38,7 @@ const day = 24 * time.Hour
 // maxDays limits the length of a history. It is longer than any service has existed.
 const maxDays = 50 * 366
 
-// at returns the place of a day, and extends the history if needed. It is nil if the day is out of range.
+// at returns a pointer to a day's count, and extends the history if needed. It returns nil if the day is out of range.
 func (h *History) at(t time.Time) *int64 {
 	t = t.UTC().Truncate(day)
 	if len(h.Days) == 0 {
@@ -65,7 +65,7 @@ func (h *History) set(t time.Time, n int64) {
 	}
 }
 
-// spread divides downloads evenly among the days in [from, to). Unless it replaces them, known days stay.
+// spread divides downloads evenly among the days in [from, to). Days that already have a count are overwritten only if replace is set.
 func (h *History) spread(n int64, from, to time.Time, replace bool) {
 	days := int64(to.Sub(from) / day)
 	for i := range days {
@@ -80,7 +80,7 @@ func (h *History) count(n int64, now time.Time) {
 	h.Total += n
 	span, counted := now.Sub(h.Read), int64(0)
 	if h.Read.IsZero() || span <= 0 {
-		return // downloads of unknown days
+		return // the days of these downloads are unknown
 	}
 	for t := h.Read; t.Before(now); {
 		next := t.UTC().Truncate(day).Add(day)

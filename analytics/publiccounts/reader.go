@@ -36,7 +36,7 @@ type Options struct {
 
 	Now  func() time.Time  // nil: time.Now
 	Pace time.Duration     // between requests to a service; zero: two seconds
-	APIs map[string]string // URLs that replace those of channels, by key
+	APIs map[string]string // overrides the channels' API URLs, by channel key
 }
 
 const (
@@ -57,7 +57,7 @@ type client struct {
 	*webapi.Client
 	releases func(context.Context, *webapi.Client, releases.Project) ([]releases.Release, error)
 
-	// former returns the history of a repository under its former name, which has any of the assets, or nil.
+	// former returns the history stored under a repository's former name, recognized by a shared asset, or nil.
 	former func(assets map[int64]int64) *History
 }
 
@@ -65,9 +65,9 @@ type client struct {
 type Reader struct {
 	opts Options
 
-	// The others are only used by Run, which is the leader's duty.
+	// The fields below are only used by Run, which is the leader's duty.
 	sources []Source
-	version uint64               // of the catalog that sources are from
+	version uint64               // the catalog version that sources was built from
 	after   map[string]time.Time // when to try again, by the ID of a counter or the key of a channel
 	last    map[string]time.Time // when a request was sent, by the key of a channel
 }
@@ -189,10 +189,10 @@ func (r *Reader) read(ctx context.Context, term uint64, s Source, h *History) {
 	case ctx.Err() != nil:
 		return
 	case errors.As(err, &limit) && c.Refused != nil:
-		r.after[s.ID()] = limit.Until // with the token, others can be read
+		r.after[s.ID()] = limit.Until // only this counter waits; others can still be read with the token
 		return
 	case errors.As(err, &limit):
-		delete(r.after, s.ID()) // that of the channel applies
+		delete(r.after, s.ID()) // the channel's own pause applies instead
 		r.opts.Logger.Info("a service limits requests for public download counts", "service", s.Name, "until", limit.Until)
 		r.save(ctx, term, s.Key, &History{Until: limit.Until})
 		if c.Token != "" || c.Requests < manyRequests {
@@ -208,7 +208,7 @@ func (r *Reader) read(ctx context.Context, term uint64, s Source, h *History) {
 		h.Problem = "Not found at " + s.service() + ". Check the name."
 	default:
 		r.opts.Logger.Warn("cannot read public download counts; trying again in an hour", "service", s.Name, "of", s.Of, "err", err)
-		h, _ = r.history(s.ID()) // a part may have been read
+		h, _ = r.history(s.ID()) // discard the results of a partial reading
 		h.Problem = s.service() + " can’t be reached. The next attempt is within an hour."
 		switch {
 		case errors.Is(err, webapi.ErrToken):
@@ -227,8 +227,8 @@ func (r *Reader) read(ctx context.Context, term uint64, s Source, h *History) {
 	r.save(ctx, term, s.ID(), h)
 }
 
-// former returns the history of a repository that has any of the assets: GitHub keeps their IDs when the
-// repository is renamed. It is nil if there is none.
+// former returns the history that is stored under a repository's former name, or nil. It looks for a history that contains any of
+// the assets, because GitHub keeps asset IDs when a repository is renamed.
 func (r *Reader) former(s Source, assets map[int64]int64) *History {
 	for secret := range r.opts.Store.View().Secrets(catalog.PublicCounts + gitHub.Key + ":") {
 		id := strings.TrimPrefix(secret.Name, catalog.PublicCounts)
@@ -270,7 +270,7 @@ func (r *Reader) history(id string) (*History, error) {
 type Counter struct {
 	Source
 	*History
-	Hidden bool // by people; it is no longer read
+	Hidden bool // a user has hidden the counter, so it is no longer read
 
 	// Waits is when the service accepts requests again, if the counter was never read because of a limit.
 	Waits time.Time

@@ -38,8 +38,8 @@ func find(id string) (Source, bool) {
 	return Source{channels[i], of}, true
 }
 
-// Sources returns where a package is published: what follows from its configuration, without what
-// people hid, and what they added.
+// Sources returns the places where a package is published: the sources derived from its configuration and the sources that users
+// added, except hidden ones.
 func Sources(p *catalog.Package) []Source {
 	return slices.DeleteFunc(all(p), func(s Source) bool { return slices.Contains(p.HiddenPublicCounts, s.ID()) })
 }
@@ -74,7 +74,7 @@ func Add(p *catalog.Package, text string) (Source, error) {
 	return s, nil
 }
 
-// ErrListed is returned for a source that the package has.
+// ErrListed is returned when adding a source that the package already shows.
 var ErrListed = errors.New("the package already shows this source")
 
 // Remove removes a source from a package. One that follows from its configuration is hidden. It returns
@@ -121,7 +121,7 @@ func derived(p *catalog.Package) (list []Source) {
 			add(gitHub, repository(outgoing))
 		}
 	}
-	// The names of npm packages aren't used: that of a private one must not reach the public registry.
+	// The names of npm packages aren't used, because a private package's name must not reach the public registry.
 	if id, err := imageref.Source(p.Website); err == nil {
 		s, _ := find(id)
 		add(s.Channel, s.Of)

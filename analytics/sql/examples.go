@@ -6,7 +6,7 @@ type Example struct {
 	ComparesNodes bool // it is of no use on a single server
 }
 
-// Examples returns the examples of the SQL page and the reference, in addition to those of the views.
+// Examples returns the general examples for the SQL page and the reference. The views have their own examples.
 func Examples() []Example {
 	return []Example{
 		{Name: "Downloads per day", Query: `SELECT time::DATE AS day, count(*) AS downloads

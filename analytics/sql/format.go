@@ -55,7 +55,7 @@ func ParseFormat(name string) (Format, error) {
 // ContentType returns the media type of the format.
 func (f Format) ContentType() string { return contentTypes[f] }
 
-// Encoder writes a result row by row. Values are those of the driver, or encoded JSON.
+// Encoder writes a result row by row. Each value is either as the database driver returned it, or encoded JSON.
 type Encoder interface {
 	Begin(columns []Column) error
 	Row(values []any) error

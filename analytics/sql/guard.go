@@ -204,7 +204,7 @@ func (w *walker) collect(node any) error {
 
 func str(v any) string { s, _ := v.(string); return s }
 
-// The kinds of nodes. Those of expressions have a class, the others only a type.
+// The allowed kinds of syntax nodes. Expression nodes have a class, and all other nodes only a type.
 var (
 	classes = set(`CONSTANT STAR COLUMN_REF FUNCTION OPERATOR WINDOW LAMBDA LAMBDA_REF CAST COMPARISON
 		CONJUNCTION CASE BETWEEN SUBQUERY COLLATE POSITIONAL_REFERENCE TYPE`)
@@ -235,7 +235,7 @@ func (w *walker) walk(node any) error {
 		}
 		for _, key := range slices.Sorted(maps.Keys(n)) { // to return the same error for the same statement
 			if key == skip {
-				// A table function: its name was checked as one.
+				// The name of this table function has already been checked.
 				f, _ := n[key].(map[string]any)
 				if err := w.walk(f["children"]); err != nil {
 					return err
@@ -257,7 +257,7 @@ func (w *walker) walk(node any) error {
 func (w *walker) node(n map[string]any) (skip string, err error) {
 	// The tree has a type by its ID or by its name, depending on the store's storage_compatibility_version.
 	isVariant := n["id"] == "VARIANT" || strings.EqualFold(str(n["type_name"]), "variant")
-	if isVariant { // JSON becomes one by recursion, as with functions that aren't listed
+	if isVariant { // converting JSON to VARIANT is recursive, so a deep value could overflow the stack
 		return "", refuse("the type VARIANT is not allowed")
 	}
 	class, hasClass := n["class"].(string)

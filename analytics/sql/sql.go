@@ -1,5 +1,5 @@
-// Package sql runs read-only SQL statements on the views of the store. It limits their time, rows
-// and number. Operators can read all rows, others those of one owner.
+// Package sql runs read-only SQL statements on the views of the store. It limits their time, rows and number. Operators can read
+// all rows, and other users only the rows of one owner.
 package sql
 
 import (
@@ -87,9 +87,9 @@ type Options struct {
 	// Held is how many rows of a result may be in memory; default 10,000. A larger result
 	// is kept in a temporary table.
 	Held int64
-	// Running is the maximum number of concurrent statements, default 2, and Waiting that of queued
-	// ones, default 16. Further statements return ErrBusy. An owner with no running statement may use
-	// one more place, past the queue. All share the store's memory.
+	// Running is the maximum number of concurrent statements; default 2. Waiting is the maximum number of queued statements;
+	// default 16. Further statements return ErrBusy. An owner with no running statement may skip the queue and use one extra
+	// place. All statements share the store's memory.
 	Running, Waiting int
 
 	Registerer prometheus.Registerer // nil: no metrics
