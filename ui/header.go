@@ -49,7 +49,8 @@ func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header 
 	return h
 }
 
-// navigation returns the main menu. Pages with statistics get the first URL parameters, and the rest the others.
+// navigation returns the main menu. statistics holds the URL parameters for pages with statistics, and others the parameters for
+// all other pages.
 func navigation(user *catalog.User, terms page.Terms, statistics, others [][2]string) []page.Destination {
 	packages := []page.Destination{
 		{Here: "package-list", Label: "Packages", Href: display.URL("/packages", statistics)},

@@ -46,7 +46,7 @@ type Options struct {
 	Releases     *withdraw.Finder
 	Repositories repository.Kinds
 
-	// Templates are those of [ParseTemplates], which a test may watch. Nil: a shared set.
+	// Templates is a set from [ParseTemplates], which a test may instrument. If it is nil, a shared set is used.
 	Templates *template.Template
 }
 

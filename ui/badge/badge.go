@@ -1,11 +1,9 @@
-// Package badge draws badges for READMEs as SVG. For the same text, colors and logo, the
-// output is identical to that of npm badge-maker 6.0.0, so that badges of Tallygate and
-// shields.io look alike next to each other. Golden files check this. Only letters that are newer
-// than Unicode 15 may differ in case.
+// Package badge draws badges for READMEs as SVG. For the same text, colors and logo, it produces the same output as npm
+// badge-maker 6.0.0, so that badges of Tallygate and shields.io look alike next to each other. Golden files check this. Only
+// letters that are newer than Unicode 15 may differ in case.
 //
-// The logos are from npm simple-icons (CC0 1.0): "make ui" builds them. The letter widths are from
-// anafanafo (MIT, see widths.LICENSE): "npm ci", "npm run widths" and "npm run golden" in the
-// directory golden update them and the golden files.
+// The logos are from npm simple-icons (CC0 1.0): "make ui" builds them. The letter widths are from anafanafo (MIT, see
+// widths.LICENSE): "npm ci", "npm run widths" and "npm run golden" in the directory golden update them and the golden files.
 //
 // Package serve provides the data and serves the badges.
 package badge

@@ -90,11 +90,11 @@ var (
 	degrees = map[string]float64{"": 1, "deg": 1, "rad": 180 / math.Pi, "grad": 0.9, "turn": 360}
 )
 
-// parseColor parses a CSS color like npm css-color-converter 2.0.0: names, #rgb, #rgba, #rrggbb,
-// #rrggbbaa, rgb(), rgba(), hsl() and hsla(). It ignores the opacity, but checks its syntax.
+// parseColor parses a CSS color like npm css-color-converter 2.0.0: names, #rgb, #rgba, #rrggbb, #rrggbbaa, rgb(), rgba(), hsl()
+// and hsla(). It ignores the opacity, but checks its syntax.
 //
-// csscolorparser only reads names and digits. For functions it accepts more, and rounds in another
-// way, so badges would differ from those of shields.io.
+// csscolorparser only reads names and digits. For functions it accepts more, and rounds in another way, so colors wouldn't match
+// shields.io.
 func parseColor(c string) (rgb, bool) {
 	if _, named := csscolorparser.NamedColors[c]; named || strings.HasPrefix(c, "#") && allHex(c[1:]) {
 		color, err := csscolorparser.Parse(c)

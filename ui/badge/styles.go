@@ -173,7 +173,7 @@ func (d *drawing) flatText(look flatLook, side flatSide) {
 	d.out.end("g")
 }
 
-// fill writes the color of text, unless it is that of the surrounding group.
+// fill writes the color of text, unless the text inherits that color from its group.
 func (d *drawing) fill(color string) {
 	if color != lightText {
 		d.out.str("fill", color)

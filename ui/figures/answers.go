@@ -60,7 +60,7 @@ func once[T any](ctx context.Context, key any, read func(context.Context) (T, er
 	return call.value.(T), nil
 }
 
-// start returns the call for a key, and starts it if there is none.
+// start returns the call for a key, and starts the call if it doesn't exist yet.
 func (a *answers) start(key any, read func(context.Context) (any, error)) *reportCall {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -45,7 +45,7 @@ type keptPageKey struct{}
 type keptPage struct {
 	answers *answers
 	viewer  viewer
-	now     time.Time // of its state
+	now     time.Time // the current time according to the page's state
 
 	tickets map[string]bool // not yet used
 	waiting int             // late panels that are being served
@@ -111,8 +111,8 @@ func (k *keptPages) withTicket(ctx context.Context, url string) string {
 	return url + "?" + ticketParameter + "=" + ticket
 }
 
-// timeOf returns the time of a ticket's page, or else now. The queries of a running period depend on it, so with a
-// time of its own, a late panel wouldn't find its reports.
+// timeOf returns the time at which a ticket's page was loaded, or now if the ticket is unknown. Queries for an unfinished period
+// depend on the current time, so a late panel must use its page's time to find the page's reports.
 func (k *keptPages) timeOf(ticket string, now time.Time) time.Time {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -147,7 +147,8 @@ func (k *keptPages) join(ctx context.Context, v viewer, ticket string) (joined c
 	return ctx, func() {}
 }
 
-// leave cancels the reports after the last panel, or if the last one that waited for them gave up.
+// leave records that a late panel has stopped waiting. If no other panel is waiting, it cancels the reports: immediately if this
+// panel gave up or all tickets are used, and otherwise after maxIdle.
 func (k *keptPages) leave(p *keptPage, gaveUp bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

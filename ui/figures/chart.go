@@ -63,18 +63,18 @@ type chartRow struct {
 // line is a line of a chart.
 type line struct {
 	Key    string       `json:"-"`
-	Slot   int          `json:"slot"` // its color: 1 to maxLines, or a constant below
+	Slot   int          `json:"slot"` // the line's color: 1 to maxLines, or a constant below
 	Label  string       `json:"label"`
 	Counts []int64      `json:"counts"` // by bucket; negative: unknown
-	Remove string       `json:"-"`      // URL without it
+	Remove string       `json:"-"`      // URL of the page without this line
 	Count  int64        `json:"-"`
 	Share  string       `json:"-"`
 	Change trend.Change `json:"-"` // from the previous period
 
 	IsLevel bool   `json:"-"`                // it shows a state, such as installations, so its end has the last value instead of the mean
-	Dashed  bool   `json:"dashed,omitempty"` // it is of the earlier period
+	Dashed  bool   `json:"dashed,omitempty"` // the line shows the earlier period
 	Began   int    `json:"-"`                // the bucket in which counting began; those before it aren't averaged
-	Mean    string `json:"-"`                // for its end; empty: that of the whole buckets
+	Mean    string `json:"-"`                // text at the line's end; empty: the mean of the whole buckets
 
 	Values        []int64 `json:"values"` // as they are drawn: Counts, or shares
 	Path, Partial string  `json:"-"`      // in a view box of chartWidth × chartHeight
@@ -89,10 +89,10 @@ const (
 	automationSlot
 	greySlot // unknown senders, and the previous period
 	totalSlot
-	sumSlot // the total beside its parts, whose colors are too close to totalSlot's color
+	sumSlot // the total when drawn with its parts, whose colors are too close to totalSlot's
 )
 
-// lineEnd is the name and the mean beside a line.
+// lineEnd is the label at the end of a line, with the line's name and mean.
 type lineEnd struct {
 	Name  string  `json:"name"`
 	Value string  `json:"value"` // "avg. 23.3k/week"; empty: the line has none
@@ -279,7 +279,7 @@ func (c *chart) lastShare(l *line, step report.Bucket, last int) string {
 	return display.Percent(sum(l.Counts[start:end]), sum(c.Data.All[start:end])) + " in 7 days"
 }
 
-// The room of the text at the end of a line: in letters, and in percent of the height.
+// The space for the label at the end of a line: its width in letters, and its height in percent of the chart.
 const (
 	maxEndName = 13
 	endHeight  = 14

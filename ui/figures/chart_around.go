@@ -52,8 +52,8 @@ func (s *handler) releases(ctx context.Context, st state) ([]explain.Release, er
 	return list, err
 }
 
-// addReleases marks as many releases on the chart as fit. It returns the comparison for the selected one, which
-// is that of the summary unless the user chose another.
+// addReleases marks as many releases on the chart as fit. It returns the comparison for the selected release. Unless the user
+// chose a release, the one named in the summary is selected.
 func (s *handler) addReleases(ctx context.Context, st state, c *chart, releases []explain.Release, named *explain.Release) (*around, error) {
 	version := st.release
 	if named != nil && st.pkg != nil {
@@ -94,7 +94,7 @@ func (s *handler) addReleases(ctx context.Context, st state, c *chart, releases 
 // around compares the days before and after a release.
 type around struct {
 	Version string
-	Close   string // URL of the page without it
+	Close   string // URL of the page without the comparison
 	Missing string // why there is no comparison
 
 	Basis    string // "averages of 3 whole weeks"
@@ -120,7 +120,7 @@ func (s *handler) around(ctx context.Context, st state, c *chart, r explain.Rele
 	known := report.Span{From: report.StartOfDay(firstYear, 1, 1, st.period.Zone), To: report.DaysAfter(st.period.To, 0)}
 	inWeeks := st.period.Step == report.Week || st.period.Step == report.Month
 	before, after, ok := explain.Around(r.Time, known, inWeeks)
-	if !ok || after.To.After(today) { // the days after a past period will do
+	if !ok || after.To.After(today) { // use all days up to today, even if the page's period ended earlier
 		known.To = today
 		before, after, ok = explain.Around(r.Time, known, inWeeks)
 	}

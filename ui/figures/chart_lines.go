@@ -35,7 +35,7 @@ const (
 	undivided = "total"
 )
 
-// The dimensions of versions: those that follow from the recorded version, and all.
+// The version dimensions: first only the ones derived from the recorded version, then all of them.
 var (
 	recordedVersions = []report.Dimension{report.ByVersion, report.ByMinorVersion, report.ByMajorVersion}
 	versions         = append([]report.Dimension{report.ByResolvedVersion}, recordedVersions...)
@@ -202,7 +202,7 @@ func (s *handler) divided(ctx context.Context, st state, p *series) (lines []lin
 	err = parallel(ctx, func(ctx context.Context) (err error) {
 		strands, err = s.opts.Reports.Stack(ctx, st.queryLines(), st.period.Step, by, maxLines)
 		return err
-	}, into(&points, s.points, st), into(&list, s.lister(by, st.listLength(by)), st)) // the same query as that of the list below the chart
+	}, into(&points, s.points, st), into(&list, s.lister(by, st.listLength(by)), st)) // the list below the chart uses the same query
 	if err != nil {
 		return nil, nil, err
 	}
@@ -232,8 +232,8 @@ func (s *handler) divided(ctx context.Context, st state, p *series) (lines []lin
 	return lines, all, nil
 }
 
-// withTotal returns a line for the total, and those of the senders that have at least 1% of it. It returns none
-// if no known sender is left.
+// withTotal returns a line for the total, followed by the line of each sender with at least 1% of the total. It returns nil if no
+// known sender reaches 1%.
 func withTotal(senders []line, all []int64) []line {
 	senders = slices.DeleteFunc(senders, func(l line) bool { return 100*sum(l.Counts) < sum(all) })
 	if !slices.ContainsFunc(senders, func(l line) bool { return l.Slot != greySlot }) {

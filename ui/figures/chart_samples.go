@@ -91,7 +91,7 @@ func groupSamples(samples []Sample) []*sampleSeries {
 // isDrawable reports whether a value is a number for which an axis doesn't overflow.
 func isDrawable(v float64) bool { return math.Abs(v) < 1e300 }
 
-// maxSampleName is the number of letters that fit beside a line on a phone. The legend has the whole label.
+// maxSampleName is the number of letters that fit at the end of a line on a phone. The legend has the whole label.
 const maxSampleName = 10
 
 // line draws the series. A missing sample is a gap, because it may as well be zero, unchanged or

@@ -10,8 +10,8 @@ import (
 // maxSampleBuckets allows ten years of days. Times that need more buckets were hardly grouped by a unit.
 const maxSampleBuckets = 3700
 
-// sampleBuckets returns evenly spaced times, with the longest unit that meets all samples. It returns nil if
-// there would be only one, or too many.
+// sampleBuckets returns evenly spaced times, using the longest unit that puts every sample on one of them. It returns nil if there
+// would be only one, or too many.
 func sampleBuckets(samples []Sample) (starts []time.Time) {
 	if len(samples) == 0 {
 		return nil

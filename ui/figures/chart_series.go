@@ -50,7 +50,7 @@ func (p *series) Heading() string {
 	return heading
 }
 
-// Split returns the name of the current one of Splits.
+// Split returns the name of the selected link in Splits.
 func (p *series) Split() string {
 	return cmp.Or(slicesx.Find(p.Splits, func(l page.Link) bool { return l.Current }).Label, p.By.Many)
 }
@@ -89,7 +89,7 @@ func (s *handler) series(ctx context.Context, st state) *series {
 		}
 		return err
 	}, func(ctx context.Context) error {
-		change, _ = s.explained(ctx, st) // the chart is of use without it
+		change, _ = s.explained(ctx, st) // the chart is useful even without the explanation
 		return nil
 	}, into(&releases, s.releases, st), into(&began, s.firstBucket, st))
 	p.addSplits(st, bySender)
@@ -97,7 +97,7 @@ func (s *handler) series(ctx context.Context, st state) *series {
 		var said []string
 		for i, l := range lines {
 			lines[i].Began = began
-			if st.measure.Key.CountsSources() { // they can't be added up
+			if st.measure.Key.CountsSources() { // unique sources can't be added up
 				said = append(said, l.Label+" up to "+display.Number(highest(l.Counts)))
 			} else {
 				said = append(said, l.Label+" "+display.Number(sum(l.Counts)))
@@ -112,8 +112,8 @@ func (s *handler) series(ctx context.Context, st state) *series {
 	return p
 }
 
-// firstBucket returns the bucket in which counting began, or 0 if it began before the period. So the means of the chart are
-// of the same days as that of sources.
+// firstBucket returns the bucket in which counting began, or 0 if it began before the period. Averaging from this bucket makes the
+// chart's means cover the same days as the mean of sources.
 func (s *handler) firstBucket(ctx context.Context, st state) (int, error) {
 	if st.period.Step == report.Hour {
 		return 0, nil
@@ -195,7 +195,8 @@ func (s *handler) undivided(ctx context.Context, st state, counts []int64, p *se
 	if before = st.period.byDate(earlier, before); sum(before) > 0 {
 		lines = append(lines, line{Slot: greySlot, Label: "Before", Dashed: true, Counts: before[:min(len(before), len(counts))]})
 
-		// The chart may have no room for its last days. While the period runs, both lines average the same whole buckets.
+		// The chart may cut off the last days of the earlier period, so compute that period's mean here. While the current period
+		// is unfinished, both lines average the same whole buckets instead.
 		if !st.measure.Key.CountsSources() && !st.period.To.After(st.now) {
 			lines[1].Mean = display.Mean(mean(before)) + "/" + string(st.period.Step)
 		}

@@ -34,7 +34,7 @@ func (s *handler) picture(st state, heading string, total int64, change explain.
 	}
 
 	counted := ""
-	if !st.measure.Key.CountsSources() { // they can't be added up
+	if !st.measure.Key.CountsSources() { // unique sources can't be added up
 		counted = display.Number(total) + " " + st.measure.Noun(total)
 	}
 	headline := change.Headline

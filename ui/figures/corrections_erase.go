@@ -21,7 +21,7 @@ import (
 // erasePath is the page that erases a variable from the events of a package or a pixel.
 const erasePath = "/erasures/new"
 
-// pixelPrefix begins the page's parameter in if it has the ID of a pixel.
+// pixelPrefix marks a value of the URL parameter "in" as the ID of a pixel.
 const pixelPrefix = "pixel:"
 
 func (s *handler) mountErasures(mux *http.ServeMux) {
@@ -29,7 +29,7 @@ func (s *handler) mountErasures(mux *http.ServeMux) {
 	mux.Handle("POST "+erasePath, s.Form(s.erase, s.eraseForm))
 }
 
-// eraseURL returns the URL of the page that erases a dimension, or "" if it is no variable or the user may not.
+// eraseURL returns the URL of the page that erases a dimension, or "" if the dimension isn't a variable or the user may not erase it.
 func (st state) eraseURL(d dimension) string {
 	name, isVariable := strings.CutPrefix(string(d.Key), variablePrefix)
 	if !isVariable || !st.admin {
@@ -49,7 +49,7 @@ type erasePage struct {
 	Variable string
 	From     *erasable // nil: the user chooses first
 	Choices  []page.Choice
-	Erased   bool   // it is already
+	Erased   bool   // the variable has already been erased
 	Values   string // URL of the list of the variable's values
 	Back     string
 	Note     string
@@ -60,7 +60,7 @@ type erasePage struct {
 
 // erasable is a package or a pixel whose variables the user may erase.
 type erasable struct {
-	In          string // the parameter that names it
+	In          string // value of the URL parameter "in"
 	Owner, Name string
 	Path        string // of its page; empty for a pixel, and for a deleted package
 	Deleted     bool
@@ -69,7 +69,8 @@ type erasable struct {
 	pixel *catalog.Pixel
 }
 
-// erasable returns what the parameter in names. Access to a package alone isn't enough.
+// erasable returns the package or pixel that the URL parameter "in" names. The user must be allowed to edit its owner's objects;
+// access to the package alone isn't enough.
 func (s *handler) erasable(user *catalog.User, in string) (*erasable, error) {
 	cat := s.Catalog()
 	id, hasPrefix := strings.CutPrefix(in, pixelPrefix)

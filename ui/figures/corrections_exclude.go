@@ -30,7 +30,7 @@ const (
 	duringDates = "dates" // with the parameters "first" and "last"
 )
 
-// excluding returns the state of the page that excludes the events of this one.
+// excluding returns the state of the exclusion form for the events of the current page.
 func (st state) excluding() state {
 	st.list, st.company, st.extra = ExcludePath, "", nil
 	st.split, st.release, st.compare = split{}, "", trend.PeriodBefore
@@ -38,7 +38,7 @@ func (st state) excluding() state {
 	return st
 }
 
-// excludeURL returns the URL of the page that excludes the events of this one, or "" if the user may not.
+// excludeURL returns the URL of the exclusion form for the current page's events, or "" if the user may not exclude them.
 func (st state) excludeURL() string {
 	if !st.admin || slices.ContainsFunc(st.filters, filter.HasOthers) {
 		return ""
@@ -51,7 +51,7 @@ func (st state) excludeURL() string {
 
 // excludeRowURL is [state.excludeURL] for the events that also have a value. It returns "" if no filter can select them.
 func (st state) excludeRowURL(d report.Dimension, value string) string {
-	// URLs lose filters beyond their limits, and the rest would select more than the row.
+	// Filters beyond the limits are dropped from URLs, and the remaining filters would exclude more than this row.
 	isFilter := d != report.ByVariable && page.Readable(value) && len(st.filters) < filter.MaxFilters
 	if !isFilter || d == report.ByResolvedVersion || st.filtersBy(report.ByResolvedVersion) {
 		return ""
@@ -228,7 +228,7 @@ func (st state) exclusionPeriods(chosen string) []page.Link {
 // reachesNow reports whether the period includes now, or leaves out today only to have whole days or weeks.
 func (st state) reachesNow() bool { return st.untilNow().period.current(st.now) }
 
-// datesForm returns the dates in URL parameters. Without any, they are those of the period.
+// datesForm returns the dates in URL parameters. They default to the first and last day of the page's period.
 func (st state) datesForm(v url.Values) *datesForm {
 	form := &datesForm{First: clip(v.Get("first")), Last: clip(v.Get("last")), Keep: st.during(duringDates, nil).pairs()}
 	if !v.Has("first") && !v.Has("last") {
@@ -257,7 +257,7 @@ func (d *datesForm) period(zone *time.Location) (from, to time.Time, problem str
 	return from, to, ""
 }
 
-// newExclusion returns the exclusion of the page's events in the chosen period, or a sentence about why there is none.
+// newExclusion returns the exclusion of the page's events in the chosen period, or a sentence that explains why they can't be excluded.
 func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusion, problem string) {
 	x = catalog.Exclusion{Owner: st.owner, Query: display.EncodeQuery(filterPairs(st.filters))}
 	if st.pkg != nil {
@@ -294,7 +294,8 @@ func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusi
 	return x, problem
 }
 
-// limitText returns a time for [catalog.Exclusion.From] or To. Midnight in UTC becomes the date that is days later.
+// limitText formats a time for [catalog.Exclusion.From] or To. Midnight UTC is written as a date, shifted by days. Pass -1 for To,
+// where a date includes its whole day.
 func limitText(t time.Time, days int) string {
 	switch t = t.UTC(); {
 	case t.IsZero():

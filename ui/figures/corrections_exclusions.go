@@ -218,8 +218,8 @@ func (s *handler) exclusionsURL(st state) string {
 	return display.URL(exclusionsPath, st.ownerAndZone())
 }
 
-// appliedExclusions returns a link that counts the exclusions of the page's period and packages. Its label is empty if there
-// are none, and on shared links.
+// appliedExclusions returns a link that counts the exclusions of the page's period and packages. Its label is empty if no
+// exclusion applies, and on shared links.
 func (s *handler) appliedExclusions(st state) page.Link {
 	if st.link != nil {
 		return page.Link{}

@@ -26,7 +26,7 @@ type holder struct {
 	More     bool          // there are more than maxHeld
 }
 
-// heldNetwork is a network with the label that the catalog gives it, or else that of its latest event.
+// heldNetwork is a network with the label that the catalog gives it, or else with its latest event's label.
 type heldNetwork struct {
 	report.Network
 	Entry *catalog.Network // may be nil
@@ -157,7 +157,7 @@ func (s *handler) knownCompany(ctx context.Context, spelling string) (name, doma
 	return cmp.Or(name, parts[0].Key), domain, nil
 }
 
-// successor returns the company that a correction has made of the one with a name, or "".
+// successor returns the company to which a correction has reassigned the named company's networks, or "".
 func (s *handler) successor(ctx context.Context, st state, name string) string {
 	if s.Catalog().Count(catalog.KindNetwork) == 0 {
 		return ""

@@ -209,7 +209,7 @@ func (s *handler) relabel(_ http.ResponseWriter, r *http.Request, user *catalog.
 	return st.href(), nil
 }
 
-// labeled returns the network's entry with a label. If the label has no type, a company keeps its own.
+// labeled returns a catalog entry that gives the network a label. If the label has no type, a company's network keeps its current type.
 func (n heldNetwork) labeled(label catalog.Network) *catalog.Network {
 	label.ID, label.Number = catalog.NewID(), n.ASN
 	if n.Entry != nil {
@@ -357,7 +357,8 @@ type relabeled struct {
 	Affected []page.Link // exclusions that select other events than before
 }
 
-// relabeledNotice returns nil unless URL parameters say that an operator has made or undone a correction.
+// relabeledNotice returns the notice for an operator who has just made or undone a correction, according to the URL parameters.
+// Otherwise, it returns nil.
 func (s *handler) relabeledNotice(st state, v url.Values) *relabeled {
 	if !st.user.Operator {
 		return nil

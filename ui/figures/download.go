@@ -32,7 +32,7 @@ func (st state) listFile(d dimension) file {
 	return st.file(d.Many, "/download/top/"+url.PathEscape(string(d.Key)))
 }
 
-// files returns the menu of a page with a chart and lists. Variables have theirs on their own pages.
+// files returns the download menu of a page with a chart and lists. The files of variables are offered on the variables' own pages.
 func (s *handler) files(st state) []file {
 	if st.link != nil {
 		return nil

@@ -27,7 +27,8 @@ func estimatesLine(c report.Company) string {
 func (s *handler) describe(ctx context.Context, st state, q report.Query, known report.Part) (domain, estimates string) {
 	estimates = estimatesLine(report.Company{Name: known.Key, Domain: known.Domain})
 
-	// Only the list knows the domains of other packages, and a namesake's domain behind that of a group.
+	// Only the company list knows a domain that was recorded for another package, or a namesake's own domain that its group's
+	// domain hides.
 	mayBeElsewhere := known.Domain == "" && q.PackageID != ""
 	mayBeNamesake := known.Domain != "" && estimates != ""
 	if !mayBeElsewhere && !mayBeNamesake {

@@ -189,7 +189,7 @@ func (p *companiesPage) addRows(st state, found report.Companies, c trend.Compar
 		there.list, there.company, there.extra = "", company.Name, nil
 
 		row := companyRow{Company: company, Href: there.href(), Estimates: estimatesLine(company)}
-		if company.Stage != report.NewStage { // its tag says more than "from 0"
+		if company.Stage != report.NewStage { // the tag for new companies is more informative than "from 0"
 			row.Change = c.Change(company.Count, company.Previous)
 		}
 		if company.Count > 0 {
@@ -215,7 +215,7 @@ func (p *companiesPage) addRows(st state, found report.Companies, c trend.Compar
 	}
 }
 
-// addColumns adds the columns that say something, with the links that sort by them.
+// addColumns adds the columns that are informative for these rows, with the links that sort by them.
 func (p *companiesPage) addColumns(st state, compared bool) {
 	sorted := cmp.Or(p.Sort, p.Stage.DefaultSort())
 	shown := func(key string, has func(companyRow) bool) bool {

@@ -56,7 +56,7 @@ type cell struct {
 	Wide bool
 }
 
-// eventLabels are the headings of columns whose name isn't one.
+// eventLabels are the headings of columns whose names don't work as headings.
 var eventLabels = map[string]string{
 	"package_id": "Package ID", "reference": "Tag or digest", "arch": "Architecture", "client_class": "Client type", "referer": "Referrer",
 	"asn": "ASN", "network_owner": "Network", "uncounted": "Why not counted", "sender": "Requested by", "origin_host": "Origin", "id": "Event ID",
@@ -69,7 +69,7 @@ func eventLabel(column string) string {
 // defaultColumns are shown unless others are chosen.
 var defaultColumns = []string{"type", "package", "version", "platform", "client", "country", "company", "domain", "path", "status"}
 
-// reasonColumn says why an event isn't counted.
+// reasonColumn is the column with the reason why an event isn't counted.
 const reasonColumn = "uncounted"
 
 // wideColumns hold long texts, which are shortened.

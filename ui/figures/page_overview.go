@@ -185,7 +185,7 @@ func (s *handler) onlyPackage(st state) (only *catalog.Package) {
 	return only
 }
 
-// counting returns the state with events instead of downloads, if a package has only those.
+// counting returns the state with events instead of downloads, if p is an event package.
 func (st state) counting(p *catalog.Package) state {
 	if st.measure.Key == report.Downloads {
 		st.measure = defaultMeasure(p)

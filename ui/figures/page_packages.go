@@ -161,7 +161,7 @@ func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Pack
 			st.extra = append(st.extra, [2]string{key, v.Get(key)})
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), 10*s.opts.Budget) // loaded later, the chart would link to the statistics
+	ctx, cancel := context.WithTimeout(r.Context(), 10*s.opts.Budget) // wait longer, because a late chart would link to the statistics page
 	defer cancel()
 	chosen := false
 	for i := range maxLines {

@@ -23,7 +23,7 @@ const (
 	previewsPath = "/shares/preview/"
 	allPackages  = "all"
 
-	// installationsParameter is "off" in the URL of a preview without them, and in its form.
+	// installationsParameter is "off" in the URL and the form of a preview that hides installations.
 	installationsParameter = "installations"
 )
 
@@ -62,7 +62,7 @@ type sharedPage struct {
 
 	// These are only in a preview.
 	Back   string // URL of the owner's links
-	Toggle string // URL with the opposite choice of installations; empty: there are none to show
+	Toggle string // URL that toggles installations; empty: no installations to show
 	Period string // as a query, for the new link
 }
 
@@ -178,7 +178,7 @@ func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error
 	data.Unlisted = true
 
 	if st.framed {
-		data.Theme = "" // that of the reader's system
+		data.Theme = "" // follow the reader's system theme
 		s.loadPage(r.Context(), st,
 			func(ctx context.Context) { data.Cards = s.cards(ctx, st) },
 			func(ctx context.Context) { data.Series = s.series(ctx, st) })

@@ -16,10 +16,10 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// telemetryPath is the form that says what a package records of events and update checks.
+// telemetryPath is the form for choosing what a package records from events and update checks.
 const telemetryPath = "/telemetry"
 
-// recordDeclared is the value of the form's field record with which only the chosen variables are recorded.
+// recordDeclared is the value of the form field "record" that limits recording to the chosen variables.
 const recordDeclared = "declared"
 
 func (s *handler) mountTelemetry(mux *http.ServeMux) {

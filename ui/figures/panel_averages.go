@@ -30,8 +30,8 @@ func (p period) byUTCDate(points []report.Point) []int64 {
 	return counts
 }
 
-// means returns the mean of the daily counts (UTC) in each bucket, or -1 if it has none of the whole days. A bucket that
-// isn't over has the count of its only day instead, because charts mark it.
+// means returns the mean of the daily counts (UTC) in each bucket, using only the days within whole. A bucket without such days
+// gets -1, unless it is unfinished: it then gets its only day's count, because charts mark it as partial.
 func (p period) means(daily []report.Point, whole report.Span, now time.Time) []int64 {
 	starts := p.buckets()
 	sums, days := make([]int64, len(starts)), make([]int64, len(starts))
@@ -51,7 +51,7 @@ func (p period) means(daily []report.Point, whole report.Span, now time.Time) []
 
 	for i, sum := range sums {
 		if days[i] > 0 {
-			means[i] = max(int64(math.Round(float64(sum)/float64(days[i]))), min(sum, 1)) // only none is zero
+			means[i] = max(int64(math.Round(float64(sum)/float64(days[i]))), min(sum, 1)) // never round a positive mean to zero
 		}
 	}
 	return means
@@ -68,7 +68,7 @@ func (s *handler) withSources(ctx context.Context, st state) (state, error) {
 	return st.withMeasure(measureOf(string(q.Measure), st.pkg)), err
 }
 
-// checkSources makes a page show all sources if it asks for those of downloads, and they aren't known.
+// checkSources switches a page from download sources to all sources if the download sources are unknown.
 func (s *handler) checkSources(ctx context.Context, st *state) {
 	if st.measure.Key != report.DownloadSources {
 		return
@@ -79,7 +79,8 @@ func (s *handler) checkSources(ctx context.Context, st *state) {
 	*st, _ = s.withSources(ctx, *st) // the panels report failures
 }
 
-// sourcesByBucket returns the sources of each bucket: unique ones of an hour or a calendar month, or else those of an average day.
+// sourcesByBucket returns the number of sources in each bucket. Hours and calendar months get their unique sources, and other
+// buckets the daily average.
 func (s *handler) sourcesByBucket(ctx context.Context, st state) ([]int64, error) {
 	trends := s.trends(st)
 

@@ -13,7 +13,7 @@ type backlog struct {
 	frame
 	Text       string // about days without totals
 	Correcting string // about days that are computed again
-	Corrected  bool   // they are done, but the page has the figures from before
+	Corrected  bool   // the correction is done, but the page still shows the earlier figures
 }
 
 // usualBacklog is the number of days that late events leave without totals in normal operation.

@@ -70,7 +70,7 @@ type board struct {
 	Found    int64
 	Idle     int64 // found packages that have no counts
 	Rows     []boardRow
-	Folded   []boardRow // those of this page without counts, if there are others
+	Folded   []boardRow // this page's packages without counts, if other packages have counts
 	Sparks   bool       // a row has a sparkline
 	Compared bool
 	People   bool // the share of people is known

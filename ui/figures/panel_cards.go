@@ -31,7 +31,7 @@ type card struct {
 	Exact  string // the figure in full, with what it counts
 	Share  string // of the figure without filters, such as "12% of 2.4k"; may be empty
 	Change trend.Change
-	PerDay bool   // the periods differ in length, so the change is that of the counts per day
+	PerDay bool   // the periods differ in length, so counts per day are compared
 	Than   string // "from 1.2k", or why there is no change; may be empty
 	Before string // the earlier figure in full; may be empty
 

@@ -92,8 +92,8 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 	return p
 }
 
-// byBucket returns the counts of a history by bucket, or -1 where they are unknown. Its days are in UTC,
-// so one belongs to the bucket with its noon.
+// byBucket returns the counts of a history by bucket, or -1 where they are unknown. The history's days are in UTC, so each day
+// goes to the bucket that contains its noon.
 func byBucket(h *publiccounts.History, starts []time.Time, to time.Time) (counts []int64, known bool) {
 	counts = slices.Repeat([]int64{report.Unknown}, len(starts))
 	for i, n := range h.Days {

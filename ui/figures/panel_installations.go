@@ -16,7 +16,7 @@ import (
 // installations are the programs that check for updates or send events with their ID, by version.
 type installations struct {
 	frame
-	Any     bool // there are some in the period, or in the earlier one
+	Any     bool // installations exist in this period or the earlier one
 	Average card
 	End     periodEnd
 	Total   int64 // at the end of the period
@@ -29,12 +29,12 @@ type installations struct {
 
 	Plain    bool           // without advice, which is only on the package's own page
 	Events   bool           // they send events, instead of checking for updates
-	Variable string         // that has their ID; may be empty
+	Variable string         // the variable with the installation ID; may be empty
 	Queued   bool           // see [variable]
 	Snippets []page.Command // to add the check to a program
 }
 
-// periodEnd names the days that versions and values of installations are of.
+// periodEnd names the days over which the versions and values of installations are counted.
 type periodEnd struct {
 	Dates string // empty: unknown
 	When  string // "on 1 Jan" or "during 1–22 Jan"; empty: unknown
@@ -96,7 +96,8 @@ func (s *handler) newInstallations(st state) *installations {
 	return p
 }
 
-// installationsOnPage is [handler.installations], but leaves the panel to the browser if the page would wait for it in vain.
+// installationsOnPage is [handler.installations], but lets the browser load the panel later if the period has too many events to
+// read in time.
 func (s *handler) installationsOnPage(ctx context.Context, st state) *installations {
 	p := s.newInstallations(st)
 	if p == nil {
@@ -155,7 +156,8 @@ func (s *handler) installations(ctx context.Context, st state) *installations {
 	return p
 }
 
-// addVersions lists the versions at the end of the period, and those that have a line although nobody has them any more.
+// addVersions lists the versions installed at the end of the period. It also lists versions that have a line in the chart but no
+// installations left.
 func (p *installations) addVersions(versions []report.InstalledVersion) {
 	for i, v := range versions {
 		row := line{Label: cmp.Or(v.Version, display.Unknown), Count: v.Count, Share: display.Percent(v.Count, p.Total), Counts: v.Counts}
@@ -187,8 +189,9 @@ func countsOf(points []report.Point) (counts []int64) {
 	return counts
 }
 
-// installedByBucket returns the installations on an average day, and with a count for each bucket of the page: unique ones
-// of an hour or a calendar month, or else those of an average day.
+// installedByBucket returns the installations on an average day, and the installations in each of the page's buckets. Calendar
+// months get their unique installations, and days and weeks the daily average. For hourly buckets, it returns the daily counts
+// unchanged.
 func (s *handler) installedByBucket(ctx context.Context, st state, c trend.Comparison) (trend.Average, report.Installations, error) {
 	trends, p := s.trends(st), st.period
 	average, found, err := trends.Installations(ctx, st.query(), c)

@@ -9,8 +9,8 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// showsShares reports whether the lists show shares. That ends with their filter. Readers of a shared link must not learn
-// the counts without its filters.
+// showsShares reports whether the lists show shares. They do so only while the filter whose share they show is set. Shared links
+// never show shares, because their readers must not learn the unfiltered counts.
 func (st state) showsShares() bool {
 	isShared := func(f report.Filter) bool { return f.Dimension == st.share || st.share == report.AllFilters }
 	return st.link == nil && slices.ContainsFunc(st.filters, isShared)

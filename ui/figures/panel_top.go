@@ -126,7 +126,7 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		}
 		p.All = st.at("/top/" + string(d.Key))
 	}
-	if d.Key == report.ByCompany && st.company == "" && !p.Shares { // that page also has those that are quiet
+	if d.Key == report.ByCompany && st.company == "" && !p.Shares { // the Companies page also lists quiet companies
 		p.More, p.All = "", st.ofCompanies(companyListing{}).href()
 	}
 	p.Rows = s.bars(st, d.Key, slicesx.Map(rows[:min(len(rows), limit)], func(c report.Change) report.Row { return c.Row }))
@@ -136,8 +136,8 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 	return p
 }
 
-// Folded reports whether a line says as much as the panel would: it has no value, or only one. A list stays in its place
-// when one of its rows is clicked.
+// Folded reports whether the panel is collapsed to one line, because it has at most one value. A list that a filter selects from
+// isn't collapsed, so that it stays in place when a row is clicked.
 func (p *top) Folded() bool {
 	return p.ready() && !p.Alone && !p.Chosen && (len(p.Rows) == 0 || len(p.Rows) == 1 && !p.Shares)
 }
@@ -233,7 +233,7 @@ func (st state) namedOnly(d report.Dimension) bool {
 	return slices.Contains(networks, d) && st.company == ""
 }
 
-// barWidth returns the width of a bar that has a part of the longest one's.
+// barWidth returns the width of a bar, given its length as a fraction of the longest bar.
 func barWidth(part float64) string { return coordinate(100*part) + "%" }
 
 func newBar(st state, names namer, d report.Dimension, row report.Row, longest int64) bar {
@@ -267,7 +267,7 @@ func newBar(st state, names namer, d report.Dimension, row report.Row, longest i
 	case d == report.ByNetworkOwner:
 		b.Relabel = st.relabelURL(d, row.Key)
 	case d == report.ByCompany && row.Key != "" && page.ChosenOwner(names.cat, st.user, st.owner) == st.owner:
-		// Others, with whom a package is shared, only filter by the company: its page has all packages.
+		// Guests with access to single packages only get a filter, because the company's page covers all of the owner's packages.
 		there := st
 		there.company, there.list, there.pkg, there.extra = row.Key, "", nil, nil
 		b.Only, b.Href, b.Does = b.Href, there.href(), "Open "+row.Key
@@ -394,7 +394,7 @@ func (s *handler) valuesPanel(w http.ResponseWriter, r *http.Request, user *cata
 // group is a set of dimensions that share a panel. The first is shown, the others are tabs.
 type group []report.Dimension
 
-// The lists of each page, in order, after those of packages and versions. A package's page has no list of packages.
+// The lists of each page, in order, after the package and version lists. A package's page has no list of packages.
 var (
 	networks       = group{report.ByCompany, report.ByNetworkOwner}
 	hosts          = group{report.ByDomain, report.ByRegion, report.ByType}
@@ -459,7 +459,7 @@ func (st state) tabs(g group, d report.Dimension) []tab {
 	var tabs []tab
 	for _, key := range g {
 		if other, ok := dimensionOf(string(key)); ok && key != d {
-			if key == report.ByVersion { // beside the releases of images
+			if key == report.ByVersion { // to distinguish it from the resolved versions of images
 				other.Many = "Requested versions"
 			}
 			tabs = append(tabs, tab{Label: other.Many, Href: st.at("/top/" + string(key)), URL: st.at("/panel/top/" + string(key))})

@@ -19,8 +19,8 @@ type Release struct {
 	Latest, Withdrawn, Vulnerable bool
 }
 
-// versionGroup returns the dimensions of the page's list of versions. Without images, both have the same values, and only
-// recorded versions can be excluded. A list whose row was clicked stays first, which also lets daily totals answer.
+// versionGroup returns the dimensions of the page's list of versions. Without images, recorded and resolved versions are the same,
+// and only recorded versions can be excluded. A list whose row was clicked stays first, which also lets daily totals answer.
 func (st state) versionGroup() group {
 	switch {
 	case st.filtersBy(report.ByResolvedVersion), st.hasImages && !st.filtersBy(report.ByVersion):

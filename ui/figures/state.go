@@ -92,7 +92,7 @@ type state struct {
 	company string      // on a company's page; also one of the filters
 	extra   [][2]string // other URL parameters of the page
 	split   split       // how the chart is divided
-	release string      // version to compare before and after; empty: that of the summary, if any
+	release string      // version to compare before and after; empty: the version named in the summary, if any
 	young   bool        // the period includes today, because recording has just begun
 	link    *sharedLink // nil: the page is for users who are signed in
 	framed  bool        // a shared link is embedded in another website
@@ -139,7 +139,7 @@ func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 	}
 	q := st.query()
 	if longer := st.untilNow(); !longer.period.To.Equal(q.To) {
-		if young, late := s.justBegan(ctx, *st, st.period.Step.Start(q.To.Add(-1))); young || late { // if late, today may have all events
+		if young, late := s.justBegan(ctx, *st, st.period.Step.Start(q.To.Add(-1))); young || late { // if the check timed out, all events may be from today
 			st.period, st.young = longer.period, young
 		}
 	}

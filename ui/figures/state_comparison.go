@@ -54,8 +54,8 @@ func (s *handler) countedBefore(ctx context.Context, q report.Query) (bool, erro
 	return counted, err
 }
 
-// justBegan reports whether nothing that the page lists was counted before a time. That chooses a page's period and
-// layout. The browser can't load these later, so it waits beyond the page's budget. late is true if that wasn't enough.
+// justBegan reports whether nothing that the page lists was counted before a time. The answer decides the page's period and
+// layout, which the browser can't load later, so justBegan waits beyond the page's budget. late is true if it timed out anyway.
 // The panels show other errors.
 func (s *handler) justBegan(ctx context.Context, st state, from time.Time) (began, late bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*s.opts.Budget)

@@ -109,7 +109,7 @@ func with(filters []report.Filter, d report.Dimension, value string) []report.Fi
 	return append(out, report.Filter{Dimension: d, Values: []string{value}})
 }
 
-// without returns the filters for a link without one value of the i-th.
+// without returns the filters for a link, with one value removed from the i-th filter.
 func without(filters []report.Filter, i int, value string) []report.Filter {
 	out := slices.Clone(filters)
 	out[i].Values = slices.DeleteFunc(filter.Shown(out[i]), func(v string) bool { return v == value })
@@ -119,8 +119,7 @@ func without(filters []report.Filter, i int, value string) []report.Filter {
 	return out
 }
 
-// turned returns the filters with one value of the i-th excluded instead of included, or the
-// other way around.
+// turned returns the filters with one value of the i-th filter excluded instead of included, or the other way around.
 func turned(filters []report.Filter, i int, value string) []report.Filter {
 	return report.AddFilter(without(filters, i, value), filters[i].Dimension, value, !filters[i].Exclude)
 }

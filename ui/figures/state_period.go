@@ -25,7 +25,7 @@ type period struct {
 	Stepped  bool // the user chose Step
 	Zone     *time.Location
 
-	// ended is where the period ended before [period.untilNow] added the time since then. Zero: it didn't.
+	// ended is where the period ended before [period.untilNow] added the time since then. It is zero if nothing was added.
 	ended time.Time
 }
 
@@ -46,7 +46,7 @@ type preset struct {
 
 	days   int  // of a period that ends with the last whole day, week or month
 	months int  // of a month, quarter or year of the calendar
-	last   bool // it is the one before the current one
+	last   bool // the previous month, quarter or year instead of the current one
 }
 
 var presets = []preset{
@@ -197,7 +197,7 @@ func (p period) untilNow(now time.Time) period {
 	return p
 }
 
-// monthsAfter returns the start of the month that is n months after that of t.
+// monthsAfter returns the start of the month that is n months after t's month.
 func monthsAfter(t time.Time, n int) time.Time {
 	return report.StartOfDay(t.Year(), t.Month()+time.Month(n), 1, t.Location())
 }
@@ -318,8 +318,8 @@ func (p period) compared(with trend.With, now time.Time) (q period, name string,
 	return q, name, true
 }
 
-// byDate gives daily counts of the same dates a year before the positions of the period's days, which differ
-// after 29 February. It returns other counts unchanged.
+// byDate aligns the daily counts of the year before with the period's days by date, because 29 February shifts their positions.
+// For any other comparison, it returns counts unchanged.
 func (p period) byDate(earlier period, counts []int64) []int64 {
 	if p.Step != report.Day || !monthsAfter(earlier.From, 12).Equal(p.From) || earlier.From.Day() != 1 {
 		return counts

@@ -173,7 +173,7 @@ func (st state) toolbar(s *handler) toolbar {
 				t.Filterable = append(t.Filterable, d)
 			}
 		}
-		if st.pkg == nil { // not the first, because many owners have only one
+		if st.pkg == nil { // packages come last, because many owners have only one
 			t.Filterable = append(t.Filterable, labeled(report.ByPackage))
 		}
 		t.Segments = s.segmentMenu(st)
@@ -181,8 +181,8 @@ func (st state) toolbar(s *handler) toolbar {
 	return t
 }
 
-// namer returns names for the keys that filters take. It keeps the ids of packages that the
-// user may not see and that the page isn't about: anyone can put an id into a URL.
+// namer returns names for the keys that filters take. Anyone can put a package ID into a URL, so it reveals a package's name only
+// if the user may see the package or the page is about it.
 type namer struct {
 	cat   *catalog.View
 	user  *catalog.User

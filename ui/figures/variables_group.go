@@ -17,7 +17,7 @@ type variableGroup struct {
 }
 
 const (
-	// withParameter adds a dimension to the URL of a variable's panel, which is then that of a group.
+	// withParameter adds further dimensions to the URL of a variable's panel, so that the URL requests a whole group.
 	withParameter = "with"
 
 	// A group's time and memory grow with its panels and with its values, which are panels times events.
@@ -25,7 +25,7 @@ const (
 	maxGroupValues = 64_000_000
 )
 
-// groupVariables divides the dimensions of a period with a number of events.
+// groupVariables divides dimensions into groups that are read together. events is the number of events in the period.
 func groupVariables(list []dimension, events int64) (groups [][]dimension) {
 	size := int(min(max(maxGroupValues/max(events, 1), 1), maxGroupPanels))
 

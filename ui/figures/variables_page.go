@@ -152,7 +152,7 @@ func newQuantity(n *report.Numbers, counted measure) *quantity {
 	return shown
 }
 
-// rangeLabel returns the name of a range of whole numbers or of any.
+// rangeLabel returns the label of a range. whole is true if all values are whole numbers.
 func rangeLabel(r report.Range, whole bool) string {
 	from := display.Decimal(r.From)
 	switch {

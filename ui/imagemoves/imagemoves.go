@@ -33,7 +33,7 @@ type Options struct {
 	Reports    Reports
 }
 
-// Reports says what was pulled. See [report.Reader].
+// Reports returns what was pulled. See [report.Reader].
 type Reports interface {
 	Pulled(ctx context.Context, q report.Query, limit int) (map[string][]report.Pulled, error)
 }
@@ -50,7 +50,7 @@ const (
 
 	pulledDays = 90
 	checkTime  = 40 * time.Second // proxies often give up after a minute
-	moveTime   = 55 * time.Second // longer, so that what was checked in time is so again
+	moveTime   = 55 * time.Second // longer, so that a check that finished in time also does when the move repeats it
 	maxForm    = 1 << 20
 )
 

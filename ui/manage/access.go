@@ -20,7 +20,7 @@ func (s *handler) mountAccess(mux *http.ServeMux) {
 	mux.Handle("POST /packages/access/invite", s.Form(s.inviteToPackage, s.packageAccess))
 }
 
-// packageAccessPage says who can see and change a package.
+// packageAccessPage shows who can see and change a package.
 type packageAccessPage struct {
 	page.Layout
 	Package     *catalog.Package

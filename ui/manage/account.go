@@ -207,8 +207,7 @@ type accountPage struct {
 	Done string // message about the last change; may be empty
 }
 
-// Ticked reports whether the form of a new token has a scope selected. Until the form was sent,
-// that is the first one.
+// Ticked reports whether the form of a new token has a scope selected. Before the form is submitted, only the first scope is selected.
 func (p accountPage) Ticked(i int, scope catalog.Scope) bool {
 	if p.Form.Has("days") {
 		return slices.Contains(p.Form["scope"], string(scope))
@@ -345,7 +344,7 @@ func (s *handler) changePassword(w http.ResponseWriter, r *http.Request, user *c
 	next := "/account?done=password"
 	isInSetup := r.PostFormValue("setup") != "" || s.FirstRun != nil && s.FirstRun()
 	if user.Operator && s.Presence(r).NeedsPassword() && isInSetup {
-		next = "/setup" // which has sent the operator here
+		next = "/setup" // the setup sent the operator here
 	}
 
 	opened, err := s.Access.ChangePassword(r.Context(), s.visit(r), s.Session(r), r.PostFormValue("current"), r.PostFormValue("password"))

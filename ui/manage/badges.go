@@ -152,8 +152,7 @@ func (s *handler) badgePreview(w http.ResponseWriter, r *http.Request, _ *catalo
 	return nil
 }
 
-// previewWriter replaces the public caching and sharing headers of badges by those of the admin
-// pages.
+// previewWriter replaces the public caching and sharing headers of badges with the admin pages' headers.
 type previewWriter struct {
 	http.ResponseWriter
 	begun bool

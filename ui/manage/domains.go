@@ -197,7 +197,7 @@ func (s *handler) addDomain(w http.ResponseWriter, r *http.Request, user *catalo
 	err := s.change(r, catalog.Op{Domain: d, IfVersion: new(uint64)})
 	if err == nil {
 		done := "added"
-		if added := s.Catalog().Domain(d.ID); added != nil && added.State.Serves() { // an operator's needs no verification
+		if added := s.Catalog().Domain(d.ID); added != nil && added.State.Serves() { // a domain that an operator adds needs no verification
 			done = "served"
 		}
 		return page.SeeOther(w, r, domainHref(done, d.ID))
@@ -243,7 +243,7 @@ func (s *handler) checkDomain(w http.ResponseWriter, r *http.Request, user *cata
 	return nil
 }
 
-// offersDefaultHost reports whether all nodes can serve a package at its default host beside its domains.
+// offersDefaultHost reports whether all nodes can serve a package at its default host in addition to its domains.
 func (s *handler) offersDefaultHost() bool { return s.opts.CommonFormat() >= catalog.OwnersFormat }
 
 func (s *handler) attachDomain(w http.ResponseWriter, r *http.Request, user *catalog.User) error {

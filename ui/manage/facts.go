@@ -48,10 +48,10 @@ var keyLabels = map[string]string{
 	"always_proxy": "Always proxied", "plain_http": "Plain HTTP", "repository_url": "Package index", "token_hashes": "Accepted tokens",
 }
 
-// isCreatedFrom reports whether a saved package is the new one of a form, apart from what saving adds.
+// isCreatedFrom reports whether a saved package equals the new package that a form sent, apart from the fields that saving fills in.
 func isCreatedFrom(saved, sent *catalog.Package) bool {
 	p := *sent
-	p.ID, p.Notes, p.Withdrawn = saved.ID, saved.Notes, saved.Withdrawn // of a package that has come back
+	p.ID, p.Notes, p.Withdrawn = saved.ID, saved.Notes, saved.Withdrawn // a recreated package inherits these
 	if p.Installer != nil && saved.Installer != nil {
 		p.Installer = new(*p.Installer)
 		p.Installer.Main = saved.Installer.Main

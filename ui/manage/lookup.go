@@ -16,7 +16,7 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// Answer says whether the download of a URL or an install command works. It is the data of _answer.gohtml.
+// Answer describes whether the download of a URL or an install command works. It is the data of _answer.gohtml.
 type Answer struct {
 	draft.Verdict
 	URL        string           // without its scheme
@@ -48,7 +48,7 @@ func Lookup(ctx context.Context, site *page.Site, opts Options, user *catalog.Us
 	return a
 }
 
-// likeliest explains the first of some URLs that is served, or else the first.
+// likeliest returns the explanation of the first URL that a package or collection serves. If none is served, it explains the first URL.
 func (s *handler) likeliest(method string, urls []string, client *catalog.Place) (best table.Explanation, err error) {
 	for i, u := range urls {
 		e, err := s.route(method, u, client)
@@ -77,7 +77,8 @@ func withoutScheme(u string) string {
 	return rest
 }
 
-// elsewhere answers for a download from another host, with the package that has the same origin. found may be nil.
+// elsewhere returns the answer for a download that doesn't go through the gateway. It suggests the package with the same origin,
+// if the user may see one. found may be nil.
 func (s *handler) elsewhere(user *catalog.User, text string, e table.Explanation, found *paste.Found) *Answer {
 	a := unsure(e, "This download doesn’t go through the gateway.", "It isn’t counted, and wasn’t checked.")
 	if found == nil {
@@ -107,7 +108,7 @@ func (s *handler) elsewhere(user *catalog.User, text string, e table.Explanation
 	return a
 }
 
-// answer says whether a request to one of the gateway's hosts works.
+// answer checks whether a request to one of the gateway's hosts works.
 func (s *handler) answer(ctx context.Context, user *catalog.User, e table.Explanation) *Answer {
 	cat := s.Catalog()
 	hasAccess := mayExplain(cat, user, &e) && (e.Package == nil || cat.MaySee(user, e.Package))

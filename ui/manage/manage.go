@@ -223,8 +223,7 @@ func PackageTools(mayAdd bool) []page.Link {
 	return tools
 }
 
-// withCurrent returns the owners with the current one. Without it, a select field would silently
-// choose another owner.
+// withCurrent adds the current owner to a list of owners that lacks it. Otherwise, a select field would silently choose another owner.
 func withCurrent(owners []string, present string) []string {
 	if present == "" || slices.Contains(owners, present) {
 		return owners
@@ -337,15 +336,15 @@ func fieldLabel(field string) string {
 	return label
 }
 
-// refusedForm is an error of [API].Change for a form.
+// refusedForm is an error from [Editor.Edit], prepared for display in a form.
 type refusedForm struct {
 	Status   int
 	Mistakes mistakes
 	Conflict bool // someone else changed the object
 }
 
-// readRefusal converts an error of [API].Change to messages for the form's fields. Errors that
-// the user didn't cause become a message about the cluster.
+// readRefusal converts an error from [Editor.Edit] to messages for the form's fields. Errors that the user didn't cause become a
+// message about the cluster.
 func (s *handler) readRefusal(err error) refusedForm {
 	out := refusedForm{Status: http.StatusUnprocessableEntity}
 	var refusal catalog.Refusal

@@ -31,7 +31,7 @@ func (s *handler) showSetupForm(w http.ResponseWriter, r *http.Request, status i
 	data := setupFormPage{packageEditPage: form, Sequence: firststeps.At(firststeps.Package)}
 	data.Layout = s.Layout(r, nil, data.Sequence.Title, "")
 
-	// The response to the form keeps its URL, so that opening that again doesn't lose the pasted text.
+	// The response to the form keeps its URL, so that reopening the URL doesn't lose the pasted text.
 	data.Action, data.Pasted = r.URL.RequestURI(), r.URL.Query().Get("paste")
 
 	// One notice reports a name that is taken. Conflicts of paths and public names mostly follow from it.

@@ -41,7 +41,7 @@ type notificationsPage struct {
 	Channels      []page.Choice
 	Kinds         []page.Choice
 	SendsMail     bool
-	MailProblem   string      // why it doesn't
+	MailProblem   string      // why e-mail can't be sent
 	HiddenKind    notify.Kind // a default that applies if another subject is chosen in the form
 	Email         string      // address of the user's account; may be empty
 	Preview       []notificationPreview
@@ -190,7 +190,7 @@ func (s *handler) subscription(user *catalog.User, about string) *notify.Subscri
 func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	sub := s.subscription(user, r.PostFormValue("about"))
 	sub.Channel, sub.Address = notify.Channel(r.PostFormValue("channel")), r.PostFormValue("address")
-	for _, kind := range sub.PossibleKinds(s.Catalog()) { // the form may show those of another subject
+	for _, kind := range sub.PossibleKinds(s.Catalog()) { // the form may still show the kinds for another subject
 		if slices.Contains(r.PostForm["kind"], string(kind)) {
 			sub.Kinds = append(sub.Kinds, kind)
 		}

@@ -24,7 +24,7 @@ type organizationPage struct {
 	Done    string
 
 	Org          *catalog.Organization
-	Role         catalog.Role // the user's role; operators have that of an owner
+	Role         catalog.Role // the user's role; operators count as owners
 	Members      []personRow
 	Count        int64 // of them
 	Invitations  []*catalog.Invitation
@@ -303,7 +303,7 @@ func aliasesOf(overrides map[string]string) []aliases {
 	return lines
 }
 
-// overridesOf reads them from the form. A variable can be counted as one default variable only.
+// overridesOf reads the variable overrides from the form. A variable can be counted as one default variable only.
 func overridesOf(r *http.Request) (map[string]string, *page.Refused) {
 	overrides := map[string]string{}
 	for _, variable := range defaultVariables {

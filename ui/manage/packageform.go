@@ -28,7 +28,7 @@ type packageForm struct {
 	About       string
 	Website     string
 	Domains     []string
-	DefaultHost bool        // it serves the package beside the domains
+	DefaultHost bool        // the default host serves the package in addition to its domains
 	Routes      []routeForm // of file and event packages
 	FirstMatch  bool
 
@@ -45,7 +45,7 @@ type packageForm struct {
 	Indexes string
 
 	Plain       bool // the registry or index uses plain HTTP
-	PlainToTell bool // the form has the field Plain, which only operators see
+	OffersPlain bool // the form has the field Plain, which only operators see
 
 	Restricted bool   // for event packages
 	Tokens     string // new tokens, one per line
@@ -138,8 +138,8 @@ func formOf(p *catalog.Package) packageForm {
 // maxPackageFields is the maximum number of fields of the package form. A route has 13.
 const maxPackageFields = 13*catalog.MaxRoutes + 1000
 
-// parsePackageForm sets r.PostForm, like ParseForm. That refuses more than 10,000 fields, and so
-// packages with 1,000 routes.
+// parsePackageForm sets r.PostForm, like ParseForm. ParseForm itself refuses more than 10,000 fields, which a package with 1,000
+// routes exceeds.
 func parsePackageForm(w http.ResponseWriter, r *http.Request) error {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxMaintained))
 	if err != nil {
@@ -183,7 +183,7 @@ func readPackageForm(v url.Values) packageForm {
 		ID: v.Get("id"), Owner: strings.ToLower(text("owner")), Type: catalog.PackageType(v.Get("type")), Name: text("name"),
 		Description: text("description"), About: strings.ReplaceAll(text("about"), "\r\n", "\n"), Website: text("website"),
 		Registry: text("registry"), Repository: text("repository"), PulledAs: text("pulled_as"), Registries: text("registries"), Mirrors: text("mirrors"),
-		Proxied: v.Has("proxied"), Plain: v.Has("plain"), PlainToTell: v.Has("plain_to_tell"), Index: text("index"), Indexes: text("indexes"),
+		Proxied: v.Has("proxied"), Plain: v.Has("plain"), OffersPlain: v.Has("plain_to_tell"), Index: text("index"), Indexes: text("indexes"),
 		Restricted: v.Has("restricted"), Tokens: v.Get("tokens"), Forget: v.Has("forget"), Sample: text("sample"), FirstMatch: v.Has("first_match"),
 	}
 	f.Project, f.InstallationID = readProjectForm(v), text("installation_id")
@@ -241,7 +241,7 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 		image.AlwaysProxy = f.Proxied
 		image.FailoverRegistries = strings.Fields(f.Registries)
 		image.Mirrors = readMirrors(f.Mirrors)
-		if f.PlainToTell {
+		if f.OffersPlain {
 			image.PlainHTTP = f.Plain
 		}
 		p.Image = &image
@@ -250,7 +250,7 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 		index.RepositoryURL = f.Index
 		index.FailoverIndexes = strings.Fields(f.Indexes)
 		index.Mirrors = readMirrors(f.Mirrors)
-		if f.PlainToTell {
+		if f.OffersPlain {
 			index.PlainHTTP = f.Plain
 		}
 		p.Index = &index

@@ -135,7 +135,7 @@ func (s *handler) try(user *catalog.User, o *packagePreview, f *packageForm, p *
 
 	viewer := user
 	if org != nil && found.Owner == org.Name {
-		// The new organization has only these routes, and its future owner has no role yet.
+		// The future owner has no role in the new organization yet, so view it as an operator. This reveals only the form's own routes.
 		all := *user
 		all.Operator = true
 		viewer = &all

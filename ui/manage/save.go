@@ -11,11 +11,11 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// SavePackage stores a package that a form on another page has changed, unless someone else has changed it since its
-// version. nothing is the sentence that begins the message about a refusal.
-func SavePackage(s *page.Site, editor Editor, r *http.Request, p *catalog.Package, nothing string) error {
+// SavePackage stores a package that a form on another page has changed, unless someone else has changed it since p.Version.
+// failureText is the first sentence of the error message.
+func SavePackage(s *page.Site, editor Editor, r *http.Request, p *catalog.Package, failureText string) error {
 	if err := page.Outdated(r); err != nil {
-		return ChangeRefused(s, err, nothing)
+		return ChangeRefused(s, err, failureText)
 	}
 
 	id, _ := s.Access.Session(s.Session(r))
@@ -23,53 +23,53 @@ func SavePackage(s *page.Site, editor Editor, r *http.Request, p *catalog.Packag
 	if err == nil || page.QuestionOf(err) != nil {
 		return err
 	}
-	return ChangeRefused(s, err, nothing)
+	return ChangeRefused(s, err, failureText)
 }
 
-// Approve checks the password in a form, and applies an operation. nothing is the sentence for a failure.
-func Approve(s *page.Site, opts Options, w http.ResponseWriter, r *http.Request, op catalog.Op, nothing string) error {
+// Approve checks the password in a form, and applies an operation. failureText is the first sentence of the error message.
+func Approve(s *page.Site, opts Options, w http.ResponseWriter, r *http.Request, op catalog.Op, failureText string) error {
 	err := s.Access.Approve(r.Context(), confirmingVisit(s, opts, r), s.Session(r), r.PostFormValue("current"), op)
-	return confirmationRefused(s, w, err, nothing)
+	return confirmationRefused(s, w, err, failureText)
 }
 
 // Confirm only checks the password in a form, for changes that the API makes.
-func Confirm(s *page.Site, opts Options, w http.ResponseWriter, r *http.Request, nothing string) error {
+func Confirm(s *page.Site, opts Options, w http.ResponseWriter, r *http.Request, failureText string) error {
 	err := s.Access.ConfirmPresence(r.Context(), confirmingVisit(s, opts, r), s.Session(r), r.PostFormValue("current"))
-	return confirmationRefused(s, w, err, nothing)
+	return confirmationRefused(s, w, err, failureText)
 }
 
 func confirmingVisit(s *page.Site, opts Options, r *http.Request) access.Visit {
 	return access.Visit{Source: opts.Address(r), InSetup: s.Presence(r).InSetup}
 }
 
-func confirmationRefused(s *page.Site, w http.ResponseWriter, err error, nothing string) error {
+func confirmationRefused(s *page.Site, w http.ResponseWriter, err error, failureText string) error {
 	if err == nil || errors.Is(err, access.ErrNoSession) {
 		return err
 	}
 	status, message := PasswordRefusal(w, err)
 	if message == "" {
-		return ChangeRefused(s, err, nothing)
+		return ChangeRefused(s, err, failureText)
 	}
-	return &page.Refused{Status: status, Message: nothing + " " + message}
+	return &page.Refused{Status: status, Message: failureText + " " + message}
 }
 
 // ChangeRefused returns the message about a change that the catalog or the cluster didn't make.
-func ChangeRefused(s *page.Site, err error, nothing string) *page.Refused {
+func ChangeRefused(s *page.Site, err error, failureText string) *page.Refused {
 	refusal, ok := errors.AsType[catalog.Refusal](err)
 	if !ok {
 		s.Logger.Warn("cannot save a change", "err", err)
-		return &page.Refused{Status: http.StatusServiceUnavailable, Message: nothing + " The cluster has no leader that this node can reach. Try again in a moment. " + page.IfLeaderless}
+		return &page.Refused{Status: http.StatusServiceUnavailable, Message: failureText + " The cluster has no leader that this node can reach. Try again in a moment. " + page.IfLeaderless}
 	}
 
 	e := refusal[0]
 	switch e.Code {
 	case catalog.CodeVersionMismatch:
-		return &page.Refused{Status: http.StatusConflict, Message: nothing + " Someone made another change at the same time. Try again."}
+		return &page.Refused{Status: http.StatusConflict, Message: failureText + " Someone made another change at the same time. Try again."}
 	case catalog.CodeForbidden:
-		return &page.Refused{Status: http.StatusForbidden, Message: nothing + " " + page.Sentence("", e.Message)}
+		return &page.Refused{Status: http.StatusForbidden, Message: failureText + " " + page.Sentence("", e.Message)}
 	default:
 		field, _, _ := strings.Cut(e.Field[strings.LastIndexByte(e.Field, '.')+1:], "[")
-		return &page.Refused{Message: nothing + " " + page.Sentence("The "+cmp.Or(settingNames[field], field), e.Message)}
+		return &page.Refused{Message: failureText + " " + page.Sentence("The "+cmp.Or(settingNames[field], field), e.Message)}
 	}
 }
 

@@ -104,15 +104,15 @@ func (row *userRow) describe(view *catalog.View) {
 // userFields are the subjects of messages about fields.
 var userFields = map[string]string{"email": "The e-mail address"}
 
-// confirmOperator checks the password in a form that creates a sign-in link, with which a stolen session could
-// become any user. A token's session needs none: the API requires the scope cluster, which can create links anyway.
-// nothing is the sentence for a failure.
-func (s *handler) confirmOperator(w http.ResponseWriter, r *http.Request, part, nothing string) error {
+// confirmOperator checks the password in a form that creates a sign-in link, with which a stolen session could become any user. A
+// token's session needs none: the API requires the scope cluster, which can create links anyway. failureText is the first sentence
+// of the error message.
+func (s *handler) confirmOperator(w http.ResponseWriter, r *http.Request, part, failureText string) error {
 	if s.Presence(r).ByToken {
 		return nil
 	}
 
-	err := Confirm(s.Site, s.opts, w, r, nothing)
+	err := Confirm(s.Site, s.opts, w, r, failureText)
 	if no, ok := errors.AsType[*page.Refused](err); ok {
 		no.Part, no.Wrong = part, "current"
 	}

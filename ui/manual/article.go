@@ -36,8 +36,8 @@ type section struct {
 	links []string // paths on a node, and other URLs
 }
 
-// isGuide reports whether the article leads through a task. Troubleshooting does, so a pasted error finds its
-// remedy before the guides that happen to have the same words.
+// isGuide reports whether the article walks through a task. The troubleshooting page counts as a guide, so that a pasted error
+// finds its remedy ahead of guides that happen to contain the same words.
 func (a *article) isGuide() bool {
 	return strings.HasPrefix(a.file, "guides/") || a.file == "troubleshooting.md"
 }

@@ -15,8 +15,8 @@ type Match struct {
 	isGuide bool
 }
 
-// Search returns the sections that have all words of a query: those of guides, then the others, each with the
-// best first. A word also matches the beginning of longer ones.
+// Search returns the sections that contain all words of a query. Sections of guides come first, and each group is sorted by
+// relevance. A word also matches longer words that begin with it.
 func Search(query string, limit int) ([]Match, error) {
 	b, err := builtIn()
 	if err != nil {
@@ -65,8 +65,8 @@ func (b *book) search(query string, limit int) (matches []Match) {
 	return guidesFirst(matches, limit)
 }
 
-// guidesFirst returns up to limit matches, beginning with those of guides. Guides leave half of the places to
-// other pages, so that a word that many guides use still finds its page in the reference.
+// guidesFirst returns up to limit matches, with the matches in guides first. Guides leave half of the places to other pages, so
+// that a word that many guides use still finds its page in the reference.
 func guidesFirst(matches []Match, limit int) []Match {
 	var guides, others []Match
 	for _, m := range matches {

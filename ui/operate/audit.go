@@ -126,7 +126,7 @@ func (s *handler) audit(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	return s.Render(w, r, http.StatusOK, "audit.gohtml", data)
 }
 
-// day returns the beginning of a day that was entered as a date, or of a day after it.
+// day parses an entered date and adds a number of days to it. It returns zero for an empty or invalid date.
 func (p *auditPage) day(text string, after int) time.Time {
 	if text == "" {
 		return time.Time{}
@@ -233,7 +233,7 @@ func (s *handler) describeChange(view *catalog.View, e *catalog.AuditEntry) audi
 	return row
 }
 
-// describeSafeguard words the changes and tests of archive, mail and heartbeat.
+// describeSafeguard sets the text of a row that changes or tests the settings for archive, mail and heartbeat.
 func describeSafeguard(row *auditRow) {
 	verb := "saved"
 	kind, isSafeguard := strings.CutPrefix(row.Label, catalog.Safeguards)
@@ -282,7 +282,7 @@ func testedKind(e *catalog.AuditEntry) string {
 	return ""
 }
 
-// describeCorrection names an exclusion by its reason and its events instead of its ID, and words an erasure.
+// describeCorrection names an exclusion by its reason and its events instead of its ID, and describes an erasure.
 func (s *handler) describeCorrection(view *catalog.View, row *auditRow) {
 	if row.Kind == catalog.KindErasure {
 		row.Verb, row.Thing = "erased", "variable"

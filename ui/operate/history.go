@@ -33,10 +33,10 @@ type changes struct {
 // requestRow is what one request changed.
 type requestRow struct {
 	auditRow            // its first change
-	Summary  string     // empty: that is the only one
-	Parts    []auditRow // the first few
+	Summary  string     // empty: the request made only one change
+	Parts    []auditRow // the first few changes
 	All      int64      // number of its changes
-	More     string     // URL of all of them; empty: Parts has them
+	More     string     // URL of all its changes; empty: Parts is complete
 }
 
 // maxParts is the number of changes that the row of a request shows.
@@ -127,7 +127,7 @@ func (s *handler) listChanges(view *catalog.View, requests iter.Seq[history.Requ
 	return list
 }
 
-// summarize says what several changes did together: "Created 12 packages and changed domain get.acme.org".
+// summarize describes several changes in one phrase: "Created 12 packages and changed domain get.acme.org".
 func summarize(entries []*catalog.AuditEntry) string {
 	if direction := imagemove.Direction(entries[0]); direction != "" {
 		return "Moved " + display.Plural(int64(len(entries)), "image", "images") + " " + direction

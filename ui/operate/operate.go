@@ -44,11 +44,11 @@ type Options struct {
 	// RouteNotice returns a warning if the routes of a package may not serve their URLs, or "".
 	RouteNotice func(*catalog.User, *catalog.Package) string
 
-	// Approve checks the password in a form, and applies an operation. nothing is the sentence for a failure.
-	Approve func(w http.ResponseWriter, r *http.Request, op catalog.Op, nothing string) error
+	// Approve checks the password in a form, and applies an operation. failureText is the first sentence of the error message.
+	Approve func(w http.ResponseWriter, r *http.Request, op catalog.Op, failureText string) error
 
 	// Confirm only checks the password.
-	Confirm func(w http.ResponseWriter, r *http.Request, nothing string) error
+	Confirm func(w http.ResponseWriter, r *http.Request, failureText string) error
 
 	// AuditTabs returns links to the pages next to the audit log of an organization, or of "".
 	AuditTabs func(user *catalog.User, organization string) []page.Link
@@ -100,7 +100,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("GET /history", s.SignedIn(s.history))
 }
 
-// Operations shows and manages the cluster. Its errors are those of package cluster.
+// Operations shows and manages the cluster. Its methods return the errors that package cluster defines.
 type Operations interface {
 	// Cluster asks all members for their state. For members that don't respond within a second,
 	// it returns what this node knows.

@@ -48,7 +48,7 @@ type safeguardPage struct {
 	Values   url.Values // of the fields that aren't secret
 	Host     string     // that the form tests; may be empty
 
-	// LacksPassword is true if the submitted form has no field for the password. It gets one if the sign-in has become too old.
+	// LacksPassword is true if the submitted form has no field for the password. The field is added if the sign-in has become too old.
 	LacksPassword bool
 
 	Done     string // the result of a change
@@ -228,8 +228,8 @@ var safeguardFields = map[string]string{
 	"server": "The server", "user": "The username", "password": "The mail password", "sender": "The sender", "recipient": "The recipient",
 }
 
-// safeguardRefused turns an error of the API into a message that begins with the sentence nothing. err may be nil.
-func safeguardRefused(err error, nothing string) error {
+// safeguardRefused turns an error of the API into a message that begins with failureText. err may be nil.
+func safeguardRefused(err error, failureText string) error {
 	e, ok := errors.AsType[*page.APIError](err)
 	if !ok {
 		return err
@@ -239,5 +239,5 @@ func safeguardRefused(err error, nothing string) error {
 	}
 
 	message := strings.TrimSpace(safeguardFields[e.Field] + " " + e.Message)
-	return &page.Refused{Status: e.Status, Message: nothing + " " + page.Sentence("", message)}
+	return &page.Refused{Status: e.Status, Message: failureText + " " + page.Sentence("", message)}
 }

@@ -8,10 +8,11 @@ import (
 	"github.com/tallygate/tallygate/cluster/safeguard"
 )
 
-// safeguardWarnings names the API's warnings for the URL that follows a change. With their texts there, a link could make the page say anything.
+// safeguardWarnings gives the API's warnings short names for the URL that follows a change. If the URL carried the texts, a
+// crafted link could make the page show any message.
 var safeguardWarnings = map[string]safeguard.Warning{"public": safeguard.PublicBucket, "passphrase": safeguard.EarlierCatalogs}
 
-// resultURL returns the URL of a page that says what was done, and shows warnings.
+// resultURL returns the URL of a page that confirms a change and shows its warnings.
 func resultURL(path, done string, warnings []string) string {
 	var names []string
 	for name, warning := range safeguardWarnings {

@@ -32,16 +32,16 @@ func (s *handler) mountSafeguards(mux *http.ServeMux) {
 	}
 }
 
-// safeguardList is the state of all that keeps the gateway safe.
+// safeguardList is the state of all safeguards, and of the user's notifications about problems.
 type safeguardList struct {
 	Path    string // of the page
 	InSetup bool
 	Paused  bool
 	Rows    []safeguardRow
 
-	// Told are the user's notifications about problems of the cluster, and Subscribe is the URL for a new one.
-	Told      []toldRow
-	Subscribe string
+	// Recipients are the user's subscriptions to cluster problems. Subscribe is the URL for adding one.
+	Recipients []recipientRow
+	Subscribe  string
 }
 
 type safeguardRow struct {
@@ -69,14 +69,14 @@ func hostOf(target string) string {
 	return u.Host
 }
 
-type toldRow struct {
+type recipientRow struct {
 	Recipient string
-	Obstacle  string // why it gets nothing; may be empty
+	Obstacle  string // why the recipient gets no messages; may be empty
 }
 
-// IsTold reports whether a message about a problem can reach the user.
-func (l safeguardList) IsTold() bool {
-	return slices.ContainsFunc(l.Told, func(row toldRow) bool { return row.Obstacle == "" })
+// ReachesUser reports whether a message about a problem can reach the user.
+func (l safeguardList) ReachesUser() bool {
+	return slices.ContainsFunc(l.Recipients, func(row recipientRow) bool { return row.Obstacle == "" })
 }
 
 var safeguardTexts = map[safeguard.Kind]struct{ title, purpose string }{
@@ -86,7 +86,7 @@ var safeguardTexts = map[safeguard.Kind]struct{ title, purpose string }{
 }
 
 func (s *handler) listSafeguards(r *http.Request, user *catalog.User, inSetup bool) (safeguardList, error) {
-	list := safeguardList{Path: r.URL.Path, InSetup: inSetup, Told: s.toldOfProblems(user), Subscribe: "/notifications"}
+	list := safeguardList{Path: r.URL.Path, InSetup: inSetup, Recipients: s.problemRecipients(user), Subscribe: "/notifications"}
 	for p := range s.Catalog().Packages() {
 		list.Subscribe = display.URL("/notifications", [][2]string{{"owner", p.Owner}})
 		break
@@ -103,7 +103,7 @@ func (s *handler) listSafeguards(r *http.Request, user *catalog.User, inSetup bo
 	return list, nil
 }
 
-func (s *handler) toldOfProblems(user *catalog.User) (rows []toldRow) {
+func (s *handler) problemRecipients(user *catalog.User) (rows []recipientRow) {
 	if s.opts.Notify == nil {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (s *handler) toldOfProblems(user *catalog.User) (rows []toldRow) {
 			continue
 		}
 
-		row := toldRow{Recipient: sub.Recipient()}
+		row := recipientRow{Recipient: sub.Recipient()}
 		switch {
 		case s.opts.Notify.IsPaused():
 			row.Obstacle = "messages wait until the heartbeat is resumed"
@@ -148,11 +148,11 @@ func (s *handler) safeguardsPage(w http.ResponseWriter, r *http.Request, user *c
 }
 
 func (s *handler) resumeSafeguards(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
-	const nothing = "Nothing was resumed."
-	if err := s.opts.Confirm(w, r, nothing); err != nil {
+	const failureText = "Nothing was resumed."
+	if err := s.opts.Confirm(w, r, failureText); err != nil {
 		return "", err
 	}
 
 	warnings, err := s.AskForWarnings(r, http.MethodPost, safeguardsAPI+"/resume", nil)
-	return resultURL(safeguardsPath, "resumed", warnings), safeguardRefused(err, nothing)
+	return resultURL(safeguardsPath, "resumed", warnings), safeguardRefused(err, failureText)
 }

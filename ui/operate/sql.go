@@ -86,8 +86,8 @@ func (s *handler) sqlScope(r *http.Request, user *catalog.User) (scope sql.Scope
 	return scope, owners
 }
 
-// sqlOwners returns the owners whose events a member can query, and the one to show. On other pages, shared packages
-// are part of the user's account. If it has no others, their first owner takes its place.
+// sqlOwners returns the owners whose events a member can query, and the one to show. On other pages, shared packages are part of
+// the user's account. If the user owns no packages, the first owner who shares a package replaces the user in the list.
 func sqlOwners(view *catalog.View, user *catalog.User, asked string) (owners []string, chosen string) {
 	owners = page.OwnersOf(view, user)
 	account := len(owners) - 1

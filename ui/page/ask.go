@@ -25,7 +25,7 @@ type APIError struct {
 func (e *APIError) Error() string { return strings.TrimPrefix(e.Field+": ", ": ") + e.Message }
 
 // Ask sends a request to the node's API as the signed-in user, so that changes get the same checks
-// and audit log entries as those of programs. The request has in as its body (nil: none), and the
+// and audit log entries as changes by programs. The request has in as its body (nil: none), and the
 // response is decoded into out (nil: ignored). If the API refuses the request, the error is an
 // *[APIError]. If the user has yet to confirm its effects, it is an *[effects.Unconfirmed].
 //
@@ -76,7 +76,7 @@ func (s *Site) ask(response *bufferedResponse, r *http.Request, method, path str
 	return nil
 }
 
-// call has the API answer a request of the signed-in user.
+// call sends a request to the API as the signed-in user.
 func (s *Site) call(w http.ResponseWriter, r *http.Request, method, path string, in any) error {
 	var body bytes.Buffer
 	if in != nil {

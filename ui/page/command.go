@@ -55,7 +55,7 @@ func (g Gateway) URL(path string) string { return g.URLScheme() + "://" + g.With
 // that links survive a rename.
 const CollectedDataPath = "/collected-data/"
 
-// CollectedDataURL returns the URL of that page.
+// CollectedDataURL returns the URL of a package's page under [CollectedDataPath].
 func (g Gateway) CollectedDataURL(p *catalog.Package) string {
 	return g.URL(CollectedDataPath + url.PathEscape(p.ID))
 }
@@ -102,7 +102,7 @@ func (g Gateway) URLScheme() string {
 	return cmp.Or(g.Scheme, "http")
 }
 
-// maxCommands is the maximum number of commands for one package, without those of its installer.
+// maxCommands is the maximum number of commands for one package, not counting installer commands.
 const maxCommands = 3
 
 // Commands returns commands that install a package through the gateway, the best first.
@@ -420,10 +420,9 @@ func maybeChart(repository string) bool {
 	return strings.Contains(repository, "chart") || strings.Contains(repository, "helm")
 }
 
-// installScript returns the line of package.json with which an npm package reports its installs.
-// The script never fails an install, and delays it by at most 3 s. It doesn't count installs
-// outside of node_modules, which are those of the package's developers, or with Node.js before
-// 18, which has no fetch.
+// installScript returns the line of package.json with which an npm package reports its installs. The script never fails an
+// install, and delays it by at most 3 s. It skips installs outside of node_modules, which come from the package's own developers,
+// and installs with Node.js before 18, which has no fetch.
 func (g Gateway) installScript(p *catalog.Package) Command {
 	base := g.Base()
 	if strings.HasSuffix(base, ".localhost") {
@@ -452,7 +451,7 @@ func readableFirst(routes []catalog.Route) []catalog.Route {
 	return append(slices.DeleteFunc(slices.Clone(routes), isRegexp), regexps...)
 }
 
-// routeBase returns the scheme and host of a route: its own domain, or that of the package.
+// routeBase returns the scheme and host of a route: the route's own domain, or else the package's host.
 func (g Gateway) routeBase(p *catalog.Package, route catalog.Route) string {
 	if route.Domain != "" {
 		return g.URLScheme() + "://" + g.WithPort(route.Domain)
@@ -460,8 +459,8 @@ func (g Gateway) routeBase(p *catalog.Package, route catalog.Route) string {
 	return g.URLScheme() + "://" + g.Host(p)
 }
 
-// example returns an escaped path that matches a route, and a hint that names its placeholders. Variables that given
-// doesn't have get their names in capitals as values.
+// example returns an escaped path that matches a route, and a hint that names its placeholders. A variable without a value in
+// given appears as its name in capitals.
 func example(route catalog.Route, given map[string]string) (path, hint string) {
 	switch route.Kind.For(route.IncomingPath) {
 	case catalog.RegexpRoute:

@@ -104,7 +104,7 @@ func (s *Site) RememberVersion(w http.ResponseWriter, r *http.Request) {
 	s.SetCookie(w, r, VersionCookie, strconv.FormatUint(s.Catalog().Version(), 10), s.Now().Add(versionLifetime))
 }
 
-// IfLeaderless says where to find the remedy for a lost leader. No page can, because signing in needs a leader.
+// IfLeaderless points to the remedy for a lost leader. No page can show the remedy itself, because signing in needs a leader.
 const IfLeaderless = "If this lasts, an operator can run “tallygate health” on the server to see what to do."
 
 // Unavailable returns the error for a change that the cluster can't make at the moment.

@@ -16,7 +16,7 @@ import (
 // Templates decide what to offer by the reader's role. This file handles what their shared parts can't know: whether
 // the reader is an operator, and the scopes of a session that began with a token. Handlers check rights themselves.
 
-// setupText is in _local.gohtml, which public pages and those of members also have.
+// setupText appears in _local.gohtml, which is also part of public pages and of pages that non-operators see.
 const setupText = "<span>sets the gateway’s address</span>"
 
 // scopeRule is the scope that requests need. pattern is for [path.Match].
@@ -129,7 +129,7 @@ func requestOf(tag, form html.Token) (method, target string) {
 	return "", ""
 }
 
-// disabled returns the start tag of a link or button that does nothing, and says why.
+// disabled returns the start tag of a link or button in its disabled form, with the reason as a tooltip.
 func disabled(tag html.Token, why string) string {
 	tag.Attr = slices.DeleteFunc(tag.Attr, func(a html.Attribute) bool { return a.Key == "href" || a.Key == "title" })
 	tag.Attr = append(tag.Attr, html.Attribute{Key: "title", Val: why})

@@ -8,14 +8,14 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 )
 
-// Presence says how users can show that they are at the browser, which some changes require: with their password or,
-// without one, by having just signed in. Pages ask it, so that they offer no form that will be refused.
+// Presence describes how users can prove they are at the browser, which some changes require: by entering their password or, if they
+// have none, by having just signed in. Pages check it so that they don't offer a form that would be refused.
 type Presence struct {
 	access.Account
 	InSetup bool // the request is an operator's, for a page of the setup
 }
 
-// Presence returns that of the request's session. Without a session, it proves nothing.
+// Presence returns the [Presence] of the request's session. Without a session, [Presence.CanProve] is false.
 func (s *Site) Presence(r *http.Request) Presence {
 	account, _ := s.Access.Account(s.Session(r)) // the zero value is refused
 	isOperator := account.User != nil && account.User.Operator

@@ -62,7 +62,7 @@ type Layout struct {
 	Theme string        // "dark", "light", or "" for the system's
 
 	ProblemCount int  // for the menu: all problems that the user may see
-	Critical     bool // one of them is red
+	Critical     bool // at least one of the problems is critical
 
 	StatusPage string // URL of the public status page; empty: none
 
@@ -218,7 +218,7 @@ func (s *Site) AssetURL(name string) string {
 	return ""
 }
 
-// IsAsset reports whether a path is that of a built file.
+// IsAsset reports whether a path refers to a built file.
 func IsAsset(path string) bool {
 	for _, a := range assets() {
 		if a.url == path {

@@ -56,8 +56,9 @@ func local(host string) bool {
 	return host == "localhost" || strings.HasSuffix(host, ".localhost") || err == nil && addr.IsLoopback()
 }
 
-// OtherSite returns the error for a request that another site seems to have caused. Browsers tell so over HTTPS.
-// Otherwise Origin and Host differ, which is more often the fault of a proxy that replaces the Host.
+// OtherSite returns the error for a request that another site seems to have caused. Over HTTPS, browsers report this in
+// Sec-Fetch-Site. Without that header, the only evidence is that Origin and Host differ, which more often means that a proxy has
+// replaced Host.
 func OtherSite(r *http.Request) *Error {
 	e := &Error{
 		Status: http.StatusForbidden,
@@ -70,7 +71,7 @@ func OtherSite(r *http.Request) *Error {
 	}
 	host := "$host"
 	if from.Port() != "" {
-		host = "$http_host" // the other has no port
+		host = "$http_host" // nginx's $host lacks the port
 	}
 	e.Detail = "Nothing was changed. It came from " + from.Host + ", and was sent to " + r.Host + ". If " + from.Host +
 		" is this site, a proxy replaces the host. Start all nodes with --admin-url " +
@@ -276,8 +277,8 @@ func HasPackages(cat *catalog.View, owner string) bool {
 	return false
 }
 
-// ImpliedOwner returns the owner that a user's links needn't name. They name every organization, so
-// that they show the same to colleagues who belong to several.
+// ImpliedOwner returns the owner that a user's links can leave out, or "". Links always name an organization, so that they show
+// the same page to colleagues who belong to several.
 func ImpliedOwner(cat *catalog.View, user *catalog.User) string {
 	if user.Operator || len(OwnersOf(cat, user)) > 1 {
 		return ""

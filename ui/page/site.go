@@ -45,8 +45,8 @@ type Options struct {
 	// requests and adds it to redirects. Empty: none.
 	Prefix string
 
-	// Problems returns the problems in a scope. When ctx ends, it returns those that are known, and false.
-	// Nil: there are none. Pages use [Site.Attention].
+	// Problems returns the problems in a scope. When ctx ends, it returns the problems known so far, and false. If it is nil, no
+	// problems are shown. Pages use [Site.Attention].
 	Problems func(ctx context.Context, scope problems.Scope) (list problems.List, complete bool)
 
 	// Gateway is the public address of the gateway, for commands to copy.

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Errors reach pages as text: from the API, from other nodes and from the catalog. So their wording has to tell a failed
-// connection from other failures. What isn't recognized stays in view.
+// Errors reach pages as text: from the API, from other nodes and from the catalog. So a failed connection can only be recognized
+// by its wording. Text that isn't recognized is shown unchanged.
 var (
 	// clauseEnd separates an error from the text around it, and from a remedy.
 	clauseEnd = regexp.MustCompile(`\)?(?:\.\s+|\.$|;\s+|\n|$)| \(|\)`)

@@ -24,7 +24,7 @@ type formulaFile struct{ Condition, URL, SHA256 string }
 // brewSystems has Homebrew's words for its systems.
 var brewSystems = map[string]string{"darwin": "mac", "linux": "linux", "arm64": "arm", "amd64": "intel"}
 
-// formula returns the formula with the files that the installer uses. It has the leader compute missing digests.
+// formula returns the formula with the files that the installer uses. It asks the leader to compute missing digests.
 func (s *Pages) formula(ctx context.Context, k releases.Known, r *releases.Release) formula {
 	out := formula{Program: k.Package.Name}
 	out.Name, out.Class = install.FormulaName(k.Package.Name)

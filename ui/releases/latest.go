@@ -46,7 +46,7 @@ func (s *Pages) latestRule(p *catalog.Package) latestRule {
 	case p.LatestOfHost:
 		return latestRule{"The latest release always follows the host, even back to an older release line.", true}
 	case rule == releases.HostsChoice:
-		return latestRule{} // as everyone expects
+		return latestRule{} // the usual rule needs no explanation
 	default:
 		return latestRule{Text: "The latest release is the highest stable one, because the host doesn’t mark one as the latest."}
 	}

@@ -84,6 +84,6 @@ func (s *Pages) InstallCommands(ctx context.Context, p *catalog.Package) []page.
 		return s.Gateway.Commands(p)
 	}
 
-	_, _ = s.Finder.Releases(ctx, p) // has the leader read the list of a new package
+	_, _ = s.Finder.Releases(ctx, p) // makes the leader read the releases of a new package
 	return s.Gateway.LatestCommands(p, page.LatestFilesOf(s.Finder.Lists.Of(p)[0]))
 }

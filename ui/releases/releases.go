@@ -81,7 +81,7 @@ type frame struct {
 	page.Layout
 	Package   *catalog.Package
 	MayEdit   bool
-	MaySwitch bool // the user may also add and remove paths, such as those of the installer
+	MaySwitch bool // the user may also add and remove paths, such as the installer's
 	MayKeys   bool // the user may change the keys of the package's owner
 	Refused   *page.Refused
 	Unreached []string // owners who get no messages
@@ -161,7 +161,7 @@ type listPage struct {
 	Unresolved       int64 // pulls whose release is unknown
 	HasCounts        bool  // the downloads could be read
 	Dated            bool  // a row has a date
-	Known, Unknown   bool  // whether it is vulnerable, for some row
+	Known, Unknown   bool  // whether any row has a known, or an unknown, vulnerability status
 
 	counting withdraw.Rows
 }
@@ -285,7 +285,7 @@ func (s *Pages) row(data *listPage, r withdraw.Release, downloads []report.Row) 
 	return row
 }
 
-// whyMissing explains a list of releases that is empty or may be incomplete. err is that of reading it.
+// whyMissing explains a list of releases that is empty or may be incomplete. err is the error from reading the list, if any.
 func whyMissing(p *catalog.Package, listed int, err error) string {
 	switch {
 	case p.Type == catalog.File && len(releases.Products(p)) == 0:

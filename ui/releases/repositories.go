@@ -107,17 +107,17 @@ func (s repositoryForms) switchOnOrOff(_ http.ResponseWriter, r *http.Request, u
 
 // changeKeys makes or replaces the keys of a package's owner, and shows the spare key.
 func (s repositoryForms) changeKeys(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
-	const nothing = "No key was changed."
+	const failureText = "No key was changed."
 	p, err := s.EditablePackage(user, r.FormValue("package"))
 	if err != nil {
 		return "", err
 	}
 	op, spare, err := s.Repositories[s.kind].ChangeKeys(repository.KeyChange{Owner: p.Owner, Key: r.PostFormValue("key")})
 	if refusal, ok := errors.AsType[releases.Refusal](err); ok {
-		return "", &page.Refused{Message: nothing + " " + string(refusal)}
+		return "", &page.Refused{Message: failureText + " " + string(refusal)}
 	}
 	if err == nil {
-		err = s.withPassword(w, r, op, nothing)
+		err = s.withPassword(w, r, op, failureText)
 	}
 	if err == nil {
 		s.ShowSecret(w, r, page.SecretPage{

@@ -21,7 +21,7 @@ const (
 	maxLines = 6      // to choose from
 )
 
-// users are the companies that have downloaded old versions, or those of one line.
+// users are the companies that have downloaded old versions, or versions of the chosen release line.
 type users struct {
 	Line              string // "1" for 1.x; empty: old versions
 	Lines             []page.Link
@@ -96,8 +96,8 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 	return u
 }
 
-// chooseLine sets the chosen line and the links to others. A chosen major version also offers its minor ones.
-// The result names a version's line.
+// chooseLine sets the chosen line and the links to others. A chosen major version also offers its minor ones. The returned
+// function maps a version to its line.
 func (u *users) chooseLine(data *listPage, downloads []report.Row, chosen string) func(version string) string {
 	all, lineOf := adoption.Lines(downloads)
 	major, _, isMinor := strings.Cut(chosen, ".")

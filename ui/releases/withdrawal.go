@@ -19,9 +19,9 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// save stores a changed copy of a package. nothing is the sentence for a failure.
-func (s *Pages) save(r *http.Request, p *catalog.Package, nothing string) error {
-	return manage.SavePackage(s.Site, s.Manage.Editor, r, p, nothing)
+// save stores a changed copy of a package. failureText is the first sentence of the error message.
+func (s *Pages) save(r *http.Request, p *catalog.Package, failureText string) error {
+	return manage.SavePackage(s.Site, s.Manage.Editor, r, p, failureText)
 }
 
 type withdrawPage struct {
@@ -64,14 +64,14 @@ func (s *Pages) withdraw(_ http.ResponseWriter, r *http.Request, user *catalog.U
 	if err != nil {
 		return "", err
 	}
-	const nothing = "Nothing was stopped."
+	const failureText = "Nothing was stopped."
 	plan, err := s.Finder.Plan(r.Context(), p, r.FormValue("version"))
 	if err != nil {
-		return "", &page.Refused{Message: nothing} // the page says why
+		return "", &page.Refused{Message: failureText} // the page shows the reason
 	}
 	changed := *p
 	changed.Withdraw(plan.Withdrawal(r.PostFormValue("reason")))
-	return link("withdraw", p, [2]string{"version", plan.Version}), s.save(r, &changed, nothing)
+	return link("withdraw", p, [2]string{"version", plan.Version}), s.save(r, &changed, failureText)
 }
 
 type withdrawnPage struct {
@@ -168,25 +168,25 @@ func (s *Pages) undo(w http.ResponseWriter, r *http.Request, user *catalog.User)
 // confirm accepts the content that the page showed, so a file that was replaced again stays held back.
 func (s *Pages) confirm(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	a := catalog.Approval{Version: r.FormValue("version"), File: r.FormValue("file"), SHA256: r.FormValue("sha256")}
-	if a.File == "" { // that would undo a withdrawal
+	if a.File == "" { // an approval without a file would undo a withdrawal
 		return "", page.ErrNotFound
 	}
 	return s.approve(w, r, user, a, "The file isn’t confirmed.")
 }
 
 // approve applies an approval to the request's package.
-func (s *Pages) approve(w http.ResponseWriter, r *http.Request, user *catalog.User, a catalog.Approval, nothing string) (string, error) {
+func (s *Pages) approve(w http.ResponseWriter, r *http.Request, user *catalog.User, a catalog.Approval, failureText string) (string, error) {
 	p, err := s.EditablePackage(user, r.FormValue("package"))
 	if err != nil {
 		return "", err
 	}
 	a.PackageID = p.ID
-	return display.ReleasesPath(p), s.withPassword(w, r, catalog.Op{Approve: &a}, nothing)
+	return display.ReleasesPath(p), s.withPassword(w, r, catalog.Op{Approve: &a}, failureText)
 }
 
-// withPassword checks the password and applies an operation. nothing is the sentence for a failure.
-func (s *Pages) withPassword(w http.ResponseWriter, r *http.Request, op catalog.Op, nothing string) error {
-	return manage.Approve(s.Site, s.Manage, w, r, op, nothing)
+// withPassword checks the password and applies an operation. failureText is the first sentence of the error message.
+func (s *Pages) withPassword(w http.ResponseWriter, r *http.Request, op catalog.Op, failureText string) error {
+	return manage.Approve(s.Site, s.Manage, w, r, op, failureText)
 }
 
 type replacementsPage struct {

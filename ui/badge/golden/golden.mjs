@@ -1,9 +1,8 @@
-// Writes ../testdata/golden.ndjson.gz: what npm badge-maker makes of some badges, for
-// the Go test to compare. The same bytes at every run.
+// Writes ../testdata/golden.ndjson.gz with npm badge-maker's output for a set of badges, for the Go test to compare with. Every
+// run writes the same bytes.
 //
-// A case is {badge, logo, svg}: the badge as badge-maker takes it, the logo by its
-// name in simple-icons and its colour, which becomes the badge's logoBase64 in the
-// way of shields.io, and the result.
+// A case is {badge, logo, svg}. badge is badge-maker's input, and svg its output. logo has a name in simple-icons and a colour,
+// and is converted to the badge's logoBase64 as shields.io does it.
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -16,8 +15,7 @@ const bySlug = new Map(Object.values(icons).map((icon) => [icon.slug, icon]));
 const seen = new Set();
 const lines = [];
 
-// fill is the colour that a logo gets where none is asked for. Told here, since it is
-// shields.io's rule and not badge-maker's.
+// fill returns a logo's default colour. The rule is implemented here because it belongs to shields.io, not to badge-maker.
 function fill({ hex }, style) {
   const [r, g, b] = [0, 2, 4].map((i) => parseInt(hex.slice(i, i + 2), 16));
   const light = +((r * 299 + g * 587 + b * 114) / 255000).toFixed(2);
@@ -70,7 +68,7 @@ for (const color of colors) {
 }
 for (const grey of greys) add({ label: "grey", message: grey, color: grey, style: "plastic" });
 
-// The rest by chance, the same at every run (xorshift32).
+// The remaining cases are pseudorandom (xorshift32), with a fixed seed.
 let state = 0x2545f491;
 function random(n) {
   state ^= state << 13;

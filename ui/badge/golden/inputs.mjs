@@ -1,4 +1,4 @@
-// What golden.mjs makes badges of.
+// The inputs from which golden.mjs builds badges.
 
 const texts = [
   "", " ", "a", "A", "1", "-", "passing", "1.2k", "12M", "v1.2.3-beta.4+build", "100%", "  padded\t", "\u00a0no-break\u00a0", "\ufeffmark\ufeff",

@@ -1,8 +1,7 @@
-// Writes ../widths.bin.gz, how wide letters are, from npm anafanafo, and its notice.
+// Writes the character widths from npm anafanafo to ../widths.bin.gz, and writes anafanafo's notice.
 //
-// For each font: the number of runs of characters that are equally wide, and for each
-// run how many characters are left out before it, how many more than one it has, and
-// their width in hundredths of a pixel; unsigned varints.
+// For each font, the file has the number of runs of equally wide characters. Each run is the number of characters skipped before
+// it, its length minus one, and its width in hundredths of a pixel. All numbers are unsigned varints.
 import { readFile, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";

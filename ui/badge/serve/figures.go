@@ -195,7 +195,7 @@ func (f *figures) refresh(ctx context.Context, fig *figure) {
 	}
 	f.metrics.asked.WithLabelValues(resultDone).Inc()
 	if last := fig.latest.Load(); partial && last != nil && !last.Partial {
-		return // older, but complete
+		return // keep the older reading, which is complete
 	}
 	fig.latest.Store(&reading{Count: count, At: now, Partial: partial})
 	if !partial { // otherwise a complete one is queried soon

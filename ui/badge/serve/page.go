@@ -120,8 +120,8 @@ type params struct {
 // maxParam is the maximum length of a parameter. Names of logos and colors are far shorter.
 const maxParam = 64
 
-// parseParams parses a query. Each parameter has two names, that of Tallygate and that of
-// shields.io. The first one present counts.
+// parseParams parses a query. Some parameters have two spellings, such as Tallygate's label-color and shields.io's labelColor.
+// Tallygate's spelling takes precedence.
 func parseParams(q url.Values) params {
 	get := func(names ...string) string {
 		for _, name := range names {

@@ -40,7 +40,7 @@ func (f *Images) AskTags(_ context.Context, image *catalog.Image, _ string) ([]s
 	return slices.Sorted(maps.Keys(f.Digests[imagemove.Location(image)])), nil
 }
 
-// Pulled implements moves.Reports.
+// Pulled implements imagemoves.Reports.
 func (f *Images) Pulled(_ context.Context, q report.Query, _ int) (map[string][]report.Pulled, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -24,7 +24,7 @@ var Traffic = sync.OnceValue(func() (events []event.Event) {
 			e.Time = e.Time.Truncate(24 * time.Hour).Add(time.Duration(i*86400/n) * time.Second)
 			e.SourceID = ID(i % (n/2 + 1))
 			if e.Time.Before(Now.Add(-time.Hour)) {
-				events = append(append(events, e), d.beside(e, i)...)
+				events = append(append(events, e), d.relatedEvents(e, i)...)
 			}
 		}
 	}
@@ -81,8 +81,8 @@ func (d dice) download(daysAgo int) event.Event {
 	return e
 }
 
-// beside returns the view, telemetry or update check that comes from the source of a day's i-th download.
-func (d dice) beside(e event.Event, i int) []event.Event {
+// relatedEvents returns the view, telemetry event or update check, if any, that the source of a day's i-th download also sends.
+func (d dice) relatedEvents(e event.Event, i int) []event.Event {
 	e.Time = e.Time.Add(time.Second)
 	e.Variables = []event.Variable{
 		{Name: "instance", Value: event.FormatID(e.SourceID)},

@@ -75,7 +75,7 @@ type Store struct {
 	Fail error // returned by every change, if set
 
 	mu     sync.Mutex    // guards the fields below
-	routed *catalog.View // that routes was built from
+	routed *catalog.View // the view that routes was built from
 	routes *table.Table
 }
 
