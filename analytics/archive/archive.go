@@ -25,19 +25,19 @@ import (
 const (
 	archiveInterval = recentInterval
 	archiveRetry    = 5 * time.Minute
-	// firstRetry is the pause after a first failure. Most pass by themselves: events have moved to files during the round, or the
-	// database was replaced.
+	// firstRetry is the pause after a first failed round. Most causes are temporary: events moved to month files during the
+	// round, or the database was replaced.
 	firstRetry = 10 * time.Second
 )
 
-// Store has the events. *store.Store is one.
+// Store is the source of the events that an archive copies. *store.Store implements it.
 type Store interface {
 	MonthFilesDir() string
 	MonthFiles() []store.MonthFile
 	VerifyFile(ctx context.Context, path, listed string) error
 	HealFile(ctx context.Context, path string, fetch func(io.Writer) error) error
-	// RecentDays returns the days of owners whose events are in no month file, and WriteDay writes
-	// the events of one to a file in ExportDir.
+	// RecentDays returns, for each owner, the days whose events are in no month file yet. WriteDay writes the events of one
+	// such day to a file in ExportDir.
 	RecentDays(ctx context.Context) ([]store.Day, error)
 	WriteDay(ctx context.Context, day store.Day, file string) (rows int64, err error)
 	ExportDir() string
@@ -48,7 +48,7 @@ type Store interface {
 	Summary(ctx context.Context) (status.Summary, error)
 	CurrentNames(ctx context.Context) (map[report.Subject]report.Subject, error)
 
-	// With these, the store deletes only rows that are sealed.
+	// The methods below make the store hold old rows until the archive has sealed them; see seal.go.
 	HoldRows(hold bool) error
 	HoldFor(archive string) error
 	HeldFor() (archive string, err error)
@@ -63,42 +63,42 @@ type Store interface {
 type Options struct {
 	Destination Destination
 	Place       string // identifies Destination across restarts; see [Place]
-	BucketURL   string // if Destination is a [Bucket], whose [Leftover] is then noted
-	Node        string // whose files they are
+	BucketURL   string // set if Destination is a [Bucket]; rounds then record its [Leftover]
+	Node        string // ID of the node that writes the archive
 	Database    string // [DatabaseID] of the store
-	Dir         string // of the store, where a [Succession] may be
+	Dir         string // the store's directory, which may contain a [Succession]
 	Store       Store
 	Retention   *retention.Keeper
 
 	Now func() time.Time // default: time.Now
-	// Clock returns the time by which data may be deleted, or an error while it is in doubt; see
-	// [clock.Guard]. Default: the clock's.
+	// Clock returns the time to use when deleting expired data, or an error while the system clock may be wrong; see
+	// [clock.Guard]. By default, the system clock is trusted.
 	Clock func(now time.Time) (time.Time, error)
 
 	// Passphrase encrypts the catalog and the salts. If it is empty, they aren't copied.
 	Passphrase string
 	Catalog    Catalog                  // required with a passphrase
-	Salts      func() map[string][]byte // those in use, by month; nil: none
+	Salts      func() map[string][]byte // returns the salts in use, by month; may be nil
 
-	// Await waits until the store has the events that were acknowledged by now, and returns what it still lacks. It may be nil.
+	// Await waits until the store contains all events acknowledged so far, and returns what the store still lacks. It may be nil.
 	Await func(ctx context.Context) status.Shortfall
-	// Gaps returns the parts of streams that the store has skipped, or can't prove to have. It may be nil.
+	// Gaps returns the ranges of streams that the store has skipped, or can't prove that it contains. It may be nil.
 	Gaps func() []ingest.Gap
 	// Triggers begin a round early.
 	Triggers Triggers
-	// OnRound is called after a complete round, with what the archive never got or has lost. It may be nil.
+	// OnRound is called after each complete round, with what a restore from the archive would lack. It may be nil.
 	OnRound func(status.Shortfall)
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil: no metrics
 }
 
-// Archive is the continuous backup of a node. It copies all events of the store, with all columns: the
-// Parquet files of old months, with the same names as on disk, and the days that are still in the database.
-// It adds what [OpenBackup] needs to bring the node back, and the log of a table for other engines (table.go).
+// Archive is the continuous backup of a node. It copies all events of the store, with all columns: the Parquet files of old
+// months, with the same names as on disk, and the days that are still in the database. It adds what [OpenBackup] needs to bring
+// the node back, and the log of a table for other engines (table.go). Each update of the archive is called a round (round.go).
 //
-// If the database was lost or restored, the archive may have the only copy of some events. So the files of
-// the next database have names of their own, and replace none of the earlier ones.
+// If the database was lost or restored, the archive may hold the only copy of some events. So each later database adds its ID
+// to its file names as a suffix, and never overwrites the files of an earlier database.
 type Archive struct {
 	opts    Options
 	log     *slog.Logger
@@ -108,18 +108,18 @@ type Archive struct {
 	idle    atomic.Bool // Serve waits for the next round
 
 	watchdog  watchdog  // runs during a round
-	directory directory // the destination, if it is one
+	directory directory // the destination if it is a directory; empty for a bucket
 
 	turn     sync.Mutex // one round at a time; guards opts.Database and the next five fields
 	closed   bool
-	verified time.Time // when a complete round has last verified a part of the files
+	verified time.Time // when a complete round last verified a share of the files
 	tables   tables
-	known    map[string]bool   // files that this node's database has had since the start
-	secrets  map[string]string // digests of the catalog and the salts that were written since the start, by name
+	known    map[string]bool   // names of all event files that the database has had since this Archive was created
+	secrets  map[string]string // digests of the catalog and the salts that this Archive has written, by file name
 
 	mu     sync.Mutex
 	status status.Archive   // Sealed is set by Status
-	sealed map[string]*seal // as last read or saved
+	sealed map[string]*seal // the seals by month, as last read or saved
 }
 
 // NewArchive returns an archive. It doesn't connect.
@@ -149,7 +149,7 @@ func NewArchive(o Options) *Archive {
 	return a
 }
 
-// Serve copies until ctx ends.
+// Serve updates the archive in rounds until ctx ends.
 func (a *Archive) Serve(ctx context.Context) error {
 	defer a.logStop()
 
@@ -160,7 +160,7 @@ func (a *Archive) Serve(ctx context.Context) error {
 		rounds.dropPending()
 		err := a.Sync(ctx)
 		failed := isFailure(err)
-		a.idle.Store(err == nil || failed) // a round that was too early has no result yet
+		a.idle.Store(err == nil || failed) // a postponed round has no result yet
 
 		if failed && ctx.Err() == nil {
 			a.log.Warn("cannot copy events to the archive; retrying", "err", err)
@@ -181,7 +181,7 @@ func (a *Archive) Serve(ctx context.Context) error {
 	}
 }
 
-// logStop says how recent the archive is.
+// logStop logs that the archive has stopped, and when it was last updated.
 func (a *Archive) logStop() {
 	last := "none since its start"
 	if updated := a.Status().Updated; !updated.IsZero() {
@@ -190,14 +190,14 @@ func (a *Archive) logStop() {
 	a.log.Info("archive stopped; its files stay as of the last update", "updated", last)
 }
 
-// IsUpdating reports whether [Archive.Serve] runs a round, or is about to run one for a saved safeguard.
+// IsUpdating reports whether [Archive.Serve] is running a round, or is about to run one because of [Triggers.Saved].
 func (a *Archive) IsUpdating() bool { return len(a.opts.Triggers.Saved) > 0 || !a.idle.Load() }
 
 // errClosed is returned for a round after [Archive.Close].
 var errClosed = errors.New("the setting of the archive has changed; try again")
 
-// Close waits for the running round, and allows no further one. It returns [Options.Database] for the store's next
-// archive, because a round may have changed it.
+// Close waits for the running round, and prevents further rounds. It returns the current database ID, which a round may have
+// changed. Pass that ID as [Options.Database] to the store's next archive.
 func (a *Archive) Close() (database string) {
 	a.turn.Lock()
 	defer a.turn.Unlock()
@@ -207,13 +207,14 @@ func (a *Archive) Close() (database string) {
 	return a.opts.Database
 }
 
-// isFailure reports whether a round has failed, and wasn't only too early.
+// isFailure reports whether a round's error is a real failure. A round is merely postponed if events have moved to month files,
+// or if the store is still catching up.
 func isFailure(err error) bool {
 	return err != nil && !errors.Is(err, store.ErrMoved) && !errors.Is(err, errCatchingUp)
 }
 
-// Status returns the present state. Imports depend on its sealed months, so a month is listed as soon as the
-// store has deleted it, even if the round then fails.
+// Status returns the current state of the archive. Imports depend on the list of sealed months, so a month is listed as soon as
+// the store has deleted its rows, even if the round then fails.
 func (a *Archive) Status() status.Archive {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -223,7 +224,7 @@ func (a *Archive) Status() status.Archive {
 	return current
 }
 
-// SealedBefore returns the number of events that only the archive has, of the months before a time.
+// SealedBefore returns the number of events that exist only in sealed files, in the months before the month of t.
 func (a *Archive) SealedBefore(t time.Time) (events int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -238,7 +239,7 @@ func (a *Archive) SealedBefore(t time.Time) (events int64) {
 	return events
 }
 
-// reportSeals gives the seals of months to [Archive.Status].
+// reportSeals makes the seals visible to [Archive.Status] and [Archive.SealedBefore].
 func (a *Archive) reportSeals(months map[string]*seal) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

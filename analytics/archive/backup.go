@@ -22,21 +22,21 @@ import (
 var (
 	// ErrFormat is returned for an archive of a newer version.
 	ErrFormat = errors.New("the archive was written by a newer version")
-	// ErrDamaged is returned for an archive that lacks a file, or has a damaged one.
+	// ErrDamaged is returned if a file of the archive is missing or damaged.
 	ErrDamaged = errors.New("the archive is damaged or incomplete")
 )
 
 // Backup reads what an [Archive] has written. It changes nothing there, and the node may still be writing.
 type Backup struct {
-	// SkipDamaged leaves out files of events and totals that are missing or damaged, and adds them to Skipped.
-	// Otherwise they are an [ErrDamaged].
+	// SkipDamaged skips event files and totals files that are missing or damaged, and adds an error for each to Skipped.
+	// Without it, such files cause [ErrDamaged].
 	SkipDamaged bool
 	Skipped     []error
 
 	// UnreadableSalts are the files that [Backup.Salts] couldn't decrypt. A crash during a change of the passphrase leaves such a file.
 	UnreadableSalts []string
 
-	// Progress gets the number of files that a step has done. It may be nil.
+	// Progress is called with the number of files that a step has processed. It may be nil.
 	Progress func(step string, done, total int)
 
 	// StreamsExist is true if the store will read the spools of the archive's node again; see [store.Copies.Until].
@@ -62,7 +62,7 @@ func OpenBackup(ctx context.Context, address, credentialsFile string) (*Backup, 
 	}
 	b := &Backup{from: from, fetched: map[string]listedFile{}, taken: map[string]string{}, leftOut: map[string][]store.Position{}}
 
-	// A list is enough, so that a damaged claim costs nothing.
+	// A restore needs only the file list, so a damaged claim doesn't prevent it.
 	var claimErr error
 	b.claim, claimErr = readClaim(ctx, b.from)
 	b.list, err = b.readList(ctx)
@@ -81,8 +81,8 @@ func OpenBackup(ctx context.Context, address, credentialsFile string) (*Backup, 
 	return nil, fmt.Errorf("open the archive: %w", err)
 }
 
-// readList returns the list, with the files that a round has left outside it. In the archive of an
-// earlier release, these are all.
+// readList returns the archive's file list, and adds the files that a round has written but not listed. Early releases wrote no
+// list, so all files of their archives are found this way.
 func (b *Backup) readList(ctx context.Context) (*fileList, error) {
 	list, err := readList(ctx, b.from)
 	earlierRelease := b.claim.Node != "" && !b.claim.Listed
@@ -109,21 +109,21 @@ func (b *Backup) readList(ctx context.Context) (*fileList, error) {
 	return list, nil
 }
 
-// Time returns up to when the archive has all events. It is zero if the archive is from an earlier release, which
-// kept neither a list nor the totals of expired days.
+// Time returns the time up to which the archive contains all events. It is zero if the archive is from an earlier release,
+// which kept neither a list nor the totals of expired days.
 func (b *Backup) Time() time.Time { return b.list.Time }
 
-// Summary returns what the node had at that time.
+// Summary describes the node's store as of [Backup.Time].
 func (b *Backup) Summary() status.Summary { return b.list.Summary }
 
-// Shortfall returns what the node lacked at that time.
+// Shortfall returns the events that the node lacked at [Backup.Time].
 func (b *Backup) Shortfall() status.Shortfall { return b.list.Shortfall }
 
-// Retention returns that of the node; see [status.CopyInfo].
+// Retention returns the retention of the node that wrote the archive; see [status.CopyInfo].
 func (b *Backup) Retention() *time.Duration { return b.list.Retention }
 
-// HasEarlierEvents reports whether the archive has files of a database that its node doesn't have. They may have
-// more events than [Backup.Summary] says.
+// HasEarlierEvents reports whether the archive contains files from a database other than the one that completed the last round.
+// Such files may contain events that [Backup.Summary] doesn't count.
 func (b *Backup) HasEarlierEvents() bool {
 	for name := range b.list.Files {
 		if suffixOf(name) != b.list.Suffix && !b.list.Time.IsZero() {
@@ -133,8 +133,8 @@ func (b *Backup) HasEarlierEvents() bool {
 	return false
 }
 
-// OtherCatalogs returns when earlier catalogs were written, by their names. If the archive's node was
-// restored from an old file or disk image, they have changes that its own lacks.
+// OtherCatalogs returns the modification times of all catalog files except the current one, by file name. If the archive's node
+// was restored from an old file or disk image, these files contain changes that the current catalog lacks.
 func (b *Backup) OtherCatalogs() map[string]time.Time {
 	others := map[string]time.Time{}
 	for name, object := range b.catalogs {
@@ -145,7 +145,7 @@ func (b *Backup) OtherCatalogs() map[string]time.Time {
 	return others
 }
 
-// Catalog returns the backup of the catalog, and when it was last up to date. It is nil if the archive has none.
+// Catalog returns the backup of the catalog, and when it was last up to date. The backup is nil if the archive lists no catalog.
 func (b *Backup) Catalog(ctx context.Context) ([]byte, time.Time, error) {
 	if b.list.Catalog == "" {
 		return nil, time.Time{}, nil
@@ -162,7 +162,8 @@ func (b *Backup) Catalog(ctx context.Context) ([]byte, time.Time, error) {
 // HasCatalog reports whether the archive lists a catalog.
 func (b *Backup) HasCatalog() bool { return b.list.Catalog != "" }
 
-// Salts returns the salts that belong to the catalog, by month. The passphrase must have opened that.
+// Salts returns the salts that belong to the catalog, by month. Check the passphrase against the catalog first: a salt that
+// can't be decrypted causes no error, and is only added to UnreadableSalts.
 func (b *Backup) Salts(ctx context.Context, passphrase string) (map[string][]byte, error) {
 	objects, err := b.from.List(ctx, restoreDir)
 	if err != nil {
@@ -190,7 +191,8 @@ func (b *Backup) Salts(ctx context.Context, passphrase string) (map[string][]byt
 	return salts, nil
 }
 
-// Succession returns what the node needs that gets the result of [Backup.Rebuild], except the ID of its database.
+// Succession returns what the restored node needs to continue this archive. Call it after [Backup.Rebuild]. The caller sets
+// [Succession.Database].
 func (b *Backup) Succession() Succession {
 	s := Succession{Files: b.taken, LeftOut: b.leftOut}
 	if b.claim.Node != "" {
@@ -239,7 +241,8 @@ func (b *Backup) KeepsLonger() bool {
 // ID returns the ID that the archive has if it keeps rows longer.
 func (b *Backup) ID() string { return b.list.Seals.ID }
 
-// damaged returns the error for damaged files, or nil if there are none or they are skipped.
+// damaged combines the errors of damaged files into one [ErrDamaged]. It returns nil if no file is damaged. With SkipDamaged,
+// it adds the errors to Skipped and returns nil.
 func (b *Backup) damaged(damage ...error) error {
 	if len(damage) == 0 || b.SkipDamaged {
 		b.Skipped = append(b.Skipped, damage...)

@@ -11,8 +11,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// Bucket is a bucket whose URL and keys an operator has typed. That person may have no access to the node's machine, so
-// unlike [Open], it uses no directory, and nothing from the node's variables, profiles or roles.
+// Bucket is a bucket whose URL and keys an operator has typed. That person may have no access to the node's machine. So unlike
+// [Open], a Bucket accepts no directory, and ignores the node's environment variables, profiles and roles.
 type Bucket struct {
 	URL                  string
 	AccessKey, SecretKey string
@@ -20,7 +20,7 @@ type Bucket struct {
 
 var errBucketURL = errors.New("must be like https://HOST/BUCKET/PREFIX, or s3://BUCKET/PREFIX for Amazon S3")
 
-// CheckURL returns what is wrong with the URL. The error doesn't quote it, because somebody may have put keys there.
+// CheckURL returns an error if the URL is invalid. The error doesn't quote the URL, because somebody may have put keys in it.
 func (b Bucket) CheckURL() error {
 	_, err := b.location()
 	return err
@@ -54,7 +54,7 @@ func (b Bucket) location() (location, error) {
 	return l, nil
 }
 
-// Place is like the function [Place].
+// Place identifies the bucket and prefix like the function [Place], but ignores the environment. It is empty for an invalid URL.
 func (b Bucket) Place() string {
 	l, err := b.location()
 	if err != nil {

@@ -16,14 +16,14 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// ErrOther is returned for a prefix that another node uses: the two would double each row and
-// remove each other's files.
+// ErrOther is returned for a prefix that another node uses. Two nodes that shared a prefix would write each row twice, and
+// delete each other's files.
 var ErrOther = errors.New("another node uses this archive")
 
 // ClaimError is the [ErrOther] of a claim that names another node.
 type ClaimError struct {
-	Node     string // its ID
-	TookOver bool   // the prefix was this node's before
+	Node     string // ID of the other node
+	TookOver bool   // the prefix belonged to this node before
 }
 
 func (e *ClaimError) Error() string {
@@ -37,46 +37,49 @@ func (e *ClaimError) Error() string {
 
 func (*ClaimError) Unwrap() error { return ErrOther }
 
-// claimFile says which node writes to a prefix.
+// claimFile names the only node that may write to a prefix.
 const claimFile = "_tallygate.json"
 
 // claim is the content of claimFile.
 type claim struct {
 	Node     string   `json:"node"`
-	Nonce    string   `json:"nonce,omitempty"`    // drawn when Node got the prefix; earlier releases wrote none
-	Database string   `json:"database,omitempty"` // whose files have no suffix
+	Nonce    string   `json:"nonce,omitempty"`    // random, chosen when Node got the prefix; earlier releases omit it
+	Database string   `json:"database,omitempty"` // ID of the database whose file names have no suffix
 	Former   []string `json:"former,omitempty"`   // nodes from which the prefix was taken over
-	// Listed is true if the archive is incomplete without its list. Earlier releases wrote none.
+	// Listed is true if the archive must contain listFile to be complete. Earlier releases wrote no list.
 	Listed bool `json:"listed,omitempty"`
-	// Sealed is true if the archive has had seals, so that losing them isn't taken for having none.
+	// Sealed is true if a month was ever sealed. It tells an archive that lost its seals from an archive that never had any.
 	Sealed bool `json:"sealed,omitempty"`
 }
 
-// Succession is what a restore leaves next to the store, for the archive of the restored node.
+// Succession tells a restored node which archives it may take over, and which of their files its database already contains. A
+// restore saves it in the store's directory.
 type Succession struct {
-	// Nodes are those whose prefix this node may take over, once. Otherwise two nodes that were restored
-	// from one backup would take it from each other for ever. The first round ends this, wherever it writes.
+	// Nodes lists the nodes whose prefix this node may take over. The first round that holds a claim, on any prefix, clears the
+	// list. Otherwise, two nodes restored from one backup would take the prefix from each other forever.
 	Nodes []string `json:"nodes,omitempty"`
 
-	// Merged has the IDs of the claims whose archives were restored without their catalog. Exactly these claims may be
-	// replaced. Rounds elsewhere don't end this, because they begin before anybody can change the catalog's archive.
+	// Merged lists the claim IDs of archives that were restored without their catalog. The node may replace exactly these
+	// claims. Rounds at another prefix don't clear the list, because they begin before the operator can change the archive
+	// setting in the catalog.
 	Merged []string `json:"merged_claims,omitempty"`
 
-	// Files has the SHA-256 of the archive's files whose content is in the database with the ID Database. They
-	// are deleted when that has written its own.
+	// Database is the ID of the restored database. Files maps each archive file that the restore has read to its SHA-256.
+	// Rounds delete these files once the restored database has written its own files.
 	Database string            `json:"database,omitempty"`
 	Files    map[string]string `json:"files,omitempty"`
 
-	// LeftOut has, for some of Files, the positions up to which the database must first read their last rows from the streams.
+	// LeftOut lists the Files whose last rows the restore skipped, with the stream positions of those rows. Such a file must
+	// stay until the database has read the streams up to these positions.
 	LeftOut map[string][]store.Position `json:"left_out,omitempty"`
 }
 
 const successionFile = "succession.json"
 
-// IsEmpty reports whether no restore has left anything to continue.
+// IsEmpty reports whether the succession names no archive to take over and no restored file.
 func (s Succession) IsEmpty() bool { return len(s.Nodes)+len(s.Merged)+len(s.Files) == 0 }
 
-// Save writes the succession to the directory of a store.
+// Save writes the succession to a store's directory. If the succession is empty, Save deletes the file instead.
 func (s Succession) Save(dir string) error {
 	path := filepath.Join(dir, successionFile)
 	if s.IsEmpty() {
@@ -85,7 +88,7 @@ func (s Succession) Save(dir string) error {
 	return durable.WriteJSON(path, s)
 }
 
-// ReadSuccession returns the succession in the directory of a store. It is zero if there is none.
+// ReadSuccession reads the succession from a store's directory. It returns the zero value if the file doesn't exist.
 func ReadSuccession(dir string) (s Succession, err error) {
 	if err := durable.ReadJSON(filepath.Join(dir, successionFile), &s); err != nil {
 		return s, fileError("read", filepath.Join(dir, successionFile), err)
@@ -93,7 +96,8 @@ func ReadSuccession(dir string) (s Succession, err error) {
 	return s, nil
 }
 
-// readClaim returns the claim of a prefix. Errors: [fs.ErrNotExist], [ErrOther] if it names no node, and those of from.
+// readClaim returns the claim of a prefix. The error matches [fs.ErrNotExist] if the prefix is unclaimed, and [ErrOther] if the
+// claim is damaged or names no node.
 func readClaim(ctx context.Context, from Destination) (c claim, err error) {
 	text, err := from.Read(ctx, claimFile)
 	if err != nil {
@@ -114,7 +118,7 @@ func (c claim) write(ctx context.Context, to Destination) error {
 	return replaceBytes(ctx, to, claimFile, text)
 }
 
-// check returns an error unless the claim is that of a node.
+// check returns a *[ClaimError] unless the claim names the given node.
 func (c claim) check(node string) error {
 	if c.Node == node {
 		return nil
@@ -122,10 +126,11 @@ func (c claim) check(node string) error {
 	return &ClaimError{Node: c.Node, TookOver: slices.Contains(c.Former, node)}
 }
 
-// id changes with each takeover. It differs between the prefixes of one node, unless an earlier release claimed both.
+// id identifies the claim, and changes with each takeover. Two prefixes of one node have different claim IDs,
+// unless an earlier release claimed both.
 func (c claim) id() string { return c.Node + "/" + c.Nonce }
 
-// writers returns all nodes that have had the prefix.
+// writers returns all nodes that have ever claimed the prefix.
 func (c claim) writers() []string { return append(slices.Clone(c.Former), c.Node) }
 
 // inherits reports whether the restored node may take a prefix over.
@@ -134,7 +139,8 @@ func (s Succession) inherits(c claim) bool {
 	return slices.Contains(s.Merged, c.id()) || slices.ContainsFunc(c.writers(), isRestored)
 }
 
-// claim makes sure that the prefix is this node's, and returns the claim.
+// claim makes sure that the prefix belongs to this node, and returns the claim. It claims a free prefix, or takes a prefix over
+// if the succession allows that. It then removes the used permission from the succession.
 func (a *Archive) claim(ctx context.Context, succession *Succession) (claim, error) {
 	c, err := readClaim(ctx, a.opts.Destination)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -165,8 +171,8 @@ func (a *Archive) claim(ctx context.Context, succession *Succession) (claim, err
 	return c, succession.Save(a.opts.Dir)
 }
 
-// addClaim claims a prefix that has no claim. It reads what it has written: of two nodes that begin at once, the
-// second finds the first.
+// addClaim claims an unclaimed prefix, and reads the claim back. If two nodes try at once, the slower node gets
+// the faster node's claim.
 func (a *Archive) addClaim(ctx context.Context) (claim, error) {
 	to := a.opts.Destination
 	c := claim{Node: a.opts.Node, Nonce: rand.Text(), Database: a.opts.Database, Listed: true}

@@ -28,7 +28,7 @@ const (
 	keysRemedy = "set --archive-credentials or --export-credentials to an AWS credentials file, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 )
 
-// credentialSource is a place that may have keys.
+// credentialSource is a place in which to look for keys.
 type credentialSource struct {
 	name     string // for errors
 	provider credentials.Provider
@@ -38,16 +38,16 @@ type credentialSource struct {
 	chosen bool
 }
 
-// credentialChain returns the keys of the first source that has some. minio's own chain discards all errors
-// and continues without keys, so that every mistake looks like "Access Denied".
+// credentialChain returns the keys of the first source that provides any. minio's own chain discards all errors and continues
+// without keys, so that every mistake looks like "Access Denied".
 //
-// It isn't safe for concurrent use; [credentials.Credentials] has the lock.
+// It isn't safe for concurrent use; [credentials.Credentials] calls it under a lock.
 type credentialChain struct {
 	sources []credentialSource
 
-	current credentials.Provider // of keys; nil at first
+	current credentials.Provider // the provider that returned keys; nil at first
 	keys    credentials.Value
-	retryAt time.Time // after a failed renewal
+	retryAt time.Time // when to retry a failed renewal
 }
 
 func (c *credentialChain) IsExpired() bool {
@@ -75,7 +75,8 @@ func (c *credentialChain) RetrieveWithCredContext(cc *credentials.CredContext) (
 	return credentials.Value{}, err
 }
 
-// search sets the keys. Its errors wrap nothing: callers would take a missing file of keys for a missing object.
+// search tries the sources in order, and sets c.keys. Its errors don't wrap their cause, because callers would mistake a
+// missing credentials file for a missing object.
 func (c *credentialChain) search(cc *credentials.CredContext) error {
 	var tried []string
 	for _, source := range c.sources {
@@ -101,8 +102,8 @@ func (c *credentialChain) search(cc *credentials.CredContext) error {
 		strings.Join(tried, ", "), keysRemedy)
 }
 
-// fileCredentials returns the keys of the section [default] in a file. The file is read again for each request, so
-// keys can be replaced while the node runs. If it has none, the result is nil.
+// fileCredentials returns the keys in the [default] section of a file, or nil if that section contains no access key. The file
+// is read again for each request, so keys can be replaced while the node runs.
 func fileCredentials(file string) (*credentials.Credentials, error) {
 	if data, err := os.ReadFile(file); err == nil && bytes.IndexByte(data, 0) >= 0 {
 		return nil, fmt.Errorf("bucket credentials: %s is in UTF-16; save it as UTF-8", file)
@@ -157,7 +158,7 @@ func ambientCredentials(region string) (*credentials.Credentials, error) {
 		credentialSource{"the configuration of mc", &credentials.FileMinioClient{}, false},
 	)
 
-	// A proxy would answer with its own role, or see the keys.
+	// Bypass any HTTP proxy: it would answer with its own role, or see the keys.
 	local := remote.Clone()
 	local.Proxy = nil
 	role := &credentials.IAM{Client: &http.Client{Transport: local, Timeout: metadataTimeout}}

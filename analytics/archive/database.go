@@ -15,19 +15,19 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// firstDatabase is the ID of databases that are older than IDs, and of the database in a claim file
-// without one.
+// firstDatabase is the ID of a database that was created before databases had IDs. It is also the default for a
+// claim file that names no database.
 const firstDatabase = "00000000"
 
-// DatabaseID returns the ID of the events database in a directory. Call it before the database is opened:
-// if there is none, the next one gets a new ID. A copy that replaces the database keeps the ID, because it
-// has all events of the earlier one.
+// DatabaseID returns the ID of the events database in a directory. Call it before the database is opened: if the database file
+// doesn't exist, DatabaseID assigns a new ID to the database that is about to be created. A copy that replaces the database
+// keeps the ID, because the copy contains all events of the replaced database.
 func DatabaseID(dir, database string) (string, error) {
 	_, err := os.Stat(filepath.Join(dir, database))
 	switch {
 	case err == nil:
 		id, err := os.ReadFile(filepath.Join(dir, idFile))
-		if err == nil && !validID.Match(id) { // a restore would refuse the names of its files
+		if err == nil && !validID.Match(id) { // a restore would refuse file names with this ID
 			return NewDatabaseID(dir)
 		}
 		if err == nil {
@@ -43,7 +43,7 @@ func DatabaseID(dir, database string) (string, error) {
 	return NewDatabaseID(dir)
 }
 
-// NewDatabaseID gives the database in a directory a new ID, so that its files replace none in an archive.
+// NewDatabaseID gives the database in a directory a new ID, so that the database overwrites no existing file in an archive.
 func NewDatabaseID(dir string) (string, error) {
 	random := make([]byte, 4)
 	rand.Read(random) //nolint:errcheck // crypto/rand.Read never fails since Go 1.24
@@ -60,13 +60,13 @@ func NewDatabaseID(dir string) (string, error) {
 
 var validID = regexp.MustCompile(`^[0-9a-f]{8}$`)
 
-// idFile is next to the database.
+// idFile stores the database ID, in the database's directory.
 const idFile = "database.id"
 
-// databaseSuffix is before the extension in the names of files whose database isn't the first one of its archive.
+// databaseSuffix matches the database ID before the extension of a file name. An archive's first database uses no suffix.
 var databaseSuffix = regexp.MustCompile(`(-[0-9a-f]{8})\.[a-z]+$`)
 
-// suffixOf returns the suffix of the database to which a file belongs. It is empty for the first one.
+// suffixOf returns the database suffix in a file name, or "" for a file of the archive's first database.
 func suffixOf(name string) string {
 	if m := databaseSuffix.FindStringSubmatch(name); m != nil {
 		return m[1]

@@ -7,10 +7,10 @@
 //	_delta_log/, _days/, _names/                 the same as a Delta Lake table: see table.go
 //	_restore/…                                   what else a restore needs: see [OpenBackup]
 //
-// The destination itself holds the state, so that a node which was interrupted or replaced
-// lists it and continues. Files are replaced as a whole, and only those below _recent: other
-// programs may already have loaded the rest. Readers of the Hive layout ignore names that
-// start with an underscore, so each event counts once for readers of either part.
+// The destination itself holds the state, so a node that was interrupted or replaced lists the destination and continues.
+// Files below _recent are replaced as a whole. A file of a finished day or an old month never gets different content under
+// the same name, because other programs may already have loaded it. Readers of the Hive layout ignore names that start with
+// an underscore, so each event counts once for readers of either part.
 package archive
 
 import (
@@ -31,7 +31,7 @@ import (
 var (
 	// ErrURL is returned by [Open] for an invalid address.
 	ErrURL = errors.New("must be an absolute directory path, s3://BUCKET[/PREFIX] or https://HOST/BUCKET[/PREFIX][?region=REGION]")
-	// ErrExists is returned by Add if the file exists. It stays as it is.
+	// ErrExists is returned by Add if the file exists. The existing file is left unchanged.
 	ErrExists = errors.New("the file already exists")
 )
 
@@ -39,7 +39,7 @@ var (
 type Destination interface {
 	// Read returns the content of a small file, or an error that matches [fs.ErrNotExist].
 	Read(ctx context.Context, name string) ([]byte, error)
-	// Get writes the content of a file of any size to w. Its errors are those of Read.
+	// Get writes the content of a file of any size to w. It returns the same errors as Read.
 	Get(ctx context.Context, name string, w io.Writer) error
 	// List returns the files whose names begin with a prefix that ends in "/" or "=".
 	List(ctx context.Context, prefix string) (map[string]Object, error)
@@ -66,21 +66,21 @@ func Open(address, credentialsFile string) (Destination, error) {
 		return openBucket(address, credentialsFile)
 	}
 	if err := os.MkdirAll(address, 0o750); err != nil {
-		return nil, fmt.Errorf("create the directory for events: %w", allow(address, err))
+		return nil, fmt.Errorf("create the directory for events: %w", addWriteRemedy(address, err))
 	}
 	return directory(address), nil
 }
 
-// allow adds the remedy to the error if the node may not write to a directory. The service of the Debian package can
-// write only to its own, whoever owns the others.
-func allow(dir string, err error) error {
+// addWriteRemedy adds the remedy to the error if the node may not write to a directory. The Debian package's systemd service
+// can write only to its own directory, regardless of file ownership.
+func addWriteRemedy(dir string, err error) error {
 	if !errors.Is(err, syscall.EROFS) && !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
 	return fmt.Errorf("%w; create %s for the user that runs the node, and if systemd starts it, run `systemctl edit tallygate` and add the lines [Service] and ReadWritePaths=%s", err, dir, dir)
 }
 
-// directory is one on this machine, or one that several nodes have mounted.
+// directory is a [Destination] in the file system. It may be local, or a share that several nodes have mounted.
 type directory string
 
 func (d directory) path(name string) string {
@@ -105,8 +105,8 @@ func (d directory) List(_ context.Context, prefix string) (map[string]Object, er
 	return files, d.listFolder(prefix[:strings.LastIndexByte(prefix, '/')+1], prefix, files)
 }
 
-// listFolder adds the files below a folder, which is empty or ends with a slash. It follows symbolic links, as reading and
-// writing do. Otherwise, intact files would count as lost.
+// listFolder adds the files below folder whose names begin with prefix. folder is "" or ends with a slash. Symbolic links are
+// followed, as in reading and writing. Otherwise, intact files would count as lost.
 func (d directory) listFolder(folder, prefix string, files map[string]Object) error {
 	entries, err := os.ReadDir(d.path(folder))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -134,10 +134,11 @@ func (d directory) listFolder(folder, prefix string, files map[string]Object) er
 	return nil
 }
 
-// unfinished begins the names of files that are being written to a directory.
+// unfinished is the name prefix of temporary files that are still being written.
 const unfinished = ".new-"
 
-// removeUnfinished deletes the files that a crash has left before a time. No erasure or retention would reach their events.
+// removeUnfinished deletes the temporary files that a crash left behind, if they were last modified before the given time.
+// Neither an erasure nor the retention would ever remove the events in these files.
 func (d directory) removeUnfinished(before time.Time) {
 	root := string(d) + string(filepath.Separator) // so that a link is followed
 	_ = filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
@@ -159,8 +160,8 @@ func (d directory) Add(ctx context.Context, name string, from io.ReaderAt, size 
 	return err
 }
 
-// linkNew gives a file a name that must not exist. File systems without hard links, such as many network shares,
-// can't check that in the same step.
+// linkNew links the file old to name, and fails if name exists. On file systems without hard links, such as many network
+// shares, it checks and then renames, which isn't atomic.
 func linkNew(old, name string) error {
 	err := os.Link(old, name)
 	if !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, syscall.EPERM) {
@@ -176,15 +177,15 @@ func (d directory) Replace(ctx context.Context, name string, from io.ReaderAt, s
 	return d.write(ctx, name, from, size, os.Rename)
 }
 
-// write writes a temporary file in the same directory, and calls move to give it its name.
+// write writes a temporary file in the target's folder, and calls move to give the file its final name.
 func (d directory) write(ctx context.Context, name string, from io.ReaderAt, size int64, move func(old, name string) error) (err error) {
 	to := d.path(name)
 	if err := os.MkdirAll(filepath.Dir(to), 0o750); err != nil {
-		return allow(string(d), err)
+		return addWriteRemedy(string(d), err)
 	}
 	f, err := os.CreateTemp(filepath.Dir(to), unfinished+"*")
 	if err != nil {
-		return allow(string(d), err)
+		return addWriteRemedy(string(d), err)
 	}
 	defer func() {
 		if gone := os.Remove(f.Name()); !errors.Is(gone, fs.ErrNotExist) {
@@ -208,7 +209,7 @@ func (d directory) write(ctx context.Context, name string, from io.ReaderAt, siz
 		return err
 	}
 
-	// The folders may be new, too.
+	// Sync each folder up to the root, because the folders may be new too.
 	for dir := filepath.Dir(to); ; dir = filepath.Dir(dir) {
 		if err := durable.SyncDir(dir); err != nil || len(dir) <= len(filepath.Clean(string(d))) {
 			return err

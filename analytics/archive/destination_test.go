@@ -153,7 +153,7 @@ func TestOpenChecksTheAddress(t *testing.T) {
 		}
 	}
 	for err, remedy := range map[error]bool{syscall.EROFS: true, syscall.EACCES: true, syscall.ENOSPC: false} {
-		if got := allow("/exports", err); !errors.Is(got, err) || strings.Contains(got.Error(), "ReadWritePaths=/exports") != remedy {
+		if got := addWriteRemedy("/exports", err); !errors.Is(got, err) || strings.Contains(got.Error(), "ReadWritePaths=/exports") != remedy {
 			t.Errorf("%v: got %v", err, got)
 		}
 	}

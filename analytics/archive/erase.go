@@ -18,16 +18,18 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// Eraser removes erased values from local files of events. store.FileEraser is one.
+// Eraser removes erased values from local event files. store.FileEraser implements it.
 type Eraser interface {
-	// Erase returns how many rows of a file change. If there are any and to isn't empty, it writes a verified copy there.
+	// Erase returns how many rows of the file from contain erased values. If any rows do and the path to isn't empty, Erase
+	// writes a verified copy without these values to that path.
 	Erase(ctx context.Context, from, to string) (changed int64, err error)
 }
 
-// EraseSealed replaces the sealed, spare and kept files that have erased values. A dry run only counts them. Both begin with a round.
+// EraseSealed rewrites the sealed, spare and kept files that contain erased values. A dry run only counts these files. In both
+// cases, a round runs first.
 //
-// Nothing records which erasures a file has had. Each call reads all these files, so an interrupted one is simply repeated.
-// A file that is damaged or can't be rewritten stays as it is, and doesn't hold up the others.
+// Nothing records which erasures were applied to a file. Each call reads all these files, so an interrupted call can simply be
+// repeated. A file that is damaged or can't be rewritten is skipped.
 func (a *Archive) EraseSealed(ctx context.Context, eraser Eraser, dryRun bool) (status.SealedErasure, error) {
 	a.turn.Lock()
 	defer a.turn.Unlock()
@@ -46,7 +48,7 @@ type sealedErasure struct {
 	eraser  Eraser
 	dryRun  bool
 
-	round  *round // the last one, which is complete
+	round  *round // the latest complete round
 	result status.SealedErasure
 }
 
@@ -81,14 +83,14 @@ func (x *sealedErasure) run(ctx context.Context) error {
 	return x.nextRound(ctx) // commits the new files
 }
 
-// nextRound runs a round. That must also update the table, so that no seal is left pending.
+// nextRound runs a round. It also fails if the round couldn't update the table, because a seal may then be left pending.
 func (x *sealedErasure) nextRound(ctx context.Context) (err error) {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 
 	x.round, err = x.archive.runRound(ctx)
-	for errors.Is(err, store.ErrMoved) { // as while the store applies the same erasure
+	for errors.Is(err, store.ErrMoved) { // happens, for example, while the store applies the same erasure
 		if err := loop.Sleep(ctx, firstRetry); err != nil {
 			return err
 		}
@@ -104,7 +106,7 @@ func (x *sealedErasure) nextRound(ctx context.Context) (err error) {
 	return nil
 }
 
-// eraseFile replaces a file if it has erased values. After an error, the round may differ from the archive.
+// eraseFile replaces a file if it contains erased values. After an error, the state in x.round may no longer match the archive.
 func (x *sealedErasure) eraseFile(ctx context.Context, name string, listed listedFile) (err error) {
 	dir, err := os.MkdirTemp(x.archive.opts.Store.ExportDir(), "export-sealed-")
 	if err != nil {
@@ -159,8 +161,8 @@ func (x *sealedErasure) download(ctx context.Context, name, local string) (liste
 	return describeFile(local)
 }
 
-// erasableFiles returns the sealed, spare and kept files. It leaves out those that wait for a merge: a restore tells the
-// newest version of a row by their names, and the store then applies the erasures.
+// erasableFiles returns the sealed, spare and kept files, except kept files that still await a merge. These must keep their
+// names, because a restore finds the newest version of a row by file name. The store applies the erasures after the merge.
 func (r *round) erasableFiles() map[string]listedFile {
 	files := map[string]listedFile{}
 	unmerged := r.unmergedMonths()
@@ -178,7 +180,8 @@ func (r *round) erasableFiles() map[string]listedFile {
 	return files
 }
 
-// monthsBesides returns the months with files of events that are neither erasable nor the store's, in order.
+// monthsBesides returns the sorted months that an erasure can't fully reach: they contain event files that are neither erasable
+// nor current files of the store.
 func (r *round) monthsBesides(erasable map[string]listedFile) (months []string) {
 	for name := range r.list.Files {
 		_, isErasable := erasable[name]

@@ -9,23 +9,26 @@ import (
 	"github.com/google/uuid"
 )
 
-// A sealed or kept file is the only copy of its rows, and engines fail if a file changes. So its replacement gets a new name:
+// A sealed or kept file is the only copy of its rows, and query engines fail if a file changes. So its replacement gets a new name:
 //
-//  1. The list retires the new name, and also the old one if that is sealed. A retired file stays while a seal has it.
+//  1. The list marks the new name as retired, and also the old name if the old file is sealed. A retired file isn't deleted
+//     while a seal names it.
 //  2. The new file is written, and read back.
-//  3. It takes the place of the old one: in the seals, or else in the list. That is one write.
-//  4. The next round commits it. The old file is deleted like any retired one.
+//  3. A single write replaces the old name with the new name: in the seals for a sealed file, in the list for a kept file.
+//  4. The next round updates the table. The old file is deleted like any other retired file.
 //
-// Wherever the node dies, one of the two files is in use, and rounds delete the other. Without step 1, they would keep both,
-// because both have rows that the node has deleted.
+// At whatever step the node dies, one of the two files is in use, and later rounds delete the other. Without step 1, rounds
+// would keep both files, because both contain rows that the node has deleted.
 
-// swapFile takes the steps 1 to 3, after a complete round. was describes the old file, and local is the path of the new one.
+// swapFile performs steps 1 to 3 above. The round must be complete. was describes the old file, and local is the
+// path of its replacement.
 func (r *round) swapFile(ctx context.Context, old string, was listedFile, local string) error {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return err
 	}
-	name := withSuffix(monthDir(old)+"/"+id.String()+".parquet", suffixOf(old)) // a day has no second name, so it gets a month's
+	// A day file has only one valid name, so even a day's replacement is named like a month file.
+	name := withSuffix(monthDir(old)+"/"+id.String()+".parquet", suffixOf(old))
 	isSealed := r.seals.has(old)
 
 	retired := r.list.Retired
@@ -73,7 +76,8 @@ func (r *round) uploadAndReadBack(ctx context.Context, name, local string) (list
 	return content, nil
 }
 
-// swapSealed gives a month a seal with another file. The status and the saved seals share the earlier one.
+// swapSealed replaces the file old with the file name in their month's seal. It changes a copy of the seal, because the status
+// and r.savedSeals still point to the original.
 func (r *round) swapSealed(old, name string, content listedFile) {
 	s := *r.seals.Months[monthOf(old)]
 	s.Files, s.Spares = slices.Clone(s.Files), slices.Clone(s.Spares)
@@ -88,7 +92,8 @@ func (r *round) swapSealed(old, name string, content listedFile) {
 	r.seals.Months[monthOf(old)] = &s
 }
 
-// swapKept lists another file in the place of a kept one. If a restore has read that, the new one needs no merge either.
+// swapKept replaces the kept file old with the file name in the list. If a restore has read the old file, the new file is
+// recorded as read too, so that it doesn't ask for another merge.
 func (r *round) swapKept(old string, was listedFile, name string, content listedFile) error {
 	r.list.Files[name] = content
 	r.list.Kept = slices.DeleteFunc(withNames(r.list.Kept, name), func(kept string) bool { return kept == old })

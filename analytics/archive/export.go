@@ -23,13 +23,12 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/metric"
 )
 
-// ErrAway is returned by [ExportOptions.Complete] if all events are available except those of nodes that
-// can't be reached.
+// ErrAway is returned by [ExportOptions.Complete] if the only events that may be missing are on unreachable nodes.
 var ErrAway = errors.New("nodes that can't be reached may have more events")
 
-// awayPatience is how long a day that is due waits for such nodes. Until then, its events stay below
-// _recent. It is shorter than the time in which a day can be exported with [ExportOptions.Days] of 1.
-const awayPatience = 12 * time.Hour
+// awayTimeout is how long the export of a due day waits for unreachable nodes. Meanwhile, the day's events stay below _recent.
+// The timeout is shorter than a day, so that the day is still exported if [ExportOptions.Days] is 1.
+const awayTimeout = 12 * time.Hour
 
 // Exports writes the events of an owner.
 type Exports interface {
@@ -40,24 +39,24 @@ type Exports interface {
 type ExportOptions struct {
 	Exports     Exports
 	Destination Destination
-	Owners      func() []string // whose events are exported
-	// Ownership returns who has each package and pixel, by ID, and the names of owners by theirs. A
-	// change moves events from one file to another. If nil, there are no changes.
+	Owners      func() []string // returns the owners whose events are exported
+	// Ownership maps the ID of each package and pixel to its owner, and the ID of each owner to its name. A change in this map
+	// moves events from one file to another. If Ownership is nil, owners are assumed not to change.
 	Ownership func() map[string]string
 	Format    exports.Format
-	// Complete returns what to use instead of Exports so that no past event is missing, or the reason why
-	// some are not available now, for example while a store catches up. Nothing is exported until then,
-	// except after an [ErrAway], with which it returns both. If nil, all events are always available.
+	// Complete returns a replacement for Exports that contains all past events. It returns an error while some events are
+	// unavailable, for example while a store catches up, and nothing is exported then. The exception is [ErrAway], which comes
+	// with a usable replacement. If Complete is nil, all events are always available.
 	Complete func(ctx context.Context) (Exports, error)
 	Dir      string // for temporary files; created and emptied
 
 	Delay time.Duration // how long after its end a day is exported; later events are not in its file
-	Days  int           // how far back days are looked for that were not exported
+	Days  int           // how many days back to look for days that weren't exported
 
-	Node string           // for the list of a day's files
+	Node string           // written to [Done.Node]
 	Now  func() time.Time // nil: time.Now
-	// Clock returns the time by which days are over, or an error while the clock may be wrong. Nothing is
-	// exported then. If nil, the clock is right.
+	// Clock returns the time that decides which days are over, or an error while the system clock may be wrong. Nothing is
+	// exported during such an error. If Clock is nil, the system clock is trusted.
 	Clock func(now time.Time) (time.Time, error)
 	// OnResult receives the error of each run, or nil. It may be nil.
 	OnResult func(error)
@@ -70,16 +69,16 @@ type ExportOptions struct {
 // The day's list, such as _tallygate/2026-11-23.json, is written last and marks the day as done,
 // even if somebody has moved the files. So any node can do the work.
 //
-// Files that are there never change, but owners get new names, and packages get other owners. So
-// all files of a day are completed below _recent first, and then copied from there. A leader that
-// is interrupted in between leaves a plan, from which the next one continues.
+// Exported files never change, but an owner may be renamed or a package transferred while a day is being exported. So all files
+// of a day are completed below _recent first, and then copied to their final names. A leader that is interrupted in between
+// leaves a plan, from which the next leader continues.
 type Export struct {
 	opts    ExportOptions
 	log     *slog.Logger
-	exports Exports           // of the last [ExportOptions.Complete]
-	owned   map[string]string // at the last run
-	waiting time.Time         // the day that waits for nodes, if one does
-	doubted bool              // at the last run
+	exports Exports           // the last result of [ExportOptions.Complete]
+	owned   map[string]string // [ExportOptions.Ownership] at the last run
+	waiting time.Time         // the last day whose export had to wait for unreachable nodes
+	doubted bool              // the clock was in doubt at the last run
 	recent  time.Time         // when recent events were written last
 	metrics struct {
 		files, rows, failures prometheus.Counter
@@ -108,7 +107,7 @@ func NewExport(o ExportOptions) (*Export, error) {
 	return e, nil
 }
 
-// Run exports until ctx ends. The leader does this.
+// Run exports until ctx ends. Only the leader runs it.
 func (e *Export) Run(ctx context.Context) error {
 	for range loop.NowAndEvery(ctx, time.Minute) {
 		err := e.Once(ctx)
@@ -123,7 +122,7 @@ func (e *Export) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// listDir is the folder of the lists of days.
+// listDir is the folder with one [Done] list for each exported day.
 const listDir = "_tallygate/"
 
 // Once exports the days that are due and, if it is time, recent events.
@@ -153,10 +152,10 @@ func (e *Export) Once(ctx context.Context) error {
 		if exported(date) {
 			continue
 		}
-		err := e.day(ctx, day, before, now.Sub(day.AddDate(0, 0, 1).Add(e.opts.Delay)) < awayPatience)
+		err := e.day(ctx, day, before, now.Sub(day.AddDate(0, 0, 1).Add(e.opts.Delay)) < awayTimeout)
 		if errors.Is(err, ErrAway) {
 			if !e.waiting.Equal(day) {
-				e.log.Warn("a finished day waits for nodes that can't be reached; start them, or remove them from the cluster", "day", date, "err", err, "at_most", awayPatience)
+				e.log.Warn("a finished day waits for nodes that can't be reached; start them, or remove them from the cluster", "day", date, "err", err, "at_most", awayTimeout)
 			}
 			e.waiting, open = day, day
 			break
@@ -189,7 +188,7 @@ func (e *Export) Once(ctx context.Context) error {
 	if err := replaceRecent(ctx, e.opts.Destination, e.opts.Dir, files, func(name string) bool { return exported(dateOf(name)) }); err != nil {
 		return err
 	}
-	// The events of former owners are in the files of the present ones.
+	// Delete the files of former owners. Their events are in the files of the current owners.
 	if _, err := removeRecent(ctx, e.opts.Destination, func(name string) bool {
 		return days[dateOf(name)] && !names[name] && !strings.HasSuffix(name, planSuffix)
 	}); err != nil {
@@ -199,7 +198,7 @@ func (e *Export) Once(ctx context.Context) error {
 	return nil
 }
 
-// dateOf returns the date of a file below _recent, or "" if it isn't one of an export.
+// dateOf returns the date of a file below _recent, or "" if the file doesn't belong to an export.
 func dateOf(name string) string {
 	if date, ok := strings.CutSuffix(name, planSuffix); ok {
 		return date
@@ -211,7 +210,8 @@ func dateOf(name string) string {
 	return date
 }
 
-// complete returns why events are missing. Those of nodes that can't be reached are only if wait is true.
+// complete sets e.exports to a source with all past events, or returns why events are missing. It ignores
+// [ErrAway] unless wait is true.
 func (e *Export) complete(ctx context.Context, wait bool) error {
 	if e.opts.Complete == nil {
 		return nil
@@ -232,8 +232,7 @@ type Done struct {
 	At    time.Time `json:"at"`
 }
 
-// File is one of them. One that another leader wrote before it could list it has neither rows nor
-// bytes.
+// File is an exported file in a [Done] list. Rows and Bytes are zero if an earlier leader wrote the file but didn't list it.
 type File struct {
 	Name  string `json:"name"`
 	Rows  int64  `json:"rows,omitempty"`
@@ -251,11 +250,11 @@ func (e *Export) write(ctx context.Context, w io.Writer, owner string, day time.
 	return result.Rows, err
 }
 
-// planSuffix is the end of the name of a plan, which begins with the date.
+// planSuffix follows the date in the file name of a plan.
 const planSuffix = ".plan"
 
-// day exports a finished day. owned is [ExportOptions.Ownership] some time ago. If wait is true, it returns
-// [ErrAway] while nodes can't be reached.
+// day exports a finished day. owned is an earlier result of [ExportOptions.Ownership]. If wait is true, day returns [ErrAway]
+// while nodes are unreachable.
 func (e *Export) day(ctx context.Context, day time.Time, owned map[string]string, wait bool) error {
 	to, date := e.opts.Destination, day.Format(time.DateOnly)
 	done, err := e.plan(ctx, day, owned, wait)
@@ -271,7 +270,7 @@ func (e *Export) day(ctx context.Context, day time.Time, owned map[string]string
 	if err := addJSON(ctx, to, listDir+date+".json", done); err != nil && !errors.Is(err, ErrExists) {
 		return err
 	}
-	_ = to.Remove(ctx, recentDir+date+planSuffix) // if it fails, replaceRecent repeats and reports it
+	_ = to.Remove(ctx, recentDir+date+planSuffix) // after a failure, replaceRecent retries and reports the error
 	e.log.Info("day exported", "day", date, "files", len(done.Files))
 	return nil
 }
@@ -285,7 +284,8 @@ func addJSON(ctx context.Context, to Destination, name string, v any) error {
 	return fileError("write", name, to.Add(ctx, name, bytes.NewReader(text), int64(len(text))))
 }
 
-// plan returns the list of a day's files, all of which are complete below _recent or under their final names.
+// plan returns the list of a day's files. Unless a plan is saved already, it writes the files below _recent and saves the plan.
+// Each listed file is complete, either below _recent or under its final name.
 func (e *Export) plan(ctx context.Context, day time.Time, owned map[string]string, wait bool) (done Done, err error) {
 	to, date := e.opts.Destination, day.Format(time.DateOnly)
 	name := recentDir + date + planSuffix
@@ -321,7 +321,7 @@ func (e *Export) plan(ctx context.Context, day time.Time, owned map[string]strin
 		e.log.Warn("cannot delete recent events that are in other files", "day", date, "err", err)
 	}
 	err = addJSON(ctx, to, name, done)
-	if errors.Is(err, ErrExists) { // of another leader
+	if errors.Is(err, ErrExists) { // another leader saved its plan first
 		text, err := to.Read(ctx, name)
 		if errors.Is(err, fs.ErrPermission) {
 			return done, nil
@@ -332,7 +332,7 @@ func (e *Export) plan(ctx context.Context, day time.Time, owned map[string]strin
 	return done, err
 }
 
-// moved reports whether something belongs to another owner, or an owner has another name.
+// moved reports whether a package or pixel was transferred, or an owner renamed, between two results of [ExportOptions.Ownership].
 func moved(before, now map[string]string) bool {
 	for id, owner := range before {
 		if is, exists := now[id]; exists && is != owner {
@@ -348,7 +348,7 @@ func (e *Export) copyPlanned(ctx context.Context, day time.Time, file *File) err
 		return nil
 	}
 	to, staged := e.opts.Destination, recentDir+file.Name
-	wasCopied := false // the copy may have been deleted since
+	wasCopied := false // true if the staged file is gone; the final file can't tell, as its reader may have deleted it
 	rows, size, err := put(ctx, to.Add, e.opts.Dir, file.Name, func(f *os.File) (int64, error) {
 		err := to.Get(ctx, staged, f)
 		wasCopied = errors.Is(err, fs.ErrNotExist)
@@ -372,6 +372,6 @@ func (e *Export) copyPlanned(ctx context.Context, day time.Time, file *File) err
 		e.metrics.files.Inc()
 		e.metrics.rows.Add(float64(rows))
 	}
-	_ = to.Remove(ctx, staged) // if it fails, replaceRecent repeats and reports it
+	_ = to.Remove(ctx, staged) // after a failure, replaceRecent retries and reports the error
 	return nil
 }

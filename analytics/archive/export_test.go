@@ -243,7 +243,7 @@ func TestFinishedDaysWaitForNodesThatCannotBeReached(t *testing.T) {
 	due := time.Date(2026, 11, 25, 2, 0, 0, 0, time.UTC)
 	away = fmt.Errorf("%w: n2", ErrAway)
 	r.rows["acme"] = 4
-	for _, at := range []time.Time{due, due.Add(awayPatience - time.Second)} {
+	for _, at := range []time.Time{due, due.Add(awayTimeout - time.Second)} {
 		if got := run(at); !slices.Equal(got, []string{recent}) {
 			t.Errorf("while a node is off: %q", got)
 		}
@@ -251,7 +251,7 @@ func TestFinishedDaysWaitForNodesThatCannotBeReached(t *testing.T) {
 	if text, err := os.ReadFile(filepath.Join(dir, recent)); err != nil || strings.Count(string(text), "acme") != 4 {
 		t.Errorf("recent events of the finished day: %q, %v", text, err)
 	}
-	if got := run(due.Add(awayPatience)); !slices.Equal(got, done) {
+	if got := run(due.Add(awayTimeout)); !slices.Equal(got, done) {
 		t.Errorf("after a long time: %q", got)
 	}
 

@@ -9,7 +9,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// failureFile is next to the store while the archive fails. Without it, each restart would resume the heartbeat for an hour.
+// failureFile exists in the store's directory while the archive is failing. Without the file, a restart would forget the
+// failure, and the node would resume its heartbeat for an hour.
 const failureFile = "archive-failure.json"
 
 // failure is the content of failureFile.
@@ -19,8 +20,8 @@ type failure struct {
 	Since time.Time `json:"since"`
 }
 
-// SavedStatus returns the status with which the archive at a [Place] starts, for the store in a directory. It has only
-// the last failure, if any. An unreadable file counts as none, and the next round replaces it.
+// SavedStatus returns the initial status of the archive at a [Place], from the store's directory dir. The status contains only
+// the saved failure, if any. An unreadable failureFile is ignored, and the next round replaces it.
 func SavedStatus(dir, place string) status.Archive {
 	var saved failure
 	err := durable.ReadJSON(filepath.Join(dir, failureFile), &saved)
@@ -30,10 +31,10 @@ func SavedStatus(dir, place string) status.Archive {
 	return status.Archive{Error: saved.Error, FailingSince: saved.Since}
 }
 
-// ForgetFailure removes the saved failure of the store in a directory.
+// ForgetFailure deletes the saved archive failure from a store's directory.
 func ForgetFailure(dir string) error { return durable.Remove(filepath.Join(dir, failureFile)) }
 
-// saveFailure saves the failure in the status, or that there is none.
+// saveFailure writes the current failure to failureFile, or deletes the file if the archive isn't failing.
 func (a *Archive) saveFailure() {
 	a.mu.Lock()
 	current := failure{Place: a.opts.Place, Error: a.status.Error, Since: a.status.FailingSince}
@@ -50,7 +51,7 @@ func (a *Archive) saveFailure() {
 	}
 }
 
-// reportStall counts the running round as failing, until it has a result.
+// reportStall marks the archive as failing until the running round ends with a result.
 func (a *Archive) reportStall() {
 	a.log.Warn("cannot copy events to the archive; still waiting", "err", errStalled)
 	a.metrics.failures.Inc()

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// fileError adds a step and a file's name to an error, which may be nil. A bucket says only "Access Denied", whereas most
-// errors of a directory have the operation and the path already, and stay as they are.
+// fileError adds the failed step and the file name to an error, because a bucket may say only "Access Denied". It returns err
+// unchanged if err is nil or already names the file, as most file system errors do.
 func fileError(step, name string, err error) error {
 	if err == nil || strings.Contains(err.Error(), name) {
 		return err

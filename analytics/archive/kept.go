@@ -9,14 +9,15 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// A file that the store no longer has was usually replaced. But days can also expire without a seal: the store is merged with
-// one that has deleted them, or the archive is put back from a copy that is older than the seal. So one rule holds for all files:
-// those that may have rows of a deleted day are kept, until a restore brings the rows back or the archive's retention ends.
+// When a file disappears from the store, another file has usually replaced it. But the store can also lose days that no seal
+// covers: it is merged with a store that has deleted them, or the archive is put back from a copy that predates the seal. So an
+// archive that keeps rows longer than its node keeps every file that may contain rows of a deleted day. Such a "kept" file
+// stays until a restore brings the rows back, or the archive's retention ends.
 
-// daySet has days such as 2026-03-31, and their months such as 2026-03.
+// daySet is a set of days such as 2026-03-31. It also contains their months, such as 2026-03.
 type daySet map[string]bool
 
-// areIn reports whether a file may have events of one of the days.
+// areIn reports whether the named file may contain events from any day in the set.
 func (days daySet) areIn(name string) bool {
 	if dayFile.MatchString(name) {
 		return days[path.Base(name)[:len(time.DateOnly)]]
@@ -24,8 +25,8 @@ func (days daySet) areIn(name string) bool {
 	return days[monthOf(name)]
 }
 
-// deletedDays returns the days whose events the store has deleted, and the archive must keep. It must be called after the round
-// has listed the store's files, which lack the days that had expired by then.
+// deletedDays returns the days whose events the store has deleted but the archive must keep. Call it after the round has listed
+// the store's files, so that the result includes every day that had expired before that listing.
 func (r *round) deletedDays(ctx context.Context) (daySet, error) {
 	if !r.keepsLonger() && len(r.earlier.Kept) == 0 {
 		return nil, nil
@@ -47,8 +48,9 @@ func (r *round) deletedDays(ctx context.Context) (daySet, error) {
 	return days, nil
 }
 
-// releaseExpiredDays notes the days that the store has deleted so far. Call it if the archive didn't keep rows longer
-// until now. Files that it keeps from an earlier time must stay, so then it does nothing.
+// releaseExpiredDays records that the archive needn't keep the days that the store has deleted so far. Call it only if the
+// archive didn't keep rows longer than the node before this round. It does nothing while the list names kept files, because
+// these files must stay.
 func (r *round) releaseExpiredDays() error {
 	if r.seals.Retention == nil || len(r.earlier.Kept) > 0 {
 		return nil
@@ -68,7 +70,8 @@ func (s seals) isReleased(day time.Time) bool {
 	return slices.ContainsFunc(s.Released, func(p store.Period) bool { return !day.Before(p.From) && day.Before(p.To) })
 }
 
-// isKeptBesideSeal reports whether a file is kept in a sealed month, of which a restore takes only the totals.
+// isKeptBesideSeal reports whether a file is a kept file in a month with a confirmed seal. A restore takes only
+// the totals of such a month.
 func (l *fileList) isKeptBesideSeal(name string) bool {
 	s := l.Seals.Months[monthOf(name)]
 	return s != nil && !s.Pending && slices.Contains(l.Kept, name)

@@ -8,13 +8,14 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// LeftoversFile is next to the store while archives have something that the node lacks. It keeps that known after the
-// archive is moved or removed, when the node has no keys for the old place.
+// LeftoversFile exists in the store's directory while an archive contains events or a catalog that the node
+// lacks. The file lets the node keep warning about this unmerged data after the archive is moved or removed, when
+// the node no longer has keys for the old bucket.
 const LeftoversFile = "archive-leftovers.json"
 
-// Leftover is what only an archive had at its last complete round; see [status.Archive].
+// Leftover describes the data that an archive held, and its node lacked, at the last complete round; see [status.Archive].
 type Leftover struct {
-	URL          string   `json:"url"` // of a [Bucket]
+	URL          string   `json:"url"` // see [Bucket]
 	Unmerged     []string `json:"unmerged_months,omitempty"`
 	NewerCatalog string   `json:"newer_catalog,omitempty"`
 }
@@ -52,7 +53,7 @@ func (a *Archive) noteLeftover(result status.Archive) {
 	}
 }
 
-// NoteMerged records that the store in a directory has the events of the archive at a [Place].
+// NoteMerged records in a store's directory that the events of the archive at a [Place] were merged into the store.
 func NoteMerged(dir, place string) error {
 	list, _ := ReadLeftovers(dir) // a damaged file mustn't fail a restore
 	for i := range list {

@@ -25,12 +25,13 @@ const (
 	restoreDir = "_restore/"
 	// listFile names the files of the archive. It is compressed, because gzip has a checksum.
 	listFile = restoreDir + "files.json.gz"
-	// listFormat increases if earlier versions would restore an archive wrongly, or destroy a part of it. Those of format 1
-	// would delete sealed months, and those of format 2 would overwrite newer files after a return to an old data directory.
+	// listFormat must increase when earlier versions would restore an archive wrongly, or destroy a part of it.
+	// Versions that write format 1 would delete sealed months. Versions that write format 2 would overwrite newer
+	// files after a return to an old data directory.
 	listFormat = 3
 )
 
-// The names of the files that a list can have.
+// Patterns for the file names that a list may contain.
 var (
 	monthFile   = regexp.MustCompile(`^owner=[^/]+/month=\d{4}-\d{2}/[0-9a-f-]{36}(-[0-9a-f]{8})?\.parquet$`)
 	dayFile     = regexp.MustCompile(`^_(recent|restore)/owner=[^/]+/month=\d{4}-\d{2}/\d{4}-\d{2}-\d{2}(-[0-9a-f]{8})?\.parquet$`)
@@ -42,27 +43,27 @@ func isListable(name string) bool {
 	return monthFile.MatchString(name) || dayFile.MatchString(name) || totalsFile.MatchString(name)
 }
 
-// fileList is the content of listFile. Its files always exist, and together have all events up to its time:
-// a file is written before it is listed, and deleted after it has left the list.
+// fileList is the content of listFile, called "the list" in this package. The listed files always exist, and together contain
+// all events up to Time: a file is written before it is listed, and deleted only after it has left the list.
 type fileList struct {
 	Format  int            `json:"format"`
 	Time    time.Time      `json:"time"`
-	Summary status.Summary `json:"summary"` // of the node's store at that time
+	Summary status.Summary `json:"summary"` // describes the node's store as of Time
 	status.Shortfall
 
 	Retention *time.Duration `json:"retention,omitempty"` // see [status.CopyInfo]
 
-	// The files of the database with this suffix have every event up to these positions.
+	// Suffix identifies the database that completed the last round. Its files contain every event up to Positions.
 	Suffix    string           `json:"suffix,omitempty"`
 	Positions []store.Position `json:"positions,omitempty"`
 
-	// Written has, by suffix, which events the files of each database may have at most; see older.go.
+	// Written is an upper bound for the events in each database's files, by database suffix; see older.go.
 	Written map[string]reach `json:"written,omitempty"`
 
-	// FirstDatabase is that of the claim, in case the claim is removed.
+	// FirstDatabase repeats [claim.Database], in case the claim file is removed.
 	FirstDatabase string `json:"first_database"`
 
-	// Catalog is the name of the catalog's backup, which was up to date at CatalogTime. It has a checksum of its own.
+	// Catalog is the file name of the catalog's backup, which was up to date at CatalogTime. That file contains its own checksum.
 	Catalog        string    `json:"catalog,omitempty"`
 	CatalogTime    time.Time `json:"catalog_time,omitzero"`
 	CatalogVersion uint64    `json:"catalog_version,omitempty"`
@@ -70,11 +71,12 @@ type fileList struct {
 
 	Files map[string]listedFile `json:"files"`
 
-	// Verified is the file that had the last turn, and Damaged are those that the next round reads again; see verify.go.
+	// Verified is the file after which the next verification continues. Damaged lists the files that failed verification, which
+	// the next round reads again. See verify.go.
 	Verified string   `json:"verified,omitempty"`
 	Damaged  []string `json:"damaged,omitempty"`
 
-	// Kept are those of Files that may have rows which the node has deleted; see kept.go.
+	// Kept lists the Files that may contain rows which the node has deleted; see kept.go.
 	Kept []string `json:"kept,omitempty"`
 
 	// Retired are obsolete files that queries of the table may still read.
@@ -82,17 +84,17 @@ type fileList struct {
 	Seals   seals    `json:"seals,omitzero"`
 }
 
-// listedFile is what a file must be like. It is zero if that isn't known: the file is about to be replaced, or
+// listedFile is the expected size and checksum of a file. It is zero if they are unknown: the file is about to be replaced, or
 // was written by a node that kept no list.
 type listedFile struct {
 	Bytes  int64  `json:"bytes,omitempty"`
 	SHA256 string `json:"sha256,omitempty"`
 }
 
-// matches reports whether the checksum is known, and is likely to be that of an object.
+// matches reports whether the checksum is known and the object has the expected size. It doesn't compare the content.
 func (f listedFile) matches(o Object) bool { return f.SHA256 != "" && f.Bytes == o.Size }
 
-// leavesOut reports whether a file that exists isn't listed on purpose.
+// leavesOut reports whether a file is deliberately absent from Files, because it is sealed or retired.
 func (l *fileList) leavesOut(name string) bool {
 	return l.Seals.has(name) || slices.Contains(l.Retired, name)
 }
@@ -100,7 +102,8 @@ func (l *fileList) leavesOut(name string) bool {
 // errListDamaged is returned by readList if the list can't be decoded.
 var errListDamaged = errors.New(listFile + " is damaged")
 
-// readList returns the list of an archive. Errors: [fs.ErrNotExist], errListDamaged, [ErrFormat], and those of from.
+// readList returns the list of an archive. The error matches [fs.ErrNotExist] if the list is missing, errListDamaged if it is
+// invalid, and [ErrFormat] if its format is too new.
 func readList(ctx context.Context, from Destination) (*fileList, error) {
 	list := &fileList{Files: map[string]listedFile{}}
 	err := readPacked(ctx, from, listFile, list)
@@ -114,7 +117,7 @@ func readList(ctx context.Context, from Destination) (*fileList, error) {
 		return nil, fmt.Errorf("%w: it has format %d, but this version reads up to %d; install a newer version", ErrFormat, list.Format, listFormat)
 	}
 
-	// A restore makes paths of the names.
+	// Validate the names, because a restore builds local paths from them.
 	for _, name := range slices.AppendSeq(slices.Clone(list.Retired), maps.Keys(list.Files)) {
 		if !isListable(name) {
 			return nil, fmt.Errorf("%w: it names %q", errListDamaged, name)
@@ -139,7 +142,7 @@ func (r *round) announceFormat() {
 // errDamagedFile is returned by readPacked.
 var errDamagedFile = errors.New("it can't be decoded")
 
-// readPacked reads a file of compressed JSON. Errors: errDamagedFile, and those of from.
+// readPacked decodes a file of gzipped JSON. It returns errDamagedFile if the file can be read but not decoded.
 func readPacked(ctx context.Context, from Destination, name string, into any) error {
 	var packed bytes.Buffer
 	if err := from.Get(ctx, name, &packed); err != nil {
@@ -190,7 +193,7 @@ func listObjects(ctx context.Context, from Destination) (map[string]Object, erro
 	return all, nil
 }
 
-// describe returns the size and checksum of what write writes.
+// describe calls write, and returns the size and checksum of its output.
 func describe(write func(io.Writer) error) (listedFile, error) {
 	sum, size := sha256.New(), new(byteCount)
 	err := write(io.MultiWriter(sum, size))

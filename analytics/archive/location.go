@@ -41,14 +41,15 @@ func parseLocation(address string, getenv func(string) string) (location, error)
 	if err != nil {
 		return location{}, err
 	}
-	l.endpoint.Host = strings.ToLower(l.endpoint.Host) // the client recognizes providers and regions by it
+	l.endpoint.Host = strings.ToLower(l.endpoint.Host) // the client recognizes providers and regions by the host
 	if u.Query().Get("lookup") == "host" || s3utils.IsAliyunOSSEndpoint(l.endpoint) {
 		l.lookup = minio.BucketLookupDNS
 	}
 	return l, nil
 }
 
-// parseHTTP returns the location of https://HOST/BUCKET/PREFIX, which is http only for a service on the same machine.
+// parseHTTP returns the location of https://HOST/BUCKET/PREFIX. It also accepts http, which is meant for a
+// service on the same machine.
 func parseHTTP(u *url.URL) (location, error) {
 	name, prefix, _ := strings.Cut(strings.Trim(u.Path, "/"), "/")
 	if u.Scheme != "https" && u.Scheme != "http" || name == "" {
@@ -95,13 +96,13 @@ func parseS3(u *url.URL, getenv func(string) string) (location, error) {
 		return l, nil
 	}
 
-	// The client replaces this host with that of the bucket's region.
+	// The client replaces this host with the endpoint for the bucket's region.
 	l.endpoint, l.lookup = url.URL{Scheme: "https", Host: amazonHost}, minio.BucketLookupAuto
 	return l, nil
 }
 
-// Place returns a text that is the same for all URLs of one bucket and prefix, as [Open] reads them on this node.
-// It is empty for any other address.
+// Place returns an identifier that is the same for all URLs of one bucket and prefix, as [Open] reads them on this node. It
+// returns "" for a directory or an invalid URL.
 func Place(address string) string {
 	l, err := parseLocation(address, os.Getenv)
 	if err != nil {
@@ -113,7 +114,7 @@ func Place(address string) string {
 func (l location) place() string {
 	host := strings.TrimSuffix(l.endpoint.Host, ":443")
 	if s3utils.IsAmazonEndpoint(url.URL{Host: host}) {
-		host = amazonHost // all regions share the names of buckets
+		host = amazonHost // bucket names are unique across regions
 	}
 	return path.Join(host, l.name, l.prefix)
 }

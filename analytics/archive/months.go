@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// copyMonths copies the files of months that the archive lacks. It returns the days that have the other events.
+// copyMonths copies the month files that the archive lacks. It returns the days whose events are in no month file.
 func (r *round) copyMonths(ctx context.Context) ([]store.Day, error) {
 	for {
 		r.months = r.opts.Store.MonthFiles()
@@ -27,7 +27,8 @@ func (r *round) copyMonths(ctx context.Context) ([]store.Day, error) {
 			return nil, errors.Join(errs...)
 		}
 
-		// Events may have moved from the days to new files meanwhile, or a file was healed or found damaged.
+		// Start over if the month files have changed meanwhile: events moved from the days to new files, or a
+		// file was healed or found damaged.
 		days, err := r.opts.Store.RecentDays(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("find the days to copy: %w", err)
@@ -38,8 +39,8 @@ func (r *round) copyMonths(ctx context.Context) ([]store.Day, error) {
 	}
 }
 
-// copyMonth copies a file unless the archive has it. If that changes what the store says about the file, the
-// caller looks at all files again.
+// copyMonth copies a month file unless the archive already contains it. Verifying or healing the file may change its entry in
+// [Store.MonthFiles]. copyMonth then returns early, and copyMonths starts over.
 func (r *round) copyMonth(ctx context.Context, f store.MonthFile) error {
 	name := withSuffix(f.Path, r.suffix)
 	r.current[name] = true
@@ -75,12 +76,13 @@ func (r *round) copyMonth(ctx context.Context, f store.MonthFile) error {
 	return nil
 }
 
-// hasCopy reports whether the archive has a month file of the database.
+// hasCopy reports whether the archive contains a copy of a month file, judging by name and size.
 func (r *round) hasCopy(f store.MonthFile) bool {
 	return r.present[withSuffix(f.Path, r.suffix)].Size == f.Bytes
 }
 
-// uncopiedMonths returns the owners' months, as by [monthDir], of which the store lost a file that the archive should have and lacks.
+// uncopiedMonths returns the [monthDir] of each month file that the store has lost and the archive lacks too. It ignores months
+// beyond the archive's retention.
 func (r *round) uncopiedMonths() (dirs []string) {
 	for _, f := range r.months {
 		if f.Missing && !r.hasCopy(f) && !r.hasExpired(monthOf(f.Path)) {
@@ -90,8 +92,8 @@ func (r *round) uncopiedMonths() (dirs []string) {
 	return dirs
 }
 
-// withoutOnlyCopies leaves out the days whose file may have the only copy of a lost month file's rows. The store has just
-// their late events, which must not replace that file.
+// withoutOnlyCopies removes the days whose archived file may be the only copy of a lost month file's rows. The store holds only
+// the late events of such a day, and writing the day again would overwrite the other rows.
 func (r *round) withoutOnlyCopies(days []store.Day) []store.Day {
 	uncopied := r.uncopiedMonths()
 	return slices.DeleteFunc(days, func(day store.Day) bool {

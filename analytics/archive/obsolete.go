@@ -15,8 +15,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
-// listTheRest decides about the files that the round doesn't write. It returns those that are obsolete, and lists
-// the others: a new database knows no files, and the archive may have the only copy.
+// listTheRest sorts out the files that this round hasn't listed yet. It returns the obsolete files, and adds all
+// others to the list. A file isn't obsolete just because the database doesn't know it: a new database knows no
+// files, and the archive may hold the only copy.
 func (r *round) listTheRest(ctx context.Context) (obsolete []string, err error) {
 	superseded, uncopied := r.superseded(), r.uncopiedMonths()
 	whole := !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
@@ -37,7 +38,7 @@ func (r *round) listTheRest(ctx context.Context) (obsolete []string, err error) 
 		case deleted.areIn(name):
 			r.list.Kept = append(r.list.Kept, name)
 		case slices.Contains(uncopied, monthDir(name)):
-			// The lost file was to replace this one.
+			// Keep the file: the month file that should have replaced it is lost.
 		case superseded(name):
 			remove = true
 		case whole:
@@ -51,7 +52,7 @@ func (r *round) listTheRest(ctx context.Context) (obsolete []string, err error) 
 			continue
 		}
 
-		// A file that is lost stays in the list, so that no restore calls the archive complete.
+		// A lost file stays in the list, so that a restore reports the archive as incomplete.
 		r.list.Files[name] = listed
 		if listed.SHA256 != "" && !listed.matches(r.present[name]) {
 			r.lost = append(r.lost, name)
@@ -70,7 +71,8 @@ func (r *round) listTheRest(ctx context.Context) (obsolete []string, err error) 
 	return obsolete, nil
 }
 
-// retire gives the list the obsolete files that queries of the table may still read, and returns those that can be deleted.
+// retire lists the obsolete files that queries of the table may still read as retired. It returns the files that can be
+// deleted, including retired files that the table no longer needs.
 func (r *round) retire(obsolete []string) (deletable []string) {
 	for _, name := range r.earlier.Retired {
 		if _, exists := r.present[name]; exists && r.isRetired(name) {
@@ -78,7 +80,7 @@ func (r *round) retire(obsolete []string) (deletable []string) {
 		}
 	}
 
-	// A file stays retired until it is gone, or a restore would read it after a failed deletion.
+	// A file stays retired until it is gone. Otherwise, a restore would read a file whose deletion has failed.
 	r.list.Retired = nil
 	for _, name := range slices.Sorted(slices.Values(obsolete)) {
 		isNeeded := monthFile.MatchString(name) && r.tables.events.Needs(name, r.opts.Now())
@@ -97,7 +99,7 @@ func (r *round) isRetired(name string) bool {
 	return slices.Contains(r.earlier.Retired, name) && !r.current[name] && !r.seals.has(name)
 }
 
-// unmergedMonths returns the months in which the archive may have events that the store and the table lack.
+// unmergedMonths returns the months in which the archive may contain events that the store and the table lack.
 func (r *round) unmergedMonths() (months []string) {
 	for name := range r.list.Files {
 		hasEvents := monthFile.MatchString(name) || dayFile.MatchString(name)
@@ -114,8 +116,8 @@ func (r *round) unmergedMonths() (months []string) {
 	return slices.Compact(months)
 }
 
-// theRest returns the files that the list lacks so far: those that exist, and those that should. Sealed and retired
-// ones aren't among them.
+// theRest returns the files that this round hasn't listed yet: files that exist in the archive, and files that should exist
+// according to the earlier list. It omits sealed and retired files.
 func (r *round) theRest() map[string]listedFile {
 	rest := map[string]listedFile{}
 	for name := range r.present {
@@ -154,8 +156,8 @@ func (r *round) shortfallOfRestore() status.Shortfall {
 	return shortfall
 }
 
-// superseded returns a function that reports whether the content of a file that the database doesn't have is in
-// other files, or has expired.
+// superseded returns a predicate for archive files that aren't current files of the database. The predicate reports whether
+// other files have replaced the file's content, or the content has expired.
 func (r *round) superseded() func(name string) bool {
 	rewritten := map[string]bool{} // an owner's month is always rewritten as a whole
 	for _, f := range r.months {
@@ -169,7 +171,8 @@ func (r *round) superseded() func(name string) bool {
 			return own
 		}
 
-		// Totals outlive the rows, but only a store that has had the rows can count them.
+		// An expired file of another database must be merged before it is deleted: totals outlive the rows, and the store can
+		// compute totals only from rows that it has read.
 		_, isListed := r.earlier.Files[name]
 		wasSealed := !isListed && r.wasDeleted(monthOf(name))
 		awaitsMerge := !own && !wasSealed && !r.wasRead(name)
@@ -177,7 +180,7 @@ func (r *round) superseded() func(name string) bool {
 	}
 }
 
-// monthDir returns the owner's and the month's folder of a file of events.
+// monthDir returns the last two folders of an event file's name, such as owner=acme/month=2026-03.
 func monthDir(name string) string {
 	month := path.Dir(name)
 	return path.Base(path.Dir(month)) + "/" + path.Base(month)
@@ -189,7 +192,7 @@ func (r *round) wasRead(name string) bool {
 	return ok && r.succession.Database == r.opts.Database
 }
 
-// wasRestored reports whether this database has the content of a file, as it is now, from a restore.
+// wasRestored reports whether a restore has put a file's whole content into this database, and the file hasn't changed since.
 func (r *round) wasRestored(ctx context.Context, name string, listed listedFile) (_ bool, err error) {
 	if !r.wasRead(name) || !r.hasCaughtUp(r.succession.LeftOut[name]) {
 		return false, nil
@@ -201,7 +204,7 @@ func (r *round) wasRestored(ctx context.Context, name string, listed listedFile)
 	return err == nil && listed.SHA256 == r.succession.Files[name], fileError("read", name, err)
 }
 
-// hasCaughtUp reports whether the store has all events up to some positions.
+// hasCaughtUp reports whether the store contains all events up to the given stream positions.
 func (r *round) hasCaughtUp(positions []store.Position) bool {
 	for _, needed := range positions {
 		isPassed := slices.ContainsFunc(r.positions, func(p store.Position) bool {
@@ -214,14 +217,14 @@ func (r *round) hasCaughtUp(positions []store.Position) bool {
 	return true
 }
 
-// hasSkipped reports whether the store has passed a message that its stream no longer had.
+// hasSkipped reports whether the store skipped the message at p, because the stream no longer contained it.
 func (r *round) hasSkipped(p store.Position) bool {
 	return r.opts.Gaps != nil && slices.ContainsFunc(r.opts.Gaps(), func(g ingest.Gap) bool {
 		return g.Node == p.Node && g.From <= p.Sequence && p.Sequence < g.To
 	})
 }
 
-// removeRestoredCatalog deletes the catalog from which this cluster was restored, once the list names another.
+// removeRestoredCatalog deletes the catalog file from which this cluster was restored, once the list names another catalog file.
 func (r *round) removeRestoredCatalog(ctx context.Context) error {
 	for name := range r.present {
 		if !catalogFile.MatchString(name) || name == r.list.Catalog {

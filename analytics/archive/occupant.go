@@ -10,13 +10,13 @@ import (
 
 // Occupant describes the node that has claimed an archive, and what it has left there.
 type Occupant struct {
-	Node       string // its ID; empty if the claim is damaged
+	Node       string // the node's ID; empty if the claim is damaged
 	HasCatalog bool
-	ListErr    error // why the content is unknown; [ErrDamaged] if no restore can read it
+	ListErr    error // why the file list can't be read; [ErrDamaged] if a restore would fail too
 }
 
-// FindOccupant returns who has claimed the archive at an address (see [Open]), or nil if nobody has. It writes
-// nothing, and returns when the context ends, even if a mounted directory hangs.
+// FindOccupant returns the node that has claimed the archive at an address (see [Open]), or nil if the archive is unclaimed. It
+// writes nothing, and returns when the context ends, even if a mounted directory hangs.
 func FindOccupant(ctx context.Context, address, credentialsFile string) (*Occupant, error) {
 	from, err := openForReading(address, credentialsFile)
 	if err != nil {
@@ -55,7 +55,8 @@ func openForReading(address, credentialsFile string) (Destination, error) {
 	return openBucket(address, credentialsFile)
 }
 
-// readOrAbandon waits for read until the context ends. A read of a file can't be interrupted, so it is left behind.
+// readOrAbandon calls read, and waits for the result until the context ends. Reading a file can't be interrupted, so the
+// goroutine may keep running after that.
 func readOrAbandon[T any](ctx context.Context, from Destination, read func(context.Context, Destination) (T, error)) (T, error) {
 	var value, zero T
 	done := make(chan error, 1)

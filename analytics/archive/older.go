@@ -15,9 +15,9 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// A node can go back in time with all of its state, as with an image of its disk. The archive then has the only copy of
-// what came later, under the names that the node is about to write. So such a database takes a new ID, and its later self
-// becomes a predecessor like a lost database.
+// A node's whole state can go back in time, for example when a disk image is restored. The archive then holds the only copy of
+// the later events, under the file names that the node is about to write. So the rolled-back database takes a new ID, and the
+// newer files are treated like the files of a lost database.
 
 // reach is how far a database has read the streams.
 type reach struct {
@@ -28,21 +28,21 @@ type reach struct {
 func (r reach) coverage() peers.Coverage { return peers.Coverage{Positions: r.Positions, Gaps: r.Gaps} }
 
 func (r *round) reach(ctx context.Context) (own reach, err error) {
-	own.Positions, err = r.opts.Store.Positions(ctx) // first: a gap is saved before they pass it
+	own.Positions, err = r.opts.Store.Positions(ctx) // read these first: a gap is saved before the positions move past it
 	if r.opts.Gaps != nil {
 		own.Gaps = r.opts.Gaps()
 	}
 	return own, err
 }
 
-// errCatchingUp postpones a round while other nodes may bring the store up to what the archive has.
+// errCatchingUp postpones a round while the store is behind the archive, but may still get the missing events from other nodes.
 var errCatchingUp = errors.New("the store is still getting events from other nodes")
 
-// catchUpTime is how long after its start a store may take for that.
+// catchUpTime is how long after the archive's start rounds may be postponed with errCatchingUp.
 const catchUpTime = time.Hour
 
-// yieldToNewerFiles gives the database a new ID if it lacks events that it has written to the archive, even after
-// reading the spools.
+// yieldToNewerFiles gives the database a new ID if, even after reading the spools, it lacks events that were
+// archived under its current ID.
 func (r *round) yieldToNewerFiles(ctx context.Context) error {
 	isBehind, err := r.isBehind(ctx)
 	if err != nil || !isBehind {
@@ -69,7 +69,7 @@ func (r *round) yieldToNewerFiles(ctx context.Context) error {
 	return nil
 }
 
-// isBehind reports whether the store lacks events that the files of its ID may have.
+// isBehind reports whether the store lacks events that may have been archived under its database ID.
 func (r *round) isBehind(ctx context.Context) (bool, error) {
 	own, err := r.reach(ctx)
 	if err != nil {
@@ -82,8 +82,8 @@ func (r *round) isBehind(ctx context.Context) (bool, error) {
 	return own.coverage().IsBehind(r.list.Written[r.suffix].coverage()), nil
 }
 
-// noteReach gives a list what the store has by now, because files may have more than the round began with. Databases
-// without files are forgotten.
+// noteReach records the store's current reach in list.Written. The positions from the start of the round aren't enough, because
+// files may contain later events. noteReach drops the entries of other databases that have no listed files.
 func (r *round) noteReach(ctx context.Context, list *fileList) error {
 	own, err := r.reach(ctx)
 	if err != nil {
@@ -102,11 +102,12 @@ func (r *round) noteReach(ctx context.Context, list *fileList) error {
 	return nil
 }
 
-// keepNewerCatalog copies the archive's catalog to another name, before that of an older version replaces it.
+// keepNewerCatalog copies the archive's catalog to another name if the node is about to overwrite it with a catalog that may be older.
 func (r *round) keepNewerCatalog(ctx context.Context, name string, own CatalogState) error {
 	_, exists := r.present[name]
 	differs := exists && r.earlier.Catalog == name && r.earlier.CatalogDigest != own.Digest
-	mayHaveMore := r.earlier.CatalogVersion >= own.Version || r.wentBack // the old catalog may have been changed since
+	// After a rollback, versions prove nothing: new changes may have raised the version of the node's old catalog.
+	mayHaveMore := r.earlier.CatalogVersion >= own.Version || r.wentBack
 	if !differs || !mayHaveMore {
 		return nil
 	}
@@ -116,7 +117,7 @@ func (r *round) keepNewerCatalog(ctx context.Context, name string, own CatalogSt
 		return fileError("read", name, err)
 	}
 
-	// If it exists, an interrupted round has kept the newer catalog already, and may have replaced it since.
+	// Never overwrite an existing copy. An interrupted round made it, and may have replaced the original with the older catalog since.
 	kept := strings.TrimSuffix(name, catalogSuffix) + r.earlier.CatalogTime.Format("-20060102T150405Z") + catalogSuffix
 	err := r.opts.Destination.Add(ctx, kept, bytes.NewReader(content.Bytes()), int64(content.Len()))
 	if err != nil && !errors.Is(err, ErrExists) {
@@ -127,8 +128,8 @@ func (r *round) keepNewerCatalog(ctx context.Context, name string, own CatalogSt
 	return nil
 }
 
-// newerCatalog returns the latest file of [round.keepNewerCatalog], or "". A restore of it begins another cluster, whose
-// catalogs have other names.
+// newerCatalog returns the name of the latest copy that [round.keepNewerCatalog] made for this cluster, or "". Once the copy is
+// restored, it is no longer returned: a restore creates a new cluster, whose catalog files have other names.
 func (r *round) newerCatalog() (latest string) {
 	prefix := strings.TrimSuffix(r.list.Catalog, catalogSuffix) + "-"
 	for name := range r.present {

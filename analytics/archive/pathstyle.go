@@ -8,8 +8,8 @@ var hostedBucket = regexp.MustCompile(`^https://([a-z0-9.-]+)\.(` +
 	`s3(?:[.-][a-z0-9-]+)?\.(?:amazonaws\.com|backblazeb2\.com|wasabisys\.com|scw\.cloud)|` +
 	`[a-z0-9]+\.(?:your-objectstorage|digitaloceanspaces)\.com)([/?].*)?$`)
 
-// PathStyle returns a URL such as https://BUCKET.HOST/PREFIX as https://HOST/BUCKET/PREFIX, if HOST is a known service.
-// Its prefix would otherwise be taken for the bucket. Other URLs are returned as they are.
+// PathStyle rewrites https://BUCKET.HOST/PREFIX as https://HOST/BUCKET/PREFIX, if HOST is a known service. PREFIX would
+// otherwise be mistaken for the bucket's name. Other URLs are returned unchanged.
 func PathStyle(address string) string {
 	return hostedBucket.ReplaceAllString(address, "https://$2/$1$3")
 }

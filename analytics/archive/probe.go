@@ -29,17 +29,17 @@ var (
 )
 
 const (
-	// probeDir has the file of a running [Probe].
+	// probeDir is the folder for the test file of a [Probe].
 	probeDir = "_test/"
-	// cleanupTimeout limits the removal of that file, which is also tried after the caller has given up.
+	// cleanupTimeout limits the removal of the test file, which is tried even after the caller has given up.
 	cleanupTimeout = 10 * time.Second
-	// keylessTimeout limits the attempt to read that file without keys.
+	// keylessTimeout limits the attempt to read the test file without keys.
 	keylessTimeout = 5 * time.Second
 )
 
-// Probe returns why an archive that keeps events as long as its node can't be written with some options, or nil. It lists,
-// writes, reads and deletes, and claims nothing. Errors include *[ClaimError] and [ErrExportPlace].
-// isPublic is true if the test file could be read without keys.
+// Probe checks that the node can write an archive with the options o. It refuses an archive that keeps events longer than the
+// node. It writes, reads, lists and deletes a test file, but doesn't claim the prefix. Errors include *[ClaimError] and
+// [ErrExportPlace]. isPublic is true if the test file could be read without keys.
 func Probe(ctx context.Context, o Options) (isPublic bool, err error) {
 	if err := probeContents(ctx, o); err != nil {
 		return false, err
@@ -67,7 +67,8 @@ func probeContents(ctx context.Context, o Options) error {
 		return err
 	}
 
-	// Before the claim: its remedy is a restore, after which the node would hold rows for an archive that is refused here.
+	// Check the retention before the claim. A claim error advises a restore, after which the node would hold its rows for an
+	// archive that probeRetention refuses.
 	if err := probeRetention(ctx, o, list); err != nil {
 		return err
 	}
@@ -77,9 +78,10 @@ func probeContents(ctx context.Context, o Options) error {
 	return probePassphrase(ctx, o, list)
 }
 
-// probeClaim returns an error unless the prefix is free, the node's own, or that of a node from whose backup it was restored.
+// probeClaim returns an error unless the prefix is unclaimed, belongs to this node, or belongs to a node whose
+// backup was restored here.
 func probeClaim(ctx context.Context, o Options) error {
-	// First, because a round that takes the prefix over changes the claim before it ends the succession.
+	// Read the succession before the claim, because a concurrent takeover changes the claim first and ends the succession afterwards.
 	succession, err := ReadSuccession(o.Dir)
 	if err != nil {
 		return err
@@ -97,8 +99,8 @@ func probeClaim(ctx context.Context, o Options) error {
 	return c.check(o.Node)
 }
 
-// probePassphrase refuses to take over the archive of another cluster with a passphrase that doesn't open its catalog. An old
-// backup has the passphrase of its time, which may have leaked, and which nobody may have kept.
+// probePassphrase refuses to take over another cluster's archive if the passphrase doesn't open the catalog there. Restoring an
+// old backup brings back an old passphrase, which may have leaked or been forgotten.
 func probePassphrase(ctx context.Context, o Options, list *fileList) error {
 	if list.Catalog == "" {
 		return nil
@@ -123,7 +125,7 @@ func probePassphrase(ctx context.Context, o Options, list *fileList) error {
 	return fileError("read", list.Catalog, err)
 }
 
-// probeRetention refuses an archive that has the only copy of some events, or would make the node hold its rows.
+// probeRetention refuses an archive that contains sealed months, or whose retention is longer than the node's.
 func probeRetention(ctx context.Context, o Options, list *fileList) error {
 	var latest seals
 	err := readPacked(ctx, o.Destination, sealsFile, &latest)
@@ -162,7 +164,7 @@ func probeFile(ctx context.Context, to Destination) (isPublic bool, err error) {
 	return isPublic, readErr
 }
 
-// readProbe returns an error unless a file is listed, and has a content.
+// readProbe checks that the test file appears in a listing, and reads back with the expected content.
 func readProbe(ctx context.Context, from Destination, name, content string) error {
 	got, err := from.Read(ctx, name)
 	if err != nil {
@@ -184,12 +186,12 @@ func (b *s3) servesWithoutKeys(ctx context.Context, name, content string) bool {
 	ctx, cancel := context.WithTimeout(ctx, keylessTimeout)
 	defer cancel()
 
-	// A client without keys couldn't look up the region, on which the host may depend.
+	// Let the signing client build the URL. The host may depend on the region, which a client without keys can't look up.
 	address, err := b.client.PresignedGetObject(ctx, b.name, b.prefix+name, time.Minute, nil)
 	if err != nil {
 		return false
 	}
-	address.RawQuery = "" // the signature
+	address.RawQuery = "" // remove the signature
 
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
 	if err != nil {

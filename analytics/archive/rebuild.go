@@ -58,7 +58,7 @@ func (b *Backup) Rebuild(ctx context.Context, o store.Options) (dir string, err 
 		}
 	}
 
-	// Adding rows to a store is slow, so the others are added to the largest.
+	// Adding rows to a store is slow, so the smaller stores are merged into the largest.
 	for _, o.Dir = range largestFirst[1:] {
 		if err := errors.Join(store.AddTo(ctx, o, largestFirst[0]), os.RemoveAll(o.Dir)); err != nil {
 			return "", fmt.Errorf("merge the archive's databases: %w", err)
@@ -67,8 +67,8 @@ func (b *Backup) Rebuild(ctx context.Context, o store.Options) (dir string, err 
 	return largestFirst[0], nil
 }
 
-// storeOf returns the name of the store into which a file is read. A store takes no rows for its expired days, so kept files
-// get one without totals. Merging the two then prefers the rows, unless the totals are greater.
+// storeOf returns the name of the temporary store into which a file is read. A store rejects rows for its expired days, so kept files
+// go into a separate store without totals. The merge of the two stores then prefers the rows, unless the totals are greater.
 func (b *Backup) storeOf(name string) string {
 	if slices.Contains(b.list.Kept, name) {
 		return "kept" + suffixOf(name)
@@ -76,8 +76,8 @@ func (b *Backup) storeOf(name string) string {
 	return "database" + suffixOf(name)
 }
 
-// placeTotals makes a file of totals the database in a directory, and returns that. An interrupted round may have
-// left a second one, which gets a directory of its own.
+// placeTotals moves a totals file into dir as the store's database, and returns the directory that it used. An interrupted
+// round may have left a second totals file, which gets a directory of its own.
 func placeTotals(file, dir string) (string, error) {
 	if _, err := os.Stat(filepath.Join(dir, store.DatabaseFile)); err == nil {
 		dir += "-" + filepath.Base(file)
@@ -88,7 +88,7 @@ func placeTotals(file, dir string) (string, error) {
 	return dir, os.Rename(file, filepath.Join(dir, store.DatabaseFile))
 }
 
-// rebuildOne makes a store from the files of one database, and removes them.
+// rebuildOne builds a store from the downloaded files of one database, and then deletes the downloads.
 func (b *Backup) rebuildOne(ctx context.Context, o store.Options, names []string, until []store.Position) error {
 	slices.SortFunc(names, compareFiles)
 
@@ -110,8 +110,8 @@ func (b *Backup) rebuildOne(ctx context.Context, o store.Options, names []string
 	return errors.Join(err, os.RemoveAll(filepath.Join(o.Dir, store.IncomingFolder)))
 }
 
-// compareFiles orders the files of a month so that the newest version of a row comes first: days that correct the
-// month's files, then these from the newest, then the other days.
+// compareFiles orders the files of a month so that the newest version of a row comes first. The order is: day files that
+// correct month files, month files from newest to oldest, and all other day files.
 func compareFiles(a, b string) int {
 	rank := func(name string) int {
 		return slices.IndexFunc([]string{restoreDir, "owner=", recentDir}, func(dir string) bool { return strings.HasPrefix(name, dir) })

@@ -14,20 +14,21 @@ import (
 const recentDir = "_recent/"
 
 const (
-	// recentInterval is how often they are replaced. If one attempt fails, the next still keeps
-	// them less than an hour behind.
+	// recentInterval is how often the files in recentDir are replaced. If one attempt fails, the next attempt still keeps them
+	// less than an hour behind.
 	recentInterval = 20 * time.Minute
-	// recentRetry is when they are replaced again after an error.
+	// recentRetry is the pause after a failed attempt to replace the files.
 	recentRetry = 5 * time.Minute
 )
 
 // recentFile is a file below _recent.
 type recentFile struct {
-	name  string // as it would be without _recent
+	name  string // relative to recentDir
 	write func(to *os.File) (rows int64, err error)
 }
 
-// replaceRecent deletes the files that are obsolete, and replaces those of the list.
+// replaceRecent writes the given files below _recent, and deletes the other files there that are obsolete. A given file without
+// rows is deleted too. dir is for temporary files.
 func replaceRecent(ctx context.Context, to Destination, dir string, files []recentFile, obsolete func(name string) bool) error {
 	listed := map[string]bool{}
 	for _, f := range files {
@@ -55,8 +56,8 @@ func replaceRecent(ctx context.Context, to Destination, dir string, files []rece
 	return errors.Join(errs...)
 }
 
-// removeRecent deletes the files that are obsolete. It returns those that it found, or nil if it can't
-// list them.
+// removeRecent deletes the obsolete files below _recent. It returns all files that were there before the
+// deletion, or nil if it can't list them.
 func removeRecent(ctx context.Context, to Destination, obsolete func(name string) bool) (map[string]Object, error) {
 	present, err := to.List(ctx, recentDir)
 	if err != nil {

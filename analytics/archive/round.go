@@ -15,15 +15,15 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// round is one attempt to bring the archive up to date. The node may die at any step, so the list is
-// right after each of them:
+// round is one attempt to bring the archive up to date. The node may die at any time, so the file list must be
+// valid after each of these steps:
 //
-//  1. Files that the list lacks are written.
-//  2. The list gets them. It loses the checksums of the days that have changed.
-//  3. The files of those days are replaced.
-//  4. If all days were written, the list loses obsolete files. They are deleted, or retired if the table may need them.
-//     Until they are gone, readers of the folders see their rows twice.
-//  5. The list gets the time at which the round began.
+//  1. Files that aren't listed yet are written.
+//  2. The new files are added to the list, and the checksums of changed days are removed from it.
+//  3. The files of the changed days are replaced.
+//  4. If all days were written, obsolete files are removed from the list. They are deleted, or retired if the table may need
+//     them. Until they are gone, programs that read the folders directly see their rows twice.
+//  5. The list's time is set to the start of the round.
 //  6. The tables are committed (table.go), and final months are sealed (seal.go).
 type round struct {
 	*Archive
@@ -31,27 +31,27 @@ type round struct {
 
 	claimed    claim
 	succession Succession
-	suffix     string            // of the names of this database's files
-	present    map[string]Object // at the beginning
-	earlier    *fileList         // empty if there was none
+	suffix     string            // this database's suffix in file names
+	present    map[string]Object // the files found at the start of the round, and the files uploaded since
+	earlier    *fileList         // the list at the start of the round; empty if it was missing or damaged
 	list       fileList
 
 	storeErr  error // why the store may not be copied now
 	wentBack  bool  // the database has taken a new ID in this round
-	verifies  bool  // a part of the files has its turn
+	verifies  bool  // this round verifies the next share of the files
 	announced bool  // see announceFormat
 
-	positions       []store.Position // of the store, before any file was written
-	shortfall       status.Shortfall // at these positions
-	lost            []string         // files that only the archive had
+	positions       []store.Position // the store's stream positions before any event file was written
+	shortfall       status.Shortfall // what the store lacked at these positions
+	lost            []string         // missing or damaged files that the node can't write again
 	months          []store.MonthFile
 	current         map[string]bool // names of the files that the database has now
-	copied, pending int             // files of months
+	copied, pending int             // numbers of month files
 
-	nodeRetention     time.Duration // in force at the beginning
+	nodeRetention     time.Duration // the node's retention at the start of the round
 	seals, savedSeals seals
-	copies            map[string]Object // of days for the table, at the beginning
-	dayRows           map[string]int64  // of the files of days that were written
+	copies            map[string]Object // the files in daysDir at the start of the round
+	dayRows           map[string]int64  // row counts of the day files that this round wrote, by name
 	tableErr          error             // stops the work on the tables, but not the backup
 }
 
@@ -63,12 +63,12 @@ func (r *round) run(ctx context.Context) error {
 		return err
 	}
 
-	// Events are copied without these, and the other way round.
+	// A failure to copy the catalog and the salts doesn't stop the copy of the events, and vice versa.
 	secretsErr := r.copySecrets(ctx)
 	return errors.Join(r.copyEvents(ctx), secretsErr)
 }
 
-// begin claims the prefix, and reads what it has.
+// begin claims the prefix, and reads the archive's list, table and seals.
 func (r *round) begin(ctx context.Context) (err error) {
 	if err := r.refuseEmptyPlace(ctx); err != nil {
 		return err
@@ -100,7 +100,8 @@ func (r *round) begin(ctx context.Context) (err error) {
 
 	r.storeErr = r.yieldToNewerFiles(ctx)
 	listIsNewer := r.earlier.Suffix != r.suffix || errors.Is(r.storeErr, errCatchingUp)
-	if listIsNewer && r.earlier.Retention != nil { // or a forgotten setting would delete the files of the predecessor
+	// Inherit the earlier database's retention. Otherwise, a forgotten retention setting would delete that database's files.
+	if listIsNewer && r.earlier.Retention != nil {
 		r.opts.Retention.Inherit(*r.earlier.Retention)
 	}
 
@@ -126,13 +127,13 @@ func (r *round) copyEvents(ctx context.Context) error {
 	if err != nil {
 		return err // obsolete files stay until their replacements exist
 	}
-	// After the days were listed: one that has expired and is missing there is in the totals.
+	// Copy the totals after listing the days. A day that expired before the listing is then sure to be in the totals.
 	if err := r.copyTotals(ctx); err != nil {
 		return err
 	}
 
 	if err := r.copyChangedDays(ctx, days); err != nil {
-		return err // any obsolete file may have the rows or the totals of a day that wasn't written
+		return err // delete nothing: an obsolete file may hold the rows or totals of a day that wasn't written
 	}
 
 	obsolete, err := r.listTheRest(ctx)
@@ -157,7 +158,7 @@ func (r *round) copyEvents(ctx context.Context) error {
 	return removeErr
 }
 
-// await calls [Options.Await]. That takes long only while events arrive, so it is no stall.
+// await calls [Options.Await] with the watchdog stopped. Await takes long only while events are arriving, which isn't a stall.
 func (r *round) await(ctx context.Context) status.Shortfall {
 	if r.opts.Await == nil {
 		return status.Shortfall{}
@@ -168,7 +169,8 @@ func (r *round) await(ctx context.Context) status.Shortfall {
 	return r.opts.Await(ctx)
 }
 
-// copyChangedDays writes the days that the archive lacks, and then takes the steps 2 and 3. If some fail, the list gets the others.
+// copyChangedDays writes the days that the archive lacks, and then performs steps 2 and 3 of a [round]. If some days fail, the
+// days that were written are still listed.
 func (r *round) copyChangedDays(ctx context.Context, days []store.Day) error {
 	added, changed := r.divide(days)
 	addErr := r.copyDays(ctx, added)
@@ -189,7 +191,8 @@ func (r *round) copyChangedDays(ctx context.Context, days []store.Day) error {
 	return errors.Join(err, r.saveInterimList(ctx))
 }
 
-// saveInterimList adds the round's files to the earlier list, if there is one.
+// saveInterimList saves a list with both the earlier files and this round's files. It does nothing if no earlier
+// round has left a complete list.
 func (r *round) saveInterimList(ctx context.Context) error {
 	if r.earlier.Time.IsZero() {
 		return nil
@@ -209,7 +212,7 @@ func (r *round) updateTables(ctx context.Context, days []store.Day) error {
 	return errors.Join(r.commitNames(ctx), r.sealMonths(ctx))
 }
 
-// copyTotals copies the totals of expired days, unless the archive has them as they are.
+// copyTotals copies the totals of expired days, unless the archive's copy is up to date.
 func (r *round) copyTotals(ctx context.Context) (err error) {
 	stamp, err := r.opts.Store.TotalsStamp(ctx)
 	if err != nil {
@@ -232,7 +235,8 @@ func (r *round) copyTotals(ctx context.Context) (err error) {
 	return fileError("write", name, err)
 }
 
-// divide returns the days without a listed file, and those whose file must be replaced. It lists the files that exist.
+// divide returns the days that have no listed file yet, and the days whose file must be replaced. It carries the existing files
+// over to r.list, without a checksum if they must be replaced.
 func (r *round) divide(days []store.Day) (added, changed []store.Day) {
 	for _, day := range days {
 		name := r.dayName(day)
@@ -253,8 +257,8 @@ func (r *round) divide(days []store.Day) (added, changed []store.Day) {
 	return added, changed
 }
 
-// isUpToDate reports whether a day hasn't changed since its file was written. The list must be newer too, because an old
-// copy of the archive may have been put back with new file times.
+// isUpToDate reports whether a day is unchanged since its file was written. The list must also be newer than the day's last
+// change, because an old copy of the archive may have been put back with new modification times.
 func (r *round) isUpToDate(day store.Day, file Object) bool {
 	return file.writtenAfter(day.Changed) && r.earlier.Time.After(day.Changed)
 }
@@ -267,7 +271,8 @@ func (o Object) writtenAfter(t time.Time) bool {
 	return !t.IsZero() && o.Modified.After(t.Add(clockSkew))
 }
 
-// dayName returns the name of a day's file. Other programs get no day that repeats rows of a month's file.
+// dayName returns the name of a day's file. A day that may repeat rows of a month file goes below restoreDir, so that other
+// programs don't read these rows twice.
 func (r *round) dayName(day store.Day) string {
 	if day.Corrects {
 		return restoreDir + withSuffix(day.Path, r.suffix)
@@ -332,7 +337,7 @@ func copyOf(from io.Reader) func(io.Writer) error {
 	}
 }
 
-// remove deletes files. If that fails, the next round finds them again.
+// remove deletes files from the archive. If a deletion fails, the next round finds the file again.
 func (r *round) remove(ctx context.Context, names []string) error {
 	var errs []error
 	for _, name := range names {
@@ -397,7 +402,8 @@ func (r *round) finish(ctx context.Context) (err error) {
 	return r.endSuccession()
 }
 
-// endSuccession removes the succession once none of the restored files is left, unless they are at a prefix that the node may still take over.
+// endSuccession deletes the succession once none of the restored files is left in the archive. The succession stays while
+// Merged names an archive that the node may still take over, because the files may be there.
 func (r *round) endSuccession() error {
 	if len(r.succession.Merged) > 0 || len(r.succession.Files) == 0 {
 		return nil

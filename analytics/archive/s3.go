@@ -38,17 +38,17 @@ type s3 struct {
 	region string // empty if the service is asked for it
 	signed bool   // whether client has credentials
 
-	secrets   []string          // are removed from errors
-	transport http.RoundTripper // of client; nil: the default
+	secrets   []string          // strings to remove from error texts
+	transport http.RoundTripper // the transport of client; nil: the default
 
-	// anonymous is set if client has the keys of the AWS_ variables, which may be meant for another service.
-	// See [s3.do].
+	// anonymous is a client without keys. It is set if client uses the keys in the AWS_ variables, which may be meant for
+	// another service. See [s3.do].
 	anonymous       *minio.Client
 	preferAnonymous atomic.Bool
 }
 
-// openBucket returns the bucket of a URL; see [Open]. With lookup=host in the URL, as always at Alibaba Cloud,
-// requests have the name of the bucket in the host.
+// openBucket returns the bucket of a URL; see [Open]. Requests put the bucket's name in the host name if the URL contains
+// lookup=host, and always at Alibaba Cloud.
 func openBucket(address, credentialsFile string) (*s3, error) {
 	l, err := parseLocation(address, os.Getenv)
 	if err != nil {
@@ -76,7 +76,8 @@ func openBucket(address, credentialsFile string) (*s3, error) {
 		return nil, err
 	}
 	if l.isS3 {
-		b.client.SetS3EnableDualstack(isTrue("AWS_USE_DUALSTACK_ENDPOINT")) // as in AWS's tools, whose hosts firewalls allow
+		// Use the same hosts as AWS's tools, because firewalls allow those hosts.
+		b.client.SetS3EnableDualstack(isTrue("AWS_USE_DUALSTACK_ENDPOINT"))
 	}
 
 	keysMayBeUnrelated := b.signed && !l.isS3 && credentialsFile == ""
@@ -118,9 +119,9 @@ func (l location) newClient(creds *credentials.Credentials, transport http.Round
 
 // do runs an operation, and adds the remedy to its error.
 //
-// The AWS_ variables may be set for something else, such as a registry's credential helper, and services reject
-// unknown keys even for a bucket that is open to everybody. So if one of the two clients is denied, the other tries,
-// and comes first from then on.
+// The AWS_ variables may be set for something else, such as a registry's credential helper, and services reject unknown keys
+// even for a bucket that is open to everybody. So if the signing or the anonymous client is denied, do tries the other client.
+// The client that isn't denied goes first from then on.
 func (b *s3) do(operation func(*minio.Client) error) error {
 	if b.anonymous == nil {
 		return redact(b.explain(operation(b.client)), b.secrets)
@@ -240,20 +241,20 @@ func (b *s3) Replace(ctx context.Context, name string, from io.ReaderAt, size in
 	return b.put(ctx, name, from, size, minio.PutObjectOptions{})
 }
 
-// mediaTypes are those of the files written here.
+// mediaTypes maps file extensions to the Content-Type of uploads.
 var mediaTypes = map[string]string{
 	".parquet": "application/vnd.apache.parquet", ".csv": "text/csv", ".ndjson": "application/x-ndjson", ".json": "application/json",
 }
 
-// Add has the service check the condition (If-None-Match) when the object appears, so that of
-// two nodes that add one key at once only one succeeds. A service without such conditions, such
-// as Google's, replaces the object. Google's own condition can't be combined with S3's headers.
+// Add asks the service to check If-None-Match when the upload completes. So if two nodes add the same key at once, only one
+// succeeds. A service that doesn't support the condition, such as Google's, replaces the object. Google's own condition can't
+// be combined with S3's headers.
 func (b *s3) Add(ctx context.Context, name string, from io.ReaderAt, size int64) error {
 	var o minio.PutObjectOptions
 	o.SetMatchETagExcept("*")
 	err := b.put(ctx, name, from, size, o)
 	var res minio.ErrorResponse
-	if errors.As(err, &res) && (res.StatusCode == http.StatusNotImplemented || res.Code == "NotImplemented") { // Alibaba's has status 400
+	if errors.As(err, &res) && (res.StatusCode == http.StatusNotImplemented || res.Code == "NotImplemented") { // Alibaba uses status 400
 		return b.Replace(ctx, name, from, size)
 	}
 	if errors.As(err, &res) && (res.StatusCode == http.StatusPreconditionFailed || res.Code == minio.PreconditionFailed) {
@@ -262,12 +263,12 @@ func (b *s3) Add(ctx context.Context, name string, from io.ReaderAt, size int64)
 	return err
 }
 
-// put has the service check what it receives against an MD5 sum.
+// put uploads an object with an MD5 sum, which the service verifies.
 func (b *s3) put(ctx context.Context, name string, from io.ReaderAt, size int64, o minio.PutObjectOptions) error {
 	key := b.prefix + name
 	o.ContentType, o.SendContentMd5, o.DisableMultipart = mediaTypes[path.Ext(name)], true, true
 	return b.do(func(client *minio.Client) error {
-		// Google's service doesn't take the parts of this client.
+		// Google's service doesn't accept this client's multipart uploads.
 		if size > partSize && !s3utils.IsGoogleEndpoint(*client.EndpointURL()) {
 			return b.putParts(ctx, minio.Core{Client: client}, key, from, size, o)
 		}
@@ -284,7 +285,7 @@ func (b *s3) putParts(ctx context.Context, core minio.Core, key string, from io.
 		return err
 	}
 	defer func() {
-		if err != nil { // parts that are left are paid for
+		if err != nil { // the service charges for abandoned parts
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 			defer cancel()
 			_ = core.AbortMultipartUpload(ctx, b.name, key, id)

@@ -7,25 +7,27 @@ import (
 )
 
 const (
-	// importQuiet is how long a round waits for another import, so that the files of one folder share a round.
+	// importQuiet is how long to wait for another import before starting a round, so that importing a folder of
+	// files starts only one round.
 	importQuiet = 2 * time.Second
-	// importRoundsPerHour limits the rounds that imports begin. A followed log ends an import every few seconds.
+	// importRoundsPerHour limits how many rounds imports may trigger. With --follow, an import finishes every few seconds.
 	importRoundsPerHour = 5
 )
 
-// Triggers begin a round before its time. Each may be nil.
+// Triggers are signals that start a round early. Each may be nil.
 //
-// Other changes of the catalog begin none, and neither does a stop: after a mistake, that would replace the good catalog.
+// Other catalog changes don't start a round, and neither does stopping the node. After an operator's mistake, an immediate
+// round would overwrite the good catalog in the archive.
 type Triggers struct {
 	FileLost <-chan struct{} // the store lacks a month file
-	Saved    <-chan struct{} // an operator has saved a safeguard
+	Saved    <-chan struct{} // an operator has saved the settings for mail, archive or heartbeat
 	Imported <-chan struct{} // an import has finished
 }
 
 // schedule decides when the next round begins.
 type schedule struct {
 	Triggers
-	importRounds []time.Time // when imports have begun rounds
+	importRounds []time.Time // start times of the rounds that imports triggered
 }
 
 // wait returns after a pause or a trigger. It fails only if ctx ends.
@@ -50,7 +52,7 @@ func (s *schedule) wait(ctx context.Context, pause time.Duration) error {
 	}
 }
 
-// takeImportRound counts a round for an import, or reports false if the last hour has had its share.
+// takeImportRound reports whether importRoundsPerHour allows another round, and counts the round if so.
 func (s *schedule) takeImportRound() bool {
 	s.importRounds = slices.DeleteFunc(s.importRounds, func(began time.Time) bool { return time.Since(began) > time.Hour })
 	if len(s.importRounds) >= importRoundsPerHour {
@@ -61,7 +63,7 @@ func (s *schedule) takeImportRound() bool {
 	return true
 }
 
-// dropPending discards the signals of changes that the round which is about to begin copies anyway.
+// dropPending discards waiting Saved and Imported signals. The round that is about to start copies these changes anyway.
 func (s *schedule) dropPending() {
 	for {
 		select {

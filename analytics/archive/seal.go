@@ -17,23 +17,23 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// An archive that keeps rows longer than its node has the only copy of old months. So the node deletes a month's rows only as a
-// whole, in these steps:
+// An archive that keeps rows longer than its node holds the only copy of old months. A seal records which files make up such a
+// month. The node deletes a month's rows only as a whole, in these steps:
 //
-//  1. The month is final in the store, the table has its files, and they read back intact.
-//  2. The files are sealed, and the seal is pending.
+//  1. The month is final in the store, its files are committed to the table, and they read back intact.
+//  2. The files are recorded in a pending seal.
 //  3. The store deletes the rows, unless they have changed since step 1.
-//  4. The list gets the month's totals, and the seal is confirmed. If the month hasn't expired in the store, it is dropped.
+//  4. The new totals are copied and listed, and the seal is confirmed. If the store didn't delete the rows, the seal is dropped.
 //
-// Sealed files stay as they are until the archive's retention ends. No restore reads them, once the totals of their month
-// are in the archive.
+// Sealed files stay until the archive's retention ends, and only [Archive.EraseSealed] replaces them. A restore doesn't read
+// them once the totals of their month are in the archive.
 
-// sealsFile has the seals. The list has them too, so that losing one file deletes no month.
+// sealsFile stores the seals. The list stores a second copy, so that losing either file doesn't get a sealed month deleted.
 const sealsFile = restoreDir + "sealed.json.gz"
 
-// seals says how long the archive keeps rows, and which only it has.
+// seals records how long the archive keeps rows, and which months exist only in the archive.
 type seals struct {
-	ID        string           `json:"id,omitempty"`        // of the archive, once it keeps rows longer
+	ID        string           `json:"id,omitempty"`        // identifies the archive; set once it keeps rows longer than the node
 	Version   int              `json:"version,omitempty"`   // grows with each change
 	Retention *time.Duration   `json:"retention,omitempty"` // zero: forever; nil: as long as the node
 	Months    map[string]*seal `json:"months,omitempty"`    // by names such as 2026-03
@@ -46,8 +46,8 @@ type seal struct {
 	Files   []tableFile `json:"files"`
 	Pending bool        `json:"pending,omitempty"`
 
-	// Spares are the files of rows that came back to the node after the month was sealed, with a backup or from another
-	// node. Most likely they repeat Files, so the table leaves them out. But nothing proves that, so they are kept.
+	// Spares are files with rows that came back to the node after the month was sealed, from a backup or another node. They
+	// most likely repeat the rows in Files, so the table omits them. But nothing proves that, so the archive keeps them.
 	Spares []tableFile `json:"spares,omitempty"`
 }
 
@@ -64,12 +64,14 @@ func (s seals) has(name string) bool {
 	return month != nil && slices.ContainsFunc(month.all(), func(f tableFile) bool { return f.Name == name })
 }
 
-// KeepsLonger reports whether an archive's retention is longer than its node's. Zero means forever, and nil the same.
+// KeepsLonger reports whether an archive's retention is longer than its node's. A zero retention means forever. If archive is
+// nil, the archive keeps rows as long as the node.
 func KeepsLonger(node time.Duration, archive *time.Duration) bool {
 	return archive != nil && retention.IsLonger(*archive, node)
 }
 
-// keepsLonger goes by the node's planned retention, so that the store holds its rows before a shorter one applies.
+// keepsLonger reports whether the archive keeps rows longer than the node. It uses the node's planned retention, so that the
+// store starts to hold its rows before a shorter retention takes effect.
 func (r *round) keepsLonger() bool { return KeepsLonger(r.opts.Retention.Planned(), r.seals.Retention) }
 
 // retention returns how long the archive keeps rows; zero means forever.
@@ -80,7 +82,7 @@ func (r *round) retention() time.Duration {
 	return r.nodeRetention
 }
 
-// hasExpired reports whether the archive's retention has ended for all of a month. It hasn't while the clock is in doubt.
+// hasExpired reports whether a whole month is beyond the archive's retention. It returns false while the clock may be wrong.
 func (r *round) hasExpired(month string) bool {
 	start, err := time.Parse(monthLayout, month)
 	now, doubt := r.opts.Clock(r.opts.Now())
@@ -135,8 +137,8 @@ func (r *round) loadSeals(ctx context.Context, listErr error) error {
 var errOtherArchive = errors.New("this isn't the archive for which the node holds its old events; is its disk mounted? " +
 	"To change the archive, stop the node, remove analytics/" + store.HoldFile + " from its data directory, and set --archive-retention again")
 
-// refuseEmptyPlace returns an error if the store holds its rows for an archive, and there is none. An empty mount point would be
-// claimed as a new archive, and rows that were sealed there would be lost with it.
+// refuseEmptyPlace returns an error if the store holds its rows for an archive, but the destination contains no archive. Otherwise,
+// the mount point of an unmounted disk would be claimed as a new archive, and rows sealed there would be lost with that directory.
 func (r *round) refuseEmptyPlace(ctx context.Context) error {
 	heldFor, err := r.opts.Store.HeldFor()
 	if err != nil || heldFor == "" {
@@ -150,7 +152,7 @@ func (r *round) refuseEmptyPlace(ctx context.Context) error {
 	return fileError("list", restoreDir, err)
 }
 
-// readSeals takes the seals from their file or from the list, whichever has the later ones.
+// readSeals reads the seals from sealsFile or from the list, whichever holds the higher version.
 func (r *round) readSeals(ctx context.Context, listFound bool) error {
 	err := readPacked(ctx, r.opts.Destination, sealsFile, &r.savedSeals)
 	isLost := errors.Is(err, errDamagedFile) || errors.Is(err, fs.ErrNotExist)
@@ -168,7 +170,8 @@ func (r *round) readSeals(ctx context.Context, listFound bool) error {
 	return nil
 }
 
-// wasDeleted reports whether the store has only the totals of a month. A new database hasn't: it must get them from the files.
+// wasDeleted reports whether the store has deleted a month's rows and keeps only its totals. It is false for a new database,
+// which must still get the totals from the archive's files.
 func (a *Archive) wasDeleted(month string) bool {
 	start, err := time.Parse(monthLayout, month)
 	return err == nil && a.opts.Store.MonthHasExpired(start)
@@ -179,7 +182,8 @@ func (a *Archive) isUnfulfilled(month string, s *seal) bool {
 	return s.Pending && !a.wasDeleted(month)
 }
 
-// forgetLostFiles takes the files that don't exist out of the seals. Removing the list is how operators do without lost files.
+// forgetLostFiles removes missing files from the seals. It runs when the list is missing, because operators remove the list to
+// accept the loss of files.
 func (r *round) forgetLostFiles() {
 	isLost := func(f tableFile) bool { return r.present[f.Name] == Object{} }
 	for month, s := range r.seals.Months {
@@ -187,7 +191,8 @@ func (r *round) forgetLostFiles() {
 	}
 }
 
-// settlePendingSeals confirms or drops them. The list must have the totals of the store.
+// settlePendingSeals confirms each pending seal whose month the store has deleted, and drops the other pending seals. The list
+// must already name the store's current totals.
 func (r *round) settlePendingSeals(ctx context.Context) error {
 	settled := false
 	for month, s := range r.seals.Months {
@@ -208,7 +213,7 @@ func (r *round) settlePendingSeals(ctx context.Context) error {
 	return r.saveSealsAndList(ctx)
 }
 
-// saveSeals writes the seals if they have changed, and gives them to the list and the status.
+// saveSeals writes sealsFile if the seals have changed, and copies the seals to r.list and to the status.
 func (r *round) saveSeals(ctx context.Context) error {
 	r.reportSeals(r.seals.Months)
 
@@ -237,13 +242,14 @@ func (r *round) saveSeals(ctx context.Context) error {
 	return nil
 }
 
-// sealMonths seals the months that are final, and lets the store delete their rows. The table must have the round's files.
+// sealMonths seals the months that are final, and lets the store delete their rows. The round's files must
+// already be committed to the table.
 func (r *round) sealMonths(ctx context.Context) error {
 	if err := r.settlePendingSeals(ctx); err != nil || !r.keepsLonger() {
 		return err
 	}
 	if r.shortfall.Lacks != "" {
-		return nil // the missing events may be of any month, and the table takes none for a sealed one
+		return nil // the missing events may belong to any month, and the table accepts no more events for a sealed month
 	}
 
 	final, err := r.opts.Store.FinalMonths(ctx, r.opts.Now())
@@ -270,14 +276,15 @@ func (r *round) sealMonths(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// isReadyToSeal reports whether the round has committed the files of a final month, and these have all its events.
+// isReadyToSeal reports whether this round has committed the current files of a final month, and no other file of
+// that month awaits a merge.
 func (r *round) isReadyToSeal(m store.FinalMonth) bool {
 	hasChanged := slices.ContainsFunc(m.Files, func(f store.MonthFile) bool { return !slices.Contains(r.months, f) })
 	return !hasChanged && !slices.Contains(r.unmergedMonths(), m.Start.Format(monthLayout))
 }
 
-// checkedFiles reads the copies of a month's unsealed files back, and returns them with their checksums. The next round
-// writes a damaged one again.
+// checkedFiles reads a month's unsealed files back from the archive, and returns them with their checksums. It fails if a file
+// is damaged, and the next round writes that file again.
 func (r *round) checkedFiles(ctx context.Context, month string) ([]tableFile, error) {
 	files := slices.DeleteFunc(r.monthFiles(), func(f tableFile) bool { return monthOf(f.Name) != month || r.seals.has(f.Name) })
 	for i, f := range files {
@@ -290,7 +297,7 @@ func (r *round) checkedFiles(ctx context.Context, month string) ([]tableFile, er
 	return files, nil
 }
 
-// addSeal adds a pending seal or, if the month has one already, its spares.
+// addSeal records files in a new pending seal. If the month is sealed already, the files become spares of the existing seal.
 func (r *round) addSeal(month string, files []tableFile) {
 	if r.seals.Months == nil {
 		r.seals.Months = map[string]*seal{}
@@ -304,7 +311,7 @@ func (r *round) addSeal(month string, files []tableFile) {
 	r.seals.Months[month] = &seal{Files: s.Files, Spares: slices.Concat(s.Spares, files)}
 }
 
-// expireMonths takes the steps 2 to 4.
+// expireMonths performs steps 2 to 4 from the top of this file.
 func (r *round) expireMonths(ctx context.Context, months []store.FinalMonth) error {
 	if err := r.saveSealsAndList(ctx); err != nil {
 		return err
@@ -316,7 +323,7 @@ func (r *round) expireMonths(ctx context.Context, months []store.FinalMonth) err
 		}
 	}
 
-	// From here on, a restore needs their totals.
+	// The rows are gone from the store, so a restore needs the totals of these months.
 	if err := r.copyTotals(ctx); err != nil {
 		return err
 	}

@@ -21,13 +21,13 @@ type Catalog interface {
 
 // CatalogState identifies a catalog.
 type CatalogState struct {
-	Cluster string // its ID
+	Cluster string // the cluster's ID
 	Version uint64
 	Digest  string // changes with the catalog
 }
 
-// A restore creates another cluster, whose catalog may be the older one and whose salts may differ. So these have the
-// ID of their cluster in their names. Each salt is an object of its own, which is deleted when its month ends.
+// The file names of catalogs and salts contain the cluster's ID, because a restore creates a new cluster, whose catalog may be
+// older and whose salts may differ. Each salt is a separate file, which is deleted when its month ends.
 const (
 	catalogPrefix = restoreDir + "catalog-"
 	catalogSuffix = ".backup"
@@ -53,7 +53,7 @@ func (r *round) copySecrets(ctx context.Context) error {
 		salts = r.opts.Salts()
 	}
 
-	// Also without a passphrase: the node may have had one.
+	// Delete expired salts even without a passphrase, because the node may have had a passphrase before.
 	var errs []error
 	for name := range r.present {
 		if month, _, ok := parseSaltName(name); ok && salts[month] == nil {
@@ -75,7 +75,7 @@ func (r *round) copySecrets(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// hasSecret reports whether the archive has what this process has written under a name.
+// hasSecret reports whether the named file exists, and this Archive last wrote it from content with the given digest.
 func (r *round) hasSecret(name, digest string) bool {
 	_, exists := r.present[name]
 	return exists && r.secrets[name] == digest

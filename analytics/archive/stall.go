@@ -12,10 +12,10 @@ import (
 
 // A round may take days, so only the time without progress is limited.
 const (
-	// idleLimit ends a request that moves no data.
+	// idleLimit is how long a request may transfer no data before it is canceled.
 	idleLimit = 15 * time.Minute
-	// stallLimit reports a round that hasn't ended yet: its requests fail one after another, or it waits for
-	// something that can't be canceled, such as a network share.
+	// stallLimit is how long a round may make no progress before it is reported as failing. This happens when its requests fail
+	// one after another, or it waits for something that can't be canceled, such as a network share.
 	stallLimit = 30 * time.Minute
 )
 
@@ -54,7 +54,8 @@ func (w *watchdog) stop() {
 	w.timer = nil
 }
 
-// noteProgress restarts the timer, unless requests are failing: a service may take each upload, and never confirm one.
+// noteProgress restarts the timer, unless the last request failed. A broken service may accept the data of every upload without
+// ever confirming an upload.
 func (w *watchdog) noteProgress() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

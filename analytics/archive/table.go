@@ -20,14 +20,15 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// The archive is also a Delta Lake table. Its folders may have an event several times: in the files of two databases, or from
-// before and after a rewrite. A commit names each event once. For each month, it has the sealed files or else those of the
-// node's database, without the days that correct a month's files.
+// The archive is also a Delta Lake table. The archive's folders may contain an event several times: in the files of two
+// databases, or in files from before and after a rewrite. The table contains each event once. For a sealed month, it uses the
+// sealed files. For other months, it uses the files of the node's current database, except day files that correct month files.
 
-// daysDir has the table's copies of the days. Engines fail if a file changes, so each has its checksum in its name.
+// daysDir is the folder for the table's copies of the day files. Query engines fail if a file changes, so the name of each copy
+// includes its checksum.
 const daysDir = "_days/"
 
-// tables are the table of events, and that of current names.
+// tables holds the archive's two Delta Lake tables: the events, and the current names of owners, packages and pixels.
 type tables struct{ events, names *delta.Table }
 
 func newTables(to Destination, scratch string) tables {
@@ -62,13 +63,13 @@ func (r *round) belongsInTable(day store.Day) bool {
 	return !day.Corrects && r.tableErr == nil && r.seals.Months[monthOf(day.Path)] == nil
 }
 
-// lacksCopy reports whether the table should have a day with this content, and doesn't.
+// lacksCopy reports whether a day belongs in the table, but the table lacks an intact copy with this content.
 func (r *round) lacksCopy(day store.Day, content listedFile) bool {
 	name := copyName(r.dayName(day), content)
 	return r.belongsInTable(day) && (!r.tables.events.Has(name) || r.copies[name].Size != content.Bytes)
 }
 
-// copyForTable gives the table its copy of a day. A failure doesn't hold up the backup.
+// copyForTable writes the table's copy of a day file, if the table lacks it. A failure sets r.tableErr, and doesn't stop the backup.
 func (r *round) copyForTable(ctx context.Context, day store.Day, from io.ReaderAt, content listedFile) {
 	if !r.lacksCopy(day, content) {
 		return
@@ -84,7 +85,7 @@ func (r *round) copyForTable(ctx context.Context, day store.Day, from io.ReaderA
 func (r *round) tableFiles(days []store.Day) (files []delta.File) {
 	for _, month := range slices.Sorted(maps.Keys(r.seals.Months)) {
 		for _, f := range r.seals.Months[month].Files {
-			if r.present[f.Name].Size == f.Bytes { // every query would fail on a lost one
+			if r.present[f.Name].Size == f.Bytes { // a lost file would make every query fail
 				files = append(files, f.inTable())
 			}
 		}
@@ -115,10 +116,10 @@ type tableFile struct {
 	Rows   int64     `json:"rows"`
 	Oldest time.Time `json:"oldest"`
 	Newest time.Time `json:"newest"`
-	SHA256 string    `json:"sha256"` // once it is sealed
+	SHA256 string    `json:"sha256"` // set when the file is sealed
 }
 
-// monthFiles returns the archive's copies of the database's files of months.
+// monthFiles returns the archive's copies of the database's month files.
 func (r *round) monthFiles() (files []tableFile) {
 	for _, f := range r.months {
 		if r.hasCopy(f) {
@@ -146,7 +147,7 @@ func (r *round) commitEvents(ctx context.Context, days []store.Day) error {
 	return r.removeUnneeded(ctx, r.tables.events, daysDir)
 }
 
-// commitNames brings the table of names up to date. It has one file.
+// commitNames brings the table of names up to date. That table consists of one Parquet file.
 func (r *round) commitNames(ctx context.Context) error {
 	table := r.tables.names
 	if err := table.Load(ctx); err != nil {
@@ -181,10 +182,11 @@ func (r *round) commitNames(ctx context.Context) error {
 	return r.removeUnneeded(ctx, table, namesData)
 }
 
-// namesData is the folder of the files of the table of names.
+// namesData is the subfolder in which the table of names keeps its Parquet files.
 const namesData = "data/"
 
-// removeUnneeded deletes the files of a table's own folder that it has removed an hour ago, or never got.
+// removeUnneeded deletes the files in folder that left the table at least [delta.Grace] ago, or were never committed. Only the
+// table may use the folder.
 func (r *round) removeUnneeded(ctx context.Context, table *delta.Table, folder string) error {
 	files, err := table.Folder.List(ctx, folder)
 	errs := []error{fileError("list", folder, err)}
@@ -196,7 +198,7 @@ func (r *round) removeUnneeded(ctx context.Context, table *delta.Table, folder s
 	return errors.Join(errs...)
 }
 
-// tableProblem returns the cause for which the tables aren't up to date, or "".
+// tableProblem explains why the tables aren't up to date, or returns "".
 func (r *round) tableProblem() string {
 	switch {
 	case r.tableErr == nil:

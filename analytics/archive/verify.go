@@ -12,13 +12,14 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// The store and the archive each have a copy of a month file, and each heals the other's.
+// Both the store and the archive hold a copy of each month file. If one copy is damaged, it is repaired from the other.
 
-// damagedObject stands for a file with a wrong checksum. Like any file of a wrong size, the round writes it again if the
-// store has its content, and otherwise reports it as lost. It is never deleted for being damaged.
+// damagedObject marks a file with a wrong checksum. The round treats it like any file of the wrong size: it writes the file again if
+// the store still holds the content, and otherwise reports the file as lost. A file is never deleted for being damaged.
 var damagedObject = Object{Size: -1}
 
-// verifyFiles reads back the files that were damaged before and, after the start and each day, the next part of all files.
+// verifyFiles reads back the files that the previous round found damaged. In the first round, and then once a day, it also
+// reads back the next share of all files; see [store.NextToVerify].
 func (r *round) verifyFiles(ctx context.Context) error {
 	expected := r.checksums()
 	due := slices.Clone(r.earlier.Damaged)
@@ -58,7 +59,7 @@ func (r *round) verifyFiles(ctx context.Context) error {
 	return nil
 }
 
-// checksums returns the listed and the sealed files.
+// checksums returns the expected size and checksum of all listed and sealed files, by name.
 func (r *round) checksums() map[string]listedFile {
 	all := map[string]listedFile{}
 	maps.Copy(all, r.earlier.Files)
@@ -72,7 +73,7 @@ func (r *round) checksums() map[string]listedFile {
 
 var errChecksum = errors.New("has a wrong checksum")
 
-// verifyFile reads a file back. If it is damaged, it notes that for this round and the next, and returns errChecksum.
+// verifyFile reads a file back. If the file is damaged, verifyFile marks it for this round and the next, and returns errChecksum.
 func (r *round) verifyFile(ctx context.Context, name string, want listedFile) error {
 	got, err := describe(func(w io.Writer) error { return r.opts.Destination.Get(ctx, name, w) })
 	isBadSector := errors.Is(err, syscall.EIO)
@@ -89,7 +90,8 @@ func (r *round) verifyFile(ctx context.Context, name string, want listedFile) er
 	return fmt.Errorf("%s %w", name, errChecksum)
 }
 
-// verifyCopy reads the table's copy of a day back, if there is one. The round writes it again unless it is intact.
+// verifyCopy reads back the table's copy of a day file, if the copy exists. It marks a damaged or unreadable copy, so that the
+// round writes it again.
 func (r *round) verifyCopy(ctx context.Context, day string, want listedFile) {
 	name := copyName(day, want)
 	if _, exists := r.copies[name]; !exists {
@@ -102,7 +104,8 @@ func (r *round) verifyCopy(ctx context.Context, day string, want listedFile) {
 	}
 }
 
-// healMonth gives the store a month file back, if the archive has an intact copy. An earlier database may have written that.
+// healMonth restores a month file that the store has lost, if the archive contains an intact copy. The copy may
+// come from an earlier database.
 func (r *round) healMonth(ctx context.Context, f store.MonthFile) {
 	for name, listed := range r.checksums() {
 		isCopy := name == withSuffix(f.Path, r.suffix) || (f.SHA256 != "" && listed.SHA256 == f.SHA256)

@@ -63,7 +63,7 @@ var checkpointColumns = []Column{
 // Column is a column with its type in DuckDB, which writes the files.
 type Column struct{ Name, Type string }
 
-// types has the protocol's names of the types that columns of a table may have.
+// types maps the supported DuckDB column types to their Delta Lake types.
 var types = map[string]any{
 	"VARCHAR": "string", "BLOB": "binary", "BOOLEAN": "boolean", "INTEGER": "integer", "BIGINT": "long", "DOUBLE": "double",
 	"TIMESTAMP": "timestamp", // but see [protocol.typeOf]
@@ -71,7 +71,7 @@ var types = map[string]any{
 	"MAP(VARCHAR, VARCHAR)": map[string]any{"type": "map", "keyType": "string", "valueType": "string", "valueContainsNull": true},
 }
 
-// schemaText returns the schema of some columns. All may be NULL, which is what older files have in newer columns.
+// schemaText returns the table schema as JSON. All columns are nullable, because older files lack the newer columns.
 func schemaText(columns []Column, p *protocol) string {
 	var fields []map[string]any
 	for _, c := range columns {
@@ -84,13 +84,13 @@ func schemaText(columns []Column, p *protocol) string {
 type File struct {
 	Path        string // below the table's folder
 	Bytes, Rows int64
-	Partition   map[string]string // by column; an absent one is NULL
+	Partition   map[string]string // values by column; a missing column is NULL
 
 	// Oldest and Newest enclose the values of [Table.TimeColumn], so that readers can skip the file.
 	Oldest, Newest time.Time
 }
 
-// uri returns a path as the log has it. The percent signs of escaped partition values are escaped again.
+// uri escapes a path for the log. The percent signs of escaped partition values are escaped again.
 func uri(path string) string { return (&url.URL{Path: path}).EscapedPath() }
 
 func (t *Table) newAdd(f File, now time.Time) *add {
@@ -115,6 +115,6 @@ func (t *Table) newAdd(f File, now time.Time) *add {
 }
 
 func jsonText(v any) string {
-	text, _ := json.Marshal(v) // of texts and numbers
+	text, _ := json.Marshal(v) // strings and numbers always encode
 	return string(text)
 }

@@ -19,7 +19,8 @@ const LogDir = "_delta_log/"
 const (
 	noVersion = -1
 
-	// checkpointEvery is the number of commits after which the whole state is written, so that readers needn't read all.
+	// checkpointEvery is the number of commits between checkpoints. A checkpoint contains the whole state, so readers can skip
+	// the commits before it.
 	checkpointEvery = 10
 	// logRetention is how long commits stay after a checkpoint has replaced them.
 	logRetention = 24 * time.Hour
@@ -33,7 +34,7 @@ func checkpointName(version int64) string {
 
 var logFile = regexp.MustCompile(`^` + LogDir + `(\d{20})\.(json|checkpoint\.parquet)$`)
 
-// listing has when the files of a log were written, by version.
+// listing holds the modification times of the log's files, by version.
 type listing struct{ commits, checkpoints map[int64]time.Time }
 
 func listLog(ctx context.Context, folder Folder) (listing, error) {
@@ -49,7 +50,7 @@ func listLog(ctx context.Context, folder Folder) (listing, error) {
 			continue
 		}
 
-		version, _ := strconv.ParseInt(match[1], 10, 64) // too large: the highest, which has no predecessor
+		version, _ := strconv.ParseInt(match[1], 10, 64) // an overflow yields the highest possible version, which replay rejects
 		if match[2] == "json" {
 			l.commits[version] = written
 		} else {
@@ -86,7 +87,8 @@ func (t *Table) replay(ctx context.Context) (*snapshot, error) {
 	return s, nil
 }
 
-// replayFile applies the actions of a file. toLines converts it to lines of JSON; nil: it has them.
+// replayFile applies the actions in a log file to s. toLines converts the file to JSON lines, and is nil if the
+// file is in that format already.
 func (t *Table) replayFile(ctx context.Context, s *snapshot, name string, toLines func(context.Context, []byte) ([]byte, error)) error {
 	content, err := t.Folder.Read(ctx, name)
 	if err == nil && toLines != nil {
@@ -119,7 +121,7 @@ func (t *Table) checkpointLines(ctx context.Context, parquet []byte) ([]byte, er
 	return convert(ctx, t.Scratch, parquet, "COPY (FROM read_parquet($in)) TO $out (FORMAT json)")
 }
 
-// checkpoint writes the state as one file, if that is due.
+// checkpoint writes the whole state as one file, if a checkpoint is due.
 func (t *Table) checkpoint(ctx context.Context) error {
 	s := t.state
 	if s.version < max(highest(t.log.checkpoints), 0)+checkpointEvery {
@@ -153,7 +155,8 @@ func (t *Table) checkpoint(ctx context.Context) error {
 // lastCheckpoint names the checkpoint from which readers begin.
 const lastCheckpoint = LogDir + "_last_checkpoint"
 
-// removeOldLog deletes the commits and checkpoints before a checkpoint that is old enough, oldest first.
+// removeOldLog finds the newest checkpoint that is older than logRetention, and deletes the commits and
+// checkpoints before it, oldest first.
 func (t *Table) removeOldLog(ctx context.Context, now time.Time) error {
 	keep := int64(noVersion)
 	for version, written := range t.log.checkpoints {
@@ -177,11 +180,12 @@ func (t *Table) removeOldLog(ctx context.Context, now time.Time) error {
 		return nil
 	}
 
-	// Trino finds checkpoints only by this file, and a writer may have been killed just before it wrote that.
+	// Trino finds checkpoints only through lastCheckpoint. That file is outdated if a writer was killed right after a
+	// checkpoint, and Trino then still needs the old log.
 	var last struct{ Version int64 }
 	text, err := t.Folder.Read(ctx, lastCheckpoint)
 	if err != nil || json.Unmarshal(text, &last) != nil || last.Version < keep {
-		return nil // the next checkpoint writes it
+		return nil // the next checkpoint updates lastCheckpoint
 	}
 
 	var errs []error

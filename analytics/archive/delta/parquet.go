@@ -13,8 +13,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// Parquet returns a small file with some rows, whose fields in JSON have the names of the columns. scratch is a directory
-// for temporary files.
+// Parquet encodes a few rows as a Parquet file. The JSON field names of the rows must match the column names. scratch is a
+// directory for temporary files.
 func Parquet[T any](ctx context.Context, scratch string, columns []Column, rows []T) ([]byte, error) {
 	types := slicesx.Join(columns, ", ", func(c Column) string { return literal(c.Name) + ": " + literal(c.Type) })
 	return convert(ctx, scratch, jsonLines(rows),

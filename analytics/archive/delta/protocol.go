@@ -2,9 +2,9 @@ package delta
 
 import "slices"
 
-// The protocol's type timestamp requires files that are marked as adjusted to UTC. Those with DuckDB's TIMESTAMP aren't, so their
-// type is timestamp_ntz, which needs a feature. A log that was begun without the feature keeps timestamp: another type would
-// break the views on it, and shut out its older readers.
+// The Delta Lake type timestamp requires Parquet columns that are marked as adjusted to UTC. DuckDB's TIMESTAMP columns lack
+// this mark, so their type is timestamp_ntz, which needs a table feature. A log that was begun without the feature keeps the
+// type timestamp: changing the type would break the views on the table, and shut out older readers.
 
 // timestampNTZ is the feature for timestamps without a time zone.
 const timestampNTZ = "timestampNtz"
@@ -17,11 +17,11 @@ type protocol struct {
 }
 
 var (
-	lowestProtocol = protocol{Reader: 1, Writer: 2} // every reader has it
+	lowestProtocol = protocol{Reader: 1, Writer: 2} // every reader supports it
 	ntzProtocol    = protocol{Reader: 3, Writer: 7, ReaderFeatures: []string{timestampNTZ}, WriterFeatures: []string{timestampNTZ}}
 )
 
-// protocolFor returns the lowest protocol for a new table with some columns.
+// protocolFor returns the lowest protocol that supports the columns of a new table.
 func protocolFor(columns []Column) *protocol {
 	if slices.ContainsFunc(columns, func(c Column) bool { return c.Type == "TIMESTAMP" }) {
 		return &ntzProtocol
@@ -29,7 +29,7 @@ func protocolFor(columns []Column) *protocol {
 	return &lowestProtocol
 }
 
-// isNTZ reports whether the protocol has the feature timestampNTZ, and no other.
+// isNTZ reports whether the protocol requires the feature timestampNTZ, and no other feature.
 func (p *protocol) isNTZ() bool {
 	hasVersions := p.Reader == ntzProtocol.Reader && p.Writer == ntzProtocol.Writer
 	return hasVersions && slices.Equal(p.ReaderFeatures, ntzProtocol.ReaderFeatures) && slices.Equal(p.WriterFeatures, ntzProtocol.WriterFeatures)
@@ -48,7 +48,7 @@ func (p *protocol) typeOf(c Column) any {
 	return types[c.Type]
 }
 
-// checkpointColumn returns the column of a checkpoint that has the protocol.
+// checkpointColumn returns the column in which a checkpoint stores the protocol.
 func (p *protocol) checkpointColumn() Column {
 	fields := "minReaderVersion INTEGER, minWriterVersion INTEGER"
 	if p.isNTZ() {

@@ -19,10 +19,10 @@ import (
 // Grace is how long a file must stay after a commit has removed it, for the queries that began earlier.
 const Grace = time.Hour
 
-// Folder has the files of a table.
+// Folder stores the files of a table.
 type Folder interface {
 	Read(ctx context.Context, name string) ([]byte, error)
-	// List returns when the files in a folder were written, by their whole names.
+	// List returns the modification times of the files in a subfolder, by name. The names include the subfolder.
 	List(ctx context.Context, folder string) (map[string]time.Time, error)
 	// Add writes a file atomically, and fails if it exists.
 	Add(ctx context.Context, name string, content []byte) error
@@ -34,8 +34,8 @@ type Folder interface {
 type Table struct {
 	Folder     Folder
 	Columns    []Column
-	Partitions []string // columns that the files don't have
-	TimeColumn string   // that has statistics, and is never NULL; may be empty
+	Partitions []string // partition columns, which the files don't contain
+	TimeColumn string   // the column with statistics in the log, which is never NULL; optional
 	Scratch    string   // local directory for temporary files
 
 	log   listing
@@ -48,7 +48,7 @@ type snapshot struct {
 	protocol *protocol
 	metadata *metadata
 	files    map[string]*add    // by URI
-	removed  map[string]*remove // likewise
+	removed  map[string]*remove // by URI
 }
 
 func (s *snapshot) apply(actions []action) {
@@ -71,7 +71,8 @@ func (s *snapshot) apply(actions []action) {
 // ErrLog is returned for a log that can't be continued.
 var ErrLog = errors.New("the log of the table can't be continued")
 
-// Load reads the log, unless it is as this Table left it. Errors: [ErrLog], and those of the folder.
+// Load reads the log, unless this Table already knows the latest version. It returns [ErrLog] if the log is damaged or its
+// protocol is unsupported.
 func (t *Table) Load(ctx context.Context) (err error) {
 	known := t.state
 	t.state = nil
@@ -92,13 +93,14 @@ func (t *Table) Load(ctx context.Context) (err error) {
 	return nil
 }
 
-// Loaded reports whether the state of the table is known. It isn't after an error of Load or Commit.
+// Loaded reports whether the state of the table is known. The state is unknown after Load fails, or after Commit
+// fails to write its commit.
 func (t *Table) Loaded() bool { return t.state != nil }
 
 // Has reports whether a file is in the table.
 func (t *Table) Has(path string) bool { return t.Loaded() && t.state.files[uri(path)] != nil }
 
-// Needs reports whether a query may still read a file.
+// Needs reports whether a query may still read a file. It returns true while the state of the table is unknown.
 func (t *Table) Needs(path string, now time.Time) bool {
 	if !t.Loaded() || t.Has(path) {
 		return true
@@ -107,11 +109,12 @@ func (t *Table) Needs(path string, now time.Time) bool {
 	return r != nil && !r.isOver(now)
 }
 
-// isOver reports whether the grace has passed. A removal in the far future was made by a wrong clock.
+// isOver reports whether [Grace] has passed since the removal. A removal time far in the future comes from a
+// wrong clock, and counts as over too.
 func (r *remove) isOver(now time.Time) bool { return now.Sub(time.UnixMilli(r.Deleted)).Abs() >= Grace }
 
-// Commit makes some files the whole content of the table, in one step. Of a file that the table has already, it needs only
-// the path. It writes nothing if nothing changes.
+// Commit atomically makes files the whole content of the table. For a file that is in the table already, only Path needs to be
+// set. If nothing changes, no commit is written.
 func (t *Table) Commit(ctx context.Context, files []File, now time.Time) error {
 	actions := slices.Concat(t.definition(now), t.changes(files, now))
 	if len(actions) > 0 {
@@ -119,7 +122,7 @@ func (t *Table) Commit(ctx context.Context, files []File, now time.Time) error {
 		version := t.state.version + 1
 
 		if err := t.Folder.Add(ctx, commitName(version), jsonLines(append([]action{info}, actions...))); err != nil {
-			t.state = nil // it may have been written nevertheless
+			t.state = nil // the commit may have been written despite the error
 			return fmt.Errorf("write %s: %w", commitName(version), err)
 		}
 		t.state.apply(actions)
@@ -154,7 +157,7 @@ func (t *Table) definition(now time.Time) (actions []action) {
 	return append(actions, action{Metadata: &m})
 }
 
-// changes returns the actions that lead from the table's files to others.
+// changes returns the add and remove actions that make files the content of the table.
 func (t *Table) changes(files []File, now time.Time) (actions []action) {
 	wanted := map[string]bool{}
 	for _, f := range files {

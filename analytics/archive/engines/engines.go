@@ -23,7 +23,7 @@ const (
 	DuckDB     Engine = "duckdb"
 )
 
-// schema is the schema or database that has the views.
+// schema is the schema or database that contains the views.
 const schema = "tallygate"
 
 // dialect is what differs between engines.
@@ -33,7 +33,7 @@ type dialect struct {
 	uuid    string // converts the 16 bytes in %s
 }
 
-// trinoSchema has the name that Trino's manual gives the catalog of its Delta Lake connector.
+// trinoSchema is schema in the catalog "delta", which is how Trino's manual names the catalog of the Delta Lake connector.
 const trinoSchema = "delta." + schema
 
 var dialects = map[Engine]dialect{

@@ -9,7 +9,7 @@ import (
 
 // Location is where an archive is.
 type Location struct {
-	Endpoint string // such as https://s3.example.org; empty: that of AWS, or a directory
+	Endpoint string // such as https://s3.example.org; empty for an s3:// URL or a directory
 	Bucket   string // empty: Path is a directory
 	Path     string // the prefix in the bucket
 }

@@ -12,27 +12,27 @@ import (
 // NamesDir is the folder of the table of names in an archive.
 const NamesDir = "_names/"
 
-// subjectColumns are the columns of events that say whose they are.
+// subjectColumns are the event columns that identify the owner, and the package or pixel.
 var subjectColumns = []string{"owner", "package_id", "package", "pixel_id", "pixel"}
 
-// renamedColumns are those of them that change with a rename or a transfer.
+// renamedColumns are the subjectColumns that a rename or a transfer changes.
 var renamedColumns = []string{"owner", "package", "pixel"}
 
 // The table of names has a row for each combination of subjectColumns in the events. Its columns have prefixes, so that no
 // name is ambiguous in a join.
 const (
-	recordedPrefix = "recorded_" // never NULL, but empty
+	recordedPrefix = "recorded_" // a missing value is "", never NULL
 	currentPrefix  = "current_"
 )
 
-// NameColumns returns the columns of the table of names, which are all texts.
+// NameColumns returns the columns of the table of names. All are strings.
 func NameColumns() []string {
 	return slices.Concat(
 		slicesx.Map(subjectColumns, func(name string) string { return recordedPrefix + name }),
 		slicesx.Map(renamedColumns, func(name string) string { return currentPrefix + name }))
 }
 
-// NameRows returns the rows of that table in a fixed order, from today's subjects by the recorded ones.
+// NameRows returns the rows of the table of names, in a fixed order. today maps each subject as it was recorded to its current names.
 func NameRows(today map[report.Subject]report.Subject) (rows []map[string]string) {
 	byIDs := func(a, b report.Subject) int {
 		return cmp.Or(cmp.Compare(a.PackageID, b.PackageID), cmp.Compare(a.PixelID, b.PixelID),

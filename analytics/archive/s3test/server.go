@@ -1,4 +1,4 @@
-// Package s3test has an S3 server for tests that must run without a real one.
+// Package s3test provides an S3 server for tests that must run without a real service.
 package s3test
 
 import (
@@ -24,7 +24,7 @@ import (
 type Server struct {
 	root string
 
-	mu      sync.Mutex // held for each request that changes something
+	mu      sync.Mutex // held while a request is handled
 	etags   map[string]string
 	uploads map[string]map[int][]byte // parts by upload
 }
@@ -34,7 +34,7 @@ func New(root string) *Server {
 	return &Server{root: root, etags: map[string]string{}, uploads: map[string]map[int][]byte{}}
 }
 
-// Uploads returns the number of uploads in parts that were neither completed nor aborted.
+// Uploads returns the number of multipart uploads that were neither completed nor aborted.
 func (s *Server) Uploads() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
