@@ -14,13 +14,14 @@ type Response struct {
 	Length int64  // of the whole file; 0: unknown
 }
 
-// responses finds the downloads that look broken off. They count all the same, like those that the gateway redirects.
+// responses detects downloads that seem to have been interrupted. They still count, like downloads that the gateway redirects.
 type responses struct {
-	short map[string]int64 // by package: those that are shorter than their logged length
+	short map[string]int64 // number of responses that are shorter than their logged length, by package
 
-	// Without a length, the largest response of a file stands for it, which may be the last one.
+	// If the log omits a file's length, the file's largest response serves as its length. That response may come last, so the
+	// sizes are collected and compared at the end.
 	files map[uint64]sentFile
-	sizes map[sentSize]int64 // how often each occurs
+	sizes map[sentSize]int64 // how often each size occurs
 }
 
 type sentFile struct {
@@ -60,7 +61,7 @@ func (t *responses) add(e *event.Event, sent Response) {
 	}
 }
 
-// brokenOff returns their number by package.
+// brokenOff returns the number of downloads that seem to have been interrupted, by package.
 func (t *responses) brokenOff() map[string]int64 {
 	counts := maps.Clone(t.short)
 	for size, n := range t.sizes {

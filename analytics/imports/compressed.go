@@ -10,14 +10,14 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// maxWindow is the memory that a file compressed with zstd may ask for: that of `zstd --long`.
+// maxWindow limits the memory that a zstd file may demand. It is the window size that `zstd --long` uses.
 const maxWindow = 128 << 20
 
-// Decompress returns the content of a file that may be compressed with gzip or zstd. If isGzip is set, the file
-// is declared as gzip, and is an error otherwise.
+// Decompress returns the content of a file that may be compressed with gzip or zstd. isGzip means that the sender declared the
+// file as gzip, so any other content is an error.
 func Decompress(r io.Reader, isGzip bool) (*bufio.Reader, error) {
 	in := bufio.NewReader(r)
-	for range 2 { // a compressed file may be compressed again on its way
+	for range 2 { // a compressed file may be compressed again for transport
 		head, err := in.Peek(4)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
@@ -30,7 +30,7 @@ func Decompress(r io.Reader, isGzip bool) (*bufio.Reader, error) {
 		case isGzip, startsLikeGzip(head):
 			plain, err = gzip.NewReader(in)
 		case startsLikeZstd(head):
-			// With one decoder, it starts no goroutines and needs no Close.
+			// With a concurrency of 1, the reader starts no goroutines and needs no Close.
 			plain, err = zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 		default:
 			return in, nil
@@ -43,12 +43,12 @@ func Decompress(r io.Reader, isGzip bool) (*bufio.Reader, error) {
 	return in, nil
 }
 
-// IsCompressed reports whether the first four bytes of a file are those of gzip or zstd.
+// IsCompressed reports whether head, the first four bytes of a file, starts with the magic number of gzip or zstd.
 func IsCompressed(head []byte) bool { return startsLikeGzip(head) || startsLikeZstd(head) }
 
 func startsLikeGzip(head []byte) bool { return bytes.HasPrefix(head, []byte("\x1f\x8b")) }
 
-// startsLikeZstd also knows the frame to skip with which pzstd begins.
+// startsLikeZstd recognizes a zstd frame, and the skippable frame that pzstd writes first.
 func startsLikeZstd(head []byte) bool {
 	return string(head) == "\x28\xb5\x2f\xfd" || string(head) == "\x50\x2a\x4d\x18"
 }

@@ -9,9 +9,9 @@ import (
 	"slices"
 )
 
-// The states of earlier releases have no marks. Their spans only name the series of the first lines. Such a state is
-// followed after the checks that its release made: of the key, the first record and the tags. The run then saves a state
-// with marks.
+// This file handles import states that earlier releases wrote. Their spans have no marks, and only name the series of the first
+// lines. A run follows such a state after making the same checks as that release: it compares the key, the first record and the
+// tags. The run then saves a state with marks.
 
 func (i *Import) series() string { return cmp.Or(i.Series, i.ID) }
 
@@ -23,7 +23,8 @@ func (i *Import) linesBefore(cut bool) int64 {
 	return i.Lines
 }
 
-// earlierSpans returns spans up to a line. If again is set, those that aren't settled are read again.
+// earlierSpans builds the spans for the first lines of an import without marks. If again is set, the lines after
+// [Import.Settled] are pending, so the run stores them again.
 func (i *Match) earlierSpans(lines int64, again bool) []Span {
 	if !again {
 		return []Span{{Lines: lines, Imported: i.Imported, Failed: i.Failed}}
@@ -36,7 +37,7 @@ func (i *Match) earlierSpans(lines int64, again bool) []Span {
 	return spans
 }
 
-// tookOver reports whether i has finished the lines of an interrupted import.
+// tookOver reports whether i continued the interrupted import other, and finished.
 func (i *Match) tookOver(other *Match) bool {
 	finishedLater := i.Status == Done && i.UpdatedAt.After(other.UpdatedAt)
 	sameSeries := i.series() == other.series()
@@ -46,8 +47,8 @@ func (i *Match) tookOver(other *Match) bool {
 	return finishedLater && (sameSeries || sharesLines)
 }
 
-// hasTags reports whether the next records have an import's tags. Each is 16 bits of a keyed hash of one of the first
-// records after [Import.From], and of those before it. It consumes no records.
+// hasTags reports whether the next records match an import's tags. The import stores a tag for each of its first records after
+// [Import.From]. A tag is 16 bits of a keyed hash, chained over the records up to that point. hasTags consumes no records.
 func (r *run) hasTags(i *Match) (bool, error) {
 	var sum []byte
 	var line int64
@@ -82,19 +83,19 @@ func (r *run) takeOverEarlier(i *Match) []Span {
 	if allLinesHaveTags && tags <= len(r.body.ahead) {
 		lines = r.body.ahead[tags-1].line
 	} else {
-		r.state.Series = i.series() // it may have stored more than it knows
+		r.state.Series = i.series() // the import may have stored more lines than its state records
 	}
 	return spansAfter(i.earlierSpans(lines, true), r.state.From)
 }
 
-// earlierTable reports whether the body is a table that can't be compared with an import, because the first release
-// took the header for the first record. All rows are imported again: they have their own IDs.
+// earlierTable reports whether the body is a table and i comes from the first release. The two can't be compared, because that release
+// treated the header as the first record. All rows are then imported again, which is safe because they carry their own IDs.
 func (r *run) earlierTable(i *Match) bool {
 	ofFirstRelease := !i.Marked && i.Size == 0 && len(i.Tags) == 0
 	return ofFirstRelease && r.body.heading != ""
 }
 
-// repeatEarlier returns the spans of the import that has the request's key.
+// repeatEarlier checks the body against i, an import without marks that used the request's key. It returns the spans to follow.
 func (r *run) repeatEarlier(i *Match, all knownImports) ([]Span, error) {
 	if _, err := r.body.peek(0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
@@ -120,7 +121,8 @@ func (r *run) repeatEarlier(i *Match, all knownImports) ([]Span, error) {
 		return i.earlierSpans(i.Lines, i.outdated(r.q)), nil
 	}
 
-	// X breaks off, Y takes it over and stores other lines under its series, and X is sent again. It would replace them.
+	// Suppose that import X is interrupted, import Y takes it over and stores different lines under X's series, and X is sent
+	// again. X must be refused, or it would overwrite Y's events.
 	for _, other := range all {
 		usesItsIDs := other.series() == i.series() || other.Follows == i.position()
 		if usesItsIDs && other.UpdatedAt.After(i.UpdatedAt) {

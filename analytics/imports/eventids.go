@@ -9,21 +9,21 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// eventIDs makes the IDs of an access log's events. Of events with the same unique ID, each store keeps the one with the
-// greatest ID, in whatever order they arrive. Here the first import of a line has to win, so these IDs fall with time,
-// unlike all others. An ID is a UUID of version 8 with the time of the import counted backwards, and a counter that falls
-// with each line.
+// eventIDs generates the event IDs for an access log. Among events with the same unique ID, each store keeps the event with the
+// greatest event ID, in whatever order they arrive. For access logs, the first import of a line must win, so these IDs decrease
+// over time, unlike all other event IDs. An ID is a version 8 UUID with the time of the import counted backwards, and a counter
+// that decreases with each line.
 //
-// Monday's log has a download, and then a request for a part of the same file, which doesn't count. Tuesday's log begins
-// with that second line, which alone looks like a download. If Tuesday's event won, the download would count twice, and
-// undoing Tuesday's import would remove a line of Monday's. See TestLaterImportsDoNotChangeWhatCounts and
+// For example, Monday's log contains a download, and then a request for a part of the same file, which doesn't count. Tuesday's
+// log begins with that second line, which alone looks like a download. If Tuesday's event won, the download would count twice,
+// and undoing Tuesday's import would remove a line of Monday's. See TestLaterImportsDoNotChangeWhatCounts and
 // TestLinesOfLogsCountOnce in node/api/importexport.
 type eventIDs struct {
 	began   uint64
 	counter uint64
 }
 
-// The sizes of the numbers. Times are in milliseconds since 1970.
+// The widths of an ID's fields. Times are in milliseconds since 1970.
 const (
 	timeBits    = 42
 	counterBits = 38
@@ -42,7 +42,8 @@ func newEventIDs(now time.Time) *eventIDs {
 // set sets the ID of a line's event.
 func (s *eventIDs) set(e *event.Event) { e.ID = s.next(s.began) }
 
-// setReplacing gives an event an ID that wins over that of its line, from any import.
+// setReplacing gives an event an ID that is greater than any ID from [eventIDs.set]. The event then replaces the stored event
+// of its line, whichever import brought that line.
 func (s *eventIDs) setReplacing(e *event.Event) { e.ID = s.next(maxTime) }
 
 func (s *eventIDs) next(began uint64) (id [16]byte) {
@@ -58,9 +59,9 @@ func (s *eventIDs) next(began uint64) (id [16]byte) {
 	return id
 }
 
-// markAsCopy gives another version to the ID of a logged line that comes in a table, which may have changed its time.
-// Otherwise, stores would take it for a line straight from a log, and look for its duplicates only on its day.
-// See TestALoggedLineThatATableMovesToAnotherDayCountsOnce in node/api/importexport.
+// markAsCopy changes the UUID version in the ID of an access log's event that arrives in a table, where its time may have been
+// edited. Otherwise, stores would treat the event as coming straight from a log, and look for its duplicates only on the same
+// day. See TestALoggedLineThatATableMovesToAnotherDayCountsOnce in node/api/importexport.
 func markAsCopy(e *event.Event) {
 	const versionByte, ofLogs, ofCopies = 6, 0x80, 0x90
 

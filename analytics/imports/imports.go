@@ -2,21 +2,28 @@
 // event. It reads the body as it arrives, uses a fixed amount of memory, and passes batches to
 // a function that stores them.
 //
-// A [Decoder] interprets the lines, and is the last to see what a line says about its client.
-// The lines themselves are not kept. The state of an import, which outlives the process,
-// consists of its ID, its spans, and error messages that quote no input.
+// A [Decoder] interprets the lines. No later step sees a line's raw data about the client, and the lines themselves are not kept. The
+// state of an import, which outlives the process, consists of its ID, its spans, and error messages that quote no input.
+//
+// # Terms
+//
+//   - A run is one attempt at an import.
+//   - A series is an ID that, together with a line number, forms the unique ID of a line that doesn't state one.
+//   - A [Span] is a range of lines in one series. Its mark is a keyed hash of the body up to the span's end.
+//   - The head of an import is its first spans, by which a repeated body is recognized.
+//   - A cut is an incomplete last record, which may change when the file grows.
+//   - The base of an import is the finished import of the same file before the file grew.
 //
 // # The rule
 //
-// A line is skipped, or replaces a stored event, only if the body up to the end of the line's [Span] has
-// that span's mark. Every other line gets a unique ID that no other line has had. If a body turns out to
-// differ after lines were skipped, it is refused. Access logs need none of this: see [Manager.RunStream].
+// A line is skipped, or replaces a stored event, only if the body up to the end of the line's [Span] matches that span's mark.
+// Every other line gets a unique ID that was never used before. If a body turns out to differ after lines were skipped, it is
+// refused. Access logs need none of this: see [Manager.RunStream].
 //
 // # A repeated import
 //
-// keys.go derives an import's ID from the client's key, resume.go finds the earlier import of the same body, and skip.go
-// applies the rule to its lines. stored.go has the rule for lines that another import has brought, and
-// analytics/DESIGN.md the whole design.
+// keys.go derives an import's ID from the client's key, resume.go finds the earlier import of the same body, and skip.go applies the
+// rule to its lines. stored.go handles lines that another import has already stored. analytics/DESIGN.md describes the whole design.
 package imports
 
 import (
@@ -28,7 +35,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Status is how far an import is.
+// Status is the stage of an import: running, finished or aborted.
 type Status string
 
 // The states of an import.
@@ -48,10 +55,10 @@ var (
 	ErrRunning = errors.New("this import is already running")
 	// ErrOtherBody: the key belongs to an import of another body (HTTP 422).
 	ErrOtherBody = errors.New("this key was already used to import another file")
-	// ErrDiverged: the body begins like that of another import, but differs or ends within the lines of that
-	// import (HTTP 422).
+	// ErrDiverged: the body begins with the same lines as an earlier import, but then differs or ends before that
+	// import's last line (HTTP 422).
 	ErrDiverged = errors.New("this file begins like that of an earlier import, but then differs or is shorter")
-	// ErrBody: the body broke off or can't be read on; what came before is stored.
+	// ErrBody: the body is truncated or unreadable. The lines before the error are stored.
 	ErrBody    = errors.New("the request body is incomplete or damaged")
 	errShorter = fmt.Errorf("%w: it is shorter than what was already imported", ErrBody)
 	// ErrAborted: somebody ended the import.
@@ -59,9 +66,9 @@ var (
 	// ErrAway: a node that may know an earlier import of the body doesn't respond, so its events might
 	// count twice (HTTP 503).
 	ErrAway = fmt.Errorf("a node that may know this import is not responding: %w", event.ErrUnavailable)
-	// ErrNoStore: no complete store says which lines exist, so they might count twice (HTTP 503).
+	// ErrNoStore: no complete store is available to look up the lines, so they might count twice (HTTP 503).
 	ErrNoStore = fmt.Errorf("no analytics node can say which lines are stored: %w", event.ErrUnavailable)
-	// ErrStopped: the node stops; the body may be sent again, to any node (HTTP 503).
+	// ErrStopped: the node is shutting down. The body may be sent again, to any node (HTTP 503).
 	ErrStopped = fmt.Errorf("the node stops: %w", event.ErrUnavailable)
 )
 
@@ -79,64 +86,65 @@ func (*MissingMonthError) Unwrap() error { return event.ErrUnavailable }
 type Import struct {
 	ID     string `json:"id"`
 	Owner  string `json:"owner"`
-	Target string `json:"target,omitempty"` // "package ID", "pixel ID", or empty if each line contains it
+	Target string `json:"target,omitempty"` // "package ID", "pixel ID", or empty if each line names its own target
 	Status Status `json:"status"`
 
-	// RecordedAs is the [event.Event.ImportID] of its events. It is that of the first attempt, so that one exclusion undoes
-	// all of them. It is ID, unless the import took over an interrupted one. Empty: they have none.
+	// RecordedAs is the [event.Event.ImportID] of the import's events. It equals ID, unless the import took over
+	// an interrupted import. It then keeps the first attempt's value, so that one exclusion undoes all attempts.
+	// It is empty if the events carry no import ID.
 	RecordedAs string `json:"recorded_as,omitempty"`
 
-	// KeyID identifies its key, whoever the owner is. It is empty without a key, and in states of earlier releases.
+	// KeyID identifies the import's key, independently of the owner. It is empty without a key, and in states of earlier releases.
 	KeyID string `json:"key_id,omitempty"`
 
-	// Parts has the packages and pixels of its lines, by [event.Event.Subject].
+	// Parts holds the counts for each package and pixel in the import, by [event.Event.Subject].
 	Parts map[string]Part `json:"parts,omitempty"`
 
-	// Checked is the [Request.Checked] under which its lines were last known to count.
+	// Checked is the value of [Request.Checked] when the import's lines were last known to count.
 	Checked string `json:"checked,omitempty"`
 
-	// Reimported is true if the body is an export with lines of other files.
+	// Reimported is true if the body is an export with events that were first imported from other files.
 	Reimported bool `json:"reimported,omitempty"`
 
-	Total    int64 `json:"total"`    // lines that say something
+	Total    int64 `json:"total"`    // lines processed, without empty lines
 	Imported int64 `json:"imported"` // events that are durable
 	Failed   int64 `json:"failed"`   // lines without an event
-	Lines    int64 `json:"lines"`    // lines, empty ones too, whose events are durable
+	Lines    int64 `json:"lines"`    // lines up to which all events are durable, including empty lines
 	Size     int64 `json:"size"`     // bytes of the whole body, decompressed; 0: unknown
 
 	// AccessLog is true for an import that has no spans: see [Manager.RunStream].
 	AccessLog bool `json:"access_log,omitempty"`
-	// First is the unique ID of such an import's first event, by which a repetition is recognized.
+	// First is the unique ID of an access log's first event. It identifies the log when it is sent again.
 	First string `json:"first,omitempty"`
 
-	// Summary is nil until the import has ended. After an interruption, it has only the lines of the last attempt.
+	// Summary is nil until the import has ended. After an interruption, it covers only the lines of the last attempt.
 	Summary *Summary `json:"summary,omitempty"`
 
-	// Missing is the number of lines whose package or pixel did not exist, and Artifacts is
-	// [Request.Artifacts] of that time. When it has changed, these lines are read again.
+	// Missing is the number of lines whose package or pixel didn't exist, and Artifacts is the value of [Request.Artifacts] at
+	// that time. A request with a different value reads these lines again.
 	Missing   int64  `json:"missing,omitempty"`
 	Artifacts string `json:"artifacts,omitempty"`
 
-	// Spans are the lines that are or may be stored, in ascending order. Series is that of further lines.
+	// Spans cover the lines that are or may be stored, in ascending order. Series is the series for lines after the last span.
 	// Marked is false if an earlier release wrote the state: see [Match.earlierSpans].
 	Spans  []Span `json:"shared,omitempty"`
 	Series string `json:"series,omitempty"`
 	Marked bool   `json:"marked,omitempty"`
 
-	// OtherSeries has the series under which earlier imports had stored some of these lines.
+	// OtherSeries lists the series under which earlier imports stored some of this import's lines.
 	OtherSeries []string `json:"other_series,omitempty"`
 
-	// Extends is the ID of the finished import with whose body this one begins, and From the number of
-	// these lines. The first Settled ones are never read again, because none of their packages was missing.
+	// Extends is the ID of the base: the finished import whose body is the beginning of this import's body. From is the number
+	// of lines that the base covers. The first Settled lines are never read again, because none of their packages was missing.
 	Extends string `json:"extends,omitempty"`
 	From    int64  `json:"from,omitempty"`
 	Settled int64  `json:"settled,omitempty"`
 	// Follows is the [Import.position] of the interrupted import whose spans this one took over.
 	Follows string `json:"follows,omitempty"`
 
-	Errors   []Log `json:"errors,omitempty"`   // the first ones
-	Warnings []Log `json:"warnings,omitempty"` // the first ones
-	Logged   int   `json:"logged"`             // entries of the log
+	Errors   []Log `json:"errors,omitempty"`   // only the first few
+	Warnings []Log `json:"warnings,omitempty"` // only the first few
+	Logged   int   `json:"logged"`             // number of log entries
 
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`
@@ -145,36 +153,36 @@ type Import struct {
 	Tag  uint16 `json:"tag"`
 	tags []byte // see [Match.Tags]
 
-	shared bool // the spool has this state: see share.go
+	shared bool // this state was written to the spool: see share.go
 }
 
-// outdated reports whether the lines are read again because packages or pixels have changed: one that was missing
-// may exist now, and one that an interrupted import used may have been replaced.
+// outdated reports whether lines must be read again because the owner's packages or pixels have changed. A package that was
+// missing may exist now, and a package that an interrupted import used may have been replaced.
 func (i *Import) outdated(q *Request) bool {
 	return i.Artifacts != q.Artifacts && (i.Missing > 0 || i.Status != Done)
 }
 
 // Decoder decodes lines into events.
 type Decoder interface {
-	// Decode returns the event of one line, or the reason why there is none; [Skip] if none was
-	// expected. Neither the decoder nor the log entry may retain any of the line.
+	// Decode returns the event of one line, or a log entry that explains why the line failed. It returns [Skip] for a line that
+	// isn't meant to be an event. Neither the decoder nor the log entry may retain any part of the line.
 	Decode(line []byte) (*event.Event, *Log)
 }
 
 // Skip is returned for a line that isn't an event, such as an empty row.
 var Skip = &Log{}
 
-// Summarizer is a [Decoder] that warns about all of a body, once it was read to its end.
+// Summarizer is a [Decoder] that returns warnings about the body as a whole, after the last line.
 type Summarizer interface {
 	Summary() []Log
 }
 
 // Records splits a body into records. Each becomes one event. See [Lines] and [Rows].
 type Records interface {
-	// Next returns the next record and its line number, starting with 1. The record is valid until
-	// the next call. After errTooLong, reading continues with the following record.
+	// Next returns the next record and its line number, starting with 1. The record is valid until the next call. After an
+	// error that satisfies [IsTooLong], reading continues with the following record.
 	Next() (record []byte, line int64, err error)
-	// Cut reports whether the last record may change if the body grows. If so, all later ones may, too.
+	// Cut reports whether the record that Next last returned may change if the body grows. If so, all later records may change too.
 	Cut() bool
 	// Heading returns the text that gives the records their meaning: the header of a table.
 	Heading() string
@@ -183,10 +191,10 @@ type Records interface {
 // Request describes an import.
 type Request struct {
 	Owner  string
-	Former []string `json:",omitempty"` // earlier names of the owner, so that an import started under one can continue
-	Target string   // "package ID", "pixel ID", or empty if each line contains it
+	Former []string `json:",omitempty"` // the owner's earlier names, so that an import can continue after a rename
+	Target string   // "package ID", "pixel ID", or empty if each line names its own target
 
-	// Since has the times at which the owner got those of its names that other people had before.
+	// Since records when the owner acquired a name, for each of its names that belonged to somebody else before.
 	Since map[string]time.Time `json:",omitempty"`
 
 	// Key identifies the body for the client, and may be empty. Requests with the same key,
@@ -195,36 +203,39 @@ type Request struct {
 	// is a [ContentKey].
 	Key string
 
-	// Continues has the keys of earlier bodies with which this one begins, such as a log before it
-	// grew. Lines of the longest one that was imported are skipped. A key ends with [CutLine] if the
-	// last line of that body was incomplete, which the states of earlier releases don't say.
+	// Continues lists the keys of earlier bodies that are a prefix of this body, such as a log before it grew. The run skips
+	// the lines of the longest such body that was imported. A key ends with [CutLine] if the last line of its body was
+	// incomplete, because the states of earlier releases don't record this.
 	Continues []string `json:",omitempty"`
 
 	// Artifacts identifies the owner's packages and pixels at this time: it changes when one is
 	// created, renamed or deleted.
 	Artifacts string `json:",omitempty"`
 
-	// Undone has the [Import.RecordedAs] of imports that are excluded, at least in part. The run doesn't follow them.
+	// Undone lists the [Import.RecordedAs] of imports that are wholly or partly excluded. The run doesn't follow these imports.
 	Undone []string `json:"-"`
 
-	// Rules says which events are excluded. It may be nil if none are.
+	// Rules decides which events are excluded. It may be nil if there are no exclusions.
 	Rules Rules `json:"-"`
 
-	// Store has all events that were recorded before the request. It is nil if the cluster has none. Records
-	// are its states of the imports into the owner's packages.
+	// Store contains all events that were recorded before the request. It is nil if the cluster has no store. Records are the
+	// import states that the store holds for the owner's packages.
 	Store   lookup.Store `json:"-"`
 	Records []Match      `json:"-"`
 
-	// Checked changes whenever stored lines may have stopped counting: with the undos, and with the store's database.
+	// Checked is a token that changes whenever stored lines may have stopped counting: when the undone imports change, or the
+	// store's database is replaced.
 	Checked string `json:"-"`
 
-	// MissingMonths are those of which a store lacks a file. They take no lines.
+	// MissingMonths are the months for which a store lacks a month file. A line in such a month ends the import
+	// with a [MissingMonthError].
 	MissingMonths []lookup.Period `json:"-"`
 
-	// AccessLog is true if a stream is one.
+	// AccessLog is true if the body for [Manager.RunStream] is an access log.
 	AccessLog bool `json:"-"`
 
-	// Appends is the ID of an import that a stream adds its lines to, on any node. If that was undone, a new one begins.
+	// Appends is the ID of the import to which a stream adds its lines. Any node may have begun that import. If the import was
+	// undone, the stream begins a new import.
 	Appends string `json:"-"`
 
 	// IsTransferred reports whether a package has another owner than Owner. It may be nil.
@@ -233,12 +244,12 @@ type Request struct {
 	// DryRun makes a stream store nothing.
 	DryRun bool `json:"-"`
 
-	// RetainsFrom is the first day within the retention, or zero. Warn gets a message before an earlier event is
-	// stored. It may be nil.
+	// RetainsFrom is the first day within the retention, or zero. Warn is called before the first older event is
+	// stored. Warn may be nil.
 	RetainsFrom time.Time            `json:"-"`
 	Warn        func(message string) `json:"-"`
 
-	// Untraced is set while some nodes can't store the import of an event. The import then can't be undone.
+	// Untraced is set while some nodes can't store an event's import ID. The import then can't be undone.
 	Untraced bool `json:"-"`
 
 	// Size returns how many bytes of the body were read, decompressed; nil: unknown.
@@ -250,13 +261,13 @@ type Request struct {
 
 // Rules are the exclusions of the catalog. Their methods don't change the event.
 type Rules interface {
-	// Excludes reports whether any exclusion covers an event, and IsUndone whether that of an import does.
+	// Excludes reports whether any exclusion covers an event. IsUndone considers only exclusions that undo an import.
 	Excludes(e *event.Event) bool
 	IsUndone(e *event.Event) bool
 }
 
-// ContentKey begins keys that are a hash of the body. Such a key changes when a log grows.
+// ContentKey is the prefix of keys that are a hash of the body. Such a key changes when a log grows.
 const ContentKey = "sha256:"
 
-// CutLine ends some keys of [Request.Continues].
+// CutLine is the suffix of a key in [Request.Continues] whose body ended with an incomplete line.
 const CutLine = ";cut"

@@ -18,8 +18,8 @@ func IDOf(owner, target, key string) string {
 	return uuid.NewSHA1(uuid.Nil, []byte(owner+"\x00"+target+"\x00"+key)).String()
 }
 
-// idOf returns the ID for a key under one of the owner's names. It differs from the ID for other people
-// who had the name before.
+// idOf returns the import ID for a key under one of the owner's names. A previous holder of the name gets a
+// different ID for the same key.
 func (r *Request) idOf(owner, key string) string {
 	if since, taken := r.Since[owner]; taken {
 		owner += "@" + since.UTC().Format(time.RFC3339Nano)
@@ -43,7 +43,7 @@ func KeyID(key string) string {
 	return IDOf("", "", key)
 }
 
-// keys returns the key of the body, and those of its beginnings.
+// keys returns the keys in [Request.Continues] and the body's own key. It returns nil for a request without a key.
 func (r *Request) keys() []string {
 	if r.Key == "" {
 		return nil
@@ -51,7 +51,7 @@ func (r *Request) keys() []string {
 	return append(slicesx.Map(r.Continues, func(key string) string { return strings.TrimSuffix(key, CutLine) }), r.Key)
 }
 
-// keyMatcher returns a function that reports whether an import has one of some keys, whatever its owner and target.
+// keyMatcher returns a function that reports whether an import used any of the keys, regardless of its owner and target.
 func (r *Request) keyMatcher(keys ...string) func(*Import) bool {
 	ids := map[string]bool{}
 	for _, key := range keys {
@@ -65,15 +65,16 @@ func (r *Request) keyMatcher(keys ...string) func(*Import) bool {
 			return ids[i.KeyID]
 		}
 
-		// In states of earlier releases, only the ID tells.
+		// States of earlier releases lack KeyID, so compare the import ID, which is derived from the key.
 		isElsewhere := i.keyed() && (i.Owner != r.Owner || i.Target != r.Target)
 		givesID := func(key string) bool { return IDOf(i.Owner, i.Target, key) == i.ID }
 		return ids[i.ID] || isElsewhere && slices.ContainsFunc(keys, givesID)
 	}
 }
 
-// hasDestinationOf reports whether the lines of an import went where those of the request go: to the same package or pixel,
-// whoever owned it, or to the same owner. Other people may have had one of its names before.
+// hasDestinationOf reports whether the request sends its lines to the same place as import i. With a target, the place is the
+// package or pixel, regardless of who owned it. Without a target, the place is the owner; imports by a previous holder of the
+// owner's name don't match.
 func (r *Request) hasDestinationOf(i *Import) bool {
 	sameOwner := slices.Contains(r.names(), i.Owner) && !i.CreatedAt.Before(r.Since[i.Owner])
 	return i.Target == r.Target && (r.Target != "" || sameOwner)
@@ -82,11 +83,10 @@ func (r *Request) hasDestinationOf(i *Import) bool {
 // hasContentKey reports whether the key is a hash of the body.
 func (r *Request) hasContentKey() bool { return strings.HasPrefix(r.Key, ContentKey) }
 
-// matchesByLines reports whether the request may continue an interrupted import that it doesn't name, but whose first
-// lines it has.
+// matchesByLines reports whether the request may continue an interrupted import just because both begin with the same lines.
 func (r *Request) matchesByLines() bool { return r.Key == "" || r.hasContentKey() }
 
-// keyed reports whether the import's ID is from a key. Others are random.
+// keyed reports whether the import's ID is derived from a key. Imports without a key get a random version 7 UUID.
 func (i *Import) keyed() bool {
 	id, err := uuid.Parse(i.ID)
 	return err == nil && id.Version() != 7

@@ -14,14 +14,14 @@ import (
 type Log struct {
 	Type    string `json:"type"`
 	Class   string `json:"class"`
-	File    string `json:"file,omitempty"` // its name, if the body has several
+	File    string `json:"file,omitempty"` // the file's name, if the body contains several files
 	Line    int64  `json:"line,omitempty"` // from 1
 	Message string `json:"human_friendly_message"`
 
 	PackageID string `json:"package_id,omitempty"`
 	PixelID   string `json:"tracking_pixel_id,omitempty"`
 
-	Events *int64 `json:"events_count,omitempty"` // of a progress report
+	Events *int64 `json:"events_count,omitempty"` // set only in a progress report
 	Failed *int64 `json:"failed_events_count,omitempty"`
 }
 
@@ -30,8 +30,8 @@ const (
 	Progress         = "progress"
 	FailedToDecode   = "failed-to-decode"
 	ArtifactNotFound = "artifact-not-found"
-	Ignored          = "ignored"      // columns or values of several lines
-	DamagedFile      = "damaged-file" // one of several
+	Ignored          = "ignored"      // columns or values that were ignored in several lines
+	DamagedFile      = "damaged-file" // one of the body's files is damaged
 	Retention        = "beyond-retention"
 	Repeatable       = "counts-twice-if-repeated"
 
@@ -42,7 +42,7 @@ const (
 
 // Limits for saved errors and warnings.
 const (
-	maxSamples = 10     // of each class, in the state
+	maxSamples = 10     // entries of each class in the state
 	maxLogged  = 10_000 // entries of the log
 )
 

@@ -39,8 +39,8 @@ func SkipHole(in *bufio.Reader) {
 	}
 }
 
-// LogLine returns a line of an access log without the zero bytes that a crash leaves before it. [text.NewReader] has
-// replaced them.
+// LogLine returns a line of an access log without the leading zero bytes that a crash leaves. By this point, [text.NewReader]
+// has replaced them with 0xFF.
 func LogLine(line []byte) string {
 	for len(line) > 0 && line[0] == 0xFF {
 		line = line[1:]
@@ -48,7 +48,7 @@ func LogLine(line []byte) string {
 	return strings.TrimSpace(string(line))
 }
 
-// DetectLog looks at the first lines of a text, and leaves r as it was. Its size must be [Buffer].
+// DetectLog passes the first lines of r to a format detector, without consuming them. r's buffer size must be [Buffer].
 func DetectLog(r *bufio.Reader, format accesslog.Format) *accesslog.Detector {
 	d := accesslog.NewDetector(format)
 	for begin := 0; ; {

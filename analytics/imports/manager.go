@@ -23,19 +23,19 @@ import (
 type Options struct {
 	Dir string // used only by this manager; created if missing
 
-	// Store returns once the events are durable. After an error, they may be stored or not.
+	// Store returns once the events are durable. After an error, they may or may not be stored.
 	Store func(ctx context.Context, events []*event.Event) error
 
-	// CanShare reports whether all nodes can read the records of imports. Nil: never. CountImported is that of a
-	// [lookup.Store], and is needed with it.
+	// CanShare reports whether all nodes can read import records. If it is nil, records are never shared. CountImported is the
+	// [lookup.Store] method of the same name, and is required if CanShare is set.
 	CanShare      func() bool
 	CountImported func(ctx context.Context, importID string) (map[string]int64, error)
 
-	Running int // imports at once, on all nodes; default 15
+	Running int // limit for concurrent imports in the whole cluster; default 15
 	// MaxEvents and MaxBytes limit a batch; default 256 events, and lines of 128 KiB. All running
 	// imports together must leave enough of the recorder's memory for requests.
 	MaxEvents, MaxBytes int
-	// Patience is how long to wait for a full spool; default 30 s.
+	// Patience is the timeout for writing or looking up a batch, including retries, as when the spool is full; default 30 s.
 	Patience time.Duration
 	// Keep is the number of imports whose state and log this node keeps, for each owner and target; default 1,000.
 	Keep int
@@ -50,23 +50,23 @@ type Manager struct {
 	opts    Options
 	log     *slog.Logger
 	metrics *metrics
-	key     []byte // of tags and marks
+	key     []byte // HMAC key for tags and marks
 
 	mu      sync.Mutex // guards the fields below
 	imports map[string]*Import
 	running map[string]*run
-	slots   map[*run]time.Time // start of each import, including those without an ID yet
+	slots   map[*run]time.Time // start time of each run, including runs without an ID yet
 	stopped bool
 
-	others Others // nil: none
+	others Others // nil until Join is called
 }
 
 // Others provides the imports of other nodes that can be reached.
 type Others interface {
-	// Running is [Manager.Running] of all of them together.
+	// Running returns the sum of [Manager.Running] on the other nodes.
 	Running(ctx context.Context, before time.Time) int
-	// Matching is [Manager.Matching] of each of them. It returns an error, with what the others know,
-	// if a node that may know more doesn't respond.
+	// Matching returns the results of [Manager.Matching] on the other nodes. If a node that may know more imports doesn't
+	// respond, Matching returns an error together with the remaining nodes' results.
 	Matching(ctx context.Context, q Request, first []byte) ([]Match, error)
 }
 
@@ -85,8 +85,7 @@ func (m *Manager) Running(before time.Time) (n int) {
 	return n
 }
 
-// Open reads the states of imports in o.Dir. Those that were running when the process ended become
-// aborted.
+// Open reads the import states in o.Dir. Imports that were running when the process ended are marked as aborted.
 func Open(o Options) (*Manager, error) {
 	o.Running = cmp.Or(o.Running, 15)
 	o.MaxEvents = cmp.Or(o.MaxEvents, 256)
@@ -124,9 +123,9 @@ func Open(o Options) (*Manager, error) {
 	return m, nil
 }
 
-// Run imports a body. It returns the import's state, together with an error if the import had
-// started: [ErrTooMany], [ErrRunning], [ErrOtherBody], [ErrDiverged], [ErrBody], [ErrAborted],
-// [ErrStopped], ctx's, or [event.ErrUnavailable] if the events can't be stored.
+// Run imports a body, and returns the import's state. An import that fails after it has started returns both its state and an
+// error. Errors include [ErrTooMany], [ErrRunning], [ErrOtherBody], [ErrDiverged], [ErrBody], [ErrAborted], [ErrStopped], the
+// context's error, and [event.ErrUnavailable] if the events can't be stored.
 func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decoder) (Import, error) {
 	r, release, err := m.begin(ctx, &q)
 	if err != nil {
@@ -135,7 +134,7 @@ func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decod
 	defer release()
 	r.body = newReader(r.ctx, body, decode)
 
-	_, _ = r.body.peek(0) // waits for the client: it has no id yet
+	_, _ = r.body.peek(0) // wait for the first record, which resume needs; a later peek returns the same error
 
 	repeated, err := r.resume()
 	if err != nil {
@@ -159,7 +158,7 @@ func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decod
 	return m.finish(r, err), err
 }
 
-// begin returns a run that has a slot. The caller must call release.
+// begin creates a run, and takes one of the slots for concurrent imports. The caller must call release.
 func (m *Manager) begin(ctx context.Context, q *Request) (r *run, release func(), err error) {
 	r = &run{m: m, q: q, body: new(reader), undone: knownImports{}, tally: newTally(), ended: make(chan struct{})}
 	r.corrected, r.related = map[uint64]bool{}, related{imports: knownImports{}, series: map[string]bool{}}
@@ -237,14 +236,14 @@ func (m *Manager) Get(owner, id string) (Import, error) {
 	return withoutSpans(*i), nil
 }
 
-// withoutSpans leaves out what only [Manager.Matching] needs, and can be most of a state.
+// withoutSpans returns a state without its spans. Only [Manager.Matching] needs them, and they can be most of the state's size.
 func withoutSpans(i Import) Import {
 	i.Spans = nil
 	return i
 }
 
-// List returns at most limit imports of an owner, the newest first. If states are given, it returns only
-// imports in one of them. They have no spans.
+// List returns at most limit imports of an owner, newest first and without their spans. If states isn't empty, List returns
+// only imports in one of these states.
 func (m *Manager) List(owner string, states []Status, limit int) []Import {
 	m.mu.Lock()
 	defer m.mu.Unlock()

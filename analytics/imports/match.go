@@ -9,15 +9,15 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// Match is an import whose body may be the same, with what is needed to compare it.
+// Match is an earlier import that may have had the same body as a request, with the data needed to compare the two bodies.
 type Match struct {
 	Import
 	Tags []byte `json:"tags,omitempty"`    // only in states of an earlier release: see [run.hasTags]
-	Key  []byte `json:"tag_key,omitempty"` // of the node that made the marks
+	Key  []byte `json:"tag_key,omitempty"` // HMAC key of the node that computed the marks
 }
 
-// Matching returns the imports that a request may continue: those with one of its keys and
-// those that extend them, or those whose body had the same first record.
+// Matching returns the imports that a request may continue. For a request with a key, these are the imports that used one of
+// the request's keys, and the imports that extend them. Without a key, they are the imports with the same first record.
 func (m *Manager) Matching(q Request, first []byte) []Match {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -35,7 +35,7 @@ func (m *Manager) matching(q *Request, first []byte) []Match {
 	return q.matching(list, first)
 }
 
-// matching is [Manager.Matching] for any states.
+// matching filters a list of states by the rules of [Manager.Matching].
 func (r *Request) matching(states []Match, first []byte) (list []Match) {
 	matches := func(i *Match) bool { return i.From == 0 && i.Tag == tagOf(i.Key, first) }
 	if r.Key != "" {
@@ -50,7 +50,7 @@ func (r *Request) matching(states []Match, first []byte) (list []Match) {
 	return list
 }
 
-// keyFilter accepts the imports that have one of a request's keys, and those that may extend them.
+// keyFilter returns a filter that accepts an import if it used one of the request's keys, or may extend such an import.
 func (r *Request) keyFilter(states []Match) func(*Match) bool {
 	ids := map[string]bool{}
 	for _, key := range r.keys() {
@@ -64,14 +64,15 @@ func (r *Request) keyFilter(states []Match) func(*Match) bool {
 		}
 	}
 
-	// Another node may have the base of a running import, with an ID that doesn't follow from this request.
+	// Accept every running import that has a base. Perhaps only another node knows the base, under an ID that
+	// can't be derived from this request.
 	return func(i *Match) bool { return ids[i.ID] || ids[i.Extends] || i.Status == Importing && i.Extends != "" }
 }
 
-// knownImports has the latest state of imports by their ID, because several nodes may know one.
+// knownImports maps import IDs to their latest state. Several nodes may hold different states of the same import.
 type knownImports map[string]*Match
 
-// add keeps the states that are newer than those known.
+// add adds each state, unless an equally new or newer state of its import is known.
 func (k knownImports) add(list []Match) {
 	for _, i := range list {
 		other := k[i.ID]
@@ -94,8 +95,8 @@ func (r *run) queries() (list []Request) {
 	return list
 }
 
-// lookUp returns the imports of all nodes and of the store that the body may continue. If a node doesn't respond, it returns
-// [ErrAway] with what the others know.
+// lookUp asks all nodes and the store's records for imports that the body may continue. If a node doesn't respond, lookUp
+// returns [ErrAway] together with the imports that it found elsewhere.
 func (r *run) lookUp() (all knownImports, away error) {
 	all = knownImports{}
 	for _, q := range r.queries() {
@@ -111,7 +112,7 @@ func (r *run) lookUp() (all knownImports, away error) {
 	return all, away
 }
 
-// withKey returns the latest import that has a key, or nil.
+// withKey returns the most recently updated import that used the given key, or nil.
 func (k knownImports) withKey(q *Request, key string) (found *Match) {
 	hasKey := q.keyMatcher(key)
 	for _, i := range k {
@@ -122,8 +123,8 @@ func (k knownImports) withKey(q *Request, key string) (found *Match) {
 	return found
 }
 
-// base returns the longest finished import among [Request.Continues], or nil. cut is true if the client
-// says that its last line was incomplete.
+// base returns the longest finished import among [Request.Continues], or nil. cut is true if the client marked
+// that import's key with [CutLine].
 func (k knownImports) base(q *Request) (longest *Match, cut bool) {
 	for _, key := range q.Continues {
 		key, isCut := strings.CutSuffix(key, CutLine)
@@ -131,7 +132,7 @@ func (k knownImports) base(q *Request) (longest *Match, cut bool) {
 		if i == nil || i.Status != Done {
 			continue
 		}
-		if i.Imported+i.Missing == 0 { // logs that only share a heading are different ones
+		if i.Imported+i.Missing == 0 { // sharing only a heading doesn't make two logs the same
 			continue
 		}
 

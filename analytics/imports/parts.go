@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// Part is what an import has for one package or pixel. Like a [Summary], it counts only the last attempt.
+// Part holds an import's counts for one package or pixel. Like a [Summary], it covers only the last attempt.
 type Part struct {
 	Events    int64  `json:"events,omitempty"`
 	Downloads int64  `json:"downloads,omitempty"`
 	Others    int64  `json:"others,omitempty"`
-	Package   string `json:"package,omitempty"` // its name at that time
+	Package   string `json:"package,omitempty"` // the package's name at the time of the import
 }
 
 // Subjects returns the IDs of the packages and pixels that an import is for, sorted.
@@ -23,7 +23,8 @@ func (i *Import) Subjects() []string {
 	return slices.Sorted(maps.Keys(i.Parts))
 }
 
-// PartFor returns what people may see of an import who have only some of its subjects, or who didn't make it.
+// PartFor returns a reduced view of an import, for people who didn't make the import or own only some of its packages and
+// pixels. The view counts only the given subjects, and omits errors, warnings and paths.
 func (i *Import) PartFor(subjects []string) Import {
 	part := *i
 	part.Errors, part.Warnings = nil, nil
@@ -52,7 +53,7 @@ func (i *Import) PartFor(subjects []string) Import {
 	return part
 }
 
-// inherit keeps what an import that the run continues knows about where its lines are stored.
+// inherit copies from i, an import that the run continues, the packages, pixels and other series under which its lines are stored.
 func (r *run) inherit(i *Import) {
 	for id := range i.Parts {
 		if _, known := r.tally.parts[id]; !known {

@@ -21,13 +21,13 @@ type record struct {
 	text []byte
 	line int64
 	cut  bool              // see [Records.Cut]
-	sum  [sha256.Size]byte // of the heading, and of all records up to this one with their line numbers
+	sum  [sha256.Size]byte // hash of the heading, and of all records up to this one with their line numbers
 
 	event   *event.Event
 	problem *Log // why there is no event
 }
 
-// reader hashes and decodes the records of a body, and holds those that were read but not yet consumed.
+// reader hashes and decodes the records of a body. It buffers the records that were read but not yet consumed.
 type reader struct {
 	ctx     context.Context
 	records Records
@@ -43,7 +43,7 @@ type reader struct {
 	broken  atomic.Bool
 
 	ahead    []record
-	last     record // the last one consumed
+	last     record // the last consumed record
 	consumed int
 }
 
@@ -51,7 +51,8 @@ func newReader(ctx context.Context, records Records, decoder Decoder) *reader {
 	return &reader{ctx: ctx, records: records, decoder: decoder, hash: sha256.New()}
 }
 
-// peek returns the record that comes after n others that aren't consumed, or [io.EOF], or why the import is interrupted.
+// peek returns the n-th unconsumed record, counting from 0. The error is [io.EOF] at the end of the body, or the
+// cause of an interruption.
 func (b *reader) peek(n int) (record, error) {
 	for len(b.ahead) <= n && b.err == nil && b.ctx.Err() == nil {
 		b.read()
@@ -74,7 +75,7 @@ func (b *reader) interruption() error {
 	return cmp.Or(context.Cause(b.ctx), b.err)
 }
 
-// interrupted reports whether the client has disconnected. Any goroutine may call it.
+// interrupted reports whether the body broke off or the run was canceled. Any goroutine may call it.
 func (b *reader) interrupted() bool { return b.broken.Load() || b.ctx.Err() != nil }
 
 // read adds the next record to b.ahead, or sets b.err.

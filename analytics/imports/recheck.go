@@ -9,24 +9,24 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// When an import ends, all lines of its file count. That stays so until an import is undone, or the database is
-// replaced by one that may lack rows: see [Request.Checked]. After that, a run looks up the lines that it skips.
-// It stores those that are undone or missing, and leaves the others alone, because they may have been corrected.
+// When an import ends, all lines of its file count. They keep counting until an import is undone, or the database is replaced
+// by a database that may lack rows: see [Request.Checked]. After such a change, a run looks up the lines that it would skip. It
+// stores the undone and missing lines again. It leaves the other lines alone, because they may have been corrected.
 
 // recheck looks up the lines of a span that a run skips.
 type recheck struct {
 	*run
 	followed *Match
 
-	// origin is the import that had the current line as its own: the followed one, or one that it extends.
+	// origin is the import that stored the current line: followed, or one of its bases.
 	origin *Match
 
 	batch      []entry
-	restorable []bool // of each entry: whether it is known to have been stored, and under which ID
-	size       int    // of their lines
+	restorable []bool // for each entry: whether it is known to have been stored, under a known unique ID
+	size       int    // total bytes of the batch's lines
 }
 
-// recheckOf returns a recheck if lines of an import may no longer count, or else nil, whose methods do nothing.
+// recheckOf returns a recheck if lines of i may no longer count, and nil otherwise. On a nil recheck, add and flush do nothing.
 func (r *run) recheckOf(i *Match) *recheck {
 	if r.q.Store == nil || i.Checked == r.q.Checked {
 		return nil
@@ -34,10 +34,10 @@ func (r *run) recheckOf(i *Match) *recheck {
 	return &recheck{run: r, followed: i}
 }
 
-// add adds a skipped line. Lines are held back until their span is compared, unless it is too long for that.
+// add queues a skipped line. Lines are held back until their span has been compared, unless the span is too long to fit in memory.
 func (c *recheck) add(next record) error {
 	e := next.event
-	if c == nil || e == nil { // the line has failed before, or has expired or left the owner
+	if c == nil || e == nil { // without an event, the line failed before, has expired, or belongs to another owner by now
 		return nil
 	}
 	if len(c.batch) >= maxRecords || c.size > maxHeld {
@@ -60,13 +60,13 @@ func (c *recheck) add(next record) error {
 	return nil
 }
 
-// seriesOf sets c.origin, and returns the series of a line, or "" if that is unknown. Lines must ascend.
+// seriesOf sets c.origin, and returns the series of a line, or "" if the series is unknown. Call it with ascending line numbers.
 func (c *recheck) seriesOf(line int64) string {
 	if c.origin == nil || c.origin.spanOf(line).Series == "" || c.origin.spanOf(line).Cut {
 		c.origin = c.followed
 	}
 
-	for range len(c.related.imports) { // states of nodes that were apart may extend each other
+	for range len(c.related.imports) { // bounded, because states from partitioned nodes may extend each other in a cycle
 		base := c.related.imports[c.origin.Extends]
 		if base == nil || c.origin.spanOf(line).Series != "" {
 			break
@@ -76,7 +76,7 @@ func (c *recheck) seriesOf(line int64) string {
 	return c.origin.spanOf(line).Series
 }
 
-// spanOf returns the span that has a line, or the zero span.
+// spanOf returns the span that contains a line, or the zero span.
 func (i *Import) spanOf(line int64) Span {
 	at := sort.Search(len(i.Spans), func(n int) bool { return i.Spans[n].Lines >= line })
 	if at == len(i.Spans) {
@@ -101,7 +101,7 @@ func (c *recheck) flush() error {
 	var events []*event.Event
 	for i, e := range c.batch {
 		row, exists := stored[i]
-		isRepeated := e.ownID && c.tally.has(e.Event) // an earlier line with its unique ID was stored again
+		isRepeated := e.ownID && c.tally.has(e.Event) // an earlier line with the same unique ID was stored again
 		switch {
 		case exists && (isRepeated || c.isUndone(e.Event, row)) && c.replaces(e.Event, row):
 			c.supersede(e.Event, row)

@@ -8,9 +8,8 @@ import (
 	"io"
 )
 
-// Size limits for the parts of a body, in bytes. A record longer than MaxRecord fails alone.
-// One longer than maxEndless ends the import, because reading on would only waste CPU time: a
-// few kilobytes of gzip can contain gigabytes of spaces.
+// Size limits for records, in bytes. A record longer than MaxRecord fails, and the import continues. A record longer than maxEndless
+// ends the import, because reading on would only waste CPU time: a few kilobytes of gzip can contain gigabytes of spaces.
 const (
 	MaxRecord  = 256 << 10
 	maxEndless = 64 << 20
@@ -31,14 +30,14 @@ func IsTooLong(err error) bool {
 
 var errEndless = errors.New("a line without an end")
 
-// StartsWithLongArray reports whether the first line begins a JSON array and is longer than [MaxRecord].
-// It leaves r as it was, whose size must be [Buffer].
+// StartsWithLongArray reports whether the first line begins a JSON array and is longer than [MaxRecord]. It consumes no input.
+// r's buffer size must be [Buffer].
 func StartsWithLongArray(r *bufio.Reader) bool {
 	line, whole := peekLine(r, 0)
 	return !whole && len(line) > MaxRecord && bytes.HasPrefix(bytes.TrimSpace(line), []byte("["))
 }
 
-// Lines returns the lines of a body, without empty ones.
+// Lines implements [Records] with one record for each non-empty line.
 type Lines struct {
 	r    *bufio.Reader
 	line int64
@@ -46,7 +45,7 @@ type Lines struct {
 	cut  bool // the last line has no line break
 }
 
-// NewLines returns Lines of r.
+// NewLines returns a Lines that reads from r.
 func NewLines(r io.Reader) *Lines { return &Lines{r: bufio.NewReaderSize(r, 64<<10)} }
 
 // Next implements [Records].
@@ -73,7 +72,7 @@ func (l *Lines) Cut() bool { return l.cut }
 // Heading implements [Records].
 func (l *Lines) Heading() string { return "" }
 
-// read returns a line without its line break. It skips lines that are too long.
+// read returns the next line, including its line break. If the line is too long, read discards the rest of it and sets long.
 func (l *Lines) read() (text []byte, long bool, err error) {
 	l.line++
 	l.buf = l.buf[:0]

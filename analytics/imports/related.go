@@ -8,22 +8,22 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// A run skips the lines of the imports that it follows. But other imports may have brought lines of the same file: those
-// that were undone, those of the package's former owner, and those with or without --package. The run reads their lines
-// as new ones, and recognizes their rows by series, line number and time.
+// A run skips the lines of the imports that it follows. But imports that it can't follow may have stored lines of the same file
+// too: undone imports, imports by the package's former owner, and imports that differ in the use of --package. The run reads
+// these lines as new, and recognizes their stored rows by series, line number and time.
 
 // related is what a run knows about the earlier imports of its file.
 type related struct {
 	imports knownImports
 
-	// series has those of all known imports. The value is true for those of this file.
+	// series contains the series of all known imports. The value is true if the series belongs to this file.
 	series map[string]bool
 
-	// overlap is true if lines that the run doesn't skip may be stored.
+	// overlap is true if the store may already contain lines that the run doesn't skip.
 	overlap bool
 }
 
-// findRelated sets r.related. It consumes no records. all has the imports that the run may follow.
+// findRelated sets r.related. It consumes no records. all holds the imports that the run may follow.
 func (r *run) findRelated(all knownImports) error {
 	known := maps.Clone(all)
 	maps.Copy(known, r.undone)
@@ -40,7 +40,8 @@ func (r *run) findRelated(all knownImports) error {
 		}
 	}
 
-	// An import of the grown file that broke off has a key that the client can't name.
+	// Add the unfinished imports that extend a related import. They read a longer version of the file, whose key
+	// the client can't name.
 	for _, i := range known {
 		if i.Status != Done && r.related.imports[i.Extends] != nil {
 			r.related.imports[i.ID] = i
@@ -57,18 +58,20 @@ func (r *run) findRelated(all knownImports) error {
 	return nil
 }
 
-// mayFollow reports whether the run can rely on an import for its lines.
+// mayFollow reports whether the run may skip the lines that i stored: i went to the same destination, and wasn't undone.
 func (r *run) mayFollow(i *Match) bool {
 	return r.q.hasDestinationOf(&i.Import) && !r.q.undoes(&i.Import)
 }
 
-// isOfThisFile reports whether the body begins like that of an import, which may have one of the request's keys.
+// isOfThisFile reports whether i imported the same file as this run, judging by the key or the first lines. hasKey is true if i
+// used one of the request's keys.
 func (r *run) isOfThisFile(i *Match, hasKey bool) (bool, error) {
 	if hasKey && (r.q.hasContentKey() || r.mayFollow(i)) {
 		return true, nil
 	}
 
-	// Otherwise the first lines decide, unless the request asks for all lines by a new key, or by none.
+	// Otherwise, the first lines decide. But a request with a new key or no key asks to import all lines. It is compared only
+	// with undone imports, and with interrupted imports that it would continue if it could follow them.
 	continuesByLines := i.Status == Aborted && r.q.matchesByLines() && !r.mayFollow(i)
 	if !hasKey && !continuesByLines && !r.q.undoes(&i.Import) {
 		return false, nil
@@ -81,7 +84,7 @@ func (r *run) isOfThisFile(i *Match, hasKey bool) (bool, error) {
 	return r.nextRecordsMatch(i, headSpans(i.Spans))
 }
 
-// addWithBases adds an import, and those of the file before it had grown.
+// addWithBases adds an import and its chain of bases, which imported the same file before it grew.
 func (rel *related) addWithBases(i *Match, known knownImports) {
 	for ; i != nil && rel.imports[i.ID] == nil; i = known[i.Extends] {
 		rel.imports[i.ID] = i
@@ -99,18 +102,18 @@ func (i *Import) allSeries() []string {
 	return slices.Compact(list)
 }
 
-// has reports whether a row is a line of this file that has no unique ID of its own.
+// has reports whether a row's unique ID was generated from one of this file's series.
 func (rel *related) has(row lookup.Row) bool {
 	series, _ := event.SplitLineID(row.UniqueID)
 	return rel.series[series]
 }
 
-// isSameLine reports whether a row that the store has found for an event is known to be of the same line.
+// isSameLine reports whether an event, and a row that the store found for it, certainly come from the same line.
 func (r *run) isSameLine(e *event.Event, row lookup.Row) bool {
 	return row.UniqueID == e.UniqueID || row.ID == e.ID || r.related.has(row)
 }
 
-// rowsOfSameLines returns those of the rows found for some events that are of the same lines.
+// rowsOfSameLines filters the rows that the store found for events. It keeps each row that comes from the same line as its event.
 func (r *run) rowsOfSameLines(events []*event.Event, rows []lookup.Row) (same []lookup.Row) {
 	bothSeries := func(row lookup.Row) (both [2]string) {
 		both[0], _ = event.SplitLineID(events[row.Event].UniqueID)
@@ -133,8 +136,8 @@ func (r *run) rowsOfSameLines(events []*event.Event, rows []lookup.Row) (same []
 	return append(same, slices.DeleteFunc(alike, func(row lookup.Row) bool { return !sameFile[bothSeries(row)] })...)
 }
 
-// looksLikeSameLine compares an event and a row of which one came with an export. That doesn't say which file a series is
-// of, so the line itself has to be the same.
+// looksLikeSameLine reports whether an event and a row seem to come from the same line, when one of the two arrived in an
+// export. An export doesn't record which file a series belongs to, so the event and the row must have the same content.
 func (r *run) looksLikeSameLine(e *event.Event, row lookup.Row) bool {
 	isUnknown := func(uniqueID string) bool {
 		series, _ := event.SplitLineID(uniqueID)
@@ -144,14 +147,14 @@ func (r *run) looksLikeSameLine(e *event.Event, row lookup.Row) bool {
 	switch {
 	case row.Differs:
 		return false
-	case event.Reimported(e.ImportID): // the events were lost, the file was imported again, and here comes their export
+	case event.Reimported(e.ImportID): // the events were lost, their file was imported again, and this body is their old export
 		return isUnknown(e.UniqueID) && !event.Reimported(row.ImportID) && isGreater(row.ID, e.ID)
-	default: // the export came first
+	default: // the export was imported first, and this body is the original file
 		return isUnknown(row.UniqueID) && event.Reimported(row.ImportID) && r.q.matchesByLines()
 	}
 }
 
-// noteSeries notes that a line is stored under another series than its span says.
+// noteSeries adds a row's series to [Import.OtherSeries], if the line is stored under a different series than its span names.
 func (r *run) noteSeries(e *event.Event, row lookup.Row) {
 	series, _ := event.SplitLineID(row.UniqueID)
 	isOther := series != "" && row.UniqueID != e.UniqueID && row.ID != e.ID && !event.Reimported(e.ImportID)

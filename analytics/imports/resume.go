@@ -11,20 +11,20 @@ import (
 	"github.com/google/uuid"
 )
 
-// This file chooses the import that a body is compared with. A wrong choice, or one on old knowledge, can
-// make lines count twice or refuse a body. It can't lose lines, because [run.follow] checks the marks.
+// This file chooses the import that a body is compared with. A wrong choice, or a choice based on outdated states, can make
+// lines count twice or refuse a body. It can't lose lines, because [run.follow] checks the marks.
 
 const (
 	// resendWindow is how long a body without a key can continue an interrupted import.
 	resendWindow = 7 * 24 * time.Hour
-	// A body without a key waits for at most runningWait until an import with the same first lines ends,
-	// and looks at it every runningPoll.
+	// A request without a key waits up to runningWait for a running import with the same first lines to end. It checks that
+	// import every runningPoll.
 	runningWait = 10 * time.Second
 	runningPoll = 250 * time.Millisecond
 )
 
-// resume compares the body with the imports that it continues, and registers the run. If the body is that of a
-// finished import and has nothing to add, it returns that import instead.
+// resume compares the body with the imports that it continues, and registers the run. If the body repeats a finished import and
+// adds nothing, resume returns that import instead of registering the run.
 func (r *run) resume() (repeated *Import, err error) {
 	all, away := r.lookUp()
 	for r.awaitInterrupted(all.withKey(r.q, r.q.Key)) {
@@ -47,7 +47,7 @@ func (r *run) resume() (repeated *Import, err error) {
 		return &same.Import, nil
 	}
 
-	// A node that is away may have stored a part of this body. That doesn't matter if we know the finished import.
+	// An unreachable node may have stored a part of this body. That doesn't matter if we know that the import has finished.
 	if away != nil && !(finished && keyIsUsed) {
 		return nil, away
 	}
@@ -69,7 +69,7 @@ func (r *run) resume() (repeated *Import, err error) {
 		return nil, r.register(all)
 	}
 
-	// The key leads to no lines that can be compared. The body may still begin like that of another import.
+	// No import with this key has lines to compare. The body may still begin with the lines of another import.
 	if same != nil {
 		r.becomeRetryOf(same)
 		r.state.RecordedAs = cmp.Or(same.RecordedAs, r.state.RecordedAs)
@@ -81,8 +81,8 @@ func (r *run) resume() (repeated *Import, err error) {
 	return nil, r.register(all)
 }
 
-// repeat compares the body with the finished import that has its key, and returns that. If lines had to be stored
-// again, the run is registered as their import instead.
+// repeat compares the body with same, the finished import with the request's key, and returns that import. If a [recheck] had
+// to store lines again, repeat returns nil and registers the run as the import of these lines.
 func (r *run) repeat(same *Match, all knownImports) (repeated *Import, err error) {
 	if err := r.followSameKey(same, all); err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (r *run) repeat(same *Match, all knownImports) (repeated *Import, err error
 	return nil, r.register(all)
 }
 
-// chooseID sets the IDs and the series that the run has unless it continues another import.
+// chooseID sets the run's import ID, RecordedAs and series. They may be replaced later, if the run continues another import.
 func (r *run) chooseID(all knownImports) {
 	switch {
 	case r.q.Key == "":
@@ -107,8 +107,8 @@ func (r *run) chooseID(all knownImports) {
 		r.state.ID = r.q.idOf(r.q.Owner, r.q.Key)
 		r.state.Series = r.state.ID
 	default:
-		// A file is imported with the key "nightly", that import is forgotten, and the key is used for another file.
-		// If the key named the series, the new lines would replace the events of the old ones.
+		// The series is random. Suppose that a file is imported with the key "nightly", that import is forgotten, and the key is used
+		// for another file. If the series were derived from the key, the new file's events would replace the old file's events.
 		r.state.ID = r.q.idOf(r.q.Owner, r.q.Key)
 		r.state.Series = uuid.NewString()
 	}
@@ -162,11 +162,12 @@ func (r *run) followSameKey(same *Match, all knownImports) error {
 	return r.checkSameEnd(same)
 }
 
-// checkSameEnd returns [ErrOtherBody] unless the body ends where that of a finished import did. The run has followed it.
+// checkSameEnd returns [ErrOtherBody] unless the body ends where the finished import same ended. The run must
+// already have followed that import.
 func (r *run) checkSameEnd(same *Match) error {
 	_, err := r.body.peek(0)
 	if err == nil {
-		return ErrOtherBody // it has more lines
+		return ErrOtherBody // this body is longer
 	}
 	if !errors.Is(err, io.EOF) {
 		return err
@@ -185,8 +186,8 @@ func (r *run) checkSameEnd(same *Match) error {
 	return nil
 }
 
-// extend follows the finished import with which the client says the body begins, and then the interrupted
-// import that has the next lines. Both may be missing. It returns the states that it relied on.
+// extend follows the base that the client names in [Request.Continues], and then an interrupted import that stored the next
+// lines. Either import may be absent. extend returns the states that it relied on.
 //
 // A log of 100 lines is imported on Monday. On Tuesday it has 200, and that import breaks off at line 150. On Wednesday,
 // the run follows Monday's import up to line 100 and Tuesday's up to 150. The rest is new.
@@ -224,8 +225,8 @@ func (r *run) extend(all knownImports) (knownImports, error) {
 	}
 }
 
-// followBase follows a finished import up to its cut, and returns the spans that remain. An interrupted import may have
-// completed their lines since.
+// followBase follows a finished import up to its cut, and returns the cut spans without following them. An interrupted import
+// may have stored the complete versions of these lines since.
 func (r *run) followBase(base *Match, cut bool) (cutSpans []Span, err error) {
 	spans := base.Spans
 	if !base.Marked {
@@ -244,8 +245,8 @@ func (r *run) followBase(base *Match, cut bool) (cutSpans []Span, err error) {
 	return spans[len(whole):], nil
 }
 
-// awaitRunning waits for a running import that has the same first lines, because only its end shows whether this is the
-// same log. It returns nil if that import is worth another look, and [ErrRunning] if not.
+// awaitRunning waits briefly for a running import with the same first lines, because only its final state shows whether it read
+// the same log. It returns nil if the caller should look up the imports again, and [ErrRunning] if the caller should give up.
 func (r *run) awaitRunning(running *Match, since time.Time) error {
 	if r.awaitInterrupted(running) {
 		return nil
@@ -266,7 +267,7 @@ func (r *run) awaitRunning(running *Match, since time.Time) error {
 	}
 }
 
-// recognize returns the longest unfinished import whose head the body has, or nil. It consumes no records.
+// recognize returns the longest unfinished import whose head matches the next records, or nil. It consumes no records.
 func (r *run) recognize(all knownImports) (*Match, error) {
 	var candidates []*Match
 	for _, i := range all {
@@ -291,7 +292,8 @@ func (r *run) recognize(all knownImports) (*Match, error) {
 func (r *run) mayContinue(i *Match, all knownImports) bool {
 	expired := r.q.Key == "" && r.m.opts.Now().Sub(i.UpdatedAt) >= resendWindow
 
-	// Both must begin at the same line. A key that a person chose asks for a new import, unless the request names its base.
+	// Both imports must extend the same base, or none. A key that a person chose asks for a new import, unless
+	// the request names a base.
 	sameBase := i.Extends == r.state.Extends
 	related := sameBase && (i.Extends != "" || r.q.matchesByLines())
 	if !related {
@@ -304,13 +306,14 @@ func (r *run) mayContinue(i *Match, all knownImports) bool {
 	return i.Status == Importing
 }
 
-// hasHeadOf reports whether the next records are the first ones that an import didn't get from its base.
+// hasHeadOf reports whether the next records match the first records that i read after its base.
 func (r *run) hasHeadOf(i *Match) (bool, error) {
 	if i.Marked {
 		return r.nextRecordsMatch(i, headSpans(spansAfter(i.Spans, r.state.From)))
 	}
 
-	// A state of an earlier release has tags, or nothing but the first record by which it was found.
+	// A state of an earlier release is compared by its tags. Without tags, the only evidence is the first record,
+	// by which the state was found.
 	neitherHasKey := r.q.Key == "" && !i.keyed()
 	if len(i.Tags) > 0 || neitherHasKey {
 		return r.hasTags(i)
@@ -320,7 +323,7 @@ func (r *run) hasHeadOf(i *Match) (bool, error) {
 
 // takeOver follows an interrupted import that [run.recognize] returned.
 func (r *run) takeOver(i *Match) error {
-	if r.q.Key == "" && !i.keyed() { // a key stays with its own body
+	if r.q.Key == "" && !i.keyed() { // an ID that is derived from a key must keep identifying the same body
 		r.becomeRetryOf(i)
 		r.state.Follows = i.Follows
 	} else {
@@ -334,8 +337,8 @@ func (r *run) takeOver(i *Match) error {
 	return r.follow(i, spansAfter(i.Spans, r.state.From))
 }
 
-// awaitInterrupted waits until an import on this node whose client has disconnected has stored what it read.
-// It returns false if i isn't such an import.
+// awaitInterrupted waits for i to end, if i is running on this node and its client has disconnected. Such an import still
+// stores the lines that it has read. awaitInterrupted reports whether i has ended, so that its state must be looked up again.
 func (r *run) awaitInterrupted(i *Match) bool {
 	if i == nil || i.Status != Importing {
 		return false
@@ -360,13 +363,13 @@ func (r *run) awaitInterrupted(i *Match) bool {
 	}
 }
 
-// register makes the run known, and saves its state for the first time. So a body that is refused or interrupted
-// while it is compared changes no state. before has the states that it was compared with.
+// register lists the run as running, and saves its state for the first time. A body that is refused or interrupted earlier,
+// during the comparison, therefore changes no state. before holds the states that the body was compared with.
 func (r *run) register(before knownImports) error {
-	// The comparison may have taken long, so look again: at other nodes first, and at this one under the lock.
+	// The comparison may have taken long, so look up the imports again: first on other nodes, then on this node under the lock.
 	current := knownImports{}
 	if len(r.state.Spans) > 0 {
-		current, _ = r.lookUp() // resume has decided about nodes that are away
+		current, _ = r.lookUp() // resume has already handled unreachable nodes
 	}
 
 	m := r.m
@@ -410,8 +413,8 @@ func (r *run) announce() error {
 	return nil
 }
 
-// competesWith reports whether i has continued the same lines as the run since the states in before were read. Both would
-// store the lines after these, each under its own IDs, so they would count twice.
+// competesWith reports whether i has begun to continue the same lines as this run, after the states in before were read. Both
+// imports would store the following lines, each under its own IDs, so these lines would count twice.
 func (r *run) competesWith(i *Import, before knownImports) bool {
 	was := before[i.ID]
 	if was != nil && !i.UpdatedAt.After(was.UpdatedAt) {
@@ -419,13 +422,13 @@ func (r *run) competesWith(i *Import, before knownImports) bool {
 	}
 	ours := &r.state
 
-	// The same request was sent twice, and the other one registered first.
+	// The same request was sent twice, and the other request registered first.
 	if i.ID == ours.ID {
 		return true
 	}
 
-	// A log has grown, and two clients send it. While we skipped its old lines, the other one began with the new ones.
-	// An import that we knew before has already been ruled out.
+	// A log has grown, and two clients send it. While this run skipped the old lines, the other import began to store the new
+	// lines. An import that is in before has already been ruled out.
 	sameBase := ours.Extends != "" && i.Extends == ours.Extends
 	if sameBase && was == nil {
 		return true

@@ -28,13 +28,13 @@ type Rows struct {
 	next     int64 // line after the current row
 	size     int   // size of the current row in bytes, with its line break
 	cut      bool  // the current row has no line break
-	unclosed bool  // the current row has a quote without an end
+	unclosed bool  // the current row contains a quote that is never closed
 	open     bool  // this row or an earlier one was read up to the end of the body
 	split    splitter
 }
 
-// NewRows searches the first lines for the header and returns the rows below it. Without a
-// header, it returns nil and leaves r as it was.
+// NewRows searches the first lines for the header, and returns the rows below it. If it finds no header, it
+// returns nil and consumes no input.
 func NewRows(r *bufio.Reader, isHeader func(fields []string) bool) *Rows {
 	begin := 0
 	for line := int64(1); line <= headerLines; line++ {
@@ -154,7 +154,8 @@ func (c *Rows) skipLine() error {
 func (c *Rows) Fields(row []byte, into []string) (fields []string, complete bool) {
 	fields = c.split.fields(string(row), into)
 
-	// Each of the three signs occurs in complete files, too. Two of them together are taken as proof.
+	// Missing fields, a missing line break and an unclosed quote each occur in complete files too. Any two of them together
+	// mean that the row is truncated.
 	short := len(fields) < len(c.Header)
 	endsInQuotes := c.cut && c.unclosed
 	endsEarly := short && (c.cut || c.unclosed)
@@ -180,10 +181,10 @@ type field struct {
 type state int
 
 const (
-	blank  state = iota // only spaces yet
+	blank  state = iota // only spaces so far
 	plain               // without quotes
 	quoted              // between quotes
-	closed              // after the closing quote, or after the first of two
+	closed              // after the closing quote, or after the first quote of an escaped pair
 )
 
 func (s *splitter) reset() { s.at, s.ended, s.state = 0, s.ended[:0], blank }
@@ -199,8 +200,8 @@ func (s *splitter) begin() int {
 // unquote scans the current field again, with its quotes as text.
 func (s *splitter) unquote() { s.at, s.state = s.begin(), plain }
 
-// scan continues with text, which begins with the row, and reports whether the row ends in
-// it. Then s.at is its line break.
+// scan continues to scan text, which must start at the beginning of the row. It reports whether the row ends within text. If
+// so, s.at is the offset of the line break.
 func (s *splitter) scan(text []byte) bool {
 	for ; s.at < len(text); s.at++ {
 		b := text[s.at]

@@ -31,29 +31,29 @@ type run struct {
 	began  string        // see [event.Event.Imported]
 
 	state    Import       // without a status until the run is registered
-	conflict string       // ID of the import because of which the body is refused
-	undone   knownImports // those that the body isn't compared with
+	conflict string       // ID of the import that caused the body to be refused
+	undone   knownImports // undone imports, which the run doesn't follow
 	related  related
 	unsaved  []Log
 	saved    time.Time
 	reported time.Time
 
 	tally    *tally
-	earlier  *Summary // of the import that a stream appends to; may be nil
+	earlier  *Summary // summary of the import that a stream appends to; may be nil
 	lacksIDs bool     // an event had no unique ID of its own
-	hasIDs   bool     // an event had one
+	hasIDs   bool     // an event had its own unique ID
 
 	retaken   int64           // lines that a [recheck] has stored again
-	corrected map[uint64]bool // [hashOf] the events that have replaced a different row
+	corrected map[uint64]bool // the events that replaced a row with different content, by [hashOf]
 
 	batch   []entry
-	pending Span // the lines of the batch, and those between them that have no event
+	pending Span // covers the batch's lines, and any lines without an event between them
 }
 
 // registered reports whether the run has passed [run.register], and hasn't ended.
 func (r *run) registered() bool { return r.state.Status == Importing }
 
-// importRest imports the lines after those that the run has followed.
+// importRest imports the lines that remain after the run has followed earlier imports.
 func (r *run) importRest() error {
 	if err := r.importLines(r.state.Series, math.MaxInt64, nil, nil); err != nil {
 		return err
@@ -72,8 +72,8 @@ func (r *run) importRest() error {
 const repeatable = "these events count twice if they are sent again, because they have no $unique_id and the import has no key; " +
 	"give `tallygate import` the files instead of a pipe, or add $unique_id"
 
-// importLines stores the events of the next lines, up to the line last or the end of the body. It only
-// counts those in stored, and passes them to check, which may be nil.
+// importLines stores the events of the next lines, up to line number last or the end of the body. Records in the set stored
+// aren't stored again: they are counted and passed to check, which may be nil.
 func (r *run) importLines(series string, last int64, stored bits, check *recheck) error {
 	for n := 0; r.body.last.line < last; n++ {
 		next, err := r.body.peek(0)
@@ -112,8 +112,8 @@ func (r *run) importLines(series string, last int64, stored bits, check *recheck
 	return r.store()
 }
 
-// batchIsFull reports whether the batch is to be stored. A look-up takes about as long for few lines as for many, so a
-// long body that needs them gets larger batches.
+// batchIsFull reports whether it is time to store the batch. A look-up in the store takes about as long for few lines as for
+// many, so a long body that needs look-ups gets larger batches.
 func (r *run) batchIsFull() bool {
 	if r.body.consumed > longBody && r.mayBeStored() {
 		return r.pending.Records >= maxRecords || r.pending.Bytes >= maxHeld-MaxRecord
@@ -124,7 +124,7 @@ func (r *run) batchIsFull() bool {
 // longBody is the number of records after which a body counts as long.
 const longBody = 2 * maxRecords
 
-// add puts a record into the batch, unless its event is stored.
+// add counts a record in the pending span, and puts its event into the batch unless the event is already stored.
 func (r *run) add(series string, next record, stored bool) {
 	r.pending.Series, r.pending.Cut = series, next.cut
 	r.pending.join(Span{Lines: next.line, Records: 1, Bytes: len(next.text)})
@@ -152,7 +152,7 @@ func (r *run) add(series string, next record, stored bool) {
 		r.addLog(*next.problem)
 	}
 
-	// Other bodies are compared with the first lines even before any is stored.
+	// Publish each line of the first batch, so that concurrent runs can compare their bodies before any line is stored.
 	inFirstBatch := r.state.end() == r.state.From
 	if r.registered() && inFirstBatch {
 		r.publish(r.snapshot())
@@ -166,7 +166,7 @@ func (r *run) addEntry(e entry) {
 	r.batch = append(r.batch, e)
 }
 
-// trace marks an event as one of this import. One from an export also keeps the imports that it had.
+// trace adds this import's ID and start time to an event. An event from an export also keeps its earlier import IDs.
 func (r *run) trace(e *event.Event) {
 	if e.ImportID != "" {
 		series, _ := event.SplitLineID(e.UniqueID)
@@ -175,8 +175,8 @@ func (r *run) trace(e *event.Event) {
 	e.ImportID, e.Imported = event.AddImport(e.ImportID, r.state.RecordedAs), r.began
 }
 
-// store makes the batch durable. Its span is saved as pending before, so that the state names every line
-// that may be stored. Until the run is registered, the state that it follows does so.
+// store makes the batch durable. It first saves the batch's span as pending, so that the state covers every line that may be
+// stored. A run that isn't registered yet saves no state, because the followed import's state covers its lines.
 func (r *run) store() error {
 	if r.pending.Records == 0 {
 		return nil
@@ -197,7 +197,7 @@ func (r *run) store() error {
 	if registered && (len(r.batch) > 0 || r.m.opts.Now().Sub(r.saved) >= saveEvery) {
 		i := r.snapshot()
 		r.publish(i)
-		// A body with the same hash gets the same series, even if a power failure undoes this.
+		// With a content key, the state needs no sync: even if a power failure loses it, the same body gets the same series again.
 		if err := r.save(i, !r.q.hasContentKey()); err != nil {
 			return errors.Join(err, event.ErrUnavailable)
 		}
@@ -235,7 +235,7 @@ func (r *run) write(events []*event.Event) error {
 	return nil
 }
 
-// retry repeats an attempt for up to [Options.Patience]. After an interruption, it makes only one.
+// retry calls attempt until it succeeds, for up to [Options.Patience]. An interrupted run still makes one attempt, but doesn't retry.
 func (r *run) retry(attempt func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), r.m.opts.Patience)
 	defer cancel()
@@ -257,8 +257,8 @@ func (r *run) retry(attempt func(context.Context) error) error {
 	}
 }
 
-// snapshot returns a copy of the state with its counts. The copy is newer than all before, even if
-// another node with another clock wrote them.
+// snapshot returns a copy of the state with current counts. Its UpdatedAt is later than in all previous states of the import,
+// even if a node with a different clock wrote them.
 func (r *run) snapshot() *Import {
 	now := r.m.opts.Now().UTC()
 	if now.After(r.state.UpdatedAt) {
@@ -269,7 +269,7 @@ func (r *run) snapshot() *Import {
 
 	i := r.state
 	i.Parts, i.shared = maps.Clone(r.tally.parts), false
-	if i.AccessLog || r.q.DryRun { // a stream has its counts in the state
+	if i.AccessLog || r.q.DryRun { // a stream counts directly in the state, without spans
 		return &i
 	}
 
@@ -319,7 +319,7 @@ func (m *Manager) finish(r *run, err error) Import {
 		r.addLog(Log{Type: Progress, Class: Failure, Line: r.body.line, Message: abortReason(err)})
 	} else {
 		r.state.Status = Done
-		if r.q.Appends == "" { // or the log of a followed file would fill up
+		if r.q.Appends == "" { // with --follow, an entry for each request would fill the log
 			r.logProgress()
 		}
 	}
@@ -331,11 +331,13 @@ func (m *Manager) finish(r *run, err error) Import {
 	m.metrics.imports.WithLabelValues(string(r.state.Status)).Inc()
 
 	i := r.snapshot()
-	if i.Status == Done && r.q.Key == "" { // no body continues it, but one may repeat it after an undo
+	// No body can continue a finished import without a key. Keep only the head and the series, which identify its lines if the
+	// body is sent again after an undo.
+	if i.Status == Done && r.q.Key == "" {
 		i.OtherSeries, i.Spans = i.allSeries()[1:], headSpans(i.Spans)
 	}
 	if err := r.save(i, true); err != nil {
-		// The events are stored. After a restart, the import is one that was interrupted in its last batch.
+		// The events are stored. After a restart, the import will appear to have been interrupted in its last batch.
 		m.log.Error("cannot save the state of an import", "err", err)
 	}
 
@@ -346,7 +348,7 @@ func (m *Manager) finish(r *run, err error) Import {
 	close(r.ended)
 	m.mu.Unlock()
 
-	// The client may make a backup next. After an error, [Manager.Serve] tries again.
+	// Share the state at once, because the client may make a backup next. After an error, [Manager.Serve] tries again.
 	_ = m.share(context.WithoutCancel(r.ctx), final)
 	return final
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// When an import ends, its state follows its events through the spool into the stores, as a [lookup.Record]. So it is
-// known wherever the events are: on other nodes, after a restore, and to the package's next owner.
+// When an import ends, its state is shared: it travels through the spool into the stores, as a [lookup.Record]. So the state is
+// available wherever the events are: on other nodes, after a restore, and to the package's next owner.
 
 // shareEvery is how often [Manager.Serve] looks for states that the stores lack.
 const shareEvery = time.Second
@@ -54,7 +54,7 @@ func (m *Manager) ShareAll(ctx context.Context) error {
 	return nil
 }
 
-// share writes the record of an import to the spool, if all nodes can read it.
+// share writes the record of an import to the spool. It does nothing while some nodes can't read such records.
 func (m *Manager) share(ctx context.Context, i Import) error {
 	if m.opts.CanShare == nil || !m.opts.CanShare() {
 		return nil
@@ -79,7 +79,7 @@ func (m *Manager) share(ctx context.Context, i Import) error {
 	return m.markShared(&i)
 }
 
-// findParts sets the parts of an import by an earlier release from its rows.
+// findParts fills in [Import.Parts] for a state of an earlier release, by counting the import's stored rows.
 func (m *Manager) findParts(ctx context.Context, i *Import) error {
 	if len(i.Parts) > 0 || i.Target != "" || i.RecordedAs == "" || i.Imported == 0 {
 		return nil
@@ -93,7 +93,7 @@ func (m *Manager) findParts(ctx context.Context, i *Import) error {
 	return err
 }
 
-// markShared notes that the stores get a state, unless the import has continued meanwhile.
+// markShared marks an import's state as shared, unless the state has changed since it was sent.
 func (m *Manager) markShared(sent *Import) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,7 +106,7 @@ func (m *Manager) markShared(sent *Import) error {
 	return m.save(i, nil, false)
 }
 
-// recordOf returns the record of an import. It has no text of lines.
+// recordOf returns the record of an import. The record contains no text from the imported lines.
 func (m *Manager) recordOf(i Import) *lookup.Record {
 	i.Summary = i.Summary.withoutPaths()
 	state, _ := json.Marshal(Match{Import: i, Tags: i.tags, Key: m.key}) // it was saved as JSON
@@ -124,7 +124,8 @@ func (m *Manager) recordOf(i Import) *lookup.Record {
 	}
 }
 
-// coarse returns fewer spans for the same lines. Those that are joined are no longer read again when packages change.
+// coarse joins adjacent spans after the head, to make a record smaller. A joined span that doesn't fit in memory is no longer
+// read again when packages change.
 func coarse(spans []Span) []Span {
 	joined := slices.Clone(headSpans(spans))
 	head := len(joined)
@@ -143,7 +144,7 @@ func coarse(spans []Span) []Span {
 	return joined
 }
 
-// ReadRecords returns the states in records.
+// ReadRecords decodes the import states that a store has returned.
 func ReadRecords(records lookup.Records) ([]Match, error) {
 	list := make([]Match, len(records.States))
 	for at, state := range records.States {
@@ -154,7 +155,8 @@ func ReadRecords(records lookup.Records) ([]Match, error) {
 	return list, nil
 }
 
-// Latest returns the latest state of each import in a list, the newest import first. Of equal ones, it keeps the first.
+// Latest returns the latest state of each import in a list, newest import first. If two states of an import have the same
+// UpdatedAt, the first in the list wins.
 func Latest(list []Import) []Import {
 	latest := map[string]Import{}
 	for _, i := range list {

@@ -10,8 +10,8 @@ import (
 // This file skips the lines that an earlier import has stored. A run follows an import when it reads its own body along
 // that import's spans. That has nothing to do with the flag --follow, for which see [Request.Appends].
 
-// follow consumes the lines of an import's spans. It is the only code that skips lines or uses a series again. It
-// returns [ErrDiverged] if the body has other lines, except at a cut, from where the lines are new.
+// follow consumes the lines of an import's spans. It is the only code that skips lines or reuses a series. It returns [ErrDiverged] if
+// the body's lines differ. If they differ at a cut, follow stops without an error, and the remaining lines count as new.
 func (r *run) follow(i *Match, spans []Span) error {
 	if len(spans) > 0 {
 		r.inherit(&i.Import)
@@ -19,16 +19,17 @@ func (r *run) follow(i *Match, spans []Span) error {
 
 	for _, s := range spans {
 		packagesChanged := s.Series != "" && i.outdated(r.q)
-		// An import breaks off, and its package is deleted and created again. The stored events belong to the old one.
+		// The package of an interrupted import may have been deleted and created again. The stored events then
+		// belong to the old package.
 		packageMayBeReplaced := packagesChanged && i.Status != Done && s.Imported > 0
-		// Lines fail because their package doesn't exist, it is created, and the file is sent again.
+		// Lines failed because their package didn't exist. The package may have been created since.
 		packageMayExist := packagesChanged && s.Missing > 0
 
 		storeAll := s.Pending || packageMayBeReplaced && s.fitsInMemory()
 		readAgain := storeAll || packageMayExist
 
-		// Other lines must not replace the span's events, so compare before storing. A cut is compared before it is
-		// skipped, because its lines are needed if it differs.
+		// Different lines must not overwrite the span's events, so compare before storing. A cut is also compared before it is
+		// skipped, because its lines must be imported if they differ.
 		if i.Marked && (readAgain || s.Cut) {
 			same, err := r.nextRecordsMatch(i, []Span{s})
 			switch {
@@ -94,7 +95,7 @@ func (r *run) skip(i *Match, s Span) error {
 		return err
 	}
 
-	// The span's failed lines count for this run, too, so it shows their errors.
+	// The span's failed lines count for this run too, so copy their errors and warnings.
 	for _, l := range slices.Concat(i.Errors, i.Warnings) {
 		inSpan := l.Line >= first && l.Line <= s.Lines
 		aboutOneLine := l.Type != Progress && l.Type != Ignored
@@ -111,7 +112,7 @@ func (r *run) skip(i *Match, s Span) error {
 	return nil
 }
 
-// nextRecordsMatch reports whether the next records are those of an import's spans. It consumes none.
+// nextRecordsMatch reports whether the next records match the marks of the given spans of i. It consumes no records.
 func (r *run) nextRecordsMatch(i *Match, spans []Span) (bool, error) {
 	peeked := 0
 	for _, s := range spans {
@@ -142,7 +143,7 @@ func (r *run) nextRecordsMatch(i *Match, spans []Span) (bool, error) {
 	return true, nil
 }
 
-// matchesMark reports whether the body up to a record is that of an import up to the end of a span.
+// matchesMark reports whether this body, up to the record last, matches the body of i up to the end of span s.
 func (r *run) matchesMark(i *Match, s Span, last record) bool {
 	return last.line == s.Lines &&
 		tagOf(i.Key, r.body.first) == i.Tag &&

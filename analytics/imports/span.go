@@ -8,29 +8,29 @@ import (
 	"strconv"
 )
 
-// Span is a range of lines that begins after the span before it.
+// Span is a range of lines. It begins after the last line of the previous span.
 type Span struct {
 	Lines int64 `json:"lines"` // number of its last line
-	// Series and the line number are the unique ID of an event that has none. It is empty if the lines are
-	// never read again.
+	// Series and the line number form the unique ID of an event whose line doesn't state one. Series is empty if the span's
+	// lines are never read again.
 	Series string `json:"series"`
 
 	// Mark is a keyed hash of the body from its beginning to the end of the span. It has 16 bits for each
 	// record of the span, and at most 128, so that no line can be derived from it.
 	Mark    []byte `json:"mark,omitempty"`
 	Records int    `json:"records,omitempty"`
-	Bytes   int    `json:"bytes,omitempty"` // of the records
+	Bytes   int    `json:"bytes,omitempty"` // total size of the records
 
-	Pending bool `json:"pending,omitempty"` // its events may be stored or not
+	Pending bool `json:"pending,omitempty"` // its events may or may not be stored
 	Cut     bool `json:"cut,omitempty"`     // see [Records.Cut]
 
-	// Its part of the counts in [Import].
+	// The span's share of the counts in [Import].
 	Imported int64 `json:"imported,omitempty"`
 	Failed   int64 `json:"failed,omitempty"`
 	Missing  int64 `json:"missing,omitempty"`
 
-	// Stored has the records whose events are known to be stored. They aren't stored again with those whose
-	// package was missing, because they may have been corrected since.
+	// Stored is the set of records whose events are known to be stored. When the span is read again for missing packages, these
+	// records are skipped, because their events may have been corrected since.
 	Stored bits `json:"stored,omitempty"`
 }
 
@@ -46,7 +46,7 @@ func (b *bits) add(n int) {
 	(*b)[n/8] |= 1 << (n % 8)
 }
 
-// joined returns a new set that also has the records of next, whose numbers begin at first.
+// joined returns the union of b and next as a new set, with the record numbers of next shifted by first.
 func (b bits) joined(next bits, first int) bits {
 	b = slices.Clone(b)
 	for n := range 8 * len(next) {
@@ -58,10 +58,9 @@ func (b bits) joined(next bits, first int) bits {
 }
 
 const (
-	// The head of an import is its first spans that have headRecords or maxHeld together.
+	// The head of an import consists of its first spans, until they add up to headRecords records or maxHeld bytes.
 	headRecords = 1000
-	// A span that may be read again is held in memory while it is compared, so it has at most maxRecords
-	// and maxHeld bytes.
+	// A span that may be read again is held in memory while it is compared. So it is limited to maxRecords records and maxHeld bytes.
 	maxRecords = 4096
 	maxHeld    = 4 << 20
 	// recentSpans is how many of the last spans can be read again after a power failure.
@@ -90,7 +89,7 @@ func (i *Import) end() int64 {
 	return max(i.Lines, i.Spans[len(i.Spans)-1].Lines)
 }
 
-// empty reports whether the import has no lines of its own. It doesn't use up its key.
+// empty reports whether the import has no lines of its own. The key of an empty import may be used for another body.
 func (i *Import) empty() bool {
 	if !i.Marked {
 		return i.Status == Done && i.Lines == 0
@@ -137,7 +136,7 @@ func headSpans(spans []Span) []Span {
 	return spans
 }
 
-// uncounted returns spans whose lines another import has reported.
+// uncounted returns a copy of spans with Imported and Failed set to zero, for lines that another import has already reported.
 func uncounted(spans []Span) []Span {
 	spans = slices.Clone(spans)
 	for i := range spans {
@@ -149,7 +148,7 @@ func uncounted(spans []Span) []Span {
 // fitsInMemory reports whether the lines of a span can be compared before they are stored.
 func (s *Span) fitsInMemory() bool { return s.Records <= maxRecords && s.Bytes <= maxHeld }
 
-// join adds the span that follows to s.
+// join extends s by the following span, and adds up their counts. It doesn't update Mark or Stored.
 func (s *Span) join(next Span) {
 	s.Lines = next.Lines
 	s.Records += next.Records
@@ -159,11 +158,11 @@ func (s *Span) join(next Span) {
 	s.Missing += next.Missing
 }
 
-// marked returns s, which ends with the last consumed record, with this node's mark.
+// marked returns s with a mark computed from this node's key. s must end with the last consumed record.
 func (r *run) marked(s Span) Span {
 	records := s.Records
 	if s.Records == r.body.consumed && r.body.heading == "" {
-		records-- // the bits of the first line are in Import.Tag
+		records-- // Import.Tag already stores 16 bits for the first record
 	}
 
 	size := max(0, min(records*tagSize, markSize))
@@ -171,8 +170,8 @@ func (r *run) marked(s Span) Span {
 	return s
 }
 
-// appendSpan adds a span of finished lines, which ends with the last consumed record, to the state. It joins it
-// with the one before if it can.
+// appendSpan adds a span of finished lines to the state, and joins it with the previous span if possible. s must
+// end with the last consumed record.
 func (r *run) appendSpan(s Span) {
 	spans := r.state.Spans
 	if canJoinLast(spansAfter(spans, r.state.From), s) {
@@ -182,19 +181,19 @@ func (r *run) appendSpan(s Span) {
 		s, spans = last, spans[:len(spans)-1]
 	}
 
-	// The span before is final. It needs Stored only if it may be read again for missing packages.
+	// The previous span won't grow any more. It needs Stored only if it may be read again for missing packages.
 	if len(spans) > 0 && spans[len(spans)-1].Missing == 0 {
 		spans[len(spans)-1].Stored = nil
 	}
 	r.state.Spans = append(spans, r.marked(s))
 
-	if r.q.Artifacts == "" { // no change of packages makes spans be read again
+	if r.q.Artifacts == "" { // without Artifacts, old spans are never read again because packages changed
 		r.state.joinOld()
 	}
 }
 
-// canJoinLast reports whether next may become part of the last of an import's own spans. That must not make the head, or
-// a span that may be read again, too long: both are held in memory while they are compared.
+// canJoinLast reports whether next may be joined with the last span in own, the spans after the import's base. Joining must not
+// make the head, or a span that may be read again, too long: both are held in memory while they are compared.
 func canJoinLast(own []Span, next Span) bool {
 	if len(own) == 0 {
 		return false
@@ -209,8 +208,8 @@ func canJoinLast(own []Span, next Span) bool {
 	return sameKind && keepsHead && (fitsInMemory || neverReadAgain)
 }
 
-// joinOld joins the two spans before the recent ones, unless one is in the head, so that the state of a
-// large import stops growing.
+// joinOld joins the two spans that precede the last recentSpans spans, unless either is part of the head. This keeps the state
+// of a large import from growing without limit.
 func (i *Import) joinOld() {
 	own := spansAfter(i.Spans, i.From)
 	if len(own)-recentSpans-2 < len(headSpans(own)) {
@@ -227,10 +226,10 @@ func (i *Import) joinOld() {
 	}
 }
 
-// markUnsynced makes the spans pending that an import stored before its process ended.
+// markUnsynced marks the stored spans of an import as pending, after its process ended in the middle of the import.
 //
-// The state is synced and says that 5,000 lines are stored. The power fails before the spool has synced the last 2,000.
-// If the next attempt skipped them, they would be lost. So it stores them again, under the same IDs.
+// For example, the synced state records 5,000 stored lines, and the power fails before the spool has synced the last 2,000. If
+// the next attempt skipped these lines, they would be lost. So it stores them again, under the same IDs.
 func (i *Import) markUnsynced() {
 	for at, s := range i.Spans {
 		canBeReadAgain := s.Series != "" && s.fitsInMemory()
@@ -240,8 +239,8 @@ func (i *Import) markUnsynced() {
 	}
 }
 
-// joinSettled joins the first spans of a finished import up to one with a missing package, or one that
-// was just read again. They are never read again, so the state of a log doesn't grow with each import.
+// joinSettled joins the leading spans that the run took from its base. It stops at a span with a missing package, or a span that was
+// just stored again. The joined lines are never read again, so the state of a growing log doesn't grow with each import.
 func (r *run) joinSettled() {
 	spans := r.state.Spans
 	var joined Span
@@ -253,7 +252,7 @@ func (r *run) joinSettled() {
 
 		// The joined span needs a mark that is long enough for all of its lines.
 		switch {
-		case i == len(spans)-1: // the body is at its end, so it can get a new one
+		case i == len(spans)-1: // the reader stands at the end of this span, so a new mark can be computed
 			joined = r.marked(joined)
 		case len(s.Mark) >= markSize:
 			joined.Mark = s.Mark

@@ -42,8 +42,8 @@ type saved struct {
 	Shared bool   `json:"in_spool,omitempty"`
 }
 
-// save writes the state, then new log entries. A crash in between loses some of these. If
-// sync is set, the state survives a power failure.
+// save writes the state, and then appends new log entries. A crash in between loses these entries. If sync is set, the state
+// survives a power failure.
 func (m *Manager) save(i *Import, log []Log, sync bool) error {
 	data, err := json.Marshal(saved{i, i.tags, i.shared})
 	if err != nil {
@@ -82,7 +82,7 @@ func (m *Manager) load() error {
 
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") && !e.IsDir() {
-			_ = os.Remove(filepath.Join(m.opts.Dir, e.Name())) // of a write that was cut short; harmless
+			_ = os.Remove(filepath.Join(m.opts.Dir, e.Name())) // left by an interrupted write; harmless if it stays
 			continue
 		}
 		id, ok := strings.CutSuffix(e.Name(), ".json")
@@ -98,7 +98,7 @@ func (m *Manager) load() error {
 	return nil
 }
 
-// loadState reads the state of one import. If that was running when the process ended, it becomes aborted.
+// loadState reads the state of one import. An import that was running when the process ended is marked as aborted.
 func (m *Manager) loadState(id string) error {
 	path := m.statePath(id)
 	data, err := os.ReadFile(path)
@@ -149,7 +149,7 @@ func (m *Manager) prune() {
 		return
 	}
 
-	// The limit is for each owner and target, so that nobody's imports push out those of others.
+	// The limit applies to each owner and target separately, so that one owner's imports can't evict another owner's.
 	type group struct{ owner, target string }
 	groups := map[group][]*Import{}
 	for _, i := range m.imports {

@@ -13,18 +13,18 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// This file is the home of one rule:
+// This file implements one rule:
 //
-//	A line belongs to the first import that brought it, until that is undone or the line is corrected.
+//	A line belongs to the first import that brought it, until that import is undone or the line is corrected.
 //
-// Where lines may be stored already, the run asks a store. What it decides enters the spool as ordinary events, so all
-// stores agree.
+// If lines may be stored already, the run looks them up in a store. The run's decision enters the spool as
+// ordinary events, so all stores agree.
 
 // entry is an event in a batch.
 type entry struct {
 	*event.Event
 
-	ownID    bool // its line has a unique ID, which another file may have too
+	ownID    bool // the line states its own unique ID, which may occur in other files too
 	retracts bool // see [Line.Retracted]
 
 	response Response
@@ -66,8 +66,9 @@ func (r *run) settle() (events []*event.Event, err error) {
 	return events, nil
 }
 
-// outdatedEntries returns the indexes of the stored entries that another one of the batch replaces. Only the last
-// version of a line is compared with its row, or an unchanged file would take the row from its first import.
+// outdatedEntries returns the indexes of entries that have a stored row, and that a newer entry of the batch with the same
+// unique ID replaces. Only the newest version of a line is compared with the row. Otherwise, repeating an unchanged file would
+// take the row away from its first import.
 func (r *run) outdatedEntries(stored map[int]lookup.Row) map[int]bool {
 	if r.q.AccessLog {
 		return nil
@@ -89,12 +90,12 @@ func (r *run) outdatedEntries(stored map[int]lookup.Row) map[int]bool {
 	return outdated
 }
 
-// mayBeStored reports whether the store has to be asked for the lines of the batch.
+// mayBeStored reports whether lines of the batch may be stored already, and must be looked up.
 func (r *run) mayBeStored() bool {
 	switch {
 	case r.q.Store == nil || len(r.batch) == 0:
 		return false
-	case r.q.AccessLog: // otherwise, the IDs of its events decide
+	case r.q.AccessLog: // unless an import was undone, the event IDs let the first import win; see [eventIDs]
 		return len(r.q.Undone) > 0
 	}
 	return r.related.overlap || r.hasIDs
@@ -110,7 +111,7 @@ func (r *run) checkMonths(batch []entry) error {
 	return nil
 }
 
-// findStored returns the rows of the entries that have one, by their index.
+// findStored looks up a batch in the store, and returns the rows that it finds, by the entry's index in the batch.
 func (r *run) findStored(batch []entry) (map[int]lookup.Row, error) {
 	events := slicesx.Map(batch, func(e entry) *event.Event { return e.Event })
 
@@ -123,7 +124,7 @@ func (r *run) findStored(batch []entry) (map[int]lookup.Row, error) {
 		return nil, fmt.Errorf("%w: %w", ErrNoStore, err)
 	}
 
-	// A line may have several rows, if it was imported with a new key. One that counts is enough.
+	// A line has several rows if it was imported again with a new key. Prefer a row that isn't undone.
 	stored := map[int]lookup.Row{}
 	for _, row := range r.rowsOfSameLines(events, rows) {
 		e := events[row.Event]
@@ -137,25 +138,25 @@ func (r *run) findStored(batch []entry) (map[int]lookup.Row, error) {
 	return stored, nil
 }
 
-// replaces reports whether an event takes the place of the row of its line.
+// replaces reports whether an event should replace the stored row of the same line.
 func (r *run) replaces(e *event.Event, row lookup.Row) bool {
 	series, _ := event.SplitLineID(e.UniqueID)
 	foundByIDAlone := series == "" && row.UniqueID != e.UniqueID && row.UniqueID != event.RowPrefix+event.FormatID(e.ID)
 
 	switch {
-	case foundByIDAlone: // an export of the row, which knows less than the row
+	case foundByIDAlone: // the event is an export of the row, and contains less than the row
 		return false
 	case r.hasWritten(row), r.corrected[hashOf(e)]:
-		return true // the body has the unique ID twice, and the store may not have read the first one yet
+		return true // the body repeats the unique ID, and the store may not have read the first occurrence yet
 	case r.isUndone(e, row):
 		exportedAsExcluded := r.q.Rules.IsUndone(e) || e.Uncounted == event.Excluded
 		return !exportedAsExcluded
 	case !row.Differs, r.related.has(row):
 		return false
-	case e.ID == row.ID: // from a table. Our own exports differ from their rows only by what they leave out
+	case e.ID == row.ID: // the event comes from a table; our own exports differ from their rows only by what they omit
 		return !row.Served && !event.Reimported(e.ImportID)
 	}
-	return isGreater(e.ID, row.ID) // so an old export reverts no correction
+	return isGreater(e.ID, row.ID) // an old export must not revert a correction
 }
 
 // supersede changes an event so that every store keeps it instead of a row: see store.Row.isLater.
@@ -168,32 +169,34 @@ func (r *run) supersede(e *event.Event, row lookup.Row) {
 		r.corrected[hashOf(e)] = true
 	}
 
-	// A line that only moves to this import keeps its ID, which exports have.
+	// An unchanged line that only moves to this import keeps its event ID, because exports contain that ID.
 	onlyMoves := !row.Differs && !isOurs && !r.corrected[hashOf(e)]
 	if onlyMoves || isGreater(row.ID, e.ID) {
 		e.ID = row.ID
 	}
 
 	e.UniqueID = row.UniqueID
-	if e.Imported < row.Imported { // by another node's clock
-		e.Imported = row.Imported + "+" // these are compared as texts, so a longer one is later
+	if e.Imported < row.Imported { // another node's clock may be ahead
+		e.Imported = row.Imported + "+" // stores compare these times as strings, so the suffix sorts later
 	}
 }
 
-// hasWritten reports whether this import is the last that a row came with. An earlier one may have had the same ID in
-// another cluster.
+// hasWritten reports whether this import is the last in a row's list of imports. Earlier entries don't count, because an import
+// in another cluster may have had the same ID.
 func (r *run) hasWritten(row lookup.Row) bool {
 	return r.state.RecordedAs != "" && strings.HasSuffix(row.ImportID, r.state.RecordedAs)
 }
 
 func isGreater(a, b [16]byte) bool { return bytes.Compare(a[:], b[:]) > 0 }
 
-// isUndone reports whether the row of an event is of an undone import. The store may not have marked it yet.
+// isUndone reports whether an event's stored row belongs to an undone import. It asks the rules, because the
+// store may not have marked the row yet.
 func (r *run) isUndone(e *event.Event, row lookup.Row) bool {
 	return len(r.q.Undone) > 0 && r.q.Rules.IsUndone(asStored(e, row))
 }
 
-// asStored returns a copy of an event that exclusions treat like its row.
+// asStored returns a copy of an event with the time, imports and address exclusion of its stored row, so that exclusions treat
+// the copy like the row.
 func asStored(e *event.Event, row lookup.Row) *event.Event {
 	c := *e
 	c.Time, c.ImportID, c.Exclusion = row.Time, row.ImportID, ""

@@ -17,13 +17,13 @@ import (
 // A stream is a body that isn't compared with earlier ones, and has no spans: an access log, whose lines have
 // unique IDs that are the same in each import, or any body in a dry run.
 
-// Stream yields what the lines of a body lead to.
+// Stream yields the result of each line of a body.
 type Stream interface {
 	// Next returns the next line, or [io.EOF].
 	Next() (Line, error)
 }
 
-// Line is the result of one line of a [Stream]. It has an event, a reason why none is needed, or a problem.
+// Line is the result of one line of a [Stream]: an event, the reason why the line is left out, or a problem.
 type Line struct {
 	Number int64
 
@@ -34,7 +34,7 @@ type Line struct {
 	// Response is what the server has sent for the event.
 	Response Response
 
-	// Retracted replaces the events of earlier lines, which no longer count.
+	// Retracted holds replacements for the events of earlier lines that turn out not to count.
 	Retracted []*event.Event
 
 	// Unmatched is the request of a line that is left out because no route matches. It may be nil.
@@ -74,7 +74,8 @@ func (m *Manager) RunStream(ctx context.Context, q Request, body Stream) (Import
 	return m.finish(r, err), err
 }
 
-// warnOfTransfers tells the follower of a log that no route of the owner matches the lines of a package any more.
+// warnOfTransfers warns about each package of the import that was transferred to another owner. The importing owner's routes no
+// longer match the package's lines, so a followed log would drop them silently.
 func (r *run) warnOfTransfers() {
 	for id, part := range r.tally.parts {
 		if r.q.IsTransferred != nil && r.q.IsTransferred(id) {
@@ -88,7 +89,7 @@ func (r *run) warnOfTransfers() {
 type peeked struct {
 	Stream
 	lines []Line
-	err   error // after the lines
+	err   error // returned after the buffered lines
 }
 
 // peek returns the unique ID of the first event, if it is among the first lines, or "".
@@ -118,7 +119,8 @@ func (p *peeked) Next() (line Line, err error) {
 	return p.Stream.Next()
 }
 
-// registerStream begins the run's import, or continues one. first is the unique ID of its first event, or "".
+// registerStream begins a new import for the run, or continues an existing import. first is the unique ID of the
+// stream's first event, or "".
 func (r *run) registerStream(first string) error {
 	m := r.m
 	m.mu.Lock()
@@ -140,8 +142,8 @@ func (r *run) registerStream(first string) error {
 	return r.announce()
 }
 
-// chooseStreamID gives the run the ID of the import that it appends to or repeats, so that one exclusion undoes both, or
-// else a new one. The caller holds the manager's mu.
+// chooseStreamID sets the run's import ID. A run that appends to an import or repeats an interrupted import reuses that
+// import's ID, so that one exclusion undoes both. Any other run gets a new ID. The caller holds the manager's mu.
 func (r *run) chooseStreamID() error {
 	m, q := r.m, r.q
 
@@ -156,7 +158,7 @@ func (r *run) chooseStreamID() error {
 	named := known[q.Appends]
 	switch {
 	case q.Appends == "" || slices.Contains(q.Undone, q.Appends):
-	case named == nil: // another node has begun it
+	case named == nil: // another node began the import
 		r.state.ID = q.Appends
 		return nil
 	case named.canBeContinuedBy(q) && m.running[named.ID] != nil:
@@ -184,7 +186,7 @@ func (i *Import) canBeContinuedBy(q *Request) bool {
 	return i.AccessLog && q.hasDestinationOf(i) && !slices.Contains(q.Undone, i.ID)
 }
 
-// importStream stores the events of all lines. It keeps those that it has read before an error.
+// importStream stores the events of all lines. After a read error, it still stores the events that it has read.
 func (r *run) importStream(body Stream) error {
 	ids := newEventIDs(r.m.opts.Now())
 
@@ -245,7 +247,7 @@ func (r *run) storeStream() error {
 		return err
 	}
 
-	// If the node is killed, the state must name each package that has events.
+	// Save new packages before writing their events, so that the state names them even if the node is killed.
 	if len(r.tally.parts) > knownParts && !r.q.DryRun {
 		if err := r.save(r.snapshot(), false); err != nil {
 			return errors.Join(err, event.ErrUnavailable)

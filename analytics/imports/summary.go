@@ -13,7 +13,8 @@ import (
 	"github.com/tallygate/tallygate/routing/unmatched"
 )
 
-// Summary says what reports show for the lines that an import has read, including those that were imported before.
+// Summary describes how an import's lines appear in reports. It covers all lines that the import has read,
+// including lines that were imported before.
 type Summary struct {
 	From time.Time `json:"from,omitzero" doc:"Time of the earliest event"`
 	To   time.Time `json:"to,omitzero" doc:"Time of the latest event"`
@@ -32,10 +33,10 @@ type Summary struct {
 	Unmatched []UnmatchedPath `json:"unmatched,omitempty" doc:"The most frequent paths that no route matches"`
 }
 
-// Repeated is the reason in [Summary.LeftOut] for a line whose unique ID an earlier line of the body has.
+// Repeated is the reason in [Summary.LeftOut] for a line that shares its unique ID with another line of the body.
 const Repeated = "repeated"
 
-// withoutPaths returns a summary, which may be nil, without anything that its lines say.
+// withoutPaths returns a copy of the summary without the unmatched paths, which come from the text of the lines. s may be nil.
 func (s *Summary) withoutPaths() *Summary {
 	if s == nil {
 		return nil
@@ -63,14 +64,14 @@ const pullWindow = time.Minute
 type tally struct {
 	sum       Summary
 	unmatched unmatched.Counter
-	pulls     lru.Unlocked[pullKey, time.Time] // when one last counted
+	pulls     lru.Unlocked[pullKey, time.Time] // when each pull was last counted
 	responses *responses
 
 	parts map[string]Part
-	seen  map[uint64]bool // [hashOf] the first maxSeen events whose lines have a unique ID
+	seen  map[uint64]bool // the first maxSeen events that have their own unique ID, by [hashOf]
 
-	included       int64     // events that were exported as excluded, and aren't here
-	oldFrom, oldTo time.Time // of the events before [Request.RetainsFrom]
+	included       int64     // events that an export marks as excluded, but that no exclusion covers here
+	oldFrom, oldTo time.Time // time range of the events before [Request.RetainsFrom]
 }
 
 type pullKey struct {
@@ -88,12 +89,13 @@ func newTally() *tally {
 	}
 }
 
-// maxSeen limits the memory for finding repeated lines to about 20 MB. Those beyond it count once in reports, too.
+// maxSeen limits the memory for finding repeated lines to about 20 MB. Beyond the limit, the summary may count a repeated line
+// twice, but reports still count it once.
 const maxSeen = 800_000
 
 var hashSeed = maphash.MakeSeed()
 
-// hashOf returns a hash of an event's unique ID and its scope.
+// hashOf returns a hash of an event's unique ID, package and pixel.
 func hashOf(e *event.Event) uint64 {
 	return maphash.Comparable(hashSeed, [...]string{e.PackageID, e.PixelID, e.UniqueID})
 }
@@ -124,7 +126,7 @@ func (t *tally) add(e entry, excluded bool) {
 	}
 }
 
-// retract moves an event that has counted to its new reason.
+// retract reverses the earlier count of an event, and counts the event under its new reason, e.Uncounted.
 func (t *tally) retract(e *event.Event) {
 	if e.Bot {
 		t.count(e, event.Bot, -1)
@@ -153,7 +155,8 @@ func (t *tally) count(e *event.Event, reason string, n int64) {
 	t.parts[e.Subject()] = part
 }
 
-// continuesPull reports whether an earlier request of the same pull counts. The store decides that for reports.
+// continuesPull reports whether an earlier request of the same pull was already counted. This affects only the summary; for
+// reports, the store decides.
 func (t *tally) continuesPull(e *event.Event) bool {
 	if e.Type != event.ManifestFetch || e.SourceID == [16]byte{} {
 		return false
@@ -164,11 +167,11 @@ func (t *tally) continuesPull(e *event.Event) bool {
 		return true
 	}
 	t.pulls.Add(key, e.Time)
-	t.pulls.Add(pullKey{e.SourceID, e.PackageID, ""}, e.Time) // a request without a version belongs to any
+	t.pulls.Add(pullKey{e.SourceID, e.PackageID, ""}, e.Time) // a request without a version continues a pull of any version
 	return false
 }
 
-// include widens a period, which may be zero, to a time.
+// include widens the period between from and to, which may be zero, so that it contains t.
 func include(from, to *time.Time, t time.Time) {
 	if t.IsZero() {
 		return
@@ -225,7 +228,7 @@ func addPaths(a []UnmatchedPath, b []unmatched.Row) []UnmatchedPath {
 	return sum[:min(len(sum), maxUnmatched)]
 }
 
-// count adds an entry to the summary, before it is stored. known is true if the store has its line.
+// count adds an entry to the summary, before the entry is stored. known is true if the store already contains the entry's line.
 func (r *run) count(e entry, known bool) {
 	excluded := r.q.Rules != nil && r.q.Rules.Excludes(e.Event)
 
@@ -257,7 +260,8 @@ func (r *run) checkRetention(e *event.Event) {
 	include(&r.tally.oldFrom, &r.tally.oldTo, e.Time)
 }
 
-// warnOfEvents names the events that have lost their exclusion, and the days that [run.checkRetention] has warned of.
+// warnOfEvents logs warnings about exported events that have lost their exclusion, and about the old days that
+// [run.checkRetention] has found.
 func (r *run) warnOfEvents() {
 	if r.tally.included > 0 {
 		message := "the file marks " + text.Count(r.tally.included, "event", "events") + " as excluded that no exclusion covers here; " +

@@ -6,14 +6,14 @@ import (
 	"github.com/google/uuid"
 )
 
-// An exclusion undoes an import by the ID that its events have, [Import.RecordedAs]. The next import of its lines
-// is a new one, which takes them over (stored.go).
+// An import is undone by an exclusion that names the import ID on its events, [Import.RecordedAs]. Sending the lines again
+// begins a new import, which takes over their rows (stored.go).
 
 // undoes reports whether an import is among [Request.Undone].
 func (r *Request) undoes(i *Import) bool { return slices.Contains(r.Undone, i.RecordedAs) }
 
-// dropUndone moves the imports that an exclusion has undone to r.undone. It also removes older states of them, which
-// a node has if an import was repeated on another one.
+// dropUndone moves undone imports from all to r.undone. It also removes older states of these imports, which a node still holds
+// if the import was repeated on another node.
 func (r *run) dropUndone(all knownImports) {
 	for id, i := range all {
 		if i.Status != Importing && r.q.undoes(&i.Import) {
@@ -25,7 +25,8 @@ func (r *run) dropUndone(all knownImports) {
 	}
 }
 
-// unusedID returns an ID, or one that follows from it if an import has it. So each attempt gets the same one.
+// unusedID returns id if no import uses it. Otherwise, it hashes the ID until the result is unused. The result is
+// deterministic, so every attempt at the same import gets the same ID.
 func (r *run) unusedID(id string, all knownImports) string {
 	for all[id] != nil || r.undone[id] != nil || slices.Contains(r.q.Undone, id) {
 		id = uuid.NewSHA1(uuid.Nil, []byte(id)).String()
