@@ -14,12 +14,12 @@ import (
 	"github.com/tallygate/tallygate/node/datadir/disk"
 )
 
-// These files have the times at which the node last copied the catalog and the statistics.
+// These files record when the catalog and the statistics were last backed up.
 const (
 	lastCatalogFile    = "last-backup"
 	lastStatisticsFile = "last-backup-of-statistics"
 
-	localSuffix = "-on-same-disk" // ends their names for local copies
+	localSuffix = "-on-same-disk" // added to both names for backups on the node's own disk
 )
 
 // Copied describes a backup.
@@ -43,10 +43,11 @@ func NoteBackup(dir string, copied Copied, at time.Time) error {
 	return errors.Join(errs...)
 }
 
-// LastBackup returns the times of [NoteBackup] for copies on other disks. They are zero if there is none, or its file is damaged.
+// LastBackup returns the times that [NoteBackup] recorded for backups on other disks. A time is zero if no backup was recorded,
+// or the file with the time is damaged.
 func LastBackup(dir string) (catalog, statistics time.Time) { return lastCopies(dir, "") }
 
-// LastLocalBackup is like [LastBackup] for local copies.
+// LastLocalBackup is like [LastBackup], for backups on the node's own disk.
 func LastLocalBackup(dir string) (catalog, statistics time.Time) { return lastCopies(dir, localSuffix) }
 
 func lastCopies(dir, suffix string) (catalog, statistics time.Time) {
@@ -69,18 +70,19 @@ func NoteHalfBackup(dir string, half status.HalfBackup) error {
 	return durable.WriteFile(filepath.Join(dir, halfBackupFile), text)
 }
 
-// LastHalfBackup returns what [NoteHalfBackup] saved. It is zero if there is none, or its file is damaged.
+// LastHalfBackup returns what [NoteHalfBackup] saved, or the zero value if that file is missing or damaged.
 func LastHalfBackup(dir string) (half status.HalfBackup) {
 	text, _ := os.ReadFile(filepath.Join(dir, halfBackupFile))
 	_ = json.Unmarshal(text, &half)
 	return half
 }
 
-// Disks returns the [disk.ID] of the catalog, and that of the statistics if they have a disk of their own.
+// Disks returns the [disk.ID] of the data directory's disk, and a second ID if the statistics are on a separate
+// disk. Unknown IDs are omitted.
 func Disks(dir string) []string {
 	ids := slices.Compact([]string{disk.ID(dir), disk.ID(filepath.Join(dir, "analytics"))})
 	return slices.DeleteFunc(ids, func(id string) bool { return id == "" })
 }
 
-// SameDisk reports whether a path is on one of the [Disks], as it is while its own disk isn't mounted.
+// SameDisk reports whether a path is on one of the node's [Disks]. This also happens when the disk meant for the path isn't mounted.
 func SameDisk(dir, path string) bool { return disk.Among(Disks(dir), disk.ID(path)) }

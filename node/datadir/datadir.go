@@ -1,5 +1,4 @@
-// Package datadir locks and identifies a node's data directory, and recovers the cluster in that of
-// a stopped node.
+// Package datadir locks and identifies a node's data directory. It also recovers a cluster from the data directory of a stopped node.
 package datadir
 
 import (
@@ -67,12 +66,11 @@ func NodeID(dir string) (string, error) {
 // HasNodeID reports whether a node has been started in a directory, or restored there.
 func HasNodeID(dir string) bool { return exists(filepath.Join(dir, idFile)) }
 
-// SaltAttachment is the prefix of salts among a backup's attachments. The month follows.
+// SaltAttachment, followed by a month, is the name of the backup attachment with that month's salt.
 const SaltAttachment = "salt/"
 
-// Recover turns the stopped voter in a data directory into a cluster of one node. lost has the names or IDs of
-// all other voters, and join has addresses where they may run. The state of the voter's log is also returned with
-// an error, if it could be read.
+// Recover turns the stopped voter in a data directory into a cluster of one node. lost lists the names or IDs of all other voters, and
+// join lists addresses at which they may still be running. If the voter's log could be read, its state is returned even with an error.
 func Recover(dir string, lost, join []string) (state *cluster.LogState, err error) {
 	err = Change(dir, func() error {
 		id, err := NodeID(dir)
@@ -90,13 +88,13 @@ func Recover(dir string, lost, join []string) (state *cluster.LogState, err erro
 // HasAllEvents reports whether the store in a data directory is a complete copy of the
 // events, as far as its node knew when it stopped.
 func HasAllEvents(dir string) bool {
-	_, missing := os.Stat(filepath.Join(dir, "analytics", "events.duckdb"))
-	_, complete := os.Stat(filepath.Join(dir, "analytics", peers.IncompleteFile))
-	return missing == nil && errors.Is(complete, fs.ErrNotExist)
+	_, databaseErr := os.Stat(filepath.Join(dir, "analytics", "events.duckdb"))
+	_, markerErr := os.Stat(filepath.Join(dir, "analytics", peers.IncompleteFile))
+	return databaseErr == nil && errors.Is(markerErr, fs.ErrNotExist)
 }
 
-// Change changes the data directory of a stopped node. Files that root creates there are given to the
-// directory's owner, who runs the node. If do fails and leaves nothing, neither does Change.
+// Change locks the data directory of a stopped node, and calls do. Files that root creates there are given to the directory's owner,
+// who runs the node. If do fails, Change removes what it created itself: the lock file, and the directory if it is empty.
 func Change(dir string, do func() error) error {
 	lockPath := filepath.Join(dir, lockFile)
 	hadDir, hadLock := exists(dir), exists(lockPath)
@@ -130,7 +128,7 @@ func giveToOwner(dir string) error {
 		return nil
 	}
 
-	// The directory may be a link to another disk. With a slash, that is followed.
+	// The directory may be a symbolic link to another disk. The trailing slash makes WalkDir follow the link.
 	give := func(path string, _ fs.DirEntry, err error) error {
 		return errors.Join(err, os.Lchown(path, int(owner.Uid), int(owner.Gid)))
 	}

@@ -2,5 +2,5 @@
 
 package disk
 
-// deviceOf knows no devices, because nodes don't run on these systems.
+// deviceOf always fails, because nodes don't run on these systems.
 func deviceOf(string) (device string, ok bool) { return "", false }

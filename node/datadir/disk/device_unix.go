@@ -10,5 +10,5 @@ import (
 func deviceOf(path string) (device string, ok bool) {
 	var stat syscall.Stat_t
 	err := syscall.Stat(path, &stat)
-	return fmt.Sprint(stat.Dev), err == nil // its type differs between systems
+	return fmt.Sprint(stat.Dev), err == nil // the type of Dev differs between systems
 }

@@ -1,5 +1,5 @@
-// Package disk identifies file systems, so that a node can tell whether a command has saved a backup beside its data.
-// Paths can't tell that: the command may run on another machine, or outside the node's container.
+// Package disk identifies file systems, so that a node can detect a backup that was saved on the same disk as its data.
+// Comparing paths isn't enough: the backup command may run on another machine, or outside the node's container.
 package disk
 
 import (
@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// ID identifies the file system of an existing path among those of all machines, until the next reboot.
-// It returns "" if that is unknown. Compare IDs with [Among].
+// ID identifies the file system of an existing path. The ID is unique across machines, and valid until the next reboot. It is
+// "" if the file system is unknown. Compare IDs with [Among].
 func ID(path string) string {
 	device, ok := deviceOf(path)
 	if !ok {
@@ -31,8 +31,9 @@ func installation() string {
 	return name
 }
 
-// encode returns an ID with two parts. The boot ID is the better one: containers share it with their host, and servers
-// that were made from one image don't. But a systemd unit can hide it with ProcSubset=pid, and only Linux has it.
+// encode returns an ID with two parts: the device hashed with the boot ID, and the device hashed with the installed system. The
+// boot ID identifies a machine better: containers share it with their host, and servers made from one image don't share it. But
+// it exists only on Linux, and a systemd unit can hide it with ProcSubset=pid.
 func encode(device, boot, system string) string {
 	on := func(machine string) string {
 		if machine == "" {

@@ -11,10 +11,10 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 )
 
-// An erasure can't be undone, not even by a backup from before it. The new catalog gets the directory's erasures, and the
-// backup's rows lose the values before a node can show or archive them.
+// An erasure can't be undone, not even by restoring an older backup. The data directory's erasures are added to the restored
+// catalog, and the erased values are removed from the backup's rows before a node can show or archive them.
 
-// readFormerCatalog reads as much as it can of the directory's catalog.
+// readFormerCatalog reads as much as it can of the data directory's catalog into r.former.
 func (r *run) readFormerCatalog() {
 	var err error
 	r.former, err = cluster.StoredCatalog(r.Dir)
@@ -28,7 +28,8 @@ func (r *run) readFormerCatalog() {
 	}
 }
 
-// findErasures returns the catalog that the node will have if the backup may have values that the directory has erased, else nil.
+// findErasures returns the catalog whose erasures must be applied to the restored rows, which is the catalog that the node will
+// use. It returns nil if no rows need erasing.
 func (r *run) findErasures() (erasing *catalog.View, err error) {
 	restored := r.restoredCatalog()
 	for _, e := range r.former.ErasuresMissingIn(restored) {
@@ -36,7 +37,7 @@ func (r *run) findErasures() (erasing *catalog.View, err error) {
 		erasing = r.former
 	}
 
-	// Joined rows may also have values that only the backup has erased.
+	// If packages are joined, the data directory's rows may also contain values that only the backup's catalog erases.
 	if !r.replacesCatalog() || (erasing == nil && len(r.pairs) == 0) {
 		return erasing, nil
 	}
@@ -51,8 +52,8 @@ func (r *run) findErasures() (erasing *catalog.View, err error) {
 	return restored, nil
 }
 
-// copyErasures repeats the erasures of joined packages in the former catalog, for the IDs that they get. The originals
-// stay, because events with the former IDs may return from another backup.
+// copyErasures duplicates the erasures of each joined package in r.former, under the package's ID in the backup. The original
+// erasures stay, because events with the former IDs may return from another backup.
 func (r *run) copyErasures() error {
 	copies := catalog.NewStore()
 	countedAs := map[string]string{} // by the ID of the copy
@@ -69,7 +70,7 @@ func (r *run) copyErasures() error {
 		}
 	}
 
-	// Apply looks for the override in the owner's settings, which that catalog lacks.
+	// Apply takes CountedAs from the owner's settings, which the temporary catalog lacks. So copy the value from the original erasure.
 	withOverrides := copies.View().Branch(nil, func(object any) any {
 		e, ok := object.(*catalog.Erasure)
 		if !ok {
@@ -84,7 +85,8 @@ func (r *run) copyErasures() error {
 	return nil
 }
 
-// noteEndedExclusions names the directory's exclusions that the backup lacks. Their events stay, and count again.
+// noteEndedExclusions tells the operator about the data directory's exclusions that the backup lacks. The events that they
+// excluded stay in the store, and count again.
 func (r *run) noteEndedExclusions() {
 	restored := r.restoredCatalog()
 	newIDs := r.newIDs()
@@ -93,7 +95,7 @@ func (r *run) noteEndedExclusions() {
 		if p == nil && newIDs[x.PackageID] != "" {
 			p = restored.IDs().DeletedPackage(newIDs[x.PackageID])
 		}
-		if p != nil { // it may have been transferred since
+		if p != nil { // the package may have been transferred since the backup
 			x = new(*x)
 			x.Owner, x.PackageID = p.Owner, p.ID
 		}

@@ -13,14 +13,14 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// After the loss of a server, its operator may apply the catalog file on a new one, and restore the backup days later.
-// Each package then has two IDs, each with a part of its history. With the backup's catalog, the backup's ID gets both.
+// After losing a server, an operator may apply the catalog file on a new server, and restore the backup days later. Each package then
+// has two IDs, each with a part of its history. A restore that replaces the catalog joins both parts under the backup's ID.
 
-// pair is one package in the directory's catalog and in the backup's. One of them may have deleted it.
+// pair is a package in the data directory's catalog, and its namesake in the backup's catalog. One of the two may be deleted.
 type pair struct{ present, restored *catalog.Package }
 
-// pairsOf returns the packages that have the same owner, type and name in two catalogs, but different IDs. If one catalog
-// knows both IDs, they are distinct packages that had the name one after the other.
+// pairsOf returns the packages that have the same owner, type and name in two catalogs, but different IDs. If either catalog
+// knows both IDs, the pair is distinct: two packages used the name one after the other. All other pairs are the same package.
 func pairsOf(present, restored *catalog.View) (same, distinct []pair) {
 	presentIDs, restoredIDs := present.IDs(), restored.IDs()
 	areDistinct := func(p pair) bool {
@@ -47,17 +47,17 @@ func pairsOf(present, restored *catalog.View) (same, distinct []pair) {
 	return same, distinct
 }
 
-// namesakeIn returns a catalog's package with the owner, type and name of p, which may be deleted, or nil.
+// namesakeIn returns a catalog's package with the same owner, type and name as p, or nil. The result may be a deleted package.
 func namesakeIn(ids *catalog.IDs, p *catalog.Package) *catalog.Package {
 	return cmp.Or(ids.View().PackageByName(p.Owner, p.Type, p.Name), deletedNamesakeIn(ids, p))
 }
 
-// deletedNamesakeIn returns the deleted package whose counts p would continue if it were created in a catalog, or nil.
+// deletedNamesakeIn returns the deleted package whose ID and counts p would inherit if p were created in the catalog, or nil.
 func deletedNamesakeIn(ids *catalog.IDs, p *catalog.Package) *catalog.Package {
 	return ids.DeletedPackage(ids.Package(p))
 }
 
-// findPairs decides which packages are joined, and names those that aren't.
+// findPairs decides which packages are joined, and tells the operator about the packages whose events stay apart.
 func (r *run) findPairs() {
 	restored := r.restoredCatalog()
 	same, distinct := pairsOf(r.former, restored)
@@ -71,7 +71,7 @@ func (r *run) findPairs() {
 	ids := restored.IDs()
 	formerOwners := restored.FormerOwners()
 	for p := range r.former.Packages() {
-		// After a change of hands, a new package may get the ID of a former owner's package, or a new one.
+		// If the owner's name has changed hands, a recreated package may get either the ID of a former owner's package or a new ID.
 		ownerIsUncertain := slices.ContainsFunc(formerOwners, func(f *catalog.FormerOwner) bool { return f.Name == p.Owner })
 		switch {
 		case ids.Knows(catalog.KindPackage, p.ID) || namesakeIn(ids, p) != nil:
@@ -87,7 +87,7 @@ func (r *run) findPairs() {
 	}
 }
 
-// newIDs returns the backup's ID for each of the directory's packages that is joined.
+// newIDs maps each joined package's ID in the data directory to its ID in the backup.
 func (r *run) newIDs() map[string]string {
 	ids := map[string]string{}
 	for _, p := range r.pairs {
@@ -96,7 +96,8 @@ func (r *run) newIDs() map[string]string {
 	return ids
 }
 
-// joinHistories gives the events of each pair one ID in the staged store.
+// joinHistories moves the events of each pair to the backup's package ID, in the staged store. It also repeats
+// the joins of earlier restores.
 func (r *run) joinHistories(ctx context.Context) error {
 	newIDs := r.newIDs()
 	hasTwoHistories := r.former.Version() > 0 || (r.replacesCatalog() && r.result.Merged)
@@ -143,8 +144,9 @@ func (r *run) noteJoined(p pair, j store.Joined) {
 	}
 }
 
-// checkUnknownPackages looks at the staged packages that the node's catalog won't know. It returns the IDs that an earlier
-// restore has given to them, which a backup from before that must not take back. It names others that stay apart.
+// checkUnknownPackages finds the package IDs in the staged store that the node's catalog won't know. If an earlier restore
+// joined such an ID with another, the result maps the old ID to the new ID, so that an older backup doesn't undo the join. The
+// remaining packages are reported as staying apart.
 func (r *run) checkUnknownPackages(ctx context.Context) (newIDs map[string]string, err error) {
 	unknown, err := store.UnknownPackages(ctx, r.storeIn(r.staged), r.nextCatalog().IDs())
 	if err != nil {
@@ -162,8 +164,8 @@ func (r *run) checkUnknownPackages(ctx context.Context) (newIDs map[string]strin
 	return newIDs, nil
 }
 
-// checkKeptStore names what stays apart in a store that the restore doesn't replace. A damaged one must not keep the
-// catalog from being restored.
+// checkKeptStore reports the packages whose events stay apart, when the restore keeps the existing store. An error becomes a
+// note, because a damaged store must not prevent restoring the catalog.
 func (r *run) checkKeptStore(ctx context.Context) {
 	unknown, err := store.UnknownPackages(ctx, r.storeIn(r.storeDir), r.nextCatalog().IDs())
 	if err != nil {
@@ -173,7 +175,7 @@ func (r *run) checkKeptStore(ctx context.Context) {
 	r.noteApart(unknown)
 }
 
-// nextCatalog returns the catalog that the node will have.
+// nextCatalog returns the catalog that the node will use after the restore.
 func (r *run) nextCatalog() *catalog.View {
 	if r.replacesCatalog() {
 		return r.restoredCatalog()
@@ -181,7 +183,8 @@ func (r *run) nextCatalog() *catalog.View {
 	return r.former
 }
 
-// noteApart names the events of packages that the next catalog doesn't know, unless findPairs has dealt with them.
+// noteApart tells the operator about events whose package ID the next catalog doesn't know. It skips the packages that
+// findPairs has handled.
 func (r *run) noteApart(unknown []catalog.Orphan) {
 	byName := map[string][]*catalog.Package{}
 	for p := range r.nextCatalog().Packages() {
@@ -212,7 +215,7 @@ func (r *run) noteApart(unknown []catalog.Orphan) {
 	}
 }
 
-// adviseJoining says how to join the histories that a restore of the statistics has left apart.
+// adviseJoining tells the operator how to join the histories that stay apart when only the statistics are restored.
 func (r *run) adviseJoining() {
 	joinable, _ := pairsOf(r.former, r.restoredCatalog())
 	hasUnreadCatalog := r.backup.archive != nil && r.backup.archive.HasCatalog()

@@ -1,7 +1,7 @@
 // Package restore checks backups, and brings them into the data directory of a stopped node. A backup is a file of
 // `tallygate backup`, or the archive of --archive-url.
 //
-// All of a backup is read and checked in a folder of its own first, so that one which is refused changes nothing.
+// The whole backup is first read and checked in a staging folder, so a backup that is refused changes nothing.
 package restore
 
 import (
@@ -33,35 +33,38 @@ import (
 // Target is the data directory into which a backup is restored.
 type Target struct {
 	Dir     string
-	Replace bool  // replace the catalog that it has; see [cluster.RestoreOptions]
-	Memory  int64 // for the statistics, in bytes; zero: the store's default
+	Replace bool  // replace an existing catalog; see [cluster.RestoreOptions]
+	Memory  int64 // memory limit for restoring the statistics, in bytes; zero: the store's default
 }
 
 // Result describes a finished restore.
 type Result struct {
-	Contents // with what the directory has now in the summary of the statistics
+	Contents // the backup's contents, except that the statistics' summary describes the merged store
 
 	Lost        []string // secrets that can't be decrypted, with the consequence and the remedy
-	Corrections []string // what became of the directory's erasures and exclusions, for people
-	Histories   []string // which packages were joined with those of the backup, and what stays apart, for people
+	Corrections []string // notes for the operator on what became of the directory's erasures and exclusions
+	Histories   []string // notes for the operator on which package histories were joined, and which stay apart
 	HasSalt     bool     // this month's visitors will be recognized
 	HasStore    bool     // the directory has statistics, from the backup or from before
-	Merged      bool     // the statistics include those that it had
-	SetAside    string   // where its unreadable database was moved, if it had one
+	Merged      bool     // the directory's earlier statistics were merged in
+	SetAside    string   // the folder to which an unreadable database was moved, or ""
 	HasCatalog  bool     // the directory has a catalog, from the backup or from before
 
-	Retention *time.Duration // that the directory remembers; zero: forever; nil: unknown
+	Retention *time.Duration // the retention saved in the directory; zero: forever; nil: unknown
 
-	// ArchiveToMerge is the URL of the archive in the catalog of a backup file, or "". It may have later events.
+	// ArchiveToMerge is the URL of the archive that is configured in a backup file's catalog, or "". That archive may contain
+	// events that are newer than the backup.
 	ArchiveToMerge string
 
-	// GivenUp counts the events of the directory's missing month files that the backup lacks, by months such as 2026-03.
+	// GivenUp counts the events that were in the directory's missing or damaged month files, and that the backup lacks too. Its
+	// keys are months such as 2026-03.
 	GivenUp map[string]int64
-	// DamagedFiles is the folder that keeps the files with such events, if they still existed, or "".
+	// DamagedFiles is the folder in which these damaged month files were set aside, or "" if none of them existed any more.
 	DamagedFiles string
 }
 
-// stagingFolder exists in a data directory, or in its folder for the store, while a restore reads its backup.
+// stagingFolder is where a restore unpacks its backup. It is created in storeFolder if that folder exists, and otherwise
+// directly in the data directory.
 const stagingFolder = "restore.tmp"
 
 // Folders of a data directory.
@@ -70,8 +73,8 @@ const (
 	spoolFolder = "spool"
 )
 
-// CheckFinished returns an error if a node must not start, because it would create an empty cluster in place of
-// the one whose restore was interrupted. Otherwise, it removes what that has left.
+// CheckFinished returns an error if a restore into a new data directory was interrupted. The node must not start then, because
+// it would create an empty cluster in place of the restored cluster. Otherwise, CheckFinished deletes leftover staging folders.
 func CheckFinished(dir string) error {
 	staging := filepath.Join(dir, stagingFolder)
 	if exists(staging) && !datadir.HasNodeID(dir) {
@@ -83,17 +86,18 @@ func CheckFinished(dir string) error {
 	return nil
 }
 
-// removeStaging removes the copies of a backup that a restore has left. They may have values that were erased later.
+// removeStaging deletes the unpacked backup data that an interrupted restore has left. This data may contain
+// values that were erased later.
 func removeStaging(dir string) error {
 	return errors.Join(
 		os.RemoveAll(filepath.Join(dir, stagingFolder)),
 		os.RemoveAll(filepath.Join(dir, storeFolder, stagingFolder)),
-		os.RemoveAll(filepath.Join(dir, storeFolder, store.IncomingFolder)), // where [store.AddTo] merges them
+		os.RemoveAll(filepath.Join(dir, storeFolder, store.IncomingFolder)), // used by [store.AddTo] during a merge
 	)
 }
 
-// Run restores a backup. Its catalog begins a new cluster, and its statistics are merged with those that the
-// directory has. An interrupted run can be repeated.
+// Run restores a backup. The backup's catalog begins a new cluster, and the backup's statistics are merged with the statistics
+// in the data directory. An interrupted run can be repeated.
 func Run(ctx context.Context, from Source, to Target) (*Result, error) {
 	b, err := from.open(ctx)
 	if err != nil {
@@ -109,7 +113,7 @@ func Run(ctx context.Context, from Source, to Target) (*Result, error) {
 		local:    datadir.HasNodeID(to.Dir) && datadir.SameDisk(to.Dir, from.Location),
 	}
 	if exists(r.storeDir) {
-		r.staging = filepath.Join(r.storeDir, stagingFolder) // it may be on another disk
+		r.staging = filepath.Join(r.storeDir, stagingFolder) // the store may be on another disk than the data directory
 	}
 	if err := datadir.Change(to.Dir, func() error { return r.restore(ctx) }); err != nil {
 		return nil, err
@@ -130,22 +134,22 @@ type run struct {
 	backup            *opened
 	storeDir, staging string
 
-	// local is true if a node gets a backup from its own disk, which proves no copy elsewhere. On a new server, the
-	// file has come from elsewhere, wherever it is now.
+	// local is true if an existing node restores a backup from its own disk, which doesn't prove that a copy exists elsewhere.
+	// It is false on a new server, where the backup must have come from elsewhere.
 	local bool
 
 	// Only a [Recovery] sets these; see [cluster.RestoreOptions].
 	lostVoter string
 	adapt     func(*catalog.View, *keys.Sealer) (*catalog.View, error)
 
-	former        *catalog.View    // of the directory
-	pairs         []pair           // whose histories are joined
-	spoolIsStaged bool             // the staged store has all events of the spool
-	gaps          []ingest.Gap     // that reading the spool has found
+	former        *catalog.View    // the data directory's catalog before the restore
+	pairs         []pair           // packages whose histories are joined
+	spoolIsStaged bool             // the staged store contains all events of the spool
+	gaps          []ingest.Gap     // gaps found while reading the spool
 	staged        string           // directory of the store that replaces the one in storeDir; empty: none
-	positions     []store.Position // of the backup, if the store in storeDir has gaps
-	unreadable    bool             // the store in storeDir
-	damaged       []string         // see [store.Loss]
+	positions     []store.Position // the backup's stream positions; set only if the store in storeDir has gaps
+	unreadable    bool             // the store in storeDir can't be read
+	damaged       []string         // damaged month files to set aside; see [store.Loss]
 	result        Result
 }
 
@@ -216,8 +220,8 @@ func (r *run) noteBackup(copied datadir.Copied, made time.Time) error {
 	return nil
 }
 
-// stageStatistics makes a store with the statistics of the backup and those of the directory. It corrects them by the
-// catalog erasing, unless that is nil.
+// stageStatistics builds a store in the staging folder that merges the backup's statistics with the data directory's
+// statistics. If the catalog erasing isn't nil, its erasures are applied to that store.
 func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err error) {
 	b := r.backup
 
@@ -282,7 +286,8 @@ func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err e
 	return nil
 }
 
-// keepRetention gives the directory the longer of its own retention and the backup's, before it gets any rows.
+// keepRetention saves the longer of the data directory's retention and the backup's retention. It must run before any rows are
+// installed, so that a shorter retention can't delete them.
 func (r *run) keepRetention() (err error) {
 	var reported, ofBackup *time.Duration
 	if r.backup.Statistics != nil {
@@ -303,7 +308,8 @@ func (r *run) keepRetention() (err error) {
 	return err
 }
 
-// installAll creates the cluster. Until the statistics are in place, too, it keeps a node from starting.
+// installAll creates the restored cluster, and installs the salts and the statistics. A node can't start until
+// all of them are in place.
 func (r *run) installAll() error {
 	id, err := datadir.NodeID(r.Dir)
 	if err != nil {
@@ -322,7 +328,7 @@ func (r *run) installAll() error {
 		LostVoter:  r.lostVoter,
 		Adapt:      r.onCatalog,
 		Attachments: func(map[string][]byte) (err error) {
-			// The spool would keep events for the nodes of the old cluster.
+			// Forget the spool's readers, or the spool would keep events for the nodes of the old cluster.
 			if err := os.RemoveAll(filepath.Join(r.Dir, spoolFolder, "readers.json")); err != nil {
 				return fmt.Errorf("reset the spool's readers: %w", err)
 			}
@@ -346,7 +352,7 @@ func (r *run) onCatalog(view *catalog.View, sealer *keys.Sealer) (*catalog.View,
 		return r.adapt(view, sealer)
 	}
 
-	stored, _ := safeguard.Load[safeguard.Archive](view, sealer) // the node reports one that can't be decrypted
+	stored, _ := safeguard.Load[safeguard.Archive](view, sealer) // the node itself reports a setting that can't be decrypted
 	if stored != nil && r.backup.archive == nil {
 		r.result.ArchiveToMerge = stored.Value.URL
 	}
@@ -383,7 +389,7 @@ func (r *run) installStatistics() (err error) {
 		return err
 	}
 
-	// The archive may have events that are newer than the backup. Files of the same names would replace them.
+	// The archive may contain events that are newer than the backup. With a new database ID, the node won't overwrite their files.
 	if succession.Database, err = archive.NewDatabaseID(r.storeDir); err != nil {
 		return err
 	}
@@ -413,8 +419,8 @@ func (r *run) installStatistics() (err error) {
 	return nil
 }
 
-// fillGaps notes that the store no longer lacks what the backup has brought. The positions of an incomplete backup prove
-// nothing, because it may have the same gaps.
+// fillGaps removes the store's recorded gaps that the backup has filled. It ignores an incomplete backup, which may have the
+// same gaps despite its positions.
 func (r *run) fillGaps() error {
 	path := filepath.Join(r.storeDir, peers.GapsFile)
 	if !exists(path) || r.backup.Statistics.Lacks != "" {
@@ -434,7 +440,7 @@ func (r *run) asideFolder() string {
 	return filepath.Join(r.storeDir, asidePrefix+time.Now().UTC().Format("20060102T150405Z"))
 }
 
-// keepDamagedFiles copies the month files aside that the backup doesn't replace. Most of their rows may be readable.
+// keepDamagedFiles sets aside the damaged month files that the backup doesn't replace. Most of their rows may still be readable.
 func (r *run) keepDamagedFiles() error {
 	for _, name := range r.damaged {
 		r.result.DamagedFiles = cmp.Or(r.result.DamagedFiles, r.asideFolder())
@@ -445,7 +451,7 @@ func (r *run) keepDamagedFiles() error {
 			return err
 		}
 
-		// With a link, the former store stays whole if the restore is interrupted. Not all file systems have links.
+		// A hard link leaves the former store intact if the restore is interrupted. On file systems without hard links, move the file.
 		kept := filepath.Join(dir, filepath.Base(name))
 		err := os.Link(name, kept)
 		if err != nil {
@@ -458,7 +464,7 @@ func (r *run) keepDamagedFiles() error {
 	return nil
 }
 
-// setStoreAside moves the files of the store to a folder beside them. Its directory stays, which may be a mount point.
+// setStoreAside moves the store's files into a new subfolder. It doesn't rename the store's directory, which may be a mount point.
 func (r *run) setStoreAside() error {
 	entries, err := os.ReadDir(r.storeDir)
 	if err != nil {

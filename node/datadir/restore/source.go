@@ -26,28 +26,29 @@ type Source struct {
 	Location string
 	Stdin    io.Reader
 
-	// FormerPassphrase is tried for a catalog's backup if Passphrase is wrong. Earlier releases read some files differently.
+	// FormerPassphrase is tried if Passphrase doesn't open a catalog's backup. It is the passphrase as earlier releases read
+	// it, which differs for some passphrase files.
 	Passphrase, FormerPassphrase string
 
-	OldKeyFile  string // of the original cluster, for a backup without a passphrase; may be empty
-	Credentials string // path of the file for a bucket; may be empty
+	OldKeyFile  string // the original cluster's key file, for a backup without a passphrase; may be empty
+	Credentials string // path of the credentials file for a bucket; may be empty
 
 	StatisticsOnly bool // ignore the catalog
 	SkipDamaged    bool // see [archive.Backup]
 
-	// Progress gets how much of a step is done, in bytes or in files. total is -1 if it is unknown. It may be nil.
+	// Progress is called with how much of a step is done, in bytes or in files. total is -1 if unknown. Progress may be nil.
 	Progress func(step string, done, total int64, inBytes bool)
 }
 
-// Contents is what a backup has.
+// Contents describes what a backup contains.
 type Contents struct {
-	Catalog     *backup.Backup // nil: none
-	CatalogTime time.Time      // when it was up to date
+	Catalog     *backup.Backup // nil if the backup contains no catalog
+	CatalogTime time.Time      // when the catalog was last up to date
 	Salts       map[string][]byte
 
-	Statistics *Statistics // nil: none
+	Statistics *Statistics // nil if the backup contains no statistics
 
-	// Of an archive:
+	// Set only for an archive:
 	Skipped         []error              // damaged files
 	UnreadableSalts []string             // names of files
 	OtherCatalogs   map[string]time.Time // see [archive.Backup.OtherCatalogs]
@@ -56,20 +57,20 @@ type Contents struct {
 // Statistics describes the statistics in a backup.
 type Statistics struct {
 	status.Summary           // without days if an earlier release made the copy
-	Time           time.Time // when they were up to date; zero for the archive of an earlier release
+	Time           time.Time // when the statistics were up to date; zero for an earlier release's archive
 	status.Shortfall
 	Retention   *time.Duration // see [status.CopyInfo]
-	MayHaveMore bool           // than the summary says, in the files of an earlier database
+	MayHaveMore bool           // files of an earlier database may contain events that Summary doesn't count
 }
 
-// opened is a backup that was read up to its statistics.
+// opened is a backup whose catalog has been read, but whose statistics haven't been read yet.
 type opened struct {
 	Source
 	Contents
 
-	catalog []byte // as [backup.Read] takes it
+	catalog []byte // the encoded catalog, as input for [backup.Read]
 
-	// One of them has the statistics, if there are any.
+	// The statistics come from either archive or database. Both are nil for a backup without statistics.
 	archive  *archive.Backup
 	database io.Reader
 	copied   status.CopyInfo // describes database
@@ -77,7 +78,7 @@ type opened struct {
 	close func() error
 }
 
-// Check reads a backup to its end, and returns what it has. It writes nothing.
+// Check reads a backup to its end, and describes its contents. It writes nothing.
 func Check(ctx context.Context, s Source) (*Contents, error) {
 	b, err := s.open(ctx)
 	if err != nil {
@@ -95,7 +96,7 @@ func Check(ctx context.Context, s Source) (*Contents, error) {
 	return &b.Contents, err
 }
 
-// isArchive reports whether a location is that of an archive, and not a file.
+// isArchive reports whether a location names an archive, which is a directory or a URL, rather than a backup file.
 func isArchive(location string) bool {
 	info, err := os.Stat(location)
 	if err != nil {
@@ -160,7 +161,8 @@ func (b *opened) openFile(ctx context.Context) error {
 
 // readCatalog reads and checks a backup of the catalog alone.
 func (b *opened) readCatalog(from io.Reader) (err error) {
-	// It is kept, because the cluster reads it again. Something that is no backup is refused by its first bytes.
+	// Keep the bytes, because [cluster.Restore] reads them again. A file that isn't a backup is refused after its first bytes,
+	// so it doesn't fill the memory.
 	var content bytes.Buffer
 	b.Catalog, err = backup.Read(io.TeeReader(from, &content), b.Passphrase)
 	if errors.Is(err, keys.ErrPassphrase) && b.FormerPassphrase != b.Passphrase {
@@ -223,7 +225,8 @@ func (b *opened) openArchive(ctx context.Context) (err error) {
 	return err
 }
 
-// describeArchive updates the contents. The node of an archive may finish a round while it is read.
+// describeArchive updates b.Contents from the archive. Call it again after reading the files, because the archive's node may
+// have finished another round meanwhile.
 func (b *opened) describeArchive() {
 	b.Statistics = &Statistics{
 		Summary:     b.archive.Summary(),
@@ -235,7 +238,7 @@ func (b *opened) describeArchive() {
 	b.Skipped, b.OtherCatalogs = b.archive.Skipped, b.archive.OtherCatalogs()
 }
 
-// watchedReader reports how much was read, and ends with its context.
+// watchedReader reports how many bytes were read, and fails once its context ends.
 type watchedReader struct {
 	ctx    context.Context
 	from   io.Reader

@@ -19,11 +19,11 @@ import (
 	"github.com/tallygate/tallygate/node/datadir"
 )
 
-// The events in a spool keep the IDs that they were recorded with. So a restore stores them before it joins histories. It
-// then empties the spool, because each new analytics node would read them again.
+// The events in a spool keep the package IDs that they were recorded with. So a restore copies them into the store before it
+// joins histories. It then empties the spool, because each new analytics node would read the events again, with the old IDs.
 
-// spoolPatience is how long reading the spool may make no progress.
-const spoolPatience = time.Minute
+// spoolStallTimeout is how long reading the spool may make no progress before the restore fails.
+const spoolStallTimeout = time.Minute
 
 // stageSpool adds the events of the spool that the staged store lacks.
 func (r *run) stageSpool(ctx context.Context) (err error) {
@@ -56,7 +56,7 @@ func (r *run) stageSpool(ctx context.Context) (err error) {
 	return err
 }
 
-// readToEnd stores the unread messages of a node's spool, and returns the ranges that were gone.
+// readToEnd stores the unread messages of a node's spool. It returns the ranges of unread messages that the spool no longer contained.
 func readToEnd(ctx context.Context, node string, from *spool.Spool, to *store.Store) (gaps []ingest.Gap, err error) {
 	writer := ingest.NewWriter(to, nil)
 	reader := ingest.New(ingest.Options{
@@ -70,7 +70,7 @@ func readToEnd(ctx context.Context, node string, from *spool.Spool, to *store.St
 		},
 	})
 
-	// Both only return the error of the context.
+	// Both Serve methods return only the context's error.
 	ctx, stop := context.WithCancel(ctx)
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = writer.Serve(ctx) })
@@ -82,7 +82,7 @@ func readToEnd(ctx context.Context, node string, from *spool.Spool, to *store.St
 	return gaps, err
 }
 
-// awaitSequence waits until a reader has stored a message.
+// awaitSequence waits until a reader has stored the message with the sequence number last.
 func awaitSequence(ctx context.Context, reader *ingest.Reader, last uint64) error {
 	var reached uint64
 	since := time.Now()
@@ -93,14 +93,15 @@ func awaitSequence(ctx context.Context, reader *ingest.Reader, last uint64) erro
 			return nil
 		case s.Sequence > reached:
 			reached, since = s.Sequence, time.Now()
-		case time.Since(since) > spoolPatience:
+		case time.Since(since) > spoolStallTimeout:
 			return fmt.Errorf("stopped after message %d of %d: %s", reached, last, cmp.Or(s.Error, "no response"))
 		}
 	}
 	return ctx.Err()
 }
 
-// recordGaps notes what the spool lacked. It precedes the installation of the staged store, which has skipped those messages.
+// recordGaps saves the gaps that were found in the spool. It must run before the staged store is installed, because that store
+// has already moved past the missing messages.
 func (r *run) recordGaps() error {
 	if len(r.gaps) == 0 {
 		return nil
@@ -118,7 +119,7 @@ func (r *run) recordGaps() error {
 	return nil
 }
 
-// discardSpool empties the spool if the installed store has all its events.
+// discardSpool empties the spool if all its events were copied into the installed store.
 func (r *run) discardSpool() error {
 	if !r.spoolIsStaged {
 		return nil

@@ -6,11 +6,11 @@ import (
 	"github.com/tallygate/tallygate/analytics/archive"
 )
 
-// succession returns the archives that the restored node may take over, and the files that it has read there.
+// succession returns the archives that the restored node may take over, and the archive files that this restore has read.
 func (r *run) succession() archive.Succession {
 	added := r.successionOfBackup()
 
-	// Several backups may be restored one after the other. A damaged file is replaced.
+	// Add to the saved succession, because several backups may be restored in a row. A damaged succession file is replaced.
 	s, _ := archive.ReadSuccession(r.storeDir)
 	s.Nodes = union(s.Nodes, added.Nodes)
 	s.Merged = union(s.Merged, added.Merged)

@@ -13,21 +13,21 @@ import (
 	"github.com/tallygate/tallygate/node/datadir"
 )
 
-// Recovery describes the recovery of the survivor of two nodes.
+// Recovery describes how the surviving node of a two-node cluster was recovered.
 type Recovery struct {
 	Voter   string   // name of the lost node
-	Version uint64   // of the catalog
+	Version uint64   // the catalog's version
 	Lost    []string // see [Result]
 
-	// If the lost node wrote the catalog's archive, one of these is true.
+	// If the lost node wrote the archive that the catalog configures, the archive is either moved to the survivor or paused.
 	ArchiveMoved, ArchivePaused bool
 
-	safeguards []safeguard.Value // that stay in use
+	safeguards []safeguard.Value // the safeguards that stay in use
 }
 
-// Survivor turns the stopped non-voter of a cluster of two into a new cluster, by restoring a backup of its own catalog. Its
-// events stay where they are. An interrupted run can be repeated. lost and join are as in [cluster.RecoverOptions].
-// Errors: those of [cluster.BackUpSurvivor].
+// Survivor turns the stopped non-voter of a two-node cluster into a new cluster, by restoring a backup of the node's own
+// catalog. The node's events stay where they are. An interrupted run can be repeated. lost and join are as in
+// [cluster.RecoverOptions]. Errors from [cluster.BackUpSurvivor] are passed on.
 func Survivor(ctx context.Context, dir string, lost, join []string) (recovery *Recovery, err error) {
 	if !datadir.HasNodeID(dir) {
 		return nil, cluster.ErrNotSurvivor
@@ -52,8 +52,8 @@ func Survivor(ctx context.Context, dir string, lost, join []string) (recovery *R
 	return recovery, err
 }
 
-// planRecovery decides which safeguards continue. Without all events, the node leaves the lost one's archive as it is,
-// because that may be the last complete copy.
+// planRecovery decides which safeguards continue. If the survivor lacks some events, it doesn't take over the lost node's
+// archive, which may be the last complete copy.
 func planRecovery(s *cluster.Survivor, nodeID string, hasAllEvents bool) *Recovery {
 	rec := &Recovery{Voter: s.Voter.Name, Version: s.View.Version()}
 	for _, value := range safeguard.InUse(s.View, s.Sealer) {
@@ -72,7 +72,7 @@ func planRecovery(s *cluster.Survivor, nodeID string, hasAllEvents bool) *Recove
 	return rec
 }
 
-// restore installs the survivor's backup. That is no copy elsewhere, so it doesn't count as the node's last backup.
+// restore installs the survivor's backup. This backup isn't stored anywhere else, so it isn't recorded as the node's last backup.
 func (rec *Recovery) restore(ctx context.Context, dir string, s *cluster.Survivor) error {
 	b, err := Source{Location: s.BackupFile, OldKeyFile: s.KeyFile}.open(ctx)
 	if err != nil {
@@ -88,7 +88,7 @@ func (rec *Recovery) restore(ctx context.Context, dir string, s *cluster.Survivo
 		return fmt.Errorf("save the retention: %w", err)
 	}
 
-	// Databases of early releases share one ID, so this node's files could replace those of the lost node.
+	// Databases of early releases all share one ID. Without a new ID, this node could overwrite the lost node's files in the archive.
 	if rec.ArchiveMoved {
 		if _, err := archive.NewDatabaseID(r.storeDir); err != nil {
 			return err
