@@ -152,7 +152,9 @@ func (e *Export) Once(ctx context.Context) error {
 		if exported(date) {
 			continue
 		}
-		err := e.day(ctx, day, before, now.Sub(day.AddDate(0, 0, 1).Add(e.opts.Delay)) < awayTimeout)
+		due := day.AddDate(0, 0, 1).Add(e.opts.Delay)
+		waitForNodes := now.Sub(due) < awayTimeout
+		err := e.day(ctx, day, before, waitForNodes)
 		if errors.Is(err, ErrAway) {
 			if !e.waiting.Equal(day) {
 				e.log.Warn("a finished day waits for nodes that can't be reached; start them, or remove them from the cluster", "day", date, "err", err, "at_most", awayTimeout)

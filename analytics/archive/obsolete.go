@@ -176,7 +176,13 @@ func (r *round) superseded() func(name string) bool {
 		_, isListed := r.earlier.Files[name]
 		wasSealed := !isListed && r.wasDeleted(monthOf(name))
 		awaitsMerge := !own && !wasSealed && !r.wasRead(name)
-		return !awaitsMerge && r.hasExpired(monthOf(name)) || r.known[name] || own && rewritten[monthDir(name)]
+		if !awaitsMerge && r.hasExpired(monthOf(name)) {
+			return true
+		}
+
+		droppedByDatabase := r.known[name]
+		monthWasRewritten := own && rewritten[monthDir(name)]
+		return droppedByDatabase || monthWasRewritten
 	}
 }
 
