@@ -66,7 +66,10 @@ func (r *Request) keyFilter(states []Match) func(*Match) bool {
 
 	// Accept every running import that has a base. Perhaps only another node knows the base, under an ID that
 	// can't be derived from this request.
-	return func(i *Match) bool { return ids[i.ID] || ids[i.Extends] || i.Status == Importing && i.Extends != "" }
+	return func(i *Match) bool {
+		isRunningWithBase := i.Status == Importing && i.Extends != ""
+		return ids[i.ID] || ids[i.Extends] || isRunningWithBase
+	}
 }
 
 // knownImports maps import IDs to their latest state. Several nodes may hold different states of the same import.

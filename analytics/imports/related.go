@@ -53,7 +53,11 @@ func (r *run) findRelated(all knownImports) error {
 		for _, series := range i.allSeries() {
 			r.related.series[series] = r.related.series[series] || isRelated
 		}
-		r.related.overlap = r.related.overlap || i.Reimported || isRelated && !r.mayFollow(i)
+
+		linesAreReadAsNew := isRelated && !r.mayFollow(i)
+		if i.Reimported || linesAreReadAsNew {
+			r.related.overlap = true
+		}
 	}
 	return nil
 }

@@ -174,7 +174,8 @@ func (r *run) chooseStreamID() error {
 	r.state.ID = uuid.Must(uuid.NewV7()).String() // crypto/rand never fails
 	for _, i := range known {
 		isInterrupted := i.Status == Aborted && m.running[i.ID] == nil
-		if isInterrupted && i.First != "" && i.First == r.state.First && i.canBeContinuedBy(q) {
+		sameFirstEvent := i.First != "" && i.First == r.state.First
+		if isInterrupted && sameFirstEvent && i.canBeContinuedBy(q) {
 			r.becomeRetryOf(i)
 			break
 		}
