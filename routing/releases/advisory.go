@@ -9,8 +9,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Advisories returns the entries that concern the package, and whether there can be no others. Those of the
-// package itself replace published ones with the same ID.
+// Advisories returns the advisory entries that concern the package, and reports whether the list is known to be complete. An
+// advisory that is configured in the package overrides a published advisory with the same ID.
 func (k Known) Advisories() (list []catalog.Advisory, complete bool) {
 	list = slices.Clone(k.Package.Advisories)
 	if k.List == nil {
@@ -34,8 +34,8 @@ func (k Known) Advisories() (list []catalog.Advisory, complete bool) {
 
 var moduleVersion = regexp.MustCompile(`/v[0-9]+$`)
 
-// concerning returns the entries of one advisory that are about the package. If that is unclear, it returns
-// one whose versions are unknown.
+// concerning returns the entries of one advisory that are about the package. If that is unclear, it returns a single entry whose
+// affected versions are unknown.
 func (k Known) concerning(entries []Advisory) []Advisory {
 	nameOf := func(text string) string {
 		return catalog.NormalizePythonProject(path.Base(moduleVersion.ReplaceAllString(strings.TrimRight(text, "-_@/"), "")))

@@ -145,7 +145,7 @@ type gitLabLink struct {
 	ID     int64  `json:"id"`
 	Name   string `json:"name"`
 	URL    string `json:"url"`
-	Direct string `json:"direct_asset_url"` // below the release if the link has a path there, else URL
+	Direct string `json:"direct_asset_url"` // a URL below the release if the link has a path there; otherwise the same as URL
 }
 
 // file returns the file to which a link of a release leads. It has no name if it can't be downloaded.
@@ -175,8 +175,8 @@ func (link gitLabLink) file(tag string) File {
 	return File{ID: link.ID, Name: name, URL: link.URL}
 }
 
-// readReleases reads releases, newest first, until enough returns true for a page, or else all. It reports
-// whether the host has no others.
+// readReleases reads releases, newest first, until enough returns true for a page, or else all. whole reports whether the list is
+// complete.
 func readReleases(ctx context.Context, c *webapi.Client, p Project, enough func([]Release) bool) (list []Release, whole bool, err error) {
 	return readReleasesBy(ctx, c, p, fullPage, enough)
 }
@@ -187,14 +187,14 @@ const (
 	fullGiteaPage = 50
 )
 
-// readReleasesBy is [readReleases] with pages of a size.
+// readReleasesBy is [readReleases] with a given page size.
 func readReleasesBy(ctx context.Context, c *webapi.Client, p Project, size int, enough func([]Release) bool) (list []Release, whole bool, err error) {
 	places := p.apis()
 	if c.API != "" && len(places) > 0 {
 		places = []api{{c.API, places[0].path}}
 	}
 
-	var outage error // says more than that the API isn't at the other places
+	var outage error // more useful to report than "not found" from the other places
 	err = webapi.ErrMissing
 	for _, place := range places {
 		c.API = place.base
@@ -250,7 +250,8 @@ type gitHubAdvisory struct {
 // maxAdvisories limits the entries of a project. With more, no version is known to be safe.
 const maxAdvisories = 1000
 
-// readAdvisories reads the published advisories of a project. complete is false if its host has none of any project.
+// readAdvisories reads the published advisories of a project. complete is false if the host doesn't support advisories, or if not
+// all of them could be read.
 func readAdvisories(ctx context.Context, c *webapi.Client, p Project) (list []Advisory, complete bool, err error) {
 	places := p.apis()
 	if len(places) == 0 || p.OnGitLab() {

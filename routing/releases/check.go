@@ -12,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
-// normalSystem returns the name by which [Known.Choose] finds a system. One without a C library stands for both.
+// normalSystem returns the name by which [Known.Choose] finds a system. A name without a C library matches both glibc and musl.
 func normalSystem(text string) (string, error) {
 	s, err := install.ParseSystem(text)
 	if strings.Count(text, "/") == 1 {

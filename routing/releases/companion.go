@@ -6,7 +6,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// IsCompanion reports whether a name is that of a checksum, a signature or another description of files.
+// IsCompanion reports whether a file name belongs to a checksum, a signature or another file that describes downloads.
 func IsCompanion(name string) bool { return event.FileReason("/"+name, "") == event.Companion }
 
 // CompanionSuffix returns what the name of a checksum or signature adds to the name of the file that it describes,
@@ -25,8 +25,9 @@ func CompanionSuffix(name string) string {
 	return ""
 }
 
-// described returns the name, in each version, of the file that a checksum or signature with a suffix describes. Its name
-// may lack the file's extension, as with linux.sha256 and linux.tar.gz. The latest release that has it decides the extension.
+// described returns a function that maps a version to the name of the file that a checksum or signature describes. The companion's
+// name may omit that file's extension, as with linux.sha256 and linux.tar.gz. The extension is taken from the latest release that
+// contains the companion.
 func (k Known) described(companion func(version string) string, suffix string) func(version string) string {
 	stem := func(version string) string { return strings.TrimSuffix(companion(version), suffix) }
 
@@ -39,8 +40,8 @@ func (k Known) described(companion func(version string) string, suffix string) f
 	return func(version string) string { return stem(version) + extension }
 }
 
-// extensionOf returns what the name of a package or archive adds to stem, such as ".tar.gz". It returns "" if the release
-// has no such file, or one that is named stem.
+// extensionOf returns what the name of a package or archive adds to stem, such as ".tar.gz". It returns "" if the release has no
+// such file, or if a file is named exactly stem.
 func (r *Release) extensionOf(stem string) string {
 	if r.File(stem) != nil {
 		return ""

@@ -12,7 +12,7 @@ import (
 
 // Compare compares two versions like [strings.Compare]. Pre-releases come before their release.
 func Compare(a, b string) int {
-	builds := strings.Contains(a, "+") && strings.Contains(b, "+") // forks count there, as in 1.2+k3s1
+	builds := strings.Contains(a, "+") && strings.Contains(b, "+") // forks number their builds, as in 1.2+k3s1
 	rank := func(version string) (final int, suffix []string) {
 		version = strings.ToLower(version)
 		release, _, _ := strings.Cut(version, "+")

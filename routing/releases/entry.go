@@ -16,8 +16,8 @@ type entry struct {
 // repair is a version that an advisory names as fixed.
 type repair struct {
 	version, line string
-	inRange       bool // the range contains it nevertheless
-	explained     bool // the range has a bound in its line, and leaves it out
+	inRange       bool // the affected range contains this version although it is fixed
+	explained     bool // the affected range has a bound in this release line, and excludes this version
 }
 
 // candidate is a version that is matched with entries.
@@ -42,13 +42,13 @@ func parseEntry(a catalog.Advisory) *entry {
 	return e
 }
 
-// repairs are the repaired versions of an advisory, seen from one version.
+// repairs describes an advisory's fixed versions relative to a candidate version.
 type repairs struct {
-	next        repair // the lowest above it, or zero
-	nextInLine  bool   // that is of its own line
-	past        bool   // one is at or below it
-	pastInRange bool   // and the range contains such a one
-	pastInLine  bool   // one at or below it is of its own line
+	next        repair // the lowest fix above the candidate, or zero
+	nextInLine  bool   // next is in the candidate's release line
+	past        bool   // some fix is at or below the candidate
+	pastInRange bool   // some fix at or below the candidate is within the affected range
+	pastInLine  bool   // some fix at or below the candidate is in the candidate's release line
 }
 
 func (e *entry) repairsFrom(c candidate) (r repairs) {
@@ -63,7 +63,7 @@ func (e *entry) repairsFrom(c candidate) (r repairs) {
 	return r
 }
 
-// match returns whether the entry affects a version, and the first repaired version after it, if it names one.
+// match returns whether the entry affects a version, and the first later version with a fix, if the entry names any.
 func (e *entry) match(c candidate) (verdict Verdict, fixed string) {
 	if strings.EqualFold(e.Affected, "none") {
 		return NotAffected, ""

@@ -11,13 +11,14 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/revision"
 )
 
-// Choose returns the file of a release that the installer uses on a system, or nil. r must be of k's list.
+// Choose returns the file of a release that the installer uses on a system, or nil. r must belong to k's list.
 func (k Known) Choose(r *Release, s install.System) *File {
 	if name, ok := k.correction(s); ok {
 		return r.File(strings.ReplaceAll(name, "{version}", r.Version()))
 	}
 
-	// A file that was added later takes the place of none, or it could replace one without being held back.
+	// Prefer the files that were published with the release. Otherwise, a file that was added later could displace an original
+	// file without being held back as a replacement.
 	builds := k.builds(r)
 	name, ok := builds.released.Choose(s)
 	if !ok {
@@ -39,7 +40,7 @@ func (k Known) correction(s install.System) (name string, ok bool) {
 	return name, ok
 }
 
-// releaseBuilds is what the names of a release's files say, without and with the files that were added later.
+// releaseBuilds holds the builds that a release's file names describe, both without and with the files that were added later.
 type releaseBuilds struct {
 	released install.Builds
 	all      install.Builds // nil if the files are the same
@@ -92,7 +93,8 @@ func (r *Release) TypicalFile(program string) string {
 	return slicesx.Find(r.Names(), func(name string) bool { return !IsCompanion(name) })
 }
 
-// hasProgram reports whether the name of a file is that of a program, or begins with it and a separator.
+// hasProgram reports whether the release contains a file that is named after a program: either exactly, or followed by a separator
+// and more text. It ignores case.
 func (r *Release) hasProgram(program string) bool {
 	return program != "" && slices.ContainsFunc(r.Files, func(f File) bool {
 		rest, ok := strings.CutPrefix(strings.ToLower(f.Name), strings.ToLower(program))
@@ -100,14 +102,14 @@ func (r *Release) hasProgram(program string) bool {
 	})
 }
 
-// Installable returns the file to install on a system, of a version or else of the latest that has one. The error
-// is a sentence for the person who installs.
+// Installable returns the file to install on a system. If version is empty or "latest", it uses the latest release that contains
+// such a file. The error is a sentence for the person who installs.
 func (k Known) Installable(version string, s install.System) (*Release, *File, error) {
 	var r *Release
 	name := k.Package.Name
 	if meansLatest(version) {
 		fits := func(r *Release) bool { return k.Choose(r, s) != nil }
-		if r = k.Latest(fits); r == nil { // a withdrawn one explains why
+		if r = k.Latest(fits); r == nil { // include withdrawn releases, so that the error can name the withdrawal
 			unrestricted := *k.Package
 			unrestricted.Withdrawn = nil
 			r = Known{Package: &unrestricted, Product: k.Product, List: k.List}.Latest(fits)

@@ -11,10 +11,10 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/revision"
 )
 
-// Known is what is known about the releases of one product of a package.
+// Known combines one product of a package with the stored list of its project's releases.
 type Known struct {
 	Package *catalog.Package
-	Product       // zero if the package has none
+	Product       // zero if the package has no product
 	List    *List // nil until it was read
 
 	// Series limits [Known.Latest] to the versions that begin with some numbers, such as 1.4. Empty: all.
@@ -23,7 +23,7 @@ type Known struct {
 	withSuffixes bool // see [Known.ForFile]
 }
 
-// Of returns what is known about each product of a package. There is at least one, and installers use the first.
+// Of returns a [Known] for each product of a package. The result is never empty, and installers use its first element.
 func (l *Lists) Of(p *catalog.Package) (list []Known) {
 	for _, product := range Products(p) {
 		list = append(list, Known{Package: p, Product: product, List: l.List(product.Project)})
@@ -93,8 +93,9 @@ func (k Known) Latest(fits func(*Release) bool) *Release {
 	return slicesx.Find(ranked, func(r *Release) bool { return (fits == nil || fits(r)) && k.Withdrawal(r) == nil })
 }
 
-// rankSeries returns the releases of [Known.Series], the highest first. The host's mark holds releases back within a series,
-// but not a whole one: a project may call its line with long-term support the latest.
+// rankSeries returns the releases of [Known.Series], the highest first. The release that the host marks as latest can hold back
+// higher releases of its own series. It never hides a whole series, because a project may mark its long-term support line as
+// latest.
 func (k Known) rankSeries(line []*Release) []*Release {
 	series := slices.DeleteFunc(slices.Clone(line), func(r *Release) bool { return !k.inSeries(r) })
 	if len(series) > 0 {
@@ -107,7 +108,7 @@ func (k Known) rankSeries(line []*Release) []*Release {
 	return series
 }
 
-// inSeries reports whether a release belongs to [Known.Series]: 1.4 has 1.4 and 1.4.2, but not 1.40.
+// inSeries reports whether a release belongs to [Known.Series]: the series 1.4 includes 1.4 and 1.4.2, but not 1.40.
 func (k Known) inSeries(r *Release) bool {
 	rest, ok := strings.CutPrefix(catalog.BareVersion(k.Version(r.Tag)), catalog.BareVersion(k.Series))
 	return ok && (rest == "" || rest[0] < '0' || rest[0] > '9')
@@ -129,8 +130,8 @@ func (k Known) Withdrawal(r *Release) *catalog.Withdrawal {
 	return cmp.Or(revision.Withdrawal(k.Package, r.Version()), revision.Withdrawal(k.Package, k.Version(r.Tag)))
 }
 
-// LatestWith returns the release to which "latest" leads for a file, or nil. name returns its name in a version.
-// A checksum or signature follows the file that it describes, so that they always fit.
+// LatestWith returns the release to which "latest" leads for a file, or nil. name returns the file's name for a given version. A
+// checksum or signature follows the file that it describes, so that they always fit.
 func (k Known) LatestWith(name func(version string) string) *Release {
 	if suffix := CompanionSuffix(name("1.0")); suffix != "" {
 		if r := k.LatestWith(k.described(name, suffix)); r != nil {
@@ -145,7 +146,7 @@ func (k Known) HeldBack(r *Release, f *File) bool {
 	return !f.Replaced.IsZero() && !f.Gone && !k.Package.Confirms(r.Version(), f.Name, f.SHA256)
 }
 
-// Withdrawn returns what clients are told about a withdrawn version.
+// Withdrawn returns the message that clients get for a withdrawn version.
 func Withdrawn(p *catalog.Package, w *catalog.Withdrawal) string {
 	return fmt.Sprintf("%s %s was withdrawn: %s", p.Name, w.Version, w.Reason)
 }
@@ -161,7 +162,7 @@ func WithdrawalOf(p *catalog.Package, covers func(version, text string) bool, te
 	return nil
 }
 
-// Replacement is a released file that got another content.
+// Replacement is a file whose content changed after its release.
 type Replacement struct {
 	Release *Release
 	File    *File

@@ -31,8 +31,8 @@ func CutLatestLink(link string) (project Project, escapedName string, ok bool) {
 	return "", "", false
 }
 
-// AvoidWithdrawn returns where a host's link to its latest release must lead while that is withdrawn, or else the link. It
-// doesn't wait.
+// AvoidWithdrawn takes a host's own link to a file of its latest release. If that release is withdrawn, it returns the URL to use
+// instead. Otherwise, it returns the link unchanged. It doesn't block.
 func (l *Lists) AvoidWithdrawn(p *catalog.Package, link string) string {
 	products, marked, name := l.behindLatestLink(p, link)
 	if marked == nil {

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// FollowLink returns where a file of a release at GitLab is, if its link leads to another host. GitLab would send a page
-// with a warning instead of a redirect, and curl would save that. Other URLs, and those of projects without a list, are
-// returned as they are. It is called for each download, and doesn't wait.
+// FollowLink returns the real URL of a GitLab release file that is stored on another host. GitLab would send a warning page
+// instead of a redirect, and curl would save the page. All other URLs are returned unchanged, as are URLs in projects that have no
+// list yet. FollowLink is called for each download, and doesn't block.
 func (l *Lists) FollowLink(location string) string {
 	if !strings.Contains(location, "/-/releases/") {
 		return location
@@ -29,7 +29,7 @@ func (l *Lists) FollowLink(location string) string {
 	return f.URL
 }
 
-// Locations returns the URLs to which a route may lead for a file. The first is that of [Project.URL].
+// Locations returns the URLs to which a route may lead for a file. The first is the URL that [Project.URL] returns.
 func (p Project) Locations(r *Release, f *File) []string {
 	if f.URL == "" {
 		return []string{p.URL(r, f)}

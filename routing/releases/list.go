@@ -14,19 +14,20 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// List is what is known about the releases of a project. A stored one is immutable.
+// List holds the releases and advisories of a project. A stored List is immutable.
 type List struct {
 	Marked   string    `json:"marked,omitempty"`   // tag of the release that the host calls the latest
 	Releases []Release `json:"releases,omitempty"` // newest first
 
-	// Advisories are the published ones. AdvisoriesRead is false until they were read, and if the host has none.
+	// Advisories are the project's published advisories. AdvisoriesRead is true if the host supports advisories, and all of
+	// them were read recently.
 	Advisories     []Advisory `json:"advisories,omitempty"`
 	AdvisoriesRead bool       `json:"advisories_read,omitempty"`
 
 	// Seen is a hash of the host's redirect and feed before the releases were read.
 	Seen string `json:"seen,omitempty"`
 
-	// What follows from the list is worked out once.
+	// These fields cache values that are derived from the list.
 	lines    sync.Map                              // line by lineKey, see [Known.line]
 	builds   sync.Map                              // releaseBuilds by buildsKey, see [Known.builds]
 	versions atomic.Pointer[map[string][]*Release] // see [List.withVersion]
@@ -40,10 +41,10 @@ type Release struct {
 	Pre       bool      `json:"pre,omitempty"` // the host calls it a pre-release
 	Files     []File    `json:"files,omitempty"`
 
-	// Appeared is when the host began to list it, if that is known to be later than Published.
+	// Appeared is when the host began to list the release, if that is known to be later than Published.
 	Appeared time.Time `json:"appeared,omitzero"`
 
-	Unmarked  bool `json:"unmarked,omitempty"`  // the maintainer left it unmarked, and then marked a lower one
+	Unmarked  bool `json:"unmarked,omitempty"`  // the maintainer didn't mark it as latest, and then marked a lower version
 	Uploading bool `json:"uploading,omitempty"` // it is new, and lacks files of the release before
 	Trimmed   bool `json:"trimmed,omitempty"`   // its files didn't fit into the list
 	Gone      bool `json:"gone,omitempty"`      // deleted; kept in case it returns with other files
@@ -56,23 +57,23 @@ type Release struct {
 type File struct {
 	Name   string `json:"name"`
 	ID     int64  `json:"id,omitempty"`
-	Size   int64  `json:"size,omitempty"`   // in bytes; GitLab doesn't tell
-	SHA256 string `json:"sha256,omitempty"` // empty until it is needed, unless the host tells
+	Size   int64  `json:"size,omitempty"`   // in bytes; zero for GitLab, which reports no sizes
+	SHA256 string `json:"sha256,omitempty"` // reported by the host, or else computed when first needed
 	URL    string `json:"url,omitempty"`    // only if the file isn't below its release
-	Gone   bool   `json:"gone,omitempty"`   // as for a release
+	Gone   bool   `json:"gone,omitempty"`   // deleted; kept in case it returns with other content
 	Late   bool   `json:"late,omitempty"`   // added after the first hour
 
-	// Replaced is when the file last got another content than it was released with, or zero. First is the
-	// digest of that, if it was known.
+	// Replaced is when the file's content last changed after its release, or zero. First is the digest of the original content, if
+	// known.
 	Replaced time.Time `json:"replaced,omitzero"`
 	First    string    `json:"first,omitempty"`
 
-	// GitLab doesn't tell when a job overwrites a file, so each reading in the first hour empties SHA256. Doubted is the
-	// digest from before that, and Doubts counts how often it happened.
+	// GitLab doesn't report when a job overwrites a file, so SHA256 is cleared whenever the release is read in its first hour.
+	// Doubted keeps the digest that was cleared, and Doubts counts how often a digest was cleared.
 	Doubted string `json:"doubted,omitempty"`
 	Doubts  int    `json:"doubts,omitempty"`
 
-	// These are only known right after a reading.
+	// These fields aren't stored, so they are set only in releases that were just read from the host.
 	Downloads int64     `json:"-"`
 	Uploaded  time.Time `json:"-"`
 }
@@ -89,7 +90,7 @@ type Advisory struct {
 // uploadTime is how long after its publication the files of a release may change. Build jobs upload twice.
 const uploadTime = time.Hour
 
-// withVersion returns the releases of all products that have a version, newest first. l may be nil.
+// withVersion returns the releases of all products with the given version, newest first. l may be nil.
 func (l *List) withVersion(version string) []*Release {
 	if l == nil {
 		return nil
@@ -147,7 +148,7 @@ func (r *Release) Names() (names []string) {
 	return names
 }
 
-// Stable reports whether neither the host nor its name calls it a pre-release.
+// Stable reports whether the release is neither flagged as a pre-release by its host nor named like one.
 func (r *Release) Stable() bool { return !r.Pre && !IsPreRelease(r.Version()) }
 
 // start returns when the first hour of a release began.
@@ -171,15 +172,16 @@ func (l *List) clone() *List {
 	return c
 }
 
-// merge adds the releases that the host listed, which are all that it has if whole is set, and else the newest.
+// merge adds releases that were read from the host. If whole is set, read is the host's complete list; otherwise, it holds only
+// the newest releases.
 func (l *List) merge(read []Release, whole bool, now time.Time) {
 	before := map[string]*Release{}
 	for i := range l.Releases {
 		before[l.Releases[i].Tag] = &l.Releases[i]
 	}
 
-	// Releases that are listed above a known one are new. Those below the last known one may only be read for the
-	// first time.
+	// Releases that are listed above a known release are new. Releases below the last known release may be old, and merely read
+	// for the first time.
 	news := 0
 	for i, r := range read {
 		if before[r.Tag] != nil {
@@ -190,7 +192,7 @@ func (l *List) merge(read []Release, whole bool, now time.Time) {
 	var merged []Release
 	listed := map[string]bool{}
 	for i, r := range read {
-		if r.draft || listed[r.Tag] { // a release moves on while pages are read
+		if r.draft || listed[r.Tag] { // a release can shift to the next page while pages are read
 			continue
 		}
 		listed[r.Tag], r.Files = true, firstOfEachName(r.Files)
@@ -202,7 +204,8 @@ func (l *List) merge(read []Release, whole bool, now time.Time) {
 		merged = append(merged, r)
 	}
 
-	// Hosts list only so many, so an absent release was deleted only if it came before the last one that is there.
+	// A partial list omits old releases. So a missing release counts as deleted only if it used to be listed above the last
+	// release that was read.
 	last := slices.IndexFunc(l.Releases, func(r Release) bool { return len(merged) > 0 && r.Tag == merged[len(merged)-1].Tag && !r.Gone })
 	for i, old := range l.Releases {
 		if old.Gone = old.Gone || whole || i < last; !listed[old.Tag] {
@@ -271,8 +274,8 @@ func (r *Release) follow(old *Release, now time.Time) {
 	}
 }
 
-// changed notes that a file may have got another content at a time. was is its digest before, or "". inPlace is
-// set if the host doesn't know that the content was uploaded again.
+// changed notes that a file may have changed its content at the given time. was is its previous digest, or "". inPlace is set if
+// the host doesn't know that the content was uploaded again.
 func (r *Release) changed(f *File, was string, at time.Time, inPlace bool) {
 	switch {
 	case f.SHA256 != "" && f.SHA256 == f.First:
@@ -286,8 +289,8 @@ func (r *Release) changed(f *File, was string, at time.Time, inPlace bool) {
 	}
 }
 
-// watches reports whether a file must keep its content. Those of moving tags such as nightly needn't, and neither do
-// checksums, signatures and feeds, which are made again when a file is added.
+// watches reports whether a file must keep its content. Files under moving tags such as nightly may change. So may checksums,
+// signatures and feeds, which are regenerated when a file is added.
 func (r *Release) watches(name string) bool {
 	_, version := SplitTag(r.Tag)
 	return version != "" && !movingTag.MatchString(r.Tag) && event.FileReason("/"+name, "") == ""
@@ -304,8 +307,8 @@ func (l *List) lacksFiles(r *Release) bool {
 	return len(names) > 0
 }
 
-// Lacking returns the highest stable release before a release, and the names of its files that this one lacks.
-// It lacks none if it has as many files, all with other names.
+// Lacking returns the highest stable release below r, and the names of that release's files that r lacks. If all names differ and
+// r contains at least as many files, the files count as renamed rather than missing.
 func (l *List) Lacking(r *Release) (before *Release, names []string) {
 	product, version := SplitTag(r.Tag)
 	suffixes := ProductSuffixes(l.Releases)
@@ -339,7 +342,7 @@ func (l *List) Lacking(r *Release) (before *Release, names []string) {
 	return before, names
 }
 
-// withoutVersion removes a version from a name, but not from a longer number: ubuntu22.04 doesn't have 2.0.
+// withoutVersion removes a version from a name, but not from a longer number: ubuntu22.04 doesn't contain version 2.0.
 func withoutVersion(name, version string) string {
 	parts := strings.Split(name, version)
 	for i := 1; i < len(parts); i++ {

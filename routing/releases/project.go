@@ -1,9 +1,9 @@
 // Package releases knows the releases of projects on GitHub, GitLab, Gitea and Forgejo: their files, digests and
 // advisories.
 //
-// The leader's [Reader] stores a [List] for each project in the catalog, and every node reads them through its
-// [Lists]. What people decide, such as a withdrawal, is part of the package. [Known] has the functions of both,
-// so nodes with the same catalog agree. [Rank] decides which version is the latest.
+// The leader's [Reader] stores a [List] for each project in the catalog, and every node reads them through its [Lists]. What
+// people decide, such as a withdrawal, is part of the package. [Known] combines the list with the package, so nodes with the same
+// catalog agree. [Rank] decides which version is the latest.
 package releases
 
 import (
@@ -39,7 +39,7 @@ func newProject(url string) Project {
 	return Project(url)
 }
 
-// WithoutWWW returns a URL of www.github.com with the name to which that redirects, and others as they are.
+// WithoutWWW rewrites a URL at www.github.com to github.com, as GitHub's redirect does. It returns other URLs unchanged.
 func WithoutWWW(url string) string {
 	if path, ok := strings.CutPrefix(url, "https://www.github.com/"); ok {
 		return gitHub + path
@@ -47,7 +47,7 @@ func WithoutWWW(url string) string {
 	return url
 }
 
-// Contains reports whether a URL is below that of the project, in any spelling.
+// Contains reports whether a URL is below the project's URL. It ignores case, and treats www.github.com as github.com.
 func (p Project) Contains(url string) bool {
 	return strings.HasPrefix(WithoutWWW(strings.ToLower(url)), strings.ToLower(string(p))+"/")
 }
@@ -74,7 +74,7 @@ func (p Project) Name() string {
 // Page returns the URL of the public list of releases.
 func (p Project) Page() string { return string(p) + "/releases" }
 
-// URL returns where the host has a file.
+// URL returns the download URL of a released file.
 func (p Project) URL(r *Release, f *File) string {
 	if f.URL != "" {
 		return f.URL
@@ -102,8 +102,8 @@ var releaseFiles = []*regexp.Regexp{
 	regexp.MustCompile(`^(/.+/.+)/(?:releases/download/(.+)/([^/]+)|archive/(?:refs/tags/)?(.+)\.(?:tar\.gz|zip))$`), // only GitHub has refs/tags
 }
 
-// Locate returns the project and the tag of the file at a URL, and its name, which is empty for an archive of the
-// sources. project is empty if the URL isn't that of a release's file.
+// Locate parses the URL of a released file into its project, tag and file name. name is empty for a source archive. project is
+// empty if the URL doesn't point to a released file.
 func Locate(location string) (project Project, tag, name string) {
 	if !strings.Contains(location, "/releases/") && !strings.Contains(location, "/archive/") {
 		return "", "", ""
@@ -140,7 +140,7 @@ func LocateRelease(location string) (project Project, tag, name string) {
 // Product is one line of releases of a project. Products that share a repository differ in their tags.
 type Product struct {
 	Project       Project
-	Before, After string // the version in a tag
+	Before, After string // the text before and after the version in a tag
 }
 
 var (
@@ -151,7 +151,8 @@ var (
 	preRelease = regexp.MustCompile(`(?i)[-._+0-9](?:alpha|beta|rc|pre|preview|dev|snapshot|nightly|canary|next|milestone|test)(?:[-._+0-9]|$)|` +
 		`(?:^v?|\.)[0-9]+[-._]?(?:(?:a|b|m|cr)[0-9]{1,3}|ea)(?:[-._+]|dev|$)`)
 
-	// tagForms split tags such as cli@1.2.0 and k3s-v1.2, and else those such as go1.26 and r26.
+	// tagForms split a tag into product and version. The first form matches tags such as cli@1.2.0 and k3s-v1.2, and the second
+	// tags such as go1.26 and r26.
 	tagForms = []*regexp.Regexp{regexp.MustCompile(`^(|.*?[-_@/])[vV]?([0-9]+\.[0-9].*)$`), regexp.MustCompile(`^([^0-9]*?)[vV]?([0-9].*)$`)}
 
 	variable = regexp.MustCompile(`\{[^}]*\}`)
@@ -176,7 +177,8 @@ func SplitTag(tag string) (product, version string) {
 	return "", ""
 }
 
-// Version returns the version in a tag as the path of a download has it, or "" if it is a tag of something else.
+// Version returns the version in a tag, spelled as in the path of a download. It returns "" if the tag doesn't belong to the
+// product.
 func (p Product) Version(tag string) string {
 	version, ok := strings.CutPrefix(tag, p.Before)
 	if !ok {
@@ -193,8 +195,9 @@ func (p Product) Shares(tags []string) bool {
 	return slices.ContainsFunc(tags, func(tag string) bool { return p.Version(tag) == "" && variables.HasVersion(tag) })
 }
 
-// Products returns the products to whose files the routes of a package lead, those of first choice first. Without
-// one, it is the package's website if that is a repository on GitHub, which may have advisories.
+// Products returns the products whose files a package's routes lead to. Products with a version in their route come first, and a
+// route's main origin precedes its failover origins. If no route leads to a product, Products falls back to the package's website
+// if that is a GitHub repository, because the repository may publish advisories.
 func Products(p *catalog.Package) []Product {
 	read, _ := limitProjects(allProducts(p))
 	return read
@@ -339,7 +342,7 @@ func pathOf(r *catalog.Route, location string) string {
 	return ""
 }
 
-// The pages below cost nothing of an API's limit.
+// The following code reads web pages and feeds, which don't count against an API's rate limit.
 
 var (
 	releasePath = regexp.MustCompile(`/(?:releases/tag|-/releases)/(.+)$`)
@@ -351,7 +354,7 @@ var (
 // MaxPage is the size of the largest feed or page of releases that is read, in bytes.
 const MaxPage = 4 << 20
 
-// Marked returns the tag of the release that the host calls the latest, or "" if there is none.
+// Marked returns the tag of the release that the host calls the latest, or "" if the host marks no release.
 func (p Project) Marked(ctx context.Context, transport http.RoundTripper) (tag string, err error) {
 	at := p.Page() + "/latest"
 	if p.OnGitLab() {
@@ -381,8 +384,8 @@ func (p Project) Marked(ctx context.Context, transport http.RoundTripper) (tag s
 	return "", Failure(resp.StatusCode) // for example, an empty list of releases
 }
 
-// Feed returns the tags of the newest releases, with "" for those that aren't out yet, and a text that changes with
-// them. tags is nil if there is no feed.
+// Feed returns the tags of the newest releases, with "" for releases that aren't published yet. state changes whenever these
+// entries change. tags is nil if there is no feed.
 func (p Project) Feed(ctx context.Context, transport http.RoundTripper, now time.Time) (tags []string, state string, err error) {
 	feed, err := ReadText(ctx, transport, p.Page()+".atom", MaxPage)
 	for _, entry := range strings.Split(feed, "<entry")[1:] {

@@ -17,7 +17,8 @@ var (
 	fillers      = regexp.MustCompile(`(?i)[\s,;&]|\b(?:and|or|versions?)\b`)
 	allVersions  = regexp.MustCompile(`(?i)^\s*(?:\*|all|all versions)\s*$`)
 
-	// clearVersion matches what can't be a commit, a date or the number of a build, as 4f2a9c1, 2026-01-15 and 20260115 can.
+	// clearVersion matches versions that can't be mistaken for a commit (4f2a9c1), a date (2026-01-15) or a build number
+	// (20260115).
 	clearVersion = regexp.MustCompile(`^[vV]?[0-9]{1,4}(?:$|\.[0-9])`)
 	// untagged matches the placeholders of Go and others for a commit without a version.
 	untagged = regexp.MustCompile(`^[vV]?0\.0\.0[-+]`)
@@ -35,8 +36,8 @@ type versionRange []rangePart
 
 // rangePart is one alternative of a range.
 type rangePart struct {
-	all        bool // it has every version
-	unreadable bool // it names no versions, or has anything else
+	all        bool // the part matches every version
+	unreadable bool // the text names no versions, or contains something that isn't understood
 	bounds     []bound
 }
 
@@ -77,15 +78,15 @@ func parseRangePart(text string) (part rangePart) {
 	return part
 }
 
-// unreadable reports whether any part of the range is.
+// unreadable reports whether any part of the range couldn't be parsed.
 func (r versionRange) unreadable() bool {
 	return slices.ContainsFunc(r, func(part rangePart) bool { return part.unreadable })
 }
 
 // position is where a version is among the bounds of a range.
 type position struct {
-	next string // the first version above it that the range excludes, or ""
-	past bool   // it is above all bounds
+	next string // the first higher version that the range excludes, or ""
+	past bool   // the version is above all bounds
 }
 
 // contains returns whether the range contains a version.

@@ -18,28 +18,30 @@ type Offer struct {
 	Stopped   bool      // it is withdrawn, yanked, or unusable for another reason
 }
 
-// Rule says why a version is the latest.
+// Rule is the reason why a version was chosen as the latest.
 type Rule int
 
 // The rules of [Rank].
 const (
-	Highest       Rule = iota // the host marks none
+	Highest       Rule = iota // the host marks no release as latest
 	HostsChoice               // the host's latest
-	NotGoingBack              // the host's latest is the repair of an older line, so the higher one stays
+	NotGoingBack              // the host's latest is a patch for an older line, so the higher version stays
 	StableInstead             // the host's latest has the name of a pre-release
-	OtherProduct              // the host's latest is of a product under a suffix, so [Rank] doesn't get the mark
+	OtherProduct              // the host's latest belongs to a product with a tag suffix, so [Rank] doesn't get the mark
 )
 
-// backportWindow is how long after a release the host's latest may be lower, and still be the repair of an older line. After
-// that, the project has probably changed its way of numbering.
+// backportWindow is how long after a release a lower version that the host marks as latest still counts as a patch for an older
+// line. After that, the project has probably changed its numbering.
 const backportWindow = 365 * 24 * time.Hour
 
-// Rank decides which version a client gets that names none. It returns the indexes of the offers in the order in which they
-// are tried: the stable ones that aren't stopped, the highest first. Offers of the same time must be listed newest first.
+// Rank decides which version a client gets if it doesn't ask for a specific version. It returns the indexes of the offers in the
+// order in which to try them: stable offers that aren't stopped, highest first. Offers with the same publication time must be
+// listed newest first.
 //
-// The host's mark is a limit, because maintainers hold a new release back by leaving it unmarked. But hosts mark each new
-// release by default, so a higher one from before the marked one stays, unless followHost is set. For the same
-// reason, a marked release with the name of a pre-release is used only if there is no stable one, or with followHost.
+// The version that the host marks as latest is an upper limit, because maintainers hold a new release back by leaving it unmarked.
+// But hosts mark each new release by default, even a patch for an older line. So a higher version that was published before the
+// marked release stays the latest, unless followHost is set. For the same reason, a marked release that is named like a
+// pre-release is used only if no stable release exists, or with followHost.
 func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 	marked := slices.IndexFunc(offers, func(o Offer) bool { return o.Marked })
 	limit := ""
@@ -79,7 +81,7 @@ func cameShortlyBefore(offers []Offer, i, other int) bool {
 	return between > 0 && between <= backportWindow || between == 0 && i > other
 }
 
-// line is the releases of a product to which "latest" may lead, in the order in which it does.
+// line lists the releases of a product that "latest" may lead to, in order of preference.
 type line struct {
 	releases []*Release
 	rule     Rule
@@ -102,7 +104,7 @@ func (k Known) line() line {
 	bare := l.hasBareTags(p)
 	own := func(tag string) bool { return p.Version(tag) != "" && (!bare || IsVersion(tag)) }
 
-	// What a repository with several products calls the latest is of any of them, and often only the last one.
+	// In a repository with several products, the marked release may belong to any product, and is often just the most recent.
 	usesMark := own(l.Marked) && (strings.TrimSuffix(p.Before, "v") == "" || !p.Shares(l.recent()))
 	markedProduct, markedVersion := SplitTag(l.Marked)
 	marksOther := usesMark && k.PassesOver(l.Marked)
@@ -128,7 +130,7 @@ func (k Known) line() line {
 			Stopped:   r.Gone || r.Uploading,
 		})
 	}
-	if usesMark && !marksOther && l.Release(l.Marked) == nil { // it wasn't read yet, but is a limit
+	if usesMark && !marksOther && l.Release(l.Marked) == nil { // the marked release isn't listed yet, but still limits the ranking
 		offers = append(offers, Offer{Version: markedVersion, Marked: true, Stopped: true})
 	}
 
@@ -144,14 +146,14 @@ func (k Known) line() line {
 	return found
 }
 
-// hasBareTags reports whether a product's tags are plain versions. Without a prefix, a route takes any tag. If some tags
-// have no prefix either, the others are of other products.
+// hasBareTags reports whether a product's tags are plain versions. Without a prefix, a route takes any tag. If some tags have no
+// prefix either, the tags with a prefix belong to other products.
 func (l *List) hasBareTags(p Product) bool {
 	return p.Before == "" && slices.ContainsFunc(l.Releases[:min(len(l.Releases), 100)], func(r Release) bool { return IsVersion(r.Tag) })
 }
 
-// noteUnmarked remembers which releases the maintainer holds back, before the host's mark moves to a tag. Otherwise,
-// they would later look like releases that a repair of an older line took the mark from.
+// noteUnmarked remembers which releases the maintainer holds back, before the host's mark moves to a tag. Otherwise, they would
+// later look like releases that lost the mark to a patch for an older line.
 func (l *List) noteUnmarked(tag string, now time.Time) {
 	before := l.Release(l.Marked)
 	if before == nil || tag == l.Marked {

@@ -39,8 +39,8 @@ type Options struct {
 }
 
 const (
-	// interval is the pause between two looks at the redirect and feed of a project. With the time for which nodes
-	// use an answer, a release is known after five minutes.
+	// interval is the pause between two checks of a project's redirect and feed. It leaves room for the time that nodes cache an
+	// answer, so that they learn of a release within five minutes.
 	interval = 5*time.Minute - 2*grace
 
 	day      = 24 * time.Hour
@@ -55,9 +55,9 @@ const (
 
 // Reader keeps the lists of releases up to date while this node is the leader. It is safe for concurrent use.
 //
-// Projects that clients asked for in the last day are checked every five minutes, others once a day. That costs
-// nothing of an API's limit unless something has changed. Once a day, all releases and advisories are read. For
-// installers and repositories, the newest releases are also read hourly.
+// Projects that clients asked for in the last day are checked every five minutes, others once a day. A check uses none of the
+// API's rate limit unless something has changed. Once a day, all releases and advisories are read. For installers and
+// repositories, the newest releases are also read hourly.
 type Reader struct {
 	opts  Options
 	lists *Lists
@@ -65,13 +65,13 @@ type Reader struct {
 	updating sync.Mutex // held while the projects are replaced; taken before mu
 
 	mu        sync.Mutex
-	term      uint64                // zero unless it runs; guarded by mu, like the others
-	projects  map[Project]*watch    // those of packages
-	products  map[Project][]Product // to which their routes lead
+	term      uint64                // zero unless the reader runs; guarded by mu, like the fields below
+	projects  map[Project]*watch    // the projects that packages use
+	products  map[Project][]Product // the products that the packages' routes lead to
 	installed map[Project]bool      // whether a package has an installer or a repository for it
-	version   uint64                // of the catalog that they are from
+	version   uint64                // the catalog version that the maps above were built from
 
-	nextUpdate time.Time // not before then, because there may be a million packages
+	nextUpdate time.Time // earliest time for a scan between rounds, because there may be a million packages
 	delays     map[Project]delay
 	lastToken  tokenState
 }
@@ -81,22 +81,22 @@ type watch struct {
 	project Project
 	term    uint64
 	hashing *semaphore.Weighted // held while a file is downloaded
-	turn    *semaphore.Weighted // guards the others, and the stored list
+	turn    *semaphore.Weighted // guards the fields below, and the stored list
 
-	asked   time.Time // by a node
-	checked time.Time // the redirect and the feed
-	failed  error     // of that check
-	read    time.Time // the newest releases
+	asked   time.Time // when a node last asked about the project
+	checked time.Time // when the redirect and the feed were last checked
+	failed  error     // the error of the last check
+	read    time.Time // when the newest releases were last read
 	reread  time.Time // the last attempt of [Reader.reread]
 
 	products []Product // that were in use at the last visit
 
 	again bool // the API lagged behind the feed, or may have
 
-	refreshes *rate.Limiter // nil until the first one at GitHub
+	refreshes *rate.Limiter // nil until the first refresh of a project at GitHub
 
 	wholeDue, advisoriesDue, hashesDue time.Time
-	advisoriesRead                     time.Time // or when this node began to try
+	advisoriesRead                     time.Time // when advisories were last read, or else when this watch began
 }
 
 // NewReader returns a reader, which does nothing until it runs.
@@ -132,7 +132,7 @@ func (r *Reader) lead(term uint64) {
 	r.delays, r.lastToken = map[Project]delay{}, tokenState{}
 }
 
-// update finds the projects of all packages and returns them. It deletes the lists of others.
+// update finds the projects of all packages and returns them. It deletes the stored lists of unused projects.
 func (r *Reader) update(ctx context.Context) []*watch {
 	r.updating.Lock()
 	defer r.updating.Unlock()
@@ -158,7 +158,7 @@ func (r *Reader) update(ctx context.Context) []*watch {
 			used[project] = slices.Compact(products)
 		}
 		for secret := range view.Secrets(catalog.ReleaseLists) {
-			// A mistake in a route, which is soon corrected, mustn't cost the digests.
+			// An unused list stays until 90 days after its last change. A brief mistake in a route shouldn't lose the digests.
 			if used[Project(strings.TrimPrefix(secret.Name, catalog.ReleaseLists))] == nil && r.opts.Now().Sub(secret.UpdatedAt) > 90*day {
 				r.logFailure(ctx, "", r.opts.Store.Delete(ctx, term, secret))
 			}
@@ -247,7 +247,7 @@ func (r *Reader) visit(ctx context.Context, w *watch) {
 		return
 	}
 
-	// A product that no package used may have lost its files to the others.
+	// While no package used a product, its files may have been trimmed from the list.
 	if used := r.usedProducts(w.project); !slices.Equal(used, w.products) {
 		w.products = used
 		if r.lists.List(w.project).currentTrimmed(used) > 0 {
@@ -350,8 +350,7 @@ const (
 
 var errRefreshedOften = errors.New("the project was refreshed too often for GitHub's rate limit; try again in a minute")
 
-// refresh reads the newest releases now. Its failure doesn't count as that of a check, because the caller may only
-// have given up.
+// refresh reads the newest releases now. A failure isn't recorded as a failed check, because the caller may only have given up.
 func (r *Reader) refresh(ctx context.Context, w *watch) error {
 	now := r.opts.Now()
 	if w.project.onGitHub() {
@@ -432,7 +431,7 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time, forced
 		w.advisoriesDue = now // the release may repair a vulnerability
 	}
 	return r.change(ctx, w, func(l *List) {
-		if !w.project.OnGitLab() { // it has no mark
+		if !w.project.OnGitLab() { // GitLab has no mark
 			l.noteUnmarked(marked, now)
 		}
 		l.merge(read, whole, now)
@@ -446,8 +445,8 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time, forced
 	})
 }
 
-// look returns the tag that the host calls the latest, a hash of that and its feed, and the feed's tags. It uses no
-// token, so the releases of a private repository stay unknown to those who name it in a route.
+// look returns the tag that the host calls the latest, a hash of this tag and the feed, and the feed's tags. It uses no token, so
+// the releases of a private repository stay unknown to users who name the repository in a route.
 func (r *Reader) look(ctx context.Context, p Project) (marked, seen string, tags []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -462,8 +461,8 @@ func (r *Reader) look(ctx context.Context, p Project) (marked, seen string, tags
 	return marked, hex.EncodeToString(sum[:8]), tags, err
 }
 
-// unsettled reports whether the files of a release may have changed since a reading: in the first hour, or in the
-// first week if it lacks some, which people may still build by hand.
+// unsettled reports whether the files of any release may have changed after the time read. Files may change in a release's first
+// hour, or in its first week if some are missing, because people may still build them by hand.
 func (l *List) unsettled(read, now time.Time) bool {
 	for i := range l.Releases {
 		r := &l.Releases[i]
@@ -475,7 +474,8 @@ func (l *List) unsettled(read, now time.Time) bool {
 	return false
 }
 
-// settle lets releases become the latest whose hour has passed, also while their host doesn't respond.
+// settle clears the Uploading flag of releases whose first hour has passed, so that they can become the latest even while their
+// host doesn't respond.
 func (r *Reader) settle(ctx context.Context, w *watch, stored *List) error {
 	if stored == nil || !slices.ContainsFunc(stored.Releases, func(r Release) bool { return r.Uploading }) {
 		return nil
@@ -519,8 +519,8 @@ func (r *Reader) logOmissions(p Project, before, after *List) {
 	}
 }
 
-// All reads all releases of a project with a client, for its public counts. They need the same pages once a day,
-// so the list is brought up to date with them. The missing lists of the host are read first.
+// All reads all releases of a project with a client, for its public counts. The stored list needs the same pages once a day, so
+// All updates the list too. The missing lists of the host are read first.
 func (r *Reader) All(ctx context.Context, c *webapi.Client, p Project) ([]Release, error) {
 	r.readMissingAt(ctx, p.host())
 	if r.isReserved(p.host()) {

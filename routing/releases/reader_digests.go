@@ -17,10 +17,10 @@ import (
 
 const maxHashed = 4 << 30 // bytes
 
-// hashReplaced adds the digests of replaced files whose host tells none, so that people can confirm them.
+// hashReplaced computes the digests of replaced files if the host doesn't report them, so that people can confirm the new content.
 func (r *Reader) hashReplaced(ctx context.Context, w *watch) {
 	l, now := r.lists.List(w.project), r.opts.Now()
-	if l == nil || now.Before(w.hashesDue) { // which only rounds use
+	if l == nil || now.Before(w.hashesDue) { // only rounds use hashesDue, so it needs no lock
 		return
 	}
 	for _, release := range l.Releases {
@@ -36,7 +36,7 @@ func (r *Reader) hashReplaced(ctx context.Context, w *watch) {
 	}
 }
 
-// hashAgain looks for replaced files in the newest releases at GitLab, where only their content tells.
+// hashAgain looks for replaced files in the newest releases at GitLab, where only a file's content reveals a replacement.
 func (r *Reader) hashAgain(ctx context.Context, w *watch) (err error) {
 	l := r.lists.List(w.project)
 	if l == nil || !w.project.OnGitLab() {
@@ -56,7 +56,7 @@ func (r *Reader) hashAgain(ctx context.Context, w *watch) (err error) {
 	return err
 }
 
-// hash adds the digest of a file whose host tells none.
+// hash downloads a file and stores its digest, unless the digest is already known.
 func (r *Reader) hash(ctx context.Context, w *watch, tag, name string) error {
 	if err := w.hashing.Acquire(ctx, 1); err != nil {
 		return err
@@ -71,7 +71,8 @@ func (r *Reader) hash(ctx context.Context, w *watch, tag, name string) error {
 	return err
 }
 
-// Download copies a released file and returns its SHA-256, which is the one in the list, or is added there.
+// Download copies a released file and returns its SHA-256. It fails if the list states a different digest, and stores the digest
+// if the list states none.
 func (r *Reader) Download(ctx context.Context, p Project, release *Release, f *File, to io.Writer) (string, error) {
 	w := r.watch(p)
 	if w == nil {
@@ -117,7 +118,7 @@ func FileError(resp *http.Response) error {
 	return fmt.Errorf("the host answered %d for a file", resp.StatusCode)
 }
 
-// setDigest stores the digest of a file, unless the list has another file of its name by now.
+// setDigest stores the digest of a file, unless the file's entry in the list has changed in the meantime.
 func (r *Reader) setDigest(ctx context.Context, w *watch, tag string, hashed File, digest string) error {
 	return r.change(ctx, w, func(l *List) {
 		release := l.Release(tag)
@@ -129,7 +130,7 @@ func (r *Reader) setDigest(ctx context.Context, w *watch, tag string, hashed Fil
 	})
 }
 
-// download copies the file at a URL and returns its SHA-256. size is that which it must have, or zero.
+// download copies the file at a URL and returns its SHA-256. size is the expected size in bytes, or zero if unknown.
 func (r *Reader) download(ctx context.Context, at string, size int64, to io.Writer) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()

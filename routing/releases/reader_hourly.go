@@ -7,8 +7,8 @@ import (
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
-// A file that is uploaded again changes neither the redirect nor the feed. But installers, apt and dnf check it against the
-// digest in the list, so each installation fails, and nobody is told until the releases are read again.
+// A file that is uploaded again changes neither the redirect nor the feed. But installers, apt and dnf check the file against the
+// digest in the list, so every installation fails, without a warning to the maintainers, until the releases are read again.
 
 // needsRereading reports whether an installer or repository is in use with a list that was read an hour ago or more.
 func (r *Reader) needsRereading(w *watch, now time.Time) bool {
@@ -22,7 +22,7 @@ func (r *Reader) needsRereading(w *watch, now time.Time) bool {
 // reread reads the first page of releases, if half of the API's limit is left.
 func (r *Reader) reread(ctx context.Context, w *watch, now time.Time) error {
 	read, whole, err := readReleases(webapi.Optional(ctx), r.client(w.project), w.project, afterOnePage)
-	if !isLimit(err) { // which costs no request, so the next check may try again
+	if !isLimit(err) { // hitting the rate limit costs no request, so the next check may try again
 		w.reread = now
 	}
 	if err != nil {

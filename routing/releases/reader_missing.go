@@ -17,7 +17,7 @@ import (
 // delay records that a host's limit kept the first list of a project from being read.
 type delay struct {
 	until time.Time
-	token string // the operator's at that time, if it applies to the host
+	token string // the operator's token at that time, if it applies to the host
 	ofAPI bool   // false: the limit of the host's pages
 }
 
@@ -98,7 +98,7 @@ func (r *Reader) isReserved(host string) bool {
 	return false
 }
 
-// Backlog has the projects that lack a list of releases because of their host's rate limit.
+// Backlog lists the projects that lack a list of releases because of their host's rate limit.
 type Backlog struct {
 	Host       string
 	Projects   []Project // sorted

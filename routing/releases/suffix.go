@@ -10,8 +10,8 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/install"
 )
 
-// A repository may release a second product under a suffix, as v1.3.0-ui beside v1.2.0. Only the files tell it from
-// v1.3.0-hotfix: the suffix is a part of the program's name, as in rocket-ui-1.3.0-linux.tgz.
+// A repository may release a second product under a tag suffix, such as v1.3.0-ui alongside v1.2.0. Only the file names
+// distinguish such a tag from v1.3.0-hotfix: a product's suffix is part of the program's name, as in rocket-ui-1.3.0-linux.tgz.
 
 // suffixProducts are the products of a list that have a suffix. They are immutable.
 type suffixProducts struct {
@@ -59,7 +59,7 @@ func findSuffixProducts(list []Release) *suffixProducts {
 		}
 	}
 
-	// Their files may be trimmed, or not uploaded yet.
+	// Guess from the tag for releases whose files were trimmed or aren't uploaded yet.
 	for _, tag := range withoutBuilds {
 		if word := found.guess(tag); word != "" {
 			found.byTag[tag] = word
@@ -68,7 +68,8 @@ func findSuffixProducts(list []Release) *suffixProducts {
 	return found
 }
 
-// programsOf returns the programs of a release's builds. A suffix that their names have only in the version doesn't count.
+// programsOf returns the programs of a release's builds. A suffix that appears in the file names only as part of the version
+// doesn't count.
 func programsOf(r *Release) []string {
 	version := r.Version()
 	if !strings.Contains(version, ".") { // a single number may also be a part of amd64
@@ -77,7 +78,7 @@ func programsOf(r *Release) []string {
 	return install.ProgramsIn(slicesx.Map(r.Names(), func(name string) string { return strings.ReplaceAll(name, version, "1.0") }))
 }
 
-// plainPrograms returns the programs of the newest release with builds whose tag has a prefix and no suffix.
+// plainPrograms returns the programs of the newest release with builds whose tag has the given prefix and no suffix.
 func plainPrograms(list []Release, prefix string) []string {
 	for i := range list {
 		r := &list[i]
@@ -93,7 +94,8 @@ func plainPrograms(list []Release, prefix string) []string {
 	return nil
 }
 
-// productWord returns the word of a suffix that is in the names of all programs of its release, but not of all plain ones, or "".
+// productWord returns the word of a tag's suffix that names a separate product, or "". The word must appear in every name in
+// programs, and be absent from at least one name in plain, the programs of releases without a suffix.
 func productWord(words, programs, plain []string) string {
 	for _, word := range words {
 		lacksWord := func(program string) bool {
@@ -102,7 +104,7 @@ func productWord(words, programs, plain []string) string {
 			return !hasWord
 		}
 
-		// Beside rocket-server, and without a rocket, rocket-cli may be the main program.
+		// If plain releases contain rocket-cli and rocket-server, but no rocket, then rocket-cli may be the main program.
 		mayBeMain := func(program string) bool {
 			stem := strings.Trim(strings.Replace(program, word, "", 1), "-")
 			return slices.Contains(plain, program) && !slices.Contains(plain, stem)
@@ -127,7 +129,7 @@ func (s *suffixProducts) guess(tag string) string {
 	return ""
 }
 
-// ProductSuffixes returns the suffix, such as ui, for each tag that is of a second product.
+// ProductSuffixes returns the suffix, such as ui, for each tag that belongs to a second product.
 func ProductSuffixes(list []Release) map[string]string { return findSuffixProducts(list).byTag }
 
 // suffixProducts is [findSuffixProducts] for a list that no longer changes.

@@ -9,12 +9,12 @@ import (
 
 const (
 	maxReleases = 2000
-	maxFiles    = 3000 // of all releases, unless the current ones have more
+	maxFiles    = 3000 // across all releases, unless the current releases alone contain more
 	keptPerLine = 3    // how many of a product's highest releases are current, and how many of its newest
 )
 
-// byNeed returns the releases in the order in which they keep their place and their files. Current releases come
-// first: those of the used products, then those of the others. Each product has its turn before any has a second.
+// byNeed returns the releases in order of priority for staying in the list and keeping their files. Current releases come first,
+// with the products that packages use ahead of other products. Within each group, the products take turns, one release at a time.
 func (l *List) byNeed(used []Product) (current, old []*Release) {
 	type candidate struct {
 		*Release
@@ -47,7 +47,7 @@ func (l *List) byNeed(used []Product) (current, old []*Release) {
 		return Compare(b.version, a.version)
 	})
 
-	// chooseFirst chooses the first candidates that each of some products has.
+	// chooseFirst chooses the first keptPerLine candidates of each product.
 	chooseFirst := func(candidates []candidate, products []Product) {
 		var places [keptPerLine][]*Release
 		for _, p := range products {
@@ -112,7 +112,7 @@ func (l *List) countFiles() (n int) {
 	return n
 }
 
-// trim keeps at most so many files, those of the most needed releases.
+// trim drops the files of the least needed releases, until the list holds at most the given number of files.
 func (l *List) trim(files int, used ...Product) {
 	if l.countFiles() <= files {
 		return

@@ -52,7 +52,8 @@ var (
 	// debianNumber matches debian-12, deb12u1 and bpo12.
 	debianNumber = regexp.MustCompile(`(?:debian[-_.]?|(?:^|[^a-z0-9])(?:deb|bpo))([89]|[12][0-9])(?:$|u[0-9]|[^a-z0-9])`)
 
-	// ubuntuNumbers have the year, and the month unless it is April, in their groups.
+	// ubuntuNumbers match Ubuntu's release numbers. The first group captures the year, and the second the month; empty means
+	// April.
 	ubuntuNumbers = []*regexp.Regexp{
 		regexp.MustCompile(`(?:ubuntu[-_.]?(?:[0-9]\.)?|[^a-z]ubu?)([1-4][0-9])[-_.]?(04|10)(?:$|[^0-9])`),  // ubuntu_2204, 0ubuntu0.22.04.1
 		regexp.MustCompile(`(?:^|[^0-9])ubuntu[-_.]?([1-4][02468])()(?:$|[^0-9])`),                          // ubuntu22, but not the revision 1ubuntu22
@@ -117,8 +118,8 @@ func Named(name string) Distribution {
 	return Parse(cmp.Or(derivatives[name], name))
 }
 
-// Month returns about when a distribution appeared, such as 2204, to compare Debian with Ubuntu. One that is unknown
-// is probably newer than this program.
+// Month returns the approximate release month as YYMM, such as 2204, so that Debian and Ubuntu releases can be compared. An
+// unknown distribution sorts last, because it is probably newer than this program.
 func (d Distribution) Month() int {
 	switch {
 	case d.Family == "":

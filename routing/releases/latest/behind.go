@@ -13,7 +13,8 @@ type Behind struct {
 	NewPath string // of the link to the new name; empty if the route has none
 }
 
-// LeftBehind reports whether a match is such a link. It reads only the stored lists, and overwrites the match's variables.
+// LeftBehind reports whether a match is a "latest" link that is stuck at an old release. It reads only the stored lists, and
+// overwrites the match's variables.
 func LeftBehind(lists *releases.Lists, m *table.Match) (Behind, bool) {
 	version := variable(m)
 	if version == "" {

@@ -17,8 +17,8 @@ const (
 	placeholder = "~VERSION~"
 	// numberPlaceholder stands for the version without the prefix of its tag; see [numberOf].
 	numberPlaceholder = "~NUMBER~"
-	// anyValue stands for an unknown variable. The version is then that of the newest release, even
-	// if the file doesn't exist.
+	// anyValue stands for a variable whose value is unknown. A URL that contains it resolves to the newest release, whether or not
+	// the file exists there.
 	anyValue = "~ANY~"
 )
 
@@ -68,10 +68,12 @@ func (f file) name() string {
 	return name
 }
 
-// maxSuffixes allows for the signature of a checksum of a file. Each subject may cost a lookup.
+// maxSuffixes is how many companion suffixes are stripped from a name. Two cover a signed checksum, such as .sha256.asc, and each
+// may cost a lookup.
 const maxSuffixes = 2
 
-// extensions are tried if the name of a checksum lacks that of its file, as with linux.sha256 and linux.tar.gz.
+// extensions are tried if a checksum's name omits the extension of the file that it describes, as with linux.sha256 and
+// linux.tar.gz.
 var extensions = []file{".tar.gz", ".zip", ".tar.xz", ".tgz"}
 
 // subjects returns the files whose version f takes, in the order in which they are tried: the files that a checksum

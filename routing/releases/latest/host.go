@@ -21,7 +21,7 @@ const (
 	maxPages    = 10 // of the list of releases, with 10 each at GitHub
 )
 
-// project is where a file's host tells its versions: in releases, or else in a text file.
+// project identifies where a file's host publishes its versions: as releases, or else in a text file.
 type project struct {
 	releases.Product
 	text string // URL of the text file
@@ -134,13 +134,13 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 	if versions, err = v.releases(ctx, &p); err != nil {
 		return "", err
 	}
-	versions = versions[slices.Index(versions, newest)+1:] // those before it aren't the latest yet
+	versions = versions[slices.Index(versions, newest)+1:] // skip releases that rank above the host's latest
 	found, err := v.first(ctx, f, versions[:min(len(versions), maxReleases)])
 	if found == "" && err == nil && marked != newest { // a new file of a release that isn't complete
 		found, err = v.first(ctx, f, []string{marked})
 	}
 	if found == "" && err == nil {
-		// The feed only has the latest releases, which may be those of the repository's other products.
+		// The feed lists only recent releases, and all of them may belong to the repository's other products.
 		for _, version := range []string{known, v.sibling(f)} {
 			if found == "" && err == nil && version != "" && version != Name {
 				found, err = v.first(ctx, f, []string{version})
@@ -180,8 +180,8 @@ func (v *Versions) newest(ctx context.Context, p *project) (string, error) {
 	return p.Project.Marked(ctx, v.transport)
 }
 
-// highest returns the highest version of a product that shares its repository with others, or else "". The release
-// that such a repository calls the latest is of any product, and often only the one that was published last.
+// highest returns the highest version of a product that shares its repository with others, or else "". The release that such a
+// repository calls the latest may belong to any product, and is often just the most recently published.
 func (v *Versions) highest(ctx context.Context, p *project, f file, known string) (string, error) {
 	tags, _, err := p.Project.Feed(ctx, v.transport, v.now())
 	if err != nil || !p.Shares(tags) {
@@ -231,7 +231,8 @@ func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known stri
 	return stable, nil
 }
 
-// searchPages adds the tags on the host's pages of releases to those of the feed, until choose finds a version in them.
+// searchPages reads the host's release pages one by one and appends their tags to tags, until choose finds a version. It returns
+// that version, or "".
 func (v *Versions) searchPages(ctx context.Context, p *project, tags []string, choose func(tags []string) string) (string, error) {
 	list := p.Project.Page()
 	for n := 1; choose(tags) == "" && n <= maxPages; n++ {

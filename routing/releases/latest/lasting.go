@@ -8,8 +8,8 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// Locations returns the URLs that a released file would have at its host if its version were "latest". The path at which a
-// route leads to one of them follows new releases. There are none if the file's name changes in more than its version.
+// Locations returns the URLs that a released file would have at its host if its version were "latest". A link that is routed to
+// such a URL follows new releases. Locations returns nil if the file's name changes in more than its version.
 func Locations(k releases.Known, r *releases.Release, name string) []string {
 	version := k.Version(r.Tag)
 	before := k.Latest(func(other *releases.Release) bool { return other != r && hasFiles(other) })

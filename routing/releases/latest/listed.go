@@ -9,7 +9,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// list returns what the leader knows of the releases of a route's file, and whether that is up to date.
+// list returns the leader's list of releases for a route's file, and reports whether the list is up to date.
 func (v *Versions) list(ctx context.Context, p *catalog.Package, r *catalog.Route, f file) (known releases.Known, current bool) {
 	of, err := projectOf(f)
 	// Clients may choose the project of a route, but can't make the leader read it.
@@ -18,7 +18,8 @@ func (v *Versions) list(ctx context.Context, p *catalog.Package, r *catalog.Rout
 		return releases.Known{Package: p}, false
 	}
 
-	// Also the first list is worth a short wait: without its dates, the repair of an older line would be the latest.
+	// Wait briefly even if no list exists yet. Without the list's dates, a patch release of an older line would count as the
+	// latest.
 	wait := nextWait
 	if v.Lists.List(of.Project) == nil {
 		wait = nextWait / 2
@@ -27,8 +28,8 @@ func (v *Versions) list(ctx context.Context, p *catalog.Package, r *catalog.Rout
 	return releases.Known{Package: p, Product: of.Product, List: v.Lists.List(of.Project)}.ForFile(f.names()), current
 }
 
-// listed returns the version of a file by the list of releases, or "". release is nil unless the list names a file
-// in a release with a version.
+// listed looks up the newest version of a file in the list of releases, and returns "" if it finds none. release is set only if
+// the list names the file, or the file that it describes, in a release with a version.
 func listed(known releases.Known, f file) (version string, release *releases.Release) {
 	if known.List == nil {
 		return "", nil

@@ -14,17 +14,17 @@ import (
 // really be a part of the name, and rocket-latest-ubuntu-latest.tgz has both. So a name has several readings, and
 // the released files decide between them.
 
-// maxWords limits how often a name may have the word, because each time doubles its readings.
+// maxWords limits how often "latest" may occur in a name, because each occurrence doubles the number of readings.
 const maxWords = 3
 
-// numberOf returns a version without the prefix that it has if a route takes whole tags, such as v or rocket-v.
+// numberOf strips the prefix, such as v or rocket-v, that a version carries if its route takes whole tags.
 func numberOf(version string) string {
 	_, number := releases.SplitTag(version)
 	return cmp.Or(number, version)
 }
 
-// nameVariable returns the last variable of a match that has "latest" in its value, other than that of the version.
-// It is zero if there is none.
+// nameVariable returns the last variable of a match whose value contains "latest", ignoring the version variable itself. It
+// returns the zero Var if no variable qualifies.
 func nameVariable(m *table.Match, version string) table.Var {
 	for _, v := range slices.Backward(m.Vars) {
 		words := strings.Count(v.Value, Name)
@@ -35,7 +35,8 @@ func nameVariable(m *table.Match, version string) table.Var {
 	return table.Var{}
 }
 
-// readings returns a name with each choice of its words "latest" replaced by [numberPlaceholder]. The first is the name itself.
+// readings returns every way to replace some occurrences of "latest" in a name with [numberPlaceholder]. The first reading is the
+// unchanged name.
 func readings(name string) []string {
 	before, after, found := strings.Cut(name, Name)
 	if !found {
@@ -83,7 +84,7 @@ func filesOfReadings(m *table.Match, origin int, name table.Var, literal file) (
 	return files, readingOf
 }
 
-// chooseListed returns the first of some files that the list names in the latest release with any of them, or "".
+// chooseListed finds the latest listed release that contains any of the files, and returns the first file that it contains, or "".
 func chooseListed(known releases.Known, files []file) file {
 	if version, _ := listed(known, files[0]); version == Name { // a release is itself called "latest"
 		return files[0]
@@ -104,7 +105,7 @@ func chooseListed(known releases.Known, files []file) file {
 	return files[indexIn(release)]
 }
 
-// choose returns the first of some files that exists in the latest release with any of them, or else the first.
+// choose is like [chooseListed], but asks the host if the list names none of the files. It falls back to the first file.
 func (v *Versions) choose(ctx context.Context, known releases.Known, files []file) file {
 	if f := chooseListed(known, files); f != "" {
 		return f

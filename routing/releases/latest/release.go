@@ -14,12 +14,12 @@ import (
 // requested one after the other, could be of different versions just after a release, or while its
 // files are still being uploaded.
 
-// release is the latest release of a project that is used. It is immutable.
+// release records which version of a project is currently served as the latest. It is immutable.
 type release struct {
 	version string
-	until   time.Time // no newer one is used before
+	until   time.Time // no newer version is served before this time
 
-	next string    // a newer one that lacks files
+	next string    // a newer version that still lacks files
 	seen time.Time // when next was first seen
 }
 
@@ -28,7 +28,7 @@ const (
 	maxSiblings = 8         // files that a release must have
 )
 
-// release returns the version of a project that is used for a file if its host calls newest the latest.
+// release returns the version to serve for a file, given newest, the version that the host calls the latest.
 func (v *Versions) release(ctx context.Context, p *project, f file, newest string) string {
 	v.mu.Lock()
 	known, _ := v.projects.Get(p.key())
@@ -78,8 +78,8 @@ func (v *Versions) previous(ctx context.Context, p *project, newest string) stri
 	return ""
 }
 
-// complete reports whether a release has the files that clients request from the one before, and their
-// checksums and signatures. If the host doesn't tell, it has them.
+// complete reports whether the newest release contains the files that clients request from the previous release, with their
+// checksums and signatures. A file counts as present unless the host clearly reports it missing.
 func (v *Versions) complete(ctx context.Context, p *project, f file, newest, before string) bool {
 	if strings.Contains(string(f), anyValue) {
 		return true

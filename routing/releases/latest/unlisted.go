@@ -9,8 +9,8 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// A host may serve files that the list of releases doesn't name. The list and the host learn of a release at
-// different times, so such files must not simply get the host's version while the others get that of the list.
+// A host may serve files that the list of releases doesn't name. The list and the host learn of a release at different times, so
+// such files must not simply get the host's version while listed files get the list's version.
 
 // step is the change of a file from one version to another.
 type step struct {
@@ -18,8 +18,9 @@ type step struct {
 	from, to string
 }
 
-// withChecksums returns the version of a listed file: that of its release, or of the one before while the host
-// still lacks a checksum. The leader waits only for the checksums that it sees in the list.
+// withChecksums returns the version to serve for a listed file. That is normally the version of release, but the previous version
+// while the host still lacks a checksum for the new file. The check is needed because the leader waits only for checksums that
+// appear in the list.
 func (v *Versions) withChecksums(ctx context.Context, known releases.Known, f file, release *releases.Release) string {
 	version := versionOf(known, release)
 	if !release.MayBeNew(v.now()) {
@@ -42,8 +43,8 @@ func (v *Versions) withChecksums(ctx context.Context, known releases.Known, f fi
 	return version
 }
 
-// withListedFiles returns the version of an unlisted file: that of the listed files if the host has it there, and
-// otherwise atHost.
+// withListedFiles returns the version to serve for a file that the list doesn't name. It prefers the version that listed files
+// get, if the host serves the file in that version. Otherwise, it returns atHost, the host's newest version of the file.
 func (v *Versions) withListedFiles(ctx context.Context, known releases.Known, f file, atHost string) string {
 	version := versionOf(known, known.Latest(hasFiles))
 	if version == "" || version == atHost || atHost == Name {
@@ -56,8 +57,8 @@ func (v *Versions) withListedFiles(ctx context.Context, known releases.Known, f 
 	return atHost
 }
 
-// incompleteSince returns when a step was first seen to lose its file or a checksum, or zero if it loses none.
-// answered is false if the host has never told.
+// incompleteSince returns when the step's target version was first seen to lack the file or one of its checksums, or the zero time
+// if nothing is missing. answered is false if no lookup has succeeded yet.
 func (v *Versions) incompleteSince(ctx context.Context, s step) (since time.Time, answered bool) {
 	e := v.steps.Entry(s)
 	if v.now().Before(e.Until) {
@@ -78,7 +79,8 @@ func (v *Versions) incompleteSince(ctx context.Context, s step) (since time.Time
 	return e.Value, !e.Checked.IsZero()
 }
 
-// losesFiles asks the host whether it has the file, or a checksum or signature of it, only before the step.
+// losesFiles reports whether the file, or one of its checksums or signatures, exists at the host in version s.from but not in
+// s.to.
 func (v *Versions) losesFiles(ctx context.Context, s step) (bool, error) {
 	for _, f := range append([]file{s.file}, s.file.companions()...) {
 		found, err := v.first(ctx, f, []string{s.to, s.from})

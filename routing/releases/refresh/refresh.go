@@ -39,11 +39,11 @@ const (
 	indexPause = 250 * time.Millisecond // between two looks at this node's copy of an index
 )
 
-// final is a reason that waiting doesn't change.
+// final wraps an error that further waiting can't resolve.
 type final struct{ error }
 
-// Wait reads the releases of a package again and again until this node serves a version, which may be given as its
-// tag. The error says why it doesn't, and is returned when the context ends, or at once if a person must act.
+// Wait polls the releases of a package until this node serves a version, which may be given as its tag. If the context ends first,
+// the error explains why the version isn't served. Wait fails immediately if a person must act.
 func (w *Waiter) Wait(ctx context.Context, p *catalog.Package, version string) (Served, error) {
 	if withdrawal := withdraw.Of(p, version); withdrawal != nil {
 		return Served{}, withdrawn(withdrawal)
@@ -60,7 +60,7 @@ func (w *Waiter) Wait(ctx context.Context, p *catalog.Package, version string) (
 			return served, err
 		}
 
-		// An attempt that was cut short says less than the one before.
+		// Keep the previous reason if this attempt merely timed out.
 		if reason == nil || !errors.Is(err, context.DeadlineExceeded) {
 			reason = err
 		}

@@ -1,5 +1,5 @@
-// Package revision says which versions of files belong to a release: 1.2.0-1.el9 and 1.2.0~jammy are builds of 1.2.0.
-// It reads only the text, so refusals, previews and counts agree, also without a list of releases.
+// Package revision determines which versions of files belong to a release: 1.2.0-1.el9 and 1.2.0~jammy are builds of 1.2.0. It
+// reads only the text, so refusals, previews and counts agree, also without a list of releases.
 package revision
 
 import (
@@ -61,8 +61,8 @@ func Withdrawal(p *catalog.Package, version string) *catalog.Withdrawal {
 	return nil
 }
 
-// Instead returns the version itself if it isn't withdrawn, otherwise the last one before it that isn't, or "".
-// The result begins with "v" if version does.
+// Instead returns the version itself if it isn't withdrawn, and otherwise the nearest previous version that isn't withdrawn, or
+// "". The result begins with "v" if version does.
 func Instead(p *catalog.Package, version string) string {
 	prefix := strings.TrimSuffix(version, catalog.BareVersion(version))
 	for range len(p.Withdrawn) + 1 { // the previous versions may form a cycle

@@ -15,8 +15,8 @@ import (
 // Images often have a tag for each commit or day, such as 4821937 or 2026-12-30. As numbers, these are higher than any release.
 var buildNumber = regexp.MustCompile(`^v?[0-9]{4,}($|[-_])`)
 
-// Builds returns a function that reports whether a version or tag of a package names a commit or a date instead of a release.
-// That is only so for an image that also has versions with dots.
+// Builds returns a function that reports whether a version or tag of a package names a commit or a date instead of a release. The
+// function returns true only for an image that also has versions with dots.
 func Builds(p *catalog.Package, versions []string) (isBuild func(version string) bool) {
 	hasDots := func(version string) bool {
 		return !buildNumber.MatchString(version) && strings.Contains(container.VersionOf(version), ".")

@@ -58,9 +58,10 @@ func (e *UnknownError) Error() string {
 	return strings.Join(append([]string{fmt.Sprintf("Version %.80q is unknown.", e.Version), known}, e.Unanswered...), " ")
 }
 
-// Plan returns what withdrawing a version would do, or an [*UnknownError]. One list that has it is enough.
+// Plan returns what withdrawing a version would do, or an [*UnknownError]. A version is known if the host, the catalog or the
+// recorded downloads mention it.
 func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (*Plan, error) {
-	limited, cancel := context.WithTimeout(ctx, patience)
+	limited, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var week, year map[string]int64
 	var weekErr, yearErr error
@@ -164,7 +165,7 @@ func (s *Finder) addNames(ctx context.Context, p *catalog.Package, plan *Plan, d
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	names, err := s.Names(ctx, p, recorded)
 	if err != nil {
@@ -180,12 +181,12 @@ func (p *Plan) stopped(pkg *catalog.Package, texts iter.Seq[string]) []string {
 	return slices.DeleteFunc(slices.Sorted(texts), func(text string) bool { return !Covers(pkg, p.Version, text) })
 }
 
-// StopsOtherVersions reports whether Versions says more than the withdrawn version itself.
+// StopsOtherVersions reports whether Versions contains anything other than the withdrawn version itself.
 func (p *Plan) StopsOtherVersions() bool {
 	return slices.ContainsFunc(p.Versions, func(v string) bool { return v != p.Version })
 }
 
-// sharesImage reports whether the version before, which may be nil, has an image of the one to withdraw.
+// sharesImage reports whether the previous release, which may be nil, shares an image digest with the version to withdraw.
 func (s *Finder) sharesImage(ctx context.Context, p *catalog.Package, plan *Plan, previous *Release) bool {
 	if previous == nil || len(plan.digests) == 0 {
 		return false
@@ -200,12 +201,13 @@ func (s *Finder) sharesImage(ctx context.Context, p *catalog.Package, plan *Plan
 	return false
 }
 
-// digests returns the digests of all tags, or nil: with only some, nodes wouldn't look for the others.
+// digests returns the digests of all tags, or nil if any is unavailable. Given a partial result, nodes wouldn't look up the
+// missing digests.
 func (s *Finder) digests(ctx context.Context, p *catalog.Package, tags []string) map[string]string {
 	if len(tags) == 0 || len(tags) > catalog.MaxWithdrawnTags {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	found := make([]string, len(tags))
 	asking, ctx := errgroup.WithContext(ctx)

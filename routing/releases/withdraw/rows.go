@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
-// Rows says in which row of a list of releases a download counts.
+// Rows assigns downloads to the rows of a list of releases.
 type Rows struct {
 	pkg    *catalog.Package
 	listed map[string]bool // by [rowKey]

@@ -1,4 +1,4 @@
-// Package withdraw lists the releases of a package of any type, and says what withdrawing one would do. It changes
+// Package withdraw lists the releases of a package of any type, and works out what withdrawing a release would do. It changes
 // nothing: a withdrawal is a field of the package, which the handlers of files, images and Python indexes read.
 package withdraw
 
@@ -18,8 +18,8 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/revision"
 )
 
-// patience is how long origins and reports are waited for, because a withdrawal is urgent.
-const patience = 3 * time.Second
+// lookupTimeout limits each wait for an origin or a report. It is short because a withdrawal is urgent.
+const lookupTimeout = 3 * time.Second
 
 // Finder finds the versions of packages. Its functions return when their context ends.
 type Finder struct {
@@ -72,7 +72,7 @@ func Of(p *catalog.Package, text string) *catalog.Withdrawal {
 	return cmp.Or(p.Withdrawal(text), releases.WithdrawalOf(p, covers, text))
 }
 
-// Latest returns the version that a client gets if it names none, or "". skip leaves out further ones, and may be nil.
+// Latest returns the version that a client gets if it names none, or "". skip leaves out further versions, and may be nil.
 func Latest(p *catalog.Package, list []Release, skip func(version string) bool) string {
 	isBuild := buildsAmong(p, list)
 	offers := slicesx.Map(list, func(r Release) releases.Offer {
@@ -124,7 +124,7 @@ func (s *Finder) Releases(ctx context.Context, p *catalog.Package) ([]Release, e
 }
 
 func (s *Finder) listed(ctx context.Context, p *catalog.Package) (found versions, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	found = versions{}
 	switch p.Type {
@@ -142,7 +142,7 @@ func (s *Finder) listed(ctx context.Context, p *catalog.Package) (found versions
 		}
 	default:
 		for _, product := range releases.Products(p) {
-			err = cmp.Or(s.Lists.Ask(ctx, releases.Question{Project: product.Project, Urgent: true}, patience), err)
+			err = cmp.Or(s.Lists.Ask(ctx, releases.Question{Project: product.Project, Urgent: true}, lookupTimeout), err)
 			k := releases.Known{Package: p, Product: product, List: s.Lists.List(product.Project)}
 			for _, listed := range shownReleases(k) {
 				found.addListed(k, listed)
@@ -167,7 +167,8 @@ func (v versions) addListed(k releases.Known, listed *releases.Release) {
 	}
 }
 
-// shownReleases returns a product's own releases, and those of others with a file that waits for its confirmation.
+// shownReleases returns a product's own releases, plus any release of another product in which a replaced file awaits
+// confirmation.
 func shownReleases(k releases.Known) []*releases.Release {
 	shown := k.OwnReleases()
 	for _, replaced := range k.Unconfirmed() {
