@@ -16,9 +16,9 @@ var scriptEndings = []string{".sh", ".ps1"}
 
 // hidesBuiltIn reports whether a rule that matches a built-in path serves it instead of the gateway. r may be nil.
 //
-// A route needs a literal beginning for that, as /apt/* and /install.sh have. The exception is the main script, which is in no
-// folder: only /* yields to it. A route such as /{file} may lead to the project's own install.sh, and the installer is still
-// in its folder.
+// Only a route with a literal prefix, such as /apt/* or /install.sh, can hide a built-in path. The exception is the main script,
+// which is in no folder: only /* yields to it. A route such as /{file} may lead to the project's own install.sh, and the installer
+// remains available under /install/.
 func (r *Rule) hidesBuiltIn(isMainScript bool) bool {
 	switch {
 	case r == nil:
@@ -39,7 +39,7 @@ func (t *Table) Installer(h *Host, escapedPath string, matched *Rule) *catalog.P
 	return t.src.Installer(h.owner, h.Domain(), name)
 }
 
-// scriptName returns the NAME of /install/NAME.sh, or "" for /install.sh. ok is false if the path isn't that of a script.
+// scriptName returns the NAME of /install/NAME.sh, or "" for /install.sh. ok is false for any other path.
 func scriptName(path string) (name string, ok bool) {
 	if !strings.HasPrefix(path, scriptStem) {
 		return "", false
@@ -59,7 +59,7 @@ func scriptName(path string) (name string, ok bool) {
 	return "", false
 }
 
-// RepositoryOf returns the kind of repository in whose folder a path is, or "".
+// RepositoryOf returns the kind of repository whose folder contains a path, or "".
 func RepositoryOf(path string) catalog.Repository {
 	for _, kind := range catalog.Repositories {
 		if strings.HasPrefix(path, kind.Folder()) {
@@ -126,8 +126,8 @@ func (h *Host) countBuiltIn(step uint64, key string, in bool) {
 	})
 }
 
-// mayHaveBuiltIn reports whether a package of the host has a key, or one with the same hash. A lookup in the catalog
-// allocates, which a redirect of such a path must not.
+// mayHaveBuiltIn reports whether a package of the host may use one of the [builtInKeys]. A hash collision can cause a false
+// positive. The check avoids a lookup in the catalog, which would allocate while a redirect is served.
 func (h *Host) mayHaveBuiltIn(key string) bool {
 	return h.more != nil && h.more.builtIn.get(nonZero(hashOf(key))) > 0
 }

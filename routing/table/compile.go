@@ -38,7 +38,7 @@ func compileRoute(t catalog.PackageType, r *catalog.Route) (*Rule, []error) {
 	return rule, nil
 }
 
-// compileKind returns the rule of a route, without those for platforms.
+// compileKind returns the rule of a route, without the rules for its platform URLs.
 func compileKind(t catalog.PackageType, r *catalog.Route) (*Rule, []error) {
 	switch r.Kind.For(r.IncomingPath) {
 	case "", catalog.TemplateRoute, catalog.CheckRoute:
@@ -55,7 +55,7 @@ func newPatternRule(kind RuleKind, route *catalog.Route) *patternRule {
 	c := new(patternRule)
 	c.Rule = Rule{Kind: kind, Route: route, pattern: c, mirrors: uint8(len(route.Mirrors))}
 
-	// Of a route with URLs for platforms, only some may have the version.
+	// If a route has URLs for platforms, it may be that only some of them contain {version}.
 	hasVersion := func(url string) bool { return slices.Contains(template.Variables(url), variables.Version) }
 	c.shortLink = route.Version != "" && slices.ContainsFunc(route.Origins(), hasVersion)
 	return c
@@ -86,9 +86,8 @@ func compileTemplate(t catalog.PackageType, route *catalog.Route) (*Rule, []erro
 	return r, nil
 }
 
-// choosesFile reports whether clients choose the name of the file on a path that ends with this
-// variable. It is "" for a literal. A version, platform or extension is only a part of a name that the
-// maintainer wrote.
+// choosesFile reports whether clients choose the name of the file on a path that ends with this variable. last is "" if the path
+// ends with a literal. A version, platform or extension is only a part of a name that the maintainer wrote.
 func choosesFile(last string) bool {
 	return last != "" && !variables.HasShape(last) && last != "ext" && last != "extension"
 }

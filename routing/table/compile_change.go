@@ -8,8 +8,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// change creates a table from another one. It modifies the parts that it created itself, and copies
-// others first. Each part has the number of the step that created it.
+// change derives a new table from an existing table. It modifies the parts that it created itself, and copies other parts first.
+// Each part records the number of the step that created it.
 type change struct {
 	t *Table
 
@@ -133,8 +133,8 @@ func (c *change) edit(name, owner string, f func(*Host)) {
 	})
 }
 
-// editList does the same in a list of hosts with the same hash, which usually have the same name.
-// It copies the hosts before the modified one.
+// editList is [change.edit] for a list of hosts with the same hash, which usually have the same name. It copies the hosts before
+// the modified one.
 func (c *change) editList(old *Host, name, owner string, f func(*Host)) (head *Host) {
 	link := &head
 	h := old
@@ -243,7 +243,7 @@ func (c *change) hostsOf(p *catalog.Package, f func(name string)) {
 		return
 	}
 
-	// A domain from the time of another base domain may have the same name.
+	// A custom domain that was added under an earlier base domain may equal the default host.
 	name := p.DefaultHost(c.t.base)
 	if !slices.ContainsFunc(p.Domains, func(d catalog.PackageDomain) bool { return d.Name == name }) {
 		f(name)

@@ -191,7 +191,8 @@ func (e *explainer) releases(t *Table) {
 	}
 }
 
-// servedWithoutRule replaces the result of the rules: the gateway serves the request itself, as what. p may be nil.
+// servedWithoutRule replaces the result of the rules: the gateway serves the request itself. what names the thing that is served,
+// such as "the install script". p may be nil.
 func (e *explainer) servedWithoutRule(p *catalog.Package, summary, what string) {
 	e.out.Summary = summary
 	e.out.Package = p

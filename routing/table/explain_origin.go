@@ -68,8 +68,8 @@ func (e *explainer) chooseOrigin(r *Rule, m *Match) {
 	}
 }
 
-// tryOrigins returns the index of the first origin in an order that has no problem, or else of the first one. It sets the
-// location, and explains the problems. ok is false if the request can't be redirected.
+// tryOrigins returns the index of the first origin in order that works. If all have problems, it chooses the first origin. It sets
+// the location, and explains the problems. ok is false if the request can't be redirected.
 func (e *explainer) tryOrigins(r *Rule, m *Match, order []int) (chosen int, ok bool) {
 	origins := r.origins()
 	for n, i := range order {
@@ -97,7 +97,7 @@ func (e *explainer) tryOrigins(r *Rule, m *Match, order []int) (chosen int, ok b
 	return order[0], true
 }
 
-// problem returns why clients aren't sent to an origin, if so, and its host.
+// problem returns the host of an origin, and the reason why clients aren't sent there. problem is empty if the origin is usable.
 func (e *explainer) problem(r *Rule, location string) (host, problem string) {
 	scheme, rest, ok := strings.Cut(location, "://")
 	if !ok { // a registry

@@ -9,15 +9,14 @@ import (
 // (Fagin, Nievergelt, Pippenger and Strong, 1979), in which an update copies one page and the
 // directory, or nothing if they were created in the same step.
 //
-// It is optimized for few cache misses, which dominate the cost of a match among a million
-// rules: a lookup reads the directory, which is small and cached, and one line of a page. It
-// stores hashes, not keys: callers that need to distinguish two keys with the same hash store
-// both in one value. All bits of the hashes must be random, as in those of hash/maphash, and
-// can't be chosen by clients.
+// It is optimized for few cache misses, which dominate the cost of a match among a million rules: a lookup reads the directory,
+// which is small and cached, and one line of a page. It stores hashes, not keys: callers that need to distinguish two keys with
+// the same hash store both in one value. All bits of the hashes must be random, as they are with hash/maphash, and clients must
+// not be able to choose them.
 type pages[V any] struct {
-	step uint64 // that created few or dir
+	step uint64 // the step that created few or dir
 	n    int
-	few  []slot[V] // all of them, while there are few; a power of two long
+	few  []slot[V] // all slots while the table is small; the length is a power of two
 	bits uint8
 	dir  []*page[V] // by the first bits of the hash; several may be the same page
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
-// Host returns a host by its normalized name (lower case, no port, no trailing dot), or nil if
-// it isn't served. The hosts of an owner's former name are those of the present one.
+// Host returns a host by its normalized name (lower case, no port, no trailing dot), or nil if it isn't served. A default host
+// under an owner's former name resolves to the host under the current name.
 func (t *Table) Host(name string) *Host {
 	h := t.served(name)
 	if h != nil {
@@ -124,7 +124,7 @@ type Host struct {
 	pointsAway bool // it is served, but its name still points to another server
 	kind       HostKind
 	length     uint8    // of the name, if it fits into short
-	pixels     int32    // that name the host as their domain
+	pixels     int32    // the number of pixels that use the host as their domain
 	short      [40]byte // a copy of the name, which avoids a cache miss
 
 	patterns finder // templates, regular expressions and event rules
@@ -155,8 +155,8 @@ func (h *Host) is(name string) bool {
 
 // hostMore has the data that only few hosts need.
 type hostMore struct {
-	// named has images, collections, Python projects and catch-alls by the hash of their kind and
-	// [Rule.key], in the order in which they are tried.
+	// named holds images, collections, Python projects and catch-alls by the hash of their kind and [Rule.key], in the order in
+	// which they are tried.
 	named  pages[[]*Rule]
 	counts [CatchAllRule + 1]int32 // rules in named, by kind
 
@@ -312,11 +312,10 @@ func (h *Host) Python(normalizedProject string) *Rule { return h.first(PythonRul
 // HasPython reports whether the host serves a Python package index.
 func (h *Host) HasPython() bool { return h.has(PythonRule) }
 
-// ServesIndex reports whether the host's Python package index responds to a path, given the
-// rule that [Host.Match] found for it, which may be nil. The index returns 404 for missing
-// projects, so that installers try their next index, even if the host has a route such as /* or
-// /{version}/{file} for the rest of its paths. Only a route whose own path is below /simple/ takes
-// precedence: a catch-all for such projects, others always.
+// ServesIndex reports whether the host's Python package index responds to a path, given the rule that [Host.Match] found for it,
+// which may be nil. The index returns 404 for missing projects, so that installers try their next index, even if the host has a
+// route such as /* or /{version}/{file} for the rest of its paths. Only a route whose own path is below /simple/ takes precedence
+// over the index. If that route is a catch-all, it gets only the projects that the index lacks.
 func (h *Host) ServesIndex(escapedPath string, matched *Rule) bool {
 	if !belowSimple(escapedPath) || !h.HasPython() {
 		return false

@@ -26,7 +26,7 @@ type Match struct {
 	// VariesByPlatform is true if [Match.ChoosePlatform] was called for a route with URLs for platforms.
 	VariesByPlatform bool
 
-	mirrors []uint8 // those for the client, by their index among the rule's mirrors
+	mirrors []uint8 // the mirrors that apply to the client, as indexes into the rule's mirrors
 	rawPath string
 	subject template.Subject
 	search  search
@@ -94,7 +94,7 @@ func (m *Match) selectCatchAll(r *Rule) {
 	m.bound().Reset(0)
 }
 
-// addVersion adds the variable of a short link, after those of its path.
+// addVersion appends a short link's implicit version variable, with the value "latest", to the variables captured from the path.
 func (m *Match) addVersion() {
 	m.bound().Add(catalog.LatestVersion)
 	m.Vars = append(m.Vars, Var{Name: variables.Version, Value: catalog.LatestVersion})
@@ -149,8 +149,7 @@ func (m *Match) ChoosePlatform(platform string) {
 // bound returns the captures of the selected rule.
 func (m *Match) bound() *template.Captures { return &m.search.captures[m.search.current] }
 
-// SetVariable replaces the value of a variable of the path or query that has one, also for
-// [Match.Location].
+// SetVariable replaces the value of a variable that the match has captured. The new value also applies to [Match.Location].
 func (m *Match) SetVariable(name, value string) {
 	for i := range m.Vars {
 		if m.Vars[i].Name == name {
@@ -180,8 +179,8 @@ func (m *Match) hasPathVariables() bool {
 // HasMirrors reports whether the rule has outgoing URLs for certain clients.
 func (m *Match) HasMirrors() bool { return m.Rule.mirrors > 0 }
 
-// Prefer puts the mirrors that are for a client before the general outgoing URLs. Otherwise, a
-// match has only these.
+// Prefer puts the mirrors that apply to a client before the general outgoing URLs. Without this call, a match uses only the
+// general URLs.
 func (m *Match) Prefer(client catalog.Place) {
 	m.mirrors = catalog.MirrorsFor(m.mirrors[:0], m.Rule.Route.Mirrors, client)
 }
@@ -190,7 +189,7 @@ func (m *Match) Prefer(client catalog.Place) {
 // the gateway answers itself.
 func (m *Match) Origins() int { return len(m.mirrors) + m.general() }
 
-// Mirrors returns how many of the [Match.Origins], the first ones, are mirrors for the client.
+// Mirrors returns the number of mirrors for the client. They come first among the [Match.Origins].
 func (m *Match) Mirrors() int { return len(m.mirrors) }
 
 // general returns the number of outgoing URLs that are for all clients.

@@ -7,7 +7,7 @@ import (
 )
 
 // OtherSlash is for a path that no route matches. It returns the path of the same folder with its last slash added or removed,
-// as web servers take both, or "" if no route has that either. It overwrites m.
+// because web servers accept both forms. It returns "" if no route matches that path either. It overwrites m.
 func (h *Host) OtherSlash(escapedPath, rawQuery string, m *Match) string {
 	folder, hadSlash := strings.CutSuffix(escapedPath, "/")
 	other := folder

@@ -84,7 +84,7 @@ func parseImagePattern(s string) (*imagePattern, error) {
 	}
 	flush()
 
-	if len(expr) > 2+2*maxStarsAndBraces { // the anchor and a literal, and each of them with the literal after it
+	if len(expr) > 2+2*maxStarsAndBraces { // the anchor and a literal, plus two parts for each star or pair of braces
 		return nil, errors.New("the pattern has too many stars and braces")
 	}
 	re, err := regexp.Compile(strings.Join(expr, "") + "$")

@@ -13,10 +13,9 @@ import (
 // lookup per tuple finds the rules that can match, however many there are. Hosts have few tuples:
 // a vendor's thousands of routes differ in names, not in structure.
 //
-// On the first level, a tuple is defined by which segments are literal. Templates with the same
-// ones, such as /files/{version}/app-1-{version}.zip and similar, are distinguished on the
-// levels below by their longest literal next to a variable. The rule itself decides whether
-// it really matches.
+// On the first level, a tuple is defined by which segments are literal. Templates with the same literal segments, such as
+// /files/{version}/app-1-{version}.zip and similar, are distinguished on the levels below by their longest literal next to a
+// variable. The rule itself decides whether it really matches.
 //
 // A tree over the segments of paths would be simpler. But among a million rules, each node is a
 // cache miss, and a match took fifteen of them; it takes about five here.
@@ -51,10 +50,10 @@ type bucket struct {
 // tuple is a position at which rules have a literal.
 type tuple struct {
 	kind    tupleKind
-	lead    uint8  // of a shape: segments before the first variable
-	segment uint16 // which segment; of a shape: how many there are, before the tail; of regular expressions: [regexpRule.lead]
+	lead    uint8  // for a shape: the number of segments before the first variable
+	segment uint16 // a segment's index; for a shape: the segments before the tail; for a regexp: [regexpRule.lead]
 	n       uint16 // bytes of the literal
-	literal uint64 // of a shape: which segments are literal, the first ones
+	literal uint64 // for a shape: a bit for each literal segment
 	count   int32  // rules
 }
 
@@ -77,8 +76,8 @@ func (t *tuple) same(o *tuple) bool {
 	return t.kind == o.kind && t.segment == o.segment && t.n == o.n && t.literal == o.literal
 }
 
-// before reports whether rules of t are tried before those of o. Regular expressions are the
-// slowest, and templates take precedence over them.
+// before reports whether t's rules are tried before o's rules. Regular expressions are the slowest, and templates take precedence
+// over them.
 func (t *tuple) before(o *tuple) bool {
 	if t.isShape() != o.isShape() {
 		return t.isShape()
@@ -89,7 +88,7 @@ func (t *tuple) before(o *tuple) bool {
 	return t.n >= o.n
 }
 
-// isShape reports whether a tuple is one of templates on the first level.
+// isShape reports whether a tuple groups templates on the first level.
 func (t *tuple) isShape() bool { return t.kind <= tailShape }
 
 // initialHash returns the initial value for the hash of a tuple's key.

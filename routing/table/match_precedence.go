@@ -20,9 +20,8 @@ func (r *Rule) class() RuleKind {
 	return r.Kind
 }
 
-// compare orders the rules of a host as they are tried: images, collections, Python projects, and then
-// routes by the length of the literal with which their paths begin, by kind, the more specific, the
-// older, and by ID.
+// compare orders the rules of a host as they are tried: images, collections, Python projects, and then routes. Routes are ordered
+// by the length of their literal prefix, then by kind, specificity, age and ID.
 func (r *Rule) compare(o *Rule) int {
 	switch {
 	case r.Route != nil && o.Route != nil && r.prefix() != o.prefix():
@@ -66,7 +65,7 @@ func sortPlaces[T any](items []T, at []int, compare func(a, b T) int) {
 	}
 }
 
-// tie is the same for routes that may match one request, and between which only their ages decide.
+// tie is a key that is equal for routes that may match the same request and whose precedence depends only on their age.
 type tie struct {
 	class     RuleKind
 	rank      uint64
@@ -88,7 +87,7 @@ func (r *Rule) formerOrder() int {
 // theSelected is the usual name of the winner in [Rule.beats].
 const theSelected = "the selected one"
 
-// beats returns the reason why r is tried before o, as a clause that calls r by a name.
+// beats returns the reason why r is tried before o, as a clause in which name stands for r.
 func (r *Rule) beats(o *Rule, name string) string {
 	switch {
 	case r.ordered && r.id() == o.id():

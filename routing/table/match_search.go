@@ -16,12 +16,12 @@ type search struct {
 	hashed   uint64                 // which of hashes are known
 
 	subject  *template.Subject
-	captures [2]template.Captures // those of the best rule so far, and those being tried
-	current  uint8                // which of them are the best rule's
+	captures [2]template.Captures // one set for the best rule so far, and one for the rule being tried
+	current  uint8                // the index of the best rule's captures
 	best     *patternRule
 
-	// each, if not nil, gets all rules that match instead, in no order, until it returns true. Some are
-	// repeated.
+	// each, if not nil, is called for every matching rule, in no order, until it returns true. The search then selects no best
+	// rule. A rule may be passed more than once.
 	each   func(*patternRule) (enough bool)
 	except *patternRule // isn't tried
 
@@ -149,9 +149,8 @@ func (q *search) key(t *tuple) uint64 {
 	return 0
 }
 
-// beaten reports whether the best rule so far takes precedence over all rules of a tuple of the first
-// level, because their literal prefix is shorter. That of a template ends within the first segment
-// that has a variable.
+// beaten reports whether the best rule so far takes precedence over all rules of a tuple of the first level, because their literal
+// prefix is shorter. A template's literal prefix ends within the first segment that has a variable.
 func (q *search) beaten(t *tuple) bool {
 	switch {
 	case q.best == nil || q.best.Kind == RegexpRule:
@@ -231,8 +230,8 @@ func (q *search) try(r *patternRule) bool {
 	return true
 }
 
-// trial returns the captures for a rule that is being tried, so that those of the best rule survive if it fails.
+// trial returns the spare captures for trying a rule, so that a failed attempt doesn't overwrite the best rule's captures.
 func (q *search) trial() *template.Captures { return &q.captures[1-q.current] }
 
-// keepTrial makes the captures of the last trial those of the best rule.
+// keepTrial adopts the last trial's captures as the best rule's captures.
 func (q *search) keepTrial() { q.current = 1 - q.current }

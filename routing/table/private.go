@@ -39,8 +39,7 @@ func (h *Host) HasPrivateImages() bool {
 	return len(h.more.private) > 0 || h.more.stored > 0
 }
 
-// countPrivate adds or removes a rule of a private image. It doesn't change the list of earlier
-// hosts.
+// countPrivate adds or removes a rule of a private image. It doesn't modify the list that earlier versions of the host share.
 func (m *hostMore) countPrivate(r *Rule, in bool) {
 	by := int(delta(in))
 	if r.usesStoredCredentials() {

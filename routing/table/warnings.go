@@ -11,9 +11,8 @@ import (
 // maxRouteWarnings limits the warnings about one package.
 const maxRouteWarnings = 20
 
-// RouteWarnings describes the routes of packages that don't do what they seem to say: those in another server's spelling,
-// those without HTTPS, those that may count what is no download, those that get no request, and those that lose requests to a
-// later one of their package.
+// RouteWarnings describes routes that probably don't do what their author meant. It warns if a route uses another server's syntax,
+// lacks HTTPS, may count requests that aren't downloads, never gets a request, or loses requests to a later route of its package.
 func RouteWarnings(pkgs ...*catalog.Package) (texts []string) {
 	until := time.Now().Add(maxOverlapTime)
 	complete := true

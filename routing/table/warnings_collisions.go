@@ -16,7 +16,8 @@ type Collision struct {
 	Hidden     bool // the route serves the path
 }
 
-// String returns a warning. If the route doesn't serve the path, that is about a change: see [Table.NewCollisions].
+// String returns a warning. If the route doesn't serve the path, the warning is about a change that takes the path from the route:
+// see [Table.NewCollisions].
 func (c Collision) String() string {
 	address := c.Host + c.Path
 	route := fmt.Sprintf("the route %s of %s/%s", c.Rule.Route.IncomingPath, c.Rule.Package.Owner, c.Rule.Package.Name)
@@ -39,8 +40,8 @@ func (c Collision) String() string {
 	return fmt.Sprintf("%s hides %s at %s; %s", route, what, address, remedy)
 }
 
-// HiddenBuiltIns returns where routes hide the installer or a repository of a package in the table, and where its routes hide
-// those of others. t may be nil.
+// HiddenBuiltIns returns the collisions in which a route hides an installer or a repository, and package p owns either the route
+// or the hidden path. t may be nil.
 func (t *Table) HiddenBuiltIns(p *catalog.Package) []Collision {
 	if t == nil {
 		return nil
@@ -52,8 +53,8 @@ func (t *Table) HiddenBuiltIns(p *catalog.Package) []Collision {
 	})
 }
 
-// NewCollisions returns what a valid command does to built-in paths: those that a route hides only afterwards, and those that
-// a catch-all loses to the gateway. t and view are from before the command. t may be nil.
+// NewCollisions returns the collisions that a valid command causes: built-in paths that a route begins to hide, and paths that a
+// catch-all loses to the gateway. t and view are from before the command. t may be nil.
 func (t *Table) NewCollisions(view *catalog.View, cmd *catalog.Command) []Collision {
 	if t == nil {
 		return nil
@@ -97,7 +98,7 @@ func (t *Table) mayCollide(p *catalog.Package) bool {
 	})
 }
 
-// catchAllServes reports whether the route of a collision in another table is a catch-all that serves the path in this one.
+// catchAllServes reports whether the route of c, a collision found in another table, is a catch-all that serves c's path in t.
 func (t *Table) catchAllServes(c Collision) bool {
 	h := t.claimed(c.Host, c.Package.Owner)
 	if h == nil || c.Rule.Kind != CatchAllRule {
@@ -109,7 +110,7 @@ func (t *Table) catchAllServes(c Collision) bool {
 	return isSameRoute && !t.servesBuiltIn(h, c.Path, r)
 }
 
-// collisions returns those on the hosts of some packages, whether the hosts are served or not.
+// collisions returns the collisions on the hosts of some packages, whether the hosts are served or not.
 func (t *Table) collisions(pkgs []*catalog.Package) (found []Collision) {
 	var owners []string
 	hosts := map[*Host]bool{}

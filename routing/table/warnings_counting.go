@@ -10,11 +10,12 @@ import (
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
-// File packages are also link shorteners, so a route that names its file counts, whatever that is. That changes if another
-// route serves the project's builds: then pages and feeds would be added to its downloads. Only the owner
-// knows whether that is wanted, so these routes get a warning. So do files with a name such as latest-version, which stop counting.
+// File packages also serve as link shorteners, so a route to a fixed file counts as a download, whatever the file is. But if
+// another route serves the project's builds, visits to pages and feeds would inflate the download count. Only the owner knows
+// whether that is wanted, so these routes get a warning. So do routes to files with a name such as latest-version, which don't
+// count in such a package.
 
-// routeFile is what a route serves, as far as the route alone tells.
+// routeFile describes the file that a route serves, judging by the route alone.
 type routeFile struct {
 	chosen   bool // clients choose the file, so the other fields mean nothing
 	kind     variables.FileKind
@@ -88,7 +89,7 @@ func servesBuilds(rules []*Rule) bool {
 func markPolled(rules []*Rule) {
 	var polled []*Rule
 	for _, r := range rules {
-		// Most routes end with an extension or a variable, and a large catalog has no time to classify them.
+		// Most routes end with an extension or a variable, and classifying them all would be too slow for a large catalog.
 		if !isDownloadRoute(r.Package, r) || r.ChosenFile || !variables.MayBePolled(*r.Route.OutgoingURL) {
 			continue
 		}
@@ -180,7 +181,8 @@ var doubts = map[variables.FileKind]string{
 	variables.Polled:     "leads to a file that programs may poll, and each request counts as a download",
 }
 
-// CountsRemedy ends the warning about a route that may count what is no download. Forms have other words for the key.
+// CountsRemedy ends the warning about a route that may count requests that aren't downloads. Forms use different wording for the
+// setting.
 const CountsRemedy = "set counts to false to leave it out, or to true to count it"
 
 // doubtfulCounts returns a warning for each route whose owner should decide whether it counts.

@@ -52,7 +52,7 @@ func (t *Table) EndedAddresses(view *catalog.View, cmd *catalog.Command) (ended 
 	return ended
 }
 
-// mayEndAddresses spares most commands the cost of a preview.
+// mayEndAddresses cheaply reports whether operations may end an address, which spares most commands the cost of a preview.
 func (t *Table) mayEndAddresses(view *catalog.View, ops []catalog.Op) bool {
 	return slices.ContainsFunc(ops, func(op catalog.Op) bool {
 		var after any
@@ -72,7 +72,7 @@ func (t *Table) mayEndAddresses(view *catalog.View, ops []catalog.Op) bool {
 	})
 }
 
-// droppedAddresses returns the addresses of an object that its next version lacks. In a transfer, all are in doubt.
+// droppedAddresses returns the addresses of an object that its next version lacks. If the owner changes, it returns all addresses.
 // Both versions may be nil.
 func (t *Table) droppedAddresses(before, after any) []address {
 	addresses := t.addressesOf(before)

@@ -13,7 +13,7 @@ type address struct {
 	addressKey
 	remedy string // how to keep it while the object stays on the host
 
-	// ends reports whether a request for it is served by the first table, but not by the second.
+	// ends reports whether a request for the address is served by the first table, but not by the second.
 	ends func(before, after *Table) bool
 }
 
@@ -204,8 +204,8 @@ func (h *Host) matchTarget(target string) *Match {
 	return m
 }
 
-// continues reports whether a match replaces an earlier one of the same request. A download that falls through
-// to the /* of a website still gets a redirect, but not its file.
+// continues reports whether a match is an adequate replacement for old, the same request's match before a change. A download that
+// falls through to a website's /* still gets a redirect, but no longer gets its file.
 func (m *Match) continues(old *Match) bool {
 	if m.Rule == nil {
 		return false

@@ -6,7 +6,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// takenName returns the name that an operation gives to an owner, if it is the former name of another one, or "".
+// takenName returns the name that an operation gives to an owner, if it is the former name of another owner, or "".
 func takenName(view *catalog.View, op *catalog.Op) string {
 	var id, name string
 	switch {
@@ -25,8 +25,8 @@ func takenName(view *catalog.View, op *catalog.Op) string {
 	return name
 }
 
-// endedAtFormerName returns what ends at the default hosts of a former name, which may be empty. They serve the renamed owner
-// only until another one takes the name.
+// endedAtFormerName returns the addresses that end at the default hosts of an owner's former name. These hosts serve the renamed
+// owner only until another owner takes the name. former may be empty.
 func (t *Table) endedAtFormerName(view *catalog.View, after *Table, former string) (ended []EndedAddress) {
 	if former == "" {
 		return nil

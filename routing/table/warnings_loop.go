@@ -43,7 +43,7 @@ func (t *Table) Loop(p *catalog.Package, route *catalog.Route, origin int, here 
 	return urls(loop)
 }
 
-// loopFrom returns the redirects of a request for the route's rule on a host, or nil if some request gets to an end.
+// loopFrom returns the redirects of a request for the route's rule on a host, or nil if some sample request doesn't loop.
 func (w *walker) loopFrom(host *Host, rule *Rule) []hop {
 	var loop []hop
 	for _, target := range rule.requests(sampleValues) {
@@ -71,8 +71,7 @@ func (t *Table) hostFor(name, owner string) *Host {
 	return t.claimed(name, owner)
 }
 
-// requests are a path, with its query, that a rule may serve for each of the given values of its
-// variables.
+// requests returns sample paths, with queries, that a rule may serve. Each filler in turn is used as the value of all variables.
 func (r *Rule) requests(fillers []string) (targets []string) {
 	if r.Kind == RegexpRule {
 		for _, path := range r.rest.re.samples(fillers) {

@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// loss is a request for one route that another one of its package serves, against the author's likely intent.
+// loss records that a request for one route is served by another route of the same package, probably against the author's intent.
 type loss struct {
 	loser, winner *Rule
 	sample        string // path with its query
@@ -84,8 +84,8 @@ func hostsOfRules(p *catalog.Package, rules []*Rule) (hosts []*Host) {
 	return hosts
 }
 
-// literalSegments returns some segments without variables of the routes' paths. As values, they find that /{name}/latest and
-// /rocket/{version} overlap.
+// literalSegments returns some of the literal segments in the routes' paths. Using them as sample values reveals overlaps, such as
+// between /{name}/latest and /rocket/{version}.
 func literalSegments(rules []*Rule) (words []string) {
 	const most = 32
 	for _, r := range rules {
@@ -114,7 +114,7 @@ type lossSearch struct {
 
 func (s *lossSearch) isLate() bool { return time.Now().After(s.until) }
 
-// try sends requests for a route, until it is known to get some.
+// try matches sample requests for a route, until the route is known to serve some of them.
 func (s *lossSearch) try(r *Rule) {
 	var first loss
 	serves := false

@@ -40,14 +40,13 @@ const (
 	freeTries      = 100_000 // so that the result for small hosts doesn't depend on time
 )
 
-// Conflicts finds the rules of other packages that can match the same URL as one of the packages' on their hosts. The
-// packages may be in the table or about to enter it. complete is false if there may be more. [RouteWarnings] compares
-// the routes of one package.
+// Conflicts finds the rules of other packages that can match the same URL as a rule of the given packages, on the same host. The
+// packages may be in the table or about to enter it. complete is false if there may be more. [RouteWarnings] compares the routes
+// of one package.
 //
-// It matches a few URLs of each rule with the others, like requests. So it finds routes of the same form,
-// and a fixed path below a variable one, but not every overlap of routes with variables in different
-// segments. It is no accident that a catch-all has what other routes leave, so it only conflicts with
-// routes that it takes precedence over, and with the same catch-all.
+// It matches a few URLs of each rule with the others, like requests. So it finds routes of the same form, and a fixed path below a
+// variable one, but not every overlap of routes with variables in different segments. A catch-all is meant to take the requests
+// that other routes leave, so it only conflicts with routes that it takes precedence over, and with the same catch-all.
 func (t *Table) Conflicts(pkgs ...*catalog.Package) (found []Conflict, complete bool) {
 	s := newOverlapSearch(maxConflicts)
 	s.include = func(a, b *Rule) bool { return a.id() != b.id() }
@@ -72,8 +71,8 @@ func (t *Table) ExportWarnings(owners []string) []string {
 	return t.conflictTexts(owners, tied, "; a catalog file has no ages of routes, so the other one may serve it elsewhere: change one of the paths")
 }
 
-// MovedRoutes describes URLs that another route serves than in releases that tried routes by their kind:
-// templates, regular expressions, event paths, catch-alls. It has the limits of [Table.ExportWarnings].
+// MovedRoutes describes URLs whose serving route differs from earlier releases, which tried routes by kind: templates, regular
+// expressions, event paths, catch-alls. The limits of [Table.ExportWarnings] apply.
 func (t *Table) MovedRoutes() []string {
 	moved := func(a, b *Rule) bool {
 		winner, loser := inOrder(a, b)
@@ -144,7 +143,7 @@ func (s *overlapSearch) timeLimit() time.Duration {
 	return maxOverlapTime
 }
 
-// packages finds the overlaps of the packages' rules with those of others, and with each other.
+// packages finds where the rules of the given packages overlap with each other, or with the rules of other packages.
 func (s *overlapSearch) packages(t *Table, pkgs []*catalog.Package) {
 	given := make(map[string]bool, len(pkgs))
 	type claim struct{ name, owner string }
@@ -202,12 +201,13 @@ func (s *overlapSearch) within(h *Host, rules []*Rule) {
 	}
 }
 
-// between finds the overlaps between rules, which are those of h, and others of a stored host.
+// between finds the overlaps between new rules and a stored host. h is a temporary host that holds the new rules. others selects
+// the stored rules to compare them with.
 func (s *overlapSearch) between(h *Host, rules []*Rule, stored *Host, others func(*Rule) bool) {
 	isGiven := func(r *Rule) bool { return !others(r) }
 	allAreGiven := stored.rules(isGiven) && stored.allNamed(ImageRule, isGiven) && stored.allNamed(PythonRule, isGiven)
 	if allAreGiven {
-		return // as after a file with all packages of the host
+		return // for example, when an applied file contains all of the host's packages
 	}
 
 	s.partners = make(map[*Rule][]*Rule)

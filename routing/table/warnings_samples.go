@@ -14,7 +14,7 @@ import (
 // Whether a route can get any request is a question about regular languages. Trying many varied requests answers it well
 // enough for a warning, and uses the matcher that serves them.
 
-// variedSamples is how many requests are tried before we say that a route gets none.
+// variedSamples is how many requests are tried before a route is reported as unreachable.
 const variedSamples = 200
 
 // variedValues are values for variables, the most natural first. Few expressions take all of them.
@@ -46,7 +46,7 @@ func (r *Rule) matches(target string) bool {
 	return s.Reset(path, "") && strings.HasPrefix(s.Path(), r.key())
 }
 
-// covers reports whether a route matches all requests that another one does, as far as samples tell.
+// covers reports whether r matches every sample request of o.
 func (r *Rule) covers(o *Rule) (all bool) {
 	for target := range o.samples(variedSamples, nil) {
 		if !r.matches(target) {
@@ -81,7 +81,7 @@ func (r *Rule) commonSamples(o *Rule) iter.Seq[string] {
 	}
 }
 
-// sampler makes requests for a route. Those of the first rounds are plain, because warnings show them.
+// sampler generates sample requests for a route. The first rounds produce simple requests, because warnings quote them.
 type sampler struct {
 	dice  *rand.Rand
 	words []string
@@ -91,7 +91,8 @@ type sampler struct {
 // plainRounds is the number of samples in which all variables have the same one of [variedValues].
 const plainRounds = 3
 
-// of returns a function that makes a request for a route, which it may not match, or nil.
+// of returns a function that generates sample requests for a route, or nil if that is impossible. Not every sample matches the
+// route.
 func (s *sampler) of(r *Rule) func() string {
 	if r.Kind == RegexpRule {
 		return s.ofRegexp(r.rest.re.src)
@@ -190,7 +191,7 @@ func (s *sampler) writeRepeated(b *strings.Builder, re *syntax.Regexp) {
 	}
 }
 
-// character returns one that an expression for a single character matches, if possible one that paths usually have.
+// character returns a random character that a single-character expression matches. It prefers characters that are common in paths.
 func (s *sampler) character(re *syntax.Regexp) rune {
 	const usual = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.~+:@/"
 

@@ -19,10 +19,10 @@ var (
 	expression   = regexp.MustCompile(`\{[^}]*\}`)
 )
 
-// variablesOfNginx are those that its redirects commonly have.
+// variablesOfNginx are the nginx variables that commonly appear in redirects.
 var variablesOfNginx = []string{"request_uri", "uri", "args", "is_args", "query_string"}
 
-// misspellings returns the ends of sentences about a route that has the spelling of another server.
+// misspellings returns warnings about a route that is written in another server's syntax. Each warning is the end of a sentence.
 func misspellings(r *catalog.Route) (texts []string) {
 	add := func(text string) {
 		if text != "" && !slices.Contains(texts, text) {

@@ -205,7 +205,7 @@ func (r Checker) loops(view *catalog.View, cmd *catalog.Command) (errs []*catalo
 	return errs
 }
 
-// fieldOfTarget returns the field of a route that has one of its [catalog.Route.Targets].
+// fieldOfTarget returns the name of the route's field that holds the i-th of its [catalog.Route.Targets].
 func fieldOfTarget(r *catalog.Route, i int) string {
 	general, origins := 1+len(r.FailoverOrigins), len(r.Origins())
 	switch {

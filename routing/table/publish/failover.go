@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
-// Failover lists the origins to check: those of packages that have several. The health of other
-// origins would change no decision.
+// Failover lists the origins that need health checks. It includes only packages with several origins, because the health of a
+// sole origin would change no decision.
 type Failover struct {
 	watch func(hosts []string)
 
@@ -72,7 +72,7 @@ func (f *Failover) count(p *catalog.Package, by int) bool {
 // registryAPI is the path that every registry supports (OCI distribution specification, end-1).
 const registryAPI = "/v2/"
 
-// originsOf returns the origins of those rules of a package that have several.
+// originsOf returns the origins of each route, image or index of a package that has more than one origin.
 func originsOf(p *catalog.Package) []string {
 	var hosts []string
 	for i := range p.Routes {

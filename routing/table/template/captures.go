@@ -61,7 +61,7 @@ func (c *Captures) Replace(i int, text string) {
 	c.vars[i] = capture{text: text, from: fromQuery, set: true}
 }
 
-// Add adds a variable after those of a match, with a text that is not encoded.
+// Add appends a variable to the captures of a match. text must not be percent-encoded.
 func (c *Captures) Add(text string) {
 	c.vars = append(c.vars, capture{text: text, from: fromQuery, set: true})
 }

@@ -19,8 +19,8 @@ type piece struct {
 	query bool // start of the query
 }
 
-// flatten replaces operators by literals and variables, and appends them to dst. It returns an error
-// for those that can't be matched.
+// flatten replaces operators by literals and variables, and appends them to dst. It returns an error for operators that can't be
+// matched.
 func flatten(dst []piece, s string, tokens []token) ([]piece, error) {
 	query := false
 	fail := func(pos int, format string, args ...any) ([]piece, error) {
@@ -371,8 +371,8 @@ func (c *compiler) ambiguous(parts []part, query bool) bool {
 	return crossing && vars > 1
 }
 
-// frozen returns the index from which on no part repeats an earlier variable, so that matching
-// doesn't depend on earlier values.
+// frozen returns the index from which no further part repeats an earlier variable, so that matching doesn't depend on earlier
+// values.
 func frozen(parts []part, seen uint64) uint8 {
 	from := 0
 	for i, p := range parts {

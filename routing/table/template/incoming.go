@@ -31,7 +31,7 @@ const (
 
 // moreIncoming has the data that only few templates need.
 type moreIncoming struct {
-	text  string // the canonical literals, if those of src aren't
+	text  string // the canonical literals, if they differ from the literals in src
 	parts []part // if there are more than fit
 	vars  []span
 	enc   string // like Subject.enc, of text; "" if nothing is set

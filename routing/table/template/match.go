@@ -6,9 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// Match matches a subject and stores the values in c. It doesn't allocate if c has been used
-// before. The time is proportional to the length of the template times that of the path, except for
-// a limited number of steps if a variable is repeated.
+// Match matches a subject and stores the values in c. It doesn't allocate if c has been used before. The time is proportional to
+// the length of the template times the length of the path, except for a limited number of steps if a variable is repeated.
 func (t *Incoming) Match(s *Subject, c *Captures) bool {
 	if !t.match(s, c, false) {
 		return false
@@ -170,8 +169,8 @@ func (m *matcher) run() bool {
 // rest matches the parts from i on with the text from pos on. A variable gets the longest text with
 // which the rest matches, so its possible ends are tried from the right.
 //
-// From m.frozen on, it doesn't depend on the variable's start whether the rest matches after an
-// end. So each end is tried only once, and the time is linear in the text for each part.
+// From m.frozen on, whether the rest matches depends only on where a variable ends, not on where it starts. So each end is tried
+// only once, and the time is linear in the text for each part.
 func (m *matcher) rest(i, pos int) bool {
 	for ; i < len(m.parts); i++ {
 		p := &m.parts[i]
@@ -194,7 +193,8 @@ func (m *matcher) rest(i, pos int) bool {
 	return pos == len(m.text) && m.accept()
 }
 
-// accept reports whether the search ends at a complete match. While it is choosing, it compares the match and goes on.
+// accept is called for each complete match, and reports whether the search should stop. While the matcher is choosing among
+// matches, accept scores the match and lets the search continue.
 func (m *matcher) accept() bool { return !m.choosing || m.compare() }
 
 // literal matches a literal part at pos.

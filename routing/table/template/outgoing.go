@@ -33,7 +33,7 @@ type Outgoing struct {
 
 // moreOutgoing has the data that only few templates need.
 type moreOutgoing struct {
-	text  string    // the encoded literals, if those of src aren't
+	text  string    // the encoded literals, if the literals in src need encoding
 	parts []outPart // if there are more than fit
 }
 
@@ -59,7 +59,7 @@ func (o *Outgoing) text() string {
 type outPart struct {
 	op     byte   // opLiteral, 0 for {v}, or the operator
 	v      uint8  // index of the variable
-	first  bool   // the expression's first
+	first  bool   // the first variable of its expression
 	prefix uint16 // greatest number of characters; 0: all
 	span   span   // of the literal in text, or of the name in src
 }
@@ -245,7 +245,7 @@ func (o *Outgoing) compile(tokens []token, names []string) error {
 		return &Error{Template: o.src, Msg: unknownMessage(unknown, names)}
 	}
 
-	startFragment() // if there is none, it is empty
+	startFragment() // without a "#", the fragment is empty
 	o.ownQuery = query
 	o.count = uint8(len(parts))
 	copy(o.parts[:], parts)
@@ -324,9 +324,8 @@ func (o *Outgoing) Append(dst []byte, s *Subject, c *Captures) ([]byte, error) {
 	return dst, nil
 }
 
-// append expands parts according to RFC 6570 section 3.2.1. A variable without a value (an optional
-// group of a regular expression) is undefined. Unlike there, {+v} encodes a "+", see [EncodePlus]; query is
-// that of the request.
+// append expands parts according to RFC 6570 section 3.2.1. A variable without a value (an optional group of a regular expression)
+// is undefined. Unlike in the RFC, {+v} encodes a "+"; see [EncodePlus]. query is the request's raw query.
 func (o *Outgoing) append(dst []byte, parts []outPart, vars []capture, query string) []byte {
 	some := false // whether a variable of the expression has a value
 	for i := range parts {

@@ -69,7 +69,7 @@ type token struct {
 
 	name    string // of a variable
 	op      byte   // of its expression; 0 for {v}
-	first   bool   // the expression's first
+	first   bool   // the first variable of its expression
 	explode bool   // modifier "*" (RFC 6570 section 2.4)
 	prefix  int    // modifier ":": greatest number of characters; 0: none
 }

@@ -25,10 +25,9 @@ const (
 	systemShape = `(?i:linux|darwin|mac|osx|apple|win|android|ios|freebsd|openbsd|netbsd|` + arches + `)`
 )
 
-// Regexps returns the regular expressions that together match what the template does, in the
-// order in which to try them. exact is false if they divide some URLs into other values.
-// With repeat, a variable that occurs again is a reference to its first group, which RE2 doesn't
-// support. Without it, each occurrence has a group, and their values may differ.
+// Regexps returns the regular expressions that together match what the template does, in the order in which to try them. exact is
+// false if they may capture different values than the template does. With repeat, a variable that occurs again is a reference to
+// its first group, which RE2 doesn't support. Without it, each occurrence has a group, and their values may differ.
 func (t *Incoming) Regexps(repeat bool) (list []Regexp, exact bool, err error) {
 	exact = t.ambig != byShape
 	if !exact {

@@ -22,7 +22,7 @@ type chooser struct {
 	best  []capture // its values
 }
 
-// keepGiven records which variables have a value; before a path is matched, none has.
+// keepGiven records which variables already have a value. No variable has one before the path is matched.
 func (c *Captures) keepGiven(path bool) {
 	c.choice.given = 0
 	if path {

@@ -14,11 +14,11 @@ const MaxPath = 16 << 10
 // kept.
 type Subject struct {
 	path string
-	enc  []byte // whether path[i] is a reserved character that was percent-encoded; nil if it is for no i
+	enc  []byte // marks each reserved character of path that was percent-encoded; nil if there is no such character
 
 	query string // as received
 	pairs []pair
-	split bool // pairs are those of query
+	split bool // query has been parsed into pairs
 
 	buf    []byte
 	encBuf []byte
