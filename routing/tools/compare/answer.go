@@ -16,7 +16,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 )
 
-// Request is what a server may choose its answer by.
+// Request holds the parts of an HTTP request that may affect a server's answer.
 type Request struct {
 	Method    string `json:"method"`
 	URL       string `json:"url"`
@@ -71,7 +71,7 @@ func (a Answer) String() string {
 	return s
 }
 
-// describeBody returns what is known about the body, with a comma before each fact.
+// describeBody lists the body's type, size and digest, as far as they are known, with a comma before each.
 func (a Answer) describeBody() (s string) {
 	if a.Type != "" {
 		s += ", " + a.Type
@@ -122,7 +122,7 @@ func Follow(start *url.URL, within func(*url.URL) bool, ask func(*url.URL) (Answ
 	return Answer{Status: http.StatusLoopDetected}, nil
 }
 
-// NewRequest returns a request with the only headers that either side gets.
+// NewRequest returns a request with the fixed set of headers that both the gateway and the old server receive.
 func NewRequest(ctx context.Context, method string, u *url.URL, userAgent string) *http.Request {
 	target := *u
 	target.User = nil // net/http would send it as a credential

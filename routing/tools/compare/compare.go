@@ -1,7 +1,7 @@
-// Package compare reports what changes for clients when a domain moves to the gateway. It takes requests from a list of
-// URLs or an access log, and compares the gateway's answers with the logged ones, or with those of the old server.
+// Package compare reports what changes for clients when a domain moves to the gateway. It takes requests from a list of URLs or an
+// access log, and compares the gateway's answers with the answers in the log, or with the old server's live answers.
 //
-// It runs in the command. The gateway's answers come from a node, so that no rule of routing is repeated here.
+// It runs in the command-line client. The gateway's answers come from a node, so that no rule of routing is repeated here.
 package compare
 
 import (
@@ -19,7 +19,7 @@ import (
 
 // Options are the dependencies and settings of a [Comparison].
 type Options struct {
-	// Preview returns the gateway's answers to the first of some requests, at least to one.
+	// Preview returns the gateway's answers to requests, in order. It may stop early, but must answer at least the first request.
 	Preview func(context.Context, []Request) ([]Preview, error)
 
 	// Progress is called with the number of requests that a step has finished. total is -1 if it is unknown.
@@ -29,7 +29,7 @@ type Options struct {
 	Sample int        // how many requests of each route Old gets, at least 1
 
 	// With Old, redirects to other hosts are followed. Targets sends these requests; nil: a transport that guards addresses.
-	// AcceptRedirects makes one that ends in the same file as good as a 200.
+	// AcceptRedirects treats a redirect that ends at the same file as equal to a 200.
 	Targets         http.RoundTripper
 	AcceptRedirects bool
 
@@ -66,12 +66,12 @@ type Comparison struct {
 	parser *accesslog.Parser
 	lines  int
 
-	sizesLackHeaders bool // a line of the file has shown that
-	hasColumns       bool // the same for a list with counts
+	sizesLackHeaders bool // a line has shown that this file's logged sizes exclude headers
+	hasColumns       bool // a line has shown that this file is a list with counts
 
 	listHeading *columns // of a list with a URL and a count; may be nil
 
-	// The window has the distinct lines that wait for their answers.
+	// window holds the distinct lines that still need the gateway's answers.
 	window     map[line]*entry
 	windowSize int // roughly in bytes
 	maxWindow  int
@@ -82,7 +82,7 @@ type entry struct {
 	line
 	requests    int64
 	first, last time.Time  // when they were logged; zero if the log has no times
-	body        loggedBody // of the last line that says something about it
+	body        loggedBody // from the latest line that describes the body
 	bodyAt      time.Time
 	ours        Preview
 }
@@ -103,8 +103,8 @@ func (c *Comparison) StartFile(name string) {
 	c.sizesLackHeaders, c.hasColumns, c.listHeading = false, false, nil
 }
 
-// AddLine adds a line that isn't empty. cut is true for a last line without a line break. The error is that of
-// Options.Preview.
+// AddLine adds a line that isn't empty. cut is true for a last line without a line break. AddLine fails only if it can't get the
+// gateway's answers from Options.Preview.
 func (c *Comparison) AddLine(ctx context.Context, number int64, content string, cut bool) error {
 	c.countLine()
 
@@ -177,7 +177,8 @@ func (c *Comparison) AddUnreadable(number int64, err error) {
 	c.report.Unreadable++
 }
 
-// addWithoutCount records a row without a count. Users must hear of it, because counts choose the sample.
+// addWithoutCount records a row without a count. The report mentions such rows, because the counts decide which requests are
+// sampled.
 func (c *Comparison) addWithoutCount(why string) {
 	if c.report.WithoutCount == 0 {
 		c.report.WhyWithoutCount = why
@@ -248,7 +249,7 @@ func mostRequested(a, b *entry) int {
 		cmp.Compare(a.Method, b.Method), cmp.Compare(a.status, b.status), cmp.Compare(a.location, b.location))
 }
 
-// Limits of a call of Options.Preview. The API takes 1 MiB, and JSON may need six bytes for one.
+// Limits of a call of Options.Preview. The API takes 1 MiB, and JSON may need six bytes to escape one byte.
 const (
 	maxBatch      = 500
 	maxBatchBytes = 100 << 10

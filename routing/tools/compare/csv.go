@@ -24,7 +24,7 @@ var (
 	errBareQuote = errors.New(`a cell has a quote inside; put the cell in quotes, and write "" for that quote`)
 )
 
-// separators are those that spreadsheets write, depending on their language.
+// separators are the cell separators that spreadsheets write, depending on their language.
 const separators = ",;\t"
 
 // AddCSV adds the rows of a CSV file with a heading. After [ErrNotCSV], nothing is consumed, and the lines are for
@@ -120,7 +120,7 @@ func (c *Comparison) parseRow(cols *columns, cells []string) (line, details, err
 	return l, d, err
 }
 
-// anyFileName matches the key of a bucket with any characters, which only a cell can delimit.
+// anyFileName matches a bucket's object key, which may contain almost any character. Only a CSV cell can delimit such a key.
 var anyFileName = regexp.MustCompile(`^[^:\n]+\.\pL\w*$`)
 
 var spaceEscaper = strings.NewReplacer(" ", "%20", "\t", "%09", "\n", "%0A")
@@ -151,7 +151,7 @@ var (
 	nonDigit    = regexp.MustCompile(`\D`)
 )
 
-// parseCount returns zero for anything but a whole number, such as 1.2k.
+// parseCount parses a whole number. It returns zero for anything else, such as 1.2k.
 func parseCount(content string) int64 {
 	m := wholeNumber.FindStringSubmatch(content)
 	if m == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/routing/accesslog"
 )
 
-// columns is what the heading of a CSV file says.
+// columns describes the layout of a CSV file, as read from its heading.
 type columns struct {
 	separator rune
 	names     []string
@@ -24,7 +24,8 @@ type columns struct {
 	isList bool // it has only a URL and a count, so its lines needn't be valid CSV
 }
 
-// These match the names of columns, in lower case and with only their letters and %. In a list, the first is the best.
+// These patterns match column names that are reduced to lower-case letters and %. In a list of patterns, earlier patterns take
+// priority.
 var (
 	urlName    = regexp.MustCompile(`^(request|object|file|page)?(ur[li]|path|key)s?$|^(object|file)(name)?$`)
 	queryName  = regexp.MustCompile(`query(string|params|parameters)?$|^args$`)
@@ -63,7 +64,7 @@ const (
 
 // findColumns returns the first heading in the beginning of a file, or [ErrNotCSV].
 func (c *Comparison) findColumns(head string) (*columns, error) {
-	var ofList *columns // a list's heading, unless a later one shows that it is a title
+	var ofList *columns // a list's heading; if a later heading follows, this line was only a title
 	number, start, lastListed := 0, 0, 0
 	for content := range strings.Lines(head) {
 		number++
@@ -156,7 +157,7 @@ func arePairs(rows [][]string, count int) bool {
 	return hasCount && 2*pairs > len(rows)
 }
 
-// isTable reports whether keys are the heading of rows that have more than a list has: a URL and its count.
+// isTable reports whether keys are the heading of a table, as opposed to a plain list of URLs and their counts.
 func isTable(keys []string, rows [][]string) bool {
 	// Only totals may come between a heading and the first URL.
 	first := slices.IndexFunc(rows, func(row []string) bool { return hasURL(row) || !hasNumber(row) })

@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 )
 
-// line is what a line of a log or a list says. It has nothing about the client but its User-Agent.
+// line is the request and response from one line of a log or a list. It keeps nothing about the client except the User-Agent.
 type line struct {
 	Request
 	logged   bool
@@ -99,7 +99,7 @@ func (c *Comparison) requested(content string) (*url.URL, error) {
 	return u, nil
 }
 
-// namedHost returns a host, or "" if it is an IP address. In some formats, that may be the client's.
+// namedHost returns a host, or "" if it is an IP address. In some formats, the address may be the client's.
 func namedHost(host string) string {
 	if _, err := netip.ParseAddr(host); err == nil || host == "_" { // nginx's default server
 		return ""

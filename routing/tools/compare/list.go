@@ -80,7 +80,7 @@ func (c *Comparison) parsePair(content string) (line, details, error) {
 	return c.parseRow(c.listHeading, trimCells(cells))
 }
 
-// isListed reports whether a list would have a request in a line.
+// isListed reports whether a line would be read as a request if the file were a list.
 func (c *Comparison) isListed(content string) bool {
 	trial := Comparison{opts: c.opts} // parsing changes hasColumns
 	_, _, err := trial.parseListed(content)

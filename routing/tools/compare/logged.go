@@ -14,7 +14,7 @@ import (
 func (c *Comparison) compareWithLog(ctx context.Context, entries []*entry) error {
 	log := newestAnswers(entries)
 
-	var open, targets []*entry // those whose redirects end at a URL that the log lacks, and these URLs
+	var open, targets []*entry // entries whose redirects end at a URL that the log lacks, and entries for these URLs
 	for _, e := range entries {
 		if reason := log.whyUnusable(e); reason != "" {
 			c.count(e, reason, e.loggedAnswer())
@@ -57,8 +57,8 @@ func (c *Comparison) judgeLogged(e *entry, was Answer, body loggedBody) Verdict 
 	return verdict
 }
 
-// judgeByTarget judges a redirect within the domain whose end isn't in the log. It is the same if the gateway answers
-// the request as it answers that redirect's target.
+// judgeByTarget judges a redirect within the domain whose end isn't in the log. The verdict is "same" if the gateway answers the
+// request as it answers that redirect's target.
 func judgeByTarget(ofTarget, is Answer) Verdict {
 	endsAlike := ofTarget.SHA256 == is.SHA256 && targetOf(ofTarget.Location) == targetOf(is.Location) && !ofTarget.isError()
 
@@ -95,25 +95,25 @@ func (e *entry) leadsToItself() bool {
 	return targetOf(withoutPort(to)) == targetOf(e.URL)
 }
 
-// endsWhereOursDoes reports whether the gateway sends the client to a URL. If that has the domain's name, it is another
-// server on another port.
+// endsWhereOursDoes reports whether the gateway sends the client to a URL. If such a URL uses the domain's name, it belongs to
+// another server on another port.
 func (e *entry) endsWhereOursDoes(u *url.URL) bool {
 	return targetOf(u.String()) == targetOf(e.ours.Answer.Location)
 }
 
-// withoutPort returns a URL of the domain in the form that those of a log have.
+// withoutPort normalizes a URL to the form used for logged requests: with HTTPS, and without a port.
 func withoutPort(u *url.URL) string {
 	return "https://" + source.Host(u.Host) + u.RequestURI()
 }
 
-// loggedAnswers has the entry with the answer that began last, for each request.
+// loggedAnswers maps each request to its newest answer, judged by when each answer first appears in the log.
 type loggedAnswers map[Request]*entry
 
 func newestAnswers(entries []*entry) loggedAnswers {
 	log := loggedAnswers{}
 	for _, e := range entries {
 		hasAnswer := e.logged && !isFailure(e.status) && !e.leadsToItself()
-		if !hasAnswer || e.lacksLocation() { // that may lead to HTTPS
+		if !hasAnswer || e.lacksLocation() { // a redirect without a logged Location may only lead to HTTPS
 			continue
 		}
 
@@ -170,7 +170,7 @@ var errNotLogged = errors.New("the log lacks the request")
 func (log loggedAnswers) follow(e *entry) (Answer, loggedBody, error) {
 	start := parseURL(e.URL)
 
-	// nginx adds the port on which it listens to a relative target, and the log doesn't say which that is.
+	// Ignore the port: nginx adds its listening port to a relative target, and the log doesn't record that port.
 	within := func(u *url.URL) bool { return hasName(u, start.Host) && !e.endsWhereOursDoes(u) }
 
 	var body loggedBody

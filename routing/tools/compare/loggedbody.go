@@ -8,10 +8,10 @@ import (
 	"github.com/tallygate/tallygate/routing/accesslog"
 )
 
-// loggedBody is what a line says about the whole body of an answer with 200. It is zero for other answers.
+// loggedBody is what a log line records about the body of a 200 response. It is zero for other responses.
 //
-// A logged size is seldom exactly that of the file. Headers and chunks add to it. Compression and a client that hangs up
-// take from it.
+// A logged size seldom equals the file's size. Headers and chunked encoding increase it, while compression and aborted downloads
+// reduce it.
 type loggedBody struct {
 	mediaType string
 	size      int64 // in bytes; 0: unknown
@@ -25,12 +25,12 @@ const (
 	minHeaders  = 50 // of a response
 	maxHeaders  = 4 << 10
 	minFraming  = 10       // what chunks or compression add to a body
-	maxFraming  = 40       // and a hundredth of the body
-	maxBuffered = 16 << 10 // a body that is logged as sent even if the client hangs up
+	maxFraming  = 40       // plus 1% of the body's size
+	maxBuffered = 16 << 10 // a body up to this size is logged as sent even if the client hangs up
 )
 
 // bodyOf returns what a request's line says about the body. It learns from each line whether the file's sizes include headers,
-// which the format doesn't tell: Debian's Apache has them in the combined format, and nginx doesn't.
+// which the format doesn't reveal: Debian's Apache counts headers in the combined format, and nginx doesn't.
 func (c *Comparison) bodyOf(r *accesslog.Request) loggedBody {
 	wasAnswered := r.Status >= http.StatusOK && r.Status < http.StatusBadRequest
 	if wasAnswered && r.Size >= 0 && r.Size < minHeaders {
@@ -54,7 +54,7 @@ func (c *Comparison) bodyOf(r *accesslog.Request) loggedBody {
 // uncompressed matches the User-Agent of clients that ask for no compression by default.
 var uncompressed = regexp.MustCompile(`^(?:curl|Wget)/|WindowsPowerShell/`)
 
-// rulesOut reports whether a client can't have got a file of a size.
+// rulesOut reports whether the logged size proves that the client didn't get a file of the given size.
 func (b loggedBody) rulesOut(size int64, userAgent string) bool {
 	if b.size == 0 || size == 0 || b.size == size {
 		return false

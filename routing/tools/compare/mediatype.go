@@ -8,7 +8,8 @@ func mediaType(contentType string) string {
 	return strings.ToLower(strings.TrimSpace(name))
 }
 
-// useInBrowsers returns what a browser uses a file of a media type as, or "" if that is no page or part of one.
+// useInBrowsers returns how a browser uses a media type, such as "page" or "style sheet". It returns "" for types that aren't a
+// page or part of a page.
 func useInBrowsers(mediaType string) string {
 	switch {
 	case mediaType == "text/html", mediaType == "application/xhtml+xml":
@@ -23,8 +24,8 @@ func useInBrowsers(mediaType string) string {
 	return ""
 }
 
-// breaksInBrowsers reports whether a page or a part of one gets a type with which it no longer works. Other changes of the
-// type don't matter to those who download a file. Static hosts call an install script at / a page.
+// breaksInBrowsers reports whether a page or a part of one gets a type with which it no longer works. Other changes of the type
+// don't matter to those who download a file. Scripts are exempt, because static hosts serve an install script at / as HTML.
 func breaksInBrowsers(was, is Answer) bool {
 	use := useInBrowsers(was.Type)
 	if use == "page" && is.Script {

@@ -43,7 +43,7 @@ func (t *Totals) add(v Verdict, requests int64) {
 	}
 }
 
-// Route has the results for the requests that one route gets, or that none of a domain does.
+// Route holds the results for the requests that one route serves, or for a domain's requests that match no route.
 type Route struct {
 	routeKey
 	Totals
@@ -105,7 +105,7 @@ func (c *Comparison) routeOf(e *entry) *Route {
 	return c.routes[key]
 }
 
-// count adds an entry to the report whose targets weren't followed. was may be nil.
+// count adds an entry to the report without the ends of its redirects, which weren't followed. was may be nil.
 func (c *Comparison) count(e *entry, v Verdict, was *Answer) {
 	bothFail := was != nil && was.isError() && e.ours.Answer.isError()
 	c.countExample(e, v, &Example{Was: was}, bothFail)

@@ -40,14 +40,14 @@ func mergeEqual(entries []*entry) []*entry {
 			continue
 		}
 		known.requests += e.requests
-		known.status = min(known.status, e.status) // it has worked if one of them has
+		known.status = min(known.status, e.status) // the request counts as successful if any of its entries was
 	}
 	return slices.Collect(maps.Values(merged))
 }
 
-// orderForSample puts the entries first that a sample of a size takes. Half of them are the most requested. The others are
-// spread over the remaining URLs, because differences hide in old versions and rare platforms. Requests that have failed
-// come last, so that scanners don't fill the sample.
+// orderForSample sorts entries so that the first size entries form the sample. Half of the sample are the most requested entries.
+// The others are spread over the remaining URLs, because differences hide in old versions and rare platforms. Requests that have
+// failed come last, so that scanners don't fill the sample.
 func orderForSample(entries []*entry, size int) {
 	failed := func(e *entry) int {
 		if e.status >= http.StatusBadRequest {

@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// End is what a client gets that follows a redirect out of the domain. Only headers are read.
+// End is the final response that a client gets when it follows a redirect out of the domain. Only headers are read.
 type End struct {
 	Answer
 	Error string `json:"error,omitempty"` // why there is no answer
@@ -38,8 +38,8 @@ func newTargetTransport(allows func(netip.Addr) bool) *http.Transport {
 	return &http.Transport{DialContext: dialer.DialContext, DisableCompression: true, MaxIdleConnsPerHost: parallel}
 }
 
-// followOutside returns the end of an answer to a request. It stops at a redirect back to the domain, because that has
-// another server after the move.
+// followOutside follows an answer's redirects outside the domain, and returns where they end. It stops at a redirect back to the
+// domain, because a different server answers there after the move.
 func followOutside(ctx context.Context, transport http.RoundTripper, r Request, a Answer) End {
 	if !a.isRedirect() {
 		return End{Answer: a}

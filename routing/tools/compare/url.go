@@ -61,7 +61,7 @@ func portOf(u *url.URL) string {
 	return u.Port()
 }
 
-// SameServer returns a function that reports whether a URL has the host of another one, and its port or a default one.
+// SameServer returns a function that reports whether a URL shares the given URL's host, and uses the same or a default port.
 func SameServer(of *url.URL) func(*url.URL) bool {
 	return func(u *url.URL) bool {
 		isServersPort := portOf(u) == "" || portOf(u) == portOf(of)
@@ -69,7 +69,7 @@ func SameServer(of *url.URL) func(*url.URL) bool {
 	}
 }
 
-// hasName reports whether a URL is one of HTTP on a host, whatever the port.
+// hasName reports whether u is an HTTP or HTTPS URL on the named host, with any port.
 func hasName(u *url.URL, name string) bool {
 	return defaultPorts[u.Scheme] != "" && name != "" && source.Host(u.Host) == name
 }
@@ -92,7 +92,7 @@ func targetOf(location string) target {
 	server := u.Scheme + "://" + u.User.String() + "@" + strings.ToLower(u.Hostname()) + ":" + portOf(u)
 	path := unescapeExcept(cmp.Or(u.EscapedPath(), "/"), pathDelimiters)
 
-	// The order of parameters matters only among those of one name.
+	// Order matters only among parameters with the same name.
 	params := strings.FieldsFunc(unescapeExcept(u.RawQuery, queryDelimiters), func(c rune) bool { return c == '&' })
 	slices.SortStableFunc(params, func(a, b string) int {
 		a, _, _ = strings.Cut(a, "=")
@@ -102,8 +102,8 @@ func targetOf(location string) target {
 	return target{file: server + path + "#" + u.Fragment, query: strings.Join(params, "&")}
 }
 
-// isSameFile reports whether the second file of a [target] is the first, perhaps with %2B for plus signs. The gateway writes
-// them so in the values of variables.
+// isSameFile reports whether two files of a [target] are equal, except that the second may contain %2B where the first contains
+// "+". The gateway escapes plus signs in the values of variables.
 func isSameFile(was, is string) bool {
 	for i := range len(was) {
 		switch {
@@ -118,7 +118,7 @@ func isSameFile(was, is string) bool {
 	return is == ""
 }
 
-// unescapeExcept decodes escapes, but writes those of some characters in upper case.
+// unescapeExcept decodes percent escapes. Escapes of the characters in kept remain, and are normalized to upper case.
 func unescapeExcept(text, kept string) string {
 	var b strings.Builder
 	for i := 0; i < len(text); i++ {

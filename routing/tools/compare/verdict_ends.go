@@ -35,7 +35,7 @@ func (c *Comparison) judgeSampled(e *entry, s sampled) Verdict {
 	}
 
 	isEqualSoFar := isAccepted || gainsRedirect || first == NoContents || first == TooLarge
-	becomesPage := s.isEnd.Size == 0 && useInBrowsers(s.isEnd.Type) == "page" && useInBrowsers(s.wasEnd.Type) != "page" // such as one to sign in
+	becomesPage := s.isEnd.Size == 0 && useInBrowsers(s.isEnd.Type) == "page" && useInBrowsers(s.wasEnd.Type) != "page" // such as a sign-in page
 	switch {
 	case !isEqualSoFar:
 		return first
@@ -65,8 +65,8 @@ func judgeFailedTarget(first Verdict, s sampled) Verdict {
 	return first
 }
 
-// losesDisposition reports whether a file that the old server has sent with Content-Disposition gets another name, or is
-// shown instead of saved. Without a name in the header, curl -OJ takes that of the request.
+// losesDisposition reports whether a file that the old server has sent with Content-Disposition gets another name, or is shown
+// instead of saved. Without a name in the header, curl -OJ takes the name from the requested URL.
 func losesDisposition(requested string, was, is Answer) bool {
 	if was.Disposition == "" || was.Disposition == is.Disposition || !was.isContent() {
 		return false

@@ -1,5 +1,5 @@
-// Package draft shows what a package would do that is not in the catalog yet or is being
-// edited: which rules would be selected, and whether its origins have the content.
+// Package draft shows how a new or edited package would behave before it is saved: which rules would be selected, and whether its
+// origins have the content.
 //
 // Nothing is simulated. The rules are compiled into a separate routing table, and origins are
 // requested by the same handlers that serve downloads, with the same restriction to public
@@ -77,7 +77,7 @@ func (o *Origins) Check(ctx context.Context, p *catalog.Package, sample string) 
 	return list, nil
 }
 
-// mirrored returns an image or a Python project with each of its mirrors as the only origin.
+// mirrored returns one copy of an image or Python package for each of its mirrors, with that mirror as the only origin.
 func mirrored(p *catalog.Package) (list []*catalog.Package) {
 	if p.Image != nil {
 		for _, m := range p.Image.Mirrors {

@@ -21,7 +21,7 @@ const (
 	Fails  Outcome = "fails"
 )
 
-// Verdict says whether a download works now, in sentences.
+// Verdict is the result of checking a download, with an explanation for people.
 type Verdict struct {
 	Outcome       Outcome
 	Title, Detail string
@@ -31,8 +31,8 @@ type Verdict struct {
 // CheckFunc is [Origins.Check].
 type CheckFunc func(ctx context.Context, p *catalog.Package, sample string) ([]Finding, error)
 
-// judgeTime is the time limit for asking the origin, while a person waits.
-const judgeTime = 5 * time.Second
+// judgeTimeout is the time limit for asking the origin, while a person waits.
+const judgeTimeout = 5 * time.Second
 
 // Judge asks the origin for what an explained request would get. withdrawal returns the withdrawal that stops a tag
 // of an image, or nil.
@@ -51,7 +51,7 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc, withdrawal
 	} else if p == nil {
 		return v
 	}
-	ctx, cancel := context.WithTimeout(ctx, judgeTime)
+	ctx, cancel := context.WithTimeout(ctx, judgeTimeout)
 	defer cancel()
 	findings, err := check(ctx, p, sample)
 	if _, v.LeadsTo, _ = strings.Cut(e.Location, "://"); len(findings) > 0 && p.Type != catalog.File {

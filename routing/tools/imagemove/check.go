@@ -25,13 +25,13 @@ type Registries interface {
 
 // Limits of a check.
 const (
-	// MaxTags is the number of pulled tags from which an image isn't checked.
+	// MaxTags limits the pulled tags of an image. An image with this many or more isn't checked.
 	MaxTags = 2000
 
-	maxIndexes  = 100 // of one image, whose platforms are checked; each takes several requests
-	maxRequests = 8   // at once, of all checks of a node
-	maxImages   = 4   // at once, of one check; few, so that a check that runs out of time has finished some
-	requestTime = 10 * time.Second
+	maxIndexes     = 100 // of one image, whose platforms are checked; each takes several requests
+	maxRequests    = 8   // at once, of all checks of a node
+	maxImages      = 4   // at once, of one check; few, so that a check that runs out of time has finished some
+	requestTimeout = 10 * time.Second
 )
 
 // Obstacle is why an image isn't ready.
@@ -57,12 +57,12 @@ type Verdict struct {
 	Package, Moved *catalog.Package
 
 	Obstacle Obstacle // empty: the image is ready
-	Tags     []string // those that are in the way
+	Tags     []string // the tags that block the move
 	Has      []string // tags at the new registry, if it lacks others
 	Err      error    // of the registry that couldn't be asked: for [NoTags], the old one
 
 	Found      int64    // pulled tags that the new registry has
-	Uncompared int64    // those whose digest at one of the registries is unknown
+	Uncompared int64    // pulled tags whose digest is unknown at one of the registries
 	Digests    []string // that clients pull without a tag, and only the old registry has
 }
 
@@ -77,10 +77,10 @@ func NewChecker(registries Registries) *Checker {
 	return &Checker{registries, make(chan struct{}, maxRequests)}
 }
 
-// Check finds out which images are ready: the new registry has each tag that was pulled, with the same digest and platforms.
-// Tags that the old registry no longer has don't matter. If the old one can't be asked, which is a reason to
-// move, digests aren't compared. pulled has the tags and digests by package ID, most pulls first. When ctx ends,
-// the remaining images are [OutOfTime].
+// Check finds out which images are ready: the new registry has each tag that was pulled, with the same digest and platforms. Tags
+// that the old registry no longer has don't matter. If the old registry is unavailable, which may be why the owner is moving,
+// digests aren't compared. pulled lists the tags and digests by package ID, most pulls first. When ctx ends, the remaining images
+// are [OutOfTime].
 func (c *Checker) Check(ctx context.Context, plan Plan, images []*catalog.Package, pulled map[string][]string) []Verdict {
 	run := &check{Checker: c}
 	verdicts := make([]Verdict, len(images))
@@ -109,7 +109,7 @@ func each(n, limit int, f func(i int)) {
 // check is one call of [Checker.Check].
 type check struct {
 	*Checker
-	failed sync.Map // the error by registry that is down or limits requests, and gets no more
+	failed sync.Map // errors by registry; a registry that is down or limits requests isn't asked again
 }
 
 // ask sends one request to the registry of an image.
@@ -123,7 +123,7 @@ func ask[T any](ctx context.Context, c *check, image *catalog.Image, request fun
 	if err, ok := c.failed.Load(image.Registry); ok {
 		return result, err.(error)
 	}
-	limited, cancel := context.WithTimeout(ctx, requestTime)
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	result, err = request(limited)
 	if err != nil && ctx.Err() != nil {
@@ -197,7 +197,7 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 	case len(pulled) >= MaxTags:
 		return TooManyTags
 	}
-	// A stored password may only open an image that is private today: anonymous clients have none.
+	// Use a stored password only if the image is already private, because anonymous clients have no password.
 	var oldAs, nextAs string
 	if old.AllowPrivatePulls || old.ServeStored {
 		if _, err := c.tags(ctx, old, ""); errors.Is(err, container.ErrDenied) {
@@ -294,8 +294,8 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 	return ""
 }
 
-// CopyCommand returns commands that copy what is in the way, with all platforms and the same digests. They
-// replace no other tags, which may be newer at the new registry.
+// CopyCommand returns commands that copy the missing or differing images, with all platforms and the same digests. They replace
+// no other tags, which may be newer at the new registry.
 func (v *Verdict) CopyCommand() string {
 	from, to := Location(v.Package.Image), Location(v.Moved.Image)
 	switch {

@@ -12,8 +12,8 @@ import (
 // UndoTime is how long a move can be undone.
 const UndoTime = 30 * 24 * time.Hour
 
-// The IDs of the requests that move images and undo that begin with these. The audit log keeps them, and
-// so tells moves from other changes.
+// Prefixes for the IDs of requests that move images or undo a move. The audit log keeps request IDs, so the prefixes distinguish
+// moves from other changes.
 const (
 	Request     = "move-"
 	UndoRequest = "undo-move-"
@@ -36,7 +36,7 @@ type Moved struct {
 	Undone        bool // the next change undid the move
 }
 
-// Recent returns the moves of an owner's images that the audit log has of the last [UndoTime], newest first.
+// Recent returns the moves of an owner's images within the last [UndoTime], newest first. It reads them from the audit log.
 func Recent(view *catalog.View, owner string, now time.Time) (moves []*Move) {
 	next := map[string]*catalog.AuditEntry{} // the following change of the image, by package ID
 	for e := range view.Audit(catalog.AuditQuery{Owner: owner, Kind: catalog.KindPackage, From: now.Add(-UndoTime)}) {
@@ -95,7 +95,7 @@ func (m *Move) Undo() (ops []catalog.Op) {
 			continue
 		}
 		p, before := *image.Package, *image.Before
-		before.Mirrors = p.Image.Mirrors // the log has only the changed ones, and a move changes none
+		before.Mirrors = p.Image.Mirrors // the log records only changed mirrors, and a move changes no mirror
 		p.Image = &before
 		ops = append(ops, catalog.Op{Package: &p, IfVersion: new(p.Version)})
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// tagPrefix returns what comes before the version in the project's tags, such as v. It is empty if they differ in that, so
-// that the route reaches all releases. But a tag such as cli/v1.2 selects one of several products.
+// tagPrefix returns what comes before the version in the project's tags, such as v. It is empty if the tags have different
+// prefixes, so that the route reaches all releases. But a tag such as cli/v1.2 selects one of several products.
 func (p *Project) tagPrefix(listed []releases.Release) string {
 	newest := p.newest(listed)
 	tag := cmp.Or(p.tag, newest.Tag)
@@ -40,9 +40,9 @@ func (p *Project) tagSuffix(listed []releases.Release) string {
 	return p.tag[start:]
 }
 
-// isMainProgram reports whether "latest" has to follow the product of a release: it has builds, and either the repository's
-// name or no other product beside it that has some. Without its prefix, "latest" would stay at v1.2 after the tags became
-// rocket-v2.0, or lead to a Helm chart.
+// isMainProgram reports whether a release belongs to the repository's main program, which "latest" has to follow. The release must
+// contain stable builds, and its product must either be named after the repository or be the only product with builds. If the
+// route omitted this product's tag prefix, "latest" would stay at v1.2 after the tags became rocket-v2.0, or lead to a Helm chart.
 func (p *Project) isMainProgram(r releases.Release, listed []releases.Release) bool {
 	product, _ := releases.SplitTag(r.Tag)
 	isOtherProgram := func(other releases.Release) bool {
@@ -52,7 +52,7 @@ func (p *Project) isMainProgram(r releases.Release, listed []releases.Release) b
 	return p.hasStableBuilds(r) && (p.isOfProduct(r) || !slices.ContainsFunc(listed, isOtherProgram))
 }
 
-// CanJudge reports whether some of the newest releases include the one that the proposal should follow.
+// CanJudge reports whether listed, the newest releases, already includes a release to base the proposal on.
 func (p *Project) CanJudge(listed []releases.Release) bool {
 	return slices.ContainsFunc(listed, func(r releases.Release) bool { return p.isOfProduct(r) && p.hasStableBuilds(r) })
 }
@@ -63,8 +63,8 @@ func (p *Project) hasStableBuilds(r releases.Release) bool {
 	return version != "" && r.Stable() && p.offersOf(r) != Offers{}
 }
 
-// newest returns the release that the proposal follows, which is zero if there is none. If possible, it is the newest stable one
-// with builds, of the pasted product.
+// newest returns the release that the proposal is based on, or the zero Release if listed is empty. It prefers the pasted
+// product's newest stable release with builds.
 func (p *Project) newest(listed []releases.Release) releases.Release {
 	suffixes := releases.ProductSuffixes(listed)
 	hasSameSuffix := func(r releases.Release) bool { return suffixes[r.Tag] == suffixes[p.tag] }
@@ -83,7 +83,8 @@ func (p *Project) newest(listed []releases.Release) releases.Release {
 	return listed[0]
 }
 
-// isOfProduct reports whether a release is of the pasted tag's product. Without a tag, that is the repository's own.
+// isOfProduct reports whether a release belongs to the same product as the pasted tag. If no tag was pasted, the product must have
+// no name, or the repository's name.
 func (p *Project) isOfProduct(r releases.Release) bool {
 	product, version := releases.SplitTag(r.Tag)
 	if version == "" {
@@ -96,7 +97,7 @@ func (p *Project) isOfProduct(r releases.Release) bool {
 	return product == "" || strings.EqualFold(strings.TrimRight(product, "-_@/"), p.Name())
 }
 
-// Offers says in which ways users could install a release.
+// Offers lists the ways in which users could install a release.
 type Offers struct{ Installer, Apt, RPM bool }
 
 // Offers returns the tag of the release that the proposal follows, and what its files allow.

@@ -27,7 +27,7 @@ type Found struct {
 	// empty.
 	Sample string
 
-	// Forms are possible routes for a file, the best first. The package has the first.
+	// Forms are possible routes for a file, the best first. Package uses the first form.
 	Forms []Form
 
 	// Project is set if the text may be the URL of a repository, or of a released file.

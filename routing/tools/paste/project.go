@@ -16,7 +16,7 @@ import (
 type Project struct {
 	releases.Project
 
-	// IsCertain is false if the URL could also be that of a file. Only its host knows.
+	// IsCertain is false if the URL might point to a file rather than a repository. Only a request to the host can decide that.
 	IsCertain bool
 
 	tag, file string // that the URL names; may be empty

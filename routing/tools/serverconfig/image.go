@@ -17,8 +17,8 @@ type realm struct{ url, service string }
 // noToken satisfies clients that ask for a token for a registry that requires none.
 const noToken = `{"token":"none"}`
 
-// image adds the images of a rule. Clients request a token for the name in their command, but the
-// registry requires one for its own, so their requests for tokens are redirected with another scope.
+// image adds the images of a rule. Clients request a token for the name in their command, but the registry requires a token for
+// its own name of the image, so their requests for tokens are redirected with another scope.
 func (w *writer) image(s *site, r *table.Rule) {
 	names := r.ImageRegexp()
 	img := image{about: r.String(), expr: "^/v2/(" + names + ")/((?:manifests|blobs|referrers)/[^/]+|tags/list)$"}

@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// alwaysMissing is what no configuration has, as lines of its first comment.
+// alwaysMissing lists the limitations of every generated configuration, as lines for its opening comment.
 var alwaysMissing = []string{
 	"That log has the addresses of clients. There are no badges. Downloads always go to the first origin.",
 	"Paths reach the origin as clients encode them. Amazon S3 reads a + in them as a space.",
@@ -58,8 +58,8 @@ func (w *writer) missingOnRoute(r *table.Rule) {
 	w.missingForWithdrawals(r)
 }
 
-// missingOrder names the packages with first_match whose routes alternate with those of others. The gateway chooses the
-// package first, which one list of routes can't express.
+// missingOrder warns about packages with first_match whose routes are interleaved with the routes of other packages. The gateway
+// chooses the package first, which a single list of routes can't express.
 func (w *writer) missingOrder(h *table.Host) {
 	var last *catalog.Package
 	ended := map[*catalog.Package]bool{}

@@ -17,7 +17,7 @@ import (
 
 // match is one expression of a route, with the names of its groups.
 type match struct {
-	expr   string // of the path, or of all if query is set
+	expr   string // matches the path, and also the query if query is set
 	groups []string
 	query  bool
 
@@ -280,8 +280,8 @@ func (m *match) withoutQuery(re *syntax.Regexp) error {
 // fileHost serves the files of PyPI at URLs that can be derived from their names.
 const fileHost = "https://files.pythonhosted.org/packages/"
 
-// project adds a Python project. Its page is that of the origin's index, where links are relative to
-// it, so installers find the files.
+// project adds a Python project. If the project has an origin index, its page redirects there, so that the page's relative links
+// lead installers to the origin's files.
 func (w *writer) project(s *site, r *table.Rule) {
 	index := r.Package.Index
 	project := "^/simple/" + strings.ReplaceAll(index.Project, "-", "[-_.]+")

@@ -1,10 +1,9 @@
 // Package serverconfig writes a routing table as the configuration of another web server, Caddy or nginx,
 // so that the addresses of downloads keep working without Tallygate.
 //
-// Each host becomes a list of regular expressions for the path and query of a request, in the order
-// in which the gateway tries its rules. The first that matches has the response, usually a
-// redirect. Images are proxied, because clients don't send their tokens to the host of a redirect.
-// What a configuration can't express is listed in its first lines; see [Differences].
+// Each host becomes a list of regular expressions for the path and query of a request, in the order in which the gateway tries its
+// rules. The first match decides the response, usually a redirect. Images are proxied, because clients don't send their tokens to
+// the host of a redirect. What a configuration can't express is listed in its first lines; see [Differences].
 package serverconfig
 
 import (
@@ -26,8 +25,8 @@ var Formats = []string{"caddy", "nginx"}
 type Options struct {
 	Format string // one of Formats
 
-	// Owners are those whose hosts are written. If nil, all are, including those under the base
-	// domain, which belong to the cluster's operator.
+	// Owners limits the configuration to these owners' hosts. If nil, the hosts of all owners are written, including the hosts
+	// under the base domain, which belong to the cluster's operator.
 	Owners []string
 
 	// TokenServer returns where clients get tokens for a repository, or an empty realm if they
@@ -74,7 +73,7 @@ type writer struct {
 	realms      map[string]realm // by registry
 }
 
-// Write writes the configuration. The only errors are an unknown format and those of w.
+// Write writes the configuration. It fails only if the format is unknown or writing to out fails.
 func Write(ctx context.Context, out io.Writer, t *table.Table, o Options) error {
 	if !slices.Contains(Formats, o.Format) {
 		return fmt.Errorf("%q is not a format; use %s", o.Format, strings.Join(Formats, " or "))
@@ -198,7 +197,7 @@ func (w *writer) host(h *table.Host) {
 	w.sites = append(w.sites, s)
 }
 
-// add adds responses, except for those whose expression already has one.
+// add adds responses. It skips a response if the site already uses its expression.
 func (s *site) add(list ...response) {
 	for _, r := range list {
 		if !s.exprs[r.expr] {

@@ -73,7 +73,7 @@ func (w *writer) withdrawn(r *table.Rule, m match) (list []response) {
 	return list
 }
 
-// replaceGroup returns an expression in which a capturing group, counted from 0, has another content.
+// replaceGroup replaces the content of the n-th capturing group in an expression, counting from 0.
 func replaceGroup(expr string, n int, content string) string {
 	start, depth := 0, 0
 	for _, at := range exprTokens.FindAllStringIndex(expr, -1) {
