@@ -22,34 +22,34 @@ type Request struct {
 	Target string // the path and the query, as the client sent them
 	Status int
 	Size   int64       // of the response, in bytes; -1: unknown
-	Header http.Header // those that the log has, and that decide what a request counts as
-	ID     string      // that a CDN gave to the request
+	Header http.Header // the logged headers that decide what a request counts as
+	ID     string      // the ID that a CDN gave to the request
 
-	// Location is that header of the response, as it was logged. It may be relative.
+	// Location is the response's Location header, as it was logged. It may be relative.
 	Location string
 
-	// Length is the size that the whole body has, however much of it was sent.
+	// Length is the size of the whole response body in bytes, even if only a part was sent.
 	Length int64
 
-	// ContentType is that header of the response.
+	// ContentType is the response's Content-Type header.
 	ContentType string
 
-	// LogsRanges reports whether the line would have the header Range if the client had sent one.
+	// LogsRanges reports whether the log's format records the Range header.
 	LogsRanges bool
-	// LeadsBack reports whether the line has a Location on the host of the request.
+	// LeadsBack reports whether Location points to the server that received the request.
 	LeadsBack bool
-	// Forwarded reports whether the line has another public address than Addr for the client, which isn't trusted.
+	// Forwarded reports whether an untrusted forwarding header names a public client address that differs from Addr.
 	Forwarded bool
 	// HiddenByCloudflare reports whether Addr is Cloudflare's, and the line doesn't name the client.
 	HiddenByCloudflare bool
 
-	// ClientName is what the line has in place of an address, such as a host name. It must not be stored.
+	// ClientName is the text that was logged instead of an address, such as a host name. It must not be stored.
 	ClientName string
 
 	identity identity
 }
 
-// IsRedirect reports whether the status is that of a redirect.
+// IsRedirect reports whether the response was a redirect.
 func (r *Request) IsRedirect() bool {
 	return r.Status > http.StatusMultipleChoices && r.Status < http.StatusBadRequest && r.Status != http.StatusNotModified
 }
@@ -60,7 +60,7 @@ func (r *Request) Path() string {
 	return path
 }
 
-// UserAgent returns the header, or "".
+// UserAgent returns the User-Agent header, or "".
 func (r *Request) UserAgent() string {
 	if values := r.Header["User-Agent"]; len(values) > 0 {
 		return values[0]
@@ -72,7 +72,7 @@ func (r *Request) UserAgent() string {
 // or a connection on which the client didn't speak HTTP.
 var ErrNoRequest = errors.New("the line has no request")
 
-// The other errors of [Parser.Parse]. None quotes the line, because it has an address.
+// The other errors of [Parser.Parse]. None quotes the line, because the line contains a client's address.
 var (
 	errUnknown    = errors.New("unknown format of an access log; describe it with --log-format")
 	errIncomplete = errors.New("the line is incomplete")

@@ -78,7 +78,7 @@ func splitBunny(line string, v *values) bool {
 
 // table is a log in the W3C's extended format, as CloudFront and IIS write it. A comment names the columns.
 type table struct {
-	columns []alias // the rank of unknown ones is zero
+	columns []alias // an unknown column has rank zero
 }
 
 // readComment reads the names of the columns, if a comment has them.

@@ -12,7 +12,7 @@ import (
 // forwarded returns the client or the list of hops that a proxy has named, or "".
 func (v *values) forwarded() string { return cmp.Or(v.text[cloudflareClient], v.text[forwardedFor]) }
 
-// convertClient sets what p.request says about the client. logged is the result of [clientAddress].
+// convertClient fills in the fields of p.request that describe the client. logged is the result of [clientAddress].
 func (p *Parser) convertClient(logged netip.Addr) {
 	v, r := &p.values, &p.request
 
@@ -75,10 +75,11 @@ func behindCloudflare(v *values) (client netip.Addr) {
 // hopSpaces removes the spaces of a list as IIS and CloudFront encode them.
 var hopSpaces = strings.NewReplacer("+", "", "%20", "", `\x20`, "")
 
-// clientAddress returns the client's address. logged is that of the connection, or a list that begins with the client's.
+// clientAddress returns the client's address. logged is the address of the connection, or a list of addresses that begins with the
+// client. forwarded is the value of a header such as X-Forwarded-For.
 //
-// A private address is that of a proxy, if X-Forwarded-For has a public one. The last of these is used, because a
-// client can send the earlier ones itself.
+// If logged contains no public address, the request probably came through a proxy, and the last public address in forwarded is
+// used, if any. The client could have forged the earlier entries.
 func clientAddress(logged, forwarded string) netip.Addr {
 	var addr netip.Addr
 	for text := range strings.SplitSeq(logged, ",") {
@@ -113,10 +114,10 @@ func parseAddress(text string) netip.Addr {
 
 func isPublic(addr netip.Addr) bool { return addr.IsGlobalUnicast() && !addr.IsPrivate() }
 
-// withoutAddress removes an address from a text, where proxies and scanners put it. It stays where it is a part of a longer
-// number or the version of a product: the address 140.0.0.0 of an anonymized log is in Chrome/140.0.0.0.
+// withoutAddress removes an address from a text, where proxies and scanners put it. The address is kept where it is a part of a
+// longer number or the version of a product: the address 140.0.0.0 of an anonymized log is in Chrome/140.0.0.0.
 //
-// The IDs of stored lines depend on its result.
+// The IDs of stored lines depend on this function's result.
 func withoutAddress(text, address string) string {
 	before, after, found := strings.Cut(text, address)
 	if !found {

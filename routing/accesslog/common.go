@@ -73,7 +73,7 @@ func cutLastWord(s string) (before, word string) {
 	return s[:max(space, 0)], s[space+1:]
 }
 
-// words reads values that spaces separate. Those with spaces are in quotes.
+// words reads space-separated values. A value that contains spaces is in quotes.
 type words struct {
 	rest       string
 	incomplete bool // a value was missing, or its closing quote
@@ -89,7 +89,7 @@ func (w *words) next() (value string) {
 		return value
 	}
 
-	// A quote that no space follows is text, because some servers don't escape them.
+	// A quote ends the value only before a space or at the end of the line, because some servers don't escape quotes.
 	text := w.rest[1:]
 	end := indexUnescaped(text, `" `)
 	if end < 0 && strings.HasSuffix(text, `"`) {

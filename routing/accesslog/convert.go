@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 )
 
-// convert makes p.request of p.values.
+// convert builds p.request from p.values.
 func (p *Parser) convert() (err error) {
 	v, r := &p.values, &p.request
 
@@ -44,7 +44,7 @@ func (p *Parser) convert() (err error) {
 	logged := clientAddress(v.text[address], v.forwarded())
 	r.identity = identityOf(r, v.text[userAgent], logged)
 
-	// Only what follows may change without changing the IDs of lines.
+	// The line's ID is fixed at this point. Changing the code above would change the IDs of lines that are already stored.
 	if v.isEncoded {
 		decodeCloudFront(v)
 		_, _, r.Target = requestLine(v)
@@ -76,7 +76,7 @@ func leadsBack(location string, r *Request, authority string) bool {
 		return err == nil
 	}
 
-	// Another port is another server, unless it is that of HTTPS for the same path.
+	// A different port means a different server, unless the path stays the same, as in a redirect from HTTP to HTTPS.
 	sameServer := u.Port() == "" || u.Host == authority || u.EscapedPath() == r.Path()
 	return source.Host(u.Host) == r.Host && sameServer
 }
@@ -99,7 +99,7 @@ func (p *Parser) convertHeaders() {
 		}
 	}
 
-	if hops := v.forwarded(); hops != "" { // so that these addresses leave the other texts
+	if hops := v.forwarded(); hops != "" { // kept so that these addresses can be removed from other fields
 		r.Header["X-Forwarded-For"] = []string{hopSpaces.Replace(hops)}
 	}
 }
@@ -114,7 +114,7 @@ func requestLine(v *values) (verb, hostName, target string) {
 		target = target[:end]
 	}
 
-	// The first line has what the client sent. nginx's $uri is decoded, and may have been rewritten.
+	// Prefer the request line, which shows what the client sent. nginx's $uri is decoded, and may have been rewritten.
 	hasOwnPath := target == "" || v.rank[path] == bestRank
 	if hasOwnPath {
 		target = v.text[path]
@@ -135,7 +135,7 @@ func requestLine(v *values) (verb, hostName, target string) {
 	return verb, source.Host(hostName), target
 }
 
-// clock parses times. It remembers the last one, because many lines have the same.
+// clock parses timestamps. It caches the last result, because consecutive lines often share a timestamp.
 type clock struct {
 	text string
 	time time.Time
@@ -169,7 +169,7 @@ func (c *clock) parse(day, text string) (time.Time, error) {
 func parseTime(text string) (time.Time, error) {
 	if strings.IndexByte(text, ':') == len("02/Jan/2006") && text[2] == '/' {
 		if !strings.Contains(text, " ") {
-			text += " +0000" // HAProxy writes none
+			text += " +0000" // HAProxy writes no time zone
 		}
 		t, err := time.Parse(commonTime, text)
 		if err != nil {

@@ -21,7 +21,7 @@ type Detector struct {
 // NewDetector returns a detector for logs in a format, which may be the zero Format.
 func NewDetector(f Format) *Detector { return &Detector{parser: NewParser(f)} }
 
-// Add reads the next line that isn't empty, and reports whether that has decided it.
+// Add reads the next non-empty line, and reports whether the detector has reached its decision.
 func (d *Detector) Add(line string) (decided bool) {
 	d.lines++
 	r, err := d.parser.Parse(line, false)
@@ -39,7 +39,7 @@ func (d *Detector) Add(line string) (decided bool) {
 		d.IsLog, d.Start = true, r.Time
 		return true
 	case hasMethod && v.has(status), v.has(logger), d.parser.table.columns != nil:
-		d.IsLog = true // but this line doesn't say when it starts
+		d.IsLog = true // keep reading: Start is still unknown
 	}
 	return d.lines >= maxDetected
 }

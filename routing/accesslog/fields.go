@@ -5,17 +5,17 @@ import (
 	"strings"
 )
 
-// field is something that a line can say about a request.
+// field identifies one property of a request that a log can record.
 type field uint8
 
 const (
-	timeOfDay field = iota // with the date, unless that has a field of its own
+	timeOfDay field = iota // includes the date, unless the log has a separate date field
 	date
 	address
 	port
 	forwardedFor
 	cloudflareClient
-	cloudflareColumn // other names of that header, which count only if the address is Cloudflare's
+	cloudflareColumn // other names for CF-Connecting-IP, trusted only if the request came from Cloudflare
 	host
 	googleBucket
 	method
@@ -48,12 +48,12 @@ const (
 	purpose
 	flatpakRef
 
-	fields // their number
+	fields // the number of fields
 )
 
-// known has each field's name for --fields, and its names in logs, the most reliable first. They are nginx's variables,
-// and the keys or columns of Caddy, Traefik, Cloudflare, CloudFront, Google Cloud and the usual JSON formats, as
-// [normalName] writes them. The names of headers are added by [newAliases].
+// known lists each field's name for --fields, and its names in logs, the most reliable first. They are nginx's variables, and the
+// keys or columns of Caddy, Traefik, Cloudflare, CloudFront, Google Cloud and the usual JSON formats, as [normalName] writes them.
+// The names of headers are added by [newAliases].
 var known = [fields]struct{ name, aliases string }{
 	timeOfDay: {"time", "msec startutc edgestarttimestamp time_iso8601 time_local ts timestamp @timestamp date_time datetime time"},
 	date:      {"date", "date"},
@@ -103,7 +103,7 @@ type alias struct {
 	rank  uint8
 }
 
-// bestRank is that of names which a user has given.
+// bestRank is the rank of field names that the user has specified. It beats every built-in alias.
 const bestRank = 255
 
 var aliases, headerNames = newAliases()
@@ -126,7 +126,8 @@ func newAliases() (all map[string]alias, headers [fields]string) {
 	return all, headers
 }
 
-// NginxVariables returns the variables of nginx with all that a [Request] has. As keys of JSON, they are recognized.
+// NginxVariables returns the nginx variables that a log should record for a [Request]. The parser recognizes their names as JSON
+// keys.
 func NginxVariables() []string {
 	names := []string{"msec", "remote_addr", "http_x_forwarded_for", "host", "request_method", "request_uri", "status", "body_bytes_sent", "sent_http_location"}
 	for f := userAgent; f < fields; f++ {
@@ -143,7 +144,7 @@ type values struct {
 	text [fields]string
 	rank [fields]uint8 // zero: the line's format lacks the field
 
-	isEncoded bool // as CloudFront does it. The line's ID is made of the encoded values.
+	isEncoded bool // the values use CloudFront's encoding; the line's ID is computed before they are decoded
 }
 
 // has reports whether the format of the line has a field, even if it is empty.
@@ -155,7 +156,7 @@ func (v *values) hasTime() bool { return v.has(timeOfDay) || v.has(date) }
 // set sets a field that has one place in the format.
 func (v *values) set(f field, text string) { v.offer(alias{f, 1}, text) }
 
-// offer sets a field, unless it has a better value. "-" is empty.
+// offer sets a field, unless the field already holds a value of at least the same rank. "-" counts as empty.
 func (v *values) offer(a alias, text string) {
 	if text == "-" {
 		text = ""

@@ -27,9 +27,9 @@ func NewFormat(logFormat, jsonFields string) (Format, error) {
 	return f, err
 }
 
-// NewComparisonFormat is like [NewFormat], for requests that are compared and not counted. Their lines need no time, and
-// a JSON field such as "location" is taken for that header if it has a URL. An import doesn't guess that, because it
-// would leave out downloads if the field means something else.
+// NewComparisonFormat is like [NewFormat], for requests that are compared and not counted. Their lines need no time, and a JSON
+// field such as "location" is treated as the Location header if it contains a URL. An import makes no such guess, because it would
+// leave out downloads if the field means something else.
 func NewComparisonFormat(logFormat, jsonFields string) (Format, error) {
 	f, err := parseFormat(logFormat, jsonFields)
 	f.forComparison = true

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// IDs gives each request an ID that is the same whenever its line is imported. The ID is a hash of what the line says,
-// and of its rank among equal lines. It doesn't depend on the address or the query, which could be found by trying all.
+// IDs gives each request an ID that is the same whenever its line is imported. The ID is a hash of what the line says, and of its
+// rank among equal lines. It doesn't depend on the address or the query, which could be recovered from the hash by brute force.
 //
 // A rank is never higher than the number of equal requests, so a line that is imported again counts once. It can be too
 // low: ranks begin again where a log seems to repeat lines. Equal lines before and after that place then count once.
@@ -22,7 +22,7 @@ type IDs struct {
 
 	// The ranks of the last lines are in two generations, so that old ones can be dropped all at once.
 	ranks, older map[[hashSize]byte]uint32
-	rotated      time.Time // when ranks was begun
+	rotated      time.Time // when the current generation began
 
 	fileStart time.Time // of the current file's first request
 	latest    time.Time // of all requests since the ranks began
@@ -40,7 +40,7 @@ const (
 )
 
 // identity is what the ID of a line is made of. For a line that any release could read, it must stay the same, or stored lines
-// would count twice. So it has the values as they were split, before the client behind a CDN is found or a header is decoded.
+// would count twice. So it holds the values as they were split, before the client behind a CDN is found or a header is decoded.
 type identity struct {
 	numbers                       [3]int64 // the time, the status and the size
 	host, method, path, agent, id string

@@ -24,8 +24,8 @@ func cutObject(line string) (prefix, object string, ok bool) {
 	return line[:start], line[start:], true
 }
 
-// splitPrefixedJSON splits a line that has text before its object: that of syslog, or the time, the level, the logger and the
-// message of Caddy's console format.
+// splitPrefixedJSON splits a line in which text precedes the JSON object. The prefix is either a syslog header, or the time,
+// level, logger and message of Caddy's console format.
 func (f *Format) splitPrefixedJSON(prefix, object string, v *values) error {
 	console := strings.Split(prefix, "\t")
 	if len(console) < 4 {
@@ -86,7 +86,7 @@ func (f *Format) splitJSON(line string, v *values) error {
 	return nil
 }
 
-// likelyLocations are names that people give to the header Location, but some of them also to the client's place.
+// likelyLocations are common field names for the Location header. Some logs use them for the client's geographic location instead.
 var likelyLocations = []string{"location", "response_location", "response.location", "response.headers.location", "upstream_http_location"}
 
 func looksLikeURL(text string) bool {
@@ -100,8 +100,8 @@ type walk struct {
 
 	isEvent      bool // it has a field such as $time
 	isCloudFront bool
-	hasW3CAgent  bool // as CloudFront names the field, also if the owner has chosen only some fields
-	hasLevel     bool // as all messages of Caddy and Traefik have
+	hasW3CAgent  bool // the User-Agent field has CloudFront's name, which also identifies logs with only some of CloudFront's fields
+	hasLevel     bool // the object has a "level" field, like every message of Caddy and Traefik
 
 	likelyLocation string // the value of one of likelyLocations
 }
@@ -147,7 +147,7 @@ func (w *walk) note(name string) {
 	}
 }
 
-// textOf returns a value as text. Of a list, such as a header's values, it returns the first.
+// textOf returns a value as text. For a list, such as a header's values, it returns the first element.
 func textOf(value gjson.Result) string {
 	if value.IsArray() {
 		value = value.Get("0")

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// template is a log_format of nginx: a text, then variables with the text after each.
+// template is a parsed log_format of nginx: a literal prefix, then variables that are each followed by literal text.
 type template struct {
 	prefix string
 	parts  []part
@@ -19,7 +19,7 @@ type template struct {
 
 type part struct {
 	alias  alias  // its rank is zero for a variable that is dropped
-	spaces int    // that each value has
+	spaces int    // the number of spaces inside each value
 	after  string // empty at the end of the line
 }
 
@@ -38,7 +38,7 @@ var (
 	configEscapes = strings.NewReplacer(`\t`, "\t", `\"`, `"`, `\'`, `'`, `\\`, `\`)
 )
 
-// spacesIn has the variables whose values always have spaces.
+// spacesIn gives the number of spaces in the values of the variables that always contain some.
 var spacesIn = map[string]int{"time_local": 1, "request": 2}
 
 // parseTemplate parses a log_format, or only its text.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// suggestions are the formats that the reference prints. They aren't applied unasked: if a log was imported with another
+// suggestions are the formats that the reference prints. They aren't applied automatically: if a log was imported with another
 // description, its lines have other IDs, and would count twice.
 var suggestions = []struct{ server, logFormat string }{
 	{
@@ -34,7 +34,7 @@ var suggestions = []struct{ server, logFormat string }{
 // Suggest returns the server that seems to have written a line, and the log format that reads it. Both may be empty.
 func Suggest(line string) (server, logFormat string) {
 	for _, s := range suggestions {
-		format, _ := NewFormat(s.logFormat, "") // the tests use each
+		format, _ := NewFormat(s.logFormat, "") // tests check that every suggestion is valid
 		r, err := NewParser(format).Parse(line, false)
 		if err == nil && r.Size >= 0 {
 			return s.server, s.logFormat

@@ -62,7 +62,7 @@ var errOmitted = errors.New("journalctl has left out a long message; run it with
 // omitted is what journalctl writes in place of a long message.
 const omitted = "null"
 
-// readMessage reads a message of a system's log, which also has others, such as "Started nginx.service".
+// readMessage parses a message from syslog or journald. Not every message is a request: "Started nginx.service" is an example.
 func (p *Parser) readMessage(message string) error {
 	if message == omitted {
 		return errOmitted
@@ -93,7 +93,7 @@ func mayBeRFC5424(line string) bool {
 	return strings.Contains(line[:min(len(line), len("65535 <191>1 "))], ">1 ")
 }
 
-// systemMessage returns the message of a line, if that is an entry of syslog or journald.
+// systemMessage extracts the message from a syslog or journald entry. ok is false for any other line.
 func systemMessage(line string) (message string, ok bool) {
 	if strings.HasPrefix(line, "{") {
 		return journalMessage(line)

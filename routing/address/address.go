@@ -1,8 +1,8 @@
 // Package address sets the name at which people reach the gateway, checks that they do, and serves the admin
 // pages there.
 //
-// The admin listener never depends on the address: it neither redirects to it nor changes its cookies. So an
-// operator can always correct a wrong one.
+// The admin listener never depends on the address: it neither redirects to it nor changes its cookies. So an operator can always
+// correct a wrong address.
 package address
 
 import (
@@ -32,7 +32,7 @@ type Options struct {
 	Propose func(context.Context, *catalog.Command) (catalog.Result, error)
 
 	// Settings of the node that take precedence.
-	BaseDomain string // [catalog.LocalBase] if there is none
+	BaseDomain string // [catalog.LocalBase] if no base domain is configured
 	AdminURL   string
 	Public     []netip.Addr
 
@@ -57,7 +57,7 @@ type Options struct {
 type Service struct {
 	opts Options
 
-	// visited has the name for which a request from outside arrived, over HTTP and over HTTPS.
+	// visited holds the name for which a request from outside has arrived: index 0 for HTTP, and 1 for HTTPS.
 	visited [2]atomic.Pointer[string]
 
 	checking chan struct{} // capacity 1; held during a check, and guards last
@@ -72,8 +72,8 @@ func New(opts Options) *Service {
 	return &Service{opts: opts, checking: make(chan struct{}, 1)}
 }
 
-// AdminURL returns the URL of the admin pages for links that other people get: that of --admin-url, else
-// that at the address, else "". a may be nil.
+// AdminURL returns the URL of the admin pages, for use in links that are sent to other people. It prefers flag, the value of
+// --admin-url, to the admin path at address a. If neither is set, it returns "". a may be nil.
 func AdminURL(flag string, a *catalog.Address) string {
 	if flag != "" || a.Host() == "" {
 		return flag
@@ -81,7 +81,7 @@ func AdminURL(flag string, a *catalog.Address) string {
 	return "https://" + a.Name + AdminPath
 }
 
-// sharedSpace has the addresses of customers behind a provider's NAT (RFC 6598).
+// sharedSpace is the address range for customers behind a provider's NAT (RFC 6598).
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
 // Public reports whether an IP address can be reached from the internet.
@@ -129,7 +129,8 @@ func (r Reach) Only() string {
 	return [...]string{OwnNetwork: "only in this network", OwnMachine: "only on this machine"}[r]
 }
 
-// Parse returns the name in an answer to the question for the address. People often paste a URL.
+// Parse validates the address that an operator has entered, and returns its domain name. It accepts a URL, which people often
+// paste.
 func Parse(text string) (string, error) {
 	const example = "such as get.example.org"
 	name := strings.ToLower(strings.TrimSpace(text))

@@ -22,7 +22,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
-// Status is the address, and what is left to do until people reach the gateway there.
+// Status describes the gateway's address, and the steps that remain before people can reach the gateway there.
 type Status struct {
 	Name        string `json:"name,omitempty"` // empty: none is set
 	AdminURL    string `json:"admin_url,omitempty"`
@@ -39,7 +39,8 @@ type Status struct {
 	Done   bool    `json:"done"`
 }
 
-// LacksRecords reports whether Records should be added. Those of a name that works may be others, as behind a CDN.
+// LacksRecords reports whether the operator still needs to create the DNS records in s.Records. A name that already works needs no
+// change, even if its records differ, as they do behind a CDN.
 func (s Status) LacksRecords() bool {
 	return len(s.Records) > 0 && slices.ContainsFunc(s.Checks, func(c Check) bool { return (c.Name == "name" || c.Name == "hosts") && c.State != Done })
 }
@@ -51,7 +52,7 @@ type Record struct {
 	Value string `json:"value"`
 }
 
-// Check is the result of one check. Those that depend on it are left out until it allows them.
+// Check is the result of one check. A [Status] omits checks whose prerequisites aren't met yet.
 type Check struct {
 	Name  string `json:"name"` // name, port-80, port-443, certificate or hosts
 	Title string `json:"title"`
@@ -72,20 +73,20 @@ const (
 
 // Times of checks.
 const (
-	probeTime = 2 * time.Second // for the answer at one port
-	orderTime = 2 * time.Second // of waiting for a certificate
-	statusAge = time.Second     // for which callers share a result
+	probeTimeout = 2 * time.Second // how long to wait for a port to answer
+	orderTimeout = 2 * time.Second // how long to wait for a certificate
+	statusAge    = time.Second     // how long a result is cached
 )
 
-// checked is a status with what it was made from.
+// checked is a cached status.
 type checked struct {
 	status  Status
 	version uint64 // of the address
 	at      time.Time
 }
 
-// Status checks the address from this node, which can take some seconds. Once the name leads here, it orders
-// the certificate: issuers allow only a few failed attempts.
+// Status checks the address from this node, which can take some seconds. It orders the certificate only after the name points to
+// the gateway, because issuers allow only a few failed attempts.
 func (s *Service) Status(ctx context.Context) (Status, error) {
 	view := s.opts.View()
 	a := view.Address()
@@ -185,8 +186,8 @@ type checker struct {
 	name     string
 	expected []netip.Addr // where the name must point
 
-	// anonymous makes handshakes without the name first. A node then answers before it has a certificate, and
-	// orders none.
+	// anonymous makes probes try a TLS handshake without a server name first. A node completes such a handshake even before it has
+	// a certificate for the name, and doesn't order one.
 	anonymous bool
 }
 
@@ -195,7 +196,7 @@ type reply struct {
 	ip        netip.Addr
 	connected bool
 	ours      bool                // a node of this cluster answered
-	insecure  bool                // it took the request for one over HTTP
+	insecure  bool                // the node treated the request as plain HTTP
 	chain     []*x509.Certificate // over HTTPS
 }
 
@@ -254,7 +255,7 @@ func (c *checker) probe(ctx context.Context, ip netip.Addr, secure bool) reply {
 
 // ask sends one request of a probe.
 func (c *checker) ask(ctx context.Context, ip netip.Addr, secure bool, serverName string) reply {
-	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	out := reply{ip: ip}
 	conn, err := c.opts.Dial(ctx, "tcp", netip.AddrPortFrom(ip, uint16(portOf(secure))).String())
@@ -280,7 +281,7 @@ func (c *checker) ask(ctx context.Context, ip netip.Addr, secure bool, serverNam
 		return out
 	}
 	defer resp.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64)) // a part isn't the mark
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64)) // a truncated body won't match the mark
 	out.insecure = resp.Header.Get(insecureHeader) != ""
 	// Proxies in front of the gateway often redirect all of HTTP to HTTPS.
 	out.ours = string(body) == c.mark() || !secure && resp.Header.Get("Location") == "https://"+c.name+probePath && c.probe(ctx, ip, true).ours
@@ -303,8 +304,8 @@ func (c *checker) unresolved(found catalog.DomainFinding) Check {
 	return check
 }
 
-// resolved returns the check of a name with addresses. One that isn't wanted is right if the cluster answers
-// there, as behind a CDN.
+// resolved checks the IP addresses that the name resolves to. An unexpected public address is accepted if the cluster answers
+// there, as it does behind a CDN.
 func (c *checker) resolved(plain, secure []reply) Check {
 	check := Check{Name: "name", Title: "Name", State: Failed}
 	var right, wrong []netip.Addr
@@ -391,7 +392,7 @@ func (c *checker) certificate(ctx context.Context, replies []reply) Check {
 	}
 	have := c.opts.Certificate(c.name)
 	if have.State != "valid" && c.opts.Issues() {
-		ctx, cancel := context.WithTimeout(ctx, orderTime)
+		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 		defer cancel()
 		c.opts.Order(ctx, c.name)
 		have = c.opts.Certificate(c.name)

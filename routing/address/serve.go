@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 )
 
-// probePath is where nodes answer with the mark of their cluster, to tell them from other servers.
+// probePath is where nodes answer with the mark of their cluster, which distinguishes them from other servers.
 const probePath = "/.well-known/tallygate"
 
 // insecureHeader is in the answer at probePath if the admin pages would refuse the request for lack of HTTPS.
@@ -69,18 +69,18 @@ func (s *Service) Handler(r *http.Request, client source.Client, a *catalog.Addr
 	return nil
 }
 
-// redirected ends the query of a redirect to HTTPS. A proxy that doesn't report the scheme can look like a
-// browser, so only the request's return shows a loop.
+// redirected is appended to the query of a redirect to HTTPS. A proxy that doesn't report the scheme can look like a browser, so
+// the only sign of a redirect loop is that this marker comes back over HTTP.
 const redirected = "from=http"
 
-// proxyRemedy says how the gateway learns that a proxy serves HTTPS.
+// proxyRemedy is the advice for an operator whose proxy hides from the gateway that clients use HTTPS.
 const proxyRemedy = "Start the node with the proxy’s address in --trusted-proxies, and let the proxy send X-Forwarded-Proto. At a CDN, you can also turn on HTTPS to the origin."
 
 // overHTTPS passes a request to the admin pages if the client uses HTTPS, and otherwise sends the client there.
 func overHTTPS(w http.ResponseWriter, r *http.Request, client source.Client, admin http.Handler) {
 	target := url.URL{Scheme: "https", Host: client.Host, Path: r.URL.Path, RawPath: r.URL.RawPath}
 	query, again := strings.CutSuffix("&"+r.URL.RawQuery, "&"+redirected)
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead // clients would repeat others as GET
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead // after a redirect, clients would repeat other methods as GET
 	switch {
 	case client.Secure && (!again || !reads):
 		admin.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), arrivedKey{}, true)))

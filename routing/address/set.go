@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Answer is an operator's answer to the question for the address.
+// Answer is what an operator enters to set the gateway's address.
 type Answer struct {
 	Name        string `json:"name,omitempty"`
 	IP          string `json:"ip,omitempty"`           // empty: as before
@@ -19,8 +19,8 @@ type Answer struct {
 	Local       bool   `json:"local,omitempty"`        // instead of a name: the gateway is only used on its machine
 }
 
-// Set stores the address, and serves there what was served at the one before. Errors: [catalog.Refusal], or
-// that the cluster can't be changed now.
+// Set stores the address, and serves the previous address's packages at the new address. It returns a [catalog.Refusal] for an
+// unacceptable answer, or another error if the cluster can't accept changes at the moment.
 func (s *Service) Set(ctx context.Context, actor catalog.Actor, in Answer) error {
 	view := s.opts.View()
 	a, err := addressOf(in, view.Address())
@@ -110,8 +110,9 @@ func addressOf(in Answer, before *catalog.Address) (*catalog.Address, error) {
 	return a, nil
 }
 
-// moves returns the operations that serve an owner's packages, collections and pixels at a new address: those at
-// the one before, or those that only worked on this machine if they all have the same owner.
+// moves returns the operations that serve packages, collections and pixels at the new address name. It moves the objects that are
+// served at the previous address. If no address was set, it moves the objects that only worked on this machine, provided that they
+// all belong to one owner.
 func (s *Service) moves(ctx context.Context, view *catalog.View, name string) (ops []catalog.Op) {
 	old := view.Address().Host()
 	from := view.ServingDomain(old)

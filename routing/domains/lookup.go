@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Lookup returns the addresses of a name, or why it has none. It is for waiting until a record appears, so it
-// asks the name servers of the zone if it can: other resolvers remember for up to hours that a name was missing.
+// Lookup returns the addresses of a name, or why it has none. Callers poll it until a record appears, so it asks the name servers
+// of the zone if it can: other resolvers remember for up to hours that a name was missing.
 func (v *Verifier) Lookup(ctx context.Context, name string) ([]netip.Addr, catalog.DomainFinding) {
 	r := v.records()
 	zone, _ := publicsuffix.EffectiveTLDPlusOne(name) // without one, only the resolvers are asked

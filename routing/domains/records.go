@@ -116,7 +116,7 @@ func (r *records) target(ctx context.Context, name string) catalog.DomainFinding
 	return finding(catalog.RecordWrong, "%s points to %s%s, which is not this gateway", name, text.Some(others, 4), there.way())
 }
 
-// way returns the aliases as the end of a sentence, or "".
+// way describes the chain of aliases, as a clause to append to a finding. It returns "" if the name has no aliases.
 func (p addressReply) way() string {
 	if len(p.aliases) == 0 {
 		return ""
@@ -169,7 +169,7 @@ func (r *records) addresses(ctx context.Context, name string) (p addressReply) {
 			p.failure = got.failure
 		}
 		if got.absent || got.failure != "" {
-			break // so it is for the other type
+			break // the query for the other record type would end the same way
 		}
 	}
 	return p
@@ -185,7 +185,7 @@ func finding(outcome catalog.DomainOutcome, format string, args ...any) catalog.
 
 // Limits of DNS queries.
 const (
-	questionTime = 3 * time.Second // for one response
+	queryTimeout = 3 * time.Second // for one response
 	maxAliases   = 8               // maximum length of a CNAME chain
 	packetSize   = 1232            // bytes that pass every path unfragmented (DNS flag day 2020)
 )
@@ -198,8 +198,8 @@ type Resolver struct {
 	timeout time.Duration // for one response of one server
 }
 
-// NewResolver returns a resolver that queries the given servers (HOST:PORT), or those of the system
-// if the list is empty.
+// NewResolver returns a resolver that queries the given servers (HOST:PORT), or the servers in /etc/resolv.conf if the list is
+// empty.
 func NewResolver(servers []string) *Resolver {
 	if len(servers) == 0 {
 		if config, err := dns.ClientConfigFromFile("/etc/resolv.conf"); err == nil {
@@ -208,7 +208,7 @@ func NewResolver(servers []string) *Resolver {
 			}
 		}
 	}
-	return &Resolver{servers: servers, timeout: questionTime}
+	return &Resolver{servers: servers, timeout: queryTimeout}
 }
 
 // reply is the result of a query for one name and type.
@@ -217,7 +217,7 @@ type reply struct {
 	aliases []string // CNAME targets from the name to the records, in order
 	absent  bool     // the last name doesn't exist at all (NXDOMAIN)
 
-	// failure describes why the query failed. The other fields then have what was found before.
+	// failure describes why the query failed. The other fields then hold what was found before the failure.
 	failure string
 }
 
@@ -275,8 +275,8 @@ func aliasOf(answer []dns.RR, name string) string {
 // plain returns a name in the catalog's form: lower case, without the trailing dot.
 func plain(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
-// ask returns the response of the first server that has one: records, or that there are none.
-// Its error is shown to users.
+// ask queries the servers in order, and returns the first definite response, which may be that no such records exist. Its error is
+// shown to users.
 func (r *Resolver) ask(ctx context.Context, name string, qtype uint16) (*dns.Msg, error) {
 	if len(r.servers) == 0 {
 		return nil, errors.New("no name server is configured on this machine; set --dns-resolver")

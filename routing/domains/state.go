@@ -13,7 +13,7 @@ const (
 	steadyPause  = 6 * time.Hour    // for verified domains
 	firstPause   = 30 * time.Second // for others, because their owners may be changing records now
 	longestPause = 6 * time.Hour
-	servedPause  = time.Hour // at most, while a domain is served with one of its records, so that a change is noticed
+	servedPause  = time.Hour // upper limit while a domain is served with only one correct record, so that a change is noticed
 )
 
 // unprovedTime is how long an unverified claim lasts.
@@ -43,7 +43,7 @@ func nextState(d *catalog.Domain, before *catalog.DomainCheck, proof, target cat
 	missed := proof.Missed() || target.Missed()
 	state := d.State
 	switch {
-	case state == catalog.Asserted: // an operator's word holds, whatever DNS says
+	case state == catalog.Asserted: // a domain that an operator added stays served, whatever DNS returns
 	case right:
 		state, seen.FailingSince = catalog.Verified, time.Time{}
 	case state == catalog.Pending && proof.Outcome == catalog.RecordRight:
@@ -125,8 +125,8 @@ func (v *Verifier) mayBeReady(d *catalog.Domain) bool {
 // hasOlderNodes reports whether some node doesn't know the state [catalog.Ready].
 func (v *Verifier) hasOlderNodes() bool { return v.opts.Format() < catalog.ReadyFormat }
 
-// isUnblocked reports whether a pending claim had its proof at the last check, and nothing keeps it from being
-// served any longer: the other owner has left, or all nodes are upgraded.
+// isUnblocked reports whether a pending claim was proved at the last check, and nothing keeps it from being served any longer: the
+// other owner has left, or all nodes are upgraded.
 func (v *Verifier) isUnblocked(view *catalog.View, d *catalog.Domain) bool {
 	if d.State != catalog.Pending {
 		return false
@@ -135,15 +135,15 @@ func (v *Verifier) isUnblocked(view *catalog.View, d *catalog.Domain) bool {
 	return last != nil && last.Proof.Outcome == catalog.RecordRight && view.ServingDomain(d.Name) == nil && v.mayBeReady(d)
 }
 
-// hasLostItsProof reports whether another owner's proof ends a served claim, because the zone then has a new
-// owner. Records that point elsewhere are not sufficient.
+// hasLostItsProof reports whether a served claim is failing and its TXT record is missing or wrong. Another owner's proof then
+// ends the claim, because the zone has changed hands. It isn't enough that the name points elsewhere.
 func hasLostItsProof(view *catalog.View, holder *catalog.Domain) bool {
 	last := view.DomainCheck(holder.ID)
 	return holder.State == catalog.Failing && last != nil && last.Proof.Missed()
 }
 
-// recheck returns the operations that request a check of a served claim, whose proof may be gone. There are
-// none if it was just checked.
+// recheck returns the operations that request a check of a served claim, whose proof may be gone. It returns nil if the claim was
+// just checked.
 func recheck(view *catalog.View, holder *catalog.Domain, now time.Time) []catalog.Op {
 	last := view.DomainCheck(holder.ID)
 	hadProof := holder.State == catalog.Ready || holder.State == catalog.Verified

@@ -14,9 +14,9 @@ import (
 
 // Limits of the checks that clients start, for each node. Anyone can start a handshake.
 const (
-	switchPause = 3 * time.Second  // between two checks of one name
-	switchRate  = 20               // checks per second, of all names
-	switchTime  = 20 * time.Second // timeout for one check, including the wait for its turn
+	switchPause   = 3 * time.Second  // between two checks of one name
+	switchRate    = 20               // checks per second, of all names
+	switchTimeout = 20 * time.Second // timeout for one check, including the wait for its turn
 )
 
 // switchChecks has the checks that clients have started on this node.
@@ -38,12 +38,12 @@ func newSwitchChecks() switchChecks {
 	return switchChecks{pause: switchPause, limit: rate.NewLimiter(switchRate, switchRate), latest: make(map[string]*switchCheck)}
 }
 
-// CheckSwitch finds out whether the name of a ready domain has been switched to the gateway, and has the
-// leader verify it if so. Call it when a client arrives. It doesn't block: the channel is closed when the
-// check has ended, and this node's catalog has any new state.
+// CheckSwitch finds out whether the name of a ready domain has been switched to the gateway, and if so asks the leader to verify
+// it. Call it when a client arrives. It doesn't block: the channel is closed when the check has ended, and this node's catalog
+// shows the resulting state.
 //
-// Clients of one name share a check. One that comes too soon after the last is delayed and not dropped,
-// because the switch may have happened in between.
+// Clients of one name share a check. A check that comes too soon after the previous check is delayed rather than dropped, because
+// the switch may have happened in between.
 func (v *Verifier) CheckSwitch(d *catalog.Domain) <-chan struct{} {
 	s := &v.switches
 	s.mu.Lock()
@@ -74,10 +74,10 @@ func (v *Verifier) CheckSwitch(d *catalog.Domain) <-chan struct{} {
 	return check.done
 }
 
-// verifySwitch looks the name up on this node before it asks the leader. Each check of the leader changes
-// the catalog, and clients can arrive for weeks before the switch.
+// verifySwitch looks the name up on this node before it asks the leader. Each check by the leader changes the catalog, and clients
+// can arrive for weeks before the switch.
 func (v *Verifier) verifySwitch(d *catalog.Domain) error {
-	ctx, cancel := context.WithTimeout(context.Background(), switchTime) // outlives the client that started it
+	ctx, cancel := context.WithTimeout(context.Background(), switchTimeout) // outlives the client that started it
 	defer cancel()
 
 	if err := v.switches.limit.Wait(ctx); err != nil {

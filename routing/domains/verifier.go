@@ -4,10 +4,9 @@
 // The leader performs the checks, as one of its duties. Their results are in the catalog, so
 // that every node can show them and the next leader can continue.
 //
-// A claim is proved by a TXT record whose name contains the owner's and whose value is unique
-// to the claim. So a name that still points here because of a forgotten CNAME can't be taken
-// over: only someone who can change its zone can claim it. The proof alone gets a new claim
-// served, so that a domain in use can move here without a gap. state.go has the rules.
+// A claim is proved by a TXT record whose name contains the owner's name and whose value is unique to the claim. So a name that
+// still points here because of a forgotten CNAME can't be taken over: only someone who can change its zone can claim it. The proof
+// alone gets a new claim served, so that a domain in use can move here without a gap. state.go has the rules.
 package domains
 
 import (
@@ -36,12 +35,12 @@ type Options struct {
 	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)
 	Shown     func(ctx context.Context, version uint64) error
 
-	// Format returns the newest format of the catalog that all nodes read. If nil, that is [catalog.Format].
+	// Format returns the newest format of the catalog that all nodes read. If nil, [catalog.Format] is assumed.
 	Format func() int
 
 	Resolver *Resolver
 	Base     string              // the node's base domain, in canonical form; see [catalog.Address.Base]
-	Members  func() []netip.Addr // addresses of the cluster's nodes; if nil, only those of Base
+	Members  func() []netip.Addr // addresses of the cluster's nodes; if nil, only the addresses that Base resolves to count
 
 	// Answers reports whether the cluster answers at the gateway's address or a former one, wherever that points.
 	// It may be nil.
@@ -60,10 +59,10 @@ type Options struct {
 
 // Limits of the checks.
 const (
-	workers   = 16               // concurrent checks
-	lookTime  = 45 * time.Second // timeout for one name
-	scanPause = time.Minute      // maximum time between two scheduled passes
-	leastScan = 200 * time.Millisecond
+	workers      = 16               // concurrent checks
+	checkTimeout = 45 * time.Second // timeout for one name
+	scanPause    = time.Minute      // maximum time between two scheduled passes
+	leastScan    = 200 * time.Millisecond
 )
 
 // Verifier checks the DNS records of domains, as a duty of the leader, and provides the results
@@ -158,9 +157,9 @@ func (v *Verifier) Run(ctx context.Context, term uint64) error {
 	}
 }
 
-// due lists the claims to check now, requested ones first, and returns when to call it again.
-// Domains that are served anyway and were there when this node became the leader wait for
-// firstPause: each check is a change of the catalog, and there may be thousands.
+// due lists the claims to check now, requested ones first, and returns when to call it again. The first check of a domain that an
+// operator added before this node became the leader is delayed by firstPause. Such domains are served anyway, there may be
+// thousands, and each check writes to the catalog.
 func (v *Verifier) due(started time.Time) (ids []string, next time.Time) {
 	view, now := v.opts.View(), v.opts.Now()
 	next = now.Add(scanPause)
@@ -182,8 +181,8 @@ func (v *Verifier) due(started time.Time) (ids []string, next time.Time) {
 	return append(asked, ids...), next
 }
 
-// isDue reports whether it is time for the check after the last one, which may be nil. A check in the future
-// was made by a wrong clock, and so was its schedule.
+// isDue reports whether the next check is due. last is the previous check, or nil. If last is dated in the future, a clock was
+// wrong, so its schedule is ignored.
 func isDue(last *catalog.DomainCheck, now time.Time) bool {
 	return last == nil || !last.Next.After(now) || last.At.After(now)
 }
@@ -211,7 +210,7 @@ func (v *Verifier) checkClaim(ctx context.Context, term uint64, id string) {
 	if d == nil || !isDue(before, v.opts.Now()) && !v.isUnblocked(view, d) {
 		return // checked since it was listed
 	}
-	looking, cancel := context.WithTimeout(ctx, lookTime)
+	looking, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	var proof catalog.DomainFinding
 	if d.State != catalog.Asserted {
@@ -265,7 +264,7 @@ var ErrUnknown = errors.New("domain not found")
 // request is stored in the catalog, so it survives a change of the leader. If ctx ends first,
 // the check still takes place.
 //
-// Errors: [ErrUnknown], those of proposals, ctx's.
+// It returns [ErrUnknown] if the claim doesn't exist, and an error if the request can't be committed or ctx ends.
 func (v *Verifier) Check(ctx context.Context, id string) error {
 	return v.request(ctx, id, recentTime)
 }

@@ -27,9 +27,9 @@ type watchList struct {
 	changed chan struct{}                   // of capacity 1: a change is pending, however many there were
 }
 
-// Watch sets the hosts that [Pool.Serve] checks, and replaces those of earlier calls. An entry is
-// scheme://host[:port], or host[:port], for which https and then http is tried. It may have a path
-// to request, because a registry's API can be down while its front page isn't.
+// Watch sets the hosts that [Pool.Serve] checks, replacing the previous list. An entry is scheme://host[:port], or host[:port],
+// for which https and then http is tried. An entry may include a path to request, because a registry's API can be down while its
+// front page isn't.
 func (p *Pool) Watch(hosts []string) {
 	list := append([]string(nil), hosts...)
 	keys := make(map[string]bool, len(list))

@@ -14,14 +14,14 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Limits of a [Fetcher]. Owners choose origins, so slow or large ones must neither overload the node
-// nor delay those of others.
+// Limits of a [Fetcher]. Package owners choose their origins, so a slow origin or a large response must neither overload the node
+// nor delay requests to other origins.
 const (
 	// MaxBody is the size of the largest body that is read, in bytes, compressed or not.
 	MaxBody = 32 << 20
 
 	maxHops        = 5
-	smallBody      = 256 << 10   // is read whatever else is being read
+	smallBody      = 256 << 10   // bodies up to this size don't count toward the memory limits
 	maxReading     = 4 * MaxBody // memory for all larger bodies that are being read
 	maxHostReading = maxReading / 2
 )
@@ -32,19 +32,19 @@ var (
 	ErrBusy     = errors.New("too many large responses are being read at once")
 )
 
-// Fetcher sends the gateway's own requests to origins, such as those for indexes. It sends a limited
-// number at a time to each host, until their bodies are closed. Others wait as long as their contexts
-// last. So a host that hangs only delays what it serves itself. It is safe for concurrent use.
+// Fetcher sends the gateway's own requests to origins, for example for indexes. It limits the concurrent requests to each host. A
+// request holds its slot until the response body is closed, and further requests wait for a slot until their contexts end. So a
+// host that hangs delays only its own requests. It is safe for concurrent use.
 type Fetcher struct {
 	next    http.RoundTripper
 	perHost int64
 
 	mu      sync.Mutex
-	hosts   map[string]*hostUse // those with requests; guarded by mu, like reading
+	hosts   map[string]*hostUse // hosts with requests in progress; guarded by mu, like reading
 	reading int                 // bytes
 }
 
-// hostUse is what the requests to a host use. The numbers are guarded by Fetcher.mu.
+// hostUse tracks the slots and memory that the requests to one host occupy. The numbers are guarded by Fetcher.mu.
 type hostUse struct {
 	slots    *semaphore.Weighted
 	requests int // that have or wait for a slot

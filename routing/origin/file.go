@@ -22,13 +22,14 @@ const (
 // Answer is the response to a request for a file.
 type Answer struct {
 	Status  int           // after redirects; zero: unknown
-	Host    string        // that responded, if it isn't the requested one
-	Silent  bool          // this other host didn't respond
+	Host    string        // the host that a redirect led to, if it differs from the requested host
+	Silent  bool          // the target of a redirect didn't respond
 	Limited bool          // a quota, rate limit or budget is exhausted
-	Wait    time.Duration // until the next request, if the response says so
+	Wait    time.Duration // how long the origin asks us to wait before the next request; zero if unspecified
 }
 
-// Served reports whether the file exists and can be downloaded. An empty file has no first byte.
+// Served reports whether the file exists and can be downloaded. Status 416 counts as success, because an empty file can't satisfy
+// a request for its first byte.
 func (a *Answer) Served() bool {
 	return a.Status >= 200 && a.Status < 300 || a.Status == http.StatusRequestedRangeNotSatisfiable
 }

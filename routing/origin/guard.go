@@ -36,8 +36,8 @@ func (p *Pool) checkHost(ctx context.Context, host string) error {
 	return nil
 }
 
-// numeric reports whether a host ends in a number, as 127.1 and 0x7f000001 do. Proxies may read
-// these as addresses, even if they resolve to another one.
+// numeric reports whether a host ends in a number, as 127.1 and 0x7f000001 do. Proxies may read these as addresses, even if they
+// resolve to a different address.
 func numeric(host string) bool {
 	host = strings.TrimSuffix(host, ".")
 	_, err := strconv.ParseUint(host[strings.LastIndexByte(host, '.')+1:], 0, 64)
@@ -114,13 +114,13 @@ func unwrap(addr netip.Addr) netip.Addr {
 	return addr.Unmap()
 }
 
-// ofMachine are the link-local addresses, and the others at which clouds tell a machine its secrets.
-var ofMachine = prefixes("169.254.0.0/16", "fe80::/10", "100.100.100.200/32", "168.63.129.16/32", "192.0.0.192/32", "fd00:ec2::/32", "fd20:ce::254/128")
+// metadataRanges lists the link-local ranges and the addresses of cloud metadata services, which hand out a machine's credentials.
+var metadataRanges = prefixes("169.254.0.0/16", "fe80::/10", "100.100.100.200/32", "168.63.129.16/32", "192.0.0.192/32", "fd00:ec2::/32", "fd20:ce::254/128")
 
 // PublicOrPrivate reports whether addr is neither link-local nor a metadata service.
 func PublicOrPrivate(addr netip.Addr) bool {
-	isOfMachine := slices.ContainsFunc(ofMachine, func(p netip.Prefix) bool { return p.Contains(unwrap(addr)) })
-	return addr.IsValid() && addr.Zone() == "" && !isOfMachine
+	isMetadata := slices.ContainsFunc(metadataRanges, func(p netip.Prefix) bool { return p.Contains(unwrap(addr)) })
+	return addr.IsValid() && addr.Zone() == "" && !isMetadata
 }
 
 // Guard returns a [net.Dialer]'s ControlContext that fails with [ErrPrivateAddress] unless an address is allowed. It checks

@@ -44,9 +44,9 @@ type state struct {
 	until    time.Time     // while down: end of the window; failures before it are stragglers
 }
 
-// Up reports whether to send requests to an origin, named as by [At]. It is true for unknown
-// origins, and false while a host is down. Health checks find out when a watched host works again. For
-// others, it is true for one caller per second after the retry window, whose request shows it.
+// Up reports whether to send requests to an origin, named as by [At]. It is true for unknown origins, and false while a host is
+// down. Health checks find out when a watched host works again. For an unwatched host, Up returns true to one caller per second
+// after the retry window, and that caller's request tests the host.
 //
 // It takes no lock and allocates nothing.
 func (p *Pool) Up(origin string) bool {
@@ -177,9 +177,9 @@ type Health struct {
 	Up       bool      `json:"up"`
 	Checked  bool      `json:"checked"` // checked regularly, even without downloads
 	Failures int       `json:"failures,omitempty"`
-	Since    time.Time `json:"since,omitzero"`  // of the first of them
-	Last     time.Time `json:"last,omitzero"`   // of the last
-	Error    string    `json:"error,omitempty"` // of the last
+	Since    time.Time `json:"since,omitzero"`  // time of the first consecutive failure
+	Last     time.Time `json:"last,omitzero"`   // time of the last failure
+	Error    string    `json:"error,omitempty"` // reason for the last failure
 
 	// Refusals are the packages whose files the origin doesn't serve, although it may be up.
 	Refusals []Refusal `json:"refusals,omitempty"`

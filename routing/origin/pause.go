@@ -12,8 +12,8 @@ const (
 	maxPauses    = 1024
 )
 
-// KeepPauses returns a transport that sends a host nothing more until the time in Retry-After, after a response
-// with 429 or 503. Until then, requests get the same status.
+// KeepPauses returns a transport that honors Retry-After. After a host responds with 429 or 503, the transport stops contacting
+// the host for the given time, and answers requests itself with the same status.
 func KeepPauses(next http.RoundTripper) http.RoundTripper {
 	return &pauses{next: next, hosts: map[string]pause{}}
 }

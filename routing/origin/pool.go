@@ -5,10 +5,10 @@
 // made, each step has a time limit, and redirects are not followed. The caller decides what to
 // send, and whether to try another origin.
 //
-// A [Pool] also knows which origins are down, from its requests and from health checks, so that
-// traffic can move to a failover origin and back. For hosts with health checks, only these count,
-// because a failing path may belong to one owner of many. Whether an origin serves files is known
-// for each package, from requests for some that clients download: a quota may be one owner's.
+// A [Pool] also knows which origins are down, from its requests and from health checks, so that traffic can move to a failover
+// origin and back. For hosts with health checks, only the checks count, because a failing path may belong to one owner of many.
+// Whether an origin serves files is known for each package, from test requests for files that clients download, because a quota
+// may apply to only one owner.
 package origin
 
 import (

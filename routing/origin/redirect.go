@@ -85,13 +85,13 @@ func Next(resp *http.Response) (*http.Request, error) {
 // maxRedirects is how many redirects [Follow] follows.
 const maxRedirects = 10
 
-// Follow sends a request and those to which it is redirected, as [Next] makes them. It returns the
-// last response, whose body the caller closes. If onward isn't nil, it is called before each further
-// request, and ends with the redirect itself if it returns false.
+// Follow sends a request and follows its redirects by the rules of [Next]. It returns the last response, whose body the caller
+// closes. If onward isn't nil, Follow calls it before each further request. If onward returns false, Follow stops and returns the
+// redirect response.
 func Follow(transport http.RoundTripper, req *http.Request, onward func(next *http.Request) bool) (*http.Response, error) {
 	for range maxRedirects + 1 {
 		resp, err := transport.RoundTrip(req)
-		if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" { // it names only an IP address
+		if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" { // the error names only an IP address
 			return nil, fmt.Errorf("connect to %s: %w", req.URL.Host, err)
 		}
 		if err != nil || !IsRedirect(resp.StatusCode) {

@@ -29,14 +29,14 @@ func (r *Refusal) String() string {
 	return fmt.Sprintf("%s %s; retried at %s", r.Host(), r.Answer, r.Retry.UTC().Format("15:04 UTC"))
 }
 
-// FileChecks are the results of requests for files that clients download. One node sends them for all.
+// FileChecks are the results of requests for files that clients download. One node sends the requests for the whole cluster.
 type FileChecks struct {
 	Changed  time.Time `json:"changed"`  // when this result was made; identifies it
 	Origins  []string  `json:"origins"`  // that were asked for files, see [Key]
 	Refusals []Refusal `json:"refusals"` // at most one for each package and origin
 }
 
-// fileChecks are [FileChecks] for fast lookups. They don't change.
+// fileChecks is an immutable index of [FileChecks], for fast lookups.
 type fileChecks struct {
 	FileChecks
 	origins map[string]bool // that serve all files

@@ -72,7 +72,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		case late && !connected.Load():
 			// All connections were in use. Dialing has its own time limit.
 		case connected.Load() && p.watched.has(at):
-			// See below.
+			// Once a connection is made, only health checks decide whether a watched host is down.
 		default:
 			p.Failed(at, err)
 		}

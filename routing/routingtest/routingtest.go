@@ -30,10 +30,10 @@ import (
 	"github.com/tallygate/tallygate/routing/unmatched"
 )
 
-// Options returns complete options for a gateway that serves a table. A test replaces those that it is about.
+// Options returns complete options for a gateway that serves a table. A test replaces the options that it exercises.
 //
-// Events are discarded, every origin is up, and there are no images, releases or pages. Python, Helm and
-// "latest" have their real parts, but open no connections: what they fetch isn't there.
+// Events are discarded, every origin is up, and there are no images, releases or pages. Python, Helm and "latest" use their real
+// implementations, but open no connections and find nothing at their origins.
 func Options(tb testing.TB, rules *table.Table) routing.Options {
 	tb.Helper()
 	logger := slog.New(slog.DiscardHandler)

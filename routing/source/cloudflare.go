@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Cloudflare stands for Cloudflare's servers in a list of trusted proxies. It is an address that no
-// host has (RFC 6666). Their ranges can't stand for them, because they get less trust than other proxies:
-// anybody can send requests through them, and they pass on X-Forwarded-Host and Forwarded as clients wrote them.
+// Cloudflare stands for Cloudflare's servers in a list of trusted proxies. It is an address that no host has (RFC 6666).
+// Cloudflare's real ranges can't be listed instead, because its servers get less trust than other proxies: anybody can send
+// requests through them, and they pass on X-Forwarded-Host and Forwarded as clients wrote them.
 var Cloudflare = netip.MustParsePrefix("100::cf/128")
 
 // CloudflareName is how operators write [Cloudflare].

@@ -55,7 +55,7 @@ func (s *Resolver) firstUntrusted(peer netip.Addr, addrs []netip.Addr) (client n
 // invalid Addrs.
 func forwardedFor(values []string) []netip.Addr { return appendHops(nil, values) }
 
-// appendHops is [forwardedFor] with the caller's memory.
+// appendHops is like [forwardedFor], but appends to addrs.
 func appendHops(addrs []netip.Addr, values []string) []netip.Addr {
 	for i := len(values) - 1; i >= 0; i-- {
 		rest := values[i]
@@ -188,8 +188,7 @@ func cutElement(s string) (e Element, rest string, err error) {
 	}
 }
 
-// CutToken takes a token of a header (RFC 9110 section 5.6.2) off the front, in which others are
-// allowed, too.
+// CutToken takes a header token (RFC 9110 section 5.6.2) off the front of s. The token may also contain the characters in others.
 func CutToken(s, others string) (token, rest string) {
 	i := 0
 	for i < len(s) && (httpguts.IsTokenRune(rune(s[i])) || strings.IndexByte(others, s[i]) >= 0) {
@@ -220,7 +219,7 @@ func CutValue(s, others string) (value, rest string, ok bool) {
 	return "", "", false
 }
 
-// Claimed returns the addresses in proxy headers, trusted or not, except for a known one.
+// Claimed returns the addresses in proxy headers, trusted or not, except for the address known.
 func Claimed(h http.Header, known netip.Addr) (others []netip.Addr) {
 	add := func(addr netip.Addr) {
 		if addr.IsValid() && addr != known && len(others) < maxHops {

@@ -80,7 +80,7 @@ func authority(host string) (name, withPort string) {
 	return name, withPort + host[port:]
 }
 
-// isPort reports whether s is empty or a colon and digits; RFC 3986 allows none.
+// isPort reports whether s is empty or a colon and digits; RFC 3986 also allows a colon without digits.
 func isPort(s string) bool {
 	return s == "" || s[0] == ':' && len(s) <= 6 && strings.Trim(s[1:], "0123456789") == ""
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
 )
 
-// maxProxies limits how many addresses are remembered that may be proxies.
+// maxProxies limits how many possible proxies are remembered.
 const maxProxies = 256
 
 // Proxies finds proxies behind which all clients seem to be one, because the
@@ -30,7 +30,7 @@ type Proxies struct {
 
 // proxy is a private address that sends requests on behalf of others.
 type proxy struct {
-	client netip.Addr // the first one that it named; only in memory
+	client netip.Addr // the first client that the proxy named; kept only in memory
 	fault  fault
 }
 

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// manyClients is for how many clients a public address must forward to count as a proxy in front of the gateway.
+	// manyClients is the number of clients that a public address must forward for before it counts as a proxy in front of the
+	// gateway.
 	manyClients = 10
-	// publicPeriod is the time in which it must do so, and how long it is reported afterwards.
+	// publicPeriod is the window in which these clients are counted, and also how long the proxy is reported afterwards.
 	publicPeriod = 24 * time.Hour
 )
 
@@ -25,8 +26,8 @@ var (
 
 // seePublic examines a request with X-Forwarded-For whose client has a public address.
 //
-// Anybody can send such headers. So the address is neither shown nor recommended: it may be that of a
-// client, or of somebody who wants to be trusted.
+// Anybody can send such headers. So the address is neither shown nor recommended: it may belong to a client, or to somebody who
+// wants to be trusted.
 func (p *Proxies) seePublic(r *http.Request, client netip.Addr) {
 	network, isSuspect := suspect(r, client)
 	if !isSuspect {
@@ -38,8 +39,8 @@ func (p *Proxies) seePublic(r *http.Request, client netip.Addr) {
 	}
 }
 
-// seeVisitor examines a request with CF-Connecting-IP that counts for an address in a network instead. Proxies that
-// replace X-Forwarded-For pass this header on. Anybody can send it, so it leads only to a hint.
+// seeVisitor examines a request with CF-Connecting-IP that is attributed to an address in network rather than to the visitor in
+// that header. Proxies that replace X-Forwarded-For pass this header on. Anybody can send it, so it leads only to a hint.
 func (p *Proxies) seeVisitor(h http.Header, why fault, network netip.Prefix) {
 	if len(h["Cf-Worker"]) > 0 {
 		return // other people's Workers also send requests from Cloudflare

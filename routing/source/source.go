@@ -63,7 +63,7 @@ func (s *Resolver) Trusted(addr netip.Addr) bool {
 	return slices.ContainsFunc(s.trusted, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
-// Client is the original client's data of a request.
+// Client describes the original client of a request, and the host and scheme that it used.
 type Client struct {
 	// Addr is the client's address, with IPv4-mapped addresses as IPv4. It is invalid if a proxy
 	// hides it.

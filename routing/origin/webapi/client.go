@@ -44,7 +44,7 @@ func (e *LimitError) Error() string {
 	return "rate limit reached until " + e.Until.Format(time.RFC3339)
 }
 
-// RefusedError is an error status of a service, with its reason for people if it has one.
+// RefusedError is an error status of a service, with the service's explanation, if any.
 type RefusedError struct {
 	Status int
 	Reason string
@@ -58,7 +58,7 @@ func (e *RefusedError) Unwrap() error { return ErrFormat }
 // refusalOf returns the error for a status, with the reason in the body if there is one.
 func refusalOf(resp *http.Response) *RefusedError {
 	var body struct{ Message, Detail string }
-	_ = json.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(&body) // it may be a page
+	_ = json.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(&body) // the body may be HTML
 	reason := strings.Join(strings.Fields(cmp.Or(body.Message, body.Detail)), " ")
 	if letters := []rune(reason); len(letters) > maxReason {
 		reason = string(letters[:maxReason]) + "…"
@@ -66,8 +66,8 @@ func refusalOf(resp *http.Response) *RefusedError {
 	return &RefusedError{resp.StatusCode, reason}
 }
 
-// isTooMuch reports whether a request may work for a smaller part: the service needed too long, or the response
-// was cut at maxAnswer.
+// isTooMuch reports whether a failed request may succeed with a smaller page: the service needed too long, or the response was cut
+// at maxAnswer.
 func isTooMuch(err error) bool {
 	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		return refused.Status >= http.StatusInternalServerError
@@ -83,7 +83,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// Client sends the requests of one reading.
+// Client sends one series of requests to an API, such as the requests for a project's releases.
 type Client struct {
 	Transport http.RoundTripper
 	API       string
@@ -91,7 +91,7 @@ type Client struct {
 	Now       func() time.Time
 	Wait      func(ctx context.Context) error // before each request
 
-	// AnyToken leaves out a token that the service rejects, for example because it has expired.
+	// AnyToken makes the client continue without its token if the service rejects the token, for example because it has expired.
 	AnyToken bool
 
 	// OnToken, unless nil, is called with the error if the service refuses the token, and with nil if it accepts it.
@@ -102,13 +102,13 @@ type Client struct {
 	// Until is when further requests are allowed, if the last response said that none are left.
 	Until time.Time
 
-	// Refused is set if the service refuses the token for this repository. The token is then left out, because
-	// everybody may read public ones. Limits apply only to requests without it.
+	// Refused is set if the service refuses the token for this repository. The client then continues without the token, because
+	// anyone may read public repositories. Rate limits that it meets afterwards apply only to anonymous requests.
 	Refused error
 }
 
-// Get decodes the JSON response for a path or URL of the API. Errors: ErrMissing, ErrFormat, ErrToken,
-// [*LimitError], [*RefusedError], those of the transport.
+// Get decodes the JSON response for a path or URL of the API. Errors: ErrMissing, ErrFormat, ErrToken, [*LimitError],
+// [*RefusedError], or an error from the transport.
 //
 // Organizations on GitHub can refuse kinds of tokens (403), also for their public repositories.
 func (c *Client) Get(ctx context.Context, path string, into any) (http.Header, error) {
@@ -120,7 +120,7 @@ func (c *Client) Get(ctx context.Context, path string, into any) (http.Header, e
 	forbidden := isForbidden(err) || c.AnyToken && errors.Is(err, ErrToken)
 	if c.Token == "" || !forbidden {
 		if c.Refused != nil && errors.Is(err, ErrMissing) {
-			err = c.Refused // it is private
+			err = c.Refused // the repository is private
 		}
 		return header, err
 	}

@@ -16,8 +16,8 @@ const maxPages = 1000
 // each just within their limits.
 const maxListed = 500_000
 
-// Pages reads a list until it ends, or until enough returns true for a page. It reports whether it has read all of
-// the list. An oversized list is cut. If per_page is 100, 50, 10 or 5, a page that fails is requested in smaller parts.
+// Pages reads a list until it ends, or until enough returns true for a page. It reports whether it has read the whole list. An
+// oversized list is cut. If per_page is 100, 50, 10 or 5, a page that fails is requested in smaller parts.
 func Pages[T any](ctx context.Context, c *Client, next string, enough func(page []T) bool) (list []T, whole bool, err error) {
 	listed := 0
 	for range maxPages {
@@ -49,7 +49,7 @@ func Pages[T any](ctx context.Context, c *Client, next string, enough func(page 
 	return list, false, nil
 }
 
-// smallerPage returns the URL of a page that begins with the same release and has fewer, or "" if it has only one.
+// smallerPage returns the URL of a smaller page that begins with the same item, or "" if the page can't be made smaller.
 func smallerPage(at string) string {
 	u, err := url.Parse(at)
 	if err != nil {

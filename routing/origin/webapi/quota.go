@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// reserve is the number of requests of each hour that only urgent readings may use.
+// reserve is the number of requests in each hour's quota that are kept for [Urgent] requests.
 const reserve = 10
 
-// Quota is a transport through which several readers share what services allow. It sends a service one request at
-// a time, and none that the service would refuse: then it answers itself, as the service would.
+// Quota is a transport that lets several readers share the rate limits of services. It sends one request at a time to each
+// service. If the limit doesn't allow a request, Quota doesn't send it, and returns a rate-limit response itself.
 type Quota struct {
 	Transport http.RoundTripper
 	Now       func() time.Time

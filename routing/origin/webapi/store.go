@@ -22,8 +22,8 @@ type Store struct {
 	Actor     catalog.Actor
 	Logger    *slog.Logger
 
-	// Token raises GitHub's limit from 60 to 5,000 requests per hour. Empty: that of the operator's
-	// credential for github.com, if there is one.
+	// Token raises GitHub's limit from 60 to 5,000 requests per hour. If it is empty, the operator's credential for github.com is
+	// used, if any.
 	Token string
 }
 
@@ -39,7 +39,7 @@ var ErrTooLarge = errors.New("too large for the catalog")
 // maxDecoded limits the memory for a damaged value.
 const maxDecoded = 16 << 20
 
-// Load decodes the value with a name. If there is none, it has no effect.
+// Load decodes the value that is stored under a name. If no such value exists, it leaves into unchanged and returns nil.
 func (s *Store) Load(name string, into any) error {
 	view := s.View()
 	secret := view.SecretByName(name)
@@ -53,7 +53,7 @@ func (s *Store) Load(name string, into any) error {
 	return json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(data)), maxDecoded)).Decode(into)
 }
 
-// Seal returns the content of a secret with a value.
+// Seal encodes, compresses and encrypts a value for storage in the secret with the given name.
 func (s *Store) Seal(name string, value any) ([]byte, error) {
 	var data bytes.Buffer
 	w, _ := flate.NewWriter(&data, flate.BestCompression) // the level is valid
