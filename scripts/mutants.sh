@@ -8,7 +8,7 @@ shift 2
 cd "$(dirname "$0")/.."
 base=$(git merge-base "$base" HEAD)
 
-# gremlins copies the whole module for each worker, so it gets one without data, tools and binaries.
+# gremlins copies the whole module for each worker, so give it a copy without data, tools and binaries.
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 git clone --quiet --shared --no-checkout . "$dir/tree"

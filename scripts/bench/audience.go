@@ -15,8 +15,8 @@ import (
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 )
 
-// Clients have addresses in 198.18.0.0/15, which is for benchmarks. Those that connect use the
-// same ones in 127.18.0.0/15.
+// Clients have addresses in 198.18.0.0/15, which is for benchmarks. Clients that really connect use the corresponding addresses in
+// 127.18.0.0/15.
 const (
 	loggedOctet   = 198
 	loopbackOctet = 127
@@ -160,7 +160,7 @@ func writeAccessLog(path string, lines int, over period) error {
 	return errors.Join(w.Flush(), f.Close())
 }
 
-// writeInputs writes what is needed to repeat the import of the part logs by hand, such as for a profile.
+// writeInputs writes what is needed to repeat the import of the benchmark "logs" by hand, such as for a profile.
 func writeInputs(dir string, lines int) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

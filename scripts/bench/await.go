@@ -12,15 +12,15 @@ const idleAfter = 3500 * time.Millisecond
 
 // await checks a condition ten times a second, until it holds.
 func await(what string, done func() (bool, error)) error {
-	const patience = 15 * time.Minute
+	const timeout = 15 * time.Minute
 
-	for start := time.Now(); time.Since(start) < patience; time.Sleep(100 * time.Millisecond) {
+	for start := time.Now(); time.Since(start) < timeout; time.Sleep(100 * time.Millisecond) {
 		ok, err := done()
 		if ok || err != nil {
 			return err
 		}
 	}
-	return fmt.Errorf("still waiting for %s after %v", what, patience)
+	return fmt.Errorf("still waiting for %s after %v", what, timeout)
 }
 
 // awaitQuiet waits until a process has used less than 4% of a core for some time. That costs the process nothing.

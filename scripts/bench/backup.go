@@ -81,7 +81,7 @@ func (b *bench) startWithHistory(events int) (*meter, error) {
 	return m, nil
 }
 
-// fillYear gives a stopped node a year of events, and starts it once it has no work left with them.
+// fillYear gives a stopped node a year of events, lets the node finish processing them, and restarts it.
 func (m *meter) fillYear(events int) error {
 	if err := m.addSynthetic("-events", strconv.Itoa(events), "-days", "365", "-packages", "50"); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (m *meter) fillYear(events int) error {
 		return err
 	}
 
-	m.halt() // the memory of that work isn't the backup's
+	m.halt() // so that the memory for this work isn't attributed to the backup
 	return m.start(2, backupMemory)
 }
 
@@ -152,7 +152,7 @@ func (b *bench) restore(source, passphrase, dir string) error {
 	return nil
 }
 
-// redirectsDuringBackups compares the latency of redirects while one backup follows the other with that without any.
+// redirectsDuringBackups compares the latency of redirects during back-to-back backups with their latency without backups.
 func (b *bench) redirectsDuringBackups(node *process, passphrase string, duration time.Duration) error {
 	const path = "/dl/1.2/linux.tgz"
 	var ratios []float64

@@ -23,7 +23,7 @@ type measuredPage struct {
 	want       string // a text that the page must have
 }
 
-// companyLists has two periods of 28 days, and some days before them, or they wouldn't be compared.
+// companyLists covers two periods of 28 days and a few earlier days, without which the pages wouldn't compare the periods.
 var companyLists = pageSet{days: 60, packages: 20, companies: 20_000, pages: []measuredPage{
 	{"overview", "/?owner=acme", "Company "},
 	{"all companies", "/companies?owner=acme&wait=1", "Company "},

@@ -21,7 +21,7 @@ func (b *bench) builds() []build {
 	return list
 }
 
-// lap is what a job has taken up to some point.
+// lap is the cost of a job from its start up to some point.
 type lap struct {
 	what         string
 	cpu, elapsed time.Duration
@@ -110,7 +110,8 @@ type pair struct{ ours, theirs sample }
 func (p pair) rateRatio() float64 { return p.ours.PerSecond / p.theirs.PerSecond }
 func (p pair) cpuRatio() float64  { return float64(p.ours.CPU) / float64(p.theirs.CPU) }
 
-// medianPair returns the round with the median ratio of rates, so that a printed ratio is that of the figures beside it.
+// medianPair returns the round with the median ratio of rates, so that the printed ratio and the printed rates come from the same
+// round.
 func medianPair(rounds []pair) pair {
 	slices.SortFunc(rounds, func(a, b pair) int { return cmp.Compare(a.rateRatio(), b.rateRatio()) })
 	return rounds[len(rounds)/2]

@@ -21,7 +21,8 @@ func (b *bench) corrections() error {
 	return b.compare(fmt.Sprintf("Excluding a year with %d events: command and node", events), contenders)
 }
 
-// excludeYear spares the last day, so that an empty report doesn't pass for the right one.
+// excludeYear measures the exclusion of a year's events. It spares the last day, so that an empty report can't pass for the
+// correct result.
 func (m *meter) excludeYear(events int) ([]lap, error) {
 	days := period{days: lastYear.days - 1, daysAgo: 1}
 	excluded, err := m.downloads(days)

@@ -46,8 +46,8 @@ func (b *bench) everyday() error {
 	return nil
 }
 
-// trickle measures a stretch on open connections, and one with a new connection for each request.
-// Each begins amid traffic, so it stores as many earlier events as it leaves for later.
+// trickle measures a stretch on open connections, and another with a new connection for each request. Each stretch begins amid
+// traffic, so the node stores as many earlier events as it leaves for later.
 func trickle(server *httpsServer, duration time.Duration) ([]lap, error) {
 	visitors := newAudience(server.answered)
 

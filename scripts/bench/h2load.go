@@ -33,7 +33,7 @@ func sendOnOpenHTTP2(address string, duration time.Duration, seed int) (traffic,
 // h2load reports only the class of each status. checkRecords confirms that each one was 302, and a
 // request at the end of the turn checks the Location.
 func h2load(address, protocol string, duration time.Duration, seed int) (traffic, error) {
-	// A process has only one User-Agent, and all have the same address.
+	// Run several h2load processes, because each sends only one User-Agent. They all connect from the same address.
 	const processes, connections, paths = 8, 32, 2000
 
 	visitors := newAudience(seed)

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// handshakePlan says how to send requests that each have a connection of their own.
+// handshakePlan configures a load in which every request opens a new connection.
 type handshakePlan struct {
 	Address  string
-	Resume   bool // TLS sessions
+	Resume   bool // whether to resume TLS sessions
 	Duration time.Duration
 	Seed     int
 }

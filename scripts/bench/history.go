@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// historyEvents is the default size of the parts corrections, restore, telemetry and companies.
+// historyEvents is the default size of the benchmarks "corrections", "restore", "telemetry" and "companies".
 const historyEvents = 500_000
 
-// historyEnd is the end of the newest day that gets totals, which is an hour after it.
+// historyEnd is the end of the newest day that can have totals. A day gets its totals an hour after it ends.
 var historyEnd = time.Now().UTC().Add(-time.Hour).Truncate(24 * time.Hour)
 
 // period is a number of whole days, which end daysAgo before historyEnd.
@@ -27,15 +27,15 @@ func (p period) first() time.Time { return historyEnd.AddDate(0, 0, -p.daysAgo-p
 func (p period) from() string     { return p.first().Format(time.DateOnly) }
 func (p period) to() string       { return historyEnd.AddDate(0, 0, -p.daysAgo-1).Format(time.DateOnly) }
 
-// history describes imported lines. Each binary imports its own, because it may not open the data of another.
+// history describes imported lines. Each binary imports its own copy, because it may be unable to open another binary's data.
 type history struct {
 	binary string
 	lines  int
 	over   period
 }
 
-// prepare returns a stopped node with a history, whose totals are computed and whose old months are in files.
-// Parts share it, so they start only copies.
+// prepare returns a stopped node with a history, whose totals are computed and whose old months are in files. Several benchmarks
+// share the node, so they must start only copies of it.
 func (b *bench) prepare(h history) (*process, error) {
 	if node, ok := b.prepared[h]; ok {
 		return node, nil

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// httpsOptions configures the part https.
+// httpsOptions configures the benchmark "https".
 type httpsOptions struct {
 	rounds   int
 	duration time.Duration // of one turn: one server under one workload
@@ -39,17 +39,17 @@ type turn struct {
 	traffic
 	cpu time.Duration // of the server, until it has recorded all requests
 
-	// untilNext is its CPU time from the start of this turn to that of its next one. That adds its
+	// untilNext is the server's CPU time from the start of this turn to the start of its next turn. Unlike cpu, it includes
 	// timers, and the checkpoint that a node makes after two quiet seconds.
 	untilNext time.Duration
-	before    time.Duration // its CPU time at the start
+	before    time.Duration // the server's CPU time at the start of the turn
 }
 
 // turns has the turns of each server under one workload, in the order of the rounds.
 type turns map[*httpsServer][]turn
 
-// https measures recorded redirects over HTTPS: a node with analytics beside a bare Go server, and
-// Caddy and nginx with their access logs. With a baseline and -pairs, it then compares the two Tallygate binaries.
+// https measures recorded redirects over HTTPS. It compares a node with analytics against a bare Go server, and against Caddy and
+// nginx with access logs. With a baseline and -pairs, it then compares the two Tallygate binaries.
 func (b *bench) https() error {
 	options := b.httpsOptions
 

@@ -53,7 +53,7 @@ type httpsServer struct {
 	finalCPU func() (time.Duration, error)
 }
 
-// httpsServers are the servers of the part https. They share one core, and only one has load at a time.
+// httpsServers are the servers of the benchmark "https". They share one core, and only one has load at a time.
 type httpsServers struct {
 	all        []*httpsServer // in the order of the table
 	bare, node *httpsServer

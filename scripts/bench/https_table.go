@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// saturated is the share of its core above which a server is the limit of its rate.
+// saturated is the CPU usage, as a share of one core, above which the server rather than the load generator limits the rate.
 const saturated = 0.9
 
 // sum adds up turns. A median would leave out what a node does only now and then, such as checkpoints.

@@ -41,7 +41,8 @@ func (b *bench) logs() error {
 	return b.compare(fmt.Sprintf("Importing %d lines: command and node. GoAccess stores no line, and looks up no address", lines), contenders)
 }
 
-// logsIntoFullStore compares the import into a store with ten times as many lines of earlier months with that into an empty one.
+// logsIntoFullStore compares importing a log into an empty store with importing it into a store that already holds ten times as
+// many lines from earlier months.
 func (b *bench) logsIntoFullStore() error {
 	log, lines, err := b.writeLastMonth()
 	if err != nil {

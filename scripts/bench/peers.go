@@ -42,7 +42,7 @@ const nginxHTTP = nginxMain + `http {
 }
 `
 
-// Before version 1.23.4, nginx offers TLS 1.3 only if it is told to.
+// Before version 1.23.4, nginx offers TLS 1.3 only if ssl_protocols enables it.
 const nginxHTTPS = nginxMain + `http {
 	access_log $LOG;
 	keepalive_requests 100000000;

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// sendPlan says which requests to send at a fixed rate.
+// sendPlan configures a load that repeats one request at a fixed rate.
 type sendPlan struct {
 	Address  string
 	Request  string // complete HTTP request

@@ -56,7 +56,7 @@ func (s *stopwatch) idleLap(what string) {
 	s.laps[len(s.laps)-1].elapsed -= idleAfter
 }
 
-// runCommand returns the output of a command only in its error.
+// runCommand runs a command. If the command fails, the error includes its output.
 func runCommand(cmd *exec.Cmd) error {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w\n%s", cmd, err, out)

@@ -67,7 +67,7 @@ func (m *meter) viewTelemetry() ([]lap, error) {
 
 	shown := map[string]bool{}
 	for _, panel := range variablePanel.FindAllStringSubmatch(page, -1) {
-		hasFigures := !strings.Contains(panel[0], `class="state"`) // which says that it is loading, has failed or is empty
+		hasFigures := !strings.Contains(panel[0], `class="state"`) // this class marks a loading, failed or empty panel
 		if hasFigures {
 			shown[panel[1]] = true
 		}

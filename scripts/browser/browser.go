@@ -26,12 +26,12 @@ var ErrMissing = errors.New("chromium is not installed")
 //go:embed programs.txt
 var programs string
 
-// Patience limits the start of the browser, and is meant as the limit of each step. It only ends what
-// would hang, so it is long enough for a very busy machine.
+// Patience is the timeout for starting the browser, and the recommended timeout for each step. Its only purpose is to end hangs,
+// so it is long enough for a very busy machine.
 const Patience = 5 * time.Minute
 
-// userAgent is that of Chromium with a window. In headless mode it contains HeadlessChrome, which
-// the node recognizes as a bot.
+// userAgent is the User-Agent of a normal Chromium. The default in headless mode contains HeadlessChrome, which the node
+// recognizes as a bot.
 const userAgent = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/148.0.0.0 Safari/537.36"
 
 // find returns the first of the programs that runs. It isn't enough that one exists: without its snap, Ubuntu's

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// clusterDir has a data directory and a log for each node. It is apart from .demo, whose node would have no majority
-// at the next `make run` if others had joined it.
+// clusterDir holds a data directory and a log for each node. It is separate from .demo, whose node would have no majority at the
+// next `make run` if others had joined it.
 const clusterDir = ".demo-cluster"
 
 // pollInterval is the time between two looks at the nodes.

@@ -14,7 +14,7 @@ import (
 // project has the packages of the demo's catalog.
 var project = sample.Project{Owner: "demo", Domain: demoHost, Image: "hello", File: "hello-cli", Python: "demo-hello", Events: "hello-events"}
 
-// madeUpFile marks a data directory with made-up events. It has the time at which they end.
+// madeUpFile marks a data directory with made-up events. The file contains the time at which these events end.
 const madeUpFile = "MADE-UP-EVENTS"
 
 // madeUpUntil returns the end of the made-up events in a data directory, or the zero time if it has none.
@@ -59,8 +59,8 @@ func createWithEvents(ctx context.Context, n *node, origin string, until time.Ti
 
 // importYear starts the node, imports the made-up requests, and stops it.
 //
-// The node has the made-up networks only for this time. They know no real client, and they would keep
-// `tallygate geo update` from installing the real ones.
+// The node uses the database of made-up networks only during the import. That database covers no real client, and it would keep
+// `tallygate geo update` from installing the real databases.
 func importYear(ctx context.Context, n *node, origin string, until time.Time) error {
 	files, err := os.MkdirTemp(n.dataDir, "made-up-")
 	if err != nil {

@@ -170,7 +170,7 @@ func setUp(ctx context.Context, n *node, origin string) (s status, err error) {
 		}
 	}
 
-	// At each start, because a backup of more than a week ago is a problem too.
+	// Back up at each start, because the node also warns about a backup that is more than a week old.
 	if !madeUpUntil(n.dataDir).IsZero() {
 		if err := sample.BackUp(ctx, n.dataDir, n.command); err != nil {
 			return s, err
@@ -181,7 +181,7 @@ func setUp(ctx context.Context, n *node, origin string) (s status, err error) {
 
 func (n *node) catalogFile() string { return filepath.Join(n.dataDir, "demo-catalog.yaml") }
 
-// applyCatalog applies the demo's catalog. madeUp says whether it will have made-up events.
+// applyCatalog applies the demo's catalog. Set madeUp if the packages will get made-up events.
 func (n *node) applyCatalog(ctx context.Context, origin string, madeUp bool) error {
 	draft := n.catalogFile() + ".new" // renamed once it is applied
 	if err := os.WriteFile(draft, demoCatalog(origin, madeUp), 0o600); err != nil {

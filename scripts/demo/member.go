@@ -68,7 +68,7 @@ func (m *member) hasEnded() bool {
 	}
 }
 
-// exitText says how the node's process has ended. If the node has failed, the text includes the end of its log.
+// exitText describes how the node's process has ended. If the node has failed, the text includes the end of its log.
 func (m *member) exitText() string {
 	text := fmt.Sprintf("%s has stopped (%s).", m.name, m.cmd.ProcessState)
 	if m.cmd.ProcessState.ExitCode() > 0 {

@@ -18,8 +18,8 @@ import (
 // it.
 const demoHost = "localhost"
 
-// demoCatalog returns the demo's catalog file, with the files at origin. With madeUp, all descriptions say so:
-// pages show them beside the figures.
+// demoCatalog returns the demo's catalog file, with the files at origin. If madeUp is set, every description mentions that the
+// figures are made up, because pages show descriptions next to the figures.
 func demoCatalog(origin string, madeUp bool) []byte {
 	mark := "."
 	if madeUp {

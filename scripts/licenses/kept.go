@@ -13,11 +13,11 @@ import (
 	"strings"
 )
 
-// keptFolder has a file for each part whose notices were taken once. Its first line is the part's name, and a note
-// follows. Each notice begins with a line "-- NAME --". If it has no text, NAME is a file of this repository.
+// keptFolder holds a file for each part whose notices are checked in. Its first line is the part's name, and a note follows. Each
+// notice begins with a line "-- NAME --". If it has no text, NAME is a file of this repository.
 const keptFolder = "scripts/licenses/kept"
 
-// duckDBModule has DuckDB as compiled libraries, without the notices of their parts.
+// duckDBModule contains DuckDB as compiled libraries, without the notices of their parts.
 const duckDBModule = "github.com/duckdb/duckdb-go-bindings"
 
 var (

@@ -1,7 +1,7 @@
 // Command licenses writes the file that `tallygate licenses` prints. Run it with `make licenses`.
 //
-// It reads the notices of Go modules and npm packages from their sources. All others are in the folder kept, because a
-// build has no source for them, or one that differs between machines.
+// It reads the notices of Go modules and npm packages from their sources. All other notices are checked in, in the folder "kept",
+// because their sources are either unavailable during a build or differ between machines.
 //
 // Tools such as go-licenses look at one platform at a time, and at neither comments, Go itself nor C libraries.
 package main

@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// builds are those of `make release`, each for amd64 and arm64.
+// builds lists the configurations that `make release` builds, each for amd64 and arm64.
 var builds = []struct{ system, cgo, tags string }{
 	{"linux", "1", "netgo,osusergo"},
 	{"linux", "0", ""},

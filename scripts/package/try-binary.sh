@@ -4,7 +4,7 @@
 # usage: try-binary.sh BINARY
 set -euo pipefail
 binary=${1:?usage: try-binary.sh BINARY}
-patience=300 # seconds
+time_limit=300 # seconds
 
 # These settings may be for another node.
 unset "${!TALLYGATE_@}"
@@ -26,9 +26,9 @@ fail() {
 	exit 1
 }
 
-until answer=$(timeout $patience "$binary" sql --data-dir "$dir/data" --format csv 'select count(*) as n from downloads' 2>&1); do
+until answer=$(timeout $time_limit "$binary" sql --data-dir "$dir/data" --format csv 'select count(*) as n from downloads' 2>&1); do
 	kill -0 $node 2>/dev/null || fail "stopped before it answered a query"
-	((SECONDS < patience)) || fail "answered no query in $patience seconds"
+	((SECONDS < time_limit)) || fail "answered no query in $time_limit seconds"
 	sleep 0.5
 done
 [[ $answer == $'n\n0' ]] || fail "didn't count 0 downloads on a new node"

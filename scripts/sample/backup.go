@@ -9,8 +9,9 @@ import (
 	"path/filepath"
 )
 
-// BackUp writes a backup of a running node into its data directory, in place of the previous one. Without a recent backup,
-// the overview would open with a warning about made-up events. They need no real copy, so it declares that there is one.
+// BackUp writes a backup of a running node into its data directory, in place of the previous one. Without a recent backup, the
+// overview would open with a warning about made-up events. These events need no real off-site copy, so BackUp declares that the
+// backup is copied elsewhere.
 func BackUp(ctx context.Context, dataDir string, command Command) error {
 	file := filepath.Join(dataDir, "made-up.backup")
 	if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -14,8 +14,8 @@ import (
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 )
 
-// network is a fictional autonomous system. Its number (RFC 5398), addresses (RFC 3849) and domain (RFC 2606) are
-// reserved for documentation, so no real client is taken for one of its own.
+// network is a fictional autonomous system. Its number (RFC 5398), addresses (RFC 3849) and domain (RFC 2606) are reserved for
+// documentation, so no real client is ever attributed to it.
 type network struct {
 	asn                uint32
 	name, kind, domain string

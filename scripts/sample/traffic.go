@@ -39,7 +39,7 @@ func (y Year) times(r *rand.Rand, perDay float64) iter.Seq2[time.Time, int] {
 	}
 }
 
-// traffic returns the requests of a day as a share of those of a working day at the year's end.
+// traffic returns a day's request volume, relative to a working day at the year's end.
 func (y Year) traffic(day time.Time, age int) float64 {
 	share := 1 - (1-1.0/growth)*float64(age)/days
 	if day.Weekday() == time.Saturday || day.Weekday() == time.Sunday {

@@ -2,8 +2,8 @@ package sample
 
 import "fmt"
 
-// These User-Agents have the forms of those in the tests of routing/event/useragent. Those of pip and uv leave out
-// the distribution and the versions of libraries.
+// These User-Agents follow the examples in the tests of routing/event/useragent. For pip and uv, the distribution and the library
+// versions are left out.
 const (
 	containerd = "containerd/v2.1.4"
 	podman     = "containers/5.23.1 (github.com/containers/image)"

@@ -89,7 +89,7 @@ is_unknown() {
 	[[ -n $(apt-get indextargets 2>/dev/null) ]] && ! LC_ALL=C apt-cache policy "$1" | grep 'Candidate: [0-9]' >/dev/null
 }
 
-# find_missing sets missing to the packages whose need isn't met, and installable to those of them that apt may have.
+# find_missing sets missing to the packages whose need isn't met, and installable to the missing packages that apt may offer.
 find_missing() {
 	local need package
 	missing= installable=

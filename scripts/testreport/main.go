@@ -1,7 +1,7 @@
 // Command testreport summarizes the events of `go test -json` for people.
 //
 //	testreport follow            reads standard input: a line for each package, the output of failures, and the counts
-//	testreport slowest FILE...   the ten slowest tests in those of the files that exist
+//	testreport slowest FILE...   the ten slowest tests in the files; missing files are ignored
 package main
 
 import (

@@ -11,8 +11,8 @@ import (
 
 const slowestShown = 10
 
-// writeSlowest lists the top-level tests that took longest. Go's time of a test lacks that of its parallel subtests, so a test
-// counts with its slowest subtest, if that took longer.
+// writeSlowest lists the top-level tests that took longest. The duration that Go reports for a test excludes its parallel
+// subtests, so the slowest subtest's duration is used if it is longer.
 func writeSlowest(w io.Writer, results []result) {
 	seconds := map[testID]float64{}
 	for _, r := range results {

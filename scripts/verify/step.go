@@ -14,14 +14,14 @@ import (
 	"time"
 )
 
-// step is a call of make, with what is known about it on one commit.
+// step is one invocation of make, with its results on one commit.
 type step struct {
 	dir  string
 	args []string
 
 	Passed   bool
 	Failures int           // of finished attempts
-	Took     time.Duration // the last attempt
+	Took     time.Duration // duration of the last attempt
 }
 
 func loadStep(dir, args string) (*step, error) {

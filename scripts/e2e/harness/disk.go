@@ -55,7 +55,7 @@ func FillDisk(t *testing.T, dir string) (remove func()) {
 	}
 }
 
-// KeepDiskFull is [FillDisk] by a program that goes on writing, and so also takes the space that others release.
+// KeepDiskFull is like [FillDisk], but also starts a process that keeps writing, so that any freed space is soon used up again.
 func KeepDiskFull(t *testing.T, dir string) (remove func()) {
 	t.Helper()
 	removeFiller := FillDisk(t, dir)

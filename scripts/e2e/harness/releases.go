@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Gitea serves releases of acme/rocket as Gitea does, which tells no digests.
+// Gitea is a fake Gitea server with the releases of acme/rocket. Like the real Gitea, it reports no digests.
 type Gitea struct {
 	*httptest.Server
 
@@ -77,7 +77,7 @@ func (g *Gitea) Release(version string, files map[string][]byte) {
 	g.releases = slices.Insert(g.releases, 0, r)
 }
 
-// Requests returns how often others than apt have asked for a file.
+// Requests returns how often clients other than apt have asked for a file.
 func (g *Gitea) Requests(name string) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -148,7 +148,7 @@ func (a *Apt) Installed() string {
 	return string(content)
 }
 
-// Get runs apt-get. A warning is an error, because that is all it has to say about a bad signature.
+// Get runs apt-get. It treats warnings as errors, because apt-get only warns about a bad signature.
 func (a *Apt) Get(args ...string) error {
 	cmd := exec.Command("apt-get", append([]string{"-y"}, args...)...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "APT_CONFIG=" + a.root + "/apt.conf"}
@@ -176,7 +176,7 @@ func (a *Apt) Await(t *testing.T, version string) {
 	}
 }
 
-// AwaitText returns the body of a URL once it has the status 200 and is not a certain text.
+// AwaitText polls a URL until it responds successfully with a body that differs from not, and returns that body.
 func AwaitText(t *testing.T, url, not string) (text string) {
 	t.Helper()
 	WaitFor(t, url, func() (err error) {

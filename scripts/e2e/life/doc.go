@@ -3,9 +3,9 @@
 //	Each request and each line of a file counts once, for its package,
 //	unless an exclusion covers it. Nothing else changes a figure.
 //
-// It runs random sequences of operations on real nodes, through commands and HTTP, and on a model that
-// shares no code with them. After each step, SQL, reports and exports of every node must agree with the model.
-// So must the table in an archive, after each step that updates, restores or expires one; table_test.go says what may lag.
+// It runs random sequences of operations on real nodes, through commands and HTTP, and on a model that shares no code with them.
+// After each step, SQL, reports and exports of every node must agree with the model. So must the table in an archive, after each
+// step that updates, restores or expires the archive; table_test.go describes where the table may lag behind.
 //
 // Some steps are faults: a wrong retention, an old copy of a data directory, or a damaged file. They must lose no event that
 // had a second copy, once the problem's advice is followed. A run without flags leaves them out.

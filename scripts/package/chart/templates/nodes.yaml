@@ -23,8 +23,8 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ .Release.Name }}-nodes
-  # In order, a first pod without its volume would wait for the others, and they for it. Parallel pods can't create
-  # two clusters: several replicas need the key, and a node that has the key only joins.
+  # With OrderedReady, a first pod that lost its volume and the other pods would wait for each other. Parallel pods can't
+  # create two clusters: several replicas need the key, and a node that has the key only joins.
   podManagementPolicy: {{ .Values.podManagementPolicy | default (include "installedPolicy" .) | default "Parallel" }}
   selector:
     matchLabels: {{- include "labels" . | nindent 6 }}
