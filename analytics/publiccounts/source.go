@@ -133,8 +133,14 @@ func derived(p *catalog.Package) (list []Source) {
 func repository(outgoing string) string {
 	rest, ok := strings.CutPrefix(releases.WithoutWWW(outgoing), "https://github.com/")
 	parts := strings.SplitN(rest, "/", 4)
-	if !ok || len(parts) < 4 || parts[2] != "releases" || parts[0] == "" || parts[1] == "" || strings.ContainsAny(parts[0]+parts[1], "{}*?#%") {
+	if !ok || len(parts) < 4 || parts[2] != "releases" {
 		return ""
 	}
-	return strings.ToLower(parts[0] + "/" + parts[1])
+
+	owner, name := parts[0], parts[1]
+	isLiteral := !strings.ContainsAny(owner+name, "{}*?#%")
+	if owner == "" || name == "" || !isLiteral {
+		return ""
+	}
+	return strings.ToLower(owner + "/" + name)
 }

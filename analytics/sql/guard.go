@@ -318,13 +318,26 @@ func (w *walker) function(n map[string]any, allowed map[string]bool) error {
 	return nil
 }
 
+// mayRead reports whether a statement may read a table by this name. schema is empty if the statement names none.
+func (w *walker) mayRead(schema, name string) bool {
+	switch schema {
+	case "":
+		return w.guard.views[name] || w.ctes[name]
+	case "main":
+		// Naming the schema would bypass the temporary views of [guard.restrict].
+		return w.guard.views[name] && !w.guard.bare
+	default:
+		return false
+	}
+}
+
 func (w *walker) table(n map[string]any) error {
 	name := strings.ToLower(str(n["table_name"]))
 	schema, catalog := strings.ToLower(str(n["schema_name"])), str(n["catalog_name"])
 	if n["at_clause"] != nil {
 		return refuse("AT is not allowed")
 	}
-	if catalog == "" && (schema == "" && (w.guard.views[name] || w.ctes[name]) || schema == "main" && w.guard.views[name] && !w.guard.bare) {
+	if catalog == "" && w.mayRead(schema, name) {
 		return nil
 	}
 	full := name

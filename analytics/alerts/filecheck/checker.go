@@ -206,7 +206,12 @@ func (c *Checker) update(ctx context.Context, now time.Time) error {
 // due returns the file to check next, or nil.
 func (c *Checker) due(now time.Time) (due *file) {
 	for _, f := range c.files {
-		if h := c.hosts[f.host]; !f.next.After(now) && (due == nil || f.next.Before(due.next)) && (h == nil || !h.next.After(now)) {
+		h := c.hosts[f.host]
+		hostIsPaused := h != nil && h.next.After(now)
+		if f.next.After(now) || hostIsPaused {
+			continue
+		}
+		if due == nil || f.next.Before(due.next) {
 			due = f
 		}
 	}
@@ -216,10 +221,20 @@ func (c *Checker) due(now time.Time) (due *file) {
 // match finds the route of a file. It returns false if the URL isn't known from the path.
 func (c *Checker) match(ctx context.Context, f *file, m *table.Match) bool {
 	h := c.opts.Table().Host(f.Domain)
-	if h == nil || len(f.Path) > maxPath || strings.Contains(f.Path, "/"+helm.File+"/") || // a chart, whose URL is in the index
-		!h.Match(f.Path, "", m) || m.Rule.Package == nil || m.Rule.Package.ID != f.PackageID || m.Rule.Route == nil {
+	mayBeTruncated := len(f.Path) > maxPath
+	isChart := strings.Contains(f.Path, "/"+helm.File+"/") // a chart's URL is in the index
+	if h == nil || mayBeTruncated || isChart {
 		return false
 	}
+	if !h.Match(f.Path, "", m) {
+		return false
+	}
+
+	isSamePackage := m.Rule.Package != nil && m.Rule.Package.ID == f.PackageID
+	if !isSamePackage || m.Rule.Route == nil {
+		return false
+	}
+
 	client := c.clients.Recognize(f.UserAgent)
 	m.ChoosePlatform(client.Platform)
 

@@ -217,8 +217,11 @@ func (o *origins) answered(r requested, now time.Time) (changed bool) {
 		s.since = now
 	}
 	s.errors++
-	// A rate limit or an unpaid bill concerns all files, but a 403 or an error maybe only this one.
-	if s.refusal == nil && s.errors < errorsToRefuse && !missing && (!a.Limited || a.Status == http.StatusForbidden) && a.Wait == 0 {
+
+	// A rate limit or an unpaid bill concerns all files, but a 403 or another error may concern only this file.
+	concernsAllFiles := a.Limited && a.Status != http.StatusForbidden || a.Wait != 0
+	isConfirmed := s.refusal != nil || s.errors >= errorsToRefuse || missing
+	if !concernsAllFiles && !isConfirmed {
 		s.file++
 		s.next = now.Add(confirmPause)
 		return false

@@ -168,7 +168,13 @@ func (f *Finder) ArchiveRetention(ctx context.Context) (longest *time.Duration) 
 	facts, _ := f.nodes.get(ctx, f.question(slowAge))
 	for _, n := range facts.Nodes {
 		kept := n.ArchiveRetention
-		if isLonger := kept != nil && (longest == nil || *longest != 0 && (*kept == 0 || *kept > *longest)); isLonger {
+		if kept == nil {
+			continue
+		}
+		if *kept == 0 { // forever
+			return kept
+		}
+		if longest == nil || *kept > *longest {
 			longest = kept
 		}
 	}

@@ -79,11 +79,22 @@ func (v viewer) hostProblems(facts hostFacts) (list List) {
 	}
 	for _, c := range facts.certificates.Troubled {
 		d := v.view.ServingDomain(c.Name)
-		if d == nil && v.seesCluster() || d != nil && v.seesDomain(d) && (!c.Shared || !v.seesCluster()) {
+		if v.seesCertificate(d, c) {
 			list = append(list, v.certificateProblem(d, c))
 		}
 	}
 	return list
+}
+
+// seesCertificate reports whether a certificate's problem is in the scope. d is nil for one of the gateway's own names.
+func (v viewer) seesCertificate(d *catalog.Domain, c Certificate) bool {
+	if d == nil {
+		return v.seesCluster()
+	}
+
+	// A scope with the cluster's problems already has an entry for the shared certificate itself.
+	isDuplicate := c.Shared && v.seesCluster()
+	return v.seesDomain(d) && !isDuplicate
 }
 
 func (v viewer) domainProblem(d *catalog.Domain, s domains.Status) Problem {

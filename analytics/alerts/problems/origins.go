@@ -57,7 +57,9 @@ func (c *nodeFacts) outages() (list []outage) {
 	index := map[string]int{}
 	for i := range c.Nodes {
 		for _, h := range c.Nodes[i].Origins {
-			if h.Up && (h.Failures == 0 || h.Checked) || !h.Checked && c.at.Sub(cmp.Or(h.Last, h.Since)) > forgetFailure {
+			isHealthy := h.Up && (h.Failures == 0 || h.Checked)
+			isOutdated := !h.Checked && c.at.Sub(cmp.Or(h.Last, h.Since)) > forgetFailure
+			if isHealthy || isOutdated {
 				continue
 			}
 			host := hostOf(h.Host)

@@ -171,13 +171,22 @@ func (v viewer) sees(id string) bool {
 		return false
 	}
 	p := v.view.Package(id)
-	return p != nil && (v.Owner == "" || v.Owner == p.Owner) && (v.mayAll() || v.view.MaySee(v.User, p))
+	if p == nil || !v.selectsOwner(p.Owner) {
+		return false
+	}
+	return v.mayAll() || v.view.MaySee(v.User, p)
 }
 
 // seesOwner reports whether all that belongs to an owner is in the scope.
 func (v viewer) seesOwner(owner string) bool {
-	return !v.NoOwners && v.PackageID == "" && (v.Owner == "" || v.Owner == owner) && (v.mayAll() || v.view.Role(v.User.ID, owner) != "")
+	if v.NoOwners || v.PackageID != "" || !v.selectsOwner(owner) {
+		return false
+	}
+	return v.mayAll() || v.view.Role(v.User.ID, owner) != ""
 }
+
+// selectsOwner reports whether an owner passes [Scope.Owner]. It checks no permissions.
+func (v viewer) selectsOwner(owner string) bool { return v.Owner == "" || v.Owner == owner }
 
 func (v viewer) mayEdit(p *catalog.Package) bool {
 	return v.mayAll() || v.view.PackageRole(v.User.ID, p).Includes(catalog.RoleAdmin)
