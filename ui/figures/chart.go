@@ -180,7 +180,10 @@ func newAxis(st state) *chart {
 		if !t.After(st.now) {
 			c.past = i + 1
 		}
-		if p.Step == report.Day && len(c.starts) <= maxShaded && (t.Weekday() == time.Saturday || i == 0 && t.Weekday() == time.Sunday) {
+
+		shadesWeekends := p.Step == report.Day && len(c.starts) <= maxShaded
+		beginsWeekend := t.Weekday() == time.Saturday || i == 0 && t.Weekday() == time.Sunday
+		if shadesWeekends && beginsWeekend {
 			c.shade(float64(i)-0.5, float64(i+(7-int(t.Weekday()))%7)+0.5, "")
 		}
 	}

@@ -36,9 +36,16 @@ func (s *handler) notes(st state) (notes []note, add string) {
 	collect := func(list []catalog.Note, name string, may bool, of [2]string) {
 		for _, n := range list {
 			day, err := time.ParseInLocation(time.DateOnly, n.Date, st.period.Zone)
-			if err != nil || !day.Before(st.period.To) || !report.DaysAfter(day, 1).After(st.period.From) || st.link != nil && !n.Shared {
+			if err != nil {
 				continue
 			}
+
+			inPeriod := day.Before(st.period.To) && report.DaysAfter(day, 1).After(st.period.From)
+			mayShow := st.link == nil || n.Shared
+			if !inPeriod || !mayShow {
+				continue
+			}
+
 			bucket := max(bucketOf(starts, day), 0)
 			shown := note{Text: n.Text, Bucket: bucket, X: coordinate(100*position(bucket, len(starts))) + "%", Date: day, Shared: n.Shared}
 			if name != "" && st.link == nil {

@@ -85,7 +85,11 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 		if !c.Waits.IsZero() {
 			row.Waits = c.Waits.In(st.period.Zone).Format("15:04")
 		}
-		p.Waiting = p.Waiting || !s.opts.CountersOff && row.Read == "" && row.Waits == "" && c.Problem == ""
+
+		awaitsFirstReading := row.Read == "" && row.Waits == "" && c.Problem == ""
+		if awaitsFirstReading && !s.opts.CountersOff {
+			p.Waiting = true
+		}
 		p.Rows = append(p.Rows, row)
 	}
 	p.draw(st)

@@ -214,7 +214,10 @@ func (st state) visibleTo(cat *catalog.View, user *catalog.User) bool {
 
 // arrives reports whether an event belongs on the page.
 func (st state) arrives(e *report.Latest) bool {
-	if st.owner != "" && e.Owner != st.owner || st.pkg != nil && e.PackageID != st.pkg.ID || e.Bot && !st.bots {
+	ofOtherOwner := st.owner != "" && e.Owner != st.owner
+	ofOtherPackage := st.pkg != nil && e.PackageID != st.pkg.ID
+	isHiddenBot := e.Bot && !st.bots
+	if ofOtherOwner || ofOtherPackage || isHiddenBot {
 		return false
 	}
 	return matches(st.ranges.Apply(st.filters), e)

@@ -119,7 +119,11 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 	if len(rows) == 1 && rows[0].Key == "" {
 		rows, p.AllUnknown = nil, true // a single bar "Unknown" is less clear than a sentence
 	}
-	p.Fetch = st.user.Operator && (p.AllUnknown && d.Key == report.ByCountry || p.Coverage != nil && p.Coverage.Blank)
+
+	lacksCountries := p.AllUnknown && d.Key == report.ByCountry
+	lacksNetworks := p.Coverage != nil && p.Coverage.Blank
+	p.Fetch = st.user.Operator && (lacksCountries || lacksNetworks)
+
 	if len(rows) > limit && st.link == nil {
 		if limit != briefList {
 			p.More = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(longList)})
@@ -139,7 +143,10 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 // Folded reports whether the panel is collapsed to one line, because it has at most one value. A list that a filter selects from
 // isn't collapsed, so that it stays in place when a row is clicked.
 func (p *top) Folded() bool {
-	return p.ready() && !p.Alone && !p.Chosen && (len(p.Rows) == 0 || len(p.Rows) == 1 && !p.Shares)
+	if !p.ready() || p.Alone || p.Chosen {
+		return false
+	}
+	return len(p.Rows) == 0 || len(p.Rows) == 1 && !p.Shares
 }
 
 // topList has the most frequent values of a dimension.

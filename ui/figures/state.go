@@ -277,8 +277,13 @@ func Kept(u *url.URL) (statistics, others [][2]string) {
 
 // hasFilters reports whether the parameters of a page are filters: it shows statistics.
 func hasFilters(path string) bool {
-	return path == "/" || path == packagesPath || path == "/events" || strings.HasPrefix(path, "/companies") || isListPath(path) ||
-		strings.HasPrefix(path, packagesPath+"/") && strings.Count(path, "/") > 3 // a package
+	switch path {
+	case "/", packagesPath, "/events":
+		return true
+	}
+
+	isPackagePage := strings.HasPrefix(path, packagesPath+"/") && strings.Count(path, "/") > 3
+	return isPackagePage || strings.HasPrefix(path, "/companies") || isListPath(path)
 }
 
 // isListPath reports whether a page shows one list.

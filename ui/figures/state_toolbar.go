@@ -206,7 +206,13 @@ func (n namer) label(d report.Dimension, key string) string {
 
 // pkg returns the package with an id, or nil if its name must stay hidden.
 func (n namer) pkg(id string) *catalog.Package {
-	if p := n.cat.Package(id); p != nil && (p.Owner == n.owner && (n.only == nil || n.only.ID == id) || n.cat.MaySee(n.user, p)) {
+	p := n.cat.Package(id)
+	if p == nil {
+		return nil
+	}
+
+	isOnPage := p.Owner == n.owner && (n.only == nil || n.only.ID == id)
+	if isOnPage || n.cat.MaySee(n.user, p) {
 		return p
 	}
 	return nil

@@ -184,7 +184,12 @@ type nodeState struct {
 func (s *handler) findNode(r *http.Request) (row memberRow, found bool) {
 	name := r.PathValue("node")
 	for _, m := range s.opts.Cluster.Cluster(r.Context()).Members {
-		if (m.Name == name || m.ID == name) && (!found || row.State == cluster.StateLeft && m.State != cluster.StateLeft) {
+		if m.Name != name && m.ID != name {
+			continue
+		}
+
+		replacesFormerNode := found && row.State == cluster.StateLeft && m.State != cluster.StateLeft
+		if !found || replacesFormerNode {
 			row, found = s.memberRow(m), true
 		}
 	}

@@ -244,8 +244,14 @@ func SignInURL(back string) string {
 // and "/\\host" as another site.
 func LocalPath(path string) string {
 	u, err := url.Parse(path)
-	if err != nil || u.Scheme != "" || u.Host != "" || u.User != nil ||
-		!strings.HasPrefix(path, "/") || strings.HasPrefix(path, "//") || strings.ContainsAny(path, "\\\r\n\t") {
+	if err != nil {
+		return "/"
+	}
+
+	namesSite := u.Scheme != "" || u.Host != "" || u.User != nil
+	startsAtRoot := strings.HasPrefix(path, "/") && !strings.HasPrefix(path, "//")
+	browsersRewriteIt := strings.ContainsAny(path, "\\\r\n\t")
+	if namesSite || !startsAtRoot || browsersRewriteIt {
 		return "/"
 	}
 	return path

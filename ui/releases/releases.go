@@ -237,7 +237,8 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 			data.Open = len(data.Rows)
 		}
 		isRare := row.Downloads*100 <= data.Total && data.Shares.Count(data.counting, release.Version)*100 <= data.Shares.Total
-		if i >= newest && !r.URL.Query().Has("all") && row.Withdrawal == nil && !row.Latest && isRare {
+		isAlwaysListed := i < newest || row.Withdrawal != nil || row.Latest
+		if isRare && !isAlwaysListed && !r.URL.Query().Has("all") {
 			data.Older++
 			continue
 		}
