@@ -318,7 +318,12 @@ func (l *List) Lacking(r *Release) (before *Release, names []string) {
 		o := &l.Releases[i]
 		p, v := SplitTag(o.Tag)
 		isSameProduct := p == product && suffixes[o.Tag] == suffixes[r.Tag]
-		if isSameProduct && !o.Gone && !o.Uploading && o.Stable() && Compare(v, version) < 0 && (before == nil || Compare(v, highest) > 0) {
+		isAvailable := !o.Gone && !o.Uploading
+		if !isSameProduct || !isAvailable || !o.Stable() {
+			continue
+		}
+		isEarlier := Compare(v, version) < 0
+		if isEarlier && (before == nil || Compare(v, highest) > 0) {
 			before, highest = o, v
 		}
 	}

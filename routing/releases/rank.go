@@ -49,8 +49,10 @@ func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 		limit, rule = offers[marked].Version, HostsChoice
 	}
 
+	mayOverrideMark := marked >= 0 && !followHost
 	for i, o := range offers {
-		mayStay := marked >= 0 && !followHost && o.isStable() && !o.Stopped && !o.Unmarked
+		isHeldBack := o.Stopped || o.Unmarked
+		mayStay := mayOverrideMark && o.isStable() && !isHeldBack
 		if mayStay && Compare(o.Version, limit) > 0 && cameShortlyBefore(offers, i, marked) {
 			limit, rule = o.Version, NotGoingBack
 		}
@@ -64,7 +66,7 @@ func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return Compare(offers[b].Version, offers[a].Version) })
 
-	if marked >= 0 && !followHost && IsPreRelease(offers[marked].Version) {
+	if mayOverrideMark && IsPreRelease(offers[marked].Version) {
 		stable := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return i == marked || offers[i].Unmarked })
 		if len(stable) > 0 {
 			return stable, StableInstead

@@ -332,13 +332,26 @@ func (r *Reader) Answer(ctx context.Context, q Question) (valid time.Duration, e
 	if q.Refresh {
 		return 0, r.refresh(ctx, w)
 	}
-	if age := w.asked.Sub(w.checked).Abs(); age >= interval || w.failed != nil && (age >= time.Minute || q.Urgent && isLimit(w.failed) && age >= grace) {
+	age := w.asked.Sub(w.checked).Abs()
+	if age >= w.checkPause(q.Urgent) {
 		if q.Urgent {
 			ctx = webapi.Urgent(ctx)
 		}
 		r.check(ctx, w)
 	}
 	return interval - r.opts.Now().Sub(w.checked).Abs(), w.failed
+}
+
+// checkPause returns how old the last check must be before a node's question causes a new check. A failed check is repeated
+// sooner, and soonest if it hit the rate limit and the question is urgent, because urgent requests may use the quota's reserve.
+func (w *watch) checkPause(urgent bool) time.Duration {
+	switch {
+	case w.failed == nil:
+		return interval
+	case urgent && isLimit(w.failed):
+		return grace
+	}
+	return time.Minute
 }
 
 // All projects share GitHub's limit. So each may be refreshed only a few times at once, and then after a pause.
@@ -466,8 +479,14 @@ func (r *Reader) look(ctx context.Context, p Project) (marked, seen string, tags
 func (l *List) unsettled(read, now time.Time) bool {
 	for i := range l.Releases {
 		r := &l.Releases[i]
+		if r.Gone {
+			continue
+		}
+		if read.Before(r.settled()) {
+			return true
+		}
 		hourlyDue := now.Sub(read) >= uploadTime && now.Sub(r.start()) < 7*day
-		if !r.Gone && (read.Before(r.settled()) || hourlyDue && r.Stable() && l.lacksFiles(r)) {
+		if hourlyDue && r.Stable() && l.lacksFiles(r) {
 			return true
 		}
 	}

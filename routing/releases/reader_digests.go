@@ -145,7 +145,9 @@ func (r *Reader) download(ctx context.Context, at string, size int64, to io.Writ
 	sum := sha256.New()
 	n, err := io.Copy(io.MultiWriter(sum, to), io.LimitReader(resp.Body, maxHashed))
 	signInPage := size == 0 && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") && !strings.Contains(path.Ext(at), "htm")
-	if err == nil && (n == maxHashed || size != 0 && n != size || signInPage) {
+	tooLarge := n == maxHashed
+	wrongSize := size != 0 && n != size
+	if err == nil && (tooLarge || wrongSize || signInPage) {
 		err = errOtherFile
 	}
 	return hex.EncodeToString(sum.Sum(nil)), err
