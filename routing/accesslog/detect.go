@@ -30,7 +30,9 @@ func (d *Detector) Add(line string) (decided bool) {
 	// An export of events has a time, a path and a status too, but no method.
 	hasMethod := v.has(method) || v.has(request)
 	lacksField := errors.Is(err, errNoTime) || errors.Is(err, errNoPath) || errors.Is(err, errNoStatus)
-	isOtherJSON := strings.HasPrefix(line, "{") && !hasMethod && !d.parser.format.Given() && (v.has(status) || lacksField)
+	isUndescribedJSON := strings.HasPrefix(line, "{") && !d.parser.format.Given()
+	looksLikeData := !hasMethod && (v.has(status) || lacksField)
+	isOtherJSON := isUndescribedJSON && looksLikeData
 
 	switch {
 	case errors.Is(err, errEvent), isOtherJSON:

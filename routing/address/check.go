@@ -310,7 +310,8 @@ func (c *checker) resolved(plain, secure []reply) Check {
 	check := Check{Name: "name", Title: "Name", State: Failed}
 	var right, wrong []netip.Addr
 	for i, r := range plain {
-		if slices.Contains(c.expected, r.ip) || Public(r.ip) && (r.ours || secure[i].ours || slices.Contains(c.opts.Members(), r.ip)) {
+		clusterAnswered := r.ours || secure[i].ours
+		if c.leadsHere(r.ip, clusterAnswered) {
 			right = append(right, r.ip)
 		} else {
 			wrong = append(wrong, r.ip)
@@ -339,6 +340,17 @@ func (c *checker) resolved(plain, secure []reply) Check {
 		check.Todo = "If it is, enter it as the public IP address."
 	}
 	return check
+}
+
+// leadsHere reports whether an IP address of the name leads clients to this gateway.
+func (c *checker) leadsHere(ip netip.Addr, clusterAnswered bool) bool {
+	if slices.Contains(c.expected, ip) {
+		return true
+	}
+	if !Public(ip) {
+		return false
+	}
+	return clusterAnswered || slices.Contains(c.opts.Members(), ip)
 }
 
 // port returns the check of port 80 or 443.

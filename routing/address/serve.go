@@ -47,7 +47,11 @@ func servesAdmin(flag string, a *catalog.Address) bool { return AdminURL(flag, a
 // Reserved reports whether a path belongs to the gateway at its address, so that no route gets it. flag is the value
 // of --admin-url.
 func Reserved(flag string, a *catalog.Address, path string) bool {
-	return path == "/status" || path == "/healthz" || path == "/readyz" || isAdmin(path) && servesAdmin(flag, a)
+	switch path {
+	case "/status", "/healthz", "/readyz":
+		return true
+	}
+	return isAdmin(path) && servesAdmin(flag, a)
 }
 
 // Handler returns the handler of a request for the admin pages or for the cluster's mark, at the address a or at

@@ -115,10 +115,15 @@ func addressOf(in Answer, before *catalog.Address) (*catalog.Address, error) {
 // all belong to one owner.
 func (s *Service) moves(ctx context.Context, view *catalog.View, name string) (ops []catalog.Op) {
 	old := view.Address().Host()
-	from := view.ServingDomain(old)
-	if name == "" || name == old || from == nil && (old != "" || s.opts.BaseDomain != catalog.LocalBase) {
+	if name == "" || name == old {
 		return nil
 	}
+	from := view.ServingDomain(old)
+	wasOnlyLocal := old == "" && s.opts.BaseDomain == catalog.LocalBase
+	if from == nil && !wasOnlyLocal {
+		return nil
+	}
+
 	// The old name stays, because people may use it, unless it never worked.
 	replace := old == ""
 	if !replace && s.opts.Certificate(old).State == "none" {

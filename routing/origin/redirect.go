@@ -51,7 +51,11 @@ func Location(resp *http.Response) (*url.URL, string, error) {
 			return nil, "", fmt.Errorf("%w: location can't be read", ErrBadRedirect)
 		}
 	}
-	if target.Scheme != "https" && target.Scheme != "http" || target.Hostname() == "" || target.User != nil || target.Opaque != "" {
+
+	isHTTP := target.Scheme == "https" || target.Scheme == "http"
+	hasHost := target.Hostname() != "" && target.Opaque == ""
+	hasCredentials := target.User != nil
+	if !isHTTP || !hasHost || hasCredentials {
 		return nil, "", fmt.Errorf("%w: location is not an HTTP URL", ErrBadRedirect)
 	}
 	return target, raw, nil

@@ -167,7 +167,9 @@ func cutElement(s string) (e Element, rest string, err error) {
 		// Several proxies write IPv6 addresses and ports without quotes, against the grammar.
 		value, after, ok := CutValue(after, ":[]")
 		after = strings.TrimLeft(after, " \t")
-		if name == "" || !equals || !ok || after != "" && after[0] != ';' && after[0] != ',' {
+		isPair := name != "" && equals && ok
+		isTerminated := after == "" || after[0] == ';' || after[0] == ','
+		if !isPair || !isTerminated {
 			return e, "", fmt.Errorf("%w: expected name=value, and then a comma or a semicolon", ErrForwarded)
 		}
 		s = after

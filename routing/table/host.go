@@ -386,7 +386,8 @@ func (h *Host) rules(yield func(*Rule) bool) bool {
 func (h *Host) empty() bool {
 	hasNamed := h.more != nil && h.more.named.n > 0
 	hasRules := hasNamed || h.patterns != (finder{})
+	hasContent := hasRules || h.hasBuiltIns() || h.pixels != 0
 	isServedDomain := h.kind == CustomHost && h.serves
 	alwaysExists := h.kind == StaticHost || h.kind == BaseHost
-	return !hasRules && !h.hasBuiltIns() && h.pixels == 0 && !isServedDomain && !alwaysExists
+	return !hasContent && !isServedDomain && !alwaysExists
 }

@@ -18,8 +18,9 @@ func parseURL(text string) *url.URL {
 	for i := range len(text) {
 		c := text[i]
 		_, isEscape := escapeAt(text, i)
-		isInvalid := c <= ' ' || c > '~' || strings.IndexByte("\"<>\\^`{|}", c) >= 0 || c == '%' && !isEscape
-		if isInvalid {
+		isInvalid := c <= ' ' || c > '~' || strings.IndexByte("\"<>\\^`{|}", c) >= 0
+		isStrayPercent := c == '%' && !isEscape
+		if isInvalid || isStrayPercent {
 			fmt.Fprintf(&b, "%%%02X", c)
 		} else {
 			b.WriteByte(c)

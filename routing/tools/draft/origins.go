@@ -49,7 +49,9 @@ type Finding struct {
 // path of a file. If it is empty, any tag is sufficient, and only files whose routes have no variables are
 // checked. It returns nothing for packages without an origin. Errors: [catalog.Refusal].
 func (o *Origins) Check(ctx context.Context, p *catalog.Package, sample string) ([]Finding, error) {
-	if p.Type == catalog.NPM || p.Type == catalog.Hackage || p.Type == catalog.Event || p.Index != nil && p.Index.RepositoryURL == "" {
+	servesNoFiles := p.Type == catalog.NPM || p.Type == catalog.Hackage || p.Type == catalog.Event
+	listsOwnFiles := p.Index != nil && p.Index.RepositoryURL == ""
+	if servesNoFiles || listsOwnFiles {
 		return nil, nil
 	}
 	host, err := isolatedHost(p)

@@ -56,11 +56,14 @@ func wordOf(parts []syntax.WordPart) string {
 	return b.String()
 }
 
+// commandPrefixes are the words that may precede a pasted command: shell prompts, the dash of a list item, and wrapper programs.
+var commandPrefixes = []string{"$", "#", "%", ">", "-", "sudo", "time"}
+
 // bare returns a command without a prompt, sudo or "python -m" before it.
 func bare(words []string) []string {
 	for len(words) > 1 {
 		switch program := path.Base(words[0]); {
-		case program == "$" || program == "#" || program == "%" || program == ">" || program == "sudo" || program == "-" || program == "time":
+		case slices.Contains(commandPrefixes, program):
 			words = words[1:]
 		case strings.HasPrefix(program, "python") && words[1] == "-m" || program == "uv" && words[1] == "pip":
 			words = words[1:]

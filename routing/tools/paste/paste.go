@@ -268,7 +268,9 @@ func platformIn(target string) string {
 	best := ""
 	for _, at := range platforms.FindAllStringIndex(target, -1) {
 		found := target[at[0]:at[1]]
-		if at[0] > 0 && isLetter(target[at[0]-1]) || at[1] < len(target) && isLetter(target[at[1]]) || !system.MatchString(found) {
+		letterBefore := at[0] > 0 && isLetter(target[at[0]-1])
+		letterAfter := at[1] < len(target) && isLetter(target[at[1]])
+		if letterBefore || letterAfter || !system.MatchString(found) {
 			continue
 		}
 		if len(found) > len(best) {

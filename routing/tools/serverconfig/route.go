@@ -220,7 +220,12 @@ func printExpr(re *syntax.Regexp) string {
 			replace(sub)
 		}
 		n := len(re.Rune)
-		if re.Op != syntax.OpCharClass || n < 4 || re.Rune[0] != 0 || re.Rune[n-2] > 'A' || re.Rune[n-1] != unicode.MaxRune {
+		if re.Op != syntax.OpCharClass || n < 4 {
+			return
+		}
+		isNegated := re.Rune[0] == 0 && re.Rune[n-1] == unicode.MaxRune
+		mayExcludeLetters := re.Rune[n-2] > 'A'
+		if !isNegated || mayExcludeLetters {
 			return
 		}
 		excluded := &syntax.Regexp{Op: syntax.OpCharClass} // no letters, so that (?i) doesn't matter
