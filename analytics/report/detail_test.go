@@ -63,7 +63,7 @@ func TestStoredChangeIsExplained(t *testing.T) {
 	for _, from := range []string{"rows", "daily totals"} {
 		q := report.Query{Owner: "acme", From: today.AddDate(0, 0, -28), To: today}
 		c := trend.Comparison{Verdict: trend.Comparable, Earlier: trend.Previous(q.Period()), Scale: 1}
-		if got, err := r.Explain(t.Context(), q, c, ""); err != nil || got.String() != want {
+		if got, err := r.Explain(t.Context(), q, c, explain.PeriodName{}); err != nil || got.String() != want {
 			t.Errorf("from %s: %q, %v, want %q", from, got, err, want)
 		}
 		rollUp(t, s, noon)

@@ -182,7 +182,7 @@ func (s *handler) undivided(ctx context.Context, st state, counts []int64, p *se
 	earlier, than, _ := st.period.compared(st.compare, st.now)
 	before, err := s.counts(ctx, st.withPeriod(earlier))
 	if gone, err := expired(err); gone || err != nil {
-		p.Hint = "The events of the " + than + " have expired."
+		p.Hint = "The events of the " + than.text + " have expired."
 		return lines, err
 	}
 

@@ -72,14 +72,14 @@ func (s *handler) explained(ctx context.Context, st state) (explain.Result, erro
 
 func (s *handler) explainChange(ctx context.Context, st state, c trend.Comparison) (explain.Result, error) {
 	if !st.measure.Key.CountsSources() {
-		return s.explainer(st).Explain(ctx, st.query(), c, "the "+st.than())
+		return s.explainer(st).Explain(ctx, st.query(), c, st.thanInSentence())
 	}
 
 	sources, err := s.trends(st).Sources(ctx, st.query(), c)
 	if err != nil {
 		return explain.Result{}, report.UnlessExpired(err)
 	}
-	return explain.Rate(strings.ToLower(st.measure.Label), "the "+st.than(), sources), nil
+	return explain.Rate(strings.ToLower(st.measure.Label), st.thanInSentence(), sources), nil
 }
 
 // explainer returns a reader that names only what the page may show.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
@@ -21,7 +22,13 @@ func (s *handler) comparison(ctx context.Context, st state) (trend.Comparison, e
 // than returns the name of the period to compare with; empty: none.
 func (st state) than() string {
 	_, name, _ := st.period.compared(st.compare, st.now)
-	return name
+	return name.text
+}
+
+// thanInSentence is [state.than] with the article and the preposition that a sentence needs.
+func (st state) thanInSentence() explain.PeriodName {
+	_, name, _ := st.period.compared(st.compare, st.now)
+	return explain.PeriodName{Preposition: name.preposition, Name: "the " + name.text}
 }
 
 // recording is the finding that events were recorded before a time.

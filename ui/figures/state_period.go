@@ -287,8 +287,14 @@ func (p period) rule(with trend.With) trend.Rule {
 	return r
 }
 
-// compared returns the whole period to compare with, and its name: "previous 28 days". ok is false if none exists.
-func (p period) compared(with trend.With, now time.Time) (q period, name string, ok bool) {
+// comparedName is the name of the period that a page is compared with.
+type comparedName struct {
+	preposition string // places a figure in the period: "in", "on" or "at"
+	text        string // without an article: "previous 28 days"
+}
+
+// compared returns the whole period to compare with, and its name. ok is false if none exists.
+func (p period) compared(with trend.With, now time.Time) (q period, name comparedName, ok bool) {
 	q = p.named()
 	q.Key = customPeriod
 
@@ -299,19 +305,19 @@ func (p period) compared(with trend.With, now time.Time) (q period, name string,
 
 	switch {
 	case rule.With == trend.Nothing:
-		return q, "", false
+		return q, comparedName{}, false
 	case with == trend.YearBefore && !byMonths:
-		name = "same weekdays a year earlier"
+		name = comparedName{"on", "same weekdays a year earlier"}
 	case with == trend.YearBefore && rule.Months == 1:
-		name = "same month a year earlier"
+		name = comparedName{"in", "same month a year earlier"}
 	case with == trend.YearBefore:
-		name = "same months a year earlier"
+		name = comparedName{"in", "same months a year earlier"}
 	case byMonths || isAdjacent:
-		name = "previous " + p.Length()
+		name = comparedName{"in", "previous " + p.Length()}
 	case weeks == 1:
-		name = "same time a week earlier"
+		name = comparedName{"at", "same time a week earlier"}
 	default:
-		name = "same weekdays " + strconv.Itoa(weeks) + " weeks earlier"
+		name = comparedName{"on", "same weekdays " + strconv.Itoa(weeks) + " weeks earlier"}
 	}
 
 	q.From, q.To = earlier.From, earlier.To

@@ -140,15 +140,31 @@ func TestComparedPeriods(t *testing.T) {
 		p, _ := parsePeriod(v, noon)
 		_, name, ok := p.compared(trend.With(v.Get("compare")), noon)
 		q := comparedWith(t, p, trend.With(v.Get("compare")), noon)
-		if from, to := q.From.Format(hourLayout), q.To.Format(hourLayout); !ok || name != c.name || from != c.from || to != c.to {
-			t.Errorf("%q is compared with %s to %s, %q; want %s to %s, %q", c.query, from, to, name, c.from, c.to, c.name)
+		if from, to := q.From.Format(hourLayout), q.To.Format(hourLayout); !ok || name.text != c.name || from != c.from || to != c.to {
+			t.Errorf("%q is compared with %s to %s, %q; want %s to %s, %q", c.query, from, to, name.text, c.from, c.to, c.name)
 		}
 	}
 	for _, s := range []string{"compare=none", "period=all"} {
 		v := query(t, s)
 		p, _ := parsePeriod(v, noon)
-		if _, name, ok := p.compared(trend.With(v.Get("compare")), noon); ok || name != "" {
-			t.Errorf("%q is compared with %q", s, name)
+		if _, name, ok := p.compared(trend.With(v.Get("compare")), noon); ok || name.text != "" {
+			t.Errorf("%q is compared with %q", s, name.text)
+		}
+	}
+}
+
+func TestComparedPeriodsComeWithTheirPreposition(t *testing.T) {
+	for parameters, want := range map[string]string{
+		"period=7d":              "in the previous 7 days",
+		"period=today":           "at the same time a week earlier",
+		"period=this-month":      "on the same weekdays 4 weeks earlier",
+		"period=7d&compare=year": "on the same weekdays a year earlier",
+	} {
+		v := query(t, parameters)
+		p, _ := parsePeriod(v, noon)
+		than := state{period: p, compare: trend.With(v.Get("compare")), now: noon}.thanInSentence()
+		if got := than.Preposition + " " + than.Name; got != want {
+			t.Errorf("%s: got %q, want %q", parameters, got, want)
 		}
 	}
 }

@@ -41,8 +41,8 @@ type Input struct {
 	// otherwise the weeks. The default is days for a period shorter than [WeeksFrom] days.
 	Step report.Bucket
 
-	Noun string // what is counted, in the plural; default "downloads"
-	Than string // name of Before, such as "the previous 13 weeks"
+	Noun string     // what is counted, in the plural; default "downloads"
+	Than PeriodName // name of Before, such as "the previous 13 weeks"
 }
 
 // Series has the daily counts of one value from one sender.

@@ -249,7 +249,7 @@ func TestTotal(t *testing.T) {
 		{1100, 1000}: "1,100 views, compared with 1,000 in the previous period.", {0, 3}: "No views, compared with 3 in the previous period.",
 		{1, 1000}: "Views fell by 99%.", {9990, 1000}: "Views rose by 899%.", {10000, 1000}: "Views rose 10-fold.",
 	} {
-		if got := explain.Total("views", "", counts[0], counts[1], 1); got.String() != want || got.Steady != strings.Contains(want, "steady") {
+		if got := explain.Total("views", explain.PeriodName{}, counts[0], counts[1], 1); got.String() != want || got.Steady != strings.Contains(want, "steady") {
 			t.Errorf("%v: got %+v, want %s", counts, got, want)
 		}
 	}
@@ -307,7 +307,7 @@ func TestReaderNamesReleases(t *testing.T) {
 			Listed: func(context.Context, string) []explain.Release { return c.listed },
 		}
 		q := report.Query{From: one.Period.From, To: one.Period.To, Filters: []report.Filter{{Dimension: report.ByArch}}}
-		if got, err := r.Explain(t.Context(), q, trend.Comparison{Verdict: trend.Comparable, Earlier: one.Before, Scale: 1}, "October"); err != nil || !strings.Contains(got.String(), c.want) {
+		if got, err := r.Explain(t.Context(), q, trend.Comparison{Verdict: trend.Comparable, Earlier: one.Before, Scale: 1}, explain.PeriodName{Name: "October"}); err != nil || !strings.Contains(got.String(), c.want) {
 			t.Errorf("%s:\n got %s, %v\nwant %s", name, got, err, c.want)
 		}
 	}
@@ -316,7 +316,7 @@ func TestReaderNamesReleases(t *testing.T) {
 func TestChanceNamesTheEarlierPeriod(t *testing.T) {
 	for than, preposition := range map[string]string{"the previous 28 days": "in", "the same time a week earlier": "at", "the same weekdays a year earlier": "on"} {
 		want := "26 downloads, compared with 20 " + preposition + " " + than + "."
-		if got := explain.Total("", than, 26, 20, 1).String(); got != want {
+		if got := explain.Total("", explain.PeriodName{Preposition: preposition, Name: than}, 26, 20, 1).String(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

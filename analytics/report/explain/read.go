@@ -41,7 +41,7 @@ const Lead = 4 * week
 
 // Explain explains the change of a query's measure, which must be additive. than is the name of the earlier period. The
 // result is zero if there is nothing to say, as when the events of a period have expired.
-func (r Reader) Explain(ctx context.Context, q report.Query, c trend.Comparison, than string) (Result, error) {
+func (r Reader) Explain(ctx context.Context, q report.Query, c trend.Comparison, than PeriodName) (Result, error) {
 	if c.Verdict == trend.NotAsked {
 		return Result{}, nil
 	}
@@ -59,7 +59,7 @@ func (r Reader) Explain(ctx context.Context, q report.Query, c trend.Comparison,
 		return Result{}, report.UnlessExpired(err)
 	}
 	if !c.OK() {
-		return Incomplete(than, before.Of(q.Measure)), nil
+		return Incomplete(than.Name, before.Of(q.Measure)), nil
 	}
 
 	now, err := r.Reports.Totals(ctx, q)
@@ -71,7 +71,7 @@ func (r Reader) Explain(ctx context.Context, q report.Query, c trend.Comparison,
 
 // byDays explains the change between periods of whole days. It takes one report, and another if a package made a step
 // and its releases have no dates. The result is zero if the days can't be counted: see [report.Reader.Days].
-func (r Reader) byDays(ctx context.Context, q report.Query, c trend.Comparison, than string) (Result, error) {
+func (r Reader) byDays(ctx context.Context, q report.Query, c trend.Comparison, than PeriodName) (Result, error) {
 	before := c.Earlier
 	in := Input{
 		First: report.DaysAfter(before.From, -Lead), Before: before, Period: q.Period(), Scale: c.Scale,

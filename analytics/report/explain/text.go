@@ -34,28 +34,39 @@ func (t Text) String() string {
 
 func plain(words string) Text { return Text{{Words: words}} }
 
+// PeriodName is how a text refers to the earlier period.
+type PeriodName struct {
+	Preposition string // places a figure in the period, such as "at" or "on"; default "in"
+	Name        string // such as "the same time a week earlier"
+}
+
+// during returns the words that place a figure in the period: " in the previous 28 days".
+func (p PeriodName) during() string {
+	return " " + cmp.Or(p.Preposition, "in") + " " + cmp.Or(p.Name, "the previous period")
+}
+
 // Total returns only the headline about a total, for counts that can't be divided by days and values.
 // noun, than and scale are as in [Input].
-func Total(noun, than string, now, before int64, scale float64) Result {
+func Total(noun string, than PeriodName, now, before int64, scale float64) Result {
 	noun = cmp.Or(noun, "downloads")
 	change := trend.Between(float64(now), float64(before)*scale)
 	switch {
 	case change.Kind == trend.None:
 		return Result{}
 	case change.IsChance() || now == 0 || before == 0:
-		return Result{Headline: plain(bothCounts(noun, "", now, before) + during(than) + ".")}
+		return Result{Headline: plain(bothCounts(noun, "", now, before) + than.during() + ".")}
 	}
 	return headline(subject(noun, scale), change, float64(now))
 }
 
 // Rate returns only the headline about a mean, such as "sources per day". than is as in [Input].
-func Rate(noun, than string, mean trend.Average) Result {
+func Rate(noun string, than PeriodName, mean trend.Average) Result {
 	change := mean.Change()
 	switch change.Kind {
 	case trend.None:
 		return Result{}
 	case trend.Chance:
-		return Result{Headline: plain(display.Capital(noun) + ": " + display.Mean(mean.PerDay) + ", compared with " + display.Mean(change.Before) + during(than) + ".")}
+		return Result{Headline: plain(display.Capital(noun) + ": " + display.Mean(mean.PerDay) + ", compared with " + display.Mean(change.Before) + than.during() + ".")}
 	default:
 		return headline(noun, change, mean.PerDay)
 	}
@@ -78,17 +89,6 @@ func bothCounts(noun, whose string, now, before int64) string {
 		earlier = display.Number(before)
 	}
 	return later + whose + ", compared with " + earlier
-}
-
-// during returns the words that place a figure in the earlier period: " in the previous 28 days".
-func during(than string) string {
-	switch {
-	case strings.HasPrefix(than, "the same time"):
-		return " at " + than
-	case strings.HasPrefix(than, "the same weekdays"):
-		return " on " + than
-	}
-	return " in " + cmp.Or(than, "the previous period")
 }
 
 // subject returns what a headline compares.
@@ -162,7 +162,7 @@ func (f finding) worded(in Input) Result {
 	all := display.Capital(noun)
 	total := subject(all, in.Scale) + moved(f.total.now, f.total.before)
 	if f.total.trend().IsChance() {
-		total = bothCounts(noun, "", int64(f.total.now), f.total.counted(in.Scale)) + during(in.Than)
+		total = bothCounts(noun, "", int64(f.total.now), f.total.counted(in.Scale)) + in.Than.during()
 	}
 
 	// The parts of a sentence about the cause: "Automated downloads", " from Acme", " fell by 72%."
@@ -187,7 +187,7 @@ func (f finding) worded(in Input) Result {
 		r.Headline = slices.Concat(plain(who), did)
 
 		// This headline compares the days around the release, so the sentence about people must name the period that it compares with.
-		than = in.Than
+		than = in.Than.Name
 	case f.Sender != "":
 		r.Headline = plain(total + f.shareWords() + map[string]string{People: " by people.", Automation: " automation."}[f.Sender])
 	case f.Dimension == Package:
@@ -225,7 +225,7 @@ func (f finding) aboutPeople(noun, than string, in Input) string {
 	}
 
 	if f.people.trend().IsChance() {
-		return bothCounts(noun, " by people", int64(f.people.now), f.people.counted(in.Scale)) + during(in.Than) + "."
+		return bothCounts(noun, " by people", int64(f.people.now), f.people.counted(in.Scale)) + in.Than.during() + "."
 	}
 	return display.Capital(noun) + " by people" + moved(f.people.now, f.people.before) + comparedWith + "."
 }
