@@ -16,11 +16,12 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 )
 
-// Builder has the steps that all events take, live or imported: client, variables, telemetry, counting, enrichment and privacy.
+// Builder runs the steps that are common to live and imported events: it recognizes the client, sets variables and telemetry,
+// decides whether the event counts, enriches the event and removes private data.
 type Builder struct {
 	clients  Clients
 	enricher Enricher
-	repeats  *repeats // nil until an import has a request for a part of a file
+	repeats  *repeats // for an import, nil until the first range request
 }
 
 // NewBuilder returns a Builder for one import. It is not safe for concurrent use.
@@ -32,8 +33,8 @@ func (g *Gateway) builder() *Builder {
 	return &Builder{clients: g.opts.Clients, enricher: g.opts.Enricher, repeats: g.repeats}
 }
 
-// Entrance says where an object goes, and how it has come in. Its fields and the [collect.Limits] are all that differs
-// between a sent and an imported object.
+// Entrance describes how an object arrived and which package receives it. Apart from these fields and the [collect.Limits], sent
+// and imported objects are treated alike.
 type Entrance struct {
 	Package   *catalog.Package // may be nil
 	Overrides map[string]string
@@ -41,17 +42,18 @@ type Entrance struct {
 	// Trusted is true if the object may name its client's address and identifying headers.
 	Trusted bool
 
-	// Sender is the source of the request that has brought the object, and the client unless the object names one. An
-	// import has none.
+	// Sender is the source of the request that delivered the object. The sender is taken for the client, unless a trusted object
+	// names another client. Sender is zero for an import.
 	Sender Source
 
-	// The route that has received the object: its variables, which go before and after the object's, and whether it counts.
+	// These fields come from the route that received the object. PathVariables are added before the object's own variables, and
+	// QueryVariables after them. Counts is passed to [event.Event.SetCountable].
 	PathVariables, QueryVariables []event.Variable
 	Counts                        *bool
 }
 
-// Build completes an event from an object. e has its package or pixel, and the values for what the object doesn't say. It
-// returns the number of variables beyond the limits.
+// Build completes the event e from the object o. The caller has already set the event's package or pixel, and defaults for the
+// fields that the object may omit. Build returns how many variables were dropped because they exceeded the limits.
 func (b *Builder) Build(e *event.Event, o *collect.Object, in Entrance) (dropped int) {
 	dropped = b.Describe(e, o, in)
 
@@ -62,7 +64,8 @@ func (b *Builder) Build(e *event.Event, o *collect.Object, in Entrance) (dropped
 	return dropped
 }
 
-// Describe is the first half of [Builder.Build], for a table that states more than an object can. [Builder.Protect] must follow.
+// Describe is the first half of [Builder.Build]. It is separate so that the import of a table can then set columns that an object
+// can't express. The caller must call [Builder.Protect] afterwards.
 func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (dropped int) {
 	setProperties(e, o)
 	b.setClient(e)
@@ -87,7 +90,8 @@ func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (drop
 	return dropped
 }
 
-// addStated adds the variables of an object. It names them on purpose, so all stay, but a URL among them loses its credentials.
+// addStated adds the variables of an object to set. The sender chose them on purpose, so none is dropped because of its name.
+// Credentials are removed from URLs, except in variables that the package declares.
 func addStated(set *variables.Set, stated []event.Variable, p *catalog.Package) {
 	for _, v := range stated {
 		if !isDeclared(p, v.Name) {
@@ -154,7 +158,8 @@ func (b *Builder) setClient(e *event.Event) {
 // ciHeader is the canonical name of the header that our installers send when they run in CI.
 const ciHeader = "Tallygate-Ci"
 
-// addClientDetails adds what the headers say where the variables have said nothing. p may be nil.
+// addClientDetails completes e from the request headers: the page, the variables in the User-Agent, and the CI flag. A page or
+// variable that is already set takes precedence. p may be nil.
 func (b *Builder) addClientDetails(e *event.Event, p *catalog.Package, header http.Header) {
 	e.Page = cmp.Or(e.Page, e.Referer)
 
@@ -175,14 +180,14 @@ func (b *Builder) addClientDetails(e *event.Event, p *catalog.Package, header ht
 	telemetry.Describe(e, p, client)
 }
 
-// Protect gives an event of the package p its pseudonyms and its network, and removes what identifies the client. No text of
-// the client may be added afterwards. p may be nil.
+// Protect adds the client's pseudonyms and network to an event, and removes data that identifies the client. Callers must not add
+// text from the client afterwards, because it would be stored unfiltered. p is the event's package, and may be nil.
 func (b *Builder) Protect(e *event.Event, p *catalog.Package, client privacy.Client) {
 	settings := telemetry.Settings(e, p)
 	client.Installation = telemetry.Installation(e, settings)
 
 	for _, hop := range source.Claimed(client.Header, client.Addr) {
-		if hop.String() != e.Version { // the last field of a log may be a version, and not the header that it is taken for
+		if hop.String() != e.Version { // a version such as 1.2.3.4 at the end of a log line can be mistaken for X-Forwarded-For
 			client.Others = append(client.Others, hop)
 		}
 	}
@@ -191,7 +196,7 @@ func (b *Builder) Protect(e *event.Event, p *catalog.Package, client privacy.Cli
 	privacy.Apply(e, settings, client)
 }
 
-// foldParts makes one download of the objects that describe requests for parts of a file.
+// foldParts counts several objects as one download if they describe range requests for the same file.
 func (b *Builder) foldParts(e *event.Event, h http.Header, counts *bool) {
 	if len(h["Range"]) == 0 {
 		return

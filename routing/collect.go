@@ -21,9 +21,8 @@ func isEvents(rule *table.Rule) bool {
 	return rule.Package != nil && rule.Package.Type == catalog.Event
 }
 
-// collectEvents responds for a route without an outgoing URL. Each object of the body becomes an
-// event, or the request itself if there is no body. The response is 200 only after they are
-// stored.
+// collectEvents responds for a route without an outgoing URL. Each object of the body becomes an event, or the request itself if
+// there is no body. The response is 200 only after the events are stored.
 func (g *Gateway) collectEvents(rq *request) {
 	m := &rq.match
 	rq.allowCORSWithCredentials()
@@ -107,7 +106,7 @@ type collector struct {
 	events  []*event.Event
 }
 
-// charge takes n events from the client's rate limit, and reports whether that allows them.
+// charge deducts n events from the client's rate limit, and reports whether the limit allows them. Trusted callers have no limit.
 func (c *collector) charge(n int) bool {
 	rq := c.rq
 	return c.trusted || rq.gateway.opts.RateLimiter.Allow(rq.client.Addr, rq.now, n)
@@ -155,7 +154,7 @@ func (c *collector) newEvent() *event.Event {
 	e := c.rq.newEvent(c.match.Rule)
 	e.Type = event.Custom
 	if p := c.match.Rule.Package; p != nil && p.Type == catalog.File {
-		e.Type = event.BinaryDownload // like files with an origin
+		e.Type = event.BinaryDownload // the same type as on the package's routes that have an origin
 	}
 	return e
 }
@@ -182,8 +181,8 @@ func (c *collector) addObject(o *collect.Object) {
 	c.events = append(c.events, e)
 }
 
-// sourceHeader is the header in which a server sends the address of its client. It is only used if
-// $remote_address would be trusted, which takes precedence, and it is never stored.
+// sourceHeader is the header in which a server sends the address of its client. Like $remote_address, it is only accepted from
+// trusted callers. $remote_address takes precedence. The header is never stored.
 const sourceHeader = "X-Scarf-Ip"
 
 // requestSource returns the source of the request itself.

@@ -53,7 +53,7 @@ func (rq *clientRequest) sendPreflight() {
 var (
 	anyOrigin = []string{"*"}
 
-	// Pages that are isolated from other sites only embed what allows it, on each redirect too
+	// A page that is isolated from other sites can only embed a resource if the response, and each redirect before it, allows that
 	// (https://fetch.spec.whatwg.org/#cross-origin-resource-policy-header).
 	crossOrigin = []string{"cross-origin"}
 )

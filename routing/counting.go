@@ -11,8 +11,9 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// reasonOfFile returns why a request for a file is no download, or "". [event.Event.SetCountable] adds the reasons of the
-// requested name and of the request, and ignores these if the route has counts.
+// reasonOfFile returns why the served file doesn't count as a download for this client, or "". The result is an input of
+// [event.Event.SetCountable], which also checks the requested name and the request itself. If the route sets counts, SetCountable
+// ignores the result.
 func (rq *request) reasonOfFile(e *event.Event, file table.File) string {
 	reason := ""
 	if file.Path != rq.path {
@@ -36,7 +37,7 @@ func (rq *request) reasonOfFile(e *event.Event, file table.File) string {
 	return ""
 }
 
-// asksForArtifact reports whether the path that a client chose is that of a download.
+// asksForArtifact reports whether a path that the client chose leads to a download, rather than to a page or to metadata.
 func (rq *clientRequest) asksForArtifact(e *event.Event, file table.File) bool {
 	if isOSTree(e, rq.r.Header) {
 		return installsCommit(file.Path, first(rq.r.Header[flatpakRef]))
@@ -51,7 +52,8 @@ func (rq *clientRequest) asksForArtifact(e *event.Event, file table.File) bool {
 	return audience >= smallestAudienceOf(e)
 }
 
-// isOwnInstallScript reports whether a route's file is an install script, by its requested name or that at the origin.
+// isOwnInstallScript reports whether a route's file is the project's own install script, judging by the requested name or by the
+// file's name at the origin.
 func isOwnInstallScript(file table.File) bool {
 	if isPackageFile(file) {
 		return false
@@ -77,7 +79,7 @@ func isPackageFile(file table.File) bool {
 	return event.IsPackage(file.Path) || event.IsPackage(file.Target)
 }
 
-// smallestAudienceOf returns the first audience that includes the client of an event.
+// smallestAudienceOf returns the smallest audience that includes the client of an event.
 func smallestAudienceOf(e *event.Event) variables.Audience {
 	switch useragent.Class(e.ClientClass) {
 	case useragent.Tool, useragent.Mirror:
@@ -92,18 +94,19 @@ func isBrowserOrUnknown(e *event.Event) bool {
 	return e.ClientClass == "" || e.ClientClass == string(useragent.Browser)
 }
 
-// unmaskFalseBrowser makes a client unknown if it has the name of a browser, but lacks a header that browsers send with every
-// request over HTTPS. Crawlers and download managers do that. Logs lack the header, but their requests are never marked as HTTPS.
+// unmaskFalseBrowser marks a client as unknown if it claims to be a browser but omits Sec-Fetch-Mode, which browsers send with
+// every HTTPS request. Crawlers and download managers pose as browsers in this way. Access logs lack the header too, but logged
+// requests aren't affected, because they are never marked as HTTPS.
 func (rq *clientRequest) unmaskFalseBrowser(e *event.Event) {
-	claimsToBeOne := e.ClientClass == string(useragent.Browser)
-	if claimsToBeOne && rq.client.Secure && len(rq.r.Header["Sec-Fetch-Mode"]) == 0 {
+	claimsToBeBrowser := e.ClientClass == string(useragent.Browser)
+	if claimsToBeBrowser && rq.client.Secure && len(rq.r.Header["Sec-Fetch-Mode"]) == 0 {
 		e.Client, e.ClientVersion, e.ClientClass = "", "", ""
 		e.Sender = useragent.Sender(e)
 	}
 }
 
-// loadsPage reports whether a browser shows a file as a page, or loads it as part of one. Audio and video
-// are downloads also if a page plays them.
+// loadsPage reports whether a browser shows a file as a page, or loads it as part of one. Audio and video count as downloads even
+// if a page plays them.
 func loadsPage(h http.Header, file string) bool {
 	switch first(h["Sec-Fetch-Dest"]) {
 	case "", "empty", "audio", "video":
@@ -114,9 +117,9 @@ func loadsPage(h http.Header, file string) bool {
 	return true
 }
 
-// asksForData reports whether the client looks something up instead of downloading it: its preferred
-// type is JSON or that of a registry's API, or it is the go command. HTTP libraries that list JSON
-// first, but accept any type with the same weight, send that with every request.
+// asksForData reports whether the client is looking something up rather than downloading a file: it prefers JSON or the media
+// type of a registry's API, or it is the go command. Listing JSON first isn't enough if any other type is accepted with the same
+// weight, because some HTTP libraries send such an Accept header with every request.
 func (rq *clientRequest) asksForData() bool {
 	accept := first(rq.r.Header["Accept"])
 	preferred, _, _ := strings.Cut(accept, ",")

@@ -9,8 +9,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// recordDownload records a request that a route has served, and the origin's host. location is the file's URL
-// there, or empty. On the route of an update check, the event is such a check.
+// recordDownload records a request that a route has served. host is the origin's host, and location is the file's URL at the
+// origin; both may be empty. On a route for update checks, it records an update check instead of a download.
 func (g *Gateway) recordDownload(rq *request, location, host string) {
 	if !rq.tracked {
 		return
@@ -47,7 +47,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 		countDespiteRequest(e, reasonOfPath, m.Rule)
 	}
 
-	rq.unmaskFalseBrowser(e) // after the fold, which knows the download managers that use a browser's name
+	rq.unmaskFalseBrowser(e) // must follow foldInstallation, which looks for download managers that pose as browsers
 
 	// Several files may be one update.
 	replaced := g.repeats.foldUpdate(e, file.Path)
@@ -69,7 +69,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	g.opts.Recorder.Record(e)
 }
 
-// retractScripts records that the install scripts which have led to a build no longer count.
+// retractScripts records the install scripts that led to the download of a build again, so that they no longer count.
 func (g *Gateway) retractScripts(build *event.Event) {
 	for _, script := range g.repeats.scripts.addBuild(build) {
 		g.opts.Recorder.Record(script)
@@ -119,8 +119,8 @@ func (rq *request) setFile(e *event.Event, file table.File) {
 	}
 }
 
-// leadsBack reports whether a redirect to a host leads to another route of this cluster, which then
-// counts, because it has the version and platform.
+// leadsBack reports whether a redirect to host leads back to this cluster. The route that receives the redirected request counts
+// the download instead, because that route knows the version and platform.
 func (rq *request) leadsBack(host string) bool {
 	name, port, _ := strings.Cut(host, ":")
 	if !rq.isOwnHost(strings.ToLower(name)) {

@@ -7,9 +7,9 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// chooseOrigin returns the location at the first origin that is up, and its host: one of the client's mirrors,
-// or else a general origin. If all are down, it returns that of the first, because it may work again. Clients
-// that use HTTPS get an origin without it only if there is no other, because many refuse it.
+// chooseOrigin returns the file's URL at the first origin that is up, and that origin's host. Mirrors for the client's place come
+// before the general origins. If all origins are down, it chooses the first, which may have recovered. An HTTPS client is sent to
+// an HTTP origin only if no HTTPS origin is up, because many clients refuse the downgrade.
 func (g *Gateway) chooseOrigin(rq *request) (location, host string, err error) {
 	m := &rq.match
 	if m.VariesByPlatform {
@@ -46,7 +46,7 @@ func (g *Gateway) chooseOrigin(rq *request) (location, host string, err error) {
 	return firstLocation, firstHost, nil
 }
 
-// isUp reports whether the origin of a location, whose host this is, responds and serves the package.
+// isUp reports whether the origin of a location responds and serves the matched package. host is the location's host.
 func (g *Gateway) isUp(m *table.Match, location, host string) bool {
 	scheme, _, _ := strings.Cut(location, "://")
 	at := origin.At(scheme, host)

@@ -1,11 +1,10 @@
-// Package routing responds to requests on the gateway listener. It finds the host, then one of
-// its rules, and responds with a redirect, proxied content, a few bytes, 200, or "not found" in
-// the format of the client's protocol. Served requests are passed to a Recorder as events. The
-// client's address is passed to an Enricher, and used nowhere else but to find mirrors.
+// Package routing responds to requests on the gateway listener. It finds the host, then one of its rules, and responds
+// with a redirect, proxied content, a few bytes, 200, or "not found" in the format of the client's protocol. Served
+// requests are passed to a Recorder as events. The client's address is passed to an Enricher, and is also used to find
+// mirrors and to limit the rate of events.
 //
-// Start with order.go, which lists what a host serves. Each protocol has a file of its name. record.go makes a
-// request's event, unless [source.OptedOut] finds Do Not Track. response.go writes errors, which are scripts if the
-// request is for a script.
+// Start with order.go, which lists what a host serves. Each protocol is in a file named after it. record.go makes a request's event,
+// unless [source.OptedOut] finds Do Not Track. response.go writes errors, which are scripts if the request is for a script.
 package routing
 
 import (
@@ -31,7 +30,7 @@ type Gateway struct {
 
 	spellings *releases.Spellings
 
-	// requests reuses the state of requests, which is large because it includes that of a match.
+	// requests is a pool of *request values, which are large because each contains two [table.Match] values and an event.
 	requests sync.Pool
 }
 

@@ -40,7 +40,7 @@ func (g *Gateway) serveHelmIndex(rq *request) {
 	case index != nil:
 		rq.sendHelmIndex(index)
 	case rq.wantsFile():
-		g.redirect(rq) // which sends it, unless it is withdrawn
+		g.redirect(rq) // sends the file itself, unless its version is withdrawn
 		return
 	default:
 		rq.sendRedirect(location)
@@ -48,8 +48,8 @@ func (g *Gateway) serveHelmIndex(rq *request) {
 	g.recordDownload(rq, location, host)
 }
 
-// rewrittenHelmIndex returns the index at a location with links through the gateway, or nil if the
-// client has to get it from there.
+// rewrittenHelmIndex returns the index at a location with links through the gateway, or nil if the client has to get
+// the original index.
 func (g *Gateway) rewrittenHelmIndex(rq *request, location string) *helm.Index {
 	// A query may contain a client's credentials, and each value would need its own index.
 	sameForAll := rq.isGetOrHead() && rq.query == "" && strings.HasSuffix(location, helmIndex)
@@ -131,8 +131,8 @@ func (g *Gateway) serveHelmChart(rq *request) {
 	}
 }
 
-// findChart returns the original URL of a link, or "" if no index has it. It returns an error if
-// an index that can't be read may have it.
+// findChart returns the original URL of the chart behind a link, or "" if no index of the route lists the chart. It returns an
+// error if the chart wasn't found and one of the indexes couldn't be read.
 //
 // It also tries the mirrors for other places, because Helm keeps an index for long: a laptop gets
 // the index of the mirror for China, and installs a chart from Germany a week later.
@@ -156,7 +156,7 @@ func (g *Gateway) findChart(rq *request, link string) (string, error) {
 	return "", failure
 }
 
-// redirectUnlistedChart treats a path that only looks like a link to a chart as that of a file.
+// redirectUnlistedChart serves a path that looks like a link to a chart, but that no index lists, as an ordinary file.
 func (g *Gateway) redirectUnlistedChart(rq *request) {
 	matched := rq.host.Match(rq.path, rq.query, &rq.match)
 	if matched && hasOrigin(rq) {

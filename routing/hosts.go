@@ -6,8 +6,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// currentHost returns the name under the base domain that a host under a former one stands for,
-// or the host itself.
+// currentHost translates a host under a former base domain to the same host under the current base domain. It returns
+// any other host unchanged.
 func (g *Gateway) currentHost(t *table.Table, host string) string {
 	for _, bases := range [...][]string{g.opts.FormerBases, t.FormerBases()} {
 		for _, former := range bases {

@@ -21,8 +21,8 @@ func isImageOnDockerHost(rq *request) bool {
 	return isTokenServer(rq.path, rq.host)
 }
 
-// isImageBesideRoutes reports whether a request is for the registry of a host that also has routes.
-// These keep paths such as /v2/rocket.tgz, and /token if one of them has exactly this path.
+// isImageBesideRoutes reports whether a request is for the registry of a host that also has routes. The routes still serve paths
+// such as /v2/rocket.tgz. They also serve /token if a route has exactly this path.
 func isImageBesideRoutes(rq *request) bool {
 	if rq.host.ServesImages(rq.path, rq.query, &rq.scratch) {
 		return true

@@ -48,7 +48,7 @@ func (g *Gateway) serveInstaller(rq *request) {
 	case !query.Has("system"):
 		rq.sendInstallScript(p)
 	case !query.Has("file"):
-		// Also an error has the status 200, because wget discards the text of others.
+		// Errors are sent with status 200 too, because wget discards the body of an error response.
 		answer := g.answerInstaller(rq, p, query)
 		rq.sendMessage(http.StatusOK, strings.TrimSpace(string(answer.Text())))
 	default:
@@ -75,7 +75,7 @@ func (rq *request) sendInstallScript(p *catalog.Package) {
 	rq.sendMessage(http.StatusOK, strings.TrimSuffix(string(script), "\n"))
 }
 
-// answerInstaller tells a script which file to install, or why there is none.
+// answerInstaller returns the answer to an install script: the file to install, or the reason why no file fits.
 func (g *Gateway) answerInstaller(rq *request, p *catalog.Package, query url.Values) install.Answer {
 	system, err := install.ParseSystem(query.Get("system"))
 	if err != nil {
@@ -101,8 +101,7 @@ func (g *Gateway) answerInstaller(rq *request, p *catalog.Package, query url.Val
 	}
 }
 
-// sendInstallerFile redirects to the file that [Gateway.answerInstaller] has named, if that is still
-// the one to install.
+// sendInstallerFile redirects to the file that [Gateway.answerInstaller] has named, if the installer would still choose that file.
 func (g *Gateway) sendInstallerFile(rq *request, p *catalog.Package, query url.Values) {
 	system, err := install.ParseSystem(query.Get("system"))
 	if err != nil {

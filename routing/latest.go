@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/latest"
 )
 
-// isShortLink reports whether a request's route fills in its version.
+// isShortLink reports whether a request is for a short link, where the route supplies the version instead of the client.
 func isShortLink(rq *request) bool {
 	return rq.match.Rule.Route.Version != "" && latest.Requested(&rq.match)
 }
@@ -17,10 +17,10 @@ func isLatest(rq *request) bool {
 	return hasOrigin(rq) && rq.kind != kindCheck && latest.Requested(&rq.match)
 }
 
-// serveLatest redirects the client to the newest version of a file. If there is none, the origin gets the
-// request for "latest".
+// serveLatest redirects the client to the newest version of a file. If no version is found, "latest" is passed on to the origin,
+// except in the two cases below.
 func (g *Gateway) serveLatest(rq *request) {
-	_, err := g.opts.Latest.Resolve(rq.r.Context(), &rq.match) // which logs errors
+	_, err := g.opts.Latest.Resolve(rq.r.Context(), &rq.match) // Resolve logs its errors
 
 	if err != nil && rq.match.Rule.Route.Version != "" {
 		rq.refuseShortLink(err)
@@ -38,8 +38,8 @@ func (g *Gateway) serveLatest(rq *request) {
 	g.redirect(rq)
 }
 
-// refuseShortLink responds if a route can't fill in its version. The client hasn't asked for "latest", so the origin
-// doesn't get that.
+// refuseShortLink responds with an error if the version of a short link can't be determined. The client didn't ask for "latest",
+// so that word isn't passed on to the origin.
 func (rq *request) refuseShortLink(err error) {
 	switch {
 	case rq.handleCORS():

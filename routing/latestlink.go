@@ -8,8 +8,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// avoidWithdrawn returns the location unchanged, unless it leads to the host's latest release and that release is withdrawn.
-// The result then leads to an earlier release.
+// avoidWithdrawn returns location unchanged, unless it is a link to the latest release on a host such as GitHub, and that release
+// is withdrawn. The result then leads to an earlier release.
 func (g *Gateway) avoidWithdrawn(rq *request, location string) string {
 	p := rq.match.Rule.Package
 	if p == nil || len(p.Withdrawn) == 0 {
@@ -23,8 +23,9 @@ func (g *Gateway) avoidWithdrawn(rq *request, location string) string {
 	return instead
 }
 
-// setReleaseOfLatestLink gives a download through a host's latest link the version of the release that it leads to, unless the
-// download has a version of its own. A Replayer has no lists of releases, so a line of a log doesn't get today's version.
+// setReleaseOfLatestLink sets the version of a download that is redirected to a latest link, such as GitHub's
+// /releases/latest/download/. It uses the release behind the link, unless the download states its own version. A Replayer knows
+// no releases, so a logged request doesn't get today's version.
 func (rq *request) setReleaseOfLatestLink(e *event.Event, file table.File, location string) {
 	rule := rq.match.Rule
 	release := rq.gateway.opts.Releases.VersionBehind(rule.Package, location)
@@ -39,7 +40,7 @@ func (rq *request) setReleaseOfLatestLink(e *event.Event, file table.File, locat
 }
 
 // hasOwnVersion reports whether a variable or the file's name states the version of a download. A file behind a latest link
-// usually has the same name in every release, so the 12.1 of rocket-cuda-12.1.zip is no such version.
+// usually has the same name in every release, so the 12.1 of rocket-cuda-12.1.zip isn't the download's version.
 func hasOwnVersion(e *event.Event, file table.File, rule *table.Rule) bool {
 	if e.Version == "" || e.Version == latest.Name {
 		return false

@@ -19,9 +19,9 @@ func isNPMInstall(rq *request) bool {
 	return ok
 }
 
-// hostAcceptsNPMInstalls reports whether the host accepts install events: the gateway's own names,
-// localhost (for the SDK's local port setting), and all hosts of owners except image hosts. On these,
-// owners can use the path for other methods than POST.
+// hostAcceptsNPMInstalls reports whether the host accepts install events: the gateway's own names, localhost (for the SDK's local
+// port setting), and all hosts of owners except image hosts. An owner's host accepts them only by POST, so the owner's routes can
+// use the path for other methods.
 func (rq *request) hostAcceptsNPMInstalls() bool {
 	if rq.isForGateway() || rq.client.Host == "localhost" {
 		return true
@@ -67,8 +67,8 @@ func (g *Gateway) serveNPMInstall(rq *request) {
 	g.storeEvents(rq, []*event.Event{e}, nil)
 }
 
-// npmPackage returns the package with the ID in the path, or without an ID, the one with the name in
-// the body. It returns nil if there is none. On an owner's host, only that owner's names are searched.
+// npmPackage finds the npm package of an install event: by the ID from the path, or, if the ID is empty, by the name from the
+// body. On an owner's host, only that owner's names are searched. It returns nil if no package matches.
 func (rq *request) npmPackage(escapedID, name string) *catalog.Package {
 	if escapedID == "" {
 		owner := "" // all owners

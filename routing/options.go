@@ -23,8 +23,7 @@ import (
 	"github.com/tallygate/tallygate/routing/unmatched"
 )
 
-// Options are the dependencies and settings of a [Gateway]. Tests start from those of package
-// routingtest.
+// Options are the dependencies and settings of a [Gateway]. Package routingtest provides defaults for tests.
 type Options struct {
 	// The dependencies in this first part are all required.
 
@@ -53,23 +52,23 @@ type Options struct {
 	// SmallFiles fetches the files of routes with always_proxy.
 	SmallFiles *smallfile.Files
 
-	// Repositories has the indexes of apt and rpm repositories.
+	// Repositories provides the indexes of apt and rpm repositories.
 	Repositories repository.Kinds
 
-	// Latest finds the newest version for requests that have "latest" instead of one.
+	// Latest finds the newest version for requests that have "latest" in place of a version.
 	Latest *latest.Versions
 
-	// Releases has the releases and advisories of packages.
+	// Releases provides the releases and advisories of packages.
 	Releases *releases.Lists
 
 	// Base serves the base domain's own pages (badges, status page). npm install events are not
 	// passed to it.
 	Base http.Handler
 
-	// BaseServes reports whether Base gets a request to the gateway's address, although an owner is served there.
+	// BaseServes reports whether Base should handle a request. It is consulted if an owner is also served at the gateway's address.
 	BaseServes func(*http.Request) bool
 
-	// Front returns what serves "/" on an owner's host where no route does, or nil for nothing.
+	// Front returns the handler for "/" on an owner's host if no route serves that path. It returns nil if the host has no front page.
 	Front func(*table.Host) http.Handler
 
 	// Unmatched counts requests that nothing serves.
@@ -86,7 +85,7 @@ type Options struct {
 	// TrustedProxies are the proxies whose data about the client is used; see package source.
 	TrustedProxies []netip.Prefix
 
-	// FormerBases are earlier base domains. Their hosts are served like those of the table's.
+	// FormerBases are earlier base domains. A host under one of them is served like the same host under the current base domain.
 	FormerBases []string
 
 	Node   string // the node's name, for events

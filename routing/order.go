@@ -8,8 +8,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// handler serves one kind of request. To add a protocol, write its two functions in a file of its
-// name, and add a line to one of the lists below. In each list, the first handler that matches serves.
+// handler serves one kind of request. To add a protocol, write its two functions in a file named after it, and add a line to one
+// of the lists below. In each list, the first handler that matches serves.
 type handler struct {
 	name string
 
@@ -19,7 +19,7 @@ type handler struct {
 
 	serve func(*Gateway, *request)
 
-	// replay records such a request from an access log. If it is nil, no route serves the request there.
+	// replay records such a request from an access log. If replay is nil, the logged request is treated as if no route matched.
 	replay *replay
 }
 
@@ -51,15 +51,15 @@ var beforeRoutes = []handler{
 	{"Helm chart", isHelmChart, (*Gateway).serveHelmChart, nil},
 }
 
-// besideRoutes has the protocols with fixed paths, which only some routes take away from them.
-// request.match.Rule is the rule that matches, or nil.
+// besideRoutes lists the protocols with fixed paths. Only some routes take precedence over these paths, so the list is tried
+// after the routes are matched. request.match.Rule is the rule that matches, or nil.
 var besideRoutes = []handler{
 	{"Python package index", isPythonIndex, (*Gateway).servePythonIndex, loggedPython},
 	{"install script", isInstaller, (*Gateway).serveInstaller, nil},
 	{"apt or rpm repository", isRepository, (*Gateway).serveRepository, nil},
 }
 
-// onRoute has the ways to serve a rule that matches. request.match.Rule and request.kind are set.
+// onRoute lists the ways to serve a rule that matches. request.match.Rule and request.kind are set.
 var onRoute = []handler{
 	{"short link", isShortLink, (*Gateway).serveLatest, loggedFile},
 	{"Helm index", isHelmIndex, (*Gateway).serveHelmIndex, loggedFile},
@@ -105,7 +105,7 @@ func (rq *request) findHandlerOfHost() *handler {
 	return cmp.Or(h, noHandler)
 }
 
-// matchFolder returns the handler for a folder that a route has with or without its last slash, or nil.
+// matchFolder tries the routes again with the path's trailing slash added or removed. It returns the handler, or nil.
 func (rq *request) matchFolder() *handler {
 	other := rq.host.OtherSlash(rq.path, rq.query, &rq.scratch)
 	if other == "" {

@@ -15,8 +15,9 @@ func isOSTree(e *event.Event, h http.Header) bool {
 	return e.Client == "libostree" || len(h[flatpakRef]) > 0
 }
 
-// installsCommit reports whether a request to an OSTree repository is for the content of an application, a runtime
-// or a system. Translations, debug data and the catalog of applications come with those, or with checks for updates.
+// installsCommit reports whether a request to an OSTree repository is for the content of an application, a runtime or a system.
+// Translations, debug data and the catalog of applications don't qualify, because they are fetched along with such content, or
+// during checks for updates.
 func installsCommit(path, ref string) bool {
 	kind, rest, _ := strings.Cut(ref, "/")
 	id, _, _ := strings.Cut(rest, "/")

@@ -13,8 +13,8 @@ import (
 // isPixelPath reports whether a request has the path of the tracking pixel.
 func isPixelPath(rq *request) bool { return rq.path == pixel.Path }
 
-// isPixelBesideRoutes reports whether a request is for a tracking pixel on a host that also has routes.
-// Without the pixel's parameter, the path is theirs.
+// isPixelBesideRoutes reports whether a request is for a tracking pixel on a host that also has routes. Without the pixel's
+// parameter, the path is left to the routes.
 func isPixelBesideRoutes(rq *request) bool {
 	return isPixelPath(rq) && rq.host.HasPixels() && namesPixel(rq.query)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// Previewer serves requests as a [Gateway] does, also for domains that aren't served yet, and records nothing. Its
-// requests ask origins whatever those of clients would. It is safe for concurrent use.
+// Previewer serves requests as a [Gateway] does, even for domains that aren't served yet, and records nothing. A preview contacts
+// origins just as a client's request would. Previewer is safe for concurrent use.
 type Previewer struct {
 	gateway *Gateway
 }
@@ -45,20 +45,20 @@ const FrontPage = "front page"
 
 // Served names what has responded to a request. It is zero if nothing serves the URL.
 type Served struct {
-	Package string // of a route
-	Route   string // its incoming path, or a name such as "install script"
+	Package string // the route's package, if a route responded
+	Route   string // the route's incoming path, or a name such as "install script"
 
 	Counting string // see [table.Rule.Counting]
 
 	FetchedFrom []string // the hosts that were asked for a file that the gateway has sent, with their ports
 }
 
-// Hosts returns the hosts that owners have at a name, like [table.Table.Claims].
+// Hosts returns a host for each owner who claims a name, like [table.Table.Claims].
 func (p *Previewer) Hosts(t *table.Table, name string) []*table.Host {
 	return t.Claims(p.gateway.currentHost(t, name))
 }
 
-// Serve responds to a request as if a host of a table were served, and the client were at a place. r has an absolute
+// Serve responds to r as if host were already served and the client were at the given place. host belongs to t. r has an absolute
 // URL, as for an [http.Client].
 func (p *Previewer) Serve(w http.ResponseWriter, r *http.Request, t *table.Table, host *table.Host, client catalog.Place) (served Served) {
 	r = r.Clone(context.WithValue(r.Context(), placeKey{}, client))
@@ -81,7 +81,7 @@ func (p *Previewer) Serve(w http.ResponseWriter, r *http.Request, t *table.Table
 
 	h := rq.findHandler()
 	defer func() {
-		// A handler aborts a response whose body w doesn't take.
+		// A handler panics with ErrAbortHandler if w refuses the body.
 		if fault := recover(); fault != nil && fault != http.ErrAbortHandler { //nolint:errorlint // as net/http compares it
 			panic(fault)
 		}

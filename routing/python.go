@@ -73,8 +73,8 @@ func (g *Gateway) servePythonLinks(rq *request) {
 	g.recordDownload(rq, location, host)
 }
 
-// linkThroughGateway returns the path at which the request's catch-all, or else another route of its package, leads to a link.
-// Without such a route, it returns the link.
+// linkThroughGateway returns the path on the gateway that redirects to link. It tries the request's catch-all first, and then the
+// other routes of the package. If no route leads to link, it returns link unchanged.
 func (rq *request) linkThroughGateway(link string) string {
 	if path := rq.match.PathOf(link); path != link {
 		return path

@@ -28,7 +28,7 @@ func (rq *clientRequest) newEvent(rule *table.Rule) *event.Event {
 	return e
 }
 
-// fillEvent fills e with the event of [clientRequest.newEvent]. It reuses e's memory for variables.
+// fillEvent is like [clientRequest.newEvent], but overwrites e and reuses the memory of its variables.
 func (rq *clientRequest) fillEvent(e *event.Event, rule *table.Rule) {
 	g := rq.gateway
 	*e = event.Event{
@@ -62,8 +62,9 @@ func setRule(e *event.Event, rule *table.Rule) {
 	}
 }
 
-// setCaptures sets the variables of e from a match and the other query parameters, and the columns
-// that they define. The file's name defines the remaining ones, or else its name at the origin.
+// setCaptures sets the variables of e from the route's match and the other query parameters, and fills the columns
+// that these variables define. For a download, the remaining columns are read from the requested file name, or else
+// from the file's name at the origin.
 func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.File) {
 	set := variables.In(e.Variables)
 	if n := len(m.Vars) + len(m.Extra); n > 0 {
@@ -96,8 +97,8 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 	rq.setVariables(e, &set, m.Rule.Overrides)
 }
 
-// addQuery adds the parameters of a query that the route doesn't name. One with the name of a credential is added only if the
-// owner has asked for it. p may be nil.
+// addQuery adds the query parameters that the route doesn't name. A parameter that is named like a credential is added only if
+// the owner has declared it or mapped it to a column. p may be nil.
 func addQuery(set *variables.Set, parameters []event.Variable, p *catalog.Package, overrides map[string]string) {
 	for _, v := range parameters {
 		if isDeclared(p, v.Name) || overrides[v.Name] != "" {
@@ -108,7 +109,7 @@ func addQuery(set *variables.Set, parameters []event.Variable, p *catalog.Packag
 	}
 }
 
-// isDeclared reports whether a package, which may be nil, asks for a variable.
+// isDeclared reports whether the telemetry settings of p name a variable. p may be nil.
 func isDeclared(p *catalog.Package, name string) bool {
 	if p == nil || p.Telemetry == nil {
 		return false
@@ -138,10 +139,9 @@ func (rq *clientRequest) setVariables(e *event.Event, set *variables.Set, overri
 	}
 }
 
-// enrich adds data about the client and the source of the request, and decides whether the event
-// counts. It needs the event's type, file and version. Afterwards, the event has no address, and only
-// its User-Agent and whether it counts may change. rule may be nil.
-// src is the source of a collected event, and nil for others, which have that of the request.
+// enrich adds data about the client and the source of the request, and decides whether the event counts. The event's type, file and
+// version must be set. enrich also removes the client's address from the event, so no text from the client may be added afterwards.
+// rule may be nil. src is the source of a collected event. For other events, src is nil, and the request is the source.
 func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source) {
 	var p *catalog.Package
 	if rule != nil {
@@ -162,7 +162,8 @@ func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source) {
 	e.Sender = useragent.Sender(e)
 }
 
-// setPathOfTelemetry gives an event the template of its route if its path may have values that aren't recorded. rule may be nil.
+// setPathOfTelemetry replaces the event's path with the route's template if the path may contain values that must not be
+// recorded. rule may be nil.
 func setPathOfTelemetry(e *event.Event, rule *table.Rule) {
 	if rule != nil && telemetry.Concerns(e) && restrictsTelemetry(rule) {
 		e.Path = rule.Route.PathTemplate()

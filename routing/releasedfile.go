@@ -19,7 +19,7 @@ type releasedFile struct {
 	known     releases.Known
 	release   *releases.Release
 	file      *releases.File
-	variables []event.Variable // of a download from a repository
+	variables []event.Variable // only set for a download from an apt or rpm repository
 }
 
 // sendReleasedFile redirects to a released file, and records one download. If a route of the package leads to

@@ -11,25 +11,26 @@ import (
 
 // poolInstallation is what a client has fetched from an apt or rpm repository for one command.
 type poolInstallation struct {
-	at    time.Time // of the last request
+	at    time.Time // time of the last request
 	names []uint64  // hashes of the names of its packages
 
-	// provisional is the event that counts, while that is of a file for all architectures.
+	// provisional is the event that counts so far, if its file is for all architectures. Otherwise, it is nil.
 	provisional *event.Event
 }
 
 // Limits of what [repeats] remembers about repositories.
 const (
 	maxPoolClients       = 2048
-	maxPoolInstallations = 32  // of a client at once
-	maxPoolNames         = 256 // of an installation
+	maxPoolInstallations = 32  // concurrent installations per client
+	maxPoolNames         = 256 // package names per installation
 )
 
-// foldPooled makes the files of one installation one download: a program and the packages that it depends on. name
-// is that of the package in e's file. If a client fetches a name again, that is another machine at its address.
+// foldPooled counts the files of one installation, a program and its dependencies, as one download. name is the name of the apt
+// or rpm package that e downloads. If a client fetches the same name again, it is taken for another machine at the same address.
 //
-// Clients may fetch dependencies first, and these often have only data, for all architectures. So the first file for one
-// architecture counts instead. foldPooled then returns the event that no longer counts, like [repeats.foldUpdate].
+// Clients may fetch dependencies first, which often contain only data and are built for all architectures (forAll). So the first
+// file for a specific architecture counts instead. foldPooled then returns the event that no longer counts, like
+// [repeats.foldUpdate].
 func (r *repeats) foldPooled(e *event.Event, of kind, name string, forAll bool) (replaced *event.Event) {
 	if !e.Countable || e.SourceID == [16]byte{} {
 		return nil

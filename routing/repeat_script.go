@@ -11,15 +11,15 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// scriptRuns makes a project's own install script and the build that it fetches one download. The build counts, because it has
-// the platform. But a script may fetch its build elsewhere, so it counts until a build follows.
+// scriptRuns counts a project's own install script and the build that it fetches as one download. The build is the event that
+// counts, because it shows the platform. But a script may fetch its build elsewhere, so the script counts until a build follows.
 type scriptRuns struct {
 	seed maphash.Seed
 
 	mu      sync.Mutex                           // guards the fields below
-	scripts lru.Unlocked[uint64, []*event.Event] // those that count so far, by machine
+	scripts lru.Unlocked[uint64, []*event.Event] // the scripts that still count, by machine
 	kept    int                                  // the number of events in scripts
-	builds  [maxBuilds]sighting                  // the last one of each machine; one replaces another, so that none allocates
+	builds  [maxBuilds]sighting                  // each machine's last build; a collision overwrites the slot, to avoid allocations
 }
 
 // Limits of what [scriptRuns] remembers. A script that is forgotten keeps counting.
@@ -35,9 +35,9 @@ func newScriptRuns() *scriptRuns {
 	return s
 }
 
-// key identifies the machine and the package of e. It has neither the client nor the domain: curl may fetch the script from one
-// domain, and wget the build from another. Bots are kept apart, because reports leave out their builds.
-// ok is false if e doesn't count, or its address is unknown.
+// key identifies the machine and the package of e. The key includes neither the client nor the domain: curl may fetch the script
+// from one domain, and wget the build from another. Bots are kept apart, because reports leave out their builds. ok is false if e
+// doesn't count, or its address is unknown.
 func (s *scriptRuns) key(e *event.Event) (key uint64, ok bool) {
 	if !e.Countable || e.EndpointID == [16]byte{} {
 		return 0, false
@@ -52,7 +52,7 @@ func (s *scriptRuns) key(e *event.Event) (key uint64, ok bool) {
 }
 
 // addScript remembers the event of an install script, and gives it a unique ID by which it can be replaced. The lines of a log
-// aren't in order, so the build may be known already. Then it excludes e.
+// aren't in order, so the build may be known already. In that case, addScript excludes e at once.
 func (s *scriptRuns) addScript(e *event.Event) {
 	key, ok := s.key(e)
 	if !ok {
@@ -76,8 +76,8 @@ func (s *scriptRuns) addScript(e *event.Event) {
 	s.put(key, waiting)
 }
 
-// addBuild returns the events of the scripts that no longer count because of a build. They must be recorded again, like that
-// of [repeats.foldUpdate]. There are several if someone has read the script before running it.
+// addBuild remembers the download of a build, and returns the events of the scripts that no longer count because of it. The caller
+// must record these events again, as with [repeats.foldUpdate]. There are several if someone read the script before running it.
 func (s *scriptRuns) addBuild(e *event.Event) (replaced []*event.Event) {
 	key, ok := s.key(e)
 	if !ok {
@@ -104,7 +104,7 @@ func (s *scriptRuns) addBuild(e *event.Event) (replaced []*event.Event) {
 	return replaced
 }
 
-// followsScript reports whether a script may have made a request at some time.
+// followsScript reports whether a request at the given time came soon enough after a script to have been made by it.
 func followsScript(at time.Time, script *event.Event) bool {
 	delay := at.Sub(script.Time)
 	return delay >= 0 && delay < repeatTime

@@ -18,17 +18,17 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// The reasons why a logged request has no event. Another one is its status, as in "status-404".
+// The reasons why a logged request has no event. An unsuccessful status is also a reason, written as in "status-404".
 const (
 	OtherHost  = "other-host" // the owner has no such domain
 	NoRoute    = "no-route"
 	Ambiguous  = "ambiguous"    // the line has no host, and routes of several packages match
 	OptedOut   = "do-not-track" // the client asked not to be tracked
 	Redirected = "redirected"   // probably to the same server
-	NoEvent    = "no-event"     // the gateway records none either, or needs what a log lacks, such as a request's body
+	NoEvent    = "no-event"     // a live request would have no event either, or the log lacks needed data, such as the body
 )
 
-// Redirects says which redirects in a log are downloads.
+// Redirects selects which redirects in a log count as downloads.
 type Redirects string
 
 // The values of [Redirects].
@@ -44,7 +44,7 @@ type ReplayOptions struct {
 	BaseDomain string
 	Owner      string
 
-	// Package, if not nil, is the only one whose routes apply, whatever the host of a request.
+	// Package, if not nil, is the only package whose routes apply, whatever the host of a request.
 	Package *catalog.Package
 	// Domain, if not empty, is the host of all requests.
 	Domain string
@@ -53,7 +53,7 @@ type ReplayOptions struct {
 
 	// IDs gives the events their unique IDs.
 	IDs *accesslog.IDs
-	// ImageID returns the ID of the package for an image of a collection that has none yet.
+	// ImageID returns the package ID for an image of a collection if the image has no package yet.
 	ImageID func(collection *catalog.Collection, repository string, pulled bool) string
 
 	Enricher Enricher
@@ -64,14 +64,14 @@ type ReplayOptions struct {
 	Region string
 }
 
-// Replayer makes events of the requests in another server's access log. They take the way of live requests: the lists in
-// order.go find the rule, and the same functions record it. No origin is asked, and nothing is sent.
+// Replayer turns the requests in another server's access log into events. Logged requests follow the same path as live requests:
+// the lists in order.go find the rule, and the same functions record the event. No origin is contacted, and no response is sent.
 //
 // It remembers earlier requests, and is not safe for concurrent use.
 type Replayer struct {
 	opts    ReplayOptions
 	gateway *Gateway
-	hosts   []*table.Host // the owner's
+	hosts   []*table.Host // the owner's hosts
 	byName  map[string]*table.Host
 
 	files  *loggedFiles
@@ -79,19 +79,19 @@ type Replayer struct {
 
 	// The current request.
 	line   *accesslog.Request
-	id     string // of its event
+	id     string // the unique ID for the line's event
 	http   http.Request
 	rq     request
 	result Replayed
 }
 
-// Replayed is what a logged request has led to.
+// Replayed is the result of replaying one logged request.
 type Replayed struct {
-	Event   *event.Event // nil if there is none
-	LeftOut string       // why there is none
+	Event   *event.Event // nil if the request is left out
+	LeftOut string       // the reason why Event is nil
 
-	// Retracted has the events of earlier requests that no longer count because of this one, as in an update by several
-	// files. Each has the unique ID of the event that it replaces.
+	// Retracted lists the events of earlier requests that no longer count because of this one, as in an update by several files.
+	// Each has the unique ID of the event that it replaces.
 	Retracted []*event.Event
 }
 
@@ -142,7 +142,7 @@ func NewReplayer(opts ReplayOptions) (*Replayer, error) {
 func (r *Replayer) Replay(line *accesslog.Request) Replayed {
 	r.line, r.result = line, Replayed{}
 	r.read()
-	r.id = r.opts.IDs.Next(line) // also without an event, so that ranks don't depend on the catalog
+	r.id = r.opts.IDs.Next(line) // also for lines without an event, so that the IDs of later lines don't depend on the catalog
 
 	how, rule, leftOut := r.find()
 	switch {
@@ -164,8 +164,9 @@ func (r *Replayer) Replay(line *accesslog.Request) Replayed {
 	return r.result
 }
 
-// countsRedirect reports whether the current request, which was redirected, stands for a download. It doesn't if it has led to
-// the same server, whose log has the next request too. Permanent redirects mostly do: from HTTP to HTTPS, or to another name.
+// countsRedirect reports whether the current request, which was redirected, stands for a download. A redirect to the same server
+// doesn't, because the log also contains the request that followed. Permanent redirects usually lead to the same server (from
+// HTTP to HTTPS, or to another name), so they only count if the route uses that status too.
 func (r *Replayer) countsRedirect(rule *table.Rule) bool {
 	if r.opts.Redirects != SomeRedirects {
 		return r.opts.Redirects == AllRedirects
@@ -177,7 +178,7 @@ func (r *Replayer) countsRedirect(rule *table.Rule) bool {
 	return !r.line.LeadsBack && (!isPermanent || isOfRoute)
 }
 
-// read makes the current line the request.
+// read fills the request from the current log line.
 func (r *Replayer) read() {
 	line, rq := r.line, &r.rq
 
@@ -187,7 +188,8 @@ func (r *Replayer) read() {
 	rq.tracked = !source.OptedOut(line.Header)
 }
 
-// addConditionalHeader adds the header that a request with the status 304 has had. Most logs lack it.
+// addConditionalHeader adds If-None-Match to a request that got status 304. The request must have been conditional, but most logs
+// omit such headers.
 func (r *Replayer) addConditionalHeader() {
 	if r.line.Status == http.StatusNotModified {
 		r.line.Header["If-None-Match"] = []string{"*"}
@@ -200,7 +202,7 @@ func (r *Replayer) find() (how *replay, rule *table.Rule, leftOut string) {
 	name := cmp.Or(r.opts.Domain, r.line.Host)
 	host := r.byName[name]
 	if host == nil && name != "" {
-		host = r.rq.table.Host(r.gateway.currentHost(r.rq.table, name)) // a former name, or that of pixels
+		host = r.rq.table.Host(r.gateway.currentHost(r.rq.table, name)) // a host under a former base domain, or the host of pixels
 	}
 
 	if host != nil {
@@ -236,7 +238,7 @@ func (r *Replayer) findAtAnyHost() (how *replay, rule *table.Rule, leftOut strin
 	case found == nil:
 		return nil, nil, NoRoute
 	case found != r.rq.host:
-		how, rule = r.findAt(found) // for its match
+		how, rule = r.findAt(found) // restores rq.match, which later hosts have overwritten
 	}
 	return how, rule, ""
 }
@@ -288,7 +290,7 @@ func matchedRule(rq *request) (*table.Rule, bool) { return rq.match.Rule, true }
 // replayHooks are the Enricher and the Recorder of a replayer's gateway.
 type replayHooks struct{ r *Replayer }
 
-// Enrich also sets the unique ID, before [repeats] keep a copy of the event.
+// Enrich also sets the unique ID, which must happen before [repeats] copies the event.
 func (h replayHooks) Enrich(e *event.Event, src Source) {
 	e.UniqueID = h.r.id
 	e.Status = h.r.line.Status

@@ -26,7 +26,7 @@ func (rq *request) repositoryPackages() []*catalog.Package {
 	return rq.inRepository
 }
 
-// repositoryKinds has the kind of the requests for a repository, and the command that makes clients read it again.
+// repositoryKinds maps each type of repository to the kind of its requests, and to the command that refreshes a client's index.
 var repositoryKinds = map[catalog.Repository]struct {
 	kind    kind
 	refresh string
@@ -68,8 +68,8 @@ func (g *Gateway) serveRepository(rq *request) {
 	rq.sendText(http.StatusOK, content)
 }
 
-// sendPooled redirects to the file with a digest. It doesn't ask the index, which clients keep and the leader may not
-// have updated yet.
+// sendPooled redirects to the released file with the digest in the requested path. It searches the releases rather than the
+// index, because clients keep old indexes, and the leader may not have updated the index yet.
 func (g *Gateway) sendPooled(rq *request, kind catalog.Repository, pooled repository.Pooled) {
 	var refusal error = releases.Refusal("This file was replaced or deleted. Run " + repositoryKinds[kind].refresh + ".")
 

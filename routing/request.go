@@ -29,9 +29,9 @@ type clientRequest struct {
 
 	sentFile    bool // the gateway has sent a file of the origin itself
 	fellBack    bool // the host's latest release is withdrawn, so its latest link was replaced
-	otherTarget bool // of a logged request: it may have got another version than its route leads to today
+	otherTarget bool // a logged request may have got another version than the one that its route leads to today
 
-	unrecorded []event.Variable // see [event.Source]; of the next event
+	unrecorded []event.Variable // becomes [event.Source.Unrecorded] for the next event
 }
 
 // request is the state of a request. It is reused, so it must not be used after ServeHTTP returns.
@@ -84,8 +84,8 @@ func (rq *clientRequest) isGetOrHead() bool {
 	return rq.r.Method == http.MethodGet || rq.r.Method == http.MethodHead
 }
 
-// isFromGateway reports whether a gateway sends the request, to fetch a page whose links it changes
-// itself. It may be this one, which must not wait for itself.
+// isFromGateway reports whether the request comes from a gateway, which fetches a page in order to rewrite its links. The sender
+// may be this same gateway, which must not wait for itself.
 func (rq *clientRequest) isFromGateway() bool { return origin.Gateways(rq.r.Header) > 0 }
 
 // scheme returns the scheme that the client used.

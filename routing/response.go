@@ -33,7 +33,7 @@ func (rq *clientRequest) sendMessage(status int, message string) {
 	rq.sendText(status, message+"\n")
 }
 
-// sendText responds with exactly a text.
+// sendText responds with plain text. Unlike sendMessage, it doesn't change the text.
 func (rq *clientRequest) sendText(status int, text string) {
 	rq.w.Header()["Cache-Control"] = noStore
 	rq.send(status, plainText, text)

@@ -12,8 +12,8 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 )
 
-// wantsFile reports whether the client gets the file itself, if that is small. Another gateway gets a redirect, so that no
-// fetch waits for another one, and a loop ends at its limit of redirects.
+// wantsFile reports whether the gateway should send the file itself, provided that the file is small. Another gateway always gets
+// a redirect, so that fetches never wait for each other, and a loop ends at that gateway's redirect limit.
 func (rq *request) wantsFile() bool {
 	return rq.match.Rule.Route.AlwaysProxy && rq.isGetOrHead() && !rq.isFromGateway()
 }
@@ -51,7 +51,7 @@ func (g *Gateway) serveSmallFile(rq *request, preferred fileSource) {
 	g.recordDownload(rq, from.location, from.host)
 }
 
-// recordFailedFile records that no origin has delivered a file, which makes it a problem of its package.
+// recordFailedFile records that no origin has delivered a file, so that the failure is shown among the package's problems.
 func (g *Gateway) recordFailedFile(rq *request, from fileSource) {
 	clientLeft := rq.r.Context().Err() != nil
 	if !rq.tracked || clientLeft {
@@ -66,7 +66,8 @@ func (g *Gateway) recordFailedFile(rq *request, from fileSource) {
 	g.opts.Recorder.Record(e)
 }
 
-// tooManyFiles is an error and not a redirect, whose body curl without -L would save as the file.
+// tooManyFiles is the error message when the limits for small files are reached. A redirect is no alternative, because curl
+// without -L would save the redirect's body as the file.
 const tooManyFiles = "Too many different files are being requested. Try again in a moment."
 
 // fileSource is the URL of a file at one of a route's origins.
@@ -114,7 +115,8 @@ func (g *Gateway) requestFor(rq *request, from fileSource) smallfile.Request {
 	return smallfile.Request{Owner: rq.match.Rule.Owner(), URL: g.opts.Releases.FollowLink(from.location), Chosen: rq.match.HasClientValues()}
 }
 
-// sourcesOf returns the preferred origin of a request, and then its others that have no withdrawn version.
+// sourcesOf returns the origins to try for a request: the preferred origin, and then the route's other origins, except where the
+// URL leads to a withdrawn version.
 func (g *Gateway) sourcesOf(rq *request, preferred fileSource) []fileSource {
 	sources := []fileSource{preferred}
 	for i := range rq.match.Origins() {

@@ -51,5 +51,5 @@ func (w *statusWriter) Write(b []byte) (int, error) {
 // Flush implements [http.Flusher], which handlers use for streaming.
 func (w *statusWriter) Flush() {
 	w.status = cmp.Or(w.status, http.StatusOK)
-	_ = http.NewResponseController(w.ResponseWriter).Flush() // errors are the client's hanging up
+	_ = http.NewResponseController(w.ResponseWriter).Flush() // fails if the client has disconnected
 }

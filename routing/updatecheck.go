@@ -24,17 +24,18 @@ import (
 type updateResponse struct {
 	Version string `json:"version"`
 
-	// Newer is whether Version is higher than the installed one. It is nil if that is unknown or has no number, such as "dev".
+	// Newer is whether Version is higher than the installed one. It is nil if the installed version is unknown, or if either
+	// version has no number, such as "dev".
 	Newer *bool `json:"newer,omitempty"`
 
-	// URL is that of the file for the client's platform, or the package's website. It may be empty.
+	// URL leads to the file for the client's platform, or else to the package's website. It may be empty.
 	URL string `json:"url,omitempty"`
 
-	// The others are about the installed version. Security is nil if it is unknown whether that has a vulnerability.
+	// The remaining fields describe the installed version. Security is nil if it is unknown whether the version is vulnerable.
 	Security    *bool  `json:"security,omitempty"`
-	Advisory    string `json:"advisory,omitempty"` // its ID
+	Advisory    string `json:"advisory,omitempty"` // the advisory's ID
 	AdvisoryURL string `json:"advisory_url,omitempty"`
-	Fixed       string `json:"fixed,omitempty"`     // the first version without any of its vulnerabilities
+	Fixed       string `json:"fixed,omitempty"`     // the first version that fixes all vulnerabilities of the installed one
 	Withdrawn   string `json:"withdrawn,omitempty"` // the reason
 }
 
@@ -76,7 +77,8 @@ func (g *Gateway) serveUpdateCheck(rq *request) {
 // maxCheckBytes limits the body of an update check. It has room for all variables of an event.
 const maxCheckBytes = 4 * variables.MaxBytes
 
-// addCheckBody reads a JSON object or a form, and adds its values to the request's variables, between those of the path and of the query.
+// addCheckBody reads a JSON object or a form, and adds its values to the request's variables. They rank after the path's
+// variables and before the query parameters.
 func (rq *request) addCheckBody() *collect.Fault {
 	body := collect.ReadBody(rq.r, maxCheckBytes)
 	defer body.Release()
@@ -114,10 +116,11 @@ func (rq *request) installedVersion() string {
 	e := &event.Event{UserAgent: variables.UserAgent(first(rq.r.Header["User-Agent"]))}
 	rq.gateway.builder().setClient(e)
 	rq.setInstallation(e, &rq.match)
-	return strings.ReplaceAll(e.Version, " ", "+") // which programs forget to escape
+	return strings.ReplaceAll(e.Version, " ", "+") // programs forget to escape "+" in a query
 }
 
-// addWarnings adds what is known about the installed version, and reports whether that must not be used.
+// addWarnings adds the withdrawal and the security advisory of the installed version to found. It reports whether the version is
+// withdrawn or vulnerable.
 func (g *Gateway) addWarnings(found *updateResponse, p *catalog.Package, installed string) bool {
 	if installed == "" {
 		return false
@@ -141,13 +144,14 @@ func (g *Gateway) addWarnings(found *updateResponse, p *catalog.Package, install
 	return found.Withdrawn != "" || s.Verdict == releases.Affected
 }
 
-// newestVersion returns the version that the route has, or that of the package's files.
+// newestVersion returns the version to offer, with its URL: the version that is set on the route, or else the newest version of
+// the package's files.
 func (g *Gateway) newestVersion(rq *request) (found updateResponse, err error) {
 	rule := rq.match.Rule
 
 	given := map[string]string{}
 	for _, v := range slices.Backward(slices.Concat(rq.match.Vars, rq.match.Extra)) {
-		given[v.Name] = v.Value // the first of a name stays, as in events
+		given[v.Name] = v.Value // the first value of a name wins, as in events
 	}
 	given["platform"] = cmp.Or(given["platform"], given["os"])
 	given["os"] = cmp.Or(given["os"], given["platform"])
@@ -190,8 +194,8 @@ func (rq *clientRequest) sendVersion(found updateResponse) {
 	}
 }
 
-// setInstallation sets the data of an update check. Of the variables, only the version, the platform and the declared
-// ones are recorded, because others may identify the installation. Its ID stays until the event is enriched.
+// setInstallation sets the data of an update check. Of the variables, only the version, the platform and the declared ones are
+// recorded, because others may identify the installation. The installation ID stays among the variables until the event is enriched.
 func (rq *clientRequest) setInstallation(e *event.Event, m *table.Match) {
 	e.Type = event.UpdateCheck
 
@@ -206,7 +210,7 @@ func (rq *clientRequest) setInstallation(e *event.Event, m *table.Match) {
 	}
 	rq.setVariables(e, &set, m.Rule.Overrides)
 
-	// Only a program that isn't taken for a bot has its version in the User-Agent.
+	// Recognize the program first: if it were still taken for a bot, agentVersion might ignore the version in its User-Agent.
 	telemetry.RecognizeProgram(e, m.Rule.Package, rq.gateway.opts.Clients.Recognize(e.UserAgent))
 	if e.Version == "" {
 		e.Version = event.Cut(agentVersion(e, m.Rule), variables.MaxValue)
@@ -231,7 +235,8 @@ func addCheckVariable(set *variables.Set, v table.Var, rule *table.Rule) bool {
 	return fillsColumn || t.Declares(v.Name)
 }
 
-// installationVariable returns the usual name for a variable of an update check, and whether it has the version or platform.
+// installationVariable returns the usual name for a variable of an update check, and whether the variable holds the
+// version or platform.
 func installationVariable(name string, rule *table.Rule) (usual string, fillsColumn bool) {
 	switch text.Letters(name) {
 	case "os":
@@ -244,9 +249,9 @@ func installationVariable(name string, rule *table.Rule) (usual string, fillsCol
 	return name, variables.HasShape(name) || column == variables.Version || column == variables.Platform
 }
 
-// agentVersion returns the version of a program in its User-Agent, or "". The program's name may be
-// written differently there: Electron removes spaces, and Sparkle keeps them. Feeds are read by
-// libraries. If one sends a single unrelated name, it is its own.
+// agentVersion returns the program's version from the User-Agent, or "". The program's name may be spelled differently there:
+// Electron removes spaces, and Sparkle keeps them. Update feeds are often read by a library, so on a route with an outgoing URL,
+// a single product with an unrelated name is taken for the library, and its version is ignored.
 func agentVersion(e *event.Event, rule *table.Rule) string {
 	name, owner := text.Letters(rule.Package.Name), text.Letters(rule.Package.Owner)
 	hasOneProduct := strings.Count(e.UserAgent, "/") == 1
@@ -263,7 +268,7 @@ func agentVersion(e *event.Event, rule *table.Rule) string {
 		}
 
 		if i == 1 {
-			isUnknownProgram := e.ClientClass == "" && before != "mozilla" // not one like curl
+			isUnknownProgram := e.ClientClass == "" && before != "mozilla" // not a known client, such as curl
 			isLibrary := mayBeLibrary && !related(before, name) && !related(before, owner)
 			if isUnknownProgram && !isLibrary {
 				firstVersion = version

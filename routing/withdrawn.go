@@ -36,7 +36,7 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 	e := &event.Event{Type: event.BinaryDownload, Package: p.Name}
 	file := m.File(rq.path, location)
 	if counts := m.Rule.Route.Counts; counts != nil && !*counts {
-		file.Target = "" // it may be another program, with versions of its own
+		file.Target = "" // the target may be another program, with versions of its own
 	}
 	rq.setCaptures(e, m, file)
 	if m.Rule.Kind == table.CatchAllRule && !rq.asksForArtifact(e, file) {
