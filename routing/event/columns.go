@@ -23,11 +23,11 @@ type Visibility int
 // The values of [Column.Visibility].
 const (
 	Everywhere Visibility = iota // in SQL, in exports and on the page Events
-	NotOnPages                   // in SQL and in exports: nobody needs it to read a single event
-	Internal                     // not in SQL or on pages; exports have those that their import needs
+	NotOnPages                   // in SQL and in exports; not needed to understand a single event
+	Internal                     // not in SQL or on pages; exported only if importing the export needs the column
 )
 
-// Public reports whether the view events has the column.
+// Public reports whether the SQL view "events" includes the column.
 func (c *Column) Public() bool { return c.Visibility != Internal }
 
 // ExportName returns the column's name in exports, which use the names of the hosted service.

@@ -10,7 +10,7 @@ import (
 
 // The reasons why reports exclude a recorded request. They are also listed in docs/reference/what-counts.md.
 const (
-	Head      = "head"      // asked whether it exists
+	Head      = "head"      // a HEAD request, which only asks whether the file exists
 	Method    = "method"    // a method that downloads nothing, such as OPTIONS or POST
 	Blob      = "blob"      // a layer of an image, whose manifest counts
 	Index     = "index"     // a list of versions or files
@@ -21,7 +21,7 @@ const (
 
 	Failed      = "failed"       // the origin is down or denies access, so nothing was downloaded
 	Withdrawn   = "withdrawn"    // refused, because the version is withdrawn
-	Conditional = "conditional"  // asked whether the client's copy is current; it is, or the origin decides
+	Conditional = "conditional"  // asked whether the client's copy is current, and got 304 or a redirect
 	Route       = "route"        // the catalog excludes the route from counts
 	Check       = "check"        // a [FileCheck]
 	Update      = "update-check" // an [UpdateCheck], which counts as an active installation
@@ -34,7 +34,7 @@ const (
 	Excluded = "excluded"
 )
 
-// Who makes requests.
+// The values of [Event.Sender].
 const (
 	Person     = "person"
 	Automation = "automation" // CI, mirrors, scanners, scheduled jobs
@@ -54,7 +54,7 @@ func (e *Event) SetCountable(r *http.Request, counts *bool) {
 		e.Bot = true
 	}
 	e.Uncounted = e.uncountedReason(r, counts)
-	// Pulls by bots are also folded, because reports can include them.
+	// A bot's event stays countable, so that its repeats are folded too: reports can include bots.
 	e.Countable = e.Uncounted == "" || e.Uncounted == Bot
 }
 
@@ -103,7 +103,7 @@ func (e *Event) uncountedReason(r *http.Request, counts *bool) string {
 	return reason
 }
 
-// program returns the client, or the updater that sends requests in its name.
+// program returns the name of the client. For an application that updates itself through Sparkle, it returns "Sparkle".
 func (e *Event) program() string {
 	if strings.Contains(e.UserAgent, "Sparkle/") {
 		return "Sparkle"
@@ -123,9 +123,8 @@ func prefetches(h http.Header) bool {
 	return false
 }
 
-// ProbeBytes is the largest range with which clients read a file's size, type or metadata without
-// downloading it. pip reads 10 KiB of a wheel at a time, and uv 16 KiB. They download even a wheel
-// that fits into one range again.
+// ProbeBytes is the largest range with which clients read a file's size, type or metadata without downloading it. pip reads 10
+// KiB of a wheel at a time, and uv 16 KiB. Both download the wheel again afterwards, even if it fitted into one range.
 const ProbeBytes = 16 << 10
 
 // continuesDownload reports whether a request is for a range that doesn't start a download: the rest

@@ -87,8 +87,8 @@ func (e *Event) texts() [textFields]*string {
 	}
 }
 
-// textFieldsOf is the number of string fields that members know, by the newest format of catalog
-// commands that they read. Members of earlier releases can read fewer.
+// textFieldsOf returns how many string fields a member knows, given the newest format of catalog commands that it reads. Members
+// of earlier releases know fewer fields.
 func textFieldsOf(format int) int {
 	switch {
 	case format < 3:
@@ -246,8 +246,8 @@ func appendVariables(dst []byte, variables []Variable) []byte {
 	return dst
 }
 
-// DecodeBatch decodes the output of [AppendBatch], also of other versions of the program. The
-// events don't refer to b. The error is [ErrEncoding] or [ErrVersion].
+// DecodeBatch decodes the output of [AppendBatch], even if another version of the program wrote it. The events don't refer to b.
+// The error is [ErrEncoding] or [ErrVersion].
 func DecodeBatch(b []byte) ([]*Event, error) {
 	if len(b) == 0 || len(b) > MaxBatchBytes {
 		return nil, fmt.Errorf("%w: %d bytes", ErrEncoding, len(b))
@@ -331,7 +331,7 @@ func (d *decoder) float() float64 {
 	return math.Float64frombits(binary.LittleEndian.Uint64(part.bytes))
 }
 
-// event decodes an event's fields and ignores those of newer versions.
+// event decodes the fields of one event, and reports whether it succeeded. It ignores fields that newer versions have added.
 func (d *decoder) event(e *Event) bool {
 	present := d.uvarint()
 	has := func(bit int) bool { return present&(1<<bit) != 0 }
@@ -414,7 +414,7 @@ const (
 	minPacked     = 512 // bytes
 )
 
-// AppendPacked appends a batch to dst, and compresses it if that makes it smaller.
+// AppendPacked appends a batch to dst, and compresses it unless it is short.
 func AppendPacked(dst, batch []byte) []byte {
 	if len(batch) < minPacked {
 		return append(dst, batch...)
@@ -424,7 +424,7 @@ func AppendPacked(dst, batch []byte) []byte {
 	return dst[:at+len(s2.Encode(dst[at:cap(dst)], batch))]
 }
 
-// AppendUnpacked appends to dst the input of [AppendPacked]; [DecodeBatch] reads it. It returns
+// AppendUnpacked reverses [AppendPacked]: it appends the uncompressed batch to dst, ready for [DecodeBatch]. It returns
 // [ErrEncoding] for data that starts like a packed batch but isn't one.
 func AppendUnpacked(dst, packed []byte) ([]byte, error) {
 	if len(packed) == 0 || packed[0] != packedVersion {

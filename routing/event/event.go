@@ -1,8 +1,7 @@
 // Package event defines recorded requests, their columns and their encoding. An event never contains a
 // client's address, only keyed hashes of it.
 //
-// It imports the standard library only, so that routing and analytics can share
-// it without knowing each other.
+// It imports no other package of this module, so that routing and analytics can share it without knowing each other.
 package event
 
 import (
@@ -31,13 +30,12 @@ const (
 	// one.
 	UpdateCheck = "update-check"
 
-	// FileCheck is no request: the cluster checked whether a file to which clients are redirected
-	// exists. Only failures and their end are recorded: Status is that of the origin, or zero once the
-	// file is no longer missing.
+	// FileCheck isn't a client's request: the cluster checked whether a file that clients are redirected to exists. Only failures
+	// and recoveries are recorded. Status is the origin's HTTP status, or zero once the file is no longer missing.
 	FileCheck = "file-check"
 )
 
-// TypeNames has the types by the names that pages show.
+// TypeNames maps the names that pages show to event types.
 var TypeNames = map[string]string{
 	"pull": ManifestFetch, "layer": BlobFetch, "download": BinaryDownload,
 	"package index": IndexFetch, "install": PackageInstall, "view": PixelFetch, "update check": UpdateCheck,
@@ -46,8 +44,8 @@ var TypeNames = map[string]string{
 // hyphens replaces the other separators of words in a type.
 var hyphens = strings.NewReplacer("_", "-", " ", "-")
 
-// KnownType returns the type that a name in an import means: as pages show it, or in another spelling,
-// such as Manifest_Fetch. Other names are types of their own.
+// KnownType translates the name of a type in an import to the event type. It accepts the names that pages show, and other
+// spellings such as Manifest_Fetch. It returns any other name unchanged.
 func KnownType(name string) string {
 	plain := strings.ToLower(strings.TrimSpace(name))
 	if known := TypeNames[plain]; known != "" {
@@ -62,8 +60,8 @@ func KnownType(name string) string {
 	return name
 }
 
-// Event is one recorded request or one collected object. The zero value of a
-// field means unknown (NULL in SQL). [Columns] says how it is stored.
+// Event is one recorded request or one collected object. The zero value of a field means unknown (NULL in SQL). [Columns]
+// describes how events are stored.
 type Event struct {
 	ID   [16]byte // UUID version 7
 	Time time.Time
@@ -109,7 +107,7 @@ type Event struct {
 	NetworkSource string // where the type and the company are from, such as [FromList]
 	ASN           uint32 // placed next to the small fields, to share a machine word with them
 
-	// Manifest tells the recorder which part of an image for several platforms was fetched. It isn't stored.
+	// Manifest lets the recorder see which part of a multi-platform image was fetched. It isn't stored.
 	Manifest ManifestKind
 
 	Bot bool
@@ -132,11 +130,11 @@ type Event struct {
 	Node       string
 	Region     string
 	UniqueID   string
-	ImportID   string // of the import that the event came with; see also [AddImport]
-	Imported   string // when that import was sent: a time in UTC whose text sorts like it
+	ImportID   string // the import that the event came with; see also [AddImport]
+	Imported   string // when that import was sent, in UTC and in a format that sorts chronologically
 
-	// ImportRecord is a piece of the record of an import, which follows its events through the spool. An event that has
-	// one is no request, and becomes no row.
+	// ImportRecord carries a piece of an import's record through the spool, after the import's events. An event with this field set
+	// doesn't describe a request, and isn't stored as a row.
 	ImportRecord string
 }
 
@@ -146,7 +144,7 @@ type ManifestKind uint8
 // The values of [Event.Manifest].
 const (
 	ImageIndex       ManifestKind = iota + 1 // a list of manifests
-	PlatformManifest                         // one of them; the event has the platform from that list
+	PlatformManifest                         // a manifest from such a list; the event's platform comes from the list
 )
 
 // The values of [Event.NetworkSource]. Events of earlier releases have none.
@@ -162,7 +160,7 @@ const (
 const (
 	ByQuery  = "query"
 	ByImport = "import"
-	ByCIDR   = "cidr" // only the node that saw the address can tell, so it is never undone
+	ByCIDR   = "cidr" // never undone, because the address that was matched isn't stored
 )
 
 // Variable is one captured or recorded name and value.
@@ -171,7 +169,7 @@ type Variable struct {
 	Value string `json:"value"`
 }
 
-// Variable returns the value of a variable, or "". Of a repeated name, the last value counts.
+// Variable returns the value of a variable, or "". If the name occurs more than once, the last value wins.
 func (e *Event) Variable(name string) (value string) {
 	for _, v := range e.Variables {
 		if v.Name == name {
@@ -187,7 +185,8 @@ func Cut(s string, n int) string {
 	if len(s) <= n && utf8.ValidString(s) {
 		return s
 	}
-	// Twice, because the replacement of an invalid byte is longer than the byte. The copy releases a long text.
+	// Clip twice, because the replacement of an invalid byte is longer than the byte. Clone, so that the result doesn't keep a long
+	// string in memory.
 	return strings.Clone(clip(strings.ToValidUTF8(clip(s, n), "\uFFFD"), n))
 }
 
@@ -238,12 +237,13 @@ var ErrUnavailable = errors.New("cannot store events")
 // Source is where a request came from. Only an enricher sees it.
 type Source struct {
 	Addr   netip.Addr
-	Header http.Header // of the request; identifying headers enter SourceID
+	Header http.Header // the request's headers; the identifying ones are hashed into SourceID
 
-	// Installation is the ID that a program has sent, or "". If there is one, the event gets its pseudonym as both SourceID
-	// and EndpointID. Reports know such events by that, and nothing links the installation to an address.
+	// Installation is the ID that a program has sent, or "". If it is set, its pseudonym becomes both the SourceID and the EndpointID
+	// of the event, so nothing links the installation to an address. Reports recognize such events by the two IDs being equal.
 	Installation string
 
-	// Unrecorded has variables of the request that the event may lack. If one is erased, its value must still leave the other texts.
+	// Unrecorded lists variables of the request that may not be stored in the event. If an erasure covers such a variable, its
+	// value must still be removed from the event's other texts.
 	Unrecorded []Variable
 }

@@ -29,7 +29,7 @@ var packages = newSuffixes(
 	".whl", ".conda", ".gem", ".crate", ".jar", ".war", ".aar", ".nupkg", ".vsix", ".phar",
 )
 
-// IsPackage reports whether a name, in lower case, is that of a package, installer or archive.
+// IsPackage reports whether a lower-case file name has the extension of a package, installer or archive.
 func IsPackage(name string) bool { return packages.end(name) }
 
 // texts are the suffixes, in lower case, of the formats in which files are listed and described.
@@ -38,8 +38,7 @@ var texts = newSuffixes(".txt", ".json", ".jsonl", ".xml", ".yml", ".yaml", ".to
 // compressedSuffixes are the suffixes of compressed and signed indexes.
 var compressedSuffixes = newSuffixes(".gz", ".xz", ".bz2", ".zst", ".lzma", ".lz4", ".gpg", ".asc")
 
-// suffixes contains suffixes of file names by their last byte, because every download is compared
-// with all of them.
+// suffixes is a set of file name suffixes. It is indexed by their last byte for speed, because every download is checked.
 type suffixes [256][]string
 
 func newSuffixes(all ...string) *suffixes {
@@ -76,15 +75,14 @@ var companions = newSuffixes(
 	".pom", ".module", ".nuspec", ".whl.metadata", // Maven, Gradle, NuGet and Python
 )
 
-// attached are the suffixes of signatures and certificates, in lower case, that are also those of
-// files of their own.
+// attached are the lower-case suffixes of signatures and certificates that stand-alone files, such as keys, also use.
 var attached = newSuffixes(".asc", ".gpg", ".bundle", ".crt", ".cer", ".cert", ".pem")
 
 // pageFiles are files that browsers and crawlers request from every host.
 var pageFiles = []string{"favicon.ico", "robots.txt", "sitemap.xml", "apple-touch-icon.png", "apple-touch-icon-precomposed.png"}
 
-// FileReason returns [Index] or [Companion] if an escaped path isn't that of an artifact, or else
-// "". If the name is ambiguous, the client decides; it may be empty.
+// FileReason returns [Index] or [Companion] if the file at an escaped path isn't an artifact, or else "". For an ambiguous file
+// name, the result depends on client, the name of the client program, which may be empty.
 func FileReason(escaped, client string) string {
 	if escaped == "" {
 		return "" // imported events may have no path
@@ -117,15 +115,15 @@ func FileReason(escaped, client string) string {
 // keys are the suffixes of public keys, in lower case.
 var keys = newSuffixes(".asc", ".gpg", ".pgp", ".key", ".pub")
 
-// isKey reports whether a name, in lower case, is that of a key with which clients check a repository or release.
+// isKey reports whether a lower-case file name denotes a public key, with which clients verify a repository or release.
 func isKey(name string) bool {
 	return keys.end(name) || name == "gpg" || name == "gpgkey" || strings.HasPrefix(name, "rpm-gpg-key")
 }
 
-// channels are the names of lines of releases.
+// channels are the names of release channels.
 var channels = []string{"stable", "latest", "current", "lts", "beta", "alpha", "rc", "edge", "nightly", "canary", "version"}
 
-// IsChannel reports whether a name, in lower case and without extension, is that of a line of releases, such as stable-1.30.
+// IsChannel reports whether stem, a lower-case file name without its extension, names a release channel, such as stable-1.30.
 func IsChannel(stem string) (named bool) {
 	for word := range strings.FieldsFuncSeq(stem, func(r rune) bool { return r == '.' || r == '_' || r == '-' }) {
 		isNumber := strings.Trim(word, "vx0123456789") == ""
@@ -137,12 +135,12 @@ func IsChannel(stem string) (named bool) {
 	return named
 }
 
-// isChannelFile reports whether a name, in lower case, is that of a file that names the newest version of a line.
+// isChannelFile reports whether a lower-case name denotes a file that states a channel's newest version, such as stable.txt.
 func isChannelFile(name string) bool {
 	if stem, ok := strings.CutSuffix(name, ".txt"); ok {
 		return IsChannel(stem)
 	}
-	return strings.HasPrefix(name, "channel-") && texts.end(name) // as rustup has them
+	return strings.HasPrefix(name, "channel-") && texts.end(name) // rustup's channel-rust-stable.toml
 }
 
 // isIndex reports whether a file has the name of an index.
@@ -186,7 +184,7 @@ func inIndexFolder(dir, name string) bool {
 	return false
 }
 
-// isCompanion reports whether a name, in lower case, is that of a file about other files.
+// isCompanion reports whether a lower-case name denotes a file that accompanies a download, such as a signature or a checksum.
 func isCompanion(name string) bool {
 	if companions.end(strings.TrimSuffix(name, ".txt")) {
 		return true
@@ -252,8 +250,8 @@ func describesFiles(word string) bool {
 	return word == "hashes"
 }
 
-// onlyLooksUp reports whether a package manager fetches a file, which isn't a package, to find one. name is
-// in lower case.
+// onlyLooksUp reports whether the client is a package manager that fetches this file only to find packages. name is in lower
+// case, and the caller has checked that it isn't a package.
 func onlyLooksUp(client, dir, name string) bool {
 	switch client {
 	case "apt", "dnf", "yum", "zypper", "apk", "opkg", "pkg", "pacman", "Bundler", "RubyGems", "terraform", "opentofu", "p2":

@@ -14,7 +14,7 @@ const ImportRecordsFormat = 8
 // RowPrefix begins the unique ID of a table's row. The row's id follows.
 const RowPrefix = "export:"
 
-// Subject returns the ID that decides who owns the event today: that of its package, or else of its pixel.
+// Subject returns the ID that determines the event's current owner: the package ID, or else the pixel ID.
 func (e *Event) Subject() string { return cmp.Or(e.PackageID, e.PixelID) }
 
 // LineID returns the unique ID of a line that has none of its own. A series is a UUID.
@@ -35,13 +35,13 @@ func SplitLineID(uniqueID string) (series string, line int64) {
 	return series, line
 }
 
-// A log is imported, its rows are exported, and another cluster imports the export. There, people may want to undo
-// either import. So [Event.ImportID] is a list, separated by spaces, with the first import first.
+// An event can belong to several imports: a log is imported, its rows are exported, and another cluster imports the export. Users
+// of that cluster may want to undo either import. So [Event.ImportID] is a list of IDs, separated by spaces, oldest first.
 
-// maxImports limits that list.
+// maxImports limits the number of IDs in [Event.ImportID].
 const maxImports = 8
 
-// AddImport adds an import to a list of them.
+// AddImport appends an ID to a list of imports. If the list gets too long, it keeps the first ID and the newest ones.
 func AddImport(list, id string) string {
 	if list == "" {
 		return id
@@ -64,5 +64,6 @@ func HasImport(list, id string) bool {
 	return false
 }
 
-// Reimported reports whether a list of imports is that of an event that was imported, exported and imported again.
+// Reimported reports whether a list of imports contains several IDs, which means that the event was imported, exported
+// and imported again.
 func Reimported(list string) bool { return strings.Contains(list, " ") }

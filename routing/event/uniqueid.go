@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// A unique ID names one event, so that its repetition replaces it. It doesn't identify a source.
+// A unique ID identifies one event, so that sending the event again replaces the stored copy. It doesn't identify a source.
 //
-// A unique ID that contains something private is stored as its hash. Stores take the two for the same ID, because a row may
-// be from before an erasure, and its repetition from after it. The hash is MD5, by which they list IDs anyway. Nothing
+// A unique ID that contains something private is stored as its hash. Stores treat an ID and its hash as the same ID, because an
+// event may be stored before an erasure and sent again afterwards. The hash is MD5, which stores already use to list IDs. Nothing
 // relies on its resistance to collisions.
 
 // The beginnings of unique IDs.
@@ -24,7 +24,7 @@ func HashedID(uniqueID string) string {
 	return HashedPrefix + hex.EncodeToString(sum[:])
 }
 
-// SumOfID returns the hash of a unique ID. It is the same for its hashed form.
+// SumOfID returns the hash of a unique ID. An ID and its [HashedID] give the same result.
 func SumOfID(uniqueID string) (sum [md5.Size]byte) {
 	digits, hasPrefix := strings.CutPrefix(uniqueID, HashedPrefix)
 	isHashed := hasPrefix && len(digits) == 2*md5.Size && strings.Trim(digits, "0123456789abcdef") == ""

@@ -26,7 +26,8 @@ func dropVariablesWithAddresses(e *event.Event, t *catalog.Telemetry, c Client) 
 	})
 }
 
-// dropVariables doesn't change the list itself, which copies of the event may share.
+// dropVariables removes the variables for which drop returns true. It works on a clone of the slice, because copies of the event
+// may share the original.
 func dropVariables(e *event.Event, drop func(event.Variable) bool) {
 	if slices.ContainsFunc(e.Variables, drop) {
 		e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), drop)
@@ -50,8 +51,8 @@ func IsVersionName(name string) bool {
 	return versionName.MatchString(name) && !strings.Contains(strings.ToLower(name), "conversion")
 }
 
-// containsAddress reports whether a variable has an address. version is that of its event. If the variable is
-// expected, four numbers alone are a version.
+// containsAddress reports whether the value of a variable contains an IP address. version is the event's version. If expected is
+// true, a value that consists only of four numbers is taken for a version, unless it is the client's address.
 func containsAddress(v event.Variable, version string, expected bool, client netip.Addr) bool {
 	text := v.Value
 	if strings.Contains(text, "%") {

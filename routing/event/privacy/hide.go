@@ -8,7 +8,8 @@ import (
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
-// shortestHidden is the length from which a value is looked for in other texts. A shorter one, such as 7, is in them by chance.
+// shortestHidden is the minimum length of a value that is searched for in other texts. A shorter value, such as 7,
+// would match by chance.
 const shortestHidden = 8
 
 // HideValue replaces the value of a variable by {name} in all texts of an event, unless it is short.
@@ -19,12 +20,12 @@ func HideValue(e *event.Event, name, value string) {
 	}
 }
 
-// secret is a text that must not be stored: in any case of its letters, and however often a URL has escaped it.
+// secret is a text that must not be stored. It is found regardless of case, and however many times it was URL-escaped.
 type secret struct {
 	value       string // normalized, and not empty
 	placeholder string
 
-	// digits are the characters that make it a part of a longer number if they are next to it.
+	// digits are the characters of a number. A match next to one of them is part of a longer number, and isn't replaced.
 	digits string
 }
 
@@ -45,8 +46,8 @@ func (s secret) hideIn(e *event.Event) {
 	}
 }
 
-// keepOurTexts restores the texts that no client has written, and those that decide what counts. The erased value
-// "business" is also a type of network.
+// keepOurTexts restores the fields that don't come from the client, and the fields that decide what counts. They may contain a
+// secret by chance: an erased value "business" is also a network type.
 func keepOurTexts(e, before *event.Event) {
 	e.Owner, e.PackageID, e.Package, e.PackageType = before.Owner, before.PackageID, before.Package, before.PackageType
 	e.PixelID, e.Pixel, e.Node, e.Region = before.PixelID, before.Pixel, before.Node, before.Region
@@ -63,7 +64,7 @@ func keepOurTexts(e, before *event.Event) {
 			e.Type = known
 		}
 	}
-	if e.Type == event.ManifestFetch { // the requests of a pull are joined by it
+	if e.Type == event.ManifestFetch { // the requests of a pull are joined by their version
 		e.Version = before.Version
 	}
 }
@@ -119,7 +120,8 @@ func writtenLength(text string, n int) (length int) {
 	return length
 }
 
-// nextByte returns the first byte of a text's normalized form, and how long it is written: "@", "%40" and "%2540" are the same.
+// nextByte returns the first byte of a text's normalized form, and how many bytes of text encode it: "@", "%40" and
+// "%2540" are the same.
 func nextByte(text string) (c byte, size int) {
 	c, size = variables.UnescapeByte(text)
 	switch {

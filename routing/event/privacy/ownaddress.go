@@ -10,7 +10,8 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// hideAddress drops the variables that have a client's address, and replaces it in the other texts. addr may be invalid.
+// hideAddress drops the variables that contain a client's address, and replaces the address in the event's other
+// texts. addr may be invalid.
 func hideAddress(e *event.Event, addr netip.Addr) {
 	addr = addr.Unmap().WithZone("")
 	if !identifies(addr) || !mayMention(e, addr) {
@@ -31,8 +32,8 @@ func hideAddress(e *event.Event, addr netip.Addr) {
 
 var localhost = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
-// identifies reports whether an address tells a client from others. An anonymized log has 140.0.0.0, which is also in
-// Chrome/140.0.0.0.
+// identifies reports whether an address distinguishes one client from others. An anonymized address such as 140.0.0.0 doesn't,
+// and hiding it would damage the User-Agent Chrome/140.0.0.0.
 func identifies(addr netip.Addr) bool {
 	if !addr.IsValid() || addr.IsUnspecified() || addr == localhost || addr == netip.IPv6Loopback() {
 		return false
@@ -55,7 +56,8 @@ func mayMention(e *event.Event, addr netip.Addr) (found bool) {
 	return found
 }
 
-// hasNumbersOf reports whether a text has the runs of decimal digits of an address, in their order. All spellings have these.
+// hasNumbersOf reports whether a text contains each run of decimal digits in an address, in order. Every spelling of the address
+// contains these runs.
 func hasNumbersOf(text string, address []byte) bool {
 	start := 0
 	for i, c := range address {
@@ -77,7 +79,8 @@ func hasNumbersOf(text string, address []byte) bool {
 	return strings.Contains(text, string(address[start:]))
 }
 
-// afterOctet returns what follows the first place where a separator ends a number. The digits of 10.0.0.1 alone are in most IDs.
+// afterOctet finds the first occurrence of number that a separator follows, and returns the rest of the text. The separator is
+// required because most IDs contain the bare digits of an address like 10.0.0.1.
 func afterOctet(text, number string) (rest string, found bool) {
 	for {
 		at := strings.Index(text, number)
@@ -93,7 +96,7 @@ func afterOctet(text, number string) (rest string, found bool) {
 	}
 }
 
-// spellings returns the ways in which programs write an address. Names of hosts have it with hyphens.
+// spellings returns the ways in which programs write an address. Host names use hyphens as separators.
 func spellings(addr netip.Addr) []string {
 	if addr.Is4() {
 		return []string{addr.String(), strings.ReplaceAll(addr.String(), ".", "-"), strings.ReplaceAll(addr.String(), ".", "_")}

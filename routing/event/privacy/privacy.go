@@ -3,7 +3,7 @@
 //
 // Click IDs such as fbclid never enter an event: package variables drops them.
 //
-// Erasures also apply to stored rows, so package judge has them. It hides their values with [HideValue].
+// Erasures also apply to stored rows, so package judge implements them. It hides erased values with [HideValue].
 package privacy
 
 import (
@@ -17,14 +17,14 @@ import (
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
-// Client is what is known of an event's sender.
+// Client describes the sender of an event.
 type Client struct {
 	event.Source
 
-	// Others are addresses that may be its own too, such as one that it only claims.
+	// Others are further addresses that may belong to the client, such as an unverified address from a forwarding header.
 	Others []netip.Addr
 
-	// Vetted is true for a row of our own exports whose variables were compared with the address when it was recorded.
+	// Vetted is true for a row of our own exports. Its variables were already checked for the client's address when it was recorded.
 	Vetted bool
 }
 
@@ -61,7 +61,8 @@ func CleanURLs(e *event.Event) {
 		return
 	}
 
-	// Other variables have lost their credentials when they were added, unless the owner has asked for them.
+	// Only the page needs cleaning. Credentials were removed from other variables when they were added, except from variables that
+	// the owner has declared.
 	cleaned := variables.SentPage(page)
 	if e.Type == event.PixelFetch { // a website's script may send its whole URL, such as the link in a newsletter
 		cleaned = variables.WithoutMailAddresses(cleaned)
@@ -104,8 +105,9 @@ func DropParametersWith(e *event.Event, value string) {
 	}
 }
 
-// Comparable returns a copy of an event without the credentials and parameters that only earlier versions have stored. It is for comparing an
-// imported line with a row, and must be applied to both. Variables that the line keeps stay, whatever their names.
+// Comparable returns a copy of e without the credentials and parameters that only earlier versions stored. To compare an imported
+// line with a stored row, apply it to both. line is the event of the imported line: a variable that line contains is kept even if
+// it is named like a credential.
 func Comparable(e, line *event.Event) *event.Event {
 	var set variables.Set
 	for _, v := range e.Variables {
@@ -122,8 +124,8 @@ func Comparable(e, line *event.Event) *event.Event {
 	return &c
 }
 
-// dropUndeclared removes the ID and what isn't declared, also from the path and the unique ID, and from the URLs
-// that passed it on.
+// dropUndeclared removes the installation ID and undeclared variables. Their values may also occur elsewhere, so it removes URL
+// parameters with these values, clears a path that contains one, and hashes a unique ID that contains one.
 func dropUndeclared(e *event.Event, t *catalog.Telemetry) {
 	path := normalized(e.Path)
 	sent := e.Variables

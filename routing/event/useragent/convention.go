@@ -10,8 +10,8 @@ var (
 	// botName matches names such as "examplebot" and "ExampleBot-Prices", but not "Botocore".
 	botName = regexp.MustCompile(`(?i)bot(?:$|[-_.0-9])`)
 
-	// botPage matches the address at which a crawler explains itself. Any other address proves nothing, because
-	// programs that download also send that of their project.
+	// botPage matches the URL of a page that describes a crawler. Any other URL proves nothing, because programs that download also
+	// send their project's URL.
 	botPage = regexp.MustCompile(`(?i)https?://[^\s;)]*[/.](?:(?:ro)?bots?|crawl(?:er|ing)?|spider)(?:\.html?|\.php|/)?(?:$|[\s;)])`)
 
 	// contact matches where to reach a crawler's operator: "+https://…" or an e-mail address.
@@ -21,7 +21,7 @@ var (
 	browserWords = regexp.MustCompile(`(?i)msie|trident|konqueror|opera|netscape|teleca|polaris|brew|midp|amiga|beos|os/2|webtv|symbian|win\d`)
 )
 
-// conventionalCrawler returns a crawler that no list has, but that follows a convention of crawlers.
+// conventionalCrawler recognizes an unlisted crawler by the conventions that crawlers follow in their User-Agents.
 func conventionalCrawler(a *agent) (client Client, ok bool) {
 	if len(a.products) == 0 {
 		return Client{}, false

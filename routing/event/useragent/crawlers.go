@@ -20,10 +20,9 @@ var crawlersJSON []byte
 
 // crawlers matches a User-Agent against the patterns of crawlers.
 //
-// Trying all of the about 1,500 expressions takes a millisecond for each string. But each pattern
-// has a literal that every match contains, and most are only a literal. A map has the patterns by
-// the first three bytes of their literal, so that only few patterns must be tried, which takes some
-// microseconds.
+// Trying all of the about 1,500 expressions takes a millisecond for each string. But each pattern has a literal that every match
+// contains, and most are only a literal. A map indexes the patterns by the first three bytes of their literal, so that only few
+// patterns must be tried, which takes some microseconds.
 type crawlers struct {
 	patterns []crawler
 	byGram   map[trigram][]candidate

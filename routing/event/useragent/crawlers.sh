@@ -9,7 +9,7 @@ trap 'rm -r "$work"' EXIT
 tar -xzf "$work/$(npm pack --silent --pack-destination "$work" "$package@$version")" -C "$work"
 cp "$work/package/LICENSE" crawlers.LICENSE
 
-# One pattern a line, in the original order: where two match, the first names the crawler. Those of HTTP
+# One pattern a line, in the original order: where two match, the first names the crawler. The patterns of HTTP
 # libraries and downloaders, such as curl and wget, are left out, because their downloads are real.
 node - "$work/package/$package.json" "$package" "$version" >crawlers.json <<'SCRIPT'
 const [file, name, version] = process.argv.slice(2);

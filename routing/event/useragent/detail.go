@@ -28,9 +28,8 @@ var (
 	onWindows = onPlatform("windows")
 )
 
-// docker reads "docker/V go/V git-commit/C kernel/K os/linux arch/amd64
-// UpstreamClient(Docker-Client/V \(linux\))". The platform is that of the daemon, on which images
-// run, not that of the command line.
+// docker reads "docker/V go/V git-commit/C kernel/K os/linux arch/amd64 UpstreamClient(Docker-Client/V \(linux\))". It takes the
+// daemon's platform, where images run, and ignores the platform of the command-line client.
 func docker(a *agent, c *Client) {
 	if os := a.product("os"); os != "" {
 		c.Platform = platformOf(os)
@@ -199,8 +198,8 @@ func composer(a *agent, c *Client) {
 // goHTTP reads "Go-http-client/2.0", in which the number is HTTP's.
 func goHTTP(_ *agent, c *Client) { c.Version = "" }
 
-// apt reads "Debian APT-HTTP/1.3 (2.6.1)". The version of apt is in the comment; 1.3 is that of its
-// HTTP method's protocol. "Debian" isn't the distribution, because Ubuntu's apt sends it too.
+// apt reads "Debian APT-HTTP/1.3 (2.6.1)". The version of apt is in the comment; 1.3 is the version of its HTTP method's
+// protocol. "Debian" isn't the distribution, because Ubuntu's apt sends it too.
 func apt(a *agent, c *Client) {
 	c.Version = cmp.Or(versionOf(a.comment(0)), c.Version)
 	c.Platform = "linux"

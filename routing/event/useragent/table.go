@@ -18,8 +18,7 @@ type rule struct {
 	name  string // what the client is called in reports
 	class Class
 
-	// detail sets the platform, the architecture and extras, and the version if it doesn't follow
-	// the token. Nil means [plain].
+	// detail sets the platform, the architecture and extras, and the version if it doesn't follow the token. Nil means [scanPlatform].
 	detail func(a *agent, c *Client)
 
 	// inside looks for token among the products after the first.
@@ -41,7 +40,7 @@ var imageProxies = []struct{ token, name string }{
 	{"StartpagePrivateImageProxy", "Startpage image proxy"},
 }
 
-// families are clients that send their own names, with the same class and details.
+// families groups clients that share a class and a detail function, and whose names in reports equal their User-Agent tokens.
 var families = []struct {
 	class  Class
 	detail func(a *agent, c *Client) // see rule
@@ -282,8 +281,8 @@ func (ix *index) findInside(a *agent) (r *rule, version string) {
 	return nil, ""
 }
 
-// findBot returns the rule of a bot whose name follows that of its vendor, as in "Debian uscan 2.23" and
-// "Mozilla/5.0 (compatible; Bluesky Cardyb/1.1)", or nil, and the text after the rule's token.
+// findBot looks for a bot whose name follows its vendor's name, as in "Debian uscan 2.23" and "Mozilla/5.0 (compatible; Bluesky
+// Cardyb/1.1)". It returns the bot's rule, or nil, and the text after the rule's token.
 func (ix *index) findBot(a *agent) (r *rule, rest string) {
 	name := a.raw
 	if _, after, ok := strings.Cut(name, "compatible; "); ok {

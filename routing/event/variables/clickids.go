@@ -34,7 +34,7 @@ var clickIDs = map[string]bool{
 
 func isClickID(name string) bool {
 	name = name[strings.LastIndexAny(name, ".;")+1:]                          // as in cookies._ga, and after &amp;
-	return clickIDs[strings.ToLower(name)] || strings.HasPrefix(name, "_ga_") // Google has one for each website
+	return clickIDs[strings.ToLower(name)] || strings.HasPrefix(name, "_ga_") // Google uses another suffix for each website
 }
 
 // WithoutClickIDs removes the identifiers of clicks from a URL, and leaves the rest as it was written.

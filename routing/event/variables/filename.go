@@ -42,10 +42,9 @@ var formats = map[string]func(dir, stem string) packageFile{
 	".nupkg": nuget,
 }
 
-// ReadFileName sets version, platform and architecture of a download, and the variable
-// [PackageName], if the file is a package with a standard name, such as
-// rocket_1.2.0-1_amd64.deb. Call it after the route's variables were added to s and
-// before [Fill], so that these take precedence.
+// ReadFileName sets version, platform and architecture of a download, and the variable [PackageName], if the file is a package
+// with a standard name, such as rocket_1.2.0-1_amd64.deb. Call it after the route's variables were added to s and before [Fill],
+// so that the route's variables take precedence.
 func (s *Set) ReadFileName(e *event.Event, escapedPath string) {
 	p := readFileName(escapedPath)
 	if p.version == "" {
@@ -112,8 +111,8 @@ func debian(_, stem string) packageFile {
 	return packageFile{name, version, "linux", machine(cmp.Or(known, arch))}
 }
 
-// cutVersion splits a name around the first separator that a version follows. After a hyphen, it must have a
-// dot, because rocket-2 is a name.
+// cutVersion splits a name around the first separator that a version follows. After a hyphen, the version must contain a dot,
+// because rocket-2 is a name.
 func cutVersion(s string, separator byte) (name, version string) {
 	for i := 1; i < len(s); i++ {
 		if s[i] == separator && isVersion(s[i+1:]) && (separator == '_' || isDotted(strings.TrimPrefix(s[i+1:], "v"))) {
@@ -144,7 +143,7 @@ func alpine(dir, stem string) packageFile {
 	return packageFile{name, version, "linux", arches[folder]}
 }
 
-// goreleaser reads .rpm and .apk files that release tools name like those of Debian.
+// goreleaser reads the name of an .apk file that a release tool has named like a Debian package: rocket_1.2.0_linux_amd64.
 func goreleaser(dir, stem string) packageFile {
 	if system, _, _ := readWords(lower(stem)); system != "linux" {
 		return packageFile{}
@@ -381,7 +380,7 @@ func cutLast(s string, separator byte) (before, after string) {
 	return s[:i], s[i+1:]
 }
 
-// machine returns the architecture of a package with its name in events, or "" for any.
+// machine returns a package's architecture as events spell it, or "" if the package runs on any architecture.
 func machine(arch string) string {
 	switch arch {
 	case "all", "any", "noarch":

@@ -2,8 +2,8 @@ package variables
 
 import "strings"
 
-// folderVersion returns the version in the folders of a file, starting with the innermost, but not that of a system, as
-// in /ubuntu/22.04/. A folder that is only a version takes precedence over a tag with other words, such as cli-v1.2.0.
+// folderVersion returns the version in the folders of a file, starting with the innermost, and skips a system's version, as in
+// /ubuntu/22.04/. A folder that is only a version takes precedence over a tag with other words, such as cli-v1.2.0.
 func folderVersion(dir, stem string) string {
 	tagged := ""
 	for dir != "" {

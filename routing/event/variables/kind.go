@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// FileKind is what a file is. Its text is what people read.
+// FileKind is the category of a file. Its value is shown to users.
 type FileKind string
 
 // The kinds of files.
@@ -21,7 +21,7 @@ const (
 	Companion     FileKind = "companion file" // a signature, checksum or key
 )
 
-// Audience is the clients whose requests for a file are downloads. Each includes those before it.
+// Audience is the set of clients whose requests for a file count as downloads. Each audience includes the smaller ones.
 type Audience uint8
 
 // The audiences.
@@ -39,16 +39,17 @@ type File struct {
 	Chosen bool   // the client chose its name, as with /* or {file}
 
 	Package string // the name of its package
-	Version string // of its event; it only matters if it is in the path
+	Version string // the event's version; it only matters if it is in the path
 
 	// LookedUp is true if the client asked for data, such as JSON. It only matters for a chosen name.
 	LookedUp bool
 }
 
-// Classify returns what a file is, and for whom its name suggests a download.
+// Classify returns the kind of a file, and the clients for which its name suggests a download.
 //
-// A chosen name can be anything that a website or a scanner has, so it must show that it is a download. A name that the owner
-// wrote is meant to be requested. The routing table decides which of those count, because that depends on the other routes.
+// A name that the client chose may be any part of a website or a scanner's guess, so it must look like a download. A
+// name that the owner wrote into a route is meant to be requested. Whether such a route counts depends on the other
+// routes, so the routing table decides.
 func Classify(f File) (FileKind, Audience) {
 	reason := event.FileReason(f.Path, "")
 	if reason == "" && !f.Chosen && !HasExtension(f.Path) {
@@ -142,20 +143,20 @@ func classifyWritten(f File) (FileKind, Audience) {
 	return Program, Everyone
 }
 
-// IsShellScript reports whether a path is that of a script for sh or PowerShell.
+// IsShellScript reports whether a path names a script for sh or PowerShell.
 func IsShellScript(escapedPath string) bool {
 	extension := path.Ext(escapedPath)
 	return extension == ".sh" || extension == ".ps1"
 }
 
-// MayFetchBuild reports whether a path is that of a script that may download the program. Besides the scripts of the kind
+// MayFetchBuild reports whether a path names a script that may download the program. Besides the scripts of the kind
 // [InstallScript], that includes names such as rocket-1.2-installer.sh, which may also contain the program.
 func MayFetchBuild(escapedPath string) bool {
 	n := readName(escapedPath)
 	return n.kind() == InstallScript || scripts[n.extension] && strings.Contains(n.stem, "install")
 }
 
-// isOfRelease reports whether a path is that of a file of a release at GitHub, Gitea or GitLab.
+// isOfRelease reports whether a path leads to a file that is attached to a release on GitHub, Gitea or GitLab.
 func isOfRelease(escapedPath string) bool {
 	_, rest, found := strings.Cut(escapedPath, "/releases/")
 	if !found {
@@ -165,7 +166,7 @@ func isOfRelease(escapedPath string) bool {
 	return isGitLab || strings.HasPrefix(rest, "download/") || strings.HasPrefix(rest, "latest/download/")
 }
 
-// isReleasePage reports whether a path is that of a release's page.
+// isReleasePage reports whether a path leads to the web page of a release.
 func isReleasePage(escapedPath string) bool {
 	dir, _ := path.Split(escapedPath)
 	return strings.HasSuffix(dir, "/releases/tag/") || strings.HasSuffix(dir, "/-/releases/")

@@ -8,10 +8,10 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// pageExtensions are those of pages, and of their styles, images and fonts.
+// pageExtensions are the file extensions of web pages, and of their styles, images and fonts.
 const pageExtensions = "htm html xhtml shtml css xsl swf png jpg jpeg gif svg webp avif ico bmp woff woff2 ttf otf eot"
 
-// generatorExtensions are those of programs that make pages. Some also send files.
+// generatorExtensions are the file extensions of server-side programs that generate pages. Some of these programs also send files.
 const generatorExtensions = "php php5 asp aspx jsp cgi do"
 
 var (
@@ -44,7 +44,7 @@ var notArtifacts = setOf(pageExtensions + " " + generatorExtensions + " map " +
 	repositoryExtensions + " " +
 	"json jsonl ndjson yml yaml toml ini conf cfg properties env csv tsv txt md log lock jlap msgpack index idx adb application")
 
-// repositoryExtensions are those of the files that add a repository to a package manager.
+// repositoryExtensions are the extensions of files that add a repository to a package manager.
 const repositoryExtensions = "gpg asc key pub rsa repo list sources flatpakrepo"
 
 // repositoryFiles aren't artifacts, even if their path has a version.
@@ -53,7 +53,7 @@ var repositoryFiles = setOf(repositoryExtensions)
 // lists are the first words of files that list what a repository has, such as index-v1.jar.
 var lists = setOf("index entry content artifacts packages compositecontent compositeartifacts summary mirrorlist metalink gpg inrelease")
 
-// feeds are the words in the names of files that tell updaters and package managers what there is, such as
+// feeds are the words in the names of files that tell updaters and package managers which versions are available, such as
 // beta-mac.yml. They are also published with each release, in the folder of its version.
 var feeds = setOf("latest stable beta alpha nightly canary releases versions update updates updater appcast dist manifest " +
 	"index p2 content artifacts compositecontent compositeartifacts packages")
@@ -200,8 +200,8 @@ func HasVersion(escapedPath string) bool {
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// isNamed reports whether a file has the name of a package, or one has the first words of the other:
-// "rocket" in the package rocket-cli.
+// isNamed reports whether a file is named after a package: the names are equal, or the shorter name forms the first words of the
+// longer, as with the file "rocket" in the package rocket-cli.
 func isNamed(file, packageName string) bool {
 	short, long := file, packageName
 	if len(short) > len(long) {

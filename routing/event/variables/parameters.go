@@ -102,7 +102,7 @@ func withoutParameters(address string, unwanted parameterFilter) string {
 
 func opensList(separator string) bool { return separator == "?" || separator == "#" }
 
-// mayHaveParameter reports whether a text may have an equals sign, plain or escaped. It saves unescaping the others.
+// mayHaveParameter reports whether a text may contain an equals sign, plain or escaped. Other texts needn't be unescaped.
 func mayHaveParameter(text string) bool {
 	return strings.Contains(text, "=") || strings.Contains(text, "3D") || strings.Contains(text, "3d")
 }

@@ -39,7 +39,7 @@ var systems = map[string]string{
 	"unknownplatform": "", "unknown": "", "none": "", "null": "", "undefined": "", "n/a": "", "-": "",
 }
 
-// arches maps names of architectures to Go's spelling of them. Those of 32-bit ARM follow a rule, see archOf.
+// arches maps names of architectures to Go's names. The many names of 32-bit ARM follow a pattern, which archOf handles.
 var arches = map[string]string{
 	"amd64v1": "amd64", "amd64v2": "amd64", "amd64v3": "amd64", "amd64v4": "amd64",
 	"amd64": "amd64", "x86_64": "amd64", "x8664": "amd64", "x64": "amd64", "x86-64": "amd64", "64bit": "amd64", "64-bit": "amd64", "intel64": "amd64",
@@ -53,7 +53,7 @@ var arches = map[string]string{
 	"universal2": "all", "universal": "all", "noarch": "all",
 }
 
-// macs maps names of Macs, after that of the system, to their architecture.
+// macs maps the words that can follow a name of macOS, as in mac-intel, to architectures.
 var macs = map[string]string{"intel": "amd64", "apple": "arm64", "silicon": "arm64", "applesilicon": "arm64", "m1": "arm64"}
 
 // archOf returns an architecture by its name in lower case, or "".
@@ -98,7 +98,7 @@ func NormalizePlatform(name string) (platform, arch string) {
 
 // readPlatform parses a name in lower case. ok is false for unknown names.
 func readPlatform(name string) (platform, arch string, ok bool) {
-	if name == "win32" { // any Windows for Node.js and Python
+	if name == "win32" { // Node.js and Python call every Windows win32
 		return "windows", "", true
 	}
 	if s, known := systems[name]; known {

@@ -21,7 +21,7 @@ func Referer(address string) string {
 	query := address[len(page):]
 	page = withoutParameters(page, func(name, value string) bool { return !isHarmless(name, value) })
 
-	// A query also loses what isn't a parameter, such as a token without a name.
+	// Rebuild the query from the harmless parameters. This also drops text that isn't a parameter, such as a token without a name.
 	separator := "?"
 	for _, part := range urlParts(query) {
 		name, value, _ := strings.Cut(part, "=")
@@ -58,14 +58,14 @@ func isLabel(value string) bool {
 	return 0 < length && length <= maxLabel
 }
 
-// The other values of harmless parameters.
+// These functions check the values of the harmless parameters that aren't labels.
 var (
 	isPageNumber = regexp.MustCompile(`^[0-9]{1,10}$`).MatchString
 	isLanguage   = regexp.MustCompile(`^[a-zA-Z]{2,3}(?:[-_][a-zA-Z]{2,4})?$`).MatchString
 	isVideoID    = regexp.MustCompile(`^[\w-]{11}$`).MatchString
 )
 
-// harmless has the parameters that a referrer keeps, with their possible values.
+// harmless maps the parameters that a referrer keeps to the checks that their values must pass.
 var harmless = map[string]func(value string) bool{
 	// Campaigns.
 	"utm_source": isLabel, "utm_medium": isLabel, "utm_campaign": isLabel, "utm_term": isLabel, "utm_content": isLabel,
@@ -99,10 +99,11 @@ var credentials = setOf("token accesstoken refreshtoken idtoken authtoken apitok
 	"apikey accesskey secretkey licensekey secret clientsecret password passwd passphrase authorization jwt phpsessid jsessionid " +
 	"sig signature awsaccesskeyid xamzcredential xamzsignature xamzsecuritytoken xgoogcredential xgoogsignature")
 
-// sessionIDs are secret only within a URL, where they log a visitor in. As a variable, one names a run of a program.
+// sessionIDs are secret only within a URL, where they log a visitor in. As a variable, a session ID only identifies a
+// run of a program.
 var sessionIDs = setOf("sessionid")
 
-// IsCredential reports whether a parameter has a secret.
+// IsCredential reports whether a parameter's name shows that its value is a secret.
 func IsCredential(name string) bool { return isListed(name, credentials) }
 
 func isURLCredential(name, _ string) bool { return IsCredential(name) || isListed(name, sessionIDs) }

@@ -77,8 +77,8 @@ func (s *Set) AddAll(list []event.Variable) {
 	}
 }
 
-// AddParameter adds a parameter of a query that no route has asked for, unless it is a credential. The origin may need one,
-// but every member of the owner can read variables.
+// AddParameter adds a parameter of a query that no route has asked for, unless it is a credential. The origin may need the
+// credential, but every member of the owner can read variables.
 func (s *Set) AddParameter(name, value string) {
 	if !IsCredential(name) {
 		s.Add(name, WithoutCredentials(value))
