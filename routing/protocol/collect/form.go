@@ -14,18 +14,18 @@ import (
 // firstField matches the beginning of a form. curl and many libraries declare JSON as a form too.
 var firstField = regexp.MustCompile(`^[^\s"'{\[<=&\x{FEFF}][^\s"{=&]*=`)
 
-// Objects is [Parse] for the body of a request, which may also be a form. That is one object.
+// Objects is like [Parse], but also accepts a body that is a URL-encoded form. A form becomes one object.
 func (b *Body) Objects(h http.Header, limits Limits, now time.Time) ([]Object, *Fault) {
 	if !firstField.Match(b.Bytes) || !declaresForm(h) {
 		return Parse(b.Bytes, b.Partial, limits, now)
 	}
-	if b.Partial != nil { // its last value may be cut
+	if b.Partial != nil { // the form's last value may be truncated
 		return nil, b.Partial
 	}
 
 	objects, fault := Parse(formAsJSON(b.Bytes), nil, limits, now)
 	if fault != nil {
-		fault.At = 0 // the client hasn't sent that text
+		fault.At = 0 // the offset refers to the generated JSON, not to the client's form
 	}
 	return objects, fault
 }

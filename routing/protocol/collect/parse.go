@@ -53,7 +53,7 @@ type parser struct {
 	read    int    // number of objects, including invalid ones
 	invalid *Fault // of the first invalid object
 
-	// Of the object being read.
+	// The object that is being read, and the size of its names and values so far.
 	object Object
 	bytes  int
 }

@@ -49,7 +49,7 @@ var aliases = map[string]string{
 	"uniqueid": "$unique_id",
 }
 
-// marks removes what the spellings of a name differ in.
+// marks removes the punctuation by which the spellings of a name differ.
 var marks = strings.NewReplacer("$", "", "_", "", "-", "")
 
 // canonical returns the name of a property for one of its aliases, and other names unchanged.

@@ -31,7 +31,7 @@ const (
 	maxRepositories       = 16384
 
 	tokenTimeout    = 15 * time.Second
-	renewWait       = 3 * time.Second // for a token that may not help
+	renewWait       = 3 * time.Second // the longest wait for a replacement token, which may not help
 	defaultLifetime = time.Minute     // if a token server specifies none, according to the token specification
 	longestLifetime = time.Hour
 	deniedFor       = 10 * time.Second // before asking again for a token of a private repository
@@ -46,8 +46,7 @@ type anonymousAuth struct {
 	transport http.RoundTripper
 	metrics   *metrics
 
-	// Some registries require authentication only in repositories, so these are asked too if
-	// the registry's root is open.
+	// Some registries require authentication only within repositories, so the repository is probed too if the registry's root is open.
 	registries   *origin.Cache[endpoint, authRequirement]
 	repositories *origin.Cache[endpoint, authRequirement]
 	tokens       *origin.Cache[tokenKey, string] // "" if the repository is private
@@ -76,8 +75,8 @@ func newAnonymousAuth(transport http.RoundTripper, m *metrics) *anonymousAuth {
 	}
 }
 
-// of returns what authentication a repository requires: according to its registry, or else as
-// far as it is known for the repository. It returns an error if the registry can't be reached.
+// of returns the authentication that a repository requires. If the registry's root requires a token, that applies. Otherwise, a
+// cached requirement of the repository takes precedence over the root's. It returns an error if the registry can't be reached.
 func (a *anonymousAuth) of(ctx context.Context, ep endpoint) (authRequirement, error) {
 	general, err := a.registry(ctx, ep)
 	if err != nil || general.access == accessToken {
@@ -179,8 +178,9 @@ func (a *anonymousAuth) expire(key tokenKey, value string) {
 	}
 }
 
-// renew replaces a token after a refusal that may have another cause, and reports whether there is another one. The
-// token stays if that fails, or if it is new: requests that always fail must not flood the token server.
+// renew tries to replace a token after a refusal that the token may not have caused. It reports whether a different token is
+// available. The old token stays if the renewal fails, or if the token was fetched or checked recently, so that requests that
+// always fail don't flood the token server.
 func (a *anonymousAuth) renew(ctx context.Context, key tokenKey, value string) bool {
 	e := a.tokens.Entry(key)
 
@@ -243,8 +243,8 @@ func (a *anonymousAuth) fetchToken(ctx context.Context, key tokenKey) (tokenAnsw
 	return tokenAnswer{}, badAnswer("its token server returned status %d", resp.StatusCode)
 }
 
-// validRealm reports whether anonymous tokens may be requested at a URL. Only a registry that uses
-// HTTP may have a token server that does.
+// validRealm reports whether anonymous tokens may be requested at a URL. The token server may use plain HTTP only if
+// the registry does too.
 func validRealm(realm *url.URL, registryScheme string) bool {
 	if realm.Host == "" || realm.User != nil {
 		return false

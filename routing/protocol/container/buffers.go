@@ -55,7 +55,7 @@ func (b *buffers) read(ctx context.Context, body io.Reader, length, limit int64)
 		}
 	}
 
-	// Read as much as a small body has. Only a longer one waits for its share of the budget.
+	// Read up to the size of a small body first. Only a longer body has to wait for its share of the budget.
 	n, err := buf.ReadFrom(io.LimitReader(body, min(limit, smallBody)+1))
 	if err == nil && n > smallBody && limit > smallBody {
 		needed := limit

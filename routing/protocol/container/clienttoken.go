@@ -5,10 +5,9 @@ import (
 	"strings"
 )
 
-// clientToken is a Bearer token for clients. It contains the token that another server issued for
-// their credentials, and the registry to which it belongs. The gateway doesn't store it. The
-// holder can do no more than with the server's token, and can only change it to one
-// that the gateway would not send.
+// clientToken is the Bearer token that the gateway issues to clients. It wraps the token that another server issued for the
+// client's credentials, and names the registry that this token belongs to. The gateway doesn't store it. Forging a client token
+// gains nothing, because the image's registry still has to accept the wrapped token.
 //
 // The registry is included because a client may use the token of one image for another. It must
 // never be sent to another registry of the same host.
@@ -21,7 +20,7 @@ type clientToken struct {
 type tokenKind byte
 
 const (
-	tokenAnonymous tokenKind = 'a' // nothing: as without a token
+	tokenAnonymous tokenKind = 'a' // no credentials; treated like a request without a token
 	tokenBearer    tokenKind = 'b' // a token of the registry's token server
 	tokenBasic     tokenKind = 'c' // the client's own credentials, for a registry without a token server
 	tokenRefresh   tokenKind = 'r' // a refresh token of the registry's token server

@@ -17,7 +17,7 @@ import (
 // credentials are a client's username and password, or its refresh token.
 type credentials struct {
 	user, password string
-	refresh        string // a refresh token, instead of the two
+	refresh        string // a refresh token, used instead of user and password
 }
 
 // basic returns the value for Basic authorization (RFC 7617).
@@ -39,9 +39,9 @@ type loginRequest struct {
 	credentials
 	credentialPolicy
 	owner        string      // of the images, or of the stored credentials; may be unknown
-	at           endpoint    // the registry; with a repository to find its token server, or without
+	at           endpoint    // the registry; the repository is optional, and helps to find the token server
 	repositories []string    // repositories to pull from; if empty, only the credentials are checked
-	actions      readActions // in each of them, in addition to pulling
+	actions      readActions // requested for each repository, in addition to pull
 	offline      bool        // also request a refresh token
 	client       uint64      // the client that sent the credentials, by [clientOf]; 0 for stored credentials
 }
@@ -49,7 +49,7 @@ type loginRequest struct {
 // grant is the token server's response to a loginRequest.
 type grant struct {
 	clientToken
-	refresh  string        // for a separate token; may be empty
+	refresh  string        // a refresh token, which is wrapped in a client token of its own; may be empty
 	lifetime time.Duration // of the token
 }
 
@@ -103,9 +103,9 @@ func (h *Handler) allowsCredentials(scheme string) bool {
 	return scheme == "https" || h.plainCredentials
 }
 
-// mayReceive reports whether credentials for a registry may be sent to a token server: on the
-// registry's own host, on the host that the owner configured, or on the known one of a public
-// registry. The registry itself can't choose another host.
+// mayReceive reports whether credentials for a registry may be sent to the token server at realm. If the owner has configured a
+// token host, only that host is allowed. Otherwise, the token server must be on the registry's own host, or be listed in
+// [tokenHosts]. The registry itself can't choose another host.
 func (h *Handler) mayReceive(realm *url.URL, q loginRequest) bool {
 	if realm.User != nil || realm.Opaque != "" {
 		return false
@@ -214,9 +214,9 @@ func refusedLogin(resp *http.Response) error {
 	return nil
 }
 
-// tryBasic checks credentials with a registry that has no token server. They are then the client's
-// token. If the registry's root requires credentials, they are checked there, since an account that
-// may pull can lack the right to list tags.
+// tryBasic checks credentials with a registry that has no token server. If they are accepted, the client's token wraps the
+// credentials themselves. If the registry's root requires credentials, they are checked there, since an account that may pull can
+// lack the right to list tags.
 func (h *Handler) tryBasic(ctx context.Context, q loginRequest, _ authRequirement) (grant, error) {
 	method, url := http.MethodGet, q.at.registry().url("")
 	general, err := h.anonymous.registry(ctx, q.at)

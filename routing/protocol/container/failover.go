@@ -18,8 +18,7 @@ func (p *pull) hasMirrors() bool {
 	return p.rule.Package != nil && len(p.rule.Package.Image.Mirrors) > 0
 }
 
-// addMirrors puts the registries that are for the client before the general ones. They never get
-// credentials.
+// addMirrors puts the mirrors for the client's place before the image's general registries. Mirrors never get credentials.
 func (p *pull) addMirrors() {
 	if !p.hasMirrors() || p.handler.locate == nil {
 		return
@@ -40,15 +39,15 @@ func (p *pull) addMirrors() {
 	p.upstream.endpoints = slices.Concat(mirrors, p.upstream.endpoints)
 }
 
-// How long it is known whether a mirror has something. Digests stay there longer than tags.
+// Limits of the cache that remembers whether a mirror has a manifest or blob. Digests are cached longer than tags, which can move.
 const (
 	hasDigestTTL = time.Hour
 	hasTagTTL    = time.Minute
 	maxMirrored  = 20_000 // about 5 MB
 )
 
-// mayLack reports whether the first endpoint must be asked before a client is redirected to it, because another one
-// may have what it lacks.
+// mayLack reports whether the first endpoint must be asked before a client is redirected to it, because it may lack content that
+// another endpoint has.
 func (p *pull) mayLack(first endpoint) bool {
 	if p.unavailable != nil {
 		return true // a registry that was skipped may have it
@@ -73,7 +72,7 @@ func (p *pull) serveFromNext() error {
 
 	u.endpoints = u.endpoints[1:]
 	if ownIsDown && p.checkedDigest != "" {
-		u.alwaysProxy = true // a redirect would avoid [pull.recheck]
+		u.alwaysProxy = true // a redirect would bypass [pull.recheck]
 	}
 	return p.serve()
 }
@@ -111,8 +110,8 @@ func (p *pull) existsAt(ep endpoint) bool {
 	return err == nil && found
 }
 
-// skipDownEndpoints removes the endpoints that are down, unless all are. The first of them that is
-// no mirror sets p.unavailable.
+// skipDownEndpoints removes the endpoints that are down, unless all are. If it removes an endpoint that isn't a mirror, it sets
+// p.unavailable to an error that names the first such endpoint.
 func (p *pull) skipDownEndpoints() {
 	if len(p.upstream.endpoints) == 1 {
 		return

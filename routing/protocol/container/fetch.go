@@ -14,16 +14,16 @@ type registryRequest struct {
 	target  target
 
 	method string      // GET or HEAD
-	query  string      // raw, of lists
-	out    http.Header // to send
+	query  string      // the raw query; only set for lists
+	out    http.Header // the headers to send
 
 	// token is the client's token, or the zero value if it sent none.
 	token  clientToken
 	client uint64 // by [clientOf], if the token is a username and password
 
-	at endpoint // of the latest request
+	at endpoint // the endpoint of the latest request
 
-	owner      string     // of the image: whose stored credentials may be used
+	owner      string     // the image's owner, whose stored credentials may be used
 	credential Credential // for clients with a gateway token
 }
 
@@ -70,8 +70,8 @@ func outgoing(r *http.Request, t target) http.Header {
 // maxRedirects is how many redirects within a registry are followed for one request.
 const maxRedirects = 5
 
-// fetchAt sends the request to one endpoint. If the registry requires more actions than the gateway's token had, it
-// sends it again. That ends, because each time adds one of a few actions.
+// fetchAt sends the request to one endpoint. If the registry requires more actions than the gateway's token had, fetchAt retries
+// with a wider token. The loop ends because each retry adds an action, and there are only a few.
 func (a *registryRequest) fetchAt(ctx context.Context, ep endpoint) (*http.Response, error) {
 	fetch := a.fetchAnonymous
 	switch {
@@ -159,8 +159,8 @@ func (a *registryRequest) fetchAnonymous(ctx context.Context, ep endpoint, actio
 	}
 }
 
-// send makes one request, and follows the registry's redirects within its API.
-// authorization is that of an account, and may be empty; see [pauses].
+// send makes one request, and follows the registry's redirects within its API. authorization is the Authorization header, or
+// empty. account identifies the credentials for [pauses], and is 0 for anonymous requests.
 func (a *registryRequest) send(ctx context.Context, ep endpoint, account uint64, authorization string) (*http.Response, error) {
 	url := ep.url(a.target.rest())
 	if a.query != "" {
@@ -192,9 +192,9 @@ func (a *registryRequest) send(ctx context.Context, ep endpoint, account uint64,
 // maxRegistryRedirects is how many redirects to other registries are followed for one request.
 const maxRegistryRedirects = 3
 
-// fetchFrom sends the request to one endpoint, and follows its redirects to other registries,
-// because some registries combine several under one name. Each is accessed anonymously, with
-// the authentication that it requires. at is the endpoint that responded.
+// fetchFrom sends the request to one endpoint, and follows its redirects to other registries, because some registries combine
+// several under one name. Each is accessed anonymously, with the authentication that it requires. Afterwards, a.at is the
+// endpoint that responded.
 //
 // A client's credentials are only sent to the image's own registry, so the client has to follow
 // redirects of its request itself.
@@ -219,10 +219,9 @@ func (a *registryRequest) fetchFrom(ctx context.Context, ep endpoint) (*http.Res
 	}
 }
 
-// registryRedirect returns the endpoint at another registry if the response is a redirect that the
-// gateway has to follow. All others are forwarded to the client: to a storage, whose signed
-// URLs have a query; from HTTPS to HTTP; and of blobs to places that need no token, because the
-// gateway doesn't have to transfer them.
+// registryRedirect returns the endpoint at another registry if the response is a redirect that the gateway has to follow. Other
+// redirects are forwarded to the client: redirects to a storage, whose signed URLs have a query; redirects from HTTPS to HTTP;
+// and redirects of blobs to places that need no token, because the gateway doesn't have to transfer them.
 func (a *registryRequest) registryRedirect(ctx context.Context, resp *http.Response) (endpoint, bool) {
 	if !origin.IsRedirect(resp.StatusCode) {
 		return endpoint{}, false
@@ -266,6 +265,5 @@ func joined(lines []string) string {
 	return ""
 }
 
-// maxForwarded is the length of the longest header value, in bytes, that is forwarded. Those of
-// real clients are under 1 KiB.
+// maxForwarded is the length of the longest header value, in bytes, that is forwarded. Real clients send less than 1 KiB.
 const maxForwarded = 8 << 10

@@ -132,8 +132,8 @@ func (h *Handler) openClaims(p clientToken) (gatewayClaims, error) {
 	return claims, nil
 }
 
-// authenticateGatewayToken checks a gateway token, and finds the stored credential for the pull.
-// ok is false if the request has none.
+// authenticateGatewayToken checks a gateway token, and finds the stored credential for the pull. ok is false if the request
+// carries no gateway token.
 func (p *pull) authenticateGatewayToken() (ok bool, err error) {
 	if !p.upstream.stored || p.handler.vault == nil {
 		return false, nil

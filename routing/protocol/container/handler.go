@@ -45,7 +45,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host images, rec
 		e.set("Allow", "GET, HEAD")
 		err = e
 	case err != nil:
-		// The path is invalid, and err says why.
+		// The path is invalid. The error is sent below.
 	case origin.Gateways(r.Header) == origin.MaxGateways:
 		err = refuse(http.StatusLoopDetected, codeUnavailable, "the registry of this image is this gateway itself")
 	case t.kind == apiBase:
@@ -59,9 +59,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, host images, rec
 	}
 }
 
-// serveBase responds to /v2/. Clients check here, and some only here, whether they have to log in.
-// On hosts with private images they do; without credentials, they then get an anonymous token. On
-// other hosts, clients see no authentication.
+// serveBase responds to /v2/. Clients check this path to learn whether they must log in, and some check nowhere else.
+// A host with private images requires a token here, and clients without credentials get an anonymous token. Other
+// hosts require no authentication.
 func (h *Handler) serveBase(w http.ResponseWriter, r *http.Request, host images) error {
 	if host.HasPrivateImages() {
 		token, ok := bearerOf(r)

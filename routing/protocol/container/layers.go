@@ -15,20 +15,21 @@ import (
 // Limits of the shared redirects of layers.
 const (
 	redirectTTL      = 30 * time.Second
-	minSignedLife    = 2 * time.Minute // that a URL must have left when it arrives
+	minSignedLife    = 2 * time.Minute // a signed URL is shared only if it stays valid this long
 	maxRedirectBytes = 8 << 20
 
 	// firstAnswerWait limits the wait for another client's request, so that a registry that hangs isn't waited for twice.
 	firstAnswerWait = 5 * time.Second
 )
 
-// layerRedirects has the redirects to their storage that registries gave to anonymous clients, so that many pulls cause one request
-// for each layer. They stay in this node's memory.
+// layerRedirects caches the redirects to storage that registries return to anonymous clients, so that many pulls cause one
+// request per layer. The redirects are kept only in this node's memory.
 type layerRedirects struct {
 	shared *origin.Cache[layerKey, layerRedirect]
 	asking sync.Map // from layerFlight to a channel that is closed when the first client has its response's header
 
-	// deniedAt is separate from the denials of manifests. A firewall may refuse one layer, which must not end the copies for an outage.
+	// deniedAt is when a repository last denied access to a layer. It is separate from [manifests.deniedAt]: a firewall may refuse
+	// a single layer, and that must not invalidate the cached manifests that are served during an outage.
 	deniedAt lru.Cache[endpoint, time.Time]
 }
 
@@ -47,7 +48,7 @@ type layerFlight struct {
 type layerRedirect struct {
 	status   int
 	location string
-	from     *url.URL  // that gave the redirect
+	from     *url.URL  // the URL that returned the redirect
 	asked    time.Time // when the request began
 }
 
@@ -98,7 +99,8 @@ func (a *registryRequest) fetchLayer(ctx context.Context, ep endpoint) (*http.Re
 	return resp, err
 }
 
-// awaitFirst waits for an earlier request for the same layer. If there is none, later requests wait until the caller calls done.
+// awaitFirst waits if an earlier request for the same layer is in progress. Otherwise, the caller's request is the first, and
+// later requests wait until the caller calls done.
 func (l *layerRedirects) awaitFirst(ctx context.Context, flight layerFlight) (done func()) {
 	answered := make(chan struct{})
 	earlier, isLater := l.asking.LoadOrStore(flight, answered)
@@ -117,7 +119,8 @@ func (l *layerRedirects) awaitFirst(ctx context.Context, flight layerFlight) (do
 	return func() {}
 }
 
-// sharedRedirect returns the redirect that another client has got, or nil. A denial of the repository ends it.
+// sharedRedirect returns the cached redirect from another client's request, or nil. The redirect isn't used if the repository has
+// denied access since that request.
 func (h *Handler) sharedRedirect(key layerKey) *http.Response {
 	redirect, found := h.layers.shared.Get(key)
 	manifestDenied, _ := h.manifests.deniedAt.Get(key.endpoint)

@@ -48,8 +48,9 @@ func (p Problem) LimitIsNear() bool {
 	return p.Detail == anonymousLimitIsNear || p.Detail == accountLimitIsNear
 }
 
-// noteLimit reports a problem while a fifth or less of the gateway's last limit remains. A stored credential takes over when
-// the anonymous limit is used up, so then only its own limit matters.
+// noteLimit reads a registry's rate limit headers. It reports a problem while a fifth or less of the limit remains, and clears
+// the problem otherwise. A stored credential takes over when the anonymous limit is used up, so if one exists, only the
+// credential's limit matters.
 func (a *registryRequest) noteLimit(ep endpoint, header http.Header) {
 	limit, hasLimit := limitNumber(header.Get("Ratelimit-Limit"))
 	remaining, hasRemaining := limitNumber(header.Get("Ratelimit-Remaining"))
@@ -94,7 +95,8 @@ func (h *Handler) credentialForLimits(owner string, ep endpoint) (Credential, bo
 	return h.vault.Credential("", ep.host)
 }
 
-// withDirectAddress adds to a 429 where a client can pull a public image with a limit of its own. rule may be nil.
+// withDirectAddress extends the message of a 429 with the address of a public image at its own registry, where the client has its
+// own rate limit. rule may be nil.
 func withDirectAddress(e *refusal, rule *table.Rule, name string) *refusal {
 	registries, ok := upstreamOf(rule, name)
 	if !ok || registries.mayNeedCredentials() {
@@ -106,7 +108,7 @@ func withDirectAddress(e *refusal, rule *table.Rule, name string) *refusal {
 		own.host = "docker.io"
 	}
 
-	told := *e // requests that have waited for the same fetch share e
-	told.message += " (all users of this domain share that limit; you can pull " + own.host + "/" + own.repository + " directly)"
-	return &told
+	extended := *e // requests that have waited for the same fetch share e
+	extended.message += " (all users of this domain share that limit; you can pull " + own.host + "/" + own.repository + " directly)"
+	return &extended
 }

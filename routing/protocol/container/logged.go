@@ -8,7 +8,7 @@ import (
 // Logged is a request to the registry API, from another server's access log.
 type Logged struct {
 	Repository string // empty for paths without one, such as /v2/
-	Type       string // of its event; empty if it has none, as for a list of tags
+	Type       string // the event type; empty if the request isn't recorded, as for a list of tags
 	Reference  string
 	ByDigest   bool
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// Errors of [Handler.AskDigest] and the like. The text of any other one says why the registry can't be asked.
+// Errors of [Handler.AskDigest] and the related methods. Any other error describes why the registry couldn't be queried.
 var (
 	ErrMissing    = errors.New("the registry doesn't have it")
 	ErrDenied     = errors.New("the registry refuses access")
@@ -25,10 +25,10 @@ var (
 	ErrNoPassword = errors.New("no password is stored for the registry")
 )
 
-// Head is what a registry tells about a manifest without sending it.
+// Head is a registry's response to a HEAD request for a manifest.
 type Head struct {
-	Digest string // empty: it isn't told
-	Single bool   // it is known to be no index
+	Digest string // empty if the registry didn't send a valid digest
+	Single bool   // the content type shows that the manifest isn't an image index
 }
 
 // AskDigest asks the first registry of an image for the digest of a tag, or whether it has a digest.
@@ -175,7 +175,7 @@ func (h *Handler) followStorage(resp *http.Response) (*http.Response, error) {
 	return follow(h.pauses.as(0), next, maxRedirects, func(*http.Response) bool { return true })
 }
 
-// ownPull returns a request of the gateway itself for something of a package's image.
+// ownPull returns a pull of t from a package's image that the gateway makes for itself, without a client.
 func (h *Handler) ownPull(pkg *catalog.Package, method string, t target) *pull {
 	t.name = pkg.Image.PublicName()
 	p := &pull{
@@ -221,7 +221,8 @@ func (h *Handler) Digest(ctx context.Context, pkg *catalog.Package, tag string) 
 // maxTagPages is how many pages of a list [Handler.Tags] reads.
 const maxTagPages = 20
 
-// Tags returns the tags of a package's image, also those of withdrawn versions. With an error, it may return some.
+// Tags returns the tags of a package's image, including the tags of withdrawn versions. If a later page fails, it returns the
+// tags that it has read so far, and the error.
 func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) (all []string, err error) {
 	p := h.ownPull(pkg, http.MethodGet, target{kind: tags})
 	p.onward.query = "n=1000"

@@ -30,7 +30,7 @@ const (
 // A restart forgets which repositories have become private. So a file is read only after the registry has confirmed its
 // digest to an anonymous request, and never during an outage.
 //
-// Any error is a miss. Files need no sync, because each read checks the digest.
+// Any error is treated as a cache miss. Files need no sync, because each read checks the digest.
 type manifestFiles struct {
 	dir     string // empty: nothing is kept
 	hasRoom func() bool

@@ -120,9 +120,9 @@ func (a *registryRequest) fetchPrivate(ctx context.Context, ep endpoint) (*http.
 	return resp, err
 }
 
-// challengeFor returns the challenge of a 401, which RFC 9110 requires: a token of the gateway
-// if the image allows private pulls. For other images, it makes clients without credentials
-// report that, and names no token server.
+// challengeFor returns the WWW-Authenticate header of a 401, which RFC 9110 requires. If the image may need credentials, the
+// challenge points to the gateway's token server. Other images get a Basic challenge, which makes clients without credentials
+// report that they need some.
 func (h *Handler) challengeFor(r *http.Request, t target, host images) string {
 	client := h.sources.Resolve(r)
 	if client.Authority == "" || !host.HasPrivateImages() {

@@ -89,7 +89,7 @@ func (p *pull) proxyWhole(ctx context.Context, resp *http.Response, ep endpoint,
 
 		renamed := p.onward.at.repository != p.target.name
 		if renamed || p.withdrawals() != nil {
-			length = -1 // another name or fewer tags, another length
+			length = -1 // the rewritten list may have another length
 			if p.target.kind == tags && !empty {
 				body, err = p.listedTags(body)
 			}
@@ -108,8 +108,7 @@ func (p *pull) proxyWhole(ctx context.Context, resp *http.Response, ep endpoint,
 	return nil
 }
 
-// fetch returns the response of the first endpoint that has no error. It is no redirect within the
-// registry.
+// fetch returns the response of the first endpoint that has no error. Redirects within the registry have already been followed.
 func (p *pull) fetch(ctx context.Context) (resp *http.Response, from endpoint, err error) {
 	fetchFrom := p.onward.fetchFrom
 	if p.onward.mayShareRedirect() {

@@ -20,9 +20,9 @@ type pull struct {
 	rule        *table.Rule
 	recordEvent table.RecordFunc
 	upstream    upstream
-	onward      registryRequest // what is sent there
+	onward      registryRequest // the request that is sent upstream
 
-	// private is true if the client's credentials are used, so that the response is only for it.
+	// private is true if the client's credentials are used, so that the response is only for this client.
 	private bool
 
 	// open is true if the repository is known to require no authentication.
@@ -66,7 +66,7 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 		w.Header()["Vary"] = varyAccept
 	}
 
-	// A client with its own account needs the actions of a list in its token.
+	// A list may need actions besides pull. Find them out first, so that the challenge to a client with credentials can name them.
 	if t.isList() && registries.credentialPolicy.allowed {
 		h.actions.discover(r.Context(), registries.endpoints[0], t)
 	}
@@ -80,7 +80,7 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 		p.private = p.onward.authenticated()
 	}
 
-	// Choose the registries. Credentials only go to the image's own.
+	// Choose the registries. Credentials only go to the image's own registry.
 	if p.private {
 		w.Header().Set("Cache-Control", "private, no-store")
 		p.upstream.endpoints = registries.endpoints[:1]

@@ -9,8 +9,8 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// record records that a manifest or blob was sent, or a redirect to it. digest is that of the
-// served manifest, if known.
+// record records that the gateway sent a manifest or a blob, or redirected to one. digest is the served manifest's digest, or ""
+// if it is unknown.
 func (p *pull) record(status int, digest string, ep endpoint) {
 	if p.target.kind != manifest && p.target.kind != blob {
 		return
@@ -34,7 +34,7 @@ func (p *pull) record(status int, digest string, ep endpoint) {
 		e.Type = event.ManifestFetch
 		pulled := p.r.Method == http.MethodGet && (status == http.StatusOK || p.open)
 		if pulled && p.rule.Package == nil {
-			// Not before, because recordEvent does nothing for clients that ask not to be tracked.
+			// This is inside the callback, so that a client that asks not to be tracked doesn't create a package.
 			p.handler.firstPulls.offer(p.rule.Collection, p.target.name)
 		}
 
@@ -100,7 +100,7 @@ func (p *pull) recordTagRequest(ep endpoint, digest string) {
 		return // people don't pull this many tags at once
 	}
 
-	// It outlives the request by resolveDeadline at most.
+	// The lookup outlives the request by resolveDeadline at most.
 	ctx := context.WithoutCancel(p.r.Context())
 	go func() {
 		defer func() { <-p.handler.tagRequests.slots }()

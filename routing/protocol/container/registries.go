@@ -10,8 +10,7 @@ type registry struct {
 
 var dockerHub = registry{host: "registry-1.docker.io", namespace: "library"}
 
-// registries contains the known data of registries by their common names. Names that are not
-// listed are hosts.
+// registries contains the known data of registries by their common names. A name that isn't listed is used as the host.
 var registries = map[string]registry{
 	"docker.io":               dockerHub,
 	"index.docker.io":         dockerHub,
@@ -32,8 +31,9 @@ var tokenHosts = map[string]string{
 	"registry.digitalocean.com": "api.digitalocean.com",
 }
 
-// officialCopy returns where a pull-through mirror of Docker Hub has an official image: with its whole name, such as
-// library/alpine. Registries to which somebody copied it may have it as alpine. It returns false for other images.
+// officialCopy returns the endpoint of an official Docker Hub image at a pull-through mirror, which uses the full
+// name, such as library/alpine. A registry that the image was copied to may use the short name alpine instead. The
+// result is false for other images.
 func officialCopy(image *catalog.Image, copied endpoint) (endpoint, bool) {
 	first := resolve(image.Registry, image.Repository, false)
 	hasShortName := first.host == dockerHub.host && image.Repository != first.repository

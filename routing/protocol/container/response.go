@@ -30,7 +30,7 @@ func (t target) checkHeader(resp *http.Response) error {
 	return nil
 }
 
-// isPage reports whether a response is a web page, as proxies send for a server that is in maintenance or lost.
+// isPage reports whether a response is a web page, as proxies send for a server that is in maintenance or unreachable.
 func isPage(resp *http.Response) bool {
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	return kind == "text/html"
@@ -73,8 +73,8 @@ func isSigned(contentType string) bool {
 	return kind == "application/vnd.docker.distribution.manifest.v1+prettyjws"
 }
 
-// safeContentType returns the content type, or that of plain bytes if a browser could execute the
-// content in the context of our host.
+// safeContentType returns the content type, or application/octet-stream if a browser could execute the content in the
+// context of our host.
 func safeContentType(contentType string) string {
 	kind, _, err := mime.ParseMediaType(contentType)
 	executable := strings.Contains(kind, "html") || strings.Contains(kind, "xml") || strings.Contains(kind, "script")
@@ -92,8 +92,8 @@ func digestOf(resp *http.Response) string {
 	return ""
 }
 
-// contradicts reports whether the digest in a response shows that it has other content than was
-// requested. One that is missing, or of another algorithm, shows nothing.
+// contradicts reports whether the digest in a response shows that it has other content than was requested. A missing digest, or a
+// digest with another algorithm, proves nothing.
 func contradicts(got, requested string) bool {
 	algorithm, _, _ := strings.Cut(got, ":")
 	sameAlgorithm := strings.HasPrefix(requested, algorithm+":")

@@ -48,7 +48,7 @@ func parseScope(scope string) (name string, actions readActions, ok bool) {
 	return rest[:i], actions, pulls || actions != 0
 }
 
-// challengedActions returns the actions that a refusal requires for a repository. It ignores scopes of others.
+// challengedActions returns the actions that a refusal requires for a repository. It ignores the scopes of other repositories.
 func challengedActions(resp *http.Response, repository string) (all readActions) {
 	if resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusForbidden {
 		return 0
@@ -95,8 +95,8 @@ func (r *requiredActions) learn(ep endpoint, k kind, resp *http.Response) {
 	}
 }
 
-// discover asks a registry without credentials which actions a target needs. Clients such as Helm answer only one
-// challenge, so the gateway's first one must name them.
+// discover asks a registry without credentials which actions a target needs. Clients such as Helm answer only one challenge, so
+// the gateway's first challenge must name all actions.
 func (r *requiredActions) discover(ctx context.Context, ep endpoint, t target) {
 	key := actionsKey{ep, t.kind}
 	known := r.known.Entry(key)

@@ -13,8 +13,8 @@ func (p *pull) manifestKey(ep endpoint) manifestKey {
 	return keyOfManifest(ep, p.target, joined(p.r.Header["Accept"]))
 }
 
-// serveCached responds with the manifest if it is up to date in the cache, and reports whether it did. It asks no
-// registry, because one may hang. It leaves registries without tokens alone, to which clients are redirected.
+// serveCached responds with the manifest if it is up to date in the cache, and reports whether it did. It contacts no registry,
+// because a registry may hang. It skips registries that need no token, because clients are redirected to them.
 func (p *pull) serveCached() bool {
 	serveFrom := func(ep endpoint) bool {
 		if !p.handler.manifests.needToken.Contains(ep) {
@@ -84,8 +84,7 @@ func (p *pull) serveShared() error {
 	}
 }
 
-// serveStale responds with a cached manifest that no registry could confirm because of err. Without one, it
-// returns err.
+// serveStale responds with a cached manifest that no registry could confirm because of err. If no manifest is cached, it returns err.
 func (p *pull) serveStale(err error) error {
 	endpoints := slices.Concat(p.upstream.endpoints, p.upstream.ownIfDown())
 	h, ep := p.findStale(endpoints, p.r.Method == http.MethodGet)
@@ -101,13 +100,13 @@ func (p *pull) serveStale(err error) error {
 	return p.writeCached(h, ep, "stale")
 }
 
-// findStale returns the requested manifest, also an outdated one, from the first registry that has
-// answered a client with the same accepted types. Otherwise, it returns what the image's own
-// registry has answered another client, or nil.
+// findStale looks for a cached copy of the requested manifest, even an outdated one. It prefers the first registry that has
+// answered a request with the same accepted types. Otherwise, it returns the manifest that the image's own registry sent to
+// another client, or nil.
 //
-// containerd pulls a tag from the image's registry R. R fails, and skopeo gets a newer image from
-// the failover F. Then F fails too. skopeo gets its own copy from F although R comes first, because
-// containerd's copy from R would take it back to the old image.
+// For example, containerd pulls a tag from the image's registry R. R fails, and skopeo gets a newer image from the failover F.
+// Then F fails too. skopeo gets its own copy from F although R comes first, because containerd's copy from R would take it back
+// to the old image.
 func (p *pull) findStale(endpoints []endpoint, body bool) (fallback *cachedManifest, from endpoint) {
 	for _, ep := range endpoints {
 		key := p.manifestKey(ep)

@@ -182,7 +182,7 @@ func (a *registryRequest) head(ctx context.Context, ep endpoint, key manifestKey
 
 	known := a.handler.manifests.confirm(ep, digest)
 
-	// A file has only the body, so this response must name the type.
+	// A file on disk contains only the body, so the file can be used only if this response provides the media type.
 	namesType := strings.HasPrefix(h.header.Get("Content-Type"), "application/vnd.")
 	if known == nil && namesType {
 		if body := a.handler.manifests.files.read(ep, digest); body != nil {
@@ -210,7 +210,7 @@ func (a *registryRequest) checkResponse(resp *http.Response, ep endpoint, key ma
 		}
 		return &redirectError{status: resp.StatusCode, location: location}
 	case resp.StatusCode == http.StatusNotFound, resp.StatusCode == http.StatusGone:
-		// Only a registry answers in JSON, not a proxy that has lost it.
+		// A registry sends its 404 as JSON. A proxy that can't reach the registry doesn't.
 		fromRegistry := strings.Contains(resp.Header.Get("Content-Type"), "json")
 		a.handler.manifests.forget(key, fromRegistry)
 	}

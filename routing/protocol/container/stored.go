@@ -15,9 +15,9 @@ type Credential struct {
 	Version uint64 // changes with every change of the credential
 
 	Username, Password string
-	Helper             Helper // provides the two instead; may be nil
+	Helper             Helper // provides the username and password instead; may be nil
 
-	TokenHost    string // as [catalog.Credential] has it
+	TokenHost    string // see [catalog.Credential]
 	ServePrivate bool
 }
 
@@ -128,8 +128,8 @@ func (h *Handler) exchangeStored(ctx context.Context, cr Credential, ep endpoint
 		return h.exchange(ctx, q)
 	}
 
-	// The helper's password has expired, so the registry rejects it. The helper is told which one
-	// that was, and returns another. If that is the same one, or is rejected too, the login fails.
+	// The registry rejects the helper's password once it has expired. Pass the rejected password to the helper, and try once more
+	// with the password that it returns. If that password is the same, or is rejected too, the login fails.
 	var refused string // the rejected password
 	var refusal error
 	for {

@@ -34,7 +34,7 @@ type tokenRequest struct {
 	credentials
 	given   bool        // the request has credentials
 	names   []string    // of images, to pull
-	actions readActions // that any scope adds to pulling
+	actions readActions // the actions that the scopes request besides pull
 	scopes  int         // number of requested scopes of any type
 	offline bool
 }
@@ -54,13 +54,11 @@ func (h *Handler) serveLogin(w http.ResponseWriter, r *http.Request, host images
 
 // serveToken responds to a request for a token.
 //
-// Without credentials, or if the scope contains no image that allows private pulls, it returns
-// an anonymous token without contacting a registry. Otherwise, the credentials are sent to the
-// token server of one registry: that of the first image that allows private pulls. Images at
-// other registries are not granted; a client that needs one requests a token for it separately.
-// A login without a scope is checked with the host's registry, if it has exactly one that
-// allows private pulls. With several, it is unclear which one is meant, so none is contacted,
-// and the first pull shows whether the login is valid.
+// Without credentials, or if the scope contains no image that allows private pulls, it returns an anonymous token without
+// contacting a registry. Otherwise, the credentials are sent to the token server of one registry, which the first image that
+// allows private pulls determines. Images at other registries are not granted; a client that needs one requests a token for it
+// separately. A login without a scope is checked with the host's registry, if it has exactly one that allows private pulls. With
+// several, it is unclear which one is meant, so none is contacted, and the first pull shows whether the login is valid.
 func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, host images, client source.Client) error {
 	req, err := readTokenRequest(w, r)
 	if err != nil {
@@ -231,7 +229,7 @@ func readTokenRequest(w http.ResponseWriter, r *http.Request) (tokenRequest, err
 	}
 
 	if strings.IndexByte(req.user, ':') >= 0 {
-		return bad("the username must not contain a colon") // RFC 7617 section 2: it would end there
+		return bad("the username must not contain a colon") // RFC 7617 section 2: a colon ends the username
 	}
 
 	for _, line := range form["scope"] {

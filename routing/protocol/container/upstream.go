@@ -11,7 +11,7 @@ import (
 type upstream struct {
 	endpoints        []endpoint // in the order of preference, never empty
 	own              endpoint   // the image's own registry; set for requests of clients
-	mirrors          []endpoint // those that may lack images which the next ones have
+	mirrors          []endpoint // the endpoints that may lack images which later endpoints have
 	owner            string
 	alwaysProxy      bool
 	credentialPolicy credentialPolicy // of the first endpoint; the others only get anonymous requests
@@ -25,8 +25,8 @@ type credentialPolicy struct {
 	tokenHost string // as the owner names it; may be empty
 }
 
-// upstreamOf returns the registries of a rule, which may be nil. In a collection, images have the same
-// name there.
+// upstreamOf returns the registries of a rule, which may be nil. An image of a collection has the same name at the
+// registry as at the gateway.
 func upstreamOf(rule *table.Rule, name string) (upstream, bool) {
 	if rule == nil {
 		return upstream{}, false

@@ -45,14 +45,14 @@ func VersionOf(tag string) string {
 // tagOf returns a version as tags spell it, which can't contain "+".
 func tagOf(version string) string { return strings.ReplaceAll(catalog.BareVersion(version), "+", "_") }
 
-// Covers reports whether a tag is of a version: v1.4.2, 1.4.2-alpine and distroless-1.4.2 are of 1.4.2, but 1.4.2-rc.1
-// and 2.0-cuda-1.4.2 aren't.
+// Covers reports whether a tag belongs to a version: v1.4.2, 1.4.2-alpine and distroless-1.4.2 belong to 1.4.2, but 1.4.2-rc.1
+// and 2.0-cuda-1.4.2 don't.
 func Covers(version, tag string) bool {
 	_, _, ok := cutVersion(version, tag)
 	return ok
 }
 
-// cutVersion returns what stands before and after a version in a tag, and whether the tag is of that version.
+// cutVersion returns the text before and after a version in a tag, and whether the tag belongs to that version.
 func cutVersion(version, tag string) (before, after string, ok bool) {
 	version = tagOf(version)
 	for i := range len(tag) {
@@ -78,8 +78,9 @@ func inLine(line, version string) bool {
 	return strings.HasPrefix(catalog.BareVersion(version), catalog.BareVersion(line)+".")
 }
 
-// movesBack reports whether a tag is known to move, and may go from one version to another. Each of its words must be
-// latest, stable, a line of both versions, or a word of the variant. Clients that ask for sha-abc1234 want no other image.
+// movesBack reports whether tag is a moving tag that may be served with the version to in place of the version from. Each word of
+// the tag must be "latest", "stable", a release line of both versions (such as 1.4), or a word of the variant. A tag such as
+// sha-abc1234 doesn't qualify, because its clients want exactly one image.
 func movesBack(tag, variant, from, to string) bool {
 	moving := append(strings.FieldsFunc(variant, isSeparator), "latest", "stable")
 	for _, word := range strings.FieldsFunc(tag, isSeparator) {
@@ -94,10 +95,10 @@ func movesBack(tag, variant, from, to string) bool {
 	return true
 }
 
-// tagForm is what stands before and after the version in a tag.
+// tagForm is the text before and after the version in a tag.
 type tagForm struct{ before, after string }
 
-// tagForms returns what may stand before and after a version in the tags that a moving tag follows: alpine and
+// tagForms returns the possible forms of the version tags that a moving tag follows. For example, alpine and
 // 1.4-alpine follow 1.4.2-alpine.
 func tagForms(tag string) (forms []tagForm) {
 	variants := []string{""}

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	maxCompared  = 10 // withdrawn versions without stored digests that a tag is compared with, the highest ones
+	maxCompared  = 10 // of the withdrawn versions without stored digests, only this many of the highest are compared with a tag
 	withdrawnTTL = time.Minute
 )
 
@@ -51,9 +51,9 @@ func (p *pull) deletedPackage() *catalog.Package {
 
 // avoidWithdrawn refuses the tags of withdrawn versions, and other tags with their digests.
 //
-// A moving tag is changed instead of refused. 1.4.2 is withdrawn, and latest still has its digest:
-// the request for latest becomes one for 1.4.1. Registries that pull through would answer an error
-// with what they have cached, which is the withdrawn image.
+// A moving tag falls back to the previous version instead. If 1.4.2 is withdrawn and latest still points to its digest, a request
+// for latest becomes a request for 1.4.1. A refusal wouldn't help, because pull-through registries answer an error with their
+// cached copy, which is the withdrawn image.
 func (p *pull) avoidWithdrawn() error {
 	pkg := p.withdrawals()
 	if pkg == nil {
@@ -80,7 +80,7 @@ func (p *pull) avoidWithdrawn() error {
 		return nil
 	}
 
-	// Ask for the tag's digest. That also keeps the reason of a withdrawal from clients without access.
+	// Ask for the tag's digest. The request also checks access, which hides the reason for a withdrawal from clients without access.
 	digest, err := p.forTag(tag).digest(p.r.Context())
 	switch {
 	case err != nil:
@@ -113,10 +113,9 @@ func (p *pull) avoidWithdrawn() error {
 	return nil
 }
 
-// previousTag returns the tag to serve instead of the requested one, whose digest is that of a
-// withdrawn version. sameImage are that version's tags with the digest: for 1.4.2-alpine, the result
-// may be 1.4.1-alpine. ok is false if the requested tag doesn't move, or the version before isn't
-// known to have another image.
+// previousTag returns the tag to serve if the requested tag points to digest, an image of the withdrawn version w. sameImage
+// lists the tags of w that point to this digest. The result keeps their variant: for 1.4.2-alpine, it may be 1.4.1-alpine. ok is
+// false if the requested tag isn't a moving tag, or if the previous version isn't known to have a different image.
 func (p *pull) previousTag(pkg *catalog.Package, w *catalog.Withdrawal, sameImage []string, digest string) (tag string, ok bool) {
 	previous := revision.Instead(pkg, w.Version)
 	if previous == "" {
@@ -145,11 +144,11 @@ func withdrawnError(pkg *catalog.Package, w *catalog.Withdrawal) error {
 
 // recheck returns an error if the requested tag is about to be served with a withdrawn image.
 //
-// [pull.avoidWithdrawn] finds a good digest for latest at the image's registry. The registry then
-// answers the GET with 429, and a failover that lags behind still has the withdrawn image as latest.
-// The tag can also move between the two requests, or come from an older entry of the cache.
+// The first check isn't always enough. Suppose that [pull.avoidWithdrawn] finds a good digest for latest at the image's registry.
+// The registry then answers the GET with 429, and a failover that lags behind still has the withdrawn image as latest. The tag
+// can also move between the two requests, or come from an older entry of the cache.
 //
-// The error is a failure of the registry, so that the next one is tried.
+// The error counts as a failure of the registry, so that the next registry is tried.
 func (p *pull) recheck(digest string) error {
 	pkg := p.withdrawals()
 	if pkg == nil || p.target.byDigest() {
@@ -171,8 +170,8 @@ func (p *pull) recheck(digest string) error {
 	return nil
 }
 
-// tagsWith returns the tags of a withdrawn version that have a digest, the shortest first. Withdrawals from catalog
-// files, or while the registry was down, may have no digests: the registry is then asked for the likely tags.
+// tagsWith returns the tags of a withdrawn version that point to digest, the shortest first. Withdrawals from catalog files, or
+// made while the registry was down, may have no digests: the registry is then asked for the likely tags.
 func (p *pull) tagsWith(w *catalog.Withdrawal, digest string) (list []string, err error) {
 	digests := w.Digests
 	if len(digests) == 0 {
@@ -195,7 +194,7 @@ func (p *pull) tagsWith(w *catalog.Withdrawal, digest string) (list []string, er
 	return list, nil
 }
 
-// errWithdrawn is the cause of a refusal that is no failure of the registry.
+// errWithdrawn marks the refusal of a withdrawn version, so that it isn't recorded as a failure of the registry.
 var errWithdrawn = errors.New("the version was withdrawn")
 
 // comparedWith returns the withdrawals whose digests a tag must not have. Tags of other versions, such as 1.4.1 and 1.3,
@@ -270,8 +269,8 @@ func (p *pull) digest(ctx context.Context) (digest string, err error) {
 	return digest, err
 }
 
-// knownDigest returns the digest of a version's tag, or "" if it never had one. The last one stays known while the
-// registry is down, and after the tag was deleted. Only clients that could read the moving tag get here.
+// knownDigest returns the digest of a version's tag, or "" if it never had one. The last digest stays known while the registry is
+// down, and after the tag was deleted. Only clients that could read the moving tag get here.
 func (p *pull) knownDigest(tag string) (string, error) {
 	q := p.forTag(tag)
 	key := keyOfManifest(p.upstream.endpoints[0], q.target, q.onward.out.Get("Accept"))

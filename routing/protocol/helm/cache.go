@@ -19,10 +19,10 @@ const (
 	// TTL is how long an index is cached.
 	TTL = time.Minute
 
-	retryAfter = 5 * time.Second  // pause after a failed fetch
-	doubtAfter = 5 * time.Second  // age at which an index that lacks a chart is fetched again
-	patience   = 2 * time.Second  // wait for a fetch if an older index is available
-	firstWait  = 10 * time.Second // wait for the first fetch
+	retryAfter  = 5 * time.Second  // pause after a failed fetch
+	doubtAfter  = 5 * time.Second  // age at which an index that lacks a chart is fetched again
+	refreshWait = 2 * time.Second  // wait for a fetch if an older index is available
+	firstWait   = 10 * time.Second // wait for the first fetch
 )
 
 // Indexes fetches and caches indexes. It is safe for concurrent use.
@@ -77,7 +77,8 @@ func (c *Indexes) Chart(ctx context.Context, at, link string) (string, error) {
 	return "", nil
 }
 
-// get waits up to waitAgain for a fetch if the previous one failed and there is no index.
+// get returns the index at a URL, and fetches it if the cached copy is older than maxAge. If the previous fetch failed and no
+// index is cached, it waits at most waitAgain.
 func (c *Indexes) get(ctx context.Context, at string, maxAge, waitAgain time.Duration) (*Index, error) {
 	known := c.cache.Entry(at)
 	wait := firstWait
@@ -85,7 +86,7 @@ func (c *Indexes) get(ctx context.Context, at string, maxAge, waitAgain time.Dur
 	case c.now().Sub(known.Checked) < maxAge:
 		return known.Value.index, nil
 	case known.Value.index != nil:
-		wait = patience
+		wait = refreshWait
 	case known.Err != nil:
 		wait = waitAgain
 	}

@@ -88,7 +88,7 @@ func etagOf(body []byte) string {
 var (
 	jsonURLs = regexp.MustCompile(`"urls"\s*:\s*\[[^\]]*\]`)
 
-	// Values of a list: in brackets, and one on a line.
+	// These match the values of a YAML list: flowValue within brackets, and blockValue on a line of its own.
 	flowValue  = regexp.MustCompile(`"[^"]*"|'[^']*'|[^\s"',\[\]{}]+`)
 	blockValue = regexp.MustCompile(`"[^"]*"|'[^']*'|[^\s"']+`)
 )
@@ -129,8 +129,8 @@ func (x *Index) yaml(data []byte) []byte {
 
 func (x *Index) replaceAll(list []byte) []byte { return flowValue.ReplaceAllFunc(list, x.replace) }
 
-// replace returns the link for a chart's URL. It returns other values unchanged, and also
-// URLs whose link a client would normalize or that is taken by another URL.
+// replace returns the gateway's link for a chart's URL. It returns the value unchanged if it isn't such a URL, if a client would
+// normalize the link, or if another URL already uses the link.
 func (x *Index) replace(value []byte) []byte {
 	raw := string(bytes.Trim(value, `"'`))
 	full := raw

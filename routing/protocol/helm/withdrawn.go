@@ -13,7 +13,7 @@ import (
 
 // filtered is an index without the withdrawn versions of a package.
 type filtered struct {
-	versions string // the withdrawn ones
+	versions string // the withdrawn versions, separated by spaces
 	index    *Index
 }
 
@@ -73,7 +73,7 @@ func (x *Index) filter(p *catalog.Package) *Index {
 	return &Index{Body: body.Bytes(), ETag: etagOf(body.Bytes()), charts: x.charts, root: x.root}
 }
 
-// keepTexts makes texts of numbers and times, so that a version such as 1.10 doesn't become 1.1.
+// keepTexts marks decimal numbers and timestamps as strings, so that a version such as 1.10 doesn't become 1.1.
 func keepTexts(n *yaml.Node) {
 	if n.Kind == yaml.ScalarNode && (n.Tag == "!!float" || n.Tag == "!!timestamp") {
 		n.Tag = "!!str"

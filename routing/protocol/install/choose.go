@@ -28,14 +28,14 @@ func ReadNames(project string, files []string) Builds {
 	return slices.DeleteFunc(builds, func(b build) bool { return b.product != main })
 }
 
-// complete adds what names leave out, as far as the other names of the release show it.
+// complete fills in the operating system of builds whose names omit it, if the release's other file names imply the system.
 func (builds Builds) complete(project string, files []string) {
 	has := func(match func(build) bool) bool { return slices.ContainsFunc(builds, match) }
 	namesLinux := has(func(b build) bool { return b.OS == "linux" && b.Arch != "" })
 	namesMac := has(func(b build) bool { return b.OS == "darwin" })
 	namesWindows := has(func(b build) bool { return b.OS == "windows" })
 
-	// An archive that names neither system nor processor is usually the source code. A zip file may be its twin.
+	// An archive that names neither system nor processor is usually the source code. A zip file may then contain the same source code.
 	hasSource := has(func(b build) bool {
 		return b.System == System{} && b.product == project && (strings.HasPrefix(b.format, ".tar") || b.format == ".tgz")
 	})
@@ -131,8 +131,8 @@ func processors(s System) []string {
 	return []string{s.Arch}
 }
 
-// libraries returns the C libraries whose programs run on s, best first. Files for musl aren't always static, so glibc takes them
-// last. On Windows, gnu is the second choice after MSVC.
+// libraries returns the C libraries whose programs run on s, best first. Files for musl aren't always static, so they are the
+// last choice on a system with glibc. On Windows, gnu is the second choice after MSVC.
 func libraries(s System) []string {
 	switch s.Libc {
 	case "musl":

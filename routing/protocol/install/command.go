@@ -8,13 +8,13 @@ import (
 var (
 	// versionOnward matches the rest of a file's name from a version with dots, also without a separator: rocket1.2.
 	versionOnward = regexp.MustCompile(`(^v|[_.-]v)?\d+\.\d.*`)
-	// afterCommand matches the words that end the name of a command, besides those of systems.
+	// afterCommand matches words in a file name that show that the command's name has ended. The names of systems end it too.
 	afterCommand = regexp.MustCompile(`^(unknown|pc|bin|binary|portable|latest|exe|v?\d+)$`)
 	commandText  = regexp.MustCompile(`^[a-z0-9][a-z0-9._+-]*$`)
 )
 
-// Command returns what the name of a build has before version and system, in lower case: shfmt for shfmt_v3.8_linux_amd64.
-// It returns "" if the name begins with the words of the project's name, or with nothing that could be a command.
+// Command returns the part of a build's file name before the version and the system, in lower case: shfmt for shfmt_v3.8_linux_amd64.
+// It returns "" if the file name begins with the project's name, or if that part isn't a valid command name.
 func Command(project, file string) string {
 	projectWords := word.FindAllString(strings.ToLower(project), -1)
 	b, _ := parseName(projectWords, file)

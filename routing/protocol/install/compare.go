@@ -9,7 +9,7 @@ import (
 
 // This file compares the builds of different releases. That includes packages, which the scripts can't install.
 
-// packageSystems has the operating system for the extension of a package.
+// packageSystems maps the extensions of packages to their operating systems.
 var packageSystems = map[string]string{
 	".deb": "linux", ".rpm": "linux", ".apk": "linux", ".appimage": "linux",
 	".dmg": "darwin", ".pkg": "darwin",
@@ -46,11 +46,11 @@ func Words(name string) string {
 	return strings.Join(word.FindAllString(strings.ToLower(name), -1), "-")
 }
 
-// ProgramsIn returns the programs of which files are builds or packages. The program of linux.tgz is "".
+// ProgramsIn returns the names of the programs that files contain, as builds or as packages. The program of linux.tgz is "".
 func ProgramsIn(files []string) (programs []string) {
 	downloads := readDownloads("", files)
 
-	// Beside builds, an archive without a system is usually the source code.
+	// If other files name a system, an archive without one is usually the source code.
 	if slices.ContainsFunc(downloads, func(d download) bool { return !d.lacksSystem() }) {
 		downloads = slices.DeleteFunc(downloads, download.lacksSystem)
 	}
@@ -101,7 +101,7 @@ func Successor(project, file string, before, after []string, isNew func(name str
 	return successor
 }
 
-// assumedSystem returns the system with what its name takes for granted.
+// assumedSystem returns the download's system, and assumes Linux and amd64 where the file name omits them.
 func (d download) assumedSystem() System {
 	s := System{cmp.Or(d.OS, "linux"), cmp.Or(d.Arch, "amd64"), d.Libc}
 	if s.Arch == "armhf" {

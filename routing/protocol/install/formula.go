@@ -9,8 +9,8 @@ import (
 //go:embed formula.rb
 var formulaScript string
 
-// FormulaInstall is the body of the method "install" of a Homebrew formula. It picks the files of a download by the same
-// rules as install.sh, and needs the program's name in the variable "program", and those of further ones in "programs".
+// FormulaInstall is the body of the method "install" of a Homebrew formula. It picks the files of a download by the same rules as
+// install.sh, and needs the program's name in the variable "program", and the names of further programs in "programs".
 var FormulaInstall = strings.NewReplacer(patterns(" |\n  ")...).Replace(formulaScript)
 
 // formulaWord matches a word in the name of a formula.

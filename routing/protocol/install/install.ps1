@@ -56,7 +56,7 @@ function Executables {
 	$root = if ($hasTop) { [regex]::Escape($tops[0]) } else { '' }
 	$paths = @(@($guesses -match "^/${root}bin/[^/]*\.exe$") + @($guesses -match "^/$root[^/]*\.exe$") | Where-Object { ($_ -replace '.*/') -notmatch $noCommand })
 
-	# Files that differ only in their version or system keep their whole names. Of two with one name, that in bin wins.
+	# Files that differ only in their version or system keep their whole names. If two files share a name, the file in bin wins.
 	$shortNames = @($paths -replace '.*/' | Sort-Object -Unique) -replace $build
 	$byCommand = [ordered]@{}
 	foreach ($path in $paths) {
@@ -136,7 +136,7 @@ function CommandsOfProgram {
 	$commands
 }
 
-# CommandsOfArchive is CommandsOfProgram for an archive in which no file is the program. Beside a .jar, executables may be its helpers.
+# CommandsOfArchive is CommandsOfProgram for an archive in which no file is the program. Executables next to a .jar may be its helpers.
 function CommandsOfArchive {
 	$commands = Executables
 	if (-not $commands.PSBase.Count -or $all -match '\.jar$') { Fail "cannot tell which file in $file is $program. Unpack it yourself: $url" }
@@ -226,7 +226,7 @@ try {
 	if (-not $found) { $found = FirstSingle @($guesses -match '\.exe$'), @($similar -match '\.exe$'), $similar }
 	if (-not $found -and $listed) { $found = FindNamed $listed[0] }
 
-	# Beside libraries, a file with another name may be a helper, which must not get the program's name.
+	# In an archive with libraries, a file with another name may be a helper, which must not get the program's name.
 	$hasOwnName = ("$found" -replace '.*/' -replace "^$named") -match $endings
 	$nameInArchive = "$found" -replace '.*/' -replace $build
 	$isKnown = $found -and ($hasOwnName -or $nameInArchive -in $listed -or -not (HasLibraries $found))
@@ -238,7 +238,7 @@ try {
 	$companions = @(Companions $found)
 	$hasData = $found -match '/bin/[^/]*$' -and ($companions -match $data)
 
-	# The files go beside those of the installed version. Symbolic links need privileges, and hide a program's DLLs from it.
+	# The files go next to the installed version's folder. Symbolic links need privileges, and hide a program's DLLs from it.
 	$ending = '.exe'
 	if ((HasLibraries $found) -or $hasData -or $paths -notmatch '\.exe$') {
 		$id = [Guid]::NewGuid().ToString('N').Substring(0, 8)
@@ -284,7 +284,7 @@ try {
 	$anyName = ($names | ForEach-Object { [regex]::Escape($_) }) -join '|'
 	Get-ChildItem -LiteralPath $dir | Where-Object Name -match "^($anyName)\.(exe|cmd)\.[0-9a-f-]{36}\.old$" | ForEach-Object { try { $_.Delete() } catch {} }
 
-	# Programs may keep data in their folder. One with open files can't be moved, so a running version stays until a later run.
+	# Programs may keep data in their folder. A folder with open files can't be moved, so a running version stays until a later run.
 	if (Test-Path -LiteralPath $folder) {
 		foreach ($version in Get-ChildItem -LiteralPath $folder -Directory | Where-Object { -not $fresh -or $_.Name -ne $id }) {
 			$wrappers = Get-ChildItem -LiteralPath $dir -File -Filter *.cmd | Select-String -SimpleMatch ".files\$($version.Name)\"

@@ -67,7 +67,8 @@ sha256() {
 	fi
 }
 
-# unpack_zip accepts warnings, as about backslashes. Their status is also that of skipped files and of BusyBox's errors.
+# unpack_zip tolerates unzip's warnings, such as about backslashes. Warnings exit with status 1, but so do skipped files
+# and BusyBox's errors, so the archive is then tested.
 unpack_zip() {
 	unzip -q "$tmp/download" -d "$tmp/files" ||
 		{ [ $? = 1 ] && matches "$(unzip -tq "$tmp/download" 2>&1)" '^No errors detected in compressed data'; }
@@ -172,7 +173,7 @@ list_executables() (
 	done)
 	[ -n "$executables" ] || exit 0
 
-	# Files that differ only in their version or system keep their whole names. Of two with one name, that in bin wins.
+	# Files that differ only in their version or system keep their whole names. If two files share a name, the file in bin wins.
 	short_names=$(say "$executables" | LC_ALL=C sed 's|.*/||' | LC_ALL=C sort -u | sed -E "s/$build//")
 	seen=/
 	say "$executables" | while IFS= read -r at; do
@@ -311,7 +312,8 @@ list_companions() (
 
 has_libraries() { [ -n "$companions" ] && matches "$(say "$found" "$companions")" "$libraries"; }
 
-# is_launcher succeeds if the program is a script that may read files beside it. A shell script needs its own path for that.
+# is_launcher succeeds if the program is a script that may read files next to itself. A shell script can only
+# do so if it uses its own path.
 is_launcher() {
 	dd if="$tmp/files/$found" bs=2 count=1 2>/dev/null | grep -q '#!' || return
 	! matches "$(sed 1q "$tmp/files/$found")" '[/ ](ba|da)?sh( |$)' || grep -Eq '[$][{]?0|BASH_SOURCE' "$tmp/files/$found"
@@ -343,7 +345,7 @@ is_unchanged() { [ -f "$1/$record" ] && current=$(inventory "$1" 2>/dev/null) &&
 # wrapper FILE prints a script that starts a program in $fresh.
 wrapper() { say '#!/bin/sh' "exec $(quote "$fresh/${1#./}") \"\$@\""; }
 
-# prepare_folder moves all files to $fresh, beside those of the installed version, and makes $tmp/program start the
+# prepare_folder moves all files to $fresh, next to the installed version's folder, and makes $tmp/program start the
 # program there. Through a symbolic link, many launchers would look for their files in $dir.
 prepare_folder() {
 	fresh=$folder/${tmp##*.}
@@ -358,7 +360,7 @@ prepare_folder() {
 		mkdir -p "$folder" && chmod go+rx "$folder" && mv "$tmp/files" "$fresh"
 }
 
-# batch_file FILE is wrapper for cmd and PowerShell.
+# batch_file FILE is like the function wrapper, but prints a script for cmd and PowerShell.
 batch_file() {
 	relative=$(say "${fresh#"$dir"/}/${1#./}" | sed 's|/|\\|g; s/%/%%/g')
 	printf '@"%%~dp0%s" %%*\r\n' "$relative"
@@ -373,7 +375,7 @@ clean_up() {
 	rm -rf "$tmp"
 }
 
-# is_started FOLDER succeeds if a wrapper starts a program there, such as one that this version lacks.
+# is_started FOLDER succeeds if a wrapper still starts a program in the folder, such as a program that this version lacks.
 is_started() {
 	[ -n "$(find "$dir/." ! -name . -prune -type f -size -16 -exec grep -lsF ".files/${1##*/}/" {} +)" ]
 }
@@ -398,7 +400,7 @@ remove_earlier() {
 	[ -n "$fresh" ] || rmdir "$folder" 2>/dev/null || :
 }
 
-# ask SYSTEM VERSION asks the gateway which file to install, and fails if there is none. The version is URL-encoded.
+# ask SYSTEM VERSION asks the gateway which file to install, and fails if no file fits. The version is URL-encoded.
 ask() {
 	answer=$(fetch "$script?system=$1${2:+&version=$2}" 0) || fail "no answer from $script."
 	[ -z "$(field error)" ] || return
@@ -434,7 +436,7 @@ choose_commands() {
 		if is_listed "$program" && is_listed "${found##*/}" && ! has_own_name; then fail "$file has no program $program."; fi
 		companions=$(list_companions)
 
-		# Beside libraries, a file with another name may be a helper, which must not get the program's name.
+		# In an archive with libraries, a file with another name may be a helper, which must not get the program's name.
 		if has_own_name || is_listed "${found##*/}" || ! has_libraries; then
 			further=$(list_further)
 			return
@@ -443,7 +445,7 @@ choose_commands() {
 	choose_executables
 }
 
-# list_alias prints $program and the file of the one among $executables that was also installed under that name.
+# list_alias finds the executable that an earlier installation also installed as $program. It prints $program and that file.
 list_alias() {
 	! say "$executables" | LC_ALL=C cut -d ' ' -f 1 | grep -qxF "${program%.exe}" || return 0
 	say "$executables" | while read -r own at; do
@@ -471,7 +473,7 @@ choose_executables() {
 	companions=$(list_companions)
 }
 
-# started_files lists the files of all commands, and those that launchers among them name.
+# started_files lists the files of all commands, and the files that their launcher scripts mention.
 started_files() {
 	command_files
 	[ -z "$(find "$tmp/files" -name libc.so.6)" ] || return 0 # launchers then use the archive's own glibc
@@ -496,7 +498,8 @@ warn_of_libraries() {
 	done
 }
 
-# missing_version PREFIX prints the highest such version that a command needs and this system lacks. Programs start without weak ones.
+# missing_version PREFIX prints the highest symbol version with the prefix that a command needs and this system lacks.
+# It ignores weak versions, because programs start without them.
 missing_version() {
 	[ "$libc" = /gnu ] && has ldd || return 0
 	run_ldd | LC_ALL=C sed -nE "/weak version/d; s/.*(($1)_[0-9A-Z_.]*).* not found.*/\\1/p" | sort -t . -k 2,2n -k 3,3n | sed -n '$p'
@@ -637,7 +640,7 @@ main() {
 	target=$dir/$program starter=$dir/${program%.exe}
 
 	if ! needs_folder; then
-		# The copy belongs to this user, whoever owns the file in the archive.
+		# The copy belongs to this user, regardless of the file's owner in the archive.
 		cp "$tmp/files/$found" "$tmp/program" || fail "cannot write to $dir. Nothing was installed."
 	else
 		prepare_folder || fail "cannot write to $folder. Nothing was installed."

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// formats are the endings that the scripts can install, those that need the most common tools first.
+// formats are the file endings that the scripts can install. Formats that need the most common tools come first.
 var formats = []string{".tar.gz", ".tgz", "", ".bin", ".exe", ".zip", ".gz", ".tar.xz", ".txz", ".xz", ".tar.bz2", ".tbz", ".tbz2", ".bz2", ".tar.zst", ".zst", ".tar"}
 
 var (
@@ -17,11 +17,11 @@ var (
 	innerExe = regexp.MustCompile(`\.exe($|[-_])`)
 	// word matches a word of a file name. The names of some processors contain a separator.
 	word = regexp.MustCompile(`(x86|amd|arm|aarch|loongarch|riscv|ppc|ppcle|s390)[_-](32|64)(bit|le)?|(32|64)[_-]bit|arm[_-]v?[5-8]\b|[a-z0-9]+`)
-	// version matches a version with dots, so that 1.32 names no processor.
+	// version matches a version with dots, so that the 32 of 1.32 isn't read as a processor.
 	version = regexp.MustCompile(`(^|[_.-])v?\d+(\.\d+)+`)
 	// joined matches a system and what follows it in one word, such as win64, linuxmusl or ubuntu2204.
 	joined = regexp.MustCompile(`^(linux|ubuntu|debian|alpine|manylinux|windows|win|mingw|macosx|macos|mac|osx|darwin|apple|[a-z]+bsd)(.+)$`)
-	// notProgram matches the words of files that contain something else.
+	// notProgram matches words that mark a file as something other than an installable program, such as sources or checksums.
 	notProgram = regexp.MustCompile(`^(src|sources?|vendor|vendored|debug|dbg|dbgsym|debuginfo|dsym|pdb|symbols|setup|installer|sbom|` +
 		`checksums?|sha\d+(sums?)?|docs?|man|manpages?|completions?|licenses?|headers|deb|rpm|msi|dmg|pkg|appimage|bottle)$`)
 	// filler matches words that don't make a file a special edition.
@@ -121,14 +121,14 @@ func (b *build) learn(w string) bool {
 	if b.OS == "" || os == "android" || os == "ios" || os == "wasi" { // aarch64-linux-android, aarch64-apple-ios
 		b.OS = os
 	}
-	if arch != "" && (b.Arch == "" || w[0] > '9') { // a number of bits yields to a name: win32-x64, arm64-64bit
+	if arch != "" && (b.Arch == "" || w[0] > '9') { // a processor's name overrides a number of bits: win32-x64, arm64-64bit
 		b.Arch = arch
 	}
 	b.Libc = cmp.Or(libc, b.Libc)
 	return true
 }
 
-// learnJoined is like learn, for a system that a processor, a C library or the number of its release follows.
+// learnJoined is like learn, for a word that joins a system with a processor, a C library or a release number, such as win64.
 func (b *build) learnJoined(w string) bool {
 	m := joined.FindStringSubmatch(w)
 	if m == nil {

@@ -2,8 +2,8 @@ package install
 
 import "strings"
 
-// The three installers share these patterns. Their syntax is what grep -E, .NET and Ruby have in common, without spaces
-// and #. Paths are compared without regard to case. They begin in the program's folder, or above it if that is bin.
+// The three installers share these patterns. Their syntax is what grep -E, .NET and Ruby have in common, without spaces and #.
+// Paths are compared without regard to case. Paths are relative to the program's folder, or to its parent if the folder is bin.
 
 // unneededPatterns match the files of an archive that no program needs.
 var unneededPatterns = []string{
@@ -37,8 +37,8 @@ var libraryPatterns = []string{
 	`(^|/)(lib|lib64|libexec|runtime|jre|node_modules|_internal)/`,
 }
 
-// noCommandPatterns match the names of files that become no command even if they are executable, as all files of some
-// archives are.
+// noCommandPatterns match the names of files that aren't installed as commands even if they are executable. Some archives mark
+// every file as executable.
 var noCommandPatterns = []string{
 	`^[^a-z0-9]|[^a-z0-9._+-]`,
 	`^(version|makefile|dockerfile|(unins[0-9]+|uninstall|setup)\.exe)$`,
@@ -49,10 +49,11 @@ const (
 	// dataPattern matches the files that a program in bin is likely to read.
 	dataPattern = `^(share|etc|conf|config|data|resources|plugins)/`
 
-	// endingPattern matches what a file's name may add to that of the program, so that it is certainly the program.
+	// endingPattern matches the suffixes that may follow the program's name in a file name, such as a version or a system. A file
+	// with such a name is certainly the program.
 	endingPattern = `^(\.(sh|exe|cmd|bat)|[-_.](v?[0-9]|linux|darwin|macos|osx|apple-darwin|ubuntu|unknown|universal|win|freebsd|x86|x64|amd64|arm|aarch64).*)?$`
 
-	// buildPattern matches the end of a file's name that is no part of its command. It needs a version with a dot or a
+	// buildPattern matches the end of a file's name that isn't part of the command's name. It needs a version with a dot or a
 	// processor, so that cargo-v5 and cargo-apple don't become cargo. sed can't ignore case.
 	buildPattern = `((` + systemWord + `)*([-_]v?[0-9]+\.[0-9]+|` + processorWord + `)(` + systemWord + `|` + processorWord + `|` + versionWord + `)*)?` +
 		`(\.(sh|exe|cmd|bat))?$`
@@ -62,7 +63,8 @@ const (
 	versionWord   = `[-_.](v?[0-9]+|(rc|alpha|beta)[0-9]*)`
 )
 
-// patterns returns the placeholders of the installers, each followed by its pattern. or joins alternatives.
+// patterns returns the placeholders of the installers, each followed by its pattern. The argument is the separator
+// between alternatives.
 func patterns(or string) []string {
 	return []string{
 		"@UNNEEDED@", strings.Join(unneededPatterns, or),

@@ -29,7 +29,8 @@ var Systems = []System{
 	{"freebsd", "amd64", ""},
 }
 
-// The words for systems, processors and C libraries in file names and in the output of uname. Ours is the first of each line.
+// The words for systems, processors and C libraries in file names and in the output of uname. The first word of each string is
+// the canonical name.
 var (
 	osWords = synonyms(
 		"linux ubuntu debian alpine manylinux musllinux linuxstatic gnulinux lin lnx",

@@ -42,8 +42,8 @@ const Path = "/package-event/install"
 // MaxBody is the maximum size of the body, in bytes. Real ones have about 700.
 const MaxBody = 64 << 10
 
-// Match reports whether a path is that of install events, and returns the package's ID in it, which
-// may be empty. It doesn't decode the ID.
+// Match reports whether path is the endpoint for install events, and returns the package ID in the path, which may be empty. It
+// doesn't decode the ID.
 func Match(path string) (id string, ok bool) {
 	rest, ok := strings.CutPrefix(path, Path)
 	switch {

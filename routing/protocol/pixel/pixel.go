@@ -74,8 +74,8 @@ func Markdown(host, id string) string {
 // others may have a search or a sign-in code. It stores nothing in the browser, and doesn't track visitors
 // who ask not to be tracked.
 //
-// It loads an image, which a content security policy allows together with the plain pixel. A document loads
-// each image's URL only once, so a second [Param] makes the URL unique. Nodes ignore that one.
+// It loads an image, which a content security policy allows together with the plain pixel. A document loads each image's URL only
+// once, so a second [Param] makes the URL unique. The gateway ignores the second value.
 func SPA(host, id string) string {
 	return `<script>
 (function () {

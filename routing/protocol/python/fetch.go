@@ -34,7 +34,7 @@ func (e statusError) Error() string { return fmt.Sprintf("origin returned status
 type indexes struct {
 	project   string
 	urls      []string
-	mirrors   int  // how many of the URLs, the first ones, are only for certain clients
+	mirrors   int  // the number of mirrors at the start of urls; they are only for certain clients
 	plainHTTP bool // the URLs may be http
 }
 
@@ -91,7 +91,7 @@ func (h *Handler) request(ctx context.Context, method, file, via string, part []
 	return h.fetcher.Do(ctx, method, file, via, header)
 }
 
-// read reads a page at the URL at which the redirects ended.
+// read parses the page in a response. Relative links are resolved against the final URL, after redirects.
 func (h *Handler) read(resp *http.Response, project string) (*page, error) {
 	mediaType, _, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	if err != nil {

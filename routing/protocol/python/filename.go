@@ -63,8 +63,7 @@ func parseFileName(name, project string) distribution {
 	return distribution{}
 }
 
-// splitSuffix parts a file name into stem and kind; kind is "" if it isn't a
-// distribution's.
+// splitSuffix splits a file name into its stem and its kind of distribution. kind is "" if the suffix is unknown.
 func splitSuffix(name string) (stem, kind string) {
 	for _, s := range suffixes {
 		if n := len(name) - len(s.suffix); n > 0 && strings.EqualFold(name[n:], s.suffix) {
@@ -212,8 +211,8 @@ func systemOf(tag string) (platform, arch string) {
 // maxFileName is the length of the longest file name, in bytes. File systems allow no more.
 const maxFileName = 255
 
-// validFileName reports whether an origin's file may be listed. The name must be that of a
-// distribution, and can't be misinterpreted as a path, markup or a command-line option.
+// validFileName reports whether an origin's file may be listed. The name must end in a distribution's suffix, and must not be
+// mistakable for a path, markup or a command-line option.
 func validFileName(name string) bool {
 	if len(name) > maxFileName || name == "" || !isAlnum(name[0]) && name[0] != '_' {
 		return false
@@ -234,7 +233,7 @@ func normalized(name string) (normal string, ok bool) {
 	return catalog.NormalizePythonProject(name), true
 }
 
-// alnumOr reports whether s only has ASCII letters, digits and the other characters.
+// alnumOr reports whether s contains only ASCII letters, digits and the characters in others.
 func alnumOr(s, others string) bool {
 	for i := range len(s) {
 		if !isAlnum(s[i]) && strings.IndexByte(others, s[i]) < 0 {

@@ -22,9 +22,9 @@
 //
 // # What is recorded
 //
-// A file request is a binary-download, countable for GET. Metadata, signatures and project
-// pages are index-fetch and never countable. Of the responses with a status of 400 and above, only failures
-// of the origin and withdrawn files are recorded. Nor is the list of projects, which has no owner.
+// A file request is a binary-download, countable for GET. Metadata, signatures and project pages are index-fetch and never
+// countable. Of the responses with a status of 400 and above, only failures of the origin and withdrawn files are recorded. The
+// list of projects isn't recorded, because it has no owner.
 package python
 
 import (

@@ -22,8 +22,8 @@ func WantsLinks(r *http.Request) bool {
 
 var errNoLinks = errors.New("the origin has no page with links")
 
-// Links fetches a page of links, and changes each link by change, which gets its absolute URL. Relative
-// ones would otherwise lead past the gateway, as the installer resolves them at the end of redirects.
+// Links fetches a page of links, and replaces each link with the result of change, which receives the link's absolute URL. If the
+// page were redirected instead, relative links would bypass the gateway, because installers resolve them against the final URL.
 func (h *Handler) Links(r *http.Request, at string, change func(string) string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), headTimeout)
 	defer cancel()
@@ -49,7 +49,7 @@ func changeLinks(page []byte, base url.URL, change func(string) string) []byte {
 	for {
 		kind := z.Next()
 		if kind == html.ErrorToken {
-			return out.Bytes() // the end, as nothing else fails
+			return out.Bytes() // the end of the page; the tokenizer has no other errors here
 		}
 		raw := bytes.Clone(z.Raw())
 		if kind != html.StartTagToken && kind != html.SelfClosingTagToken {
@@ -78,7 +78,8 @@ func changeLinks(page []byte, base url.URL, change func(string) string) []byte {
 			}
 		}
 
-		// A route may lead only to the wheel. Installers fail if an announced metadata file isn't beside it.
+		// A route may serve the wheel but not its .metadata file. Installers fail if announced metadata is missing, so
+		// drop the announcement.
 		if losesMetadata {
 			token.Attr = slices.DeleteFunc(token.Attr, announcesMetadata)
 		}

@@ -25,16 +25,16 @@ const (
 	// cached page or an error.
 	retryAfter = 5 * time.Second
 
-	// patience is how long a request waits for a new page if an outdated one is available. The
+	// refreshWait is how long a request waits for a new page if an outdated one is available. The
 	// fetch continues for later requests.
-	patience = 2 * time.Second
+	refreshWait = 2 * time.Second
 
 	// doubtAfter is the age at which a page is fetched again if it lacks a requested file, because
 	// another node may have served a newer page.
 	doubtAfter = 5 * time.Second
 )
 
-// cache has the pages by [indexes.key].
+// cache stores the pages of projects by [indexes.key].
 type cache = origin.Cache[string, *snapshot]
 
 func newCache(limit int64) *cache {
@@ -81,7 +81,7 @@ func (h *Handler) lookup(r *http.Request, pkg *catalog.Package, maxAge time.Dura
 	}
 	wait, via := origin.Forever, origin.Via(r.Header)
 	if known.Value != nil {
-		wait = patience
+		wait = refreshWait
 	}
 	e, err := h.cache.Refresh(r.Context(), key, known, origin.Gateways(r.Header), wait, func(ctx context.Context) (*snapshot, time.Duration, error) {
 		snap, err := h.fetchAny(ctx, ix, via, known.Value)
@@ -109,8 +109,8 @@ func (h *Handler) fresh(e origin.Entry[*snapshot], ix indexes, maxAge time.Durat
 	if now := time.Now(); !now.Before(e.Until) || maxAge > 0 && now.Sub(e.Checked) >= maxAge {
 		return false
 	}
-	// A project with another index uses that one as soon as the first is down. If the page is from
-	// another one, the first is tried again when the page expires.
+	// If the project has several indexes, a page from the first index is replaced as soon as that index is down. A page from
+	// another index stays until it expires, and the first index is then tried again.
 	return len(ix.urls) == 1 || e.Value.position != 0 || h.opts.Origins == nil || h.opts.Origins.Up(originOf(ix.urls[0]))
 }
 
@@ -125,9 +125,9 @@ func (h *Handler) fromCatalog(pkg string) lookupResult {
 	return lookupResult{key: key, snap: e.Value}
 }
 
-// fetchAny tries the indexes in their order. It tries those that are down only if there is no cached
-// page. Only the first general index can say that a project doesn't exist: while it is down, a 404 of
-// another one would make installers take a project with the same name from a stranger's index.
+// fetchAny tries the indexes in order. It skips indexes that are down, unless all are down and no page is cached. Only the
+// project's primary index may report that the project doesn't exist. If a 404 from a mirror or a failover were passed on,
+// installers could take a project with the same name from a stranger's index.
 func (h *Handler) fetchAny(ctx context.Context, ix indexes, via string, prev *snapshot) (*snapshot, error) {
 	last := errAllDown
 	tried := false

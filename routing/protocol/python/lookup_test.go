@@ -204,7 +204,7 @@ func TestStalePageIsServedWhileOriginIsSlow(t *testing.T) {
 		time.Sleep(time.Minute)
 		x.set(func(x *index) { x.delay, x.page = 10*time.Second, pageB })
 		start := time.Now()
-		if status, stale, second := get(h, host); status != 200 || !stale || second || time.Since(start) != patience {
+		if status, stale, second := get(h, host); status != 200 || !stale || second || time.Since(start) != refreshWait {
 			t.Errorf("got status %d, stale %v, release 2.0 %v after %v", status, stale, second, time.Since(start))
 		}
 		time.Sleep(10 * time.Second)

@@ -43,7 +43,7 @@ type file struct {
 	Hashes         hashes          `json:"hashes"`
 	RequiresPython string          `json:"requires-python,omitempty"`
 	Metadata       *flagOr[hashes] `json:"core-metadata,omitempty"`      // nil unless URL + ".metadata" exists (PEP 658)
-	OldMetadata    *flagOr[hashes] `json:"dist-info-metadata,omitempty"` // the same in an origin's page, by its name before PEP 714
+	OldMetadata    *flagOr[hashes] `json:"dist-info-metadata,omitempty"` // Metadata under its name before PEP 714; only read from an origin's page
 	GPGSig         *bool           `json:"gpg-sig,omitempty"`
 	Yanked         flagOr[string]  `json:"yanked,omitzero"` // with the reason (PEP 592)
 	Size           *int64          `json:"size,omitempty"`  // in bytes
@@ -71,7 +71,7 @@ func (v flagOr[T]) MarshalJSON() ([]byte, error) {
 
 func (v *flagOr[T]) UnmarshalJSON(data []byte) error {
 	switch string(data) {
-	case "null", "false", `""`: // PEP 691 takes a reason as a truth value
+	case "null", "false", `""`: // an empty reason means false (PEP 691)
 		return nil
 	case "true":
 		v.set = true
@@ -92,8 +92,8 @@ const (
 // errBadPage is wrapped by errors about the content of an origin's page.
 var errBadPage = errors.New("invalid page from the origin")
 
-// errTooManyFiles is returned for a page above the limits. With a part of it, installers would silently choose
-// other versions.
+// errTooManyFiles is returned for a page above the limits. If the page were truncated instead, installers would
+// silently choose other versions.
 var errTooManyFiles = fmt.Errorf("the page lists more than %d files or versions", maxFiles)
 
 // clean removes from an origin's page what must not be served, and resolves its links against base.
@@ -202,8 +202,8 @@ func cleanText(s string) string {
 
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 
-// hashes are the digests of a file as links have them, "sha256=…", in lower case. In JSON they are a
-// dictionary, which would take several times the memory.
+// hashes are the digests of a file in the form used in links, "sha256=…", in lower case. In JSON they are a dictionary, which
+// would take several times the memory.
 type hashes []string
 
 // with adds a digest if it is the first of its algorithm and valid: a name such as sha256, blake2b_256

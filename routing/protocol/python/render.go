@@ -270,7 +270,7 @@ func negotiate(accept []string) format {
 		name = strings.ToLower(strings.TrimSpace(name))
 		q := parseQuality(params)
 		set := func(f format, p int) {
-			// Of the latest and the versioned name the better liked one counts.
+			// A format can be requested as "latest" and by its version. The higher quality wins.
 			if p > precision[f] || p == precision[f] && q > quality[f] {
 				quality[f], precision[f] = q, p
 			}

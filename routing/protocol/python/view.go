@@ -33,7 +33,7 @@ type viewKey struct {
 	host string           // "" if the files are the same on all hosts
 }
 
-// maxViews limits the views of a page. Most of a larger number would be outdated.
+// maxViews limits the cached views of a page. If there are more, most of them belong to outdated copies of packages.
 const maxViews = 8
 
 // view returns the snapshot as a package serves it on a host.
@@ -141,7 +141,7 @@ func newView(p *page, index *catalog.PythonProject, host string) *view {
 	return v
 }
 
-// namedFile returns a file in the catalog. Its name doesn't have to be that of a distribution.
+// namedFile converts a file that the catalog lists. Unlike an origin's file, it needn't be named like a distribution.
 func namedFile(named *catalog.PythonFile, project string) (*file, bool) {
 	u, err := url.Parse(named.URL)
 	if err != nil {
@@ -220,9 +220,8 @@ func companion(f *file, ending string) *target {
 	return &target{url: path, file: f}
 }
 
-// describe fills an event with the data in a file's name. The platform of a wheel takes
-// precedence over the client's, because it was downloaded, possibly by a mirror on another
-// platform. For files for any platform, the client's is kept.
+// describe fills an event with the data in a file's name. The platform of a wheel takes precedence over the client's, because it
+// was downloaded, possibly by a mirror on another platform. For files for any platform, the client's platform is kept.
 func (t *target) describe(e *event.Event) {
 	d := t.file.dist
 	e.OriginHost = t.file.host

@@ -72,7 +72,8 @@ type File struct {
 	Yanked        bool      // at its index
 }
 
-// Files returns the files of a Python package. If its index doesn't answer, those in the catalog come with the error.
+// Files returns the files of a Python package. If its index doesn't answer, it returns the files that the catalog
+// lists, and the error.
 func (h *Handler) Files(ctx context.Context, pkg *catalog.Package) (list []File, err error) {
 	p := new(page)
 	found, err := h.lookup((&http.Request{Header: http.Header{}}).WithContext(ctx), pkg, doubtAfter)
@@ -82,7 +83,7 @@ func (h *Handler) Files(ctx context.Context, pkg *catalog.Package) (list []File,
 	index := *pkg.Index
 	index.Files = nil
 	for _, f := range pkg.Index.Files {
-		f.Domain = "" // those of all hosts
+		f.Domain = "" // include the files of all hosts
 		index.Files = append(index.Files, f)
 	}
 	for _, f := range newView(p, &index, "").page.Files {

@@ -68,7 +68,7 @@ func (apt) file(x *Index, url, folder, path string) (text string, ok bool) {
 	return "", false
 }
 
-// sources returns the .sources file at a path in a folder of the repository. url is that of the folder.
+// sources returns the .sources file at a path in a folder of the repository. url is the folder's URL.
 func (x *Index) sources(path, url string) (text string, ok bool) {
 	name, chosen := path, Stable+"/"
 	if rest, ok := strings.CutPrefix(path, Next+"/"); ok {

@@ -97,7 +97,7 @@ func unpack(extension string, packed []byte) (r io.Reader, err error) {
 	return r, nil
 }
 
-// findControl returns the control file in an archive, or [io.EOF] if there is none.
+// findControl returns the control file in an archive, or [io.EOF] if the archive has no control file.
 func findControl(files *tar.Reader) ([]byte, error) {
 	for {
 		f, err := files.Next()

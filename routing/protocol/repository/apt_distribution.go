@@ -18,7 +18,7 @@ var (
 
 // builtFor returns the distribution that the name or the version of a .deb names, or the zero value.
 func builtFor(file string, d Content) distro.Distribution {
-	// The project's own name and numbers say nothing about it: lunar-lander_22.04_all.deb.
+	// Ignore the project's own name and version, which may look like a distribution: lunar-lander_22.04_all.deb.
 	numbers, rest := splitVersion(d.Version)
 	dashes := strings.NewReplacer("_", "-")
 	file = strings.Replace(dashes.Replace(strings.ToLower(file)), dashes.Replace(d.Name), "", 1)

@@ -30,7 +30,7 @@ const (
 	familyBuild
 	generalBuild
 	olderBuild        // for an older release of the client's family
-	olderForeignBuild // of the other family
+	olderForeignBuild // for an older release of the other family
 	newerBuild
 )
 
@@ -67,8 +67,8 @@ func (a *alternatives) best(client distro.Distribution, named map[string]distro.
 	return files, best
 }
 
-// chooseBuilds returns the files that a client gets, those of the highest release first. If a project stops building for
-// the client, the client keeps its last version: apt would otherwise prefer a higher one that it can't install.
+// chooseBuilds returns the files that a client gets, starting with the highest release. If a project stops building for the
+// client's distribution, the client keeps its last version: apt would otherwise prefer a higher version that it can't install.
 func chooseBuilds(all []*alternatives, client distro.Distribution, named map[string]distro.Distribution) (chosen []*Entry) {
 	hadOwn, hadFitting := map[program]bool{}, map[program]bool{}
 	var preReleases []*Entry

@@ -24,12 +24,12 @@ var (
 	// ownField matches the fields that only a repository sets. apt stops at a Description-md5 that is no MD5.
 	ownField = regexp.MustCompile(`^(?:filename|size|md5sum|sha[0-9]+|description-md5)$`)
 
-	// One list of relations that apt can't parse stops it for all repositories of a machine. It crashes
-	// on one that ends with "|".
+	// A single list of relations that apt can't parse breaks apt for all repositories of a machine. A list that ends
+	// with "|" crashes it.
 	relationField = regexp.MustCompile(`^(?:pre-depends|depends|recommends|suggests|enhances|conflicts|breaks|replaces|provides)$`)
 	relations     = regexp.MustCompile(`^(?:` + relation + `(?:[,|]\s*` + relation + `)*,?)?$`)
 
-	// knownValues has the fields about whose other values apt warns in every run, before it ignores them.
+	// knownValues lists the valid values of some fields. For any other value, apt prints a warning on every run and ignores the field.
 	knownValues = map[string]*regexp.Regexp{
 		"essential":                yesOrNo,
 		"important":                yesOrNo,
@@ -92,11 +92,12 @@ func isCopied(name, value string) bool {
 	return value != "" && !ownField.MatchString(name)
 }
 
-// refusedByStricterRules begins the reason that earlier releases have stored for names such as rocket_exporter. These files
-// are read again.
+// refusedByStricterRules is the start of the error that earlier releases stored for valid names such as rocket_exporter. Files
+// with this error are read again.
 const refusedByStricterRules = "its control file lacks a valid Package, Version or Architecture"
 
-// rechecked returns d by the present rules. An earlier release may have stored a field that stops apt.
+// rechecked validates a stored stanza again with the current rules, because an earlier release may have stored a field
+// that breaks apt.
 func (d Content) rechecked() Content {
 	m := sizeField.FindStringSubmatch(d.Stanza)
 	if m == nil {

@@ -22,25 +22,25 @@ type Builder struct {
 	Term     uint64
 	Lists    *releases.Lists
 	Download DownloadFunc
-	Hosts    http.RoundTripper // to ask them for the time, and for parts of files
+	Hosts    http.RoundTripper // asks the hosts of releases for the time, and for parts of files
 
 	// AwaitView returns when the catalog has reached a version, or the context ends.
 	AwaitView func(ctx context.Context, version uint64) error
 
 	files  *files
-	builds map[string]*build // the last one of each index, by its name
+	builds map[string]*build // the last build of each index, by the index's name
 }
 
 // build is what the builder remembers of an index, so that it repeats no work.
 type build struct {
 	from    sources
 	at      time.Time
-	ended   uint64 // [files.ended] before it
+	ended   uint64 // the value of [files.ended] when the build began
 	reading bool   // files are being read, or will be soon
 	missing bool   // files are unread, or have failed
 
-	offered []Entry // of all candidates
-	entries []Entry // those that fit
+	offered []Entry // the entries of all candidates
+	entries []Entry // the entries that fit into the index
 }
 
 // sources identify all that an index is made of, except for the content of files.
@@ -64,7 +64,7 @@ const (
 	unusedAge = 90 * 24 * time.Hour
 )
 
-// Run is the leader's duty.
+// Run keeps the indexes up to date until ctx ends. Only the leader runs it.
 func (b *Builder) Run(ctx context.Context) error {
 	b.files, b.builds = newFiles(b.format, b.Download, b.Hosts), map[string]*build{}
 	defer b.files.close()
@@ -159,7 +159,7 @@ func (b *Builder) knownOf(ctx context.Context, owner, domain string) (all []rele
 	return all
 }
 
-// mayHaveMoreFiles reports whether files that a build has lacked may have been read, or may be due again.
+// mayHaveMoreFiles reports whether the last build lacked files that may have been read in the meantime, or may be due for a retry.
 func (b *Builder) mayHaveMoreFiles(last *build) bool {
 	return last.missing && (last.ended != b.files.ended.Load() || time.Since(last.at) >= retryTime)
 }
@@ -197,8 +197,8 @@ func (b *Builder) build(ctx context.Context, from sources, old *Index, last *bui
 	return next, nil
 }
 
-// readMissing starts to read the missing files of those candidates that may get room. Older files of a project wait for
-// its new ones.
+// readMissing starts to read the missing files of the candidates that may fit into the index. A project's older files wait until
+// its new files have been read.
 func (b *Builder) readMissing(ctx context.Context, next *build, packages [][]*candidate, missing map[*candidate][]upload) {
 	chosen := newPrevious(next.entries)
 	fresh, older := map[releases.Project][]upload{}, map[releases.Project][]upload{}
@@ -270,18 +270,18 @@ func (b *Builder) publish(ctx context.Context, name string, x, old *Index, keys 
 	}
 }
 
-// date returns the date of the index after another one. apt silently ignores an index that is older than the one it
-// has, and refuses one from the future. So the date only follows the clock as far as that of the files' host agrees,
-// and stays an hour behind for clients with slow clocks.
+// date returns the date for the index that replaces old. apt silently ignores an index that is older than its current one, and
+// refuses an index from the future. So the date is always later than old's. Beyond that, it follows the earlier of two clocks,
+// this node's and the release host's, and stays an hour behind for clients with slow clocks.
 func (b *Builder) date(ctx context.Context, old *Index, all []releases.Known) time.Time {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	date := timex.Latest(epoch, old.Date.Add(time.Second))
 	for _, k := range all {
-		req, _ := http.NewRequestWithContext(ctx, http.MethodHead, k.Project.Page(), nil) // its list was read from there
+		req, _ := http.NewRequestWithContext(ctx, http.MethodHead, k.Project.Page(), nil) // the URL is valid, because the project's releases were read from this host
 		if resp, err := b.Hosts.RoundTrip(req); err == nil {
 			_ = resp.Body.Close()
-			there, _ := http.ParseTime(resp.Header.Get("Date")) // or zero
+			there, _ := http.ParseTime(resp.Header.Get("Date")) // zero if the header is missing or invalid
 			return timex.Latest(date, time.Unix(min(there.Unix(), time.Now().Unix()), 0).Add(-time.Hour)).UTC()
 		}
 	}

@@ -2,14 +2,14 @@ package repository
 
 import "errors"
 
-// Content is what follows from the bytes of a package file.
+// Content is the metadata that is read from a package file.
 type Content struct {
 	SHA256  string `json:"sha256,omitempty"`
 	Name    string `json:"name,omitempty"`
 	Version string `json:"version,omitempty"`
 	Arch    string `json:"arch,omitempty"`
-	Stanza  string `json:"stanza,omitempty"`  // its part of a list of packages, which ends with an empty line
-	Invalid string `json:"invalid,omitempty"` // why there is none
+	Stanza  string `json:"stanza,omitempty"`  // the file's entry in a list of packages; ends with an empty line
+	Invalid string `json:"invalid,omitempty"` // the reason why the file has no stanza
 }
 
 // Limits in bytes.

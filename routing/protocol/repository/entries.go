@@ -7,11 +7,11 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// previous is what the entries of an index tell about files and releases.
+// previous summarizes the entries of an index, for lookups by file and by release.
 type previous struct {
 	contents    map[string]Content  // by digest
-	listed      map[listedFile]bool // in the general list
-	distributed map[listedFile]bool // in that of a distribution
+	listed      map[listedFile]bool // files in the general list
+	distributed map[listedFile]bool // files in a distribution's list
 	isListed    map[releaseID]bool  // clients see a file of the release
 	hadNoRoom   map[releaseID]bool
 }
@@ -50,10 +50,11 @@ func (p *previous) lists(e *Entry) bool { return p.listed[e.listedFile()] }
 // distributes reports whether any list has the file of an entry.
 func (p *previous) distributes(e *Entry) bool { return p.lists(e) || p.distributed[e.listedFile()] }
 
-// addedLater is why the general list lacks a file that could displace another.
+// addedLater is the reason for omitting a late upload from the general list, where it could displace a file of the same package.
 const addedLater = "it was added later, and its release has this package already"
 
-// packageFiles returns the package files of a candidate by name. Those that were added later come last, so they displace none.
+// packageFiles returns the package files of a candidate, sorted by name. Late uploads come last, so that they can't
+// displace an earlier file.
 func (c *candidate) packageFiles() (files []*releases.File) {
 	var late []*releases.File
 	for i := range c.Files {
@@ -72,8 +73,8 @@ func (c *candidate) packageFiles() (files []*releases.File) {
 	return append(files, late...)
 }
 
-// setEntries sets the entries of a candidate from what is known of its files, and returns the files that are unread or
-// have failed. Those of a release that isn't listed yet appear together, because they may depend on each other.
+// setEntries sets the entries of a candidate from the files that have been read, and returns the files that are unread or
+// couldn't be read. If the release isn't listed yet, its files are added all at once, because they may depend on each other.
 func (c *candidate) setEntries(old *previous, files *files) (missing []upload) {
 	var entries []Entry
 	isListed, isComplete := old.isListed[c.id()], !c.Uploading

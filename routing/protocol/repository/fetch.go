@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// usualHead is how many bytes describe most packages.
+	// usualHead is the number of bytes at the start of a file that contain the metadata of most packages.
 	usualHead = 32 << 10
 
 	// Limits of the requests for the beginning of a file, and for its size.
@@ -68,14 +68,14 @@ func (f *files) fetchFirst(ctx context.Context, u upload, n int) (*head, error) 
 	case listed != 0 && size >= 0 && size != listed:
 		return nil, errOtherSize
 	case isShort, f.format.headEnd(h) == 0:
-		h.size = -1 // only the digest shows whether this is the file, or a page such as one to sign in
+		h.size = -1 // this may be a sign-in page or the like, so the whole file must be checked against its digest
 	case size < 0 && listed != 0:
 		h.size = listed
 	}
 	return h, nil
 }
 
-// fetchSize returns the size of a file, or a negative number if the host doesn't tell it.
+// fetchSize returns the size of a file, or a negative number if the host doesn't report the size.
 func fetchSize(ctx context.Context, hosts http.RoundTripper, u upload) int64 {
 	ctx, cancel := context.WithTimeout(ctx, sizeTimeout)
 	defer cancel()

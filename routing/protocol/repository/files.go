@@ -30,7 +30,7 @@ type upload struct {
 
 func (u upload) url() string { return u.project.URL(u.release, u.file) }
 
-// key identifies the upload with a digest, which is empty until the list has it.
+// key returns the cache key of the upload with a digest. sha256 is empty until the list of releases contains the file's digest.
 func (u upload) key(sha256 string) string {
 	return fmt.Sprintln(u.url(), u.file.ID, u.file.Doubts, sha256)
 }
@@ -84,7 +84,7 @@ func (f *files) close() {
 	f.results.Close()
 }
 
-// result returns the last result of reading a file. Both values are zero if there is none.
+// result returns the last result of reading a file. Both values are zero if no result is cached.
 func (f *files) result(u upload) (Content, error) {
 	known := f.results.Entry(u.key(u.file.SHA256))
 	return known.Value, known.Err
@@ -96,8 +96,8 @@ func (f *files) due(list []upload) []upload {
 	return slices.DeleteFunc(slices.Clone(list), func(u upload) bool { return now.Before(f.results.Entry(u.key(u.file.SHA256)).Retry) })
 }
 
-// readNew starts to download files, unless it is doing so. It stops the batch of their project, whose download would
-// make them wait.
+// readNew starts to download each file, unless its download is already running. It cancels the project's batch of older files,
+// because the new files would have to wait for that batch's download.
 func (f *files) readNew(ctx context.Context, list []upload) {
 	for _, u := range list {
 		if b := f.batches[u.project]; b != nil {
@@ -119,7 +119,8 @@ func (f *files) readNew(ctx context.Context, list []upload) {
 	}
 }
 
-// readOlder starts a batch with the first of some files of one project, unless that has one or too many are running.
+// readOlder starts a batch that reads up to batchFiles files from the start of list. All files belong to one project. It does
+// nothing if the project already has a batch, or if too many batches are running.
 func (f *files) readOlder(ctx context.Context, list []upload) {
 	for project, b := range f.batches {
 		if b.done.Load() {

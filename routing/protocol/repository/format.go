@@ -18,13 +18,13 @@ import (
 type format interface {
 	// isPackage reports whether a released file belongs in the repository, by its name.
 	isPackage(name string) bool
-	// headEnd returns how many bytes of a file describe it, or 0 if it has another format.
+	// headEnd returns how many bytes at the start of a file contain its metadata, or 0 if the file has another format.
 	headEnd(h *head) int
 	read(h *head, sha256 string) Content
 
 	// builtFor returns the distribution that a file's name or version names, or "".
 	builtFor(file string, c Content) string
-	// furtherDistributions returns those that need lists of their own, given those that have builds.
+	// furtherDistributions returns the additional distributions that need their own lists, given the distributions that have builds.
 	furtherDistributions(built []string) []string
 	// offers returns the files that each distribution gets, the preferred ones first.
 	offers(all []*alternatives, distributions []string) map[string][]*Entry
@@ -36,7 +36,7 @@ type format interface {
 	// signingKey returns the part of a key that signs, or why clients would reject it.
 	signingKey(e *openpgp.Entity) (openpgp.Key, error)
 
-	// file implements [Index.File]. folder is that of a distribution, or empty.
+	// file implements [Index.File]. folder is a distribution's folder, such as "bookworm/", or empty.
 	file(x *Index, url, folder, path string) (text string, ok bool)
 	// poolPath matches the path of a package file. Its groups are the SHA-256, the package's name and the architecture.
 	poolPath() *regexp.Regexp
@@ -47,8 +47,8 @@ var formats = map[catalog.Repository]format{catalog.Apt: apt{}, catalog.RPM: rpm
 // distributionFolder matches the folder of a distribution at the start of a path in a repository.
 var distributionFolder = regexp.MustCompile(`^[a-z][A-Za-z0-9.-]{0,39}/`)
 
-// reservedFolders name no distribution. apt asks for dists/stable/InRelease if its source is "deb URL stable main". If it got
-// the file of our flat suite, its update would succeed, and find no package.
+// reservedFolders are never taken for a distribution. apt asks for dists/stable/InRelease if its source is "deb URL stable main".
+// If it got the file of our flat suite, its update would succeed, and find no package.
 var reservedFolders = []string{"pool/", "dists/", Stable + "/", Next + "/"}
 
 // keysPath matches the file with the public keys.
@@ -64,8 +64,8 @@ func cutDistribution(path string) (folder, rest string) {
 	return folder, path[len(folder):]
 }
 
-// File returns the file at a path in a repository. url is that of the repository. The names of the files that clients
-// save are free, so that instructions survive the renaming of their owner.
+// File returns the content of the file at a path in a repository. url is the repository's URL. The files that clients save (keys,
+// .sources and .repo) are served under any name, so that install instructions keep working after the owner is renamed.
 func (x *Index) File(path, url string) (text string, ok bool) {
 	folder, path := cutDistribution(path)
 	if keysPath.MatchString(path) {
@@ -74,17 +74,17 @@ func (x *Index) File(path, url string) (text string, ok bool) {
 	return x.format.file(x, url, folder, path)
 }
 
-// Pooled is what the path of a package file tells.
+// Pooled is the data in the path of a package file.
 type Pooled struct {
 	SHA256, Name, Arch string
 
-	Distribution distro.Distribution // of an apt client, if the path's folder names one; dnf has it in its User-Agent
+	Distribution distro.Distribution // set for apt if the path's folder names it; dnf sends it in the User-Agent
 }
 
 // AllArchitectures is the [Pooled.Arch] of a package that runs everywhere.
 const AllArchitectures = "all"
 
-// ParsePoolPath reads the escaped path of a request, and reports whether it is that of a package file.
+// ParsePoolPath reads the escaped path of a request, and reports whether the path leads to a package file.
 func ParsePoolPath(kind catalog.Repository, path string) (file Pooled, ok bool) {
 	folder, path := cutDistribution(strings.TrimPrefix(path, kind.Folder()))
 	m := formats[kind].poolPath().FindStringSubmatch(path)

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// formerList is a list of packages that a client with an earlier signed file may still ask for. Most of its stanzas are also
-// in the present file of its distribution and suite, so it refers to them.
+// formerList is a list of packages that a client with an earlier signed file may still ask for. Most of its stanzas are also in
+// the current list of its distribution and suite, so it stores references to them instead of copies.
 type formerList struct {
 	Distribution string    `json:"distribution,omitempty"`
 	Suite        string    `json:"suite"`
@@ -18,7 +18,7 @@ type formerList struct {
 	Text string `json:"text,omitempty"` // instead of SHA256 and Parts, as earlier releases store it
 }
 
-// part is a range of bytes in the present file, followed by a text.
+// part is a piece of a former list: a range of bytes in the current list, followed by literal text.
 type part struct {
 	From int    `json:"from,omitempty"`
 	To   int    `json:"to,omitempty"`
@@ -91,10 +91,11 @@ func stanzaOffsets(text string) map[string]int {
 	return offsets
 }
 
-// partsOf returns a list of packages as parts of another one, whose stanzas have these offsets.
+// partsOf encodes a list of packages as parts that refer to the current list. offsets gives the position of each
+// stanza in the current list.
 func partsOf(text string, offsets map[string]int) []part {
 	parts := []part{{}}
-	start, at := 0, 0 // of the last part's text, and of the stanza
+	start, at := 0, 0 // in text: the start of the last part's literal text, and the end of the current stanza
 	for stanza := range strings.SplitAfterSeq(text, "\n\n") {
 		last := &parts[len(parts)-1]
 		from, isPresent := offsets[stanza]
@@ -114,7 +115,7 @@ func partsOf(text string, offsets map[string]int) []part {
 	return parts
 }
 
-// withinText returns the last of some lists whose own texts have at most [maxText] bytes together.
+// withinText drops the oldest lists until the literal texts of the remaining lists total at most [maxText] bytes.
 func withinText(lists []formerList) []formerList {
 	size := 0
 	for i, l := range slices.Backward(lists) {

@@ -7,8 +7,9 @@
 // A folder such as /apt/bookworm/ or /rpm/el9/ has the same suites, with only the builds for that distribution. No signed
 // file names the distribution, so it can switch between shared and separate lists without apt asking for confirmation.
 //
-// An index has every release that fits into a secret. order.go decides which take priority, entries.go what is listed of
-// each, and room.go how many fit. files.go reads the package files meanwhile.
+// An index contains as many releases as fit into a secret of the catalog. order.go decides which releases take priority,
+// entries.go decides which of their files are listed, and room.go decides how many releases fit. files.go reads the package files
+// in the background.
 package repository
 
 import (
@@ -33,10 +34,10 @@ type Index struct {
 	Entries       []Entry           `json:"entries"`
 	Date          time.Time         `json:"date"`
 	SignedGeneral map[string]string `json:"in_release"`       // the signed files of the general lists, by suite
-	Signed        map[string]string `json:"signed,omitempty"` // those of the other lists, by [list.path]
+	Signed        map[string]string `json:"signed,omitempty"` // the signed files of the distributions' lists, by [list.path]
 	Former        []formerList      `json:"former,omitempty"` // oldest first
 
-	// Distributions have separate lists. There are none unless a file is built for one.
+	// Distributions names the distributions that have separate lists. It is empty unless a file is built for a specific distribution.
 	Distributions []string `json:"distributions,omitempty"`
 
 	format  format
@@ -45,7 +46,7 @@ type Index struct {
 	version uint64                 // of its secret
 }
 
-// Entry is a package file of a release. One without a file stands for a release for which there is no room.
+// Entry is a package file of a release. An entry without a file is a placeholder for a release that doesn't fit into the index.
 type Entry struct {
 	Content
 	PackageID string `json:"package_id"`
@@ -56,10 +57,10 @@ type Entry struct {
 
 	// The leader's choices are stored, so that nodes of all releases serve the lists that it has signed.
 	BuiltFor  string `json:"built_for,omitempty"`  // the distribution that its name or version names
-	OfferedTo string `json:"offered_to,omitempty"` // those whose lists have it: names with spaces between, or [allDistributions]
+	OfferedTo string `json:"offered_to,omitempty"` // the distributions that list the file, separated by spaces, or [allDistributions]
 }
 
-// Repositories has the indexes and keys of one kind of repository. It is safe for concurrent use.
+// Repositories provides the indexes and keys of one kind of repository. It is safe for concurrent use.
 type Repositories struct {
 	kind    catalog.Repository
 	format  format
@@ -83,8 +84,8 @@ func (r *Repositories) indexName(owner, domain string) string {
 	return r.kind.Indexes() + r.store.View().OwnerID(owner) + "/" + domain
 }
 
-// Index returns the index of an owner's domain, which is empty for the owner's own host. It has no date until the
-// leader has stored one.
+// Index returns the index of an owner's domain. domain is empty for the owner's own host. The index's Date is zero until the
+// leader has stored an index.
 func (r *Repositories) Index(owner, domain string) (*Index, error) {
 	secret := r.store.View().SecretByName(r.indexName(owner, domain))
 	if secret == nil {

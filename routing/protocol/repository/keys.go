@@ -39,11 +39,11 @@ func (r *Repositories) Keys(owner string) (k Keys, err error) {
 	return k, err
 }
 
-// KeyChange asks for a new spare key, and says which key signs from then on.
+// KeyChange is a request to set an owner's signing key and to generate a new spare key.
 type KeyChange struct {
 	Owner string `json:"owner"`
-	Key   string `json:"key"`   // private, armored; empty: the present one, or else a new one
-	Force bool   `json:"force"` // allows that the owner has keys, and Key isn't the spare one
+	Key   string `json:"key"`   // the private signing key, armored; if empty, the current key is kept or a new one is generated
+	Force bool   `json:"force"` // replaces existing keys even if Key isn't the spare key
 }
 
 // ChangeKeys returns the operation for a change, and the private half of the new spare key, which is stored nowhere.
@@ -93,7 +93,7 @@ func (r *Repositories) generate(owner string) (e *openpgp.Entity, private string
 		return nil, "", err
 	}
 
-	e.Subkeys = nil // for encryption
+	e.Subkeys = nil // the generated subkey is only for encryption
 	private, err = armored(openpgp.PrivateKeyType, func(w io.Writer) error { return e.SerializePrivateWithoutSigning(w, nil) })
 	return e, private, err
 }
@@ -118,8 +118,8 @@ func (r *Repositories) signer(k Keys) (openpgp.Key, error) {
 // anyKey is the ID that stands for the newest subkey, or else the primary key.
 const anyKey = 0
 
-// lastingKey returns the part of a key with an ID. It refuses one that clients would reject now or in a century, because they
-// keep their copy.
+// lastingKey returns the primary key or subkey of e with an ID. It refuses a key that clients would reject now or within a
+// century, because clients never update their copy.
 func lastingKey(e *openpgp.Entity, id uint64) (openpgp.Key, error) {
 	key, ok := e.SigningKeyById(epoch.AddDate(100, 0, 0), id)
 	if !ok || key.PrivateKey == nil || key.PrivateKey.Encrypted || key.PrivateKey.Dummy() {

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// listID names a list of packages. Without a distribution, it is the general one, for sources that name none.
+// listID names a list of packages. An empty distribution means the general list, for apt clients whose source names no distribution.
 type listID struct{ distribution, suite string }
 
 // list is a list of packages: Packages for apt, and primary.xml for rpm.
 type list struct {
-	listID // the first that has this content
+	listID // the first ID whose list has this content
 	text   string
 	sha256 string
 }
@@ -24,13 +24,13 @@ func byHash(suite, sha256 string) string { return suite + "/by-hash/SHA256/" + s
 
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
-// lists are the lists of packages of an index. Most distributions share theirs with others.
+// lists are the lists of packages of an index. Distributions with the same files share one list.
 type lists struct {
 	byID     map[listID]*list
 	distinct []*list // the general ones first
 }
 
-// newLists returns the general lists of some entries, and those of some distributions.
+// newLists builds the lists of packages from entries: for each suite, a general list and a list for each of the distributions.
 func newLists(f format, entries []Entry, distributions []string) lists {
 	all := lists{byID: map[listID]*list{}}
 	shared := map[string]*list{} // by suite and selection

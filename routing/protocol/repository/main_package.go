@@ -32,7 +32,7 @@ func MainPackage(files []Entry, projectNames ...string) string {
 	return best.Name
 }
 
-// role is what a package is for. Users are more likely to want a lower one.
+// role is what a package is for. Users are more likely to want a package with a lower role.
 type role int
 
 const (
@@ -50,7 +50,8 @@ var (
 		`completions?|plugins?|selinux|keyring|repo)(-|$)`)
 )
 
-// roleOf tells the role of a package by its name. The project's own name says nothing about it: librecad, acme-data.
+// roleOf derives the role of a package from its name. It ignores the project's own name, which may look like a role:
+// librecad, acme-data.
 func roleOf(name string, projectNames []string) role {
 	name = plainName(name)
 	rest := name

@@ -13,7 +13,7 @@ type Omission struct {
 	Tags   []string // newest first
 }
 
-// Why the index lacks a release that may get room.
+// The reasons why the index doesn't yet list a release that may fit.
 const (
 	uploading = "files are still being uploaded"
 	unread    = "files haven't been read yet"

@@ -24,11 +24,11 @@ type candidate struct {
 	entries []Entry // nil until its files are read
 }
 
-// rank says which releases of a package get room first.
+// rank is the priority of a release when the index can't hold all releases of a package. Lower ranks come first.
 type rank int
 
 const (
-	highest rank = iota // of a product, or the pre-release above that
+	highest rank = iota // a product's highest release, and its highest pre-release if that is higher
 	highestOfMajor
 	highestOfMinor
 	otherRelease
@@ -41,7 +41,7 @@ const (
 	newAge      = 24 * time.Hour
 )
 
-// Why no file of a release is a candidate.
+// The reasons why a whole release is excluded from the index.
 const (
 	trimmed   = "the project has too many files, so the gateway knows only those of newer releases"
 	noVersion = "no version in the tag"
@@ -54,7 +54,7 @@ type releaseID struct{ packageID, tag string }
 func (c *candidate) id() releaseID { return releaseID{c.known.Package.ID, c.Tag} }
 func (e *Entry) id() releaseID     { return releaseID{e.PackageID, e.Tag} }
 
-// entry returns the entry of a file, without what follows from its content.
+// entry returns the entry of a file, without the metadata that is read from the file.
 func (c *candidate) entry(file string) Entry {
 	return Entry{PackageID: c.known.Package.ID, Suite: c.suite, Tag: c.Tag, File: file}
 }
@@ -106,10 +106,10 @@ func candidatesOf(f format, k releases.Known, now time.Time) (list []*candidate)
 	return list
 }
 
-// lines are the lines of versions whose highest release is known.
+// lines is the set of release lines whose highest release has already been ranked.
 type lines map[line]bool
 
-// line is a product's releases of a suite, or those of a major or minor version.
+// line identifies a product's releases in a suite. If numbers is set, the line is limited to that major or minor version.
 type line struct{ product, suite, numbers string }
 
 // leadingNumbers matches the minor version, such as 1.4, and in its group the major version.

@@ -10,16 +10,16 @@ import (
 
 // Limits of an index's entries, in bytes.
 const (
-	// maxStored is their size in the catalog. The rest of the secret is for two signatures and former lists.
+	// maxStored limits the size of the entries in the catalog. The rest of the secret is for two signatures and former lists.
 	maxStored = catalog.MaxSecretBytes - 16<<10
 
-	// maxText is their size before compression, which each node keeps in memory.
+	// maxText limits the uncompressed size of the entries, which each node keeps in memory.
 	maxText = 4 << 20
 
 	// entryText is about the size of an entry without its stanza.
 	entryText = 300
 
-	// signatureSize is at most what a signed file takes in the catalog, also with an RSA key of 4096 bits.
+	// signatureSize is an upper bound for the size of a signed file in the catalog, even with an RSA key of 4096 bits.
 	signatureSize = 1 << 10
 )
 
@@ -33,8 +33,8 @@ func (c *candidate) placeholder() []Entry {
 	return []Entry{e}
 }
 
-// endsPackage reports whether the later candidates of its package get no room if c gets none. A new release that is
-// too large doesn't take the older ones with it.
+// endsPackage reports whether the package's remaining candidates are left out too if c doesn't fit. That isn't so for the highest
+// release, so that one oversized new release doesn't remove all older ones.
 func (c *candidate) endsPackage() bool { return c.rank != highest }
 
 // textSize returns about how many bytes the entries of c have.
@@ -100,7 +100,8 @@ func within(f format, all []*candidate, old *previous, room int) (entries []Entr
 	return entries, size
 }
 
-// reachable returns the candidates of a package that may get room: all up to the one that has ended the package.
+// reachable returns the candidates of a package that may fit into the index. The list ends with the first candidate that didn't
+// fit and that [candidate.endsPackage].
 func reachable(list []*candidate, x *previous) []*candidate {
 	last := slices.IndexFunc(list, func(c *candidate) bool { return x.hadNoRoom[c.id()] && c.endsPackage() })
 	if last < 0 {

@@ -13,7 +13,7 @@ import (
 
 // A distribution for rpm is a family and its major release, as in el9, or a whole family, as in el.
 
-// rpmFamilies has the families by the words that name them.
+// rpmFamilies maps the words in file names and folders to families of distributions.
 var rpmFamilies = map[string]string{
 	"el": "el", "rhel": "el", "epel": "el", "centos": "el", "stream": "el", "rocky": "el", "rockylinux": "el",
 	"alma": "el", "almalinux": "el", "ol": "el", "oraclelinux": "el",
@@ -32,7 +32,7 @@ var rpmFamilies = map[string]string{
 // tumbleweed is the release of the family suse that has dates instead of numbers.
 const tumbleweed = "tumbleweed"
 
-// needsNumber has the words that name a family only with a number.
+// needsNumber lists the words that name a family only if a number follows.
 var needsNumber = []string{"el", "fc", "ol", "al", "oe", "lp", "stream", "amazon"}
 
 var (
@@ -105,7 +105,7 @@ func releaseOf(distribution string) int {
 }
 
 func (rpm) builtFor(file string, c Content) string {
-	// The project's own name and numbers say nothing about it: fedora-tools-42-1.noarch.rpm.
+	// Ignore the project's own name and version, which may look like a distribution: fedora-tools-42-1.noarch.rpm.
 	numbers, rest := splitVersion(c.Version)
 	file = markVersion(strings.Replace(plainName(file), plainName(c.Name), "", 1), numbers)
 

@@ -23,7 +23,7 @@ const (
 const (
 	maxRPMStanza = 256 << 10 // bytes
 	maxRelations = 4000      // of one kind
-	fewFiles     = 100       // up to which all files are listed
+	fewFiles     = 100       // a package with at most this many files has all of them listed
 )
 
 // Why a file can't be listed.
@@ -76,7 +76,7 @@ func (f rpm) read(h *head, sha256 string) (c Content) {
 	return c
 }
 
-// rpmHeader reads the tags of a package. One that is missing has its zero value.
+// rpmHeader reads the tags of a package. A missing tag is read as the zero value.
 type rpmHeader struct{ *rpmutils.RpmHeader }
 
 func (h rpmHeader) texts(tag int) []string {
@@ -124,7 +124,8 @@ const (
 
 var comparisons = map[uint32]string{less: "LT", less | equal: "LE", equal: "EQ", greater | equal: "GE", greater: "GT"}
 
-// relations returns those of one kind, except for the features of rpm itself, which no package provides.
+// relations returns the package's relations of one kind, such as its requirements. It omits rpmlib() features, which rpm itself
+// provides rather than a package.
 func (h rpmHeader) relations(kind relationKind) (list []rpmRelation, err error) {
 	names, versions := h.texts(kind.names), h.texts(kind.versions)
 	flags, _ := h.GetUint32s(kind.flags)

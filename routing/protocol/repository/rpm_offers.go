@@ -7,8 +7,9 @@ import (
 	"strconv"
 )
 
-// furtherDistributions returns the successor of each numbered distribution. Its lists also serve all later releases that
-// have no builds. They differ from those of its predecessor where a general build stands beside the predecessor's own.
+// furtherDistributions returns the successor of each numbered distribution, such as el10 for el9. The successor's lists also
+// serve all later releases that have no builds. Separate lists are needed if a package has both an el9 build and a general build:
+// el9 gets its own build, and el10 gets the general one.
 func (rpm) furtherDistributions(built []string) (successors []string) {
 	for _, name := range built {
 		if number := releaseOf(name); number > 0 && number != rollingRelease {
@@ -21,8 +22,8 @@ func (rpm) furtherDistributions(built []string) (successors []string) {
 func (rpm) offers(all []*alternatives, distributions []string) map[string][]*Entry {
 	offers := map[string][]*Entry{}
 
-	// A pre-release for a new distribution must not take the stable builds of an older one from it, so the stable suite is
-	// decided before the pre-releases are seen.
+	// A distribution without builds falls back to the builds for an older distribution. A pre-release that is built for it must not
+	// end that fallback in the stable suite, so the stable suite is decided before the pre-releases are seen.
 	built := map[program][]string{}
 	for _, suite := range suites {
 		inSuite := slices.DeleteFunc(slices.Clone(all), func(a *alternatives) bool { return a.suite != suite })
@@ -44,8 +45,8 @@ func (rpm) offers(all []*alternatives, distributions []string) map[string][]*Ent
 	return offers
 }
 
-// rpmsFor returns the builds for a distribution, or else those for its family, those that name none, or those for the
-// fallback. If it got them all, a client would prefer the release 1.static to 1.el9.
+// rpmsFor returns the first of these groups that isn't empty: the builds for the distribution, the builds for its family, the general
+// builds, and the builds for fallback. A client gets only one group, because it would prefer the release 1.static to 1.el9.
 func (a *alternatives) rpmsFor(distribution, fallback string) []*Entry {
 	for _, target := range []string{distribution, familyOf(distribution), "", fallback} {
 		files := slices.DeleteFunc(slices.Clone(a.files), func(e *Entry) bool { return e.BuiltFor != target })
@@ -71,7 +72,7 @@ func newestUpTo(family string, release int, distributions []string) (newest stri
 // release or the word for a rolling one.
 var clientFolder = regexp.MustCompile(`^([a-z]+?)(?:-?([0-9]+)|(rawhide|latest)|/)`)
 
-// rpmListFor returns which of an index's distributions has the lists for a client's folder, which may be empty.
+// rpmListFor returns the distribution of the index whose lists are served in the folder that a client requests. folder may be empty.
 func (x *Index) rpmListFor(folder string) string {
 	m := clientFolder.FindStringSubmatch(folder)
 	if m == nil {

@@ -22,7 +22,7 @@ skip_if_unavailable=1
 // mirrorList is the file in a suite that contains its [baseURL].
 const mirrorList = "mirrors"
 
-// repoFile returns the .repo file in a folder. url is that of the repository.
+// repoFile returns the .repo file in a folder. url is the repository's URL.
 func repoFile(name, url, folder string, withNext bool) string {
 	text := fmt.Sprintf(repoSection, name, repoLocation(url, folder, Stable), name)
 	if withNext {

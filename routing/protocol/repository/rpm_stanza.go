@@ -51,7 +51,7 @@ type rpmStanza struct {
 	} `xml:"format"`
 }
 
-// rpmRelations are those of one [relationKind].
+// rpmRelations is the XML element for a package's relations of one [relationKind].
 type rpmRelations struct {
 	XMLName xml.Name
 	List    []rpmRelation `xml:"rpm:entry"`
@@ -80,7 +80,7 @@ var (
 	versionParts = regexp.MustCompile(`(?s)^(?:([0-9]+):)?(.*?)(?:-([^-]*))?$`)
 )
 
-// debianArchs are common mistakes, with which no client installs a package.
+// debianArchs are Debian's names of architectures. They are a common mistake in rpm packages, and no client installs such a package.
 var debianArchs = []string{"all", "amd64", "arm64"}
 
 func parseRPMVersion(text string) rpmVersion {

@@ -23,12 +23,12 @@ type File struct {
 	// TooLarge is true for a file of more than [MaxSize].
 	TooLarge bool
 
-	// The rest is only set if neither of the above is.
+	// The remaining fields are only set if Refusal and TooLarge aren't.
 	Body        []byte
-	ContentType string // one that no browser runs
+	ContentType string // a type that browsers don't execute
 	ETag        string
 
-	// Hosts are those of the origin and its redirects, with their ports.
+	// Hosts lists the origin's host and the hosts that it redirected to, with their ports.
 	Hosts []string
 
 	originETag string
@@ -37,9 +37,9 @@ type File struct {
 // fetch requests a file from its origin. known is the last answer, or nil.
 func (f *Files) fetch(ctx context.Context, s *share, url string, known *File) (*File, error) {
 	header := http.Header{"Accept-Encoding": {"identity"}}
-	header.Set("Dnt", "1") // the origin may be a gateway, where this is no download
+	header.Set("Dnt", "1") // the origin may be a gateway, which must not count this fetch
 
-	// A date would miss that the owner has gone back to an older file.
+	// Only the ETag is used. If-Modified-Since would miss that the owner has gone back to an older file.
 	isConditional := known != nil && known.originETag != ""
 	if isConditional {
 		header.Set("If-None-Match", known.originETag)
@@ -64,8 +64,8 @@ func (f *Files) fetch(ctx context.Context, s *share, url string, known *File) (*
 	return read(f.fetcher, resp, url)
 }
 
-// isRefusal reports whether an origin that works won't give out a file. S3 answers 403 for a deleted one, and GitHub for too
-// many requests.
+// isRefusal reports whether an origin that works won't give out a file. The status alone doesn't show that: S3 answers 403 for a
+// deleted file, but GitHub answers 403 for too many requests.
 func isRefusal(resp *http.Response) bool {
 	status := resp.StatusCode
 	asksToWait := resp.Header.Get("Retry-After") != "" || resp.Header.Get("X-Ratelimit-Remaining") == "0"
@@ -79,8 +79,8 @@ func read(fetcher *origin.Fetcher, resp *http.Response, url string) (*File, erro
 	name, _, _ := strings.Cut(url, "?")
 	extension := strings.ToLower(path.Ext(name))
 
-	// Some servers call the compression of Packages.gz its encoding, but checksums are those of the compressed file. Others repeat
-	// any label from an upload, such as UTF-8.
+	// Ignore a misleading Content-Encoding. Some servers send "gzip" for Packages.gz, but the file must stay compressed to match
+	// its checksum. Other servers repeat any label from the upload, such as UTF-8.
 	isCompressedFile := extension == ".gz" || extension == ".tgz"
 	isGzip := strings.Contains(strings.ToLower(resp.Header.Get("Content-Encoding")), "gzip")
 	if isCompressedFile || !isGzip {

@@ -5,8 +5,8 @@ import "sync"
 // unheldSize is the size up to which a file takes less memory than its connection.
 const unheldSize = 256 << 10
 
-// sending has the larger files of a share that clients are reading. A slow client keeps its file in memory after the cache has
-// dropped it.
+// sending tracks the larger files of a share that clients are reading. A slow client keeps its file in memory after
+// the cache has dropped it.
 type sending struct {
 	mu      sync.Mutex
 	clients map[*File]int // guarded by mu, like bytes

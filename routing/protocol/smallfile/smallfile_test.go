@@ -49,7 +49,7 @@ func TestClientsCannotUseUpTheFetchesOfOtherFiles(t *testing.T) {
 		}
 
 		time.Sleep(TTL)
-		const served = chosenAtOnce + chosenPerSecond*int(patience/time.Second)
+		const served = chosenAtOnce + chosenPerSecond*int(shortWait/time.Second)
 		var refused atomic.Int32
 		var clients sync.WaitGroup
 		for i := range 2 * served {

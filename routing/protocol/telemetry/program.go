@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/routing/event/useragent"
 )
 
-// RecognizeProgram makes an event that seems to come from a bot one of the package's own program, if it is. A program
-// called uptime-kuma is a monitor when it requests the files of others, but not when it reports to its maintainer.
+// RecognizeProgram clears the Bot flag of an event, and corrects its client, if the apparent bot is the package's own program. A
+// program called uptime-kuma is a monitor when it requests other projects' files, but not when it reports to its maintainer.
 func RecognizeProgram(e *event.Event, p *catalog.Package, client useragent.Client) {
 	if !e.Bot {
 		return
@@ -29,14 +29,15 @@ func RecognizeProgram(e *event.Event, p *catalog.Package, client useragent.Clien
 	}
 }
 
-// isOwnProgram reports whether program is that of the package. Real monitors and crawlers also request its URLs, but have
-// other names, and know nothing about an installation.
+// isOwnProgram reports whether program is the software that the package p distributes. Real monitors and crawlers also request
+// the package's URLs, but they have other names and send no data about an installation.
 func isOwnProgram(e *event.Event, p *catalog.Package, program, client useragent.Client) bool {
 	if isNamedLike(p, program.Name) || Installation(e, p.Telemetry) != "" {
 		return true
 	}
 
-	// A known bot may follow a URL that has variables. It wouldn't send its own version in one.
+	// If only a word in its name made the client a bot, any variable is proof enough. A known bot may follow a URL that has
+	// variables, so it must send its own version in a variable.
 	if client.Guessed {
 		return len(e.Variables) > 0
 	}

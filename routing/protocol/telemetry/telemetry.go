@@ -1,5 +1,5 @@
-// Package telemetry reads what a running program reports to its package, with an event or an update check: who the program
-// is, and which installation it is. Package privacy removes what must not be recorded of that.
+// Package telemetry reads what a running program reports to its package, with an event or an update check: who the program is,
+// and which installation it is. Package privacy removes the parts that must not be recorded.
 package telemetry
 
 import (
@@ -12,12 +12,12 @@ import (
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
-// Concerns reports whether an event is telemetry: one of an event package, or an update check.
+// Concerns reports whether an event is telemetry: an event of an event package, or an update check.
 func Concerns(e *event.Event) bool {
 	return e.PackageType == string(catalog.Event) && e.PixelID == "" || e.Type == event.UpdateCheck
 }
 
-// Settings returns those of the package p if they apply to an event, or else nil. p may be nil.
+// Settings returns the telemetry settings of the package p if they apply to an event, or else nil. p may be nil.
 func Settings(e *event.Event, p *catalog.Package) *catalog.Telemetry {
 	if p == nil || !Concerns(e) {
 		return nil
@@ -25,8 +25,8 @@ func Settings(e *event.Event, p *catalog.Package) *catalog.Telemetry {
 	return p.Telemetry
 }
 
-// Describe tells the program of the package p from a bot, and takes its version from the User-Agent. It leaves other events
-// than telemetry as they are.
+// Describe recognizes the package's own program in a telemetry event, even if the program looks like a bot. If the package
+// restricts its telemetry, a missing version is taken from the program's User-Agent. Other events stay unchanged.
 //
 // Call it after the variables have filled their columns, and before [event.Event.SetCountable]. p may be nil. client is what
 // the User-Agent says, and the event has its extra variables already.
@@ -57,7 +57,8 @@ func Needs(p *catalog.Package, overrides map[string]string) func(name string) bo
 	}
 }
 
-// noIDs are what programs send if they could not create or read their ID. Otherwise, these would be one installation.
+// noIDs are the placeholders that programs send if they can't create or read their ID. They are ignored, or all programs that
+// send the same placeholder would count as one installation.
 var noIDs = []string{"null", "none", "nil", "<nil>", "undefined", "unknown", "00000000-0000-0000-0000-000000000000"}
 
 // Installation returns the ID in an event, or "". t may be nil.

@@ -34,7 +34,7 @@ func Parse(s string) (time.Time, error) {
 		if v, err := strconv.ParseFloat(strings.Replace(s, ",", ".", 1), 64); err == nil {
 			mantissa := s[:strings.IndexAny(s, "eE")]
 			if len(mantissa) <= len("1.79552160") {
-				return time.Time{}, errRounded // to more than a second
+				return time.Time{}, errRounded // the rounding error exceeds a second
 			}
 			s = strconv.FormatFloat(v, 'f', -1, 64)
 		}
@@ -65,7 +65,7 @@ var spaces = strings.NewReplacer("\u00A0", " ", "\u202F", " ")
 
 var (
 	dayFirst = regexp.MustCompile(`^\d{1,2}[./-]\d{1,2}[./-]\d{2,4}(\D|$)`)
-	// A day since 1900 with its time as a fraction, or a time without its date.
+	// shortened matches what spreadsheets make of a time: the days since 1900 with a fraction, or a time without its date.
 	shortened = regexp.MustCompile(`^(\d{5}([.,]\d+)?|\d{1,2}:\d\d([:.,]\d+)*)$`)
 )
 
