@@ -82,5 +82,5 @@ func (c *Cluster) stuckDuties(now time.Time) error {
 
 	cause := fmt.Errorf("a task of the leader hangs (%s): it should have ended at %s UTC, when this node stopped being the leader",
 		strings.Join(names, ", "), oldest.UTC().Format(time.DateTime))
-	return remedy.Add(cause, "Restart this node. Until then, nobody does this work while it leads")
+	return remedy.Add(cause, "Restart this node. Until then, this work isn't done while the node is the leader")
 }

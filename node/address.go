@@ -110,7 +110,7 @@ func (n *process) newLaterListeners(certs *certificates.Store, connections *serv
 		opts.Address = n.laterAddress(port)
 		if port == 443 {
 			opts.Certificates = certs
-			opts.Patience = 0
+			opts.DisconnectTimeout = 0
 		}
 		all[port] = &laterListener{Server: server.New(opts), opened: make(chan struct{})}
 	}

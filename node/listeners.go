@@ -44,15 +44,15 @@ func defaultMaxConnections() int {
 // gatewayOptions returns the options of the gateway's HTTP listener.
 func (n *process) gatewayOptions(connections *server.ConnLimit) server.Options {
 	return server.Options{
-		Name:      "gateway",
-		Network:   "tcp",
-		Address:   n.settings.GatewayListen,
-		Balancers: n.settings.Balancers,
-		ConnLimit: connections,
-		Store:     n.kept,
-		Patience:  disconnectTimeout,
-		Logger:    n.component("gateway"),
-		Hook:      n.hookAt("gateway "),
+		Name:              "gateway",
+		Network:           "tcp",
+		Address:           n.settings.GatewayListen,
+		Balancers:         n.settings.Balancers,
+		ConnLimit:         connections,
+		Store:             n.kept,
+		DisconnectTimeout: disconnectTimeout,
+		Logger:            n.component("gateway"),
+		Hook:              n.hookAt("gateway "),
 	}
 }
 

@@ -78,15 +78,21 @@ func apiPage(t *testing.T, openAPI string) *reference.Page {
 
 	p := reference.New("API", "the operations and types in node/api")
 	p.Paragraph(apiIntro)
+
+	general := generalParameters(byTag)
+	p.Heading(2, "General parameters")
+	p.Paragraph("These parameters mean the same in each operation that names them.")
+	p.Table(parameterHead, general)
+
 	for _, tag := range slices.Sorted(maps.Keys(byTag)) {
 		p.Heading(2, tag)
-		common := commonParameters(byTag[tag])
+		common := slices.DeleteFunc(commonParameters(byTag[tag]), func(row []string) bool { return hasRow(general, row) })
 		if len(common) > 0 {
 			p.Paragraph("Several of these operations have the following parameters.")
 			p.Table(parameterHead, common)
 		}
 		for _, op := range byTag[tag] {
-			op.describe(p, common)
+			op.describe(p, general, common)
 		}
 	}
 
@@ -101,6 +107,21 @@ func apiPage(t *testing.T, openAPI string) *reference.Page {
 }
 
 var parameterHead = []string{"parameter", "type", "meaning"}
+
+// generalParameters returns the rows for paging and for conditional writes, which most sections would repeat.
+func generalParameters(byTag map[string][]apiOperation) [][]string {
+	var all []apiOperation
+	for _, tag := range slices.Sorted(maps.Keys(byTag)) {
+		all = append(all, byTag[tag]...)
+	}
+
+	names := []string{"`after`", "`per_page`", "`If-Match` (header)"}
+	return slices.DeleteFunc(commonParameters(all), func(row []string) bool { return !slices.Contains(names, row[0]) })
+}
+
+func hasRow(rows [][]string, row []string) bool {
+	return slices.ContainsFunc(rows, func(other []string) bool { return slices.Equal(row, other) })
+}
 
 // commonParameters returns the rows that at least three operations have. They are listed only once.
 func commonParameters(operations []apiOperation) (rows [][]string) {
@@ -118,24 +139,30 @@ func commonParameters(operations []apiOperation) (rows [][]string) {
 	return rows
 }
 
-func (op apiOperation) describe(p *reference.Page, common [][]string) {
+func (op apiOperation) describe(p *reference.Page, general, common [][]string) {
 	title, more, _ := strings.Cut(op.Summary, ". ")
 	p.Heading(3, reference.Text(title))
 	p.Paragraph(reference.Code(op.method + " " + op.path))
 	p.Paragraph(reference.Sentences(reference.Text(more), reference.Text(op.Description)))
 
 	var own [][]string
-	var commonNames []string
+	var generalNames, commonNames []string
 	for _, row := range op.parameterRows() {
-		if slices.ContainsFunc(common, func(other []string) bool { return slices.Equal(row, other) }) {
+		switch {
+		case hasRow(general, row):
+			generalNames = append(generalNames, row[0])
+		case hasRow(common, row):
 			commonNames = append(commonNames, row[0])
-		} else {
+		default:
 			own = append(own, row)
 		}
 	}
 	p.Table(parameterHead, own)
 
 	var facts []string
+	if len(generalNames) > 0 {
+		facts = append(facts, "- [General parameters](#general-parameters): "+strings.Join(generalNames, ", "))
+	}
 	if len(commonNames) > 0 {
 		anchor := strings.ToLower(strings.ReplaceAll(op.Tags[0], " ", "-"))
 		facts = append(facts, "- [Common parameters](#"+anchor+"): "+strings.Join(commonNames, ", "))

@@ -252,7 +252,7 @@ func (b *Backup) damaged(damage ...error) error {
 	if len(damage) > 1 {
 		others = ", and " + text.Count(len(damage)-1, "other file is", "other files are") + " missing or damaged"
 	}
-	return fmt.Errorf("%w: %w%s. If its node still runs, move damaged files out of the archive, and within 20 minutes it writes those again that it has. Otherwise, put intact copies there, or restore the rest with --skip-damaged", ErrDamaged, damage[0], others)
+	return fmt.Errorf("%w: %w%s. If its node still runs, move damaged files out of the archive, and within 20 minutes the node rewrites the files that it still has. Otherwise, put intact copies there, or restore the rest with --skip-damaged", ErrDamaged, damage[0], others)
 }
 
 func (b *Backup) progress(step string, done, total int) {

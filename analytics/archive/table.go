@@ -204,7 +204,7 @@ func (r *round) tableProblem() string {
 	case r.tableErr == nil:
 		return ""
 	case errors.Is(r.tableErr, delta.ErrLog):
-		return r.tableErr.Error() + "; remove that folder " + delta.LogDir + ", and the next round writes it anew"
+		return r.tableErr.Error() + "; remove that folder " + delta.LogDir + ", and the next round writes it again"
 	}
 	return r.tableErr.Error()
 }

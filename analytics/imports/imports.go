@@ -57,7 +57,7 @@ var (
 	ErrOtherBody = errors.New("this key was already used to import another file")
 	// ErrDiverged: the body begins with the same lines as an earlier import, but then differs or ends before that
 	// import's last line (HTTP 422).
-	ErrDiverged = errors.New("this file begins like that of an earlier import, but then differs or is shorter")
+	ErrDiverged = errors.New("this file begins like the file of an earlier import, but then differs or is shorter")
 	// ErrBody: the body is truncated or unreadable. The lines before the error are stored.
 	ErrBody    = errors.New("the request body is incomplete or damaged")
 	errShorter = fmt.Errorf("%w: it is shorter than what was already imported", ErrBody)

@@ -260,7 +260,7 @@ func TestRepeatedUploadsCountOnce(t *testing.T) {
 	} {
 		for _, q := range []Request{acme, keyed("a key")} {
 			t.Run(name+", key "+q.Key, func(t *testing.T) {
-				n := newNode(t, Options{MaxEvents: 10, Patience: time.Nanosecond})
+				n := newNode(t, Options{MaxEvents: 10, BatchTimeout: time.Nanosecond})
 				tt.interrupt(n, q)
 				n.restart()
 				list := n.List("acme", []Status{Aborted}, 10)

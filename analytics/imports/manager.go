@@ -35,8 +35,8 @@ type Options struct {
 	// MaxEvents and MaxBytes limit a batch; default 256 events, and lines of 128 KiB. All running
 	// imports together must leave enough of the recorder's memory for requests.
 	MaxEvents, MaxBytes int
-	// Patience is the timeout for writing or looking up a batch, including retries, as when the spool is full; default 30 s.
-	Patience time.Duration
+	// BatchTimeout is the timeout for writing or looking up a batch, including retries, as when the spool is full; default 30 s.
+	BatchTimeout time.Duration
 	// Keep is the number of imports whose state and log this node keeps, for each owner and target; default 1,000.
 	Keep int
 
@@ -90,7 +90,7 @@ func Open(o Options) (*Manager, error) {
 	o.Running = cmp.Or(o.Running, 15)
 	o.MaxEvents = cmp.Or(o.MaxEvents, 256)
 	o.MaxBytes = cmp.Or(o.MaxBytes, 128<<10)
-	o.Patience = cmp.Or(o.Patience, 30*time.Second)
+	o.BatchTimeout = cmp.Or(o.BatchTimeout, 30*time.Second)
 	o.Keep = cmp.Or(o.Keep, 1000)
 	if o.Now == nil {
 		o.Now = time.Now

@@ -59,7 +59,7 @@ func newWorld(t *rapid.T, dir string) *world {
 }
 
 func (w *world) start(t *rapid.T, node int) {
-	m, err := Open(Options{Dir: fmt.Sprint(w.root, "/", node), Store: w.store, MaxEvents: w.batch, Patience: time.Nanosecond})
+	m, err := Open(Options{Dir: fmt.Sprint(w.root, "/", node), Store: w.store, MaxEvents: w.batch, BatchTimeout: time.Nanosecond})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -235,9 +235,9 @@ func (r *run) write(events []*event.Event) error {
 	return nil
 }
 
-// retry calls attempt until it succeeds, for up to [Options.Patience]. An interrupted run still makes one attempt, but doesn't retry.
+// retry calls attempt until it succeeds, for up to [Options.BatchTimeout]. An interrupted run still makes one attempt, but doesn't retry.
 func (r *run) retry(attempt func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), r.m.opts.Patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), r.m.opts.BatchTimeout)
 	defer cancel()
 
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {

@@ -13,7 +13,7 @@ import (
 const AllFilters Dimension = "all"
 
 // ErrShare is returned for a query without the filter whose share is asked for.
-var ErrShare = errors.New("needs a filter on another dimension than that of the list, such as variable:status=failed with by=version")
+var ErrShare = errors.New("needs a filter on a dimension other than the list's, such as variable:status=failed with by=version")
 
 // TopReader has the method [Reader.Top].
 type TopReader interface {

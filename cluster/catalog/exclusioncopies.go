@@ -130,7 +130,7 @@ func (c *exclusionCopies) neededBy(op *Op) (added []*Exclusion, err *Error) {
 		if n > had && n > MaxExclusions {
 			return nil, &Error{
 				Code: CodeTooMany, Kind: KindPackage, Object: printable(p.label()), Field: "owner",
-				Message: fmt.Sprintf("would have %d exclusions with those of this package, but the limit is %d; delete or combine some of either owner first", n, MaxExclusions),
+				Message: fmt.Sprintf("would have %d exclusions including this package's, but the limit is %d; delete or combine exclusions of either owner first", n, MaxExclusions),
 			}
 		}
 	}

@@ -219,7 +219,7 @@ func (r *Route) checkUpdates(c *checker, i int, p *Package) {
 	case r.Counts != nil:
 		c.fail(at("routes", i, "counts"), CodeFieldNotForType, "can't be set for update checks, which never count as downloads; remove it")
 	case strings.EqualFold(r.LatestVersion, "latest"):
-		c.fail(latest, CodeFieldNotForType, "must be a version, such as 1.2; leave it out to use that of the package's files")
+		c.fail(latest, CodeFieldNotForType, "must be a version, such as 1.2; leave it out to use the newest version of the package's files")
 	case r.LatestVersion != "" && r.OutgoingURL != nil:
 		c.fail(latest, CodeFieldNotForType, "has no effect with an outgoing URL, whose file has the version; remove one of them")
 	case r.LatestVersion == "" && r.OutgoingURL == nil && !slices.ContainsFunc(p.Routes, mayLeadToVersions):

@@ -80,7 +80,7 @@ func (a *API) exclusions() {
 		func(c *Call) iter.Seq[*catalog.Exclusion] { return slices.Values(visibleExclusions(c)) })
 	get(a, exclusions, op("getExclusion", one, "Get an exclusion"))
 
-	deleted := op("deleteExclusion", one, "Delete an exclusion. Its events count again, except for those of a cidr")
+	deleted := op("deleteExclusion", one, "Delete an exclusion. Its events count again, unless it excluded a cidr")
 	deleted.method = http.MethodDelete
 	register(a, deleted, deleteExclusion)
 

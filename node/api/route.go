@@ -31,7 +31,7 @@ type Route struct {
 	AlwaysProxy     bool              `json:"always_proxy,omitempty" doc:"Whether the gateway sends small files itself"`
 	Counts          *bool             `json:"counts,omitempty" doc:"Whether requests count as downloads. Absent: the name of the file decides"`
 	Counting        string            `json:"counting,omitempty" doc:"Which requests count as downloads, in words. Only for file packages"`
-	LatestVersion   string            `json:"latest_version,omitempty" doc:"With kind check: the newest version. Absent: that of the package's files"`
+	LatestVersion   string            `json:"latest_version,omitempty" doc:"With kind check: the newest version. Absent: the newest version of the package's files"`
 	Domain          string            `json:"domain,omitempty" doc:"Domain that the route is limited to"`
 }
 
@@ -63,7 +63,7 @@ type NewRoute struct {
 	FailoverOrigins []string `json:"failover_origins,omitempty" doc:"Further outgoing URLs, tried in order while the previous ones are down"`
 	Mirrors         []Mirror `json:"mirrors,omitempty" doc:"Outgoing URLs that certain clients use before the others"`
 	Counts          *bool    `json:"counts,omitempty" nullable:"true" doc:"Whether requests count as downloads. Absent or null: the name of the file decides"`
-	LatestVersion   string   `json:"latest_version,omitempty" doc:"With kind check: the newest version. Default: that of the package's files"`
+	LatestVersion   string   `json:"latest_version,omitempty" doc:"With kind check: the newest version. Default: the newest version of the package's files"`
 	Domain          string   `json:"domain,omitempty" doc:"Limit the route to this domain of the package. Default: all its domains"`
 
 	PlatformURLs map[string]string `json:"platform_urls,omitempty" doc:"Outgoing URLs for clients on linux, macos or windows, in place of all others"`

@@ -65,7 +65,7 @@ type SummaryReport struct {
 	Today   *int64         `json:"today,omitempty" doc:"Today's count so far, if the period ends with yesterday"`
 	Days    []report.Point `json:"days" nullable:"false" doc:"One point for each day of the period"`
 
-	Unfiltered *int64 `json:"unfiltered,omitempty" doc:"The measure in the period without the filters. Absent: there are none"`
+	Unfiltered *int64 `json:"unfiltered,omitempty" doc:"The measure in the period without the filters. Absent if there are no filters"`
 
 	Sources        *trend.Average         `json:"daily_origins,omitempty" doc:"All sources on an average day. Unlike unique_origins, it can be compared across the end of a month. Absent: the events have expired"`
 	MonthlySources []trend.MonthlySources `json:"monthly_origins,omitempty" doc:"All unique sources of each calendar month (UTC) that the period touches, from its first day"`
@@ -223,7 +223,7 @@ func (a *API) addInstallations(ctx context.Context, q report.Query, c trend.Comp
 
 // addChange adds a comparison with an earlier period to a summary, or the reason why the periods can't be compared.
 func (a *API) addChange(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) error {
-	result, err := a.explainer(q.Owner).Explain(ctx, q, c, previousPeriod)
+	result, err := a.explainer(q.Owner).Explain(ctx, q, c, explain.PeriodName{Name: previousPeriod})
 	out.Change = result.WithDowntime(a.opts.Outages.Describe(q.Period(), c, previousPeriod, a.opts.Now())).String()
 	if err != nil || !c.OK() {
 		return err

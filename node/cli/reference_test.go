@@ -51,8 +51,6 @@ func TestReferenceOfSettings(t *testing.T) {
 const commandsIntro = "`tallygate COMMAND --help` prints the same texts. To begin, see the [guide to the command line](../guides/command-line.md).\n\n" +
 	"The exit code is 0 on success, 1 if the command was rejected or failed, and 2 for invalid arguments or settings."
 
-const gatewayFlagsTitle = "Flags that select a gateway"
-
 func TestReferenceOfCommands(t *testing.T) {
 	p := reference.New("Commands", "the tags and Help methods in node/cli")
 	p.Paragraph(commandsIntro)
@@ -62,12 +60,13 @@ func TestReferenceOfCommands(t *testing.T) {
 	stats := commands[slices.IndexFunc(commands, func(n *kong.Node) bool { return n.Name == "stats" })]
 	var shared [][]string
 	for _, f := range stats.Flags {
-		if f.Group != nil && f.Group.Key == "gateway" {
+		selectsGateway := f.Group != nil && f.Group.Key == "gateway"
+		if selectsGateway || f.Name == "output" {
 			shared = append(shared, flagRow(f))
 		}
 	}
-	p.Heading(2, gatewayFlagsTitle)
-	p.Paragraph("Without these flags, a command uses a node on this machine, or else your login.")
+	p.Heading(2, "Common flags")
+	p.Paragraph("Unless a flag selects a gateway, a command uses a node on this machine, or else your login.")
 	p.Table([]string{"flag", "meaning"}, shared)
 
 	title := ""
@@ -125,7 +124,7 @@ func describeCommand(p *reference.Page, command *kong.Node, shared [][]string) {
 	}
 	p.Table([]string{"argument or flag", "meaning"}, rows)
 	if len(sharedNames) > 0 {
-		p.Paragraph("[Select a gateway](#flags-that-select-a-gateway) with " + reference.Code(sharedNames...) + ".")
+		p.Paragraph("[Common flags](#common-flags): " + reference.Code(sharedNames...) + ".")
 	}
 }
 
@@ -162,8 +161,10 @@ func flagRow(f *kong.Flag) []string {
 }
 
 func valueMeaning(v *kong.Value) string {
+	// --help shows the default of a flag, but an argument's text has to state it.
+	help := strings.TrimSuffix(v.Help, " Default: "+v.Default+".")
 	return reference.Sentences(
-		reference.Text(v.Help),
+		reference.Text(help),
 		reference.Labeled("Values", reference.Code(v.EnumSlice()...)),
 		reference.Labeled("Default", reference.Code(v.Default)),
 	)

@@ -185,8 +185,8 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 	}
 	switch {
 	case !r.HasStore:
-		note("this backup has no statistics. To keep those of an old analytics node, restore with --replace into its data directory instead. " +
-			"To add those of an archive, restore that with --statistics-only")
+		note("this backup has no statistics. To keep an old analytics node's statistics, restore with --replace into its data directory instead. " +
+			"To add an archive's statistics, restore the archive with --statistics-only")
 	case !r.HasSalt:
 		note("the backup has no salt for this month, so this month's visitors will be counted again. "+
 			"To prevent that, copy salts from the old data directory to %s before you start the node", c.DataDir)

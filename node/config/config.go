@@ -35,7 +35,7 @@ type Config struct {
 
 	GatewayListen    string `name:"gateway-listen" default:":8080" help:"Address of the public HTTP listener (HTTP/1.1). With the default, the node also opens port 80 once the gateway has an address. On a hosting platform, ':$$PORT' reads the port from that variable." placeholder:"ADDR"`
 	GatewayTLSListen string `name:"gateway-tls-listen" default:"auto" help:"Address of the public HTTPS listener (HTTP/1.1 and HTTP/2), or off. auto: port 443 once the gateway has an address, unless it is behind a proxy other than Cloudflare or --gateway-listen has another port than 80 or the default." placeholder:"ADDR|auto|off"`
-	GatewayTLSCert   string `name:"gateway-tls-cert" help:"PEM certificate chain of the HTTPS listener, for hosts without a certificate from the cluster. Reloaded when it changes." placeholder:"FILE"`
+	GatewayTLSCert   string `name:"gateway-tls-cert" help:"PEM certificate chain of the HTTPS listener, for the hosts that it covers, and for hosts without another certificate. Reloaded when it changes." placeholder:"FILE"`
 	GatewayTLSKey    string `name:"gateway-tls-key" help:"PEM private key for --gateway-tls-cert." placeholder:"FILE"`
 
 	HTTPSRedirect bool          `name:"https-redirect" match:"https" help:"Redirect HTTP to HTTPS for hosts that have a certificate. Container clients and clients known not to follow redirects are exempt."`

@@ -84,7 +84,7 @@ type Plan struct {
 func NewPlan(n *Node, s Server, key string) (*Plan, error) {
 	if n.NeverVotes {
 		return nil, errors.New("this node runs with --voter never, so it may lack the leader's settings; run the command on another node. " +
-			"If there is none, remove that setting, add those for mail, exports and certificates, and restart this node")
+			"If there is none, remove that setting, add the settings for mail, exports and certificates, and restart this node")
 	}
 	if n.Problem != "" {
 		return nil, fmt.Errorf("the cluster can't admit a node: %s", n.Problem)

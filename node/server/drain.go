@@ -22,13 +22,13 @@ func (s *Server) Drain(ctx context.Context) error {
 	if s.isKept() {
 		return s.drainKept(ctx)
 	}
-	s.open.wait(ctx, s.opts.Patience)
+	s.open.wait(ctx, s.opts.DisconnectTimeout)
 
 	// Let the connections that are on their way arrive, and refuse later ones.
 	s.mu.Lock()
 	open := s.listener
 	s.mu.Unlock()
-	if open != nil && s.opts.Patience > 0 {
+	if open != nil && s.opts.DisconnectTimeout > 0 {
 		// If new connections can't be held off, a moment without a waiting one is the best time to close.
 		var pause time.Duration
 		if quiesce(open) {

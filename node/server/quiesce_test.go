@@ -34,7 +34,7 @@ func TestDrainAnswersOrRefusesEveryConnection(t *testing.T) {
 		rounds = 1
 	}
 	for range rounds {
-		s := start(t, Options{Name: "gateway", Handler: hello(), Patience: 20 * time.Millisecond})
+		s := start(t, Options{Name: "gateway", Handler: hello(), DisconnectTimeout: 20 * time.Millisecond})
 		var answered atomic.Int64
 		var clients sync.WaitGroup
 		for range 32 {
@@ -61,7 +61,7 @@ func TestDrainWaitsForSlowAcceptLoop(t *testing.T) {
 	}
 	held, reached := make(chan struct{}), make(chan struct{})
 	var accepts atomic.Int64
-	s := start(t, Options{Name: "gateway", Handler: hello(), Patience: time.Millisecond, Hook: func(string) {
+	s := start(t, Options{Name: "gateway", Handler: hello(), DisconnectTimeout: time.Millisecond, Hook: func(string) {
 		if accepts.Add(1) == 2 {
 			close(reached)
 			<-held

@@ -54,10 +54,10 @@ type Options struct {
 	// Store keeps a TCP listener open across restarts; see [Server.Keep]. May be nil.
 	Store ListenerStore
 
-	// Patience is how long a drain waits for clients to disconnect before it closes idle
+	// DisconnectTimeout is how long a drain waits for clients to disconnect before it closes idle
 	// connections. Clients that send a request in that time are asked to use a new connection
 	// for the next.
-	Patience time.Duration
+	DisconnectTimeout time.Duration
 
 	// ConnLimit limits the open connections. Servers may share it. May be nil.
 	ConnLimit *ConnLimit

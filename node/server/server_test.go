@@ -221,7 +221,7 @@ func TestStaleSocketIsReplaced(t *testing.T) {
 }
 
 func TestDrainClosesKeepAliveConnectionsFirst(t *testing.T) {
-	s := start(t, Options{Name: "gateway", Handler: hello(), Patience: time.Hour})
+	s := start(t, Options{Name: "gateway", Handler: hello(), DisconnectTimeout: time.Hour})
 	conn := dial(t, s)
 	if ask(t, conn).Close {
 		t.Fatal("the connection was closed before the drain")
@@ -232,7 +232,7 @@ func TestDrainClosesKeepAliveConnectionsFirst(t *testing.T) {
 	if resp := ask(t, conn); resp.StatusCode != http.StatusOK || !resp.Close {
 		t.Errorf("during the drain: status %d, close %t", resp.StatusCode, resp.Close)
 	}
-	// The only connection is closed, so the drain ends before Patience is over.
+	// The only connection is closed, so the drain ends before DisconnectTimeout is over.
 	if err := <-drained; err != nil {
 		t.Error(err)
 	}

@@ -48,14 +48,14 @@ func (s *Server) listen() (net.Listener, error) {
 	return config.Listen(context.Background(), s.opts.Network, s.address)
 }
 
-// minDisconnectTimeout is the minimum [Options].Patience of a kept listener. Without it, closing an idle connection could
+// minDisconnectTimeout is the minimum [Options].DisconnectTimeout of a kept listener. Without it, closing an idle connection could
 // race with the next request of a busy client.
 const minDisconnectTimeout = time.Second
 
 // drainKept is [Server.Drain] for a kept listener. It leaves new connections in the kernel's queue
 // for the next process, and serves those that it has accepted.
 func (s *Server) drainKept(ctx context.Context) error {
-	s.open.wait(ctx, max(s.opts.Patience, minDisconnectTimeout))
+	s.open.wait(ctx, max(s.opts.DisconnectTimeout, minDisconnectTimeout))
 
 	servers, l, udp := s.markDrained()
 	if udp != nil {

@@ -437,7 +437,7 @@ func (c *checker) verify(chain []*x509.Certificate) error {
 func (c *checker) hosts(ctx context.Context, host string) Check {
 	check := Check{Name: "hosts", Title: "Other hosts", State: Done, Text: host + " has a record."}
 	if ips, _ := c.opts.Lookup(ctx, host); len(ips) == 0 {
-		check.State, check.Text = Waiting, "What has no domain is served at hosts such as "+host+", which has no record yet."
+		check.State, check.Text = Waiting, "Packages and pixels without a domain are served at hosts such as "+host+", which has no record yet."
 		check.Todo = "At your DNS provider, give *." + c.name + " the same value as " + c.name + "."
 	}
 	return check

@@ -101,7 +101,7 @@ func (r *Reader) verify(ctx context.Context, w *watch, release *Release, f *File
 	return digest, r.setDigest(ctx, w, release.Tag, *f, digest)
 }
 
-var errOtherFile = errors.New("the host sent something else than the file that it lists")
+var errOtherFile = errors.New("the host sent something other than the file that it lists")
 
 // BusyError is returned for a file if its host limits the rate of requests.
 type BusyError struct {

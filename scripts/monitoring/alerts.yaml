@@ -86,7 +86,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A task of the leader hangs on {{ $labels.instance }}"
-          description: Restart the node. Until then, nobody does this work while it leads. `tallygate status` names the task.
+          description: Restart the node. Until then, this work isn't done while the node is the leader. `tallygate status` names the task.
       - alert: TallygateCertificateFails
         expr: max(tallygate_certificates_failing_names) > 0
         for: 6h

@@ -82,7 +82,7 @@ type Problem struct {
 type Action struct {
 	Text  string `json:"text" doc:"What to do, in a sentence"`
 	Label string `json:"label,omitempty" doc:"Name of the link to the page"`
-	Path  string `json:"path,omitempty" doc:"Admin page for it. Absent: there is none that you may use"`
+	Path  string `json:"path,omitempty" doc:"Admin page for it. Absent if you may use no such page"`
 
 	// Obvious is set if the label makes the text unnecessary.
 	Obvious bool `json:"-"`

@@ -45,7 +45,7 @@ func checkFiles(k releases.Known, r *releases.Release) error {
 		return withdrawn(withdrawal)
 	}
 	if r.Trimmed {
-		return final{errors.New("its files don't fit into the gateway's list, which has those of newer releases")}
+		return final{errors.New("its files don't fit into the gateway's list, which is filled by the files of newer releases")}
 	}
 	for i := range r.Files {
 		if f := &r.Files[i]; k.HeldBack(r, f) {

@@ -207,4 +207,4 @@ func (s *site) add(list ...response) {
 	}
 }
 
-var errGroups = errors.New("not included, because it has more than nine variables")
+var errGroups = errors.New("not included, because it has too many variables")

@@ -210,7 +210,7 @@ collections:
 			`of acme/ends: not included, because it has a "$" that is not at its end`,
 			"of acme/cut: not included, because its outgoing URL can't be written as a regular expression: a variable with a length limit",
 			"of acme/space: not included, because it contains characters that clients encode",
-			"of acme/many: not included, because it has more than nine variables",
+			"of acme/many: not included, because it has too many variables",
 			"of acme/check: not included, because the newest version changes",
 			"acme.gateway.gate.test: not included, because it belongs to the operator",
 			"of acme/tele: events are not recorded",
