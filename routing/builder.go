@@ -85,7 +85,7 @@ func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (drop
 	// The object describes a GET request whose response is unknown.
 	receipt := e.Status
 	e.Status = 0
-	e.SetCountable(&http.Request{Method: http.MethodGet, Header: o.Headers}, in.Counts)
+	e.SetCountable(&http.Request{Method: http.MethodGet, Header: o.Headers}, in.Counts, "")
 	e.Status = receipt
 	return dropped
 }
@@ -208,7 +208,6 @@ func (b *Builder) foldParts(e *event.Event, h http.Header, counts *bool) {
 	file := e.Version + " " + e.Platform + " " + e.Arch // an object has no path
 	standsForDownload := b.repeats.foldInstallation(e, h, "", file)
 	if standsForDownload {
-		e.Uncounted = ""
-		e.SetCountable(nil, counts)
+		e.SetCountable(nil, counts, "")
 	}
 }

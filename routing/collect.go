@@ -146,7 +146,7 @@ func (c *collector) addRequest() {
 	e := c.newEvent()
 	c.rq.setCaptures(e, c.match, c.match.File(c.rq.path, ""))
 	src := c.requestSource()
-	c.rq.enrich(e, c.match.Rule, &src)
+	c.rq.enrich(e, c.match.Rule, &src, "")
 	c.events = append(c.events, e)
 }
 

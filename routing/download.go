@@ -21,14 +21,11 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	rq.fillEvent(e, m.Rule)
 	e.Status = rq.status
 	e.OriginHost = host
-	if !rq.sentFile && rq.leadsBack(host) {
-		e.Uncounted = event.Route
-	}
 
 	if rq.kind == kindCheck {
 		rq.setInstallation(e, m)
 		rq.unrecorded = m.Extra
-		rq.enrich(e, m.Rule, nil)
+		rq.enrich(e, m.Rule, nil, "")
 		e.UserAgent = "" // programs may identify the installation in it
 		g.opts.Recorder.Record(e)
 		return
@@ -36,15 +33,16 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 
 	file := m.File(rq.path, location)
 	rq.setFile(e, file)
-	rq.setReleaseOfLatestLink(e, file, location)
 
-	reasonOfPath := e.Uncounted // enrich adds the reasons of the request, such as HEAD or a range
-	rq.enrich(e, m.Rule, nil)
+	// The file is judged by the version that the request names, so the release behind a latest link is filled in afterwards.
+	pathReason := rq.reasonOfPath(e, file, host)
+	rq.setReleaseOfLatestLink(e, file, location)
+	rq.enrich(e, m.Rule, nil, pathReason)
 
 	// Several requests may be one installation.
 	standsForDownload := g.repeats.foldInstallation(e, rq.r.Header, file.Path, rq.query)
 	if standsForDownload {
-		countDespiteRequest(e, reasonOfPath, m.Rule)
+		e.SetCountable(nil, m.Rule.Route.Counts, pathReason) // decide again, ignoring the request's method and range
 	}
 
 	rq.unmaskFalseBrowser(e) // must follow foldInstallation, which looks for download managers that pose as browsers
@@ -83,8 +81,7 @@ func (rq *clientRequest) foldAndRecord(e *event.Event, rule *table.Rule) {
 	switch {
 	case rule.Kind == table.PythonRule:
 		if standsForDownload := g.repeats.foldPythonFile(e, rq.r.Header); standsForDownload {
-			e.Uncounted = ""
-			e.SetCountable(nil, nil)
+			e.SetCountable(nil, nil, "")
 		}
 
 	case rq.kind == kindApt, rq.kind == kindRPM:
@@ -103,20 +100,19 @@ func (rq *clientRequest) foldAndRecord(e *event.Event, rule *table.Rule) {
 	g.opts.Recorder.Record(e)
 }
 
-// countDespiteRequest decides again whether an event counts, without regard to the method and range of its request.
-func countDespiteRequest(e *event.Event, reasonOfPath string, rule *table.Rule) {
-	e.Uncounted = reasonOfPath
-	e.SetCountable(nil, rule.Route.Counts)
-}
-
-// setFile makes e the download of a file, and gives it a reason not to count if the file's path has one.
+// setFile makes e the download of a file, and sets its variables, version and platform.
 func (rq *request) setFile(e *event.Event, file table.File) {
 	e.Type = event.BinaryDownload
 	rq.setCaptures(e, &rq.match, file)
+}
 
-	if e.Uncounted == "" {
-		e.Uncounted = rq.reasonOfFile(e, file)
+// reasonOfPath returns why a download doesn't count because of where its path leads, or "". e has been filled by
+// [request.setFile], and host is the origin's host.
+func (rq *request) reasonOfPath(e *event.Event, file table.File, host string) string {
+	if !rq.sentFile && rq.leadsBack(host) {
+		return event.Route
 	}
+	return rq.reasonOfFile(e, file)
 }
 
 // leadsBack reports whether a redirect to host leads back to this cluster. The route that receives the redirected request counts

@@ -63,7 +63,7 @@ func (g *Gateway) serveNPMInstall(rq *request) {
 
 	e := rq.newEvent(&table.Rule{Package: p})
 	in.Fill(e)
-	rq.enrich(e, nil, nil)
+	rq.enrich(e, nil, nil, "")
 	g.storeEvents(rq, []*event.Event{e}, nil)
 }
 

@@ -86,7 +86,7 @@ func (g *Gateway) recordPixelView(rq *request) {
 	addQuery(&set, others, nil, overrides)
 	rq.setVariables(e, &set, overrides)
 
-	rq.enrich(e, nil, nil)
+	rq.enrich(e, nil, nil, "")
 	rq.unmaskFalseBrowser(e)
 	g.opts.Recorder.Record(e)
 }

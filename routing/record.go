@@ -139,10 +139,13 @@ func (rq *clientRequest) setVariables(e *event.Event, set *variables.Set, overri
 	}
 }
 
-// enrich adds data about the client and the source of the request, and decides whether the event counts. The event's type, file and
-// version must be set. enrich also removes the client's address from the event, so no text from the client may be added afterwards.
+// enrich adds data about the client and the source of the request, and decides whether the event counts. The event's type, file
+// and version must be set. enrich also removes the client's address from the event, so no text from the client may be added
+// afterwards.
+//
 // rule may be nil. src is the source of a collected event. For other events, src is nil, and the request is the source.
-func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source) {
+// earlierReason is passed to [event.Event.SetCountable].
+func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source, earlierReason string) {
 	var p *catalog.Package
 	if rule != nil {
 		p = rule.Package
@@ -156,7 +159,7 @@ func (rq *clientRequest) enrich(e *event.Event, rule *table.Rule, src *Source) {
 
 	b := rq.gateway.builder()
 	b.addClientDetails(e, p, src.Header)
-	rq.setCountable(e, rule, collected)
+	rq.setCountable(e, rule, collected, earlierReason)
 	b.Protect(e, p, privacy.Client{Source: *src})
 	setPathOfTelemetry(e, rule)
 	e.Sender = useragent.Sender(e)
@@ -185,13 +188,13 @@ func (rq *request) loggedPath() string {
 }
 
 // setCountable decides whether an event counts.
-func (rq *clientRequest) setCountable(e *event.Event, rule *table.Rule, collected bool) {
+func (rq *clientRequest) setCountable(e *event.Event, rule *table.Rule, collected bool, earlierReason string) {
 	counts := routeCounts(rule, collected)
 	takesBody := collected || e.Type == event.UpdateCheck && rule.Route.OutgoingURL == nil
 	if takesBody && rq.r.Method == http.MethodPost {
-		e.SetCountable(nil, counts) // the body describes what happened elsewhere
+		e.SetCountable(nil, counts, earlierReason) // the body describes what happened elsewhere
 	} else {
-		e.SetCountable(rq.r, counts)
+		e.SetCountable(rq.r, counts, earlierReason)
 	}
 }
 
@@ -219,7 +222,8 @@ func (rq *clientRequest) recoverPanic() {
 		"kind", rq.kind.String(), "err", fault, "stack", stacktrace.Stack())
 }
 
-// record is the [table.RecordFunc] of a request.
+// record is the [table.RecordFunc] of a request. If the protocol knows a reason not to count, such as [event.Failed], fill
+// reports it in the event's Uncounted.
 func (rq *clientRequest) record(rule *table.Rule, fill func(e *event.Event)) {
 	if !rq.tracked || rule == nil {
 		return
@@ -228,12 +232,14 @@ func (rq *clientRequest) record(rule *table.Rule, fill func(e *event.Event)) {
 
 	e := rq.newEvent(rule)
 	fill(e)
+	protocolReason := e.Uncounted
+
 	if len(e.Variables) > 0 {
 		var set variables.Set
 		set.AddAll(e.Variables)
 		rq.setVariables(e, &set, rule.Overrides)
 	}
 
-	rq.enrich(e, rule, nil)
+	rq.enrich(e, rule, nil, protocolReason)
 	rq.foldAndRecord(e, rule)
 }

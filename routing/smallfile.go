@@ -60,9 +60,9 @@ func (g *Gateway) recordFailedFile(rq *request, from fileSource) {
 	defer rq.recoverPanic()
 
 	e := rq.newEvent(rq.match.Rule)
-	e.Status, e.OriginHost, e.Uncounted = rq.status, from.host, event.Failed
+	e.Status, e.OriginHost = rq.status, from.host
 	rq.setFile(e, rq.match.File(rq.path, from.location))
-	rq.enrich(e, rq.match.Rule, nil)
+	rq.enrich(e, rq.match.Rule, nil, event.Failed)
 	g.opts.Recorder.Record(e)
 }
 

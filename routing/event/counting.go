@@ -43,64 +43,113 @@ const (
 // SetCountable decides whether an event counts, taken alone. The gateway may still find that it repeats an earlier one
 // (routing/repeat.go), and an imported export keeps its own decision.
 //
-// It needs the event's type, path, reference and Bot. Uncounted must already be [Failed] or [Withdrawn] if the request was refused,
-// [Route] if another route will count it, [Companion] if a manifest is known to be attached to an image, and
-// [Index] or [Visit] if the file is no download for this client. If the query selects the file, it must be the [FileReason] of that.
-// r is the request of the event, or nil if that is unknown. counts is the route's setting in the catalog;
-// if nil, the file name decides.
-func (e *Event) SetCountable(r *http.Request, counts *bool) {
+// It sets Countable and Uncounted, and reads neither. The event's type, path, reference, status and client must be set. r is the
+// event's request, or nil to judge the event without one. counts is the route's setting in the catalog; if it is nil, the
+// requested content decides.
+//
+// earlierReason is a reason not to count that the caller has already found, or "":
+//
+//   - [Failed] or [Withdrawn] if the request was refused. These take precedence over all other reasons.
+//   - For a download, a reason that the requested path doesn't show: [Route] if another route will count the download, or
+//     [Index], [Companion] or [Visit] because of the file that was served.
+//   - For a manifest, [Companion] if the manifest is known to be attached to an image.
+//
+// The last two kinds apply only if counts is nil.
+func (e *Event) SetCountable(r *http.Request, counts *bool, earlierReason string) {
 	// Microsoft Office fetches a link before it opens it in the browser. Its requests for images are views.
 	if e.Type == BinaryDownload && (strings.HasPrefix(e.UserAgent, "Microsoft Office") || strings.Contains(e.UserAgent, "ms-office")) {
 		e.Bot = true
 	}
-	e.Uncounted = e.uncountedReason(r, counts)
+	e.Uncounted = e.uncountedReason(r, counts, earlierReason)
 	// A bot's event stays countable, so that its repeats are folded too: reports can include bots.
 	e.Countable = e.Uncounted == "" || e.Uncounted == Bot
 }
 
-func (e *Event) uncountedReason(r *http.Request, counts *bool) string {
-	switch {
-	case e.Uncounted == Failed, e.Uncounted == Withdrawn:
-		return e.Uncounted
-	case e.Type == FileCheck:
+// uncountedReason returns the first reason not to count that applies to the event, or "".
+func (e *Event) uncountedReason(r *http.Request, counts *bool, earlierReason string) string {
+	if earlierReason == Failed || earlierReason == Withdrawn {
+		return earlierReason
+	}
+
+	switch e.Type {
+	case FileCheck:
 		return Check
-	case e.Type == BlobFetch:
+	case BlobFetch:
 		return Blob
-	case e.Type == IndexFetch:
+	case IndexFetch:
 		return Index
-	case r != nil && r.Method == http.MethodHead:
-		return Head
-	case r != nil && r.Method != http.MethodGet && e.Type != Custom && e.Type != PackageInstall:
-		return Method
-	case r != nil && prefetches(r.Header):
-		return Prefetch
-	case r != nil && e.Type == BinaryDownload && continuesDownload(r.Header):
-		return Range
-	case r != nil && (e.Type == BinaryDownload || e.Type == ManifestFetch) && e.Status != http.StatusOK && (r.Header.Get("If-None-Match") != "" || r.Header.Get("If-Modified-Since") != ""):
-		return Conditional
-	case r != nil && e.Type == UpdateCheck && r.Header.Get("Sec-Fetch-Mode") == "navigate":
-		return Visit
-	case e.Type == UpdateCheck:
+	}
+
+	if reason := e.requestReason(r); reason != "" {
+		return reason
+	}
+	if e.Type == UpdateCheck {
 		return Update
-	case counts != nil && !*counts:
+	}
+
+	// The route's setting overrides the content, in both directions.
+	if counts != nil && !*counts {
 		return Route
 	}
-	reason := ""
-	switch {
-	case counts != nil:
-	case e.Type == BinaryDownload:
-		reason = cmp.Or(FileReason(e.Path, e.program()), e.Uncounted)
-	case e.Type == ManifestFetch && e.Uncounted == Companion:
-		reason = Companion
-	case e.Type == ManifestFetch:
-		if reason = imageReason(e.Reference); reason == "" && inspects(e.Client) {
-			reason = Inspection
+	if counts == nil {
+		if reason := e.contentReason(earlierReason); reason != "" {
+			return reason
 		}
 	}
-	if reason == "" && e.Bot {
+
+	if e.Bot {
 		return Bot
 	}
-	return reason
+	return ""
+}
+
+// requestReason returns why the method or the headers of r keep the event from counting, or "". r may be nil.
+func (e *Event) requestReason(r *http.Request) string {
+	if r == nil {
+		return ""
+	}
+
+	requiresGet := e.Type != Custom && e.Type != PackageInstall
+	isFileOrManifest := e.Type == BinaryDownload || e.Type == ManifestFetch
+	sentWholeContent := e.Status == http.StatusOK
+
+	switch {
+	case r.Method == http.MethodHead:
+		return Head
+	case requiresGet && r.Method != http.MethodGet:
+		return Method
+	case prefetches(r.Header):
+		return Prefetch
+	case e.Type == BinaryDownload && continuesDownload(r.Header):
+		return Range
+	case isFileOrManifest && !sentWholeContent && isConditional(r.Header):
+		return Conditional
+	case e.Type == UpdateCheck && r.Header.Get("Sec-Fetch-Mode") == "navigate":
+		return Visit
+	}
+	return ""
+}
+
+// contentReason returns why the requested file or manifest doesn't count for the event's client, or "".
+func (e *Event) contentReason(earlierReason string) string {
+	switch e.Type {
+	case BinaryDownload:
+		return cmp.Or(FileReason(e.Path, e.program()), earlierReason)
+
+	case ManifestFetch:
+		if earlierReason == Companion || imageReason(e.Reference) == Companion {
+			return Companion
+		}
+		if inspects(e.Client) {
+			return Inspection
+		}
+	}
+	return ""
+}
+
+// isConditional reports whether a request asks for the content only if the client's copy is outdated.
+func isConditional(h http.Header) bool {
+	return h.Get("If-None-Match") != "" || h.Get("If-Modified-Since") != ""
 }
 
 // program returns the name of the client. For an application that updates itself through Sparkle, it returns "Sparkle".

@@ -21,6 +21,7 @@ func TestSetCountable(t *testing.T) {
 		request *http.Request
 		want    string
 		counts  *bool
+		earlier string
 	}{
 		"a download":                                 {event: file, request: get, want: ""},
 		"an imported download":                       {event: file, request: nil, want: ""},
@@ -30,7 +31,7 @@ func TestSetCountable(t *testing.T) {
 		"a verifier of signatures":                   {event: Event{Type: ManifestFetch, Client: "cosign"}, request: get, want: Inspection},
 		"an update watcher":                          {event: Event{Type: ManifestFetch, Client: "Tag-Watcher"}, request: get, want: Inspection},
 		"a file for an update watcher":               {event: Event{Type: BinaryDownload, Client: "Renovate"}, request: get, want: ""},
-		"a failed download":                          {event: Event{Type: BinaryDownload, Uncounted: Failed}, request: get, counts: &yes, want: Failed},
+		"a failed download":                          {event: Event{Type: BinaryDownload}, earlier: Failed, request: get, counts: &yes, want: Failed},
 		"an update check":                            {event: Event{Type: UpdateCheck}, request: get, want: Update},
 		"an update check opened in a browser":        {event: Event{Type: UpdateCheck}, request: request("GET", "Sec-Fetch-Mode", "navigate"), want: Visit},
 		"an appcast":                                 {event: Event{Type: BinaryDownload, Path: "/feed.json", UserAgent: "Rocket/1 Sparkle/2"}, want: Index},
@@ -74,12 +75,12 @@ func TestSetCountable(t *testing.T) {
 		"a range counted by its route":               {event: file, request: request("GET", "Range", "bytes=500-"), counts: &yes, want: Range},
 		"a file not counted by its route":            {event: file, request: get, counts: &no, want: Route},
 		"a signature of an image":                    {event: Event{Type: ManifestFetch, Reference: "sha256-" + strings.Repeat("a", 64) + ".sig"}, request: get, want: Companion},
-		"a manifest attached to an image":            {event: Event{Type: ManifestFetch, Reference: "sha256:1", Uncounted: Companion}, request: get, want: Companion},
-		"HEAD of a manifest attached to an image":    {event: Event{Type: ManifestFetch, Reference: "sha256:1", Uncounted: Companion}, request: request("HEAD"), want: Head},
+		"a manifest attached to an image":            {event: Event{Type: ManifestFetch, Reference: "sha256:1"}, earlier: Companion, request: get, want: Companion},
+		"HEAD of a manifest attached to an image":    {event: Event{Type: ManifestFetch, Reference: "sha256:1"}, earlier: Companion, request: request("HEAD"), want: Head},
 		"a bot requesting a Debian Release file":     {event: Event{Type: BinaryDownload, Path: "/deb/dists/stable/Release", Bot: true}, request: get, want: Index},
 	} {
 		e := tt.event
-		e.SetCountable(tt.request, tt.counts)
+		e.SetCountable(tt.request, tt.counts, tt.earlier)
 		if countable := tt.want == "" || tt.want == Bot; e.Uncounted != tt.want || e.Countable != countable {
 			t.Errorf("%s: got uncounted %q, countable %v; want %q, %v", name, e.Uncounted, e.Countable, tt.want, countable)
 		}

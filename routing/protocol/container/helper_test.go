@@ -171,7 +171,7 @@ func (g *gateway) recordOf(r *http.Request) table.RecordFunc {
 			e.Package = rule.Package.Name
 		}
 		fill(&e)
-		e.SetCountable(r, nil)
+		e.SetCountable(r, nil, e.Uncounted)
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.events = append(g.events, e)

@@ -88,7 +88,7 @@ func (n *recorder) recordOf(r *http.Request) table.RecordFunc {
 	return func(rule *table.Rule, fill func(e *event.Event)) {
 		e := &event.Event{Package: rule.Package.Name}
 		fill(e)
-		e.SetCountable(r, nil)
+		e.SetCountable(r, nil, e.Uncounted)
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.events = append(n.events, e)
