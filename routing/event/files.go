@@ -240,7 +240,11 @@ func isChecksumList(name string) bool {
 // shasums256, a signature or a bill of materials.
 func describesFiles(word string) bool {
 	if algorithm, rest, ok := strings.Cut(word, "sum"); ok && strings.Trim(rest, "s0123456789") == "" {
-		return algorithm == "check" || algorithm == "sha" || algorithm == "b2" || algorithm == "b3" || describesFiles(algorithm)
+		switch algorithm {
+		case "check", "sha", "b2", "b3":
+			return true
+		}
+		return describesFiles(algorithm)
 	}
 	switch strings.TrimSuffix(word, "s") {
 	case "md5", "sha1", "sha224", "sha256", "sha384", "sha512", "sha3", "blake2", "blake2b", "blake3", "digest",

@@ -77,7 +77,8 @@ func containsAddress(v event.Variable, version string, expected bool, client net
 		before, after := text[max(at[0]-2, 0):at[0]], text[at[1]:]
 		isInName := beforeVersion.MatchString(before) || afterVersion.MatchString(after)
 		fillsVersion := found == version || v.Value == version
-		isVersion := addr.Is4() && (expected && found == text || fillsVersion || IsVersionName(v.Name))
+		isWholeExpectedValue := expected && found == text
+		isVersion := addr.Is4() && (isWholeExpectedValue || fillsVersion || IsVersionName(v.Name))
 		if !isInName && !isVersion {
 			return true
 		}

@@ -63,5 +63,10 @@ func withSuffixOfFolder(dir, name, version string) string {
 
 // isVersionSuffix reports whether the text after a version's numbers belongs to it, as -stable does and -linux doesn't.
 func isVersionSuffix(text string) bool {
-	return text != "" && (text[0] == '-' || text[0] == '+' || text[0] == '.') && !namesPlatform(text)
+	if text == "" {
+		return false
+	}
+
+	startsWithSeparator := text[0] == '-' || text[0] == '+' || text[0] == '.'
+	return startsWithSeparator && !namesPlatform(text)
 }

@@ -95,7 +95,9 @@ func (n fileName) kind() FileKind {
 		return PageOrPart
 	case notArtifacts[n.extension]:
 		return Data
-	case isScript && (n.isInstaller() || !isBuild), n.isInstaller() && !isBuild && (n.extension == "" || n.extension == "py"):
+	case isScript && (n.isInstaller() || !isBuild):
+		return InstallScript
+	case n.isInstaller() && !isBuild && (n.extension == "" || n.extension == "py"):
 		return InstallScript
 	}
 	return Program
@@ -176,7 +178,13 @@ func cutExtension(name string) (stem, extension string) {
 func isFeed(stem string) bool {
 	found := false
 	for word := range strings.FieldsFuncSeq(stem, isSeparator) {
-		if found = found || feeds[word]; !found || !feeds[word] && word != "64" && !isPlatformWord(word) {
+		if feeds[word] {
+			found = true
+			continue
+		}
+
+		isPlatformSuffix := found && (word == "64" || isPlatformWord(word))
+		if !isPlatformSuffix {
 			return false
 		}
 	}
@@ -215,5 +223,8 @@ func isNamed(file, packageName string) bool {
 // architecture.
 func hasPlatform(escapedPath string) bool {
 	system, arch, _ := readWords(escapedPath)
-	return system != "" && system != "all" && system != "js" && system != "wasi" || arch != "" && arch != "all"
+	isPortable := system == "all" || system == "js" || system == "wasi"
+	namesSystem := system != "" && !isPortable
+	namesArch := arch != "" && arch != "all"
+	return namesSystem || namesArch
 }

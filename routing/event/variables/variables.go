@@ -239,7 +239,9 @@ func isPlatformWord(s string) bool {
 	}
 	word := strings.TrimRight(s, "0123456789")
 	_, _, known := systemAndArch(s)
-	return known || abis[word] || word != s && (word == "py" || word == "cp" || word == "pp")
+	endsInDigits := word != s
+	isPythonTag := endsInDigits && (word == "py" || word == "cp" || word == "pp")
+	return known || abis[word] || isPythonTag
 }
 
 // versionShape rates a value by whether it starts like a version.

@@ -141,7 +141,12 @@ func (x *Index) replace(value []byte) []byte {
 		return value
 	}
 	u, err := url.Parse(full)
-	if err != nil || u.Host == "" || u.User != nil || u.Fragment != "" || u.Path != path.Clean(u.Path) {
+	if err != nil || u.Host == "" {
+		return value
+	}
+
+	fitsInLink := u.User == nil && u.Fragment == "" && u.Path == path.Clean(u.Path)
+	if !fitsInLink {
 		return value
 	}
 	key := u.Host + u.Path

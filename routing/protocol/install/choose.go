@@ -40,7 +40,8 @@ func (builds Builds) complete(project string, files []string) {
 		return b.System == System{} && b.product == project && (strings.HasPrefix(b.format, ".tar") || b.format == ".tgz")
 	})
 	linuxHasZip := has(func(b build) bool { return b.OS == "linux" && b.format == ".zip" })
-	zipIsWindows := namesLinux && namesMac && !namesWindows && !hasSource && !linuxHasZip
+	lacksOnlyWindows := namesLinux && namesMac && !namesWindows
+	zipIsWindows := lacksOnlyWindows && !hasSource && !linuxHasZip
 	isMacApp := slices.ContainsFunc(files, func(file string) bool { return strings.HasSuffix(file, ".dmg") })
 
 	// Projects that began with Linux on amd64 keep that file's name when they add other systems.
@@ -54,7 +55,9 @@ func (builds Builds) complete(project string, files []string) {
 		b := &builds[i]
 		isPlainProgram := b.format == "" && b.product == project && !hasUsualLinux
 		isForNoOther := namesMac && (namesWindows || b.format != ".zip")
-		fillsGap := b.Arch == "" && isPlainProgram || b.Arch == "amd64" && b.product == project && isForNoOther
+		isPlainWithoutArch := b.Arch == "" && isPlainProgram
+		isUnclaimedAmd64 := b.Arch == "amd64" && b.product == project && isForNoOther
+		fillsGap := isPlainWithoutArch || isUnclaimedAmd64
 		switch {
 		case b.OS != "", b.format == ".bin": // rocket-arm.bin may be firmware
 		case isMacApp && !namesLinux && b.format == ".zip": // the app's folder

@@ -227,7 +227,12 @@ const maxName = 255
 // normalized returns the normalized name of a project (PEP 503), and whether name is valid:
 // letters, digits, "-", "_" and ".", with a letter or digit at both ends (PEP 508).
 func normalized(name string) (normal string, ok bool) {
-	if name == "" || len(name) > maxName || !isAlnum(name[0]) || !isAlnum(name[len(name)-1]) || !alnumOr(name, "-_.") {
+	if name == "" || len(name) > maxName {
+		return "", false
+	}
+
+	hasValidEnds := isAlnum(name[0]) && isAlnum(name[len(name)-1])
+	if !hasValidEnds || !alnumOr(name, "-_.") {
 		return "", false
 	}
 	return catalog.NormalizePythonProject(name), true

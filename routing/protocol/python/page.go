@@ -178,7 +178,12 @@ func resolve(base *url.URL, href string) *url.URL {
 		return nil
 	}
 	u, err := base.Parse(href)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+	if err != nil {
+		return nil
+	}
+
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	if !isHTTP || u.Host == "" || u.User != nil {
 		return nil
 	}
 	return u
@@ -211,9 +216,15 @@ type hashes []string
 func (h hashes) with(digest string) hashes {
 	digest = strings.ToLower(digest)
 	algorithm, value, _ := strings.Cut(digest, "=")
-	if len(algorithm) < 3 || len(algorithm) > 16 || !alnumOr(algorithm, "_-") ||
-		len(value) < 32 || len(value) > 128 || len(value)%2 != 0 || strings.Trim(value, "0123456789abcdef") != "" ||
-		len(h) == maxHashes || h.by(algorithm) != "" {
+
+	isAlgorithm := len(algorithm) >= 3 && len(algorithm) <= 16 && alnumOr(algorithm, "_-")
+	hasDigestLength := len(value) >= 32 && len(value) <= 128 && len(value)%2 == 0
+	isDigest := hasDigestLength && strings.Trim(value, "0123456789abcdef") == ""
+	if !isAlgorithm || !isDigest {
+		return h
+	}
+
+	if len(h) == maxHashes || h.by(algorithm) != "" {
 		return h
 	}
 	return append(h, digest)

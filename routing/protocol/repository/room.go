@@ -79,7 +79,13 @@ func within(f format, all []*candidate, old *previous, room int) (entries []Entr
 
 		taken := *c
 		isUnread := c.entries == nil
-		if needed := c.textSize(); isUnread && old.hadNoRoom[id] || !isUnread && size+needed > room {
+		needed := c.textSize()
+		lacksRoom := size+needed > room
+		if isUnread { // its size is unknown, so the last decision stands
+			lacksRoom = old.hadNoRoom[id]
+		}
+
+		if lacksRoom {
 			taken.entries = c.placeholder()
 			ended[id.packageID] = c.endsPackage()
 		} else {

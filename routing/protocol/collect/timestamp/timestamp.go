@@ -40,7 +40,11 @@ func Parse(s string) (time.Time, error) {
 		}
 	}
 	digits := len(s) - len(strings.TrimLeft(s, "0123456789"))
-	compact := digits == 8 || digits == 14 || digits == 17 || digits == 12 && (s[:2] == "19" || s[:2] == "20")
+
+	// A compact time is yyyymmdd, optionally followed by hhmm, hhmmss or hhmmss and milliseconds. Twelve digits may also be Unix
+	// time, so they must begin with a century.
+	isCompactMinute := digits == 12 && (s[:2] == "19" || s[:2] == "20")
+	compact := digits == 8 || isCompactMinute || digits == 14 || digits == 17
 	if digits == 17 {
 		s = s[:14] + "." + s[14:]
 	}
@@ -117,7 +121,10 @@ func calendar(s string) (time.Time, error) {
 		}
 	}
 	// A day can end with 24:00, and a minute with a leap second.
-	if c.bad || year == 0 || hour > 23 && (hour != 24 || minute+second+nanosecond > 0) || minute > 59 || second > 60 {
+	isEndOfDay := hour == 24 && minute+second+nanosecond == 0
+	isWithinDay := hour <= 23 && minute <= 59 && second <= 60
+	isValidClock := isWithinDay || isEndOfDay
+	if c.bad || year == 0 || !isValidClock {
 		return time.Time{}, errForm
 	}
 	if date := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC); int(date.Month()) != month || date.Day() != day {
@@ -155,7 +162,12 @@ func zone(s string) (offset int, ok bool) {
 			seconds = c.number(2, 2)
 		}
 	}
-	if sign == 0 || c.bad || hours > 15 || minutes > 59 || seconds > 59 || c.text != "" && !zoneName.MatchString(c.text) {
+
+	isInRange := hours <= 15 && minutes <= 59 && seconds <= 59
+	if sign == 0 || c.bad || !isInRange {
+		return 0, false
+	}
+	if c.text != "" && !zoneName.MatchString(c.text) {
 		return 0, false
 	}
 	offset = hours*3600 + minutes*60 + seconds
