@@ -90,7 +90,7 @@ func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (drop
 	return dropped
 }
 
-// addStated adds the variables of an object to set. The sender chose them on purpose, so none is dropped because of its name.
+// addStated adds the variables of an object to set. The sender chose them on purpose, so names such as "token" are kept.
 // Credentials are removed from URLs, except in variables that the package declares.
 func addStated(set *variables.Set, stated []event.Variable, p *catalog.Package) {
 	for _, v := range stated {

@@ -67,7 +67,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	g.opts.Recorder.Record(e)
 }
 
-// retractScripts records the install scripts that led to the download of a build again, so that they no longer count.
+// retractScripts finds the install scripts that led to the download of a build, and records them again as not counting.
 func (g *Gateway) retractScripts(build *event.Event) {
 	for _, script := range g.repeats.scripts.addBuild(build) {
 		g.opts.Recorder.Record(script)

@@ -17,8 +17,8 @@ func isLatest(rq *request) bool {
 	return hasOrigin(rq) && rq.kind != kindCheck && latest.Requested(&rq.match)
 }
 
-// serveLatest redirects the client to the newest version of a file. If no version is found, "latest" is passed on to the origin,
-// except in the two cases below.
+// serveLatest redirects the client to the newest version of a file. If no version is found, "latest" is passed on to the origin.
+// The client gets an error instead for a short link, or if the lookup failed at a host of releases.
 func (g *Gateway) serveLatest(rq *request) {
 	_, err := g.opts.Latest.Resolve(rq.r.Context(), &rq.match) // Resolve logs its errors
 

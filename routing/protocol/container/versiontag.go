@@ -78,9 +78,9 @@ func inLine(line, version string) bool {
 	return strings.HasPrefix(catalog.BareVersion(version), catalog.BareVersion(line)+".")
 }
 
-// movesBack reports whether tag is a moving tag that may be served with the version to in place of the version from. Each word of
-// the tag must be "latest", "stable", a release line of both versions (such as 1.4), or a word of the variant. A tag such as
-// sha-abc1234 doesn't qualify, because its clients want exactly one image.
+// movesBack reports whether a tag is a moving tag that may fall back from one version to another. Each word of the tag must be
+// "latest", "stable", a release line of both versions (such as 1.4), or a word of the variant. A tag such as sha-abc1234 doesn't
+// qualify, because its clients want exactly one image.
 func movesBack(tag, variant, from, to string) bool {
 	moving := append(strings.FieldsFunc(variant, isSeparator), "latest", "stable")
 	for _, word := range strings.FieldsFunc(tag, isSeparator) {

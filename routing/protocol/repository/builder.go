@@ -278,7 +278,7 @@ func (b *Builder) date(ctx context.Context, old *Index, all []releases.Known) ti
 	defer cancel()
 	date := timex.Latest(epoch, old.Date.Add(time.Second))
 	for _, k := range all {
-		req, _ := http.NewRequestWithContext(ctx, http.MethodHead, k.Project.Page(), nil) // the URL is valid, because the project's releases were read from this host
+		req, _ := http.NewRequestWithContext(ctx, http.MethodHead, k.Project.Page(), nil) // a known project has a valid URL
 		if resp, err := b.Hosts.RoundTrip(req); err == nil {
 			_ = resp.Body.Close()
 			there, _ := http.ParseTime(resp.Header.Get("Date")) // zero if the header is missing or invalid

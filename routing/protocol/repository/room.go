@@ -106,8 +106,8 @@ func within(f format, all []*candidate, old *previous, room int) (entries []Entr
 	return entries, size
 }
 
-// reachable returns the candidates of a package that may fit into the index. The list ends with the first candidate that didn't
-// fit and that [candidate.endsPackage].
+// reachable returns the candidates of a package that may fit into the index: all up to and including the first that didn't fit.
+// The highest release doesn't end the list; see [candidate.endsPackage].
 func reachable(list []*candidate, x *previous) []*candidate {
 	last := slices.IndexFunc(list, func(c *candidate) bool { return x.hadNoRoom[c.id()] && c.endsPackage() })
 	if last < 0 {

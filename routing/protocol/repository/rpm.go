@@ -13,7 +13,7 @@ import (
 )
 
 // rpm is the [format] of dnf and zypper. For them, each suite is a repository: repomd.xml, its signature, and the list of
-// packages, primary.xml. primary.xml isn't compressed, because nodes of all releases must serve the same bytes.
+// packages, primary.xml. The list isn't compressed, because nodes of all releases must serve the same bytes.
 type rpm struct{}
 
 // Paths in the folder of a distribution.
