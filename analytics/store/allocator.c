@@ -6,7 +6,7 @@
 #ifdef __GLIBC__
 #include <malloc.h>
 
-// It is null in builds of DuckDB without jemalloc.
+// This weak symbol is null if DuckDB was built without jemalloc.
 __attribute__((weak)) int duckdb_je_mallctl(const char *name, void *old, size_t *old_size, void *value, size_t size);
 
 // end_decay sets one of jemalloc's delays to zero, for future arenas and for those that exist.

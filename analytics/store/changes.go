@@ -12,16 +12,17 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// Stored rows change if a late row of a pull counts instead of them, or if another row has their unique ID.
+// A write can change stored rows in two ways: a late request of a pull changes which rows count, or a new row replaces the stored
+// row with the same unique ID.
 
-// storedRow is such a row, with its new value of counted.
+// storedRow identifies a stored row that a write changes or removes. counted is the new value of the row's column counted.
 type storedRow struct {
 	order   order
 	counted bool
 }
 
-// mark writes the positions of rows to a table that statements can join with, and returns the range
-// of their times.
+// mark writes the positions of rows to the temporary table marked, which later statements join. It notes the rows' days as
+// changed, and returns their earliest and latest time.
 func (w *write) mark(ctx context.Context, tx *sql.Tx, rows []storedRow) (lo, hi int64, err error) {
 	const create = `CREATE OR REPLACE TEMP TABLE marked (time TIMESTAMP, incarnation UUID, sequence UBIGINT, position INTEGER, counted BOOLEAN)`
 	if _, err := tx.ExecContext(ctx, create); err != nil {
@@ -65,8 +66,8 @@ func (w *write) recountStored(ctx context.Context, tx *sql.Tx) error {
 	return err
 }
 
-// takeMarkedFromFiles deletes marked rows from files. If keep is set, they are stored in the table
-// instead, with their new value of counted. Later statements of the transaction see the change.
+// takeMarkedFromFiles hides the marked rows that are in month files, by listing them in archive_gone. If keep is set, it inserts
+// them into events_raw with their new value of counted. Later statements of the transaction see the change.
 func (w *write) takeMarkedFromFiles(ctx context.Context, tx *sql.Tx, lo, hi int64, keep bool) error {
 	if !w.monthFiles.has(lo, hi) {
 		return nil
@@ -95,7 +96,8 @@ func (w *write) takeMarkedFromFiles(ctx context.Context, tx *sql.Tx, lo, hi int6
 	return w.noteGone(ctx, tx, files...)
 }
 
-// noteGone makes the views leave out the rows of files that archive_gone has.
+// noteGone records that archive_gone lists rows of the given files. If that is new for any file, it recreates the views, so that
+// they hide those rows.
 func (w *write) noteGone(ctx context.Context, tx *sql.Tx, files ...string) error {
 	gone := maps.Clone(w.monthFiles.gone)
 	for _, name := range files {

@@ -16,14 +16,14 @@ type tableColumn struct {
 	accessor
 }
 
-// accessor reaches one column's value in a row. Text columns have text, and all others write and read.
+// accessor gets and sets one column's value in a [Row]. Text columns set only the field text; all other columns set write and read.
 type accessor struct {
 	text func(*Row) *string
 
 	write func(*Row) driver.Value
 	read  func(*Row) any // returns the destination for Scan
 
-	// fromText is set if write returns a text in place of the column's type. It is the expression that converts it.
+	// fromText is set if write returns a string instead of the column's type. It is the SQL expression that converts the string.
 	fromText string
 }
 
@@ -51,7 +51,7 @@ func (a accessor) destination(r *Row) any {
 	return a.read(r)
 }
 
-// accessors has the columns that aren't texts of an event.
+// accessors maps column names to accessors, for all columns that aren't string fields of an event.
 var accessors = map[string]accessor{
 	"stream":   {text: func(r *Row) *string { return &r.order.node }},
 	"recorded": {text: func(r *Row) *string { return &r.recorded }},

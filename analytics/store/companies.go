@@ -14,13 +14,14 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/company"
 )
 
-// Rows and totals have the name of a company as it was recorded. The table company_names has each of these with its
-// key, the name to show for that key, and the domain of its group. Reports join it.
+// Rows and totals store a company's name as it was recorded. The table company_names maps each recorded name to a key that all
+// spellings share, the name to show for that key, and the domain of the company's group. Reports join this table.
 
 const companiesTable = `CREATE TABLE IF NOT EXISTS company_names (recorded_name VARCHAR, name_key VARCHAR, shown_name VARCHAR, group_domain VARCHAR);
 `
 
-// companies is that table in memory. A write changes it before its commit, because a failed one reads it again.
+// companies is the table company_names in memory. A write may change it before committing, because the store reloads the table
+// after a failed write.
 type companies struct {
 	keys  map[string]string // by recorded name
 	shown map[string]string // by key
@@ -39,7 +40,8 @@ func (c *companies) add(recorded string) (key string, respelled bool) {
 	return key, known
 }
 
-// spellings looks up recorded names. The result is valid while the caller holds mu.
+// spellings returns a function that lists all recorded spellings of a company's name. The function may be used only while the
+// caller holds mu.
 func (c *companies) spellings() report.Spellings {
 	byKey := sync.OnceValue(func() map[string][]string {
 		all := map[string][]string{}
@@ -58,7 +60,7 @@ func (c *companies) appendRows(conn *sql.Conn, recorded []string) error {
 	})
 }
 
-// nameCompanies adds the companies of rows that the table lacks.
+// nameCompanies adds the rows' company names to the table company_names, unless they are listed already.
 func (w *write) nameCompanies(ctx context.Context, tx *sql.Tx, rows []*Row) error {
 	c := &w.store.companies
 	var added []string
@@ -83,7 +85,8 @@ func (w *write) nameCompanies(ctx context.Context, tx *sql.Tx, rows []*Row) erro
 	return c.appendRows(w.store.engine.writer, added)
 }
 
-// readCompanies reads the table. It writes it again if it lacks names, as after a restore, or if this release gives them other keys.
+// readCompanies loads the table company_names into memory. It rewrites the table if names are missing, as after a restore, or if
+// this release derives other keys, spellings or domains from them.
 func (s *Store) readCompanies(ctx context.Context) error {
 	type entry struct{ key, shown, domain string }
 	stored := map[string]entry{}

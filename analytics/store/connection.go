@@ -44,7 +44,7 @@ func (c tidyConn) QueryContext(ctx context.Context, query string, args []driver.
 
 func (c tidyConn) Close() error {
 	if lostErr() == nil { // otherwise any statement may block
-		_, _ = c.ExecContext(context.Background(), "SELECT 1", nil) // it ends the pending one, even if it fails
+		_, _ = c.ExecContext(context.Background(), "SELECT 1", nil) // this ends a pending statement, even if it fails
 	}
 	return c.Conn.Close()
 }

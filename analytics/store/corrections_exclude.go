@@ -13,29 +13,29 @@ import (
 // Exclusions are applied in SQL, for one owner at a time: rows of the table are updated, and files are copied
 // (corrections_exclude_files.go).
 //
-// All statements use the rules and names with which the pass began. If these change meanwhile, the rows for which that makes
-// a difference are in scopes that wait for the next pass.
+// All statements use the rules and names from the start of the pass. If rules or names change meanwhile, the scopes of the
+// affected rows are queued for the next pass.
 
 // conditionMemory is the memory that a thread must have for each of [judge.Rules.Conditions], because DuckDB gives every
 // part of an expression a buffer. The rows of an owner with more conditions are judged in Go.
 const conditionMemory = 1 << 20
 
-// verdict is what an owner's exclusions mean for the rows of a pass.
+// verdict is an owner's exclusions as SQL, for the rows of a pass.
 type verdict struct {
-	value report.Statement // of the column exclusion
+	value report.Statement // the correct value of the column exclusion
 
-	rows    report.Statement // the condition for those of the owner
-	pulls   report.Statement // for those of them that join or leave a chain of pulls, so that other requests count
-	inPlace report.Statement // for the others
+	rows    report.Statement // selects the owner's rows in the pass
+	pulls   report.Statement // selects the subset that joins or leaves a chain of pulls, which must be recounted in Go
+	inPlace report.Statement // selects the remaining rows, which SQL can update
 }
 
-// outdated returns the condition for the rows that SQL changes.
+// outdated returns the condition for the rows that SQL can update and whose exclusion is wrong.
 func (v verdict) outdated() report.Statement {
 	return compose("%s AND exclusion IS DISTINCT FROM %s", v.inPlace, v.value)
 }
 
-// verdictOn returns a verdict that is right for the rows stored so far: a later one may have a new spelling of an
-// excluded company. The caller holds mu.
+// verdictOn returns the verdict for an owner. It is valid only for the rows stored so far, because a later row may bring a new
+// spelling of an excluded company. The caller holds mu.
 func (s *Store) verdictOn(p *pass, owner string) verdict {
 	owned, args := p.names.Owned(owner, report.RowSubject)
 	rows := compose("%s%s", p.exclusions, report.Statement{Text: owned, Args: args})
@@ -105,7 +105,8 @@ func (s *Store) exclude(ctx context.Context, p *pass, owner string) error {
 	return nil
 }
 
-// excludeInTable updates a slice of the table. As a transaction of the writer, it can't conflict with other changes of its rows.
+// excludeInTable updates the column exclusion in a slice of events_raw. It runs in a transaction of the writer, so it can't
+// conflict with other changes to these rows.
 func (s *Store) excludeInTable(ctx context.Context, p *pass, part slice, owner string) error {
 	return s.correct(ctx, p, func(w *write, tx *sql.Tx, _ map[pullKey]*span) error {
 		v := s.verdictOn(p, owner)
@@ -121,7 +122,8 @@ func (s *Store) excludeInTable(ctx context.Context, p *pass, part slice, owner s
 	})
 }
 
-// noteCorrected makes the write give days new totals. An expired day keeps its totals, although a file may still have its rows.
+// noteCorrected counts corrected rows, and marks their days for new totals. days maps each day to its number of corrected rows. An
+// expired day keeps its totals, although a month file may still contain its rows.
 func (w *write) noteCorrected(days map[int64]int64) {
 	for day, rows := range days {
 		if !w.monthFiles.expired.contains(day * microDay) {

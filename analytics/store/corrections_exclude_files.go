@@ -8,9 +8,9 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// A file with wrong exclusions is replaced by a copy, in the steps of a move (monthfiles_move.go). The copy has every row at its
-// old position, also those in archive_gone. So writes may take rows out of the file meanwhile. It also keeps the
-// file's age, so that exclusions don't postpone the rewrite that removes erased values.
+// A month file with wrong exclusions is replaced by a corrected copy, in the same steps as a move (monthfiles_move.go). The copy
+// keeps every row at its old position, even the rows listed in archive_gone, so writes may add to that list during the copy. The
+// copy also inherits the file's creation time, so that exclusions don't postpone the rewrite that removes erased values.
 
 var errNoRoomForCopies = errors.New("the disk is almost full; free some space, or wait an hour until replaced month files are deleted")
 
@@ -38,7 +38,7 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 		return err
 	}
 	err := s.engine.admit(ctx, needsBulkQuery, func() error {
-		s.engine.checkpointIfDue(ctx) // none is possible while a file or a snapshot is being written
+		s.engine.checkpointIfDue(ctx) // no checkpoint is possible while a file or a snapshot is being written
 		return report.ReadOnly(ctx, s, writeCopy)
 	})
 	if err != nil {
@@ -53,7 +53,8 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 	s.engine.mu.Lock()
 	defer s.engine.mu.Unlock()
 	if err != nil {
-		s.folder.retire([]file{old, corrected}) // the commit may have succeeded. The recorded one stays
+		// The commit may have succeeded despite the error. Whichever file the database records is kept.
+		s.folder.retire([]file{old, corrected})
 		return fileError("replace month file", s.folder.fileName(path), err)
 	}
 	s.folder.retire([]file{old})
@@ -61,17 +62,18 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 	return nil
 }
 
-// correctedRows returns a subquery for all rows of a file in their order. Conditions may become joins, which lose that
-// order. So the new column is computed and sorted alone, and the others only pass through.
+// correctedRows returns a subquery for all rows of a file, in their original order and with corrected exclusions. DuckDB may turn
+// conditions into joins, which lose the order. So only the new column is computed and sorted, and then joined to the other columns
+// by position.
 func (s *Store) correctedRows(f file, v verdict) report.Statement {
 	rows := report.Statement{Text: s.folder.numberedRows(f)}
 	column := compose("SELECT CASE WHEN %s THEN %s ELSE exclusion END AS corrected FROM %s ORDER BY row", v.inPlace, v.value, rows)
 	return compose("(SELECT * REPLACE (corrected AS exclusion) FROM %s POSITIONAL JOIN (%s))", rows, column)
 }
 
-// replaceFile records a copy with the same rows in the place of a file.
+// replaceFile records corrected in place of old. Both files must contain the same rows at the same positions.
 func (w *write) replaceFile(ctx context.Context, tx *sql.Tx, old, corrected file) error {
-	if err := w.store.folder.markDeletable(old); err != nil { // for a crash right after the commit
+	if err := w.store.folder.markDeletable(old); err != nil { // so that the next start deletes it after a crash
 		return err
 	}
 
@@ -95,7 +97,8 @@ func (w *write) replaceFile(ctx context.Context, tx *sql.Tx, old, corrected file
 	return w.store.folder.makeViews(ctx, tx, next)
 }
 
-// retiredBytes is [monthFolder.retiredBytes] for a caller that doesn't hold mu. Each exclusion may add a copy of all files.
+// retiredBytes is [monthFolder.retiredBytes] for a caller that doesn't hold mu. The size can be large, because each exclusion may
+// replace all month files.
 func (s *Store) retiredBytes() int64 {
 	s.engine.mu.Lock()
 	defer s.engine.mu.Unlock()

@@ -17,9 +17,9 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// A pass judges the rows of some scopes of the table unjudged again, and then removes these scopes. It finds the rows
-// without blocking the writer, and judges them in small transactions between its writes. A row that already has
-// the right judgement isn't written, so after a crash, the pass simply starts again.
+// A pass takes some scopes from the table unjudged, judges their rows again, and then deletes the scopes. It finds the rows
+// without blocking the writer, and judges them in small transactions between other writes. Rows whose judgement is already right
+// aren't written, so after a crash, the pass simply starts again.
 //
 // If nothing but the column exclusion can change, SQL sets it where the row is (corrections_exclude.go). All other rows are read, judged
 // in Go and written again (corrections_rewrite.go).
@@ -27,14 +27,14 @@ import (
 const (
 	// maxPassScopes limits the size of a pass's condition.
 	maxPassScopes = 64
-	// scopeMemory is the memory that a thread must have for each of them, because filters may become joins.
+	// scopeMemory is the memory that a DuckDB thread needs for each scope of a pass, because filters may become joins.
 	scopeMemory = 32 << 20
 )
 
 // threadMemory returns the share of [Options.MemoryLimit] of one of DuckDB's threads.
 func (s *Store) threadMemory() int64 { return s.opts.MemoryLimit / int64(max(1, s.opts.Threads)) }
 
-// errReloaded ends a pass whose database has failed or was replaced. The next one starts again.
+// errReloaded ends a pass if the database has failed or was replaced meanwhile. The next pass starts from the beginning.
 var errReloaded = errors.New("the database was read again")
 
 // pass is one call of [Store.Rejudge].
@@ -44,10 +44,10 @@ type pass struct {
 	names  *report.Names
 	epoch  int
 
-	exclusions report.Statement // the condition of the scopes with [judge.Scope.OnlyExcludes]
-	others     report.Statement // that of the other scopes
+	exclusions report.Statement // selects the rows in scopes with [judge.Scope.OnlyExcludes]
+	others     report.Statement // selects the rows in all other scopes
 	erases     bool
-	changed    int // rows
+	changed    int // number of rows corrected so far
 }
 
 // runJudge judges rows again whenever the rules change.
@@ -59,7 +59,7 @@ func (s *Store) runJudge(ctx context.Context) {
 		}
 
 		wake := s.judging.wake
-		pause := maintainInterval // names change without a wake-up
+		pause := maintainInterval // poll, because a change of names sends no wake-up
 		if err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot apply changed exclusions, networks or variables to stored events; retrying", "err", err)
 			wake = nil
@@ -74,14 +74,15 @@ func (s *Store) runJudge(ctx context.Context) {
 	}
 }
 
-// Rejudge judges the rows that changed rules concern. It returns false if there was nothing to do. [Store.Serve] calls it.
+// Rejudge runs one pass over the stored rows that changed rules may affect. It returns false if there was nothing to do.
+// [Store.Serve] calls it.
 func (s *Store) Rejudge(ctx context.Context) (more bool, err error) {
 	p, err := s.beginPass(ctx)
 	if err != nil || p == nil {
 		return false, err
 	}
 
-	// A move would put rows that the pass hasn't reached into files that it doesn't know.
+	// The rewrite slot keeps moves out. A move could put rows that aren't judged yet into new files, where the pass would miss them.
 	start := time.Now()
 	err = s.engine.admit(ctx, needsRewrite, func() error {
 		if err := s.runPass(ctx, p); err != nil {
@@ -147,7 +148,7 @@ func (s *Store) runPass(ctx context.Context, p *pass) error {
 		return err
 	}
 
-	// Exclusions come last, because their filters mean the corrected values.
+	// Exclusions come last, because their filters must see the corrected values.
 	owners, err := s.findOwners(ctx, p)
 	if err != nil {
 		return err
@@ -165,7 +166,7 @@ func (s *Store) scan(ctx context.Context, f func(*sql.Conn) error) error {
 	return s.Heavy(ctx, func() error { return report.ReadOnly(ctx, s, f) })
 }
 
-// compose puts statements in the place of each %s, with their parameters.
+// compose replaces each %s in format with the text of a statement, and concatenates the statements' parameters.
 func compose(format string, parts ...report.Statement) (whole report.Statement) {
 	var texts []any
 	for _, part := range parts {
@@ -176,7 +177,8 @@ func compose(format string, parts ...report.Statement) (whole report.Statement) 
 	return whole
 }
 
-// correction changes stored rows in a write without messages. It adds the chains of pulls that rows leave to touched.
+// correction changes stored rows, as part of a write that has no messages. If it removes a row from a chain of pulls, it adds the
+// chain to touched.
 type correction func(w *write, tx *sql.Tx, touched map[pullKey]*span) error
 
 // correct runs one transaction of a pass.
@@ -193,7 +195,7 @@ func (s *Store) correct(ctx context.Context, p *pass, change correction) error {
 	return err
 }
 
-// selectRows joins the conditions of the scopes.
+// selectRows builds p.exclusions and p.others from the conditions of the pass's scopes.
 func (p *pass) selectRows(ctx context.Context, db database) error {
 	p.exclusions.Add("(false")
 	p.others.Add("(false")
@@ -236,7 +238,7 @@ func (p *pass) selectRows(ctx context.Context, db database) error {
 	return nil
 }
 
-// relabelledNetworks returns the ASNs of the rows that the rules give another type or company.
+// relabelledNetworks returns the ASNs of the stored rows whose network type or company the rules would change.
 func relabelledNetworks(ctx context.Context, db database, rules *judge.Rules) ([]string, error) {
 	const labels = `SELECT DISTINCT asn, network_owner, network_source, network_type, company, company_domain, confidence, recorded
 		FROM events_all WHERE asn IS NOT NULL`
@@ -255,7 +257,8 @@ func relabelledNetworks(ctx context.Context, db database, rules *judge.Rules) ([
 	return slices.Collect(maps.Keys(numbers)), err
 }
 
-// listUnjudgedDays tells reports which days may change. Only a pass writes that table, so it needn't block the writer.
+// listUnjudgedDays adds the days of the selected rows to the table unjudged_days, from which reports learn that figures may still
+// change. Only a pass writes that table, so the writer needn't be blocked.
 func (s *Store) listUnjudgedDays(ctx context.Context, rows report.Statement) error {
 	insert := func(conn *sql.Conn) error {
 		_, err := conn.ExecContext(ctx, `INSERT INTO unjudged_days
@@ -273,13 +276,14 @@ func (s *Store) finishPass(ctx context.Context, p *pass) error {
 		return errReloaded
 	}
 
-	// The pass reads the table before the files, so it may have missed rows that went from one to the other.
+	// The pass reads the table before the files, so it may have missed rows that moved from a file to the table meanwhile. In that
+	// case, all scopes stay for another pass.
 	j := &s.judging
 	if j.leftFiles {
 		return nil
 	}
 
-	// An exclusion that was deleted during its own pass needs another one.
+	// A scope that was queued again during the pass, for example because its exclusion was deleted, needs another pass.
 	var done []string
 	for scope, change := range p.scopes {
 		if j.unjudged[scope] == change {
@@ -288,7 +292,7 @@ func (s *Store) finishPass(ctx context.Context, p *pass) error {
 	}
 
 	return s.engine.transact(ctx, func(tx *sql.Tx) error {
-		// The rows of missing files are judged at the start after the files were restored.
+		// While month files are missing, the scopes stay in the table, so that the files' rows are judged once they are back.
 		if len(done) > 0 && !s.Partial() {
 			if _, err := tx.ExecContext(ctx, `DELETE FROM unjudged WHERE scope IN (SELECT unnest(?::VARCHAR[]))`, done); err != nil {
 				return err

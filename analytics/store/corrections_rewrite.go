@@ -56,7 +56,7 @@ func (w *write) judgeStale(ctx context.Context, tx *sql.Tx, part slice, selected
 	var changed, sameChain []*Row
 	for i := range rows {
 		r := &rows[i]
-		if w.monthFiles.expired.contains(r.order.time) { // its file waits for the end of the month
+		if w.monthFiles.expired.contains(r.order.time) { // an expired row stays in its file until the whole month expires
 			continue
 		}
 

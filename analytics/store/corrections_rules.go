@@ -13,49 +13,49 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// Each row is judged when it is written. The table judged_by has the scopes of the rules in use. When the rules change, one
-// transaction replaces them, and adds those that came or went to the table unjudged. So at all times:
+// Each row is judged when it is written. The table judged_by lists the scopes of the rules in use. When the rules change, one
+// transaction updates that list, and queues each added or removed scope in the table unjudged. So at all times:
 //
 //	A row has the judgement of the rules in judged_by, or is in a scope of unjudged.
 //
 // That also holds for a copy of the database on a node with another catalog. corrections_pass.go empties unjudged.
 
-// judgingTables creates the tables for that. unjudged_days is for reports, and erased has the times at which
-// rows lost variables that the file of the database may still contain (corrections_scrub.go).
+// judgingTables creates the tables for corrections. unjudged_days lists the days that a running pass may change, for reports.
+// erased lists the times of erasures whose values may still be in the database file (corrections_scrub.go).
 const judgingTables = `CREATE TABLE IF NOT EXISTS judged_by (scope VARCHAR NOT NULL);
 CREATE TABLE IF NOT EXISTS unjudged (scope VARCHAR NOT NULL);
 CREATE TABLE IF NOT EXISTS unjudged_days (day DATE NOT NULL, owner VARCHAR, package_id VARCHAR, pixel_id VARCHAR);
 CREATE TABLE IF NOT EXISTS erased (time TIMESTAMP NOT NULL);
 `
 
-// judging is the state of these tables in memory. Scopes are [judge.Scope] as JSON. engine.mu guards it, except for
-// wanted and wake.
+// judging mirrors the tables judged_by and unjudged in memory. The keys of its maps are [judge.Scope] values as JSON. engine.mu
+// guards all fields except wanted and wake.
 type judging struct {
 	wanted atomic.Pointer[judge.Rules] // nil until the catalog is known
 	wake   chan struct{}               // capacity 1
 
-	rules *judge.Rules  // in use; nil until wanted ones were adopted
-	names *report.Names // with which their scopes were made
+	rules *judge.Rules  // the rules in use; nil until adoptRules has adopted wanted
+	names *report.Names // the names from which the scopes in judgedBy were built
 
 	judgedBy map[string]bool
-	unjudged map[string]int // with the value of changes when each was added last
+	unjudged map[string]int // for each scope, the value of changes when it was last queued
 	changes  int
 
 	leftFiles bool // a late pull has moved rows from files to the table
 }
 
-// SetRules sets the rules by which new rows are judged, and stored ones again in the background. It never blocks.
+// SetRules sets the rules for judging new rows. Stored rows are judged again in the background. SetRules never blocks.
 func (s *Store) SetRules(r *judge.Rules) {
 	s.judging.wanted.Store(r)
 	loop.Wake(s.judging.wake)
 }
 
 func encodeScope(scope judge.Scope) string {
-	text, _ := json.Marshal(scope) // strings can't fail
+	text, _ := json.Marshal(scope) // encoding strings can't fail
 	return string(text)
 }
 
-// read reads the tables. The rules are compared with them before they are used again.
+// read loads the tables judged_by and unjudged. It clears the rules in use, so that adoptRules compares the rules with the tables again.
 func (j *judging) read(ctx context.Context, db database) error {
 	j.rules, j.names = nil, nil
 	j.judgedBy, j.unjudged = map[string]bool{}, map[string]int{}
@@ -78,19 +78,19 @@ func (j *judging) read(ctx context.Context, db database) error {
 	return nil
 }
 
-// adoptRules begins to use the wanted rules, if they or the names have changed. Without any, it gives up those in
-// use, because the caller may write rows that they haven't judged. The caller holds mu, and has called ensureOpen.
+// adoptRules puts the wanted rules into use if the rules or the names have changed. If no rules are set, it moves all scopes from
+// judged_by to unjudged, because the caller may write rows that no rule has judged. The caller holds mu, and has called ensureOpen.
 func (s *Store) adoptRules(ctx context.Context) error {
 	j := &s.judging
 	rules := j.wanted.Load()
 	if rules != j.rules {
-		if err := s.updateNames(ctx); err != nil { // the rules have an owner's new name
+		if err := s.updateNames(ctx); err != nil { // the rules may already use an owner's new name
 			return err
 		}
 	}
 
 	names := s.names.Load()
-	if rules == j.rules && names == j.names { // readNames makes names that aren't nil
+	if rules == j.rules && names == j.names { // never true after a reload: j.names is nil then, and names isn't
 		return nil
 	}
 
@@ -113,7 +113,7 @@ func (s *Store) adoptRules(ctx context.Context) error {
 	return nil
 }
 
-// missingIn returns the scopes of others that a set lacks.
+// missingIn returns the scopes that are in others but not in set.
 func missingIn(set, others map[string]bool) (list []string) {
 	for scope := range others {
 		if !set[scope] {
@@ -154,7 +154,7 @@ func (s *Store) replaceScopes(ctx context.Context, came, went []string) error {
 	})
 }
 
-// judgeRow judges a row by the rules in use. Without any, the row keeps the judgement that it has.
+// judgeRow judges a row by the rules in use. If no rules are in use, the row stays unchanged.
 func (j *judging) judgeRow(r *Row) {
 	if j.rules == nil {
 		return
@@ -163,14 +163,14 @@ func (j *judging) judgeRow(r *Row) {
 	variables := len(r.Variables)
 	r.recorded = j.rules.Judge(r.Event, j.names.Owner(r.subject()), r.recorded)
 
-	// The catalog's texts aren't clean, and an erased value may end within a character of another text.
+	// Clean the texts again: values from the catalog may not be [clean], and erasing a value from a text may split a UTF-8 character.
 	hasNewTexts := r.recorded != "" || len(r.Variables) != variables
 	if hasNewTexts {
 		r.ReplaceTexts(clean)
 	}
 }
 
-// Judged reports whether all rows have the judgement of the newest rules and names.
+// Judged reports whether all rows have been judged with the newest rules and names.
 func (s *Store) Judged() bool {
 	s.engine.mu.Lock()
 	defer s.engine.mu.Unlock()

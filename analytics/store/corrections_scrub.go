@@ -14,15 +14,15 @@ import (
 // DuckDB leaves deleted rows in its file, and doesn't overwrite the blocks that it frees. So after a variable was erased,
 // the tables are copied to a new file.
 
-// scrubDelay is the time between the last erasure and the copy. By then, the totals of its days were computed again, which
-// may have had the values as versions or pages.
+// scrubDelay is the time between the last erasure and the copy. It leaves time to recompute the totals of the affected days, which
+// may contain erased values as versions or pages.
 const scrubDelay = time.Hour
 
 const (
-	// Closing the database waits for its readers, while no others can begin. So the copy is only made, and only
-	// installed, at a moment without any. scrubPatience is how long to wait for one.
-	scrubPatience = 5 * time.Second
-	// scrubPause is the time after a copy that wasn't installed, because writes have waited for it.
+	// scrubIdleTimeout is how long a scrub waits for a moment without readers, both to make the copy and to install it. Closing
+	// the database would otherwise wait for running queries, and no new query could begin meanwhile.
+	scrubIdleTimeout = 5 * time.Second
+	// scrubPause is the minimum time between two attempts, because writes wait during each copy, even if it isn't installed.
 	scrubPause = 30 * time.Minute
 )
 
@@ -30,8 +30,9 @@ var errBusy = errors.New("a query or an export is still running")
 
 // noteErasure records that files must be written again, after a pass has erased variables.
 //
-// A pass doesn't see the rows of expired days, which stay in their file until its whole month has expired. Any entry in
-// archive_gone makes [Store.MoveMonth] rewrite a file, which leaves them out. No row has the number -1.
+// A pass doesn't see the rows of expired days, which stay in their month file until the whole month has expired. So each such file
+// gets an entry in archive_gone for the nonexistent row -1. Any entry there makes [Store.MoveMonth] rewrite the file, and the
+// rewrite drops expired rows.
 func noteErasure(ctx context.Context, tx *sql.Tx) error {
 	_, err := tx.ExecContext(ctx, `INSERT INTO erased VALUES (?)`, time.Now().UTC())
 	if err != nil {
@@ -80,7 +81,7 @@ func (s *Store) scrub(ctx context.Context, db *sql.DB, now time.Time) (scrubbed 
 		return false, nil
 	}
 
-	// This copy takes no bulk slot, because the holder of one may be waiting for mu.
+	// This copy takes no bulk slot, because a job that holds the slot may be waiting for mu.
 	copying, done := s.Disposable(ctx)
 	defer done()
 	path, err := s.engine.writeDatabase(copying, func(conn *sql.Conn, to string) error {
@@ -94,7 +95,7 @@ func (s *Store) scrub(ctx context.Context, db *sql.DB, now time.Time) (scrubbed 
 	}
 
 	err = errBusy
-	isIdle = s.engine.awaitNoReaders(ctx, db, 1) // the copy is our own file
+	isIdle = s.engine.awaitNoReaders(ctx, db, 1) // the one expected file is the copy
 	if isIdle {
 		err = s.engine.install(ctx, func() error { return renameDatabase(path, s.opts.Dir) })
 	}
@@ -106,10 +107,10 @@ func (s *Store) scrub(ctx context.Context, db *sql.DB, now time.Time) (scrubbed 
 	return true, nil
 }
 
-// awaitNoReaders waits briefly until only the writer has a connection, and [Store.ExportDir] has only the caller's own
-// files. Others are being sent, and opening the database would delete them.
+// awaitNoReaders waits until only the writer uses a connection, and [Store.ExportDir] contains at most ownFiles files. Any further
+// file is still being sent, and reopening the database would delete it. awaitNoReaders returns false after scrubIdleTimeout.
 func (e *engine) awaitNoReaders(ctx context.Context, db *sql.DB, ownFiles int) bool {
-	ctx, cancel := context.WithTimeout(ctx, scrubPatience)
+	ctx, cancel := context.WithTimeout(ctx, scrubIdleTimeout)
 	defer cancel()
 
 	err := loop.Until(ctx, 5*time.Millisecond, func() bool {

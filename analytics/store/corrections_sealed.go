@@ -18,20 +18,21 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// The rows of a file that only an archive has never enter the database. They are judged in Go, which writes a patch: a line of
-// JSON for each row, with the texts that change. DuckDB then reads the file and the patch side by side. So the copy has the
-// file's columns, whatever its schema, and all other values pass through untouched.
+// Erasures also apply to files that exist only in an archive, without loading them into the database. Go judges the rows and
+// writes a patch: one line of JSON per row, with the texts that change. DuckDB then reads the file and the patch side by side, and
+// writes a copy. So the copy keeps the file's columns, whatever its schema version, and all other values pass through untouched.
 
-// FileEraser applies erasures to files of events that its store doesn't have.
+// FileEraser applies erasures to Parquet files of events that aren't part of the store.
 type FileEraser struct {
 	Store *Store
 	Rules *judge.Rules
 }
 
-// Erase returns how many rows of a file the erasures change. If there are any and to isn't empty, it writes a copy without
-// the erased values there, and compares that with the file.
+// Erase returns how many rows the erasures change in the file at from. If any row changes and to isn't empty, Erase writes a copy
+// without the erased values to that path, and verifies the copy against the original.
 //
-// Both paths must be below [Store.ExportDir] and unused so far, and from must be in the folders of a month file.
+// Both paths must be below [Store.ExportDir], and must not have been used before. Like a month file, from must be in folders that
+// name its owner and month.
 func (e FileEraser) Erase(ctx context.Context, from, to string) (changed int64, err error) {
 	s := e.Store
 	x := &fileErasure{FileEraser: e, from: from, patch: from + ".patch", names: s.Names(ctx), patched: map[string]bool{}}
@@ -56,19 +57,19 @@ func (e FileEraser) Erase(ctx context.Context, from, to string) (changed int64, 
 	return x.changed, s.readWith(ctx, needsBulkQuery, write)
 }
 
-// fileErasure is the work on one file.
+// fileErasure is the state of one call of [FileEraser.Erase].
 type fileErasure struct {
 	FileEraser
 	from, patch string // paths
 	names       *report.Names
 
-	columns []string // of the file
-	version int64    // of its schema
+	columns []string // the file's columns
+	version int64    // the file's schema version
 	rows    int64
 
 	patched map[string]bool // columns that change in any row
-	changed int64           // rows
-	bytes   int64           // of all new values
+	changed int64           // number of rows that change
+	bytes   int64           // total length of the new values
 }
 
 // describe reads the columns of the file and the number of its rows.
@@ -80,7 +81,7 @@ func (x *fileErasure) describe(ctx context.Context, conn *sql.Conn) (err error) 
 
 	for _, name := range x.columns {
 		c := event.ColumnNamed(name)
-		if c == nil { // it might have an erased value
+		if c == nil { // the unknown column might contain an erased value
 			return fmt.Errorf("the file has the unknown column %q; install a newer version", name)
 		}
 		x.version = max(x.version, c.Since)
@@ -88,12 +89,12 @@ func (x *fileErasure) describe(ctx context.Context, conn *sql.Conn) (err error) 
 	return conn.QueryRowContext(ctx, "SELECT count(*) FROM "+withoutFolders(x.from)).Scan(&x.rows)
 }
 
-// withoutFolders returns the table of a file, without the columns in its path.
+// withoutFolders returns the SQL table expression that reads a Parquet file without deriving columns from its folder names.
 func withoutFolders(name string) string {
 	return "read_parquet(" + literal(name) + ", hive_partitioning = false)"
 }
 
-// rowPatch has the new values of a row by column, as texts. An empty one is NULL.
+// rowPatch maps the changed columns of a row to their new values. An empty string stands for NULL.
 type rowPatch map[string]string
 
 // writePatch judges the rows of the file, a slice at a time.
@@ -126,7 +127,7 @@ func (x *fileErasure) writePatch(ctx context.Context) error {
 	return errors.Join(buffer.Flush(), f.Close())
 }
 
-// readErasable returns those of the rows [first, end) that an erasure may change.
+// readErasable returns the rows with numbers in [first, end) that an erasure may change.
 func (x *fileErasure) readErasable(ctx context.Context, first, end int64) (rows []Row, err error) {
 	var from report.Statement
 	from.Add("(SELECT file_row_number AS row, " + fromFile(x.version) + " FROM " + parquetFile(x.from) + ")")
@@ -143,12 +144,12 @@ func (x *fileErasure) readErasable(ctx context.Context, first, end int64) (rows 
 	return rows, err
 }
 
-// eraseRow applies the erasures to a row, and notes what has changed.
+// eraseRow applies the erasures to a row, adds the changes to the counters, and returns the row's patch.
 func (x *fileErasure) eraseRow(r *Row) rowPatch {
 	before := *r
 	before.Event = new(*r.Event)
 	r.recorded = x.Rules.EraseFinal(r.Event, x.names.Owner(r.subject()), r.recorded)
-	r.ReplaceTexts(clean) // an erased value may end within a character
+	r.ReplaceTexts(clean) // erasing a value may split a UTF-8 character
 
 	patch := rowPatch{}
 	for _, c := range tableColumns {
@@ -166,7 +167,7 @@ func (x *fileErasure) eraseRow(r *Row) rowPatch {
 	return patch
 }
 
-// withPatch returns what follows FROM to read each row f of the file with its patch p.
+// withPatch returns a FROM clause, without the keyword, that joins each row f of the file with its patch p.
 func (x *fileErasure) withPatch() string {
 	types := slicesx.Join(slices.Sorted(maps.Keys(x.patched)), ", ", func(name string) string { return literal(name) + ": 'VARCHAR'" })
 
@@ -195,7 +196,7 @@ func (x *fileErasure) copyTo(to string) string {
 	return fmt.Sprintf("COPY (SELECT %s FROM %s) TO %s (%s)", values, x.withPatch(), literal(to), x.Store.opts.parquetOptions())
 }
 
-// compare returns an error unless the copy has each row of the file in its place, and differs from it exactly by the patch.
+// compare verifies that the copy contains each row of the original at the same position, and differs only by the patch.
 func (x *fileErasure) compare(ctx context.Context, conn *sql.Conn, to string) error {
 	isChanged := slicesx.Join(x.columns, " OR ", func(name string) string { return "c." + name + " IS DISTINCT FROM f." + name })
 	isWrong := slicesx.Join(x.columns, " OR ", func(name string) string { return "c." + name + " IS DISTINCT FROM " + x.newValue(name) })

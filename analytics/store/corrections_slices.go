@@ -11,16 +11,16 @@ import (
 
 // slice is a part of the stored rows that one transaction judges.
 type slice struct {
-	file     string // "": the table
+	file     string // path of a month file, or "" for the table events_raw
 	from, to int64  // [from, to): times in microseconds or, in a file, numbers of rows
-	rows     int64  // that the pass selects
+	rows     int64  // number of rows that the pass selects
 
-	// An hour of the table with too many rows is divided by a hash.
+	// If one hour of the table has too many rows, they are divided by hash into several slices. This slice is number part of parts.
 	part, parts int64
 }
 
-// findSlices divides the selected rows into slices of about [Options.JudgeRows]. Those of the table come first, so that
-// the rows that leave their files aren't read twice.
+// findSlices divides the selected rows into slices of about [Options.JudgeRows] rows. The table's slices come before the files'
+// slices, so that rows which a correction moves from a file to the table aren't read twice.
 func (s *Store) findSlices(ctx context.Context, selected report.Statement) (list []slice, err error) {
 	limit := s.opts.JudgeRows
 	var counts report.Statement
@@ -62,13 +62,13 @@ func (sl slice) inTable() string {
 		timestamp(sl.from), timestamp(sl.to), sl.parts, sl.part)
 }
 
-// numberedRows returns a subquery for all rows of a file, with their position as row. It reads the file directly, because
-// the views would compare it with all of archive_gone.
+// numberedRows returns a subquery for all rows of a file, with each row's position in the column row. It reads the file directly,
+// because the views would join the file with all of archive_gone.
 func (m *monthFolder) numberedRows(f file) string {
 	return "(SELECT file_row_number AS row, " + fromFile(f.version) + " FROM " + parquetFile(m.fileName(f.path)) + ")"
 }
 
-// rowsOf returns what follows FROM to read the selected rows of a slice.
+// rowsOf returns a FROM clause, without the keyword, for the selected rows of a slice.
 func (s *Store) rowsOf(sl slice, selected report.Statement) (from report.Statement) {
 	if sl.file == "" {
 		from.Add("events_raw WHERE " + sl.inTable())

@@ -16,7 +16,7 @@ import (
 type days struct {
 	rolled  map[int64]bool
 	waiting map[int64]time.Time // days with rows but without rollups, with the time of the last write; zero if before the start
-	months  map[int64]bool      // whose uniques are merged
+	months  map[int64]bool      // months whose unique counts are merged
 }
 
 // hasRowsOrRollups reports whether anything is stored for a day.
@@ -38,7 +38,7 @@ func readDays(ctx context.Context, conn *sql.Conn) (days, error) {
 		{"SELECT (year(month) * 12 + month(month) - 1)::BIGINT FROM rolled_months", func(month int64) { d.months[month] = true }},
 		{"SELECT (day - DATE '1970-01-01')::BIGINT FROM rolled_days", func(day int64) { d.rolled[day] = true }},
 		{"SELECT (day - DATE '1970-01-01')::BIGINT FROM unrolled_days", addWaiting},
-		// Files may have no rows for a day. Its rollups are then empty.
+		// Add each day in the period of a month file that isn't rolled up. If such a day has no rows, it gets empty rollups.
 		{`SELECT DISTINCT d FROM (SELECT unnest(range((oldest::DATE - DATE '1970-01-01')::BIGINT, (newest::DATE - DATE '1970-01-01')::BIGINT + 1)) AS d FROM archive_files)
 			WHERE DATE '1970-01-01' + d::INTEGER NOT IN (SELECT day FROM rolled_days)`, addWaiting},
 	}
@@ -55,8 +55,7 @@ func readDays(ctx context.Context, conn *sql.Conn) (days, error) {
 	return d, d.saveWaiting(ctx, conn)
 }
 
-// saveWaiting writes the days with rows but without rollups to a table, for reports. It does nothing if the table
-// has them already.
+// saveWaiting writes d.waiting to the table unrolled_days, which reports read. It does nothing if the table is up to date.
 func (d *days) saveWaiting(ctx context.Context, conn *sql.Conn) error {
 	listed, err := column[int64](ctx, conn, "SELECT (day - DATE '1970-01-01')::BIGINT AS n FROM unrolled_days ORDER BY n")
 	if err != nil {
@@ -115,7 +114,7 @@ func (w *write) invalidateRollups(ctx context.Context, tx *sql.Tx) error {
 	return run(ctx, tx, statements...)
 }
 
-// countByDay returns the number of rows for each day since 1970. from is what follows FROM.
+// countByDay returns the number of rows for each day since 1970. from is a FROM clause without the keyword.
 func countByDay(ctx context.Context, db database, from report.Statement) (map[int64]int64, error) {
 	days := map[int64]int64{}
 	err := each(ctx, db, "SELECT (time::DATE - DATE '1970-01-01')::BIGINT, count(*) FROM "+from.Text+" GROUP BY 1", func(rows *sql.Rows) error {
@@ -127,10 +126,10 @@ func countByDay(ctx context.Context, db database, from report.Statement) (map[in
 	return days, err
 }
 
-// dayRange is days since 1970, [first, end).
+// dayRange is the range [first, end) of days since 1970.
 type dayRange struct{ first, end int64 }
 
-// dayRanges are sorted and don't touch.
+// dayRanges is a sorted list of ranges that neither overlap nor touch.
 type dayRanges []dayRange
 
 // newDayRanges returns the ranges that cover some days. It sorts the days.

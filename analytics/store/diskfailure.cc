@@ -2,7 +2,7 @@
 #include <cstring>
 #include <exception>
 
-extern "C" void diskRefused(char *why); // Go's; it doesn't return
+extern "C" void diskRefused(char *why); // implemented in Go; never returns
 
 static std::terminate_handler otherwise;
 

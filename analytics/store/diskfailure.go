@@ -15,10 +15,9 @@ import (
 // noexcept function, and C++ terminates the process. That would also stop downloads, and a node
 // can't start on such a disk.
 //
-// So a C++ terminate handler blocks the thread forever instead. The thread holds locks of the
-// database, which can't be used until the process restarts. [runUnlessLost] lets callers continue
-// that wait for the thread. Other exceptions still terminate the process, because a restart
-// helps.
+// So a C++ terminate handler blocks the thread forever instead. The thread holds locks of the database, which can't be used until
+// the process restarts. [runUnlessLost] releases the callers that wait for the blocked thread. Other exceptions still terminate
+// the process, because a restart helps.
 
 var (
 	lost    = make(chan struct{}) // closed when the database is lost

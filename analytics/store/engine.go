@@ -22,31 +22,31 @@ type engine struct {
 	opts    *Options
 	log     *slog.Logger
 	metrics *metrics
-	lock    *os.File // of the directory
+	lock    *os.File // locks the store's directory
 	hooks   engineHooks
 
 	runner runner // see admit
-	mu     mutex  // one writer. Nobody waits for the runner while holding it
+	mu     mutex  // admits one writer at a time; never wait for the runner while holding it
 
 	// Replaced under mu, and read without it.
 	db          atomic.Pointer[sql.DB]          // nil while not available
-	fault       atomic.Pointer[error]           // why it isn't available
+	fault       atomic.Pointer[error]           // why db isn't available
 	instanceCtx atomic.Pointer[context.Context] // ends when db is about to be closed
 
 	// Guarded by mu.
 	writer         *sql.Conn
-	cancelInstance context.CancelFunc // of instanceCtx
+	cancelInstance context.CancelFunc // cancels instanceCtx
 	epoch          int                // changes when the data in memory is read again, or rows expire
-	dirty          bool               // memory may differ from the database: read it again first
+	dirty          bool               // the state in memory may differ from the database, and must be reloaded before use
 	closed         bool
 	checkpoints    checkpoints
 }
 
 // engineHooks are the functions that an [engine] calls. It holds mu during reload and finishOpen.
 type engineHooks struct {
-	// reload refreshes the data in memory, after an opening or a failed transaction.
+	// reload refreshes the data in memory after the database was opened or a transaction has failed.
 	reload func(ctx context.Context) error
-	// finishOpen follows the reload of an opening, before readers get the database.
+	// finishOpen runs after the database was opened and reloaded, before readers can use it.
 	finishOpen func(ctx context.Context, isNew bool) error
 	// onError gets the result of each statement.
 	onError func(error)
@@ -75,7 +75,7 @@ func newEngine(o *Options, log *slog.Logger, m *metrics, lock *os.File, hooks en
 func (e *engine) open() (err error) {
 	ctx := context.Background()
 	defer func() {
-		if !errors.Is(err, ErrVersion) { // Open names the directory for that
+		if !errors.Is(err, ErrVersion) { // Open adds the directory to this error
 			err = fileError("open database", e.opts.databasePath(), err)
 		}
 		if err != nil {
@@ -144,7 +144,7 @@ func (e *engine) ensureOpen(ctx context.Context) (err error) {
 		return nil
 	}
 
-	discard(ctx, e.writer) // the failure may have left it in a transaction
+	discard(ctx, e.writer) // the failure may have left the connection in a transaction
 	e.writer, err = e.db.Load().Conn(context.WithoutCancel(ctx))
 	if err != nil {
 		return e.reopen(ctx)
@@ -201,7 +201,7 @@ func (e *engine) install(ctx context.Context, replace func() error) error {
 	return replaceErr
 }
 
-// close closes the database for good, and unlocks its directory.
+// close closes the database permanently, and unlocks its directory.
 func (e *engine) close(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -218,8 +218,8 @@ func (e *engine) close(ctx context.Context) error {
 	return errors.Join(err, e.lock.Close())
 }
 
-// closeInstance closes an instance once it has no readers. Opening the file earlier would return the
-// failed instance.
+// closeInstance waits for running queries, and closes db. While any connection is open, opening the same file again would return
+// the old instance, even if it has failed.
 func (e *engine) closeInstance(ctx context.Context, db *sql.DB) error {
 	e.cancelInstance()
 

@@ -12,11 +12,11 @@ func (e *engine) writerIsReady() bool { return !e.closed && !e.dirty && e.writer
 // isReady reports whether the database is available and its writer is ready. The caller holds mu.
 func (e *engine) isReady() bool { return e.writerIsReady() && e.instance() != nil }
 
-// isCurrent reports whether work that began in an epoch may still commit. The caller holds mu.
+// isCurrent reports whether work that began in the given epoch may still commit. The caller holds mu.
 func (e *engine) isCurrent(epoch int) bool { return e.writerIsReady() && e.epoch == epoch }
 
-// transact changes the database in a transaction of the writer, and then calls remember to make the same change in memory.
-// After an error or a panic, the two may differ, so the store stays dirty. The caller holds mu.
+// transact changes the database in a transaction of the writer, and then calls remember to make the same change in memory. After
+// an error or a panic, the database and memory may differ, so the engine stays marked as dirty. The caller holds mu.
 func (e *engine) transact(ctx context.Context, change func(tx *sql.Tx) error, remember func()) (err error) {
 	e.dirty = true
 	defer func() {
@@ -59,7 +59,8 @@ func (e *engine) commitJob(ctx context.Context, conn *sql.Conn) error {
 	return err
 }
 
-// inTransaction runs f with a connection of its own, so that a database can be detached after any failure.
+// inTransaction runs f in a transaction on a separate connection. A failure can then leave only that connection unusable, and the
+// caller can still detach a database through its own connection.
 func (e *engine) inTransaction(ctx context.Context, f func(conn *sql.Conn) error) error {
 	db := e.instance()
 	if db == nil {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// fileError adds a step and its file to an error, and returns nil for nil. It leaves out a file that the error names
-// already, as those of package os do, and some of DuckDB's.
+// fileError wraps err with the failed step and the file's name, and returns nil if err is nil. It omits the name if err contains
+// it already, as errors from package os and some from DuckDB do.
 func fileError(step, file string, err error) error {
 	switch {
 	case err == nil:

@@ -12,26 +12,27 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// The table image_tags has the tags of releases that the digests of images have had. They come from rows, and from package
-// imagetags. The table only grows, so that the pulls of a deleted or rebuilt tag keep their release. Repeated rows do no harm.
+// The table image_tags lists the release tags that have pointed to each digest of an image. The tags come from stored pulls and from
+// package imagetags. The table only grows, so that the pulls of a deleted or rebuilt tag keep their release. Duplicate rows do no harm.
 //
-// Reports use it in subqueries, so its columns have names that events don't have.
+// Reports use the table in subqueries, so its column names must differ from the column names of events.
 const imageTagsTable = `CREATE TABLE IF NOT EXISTS image_tags (image_id VARCHAR NOT NULL, image_digest VARCHAR NOT NULL, image_tag VARCHAR NOT NULL);
 `
 
-// addTagsOfRows returns the statement that adds the tags that some rows show. rows follows FROM.
+// addTagsOfRows returns the statement that fills image_tags from the rows with a release tag and a digest. rows is a table or a
+// subquery.
 func addTagsOfRows(rows string) string {
 	return `INSERT INTO image_tags SELECT DISTINCT package_id, digest, reference FROM ` + rows + ` WHERE ` + report.RowNamesDigest + ` EXCEPT FROM image_tags;`
 }
 
-// knownTags has a hash of each row of the table, so that a write needs no query. A write changes it before its commit,
-// because a failed one reads it again.
+// knownTags holds a hash of each row of image_tags, so that a write recognizes known tags without a query. A write may change it
+// before committing, because the store reloads the table after a failed write.
 type knownTags struct {
 	seed   maphash.Seed
 	hashes map[uint64]struct{}
 }
 
-// add reports whether a tag is new.
+// add remembers a tag, and reports whether it is new.
 func (k knownTags) add(tag imagetags.Tag) bool {
 	hash := maphash.Comparable(k.seed, tag)
 	_, known := k.hashes[hash]
@@ -50,7 +51,7 @@ func readKnownTags(ctx context.Context, conn *sql.Conn) (knownTags, error) {
 	return known, err
 }
 
-// tagsOfRows returns the tags that rows show.
+// tagsOfRows returns a tag for each row that names both a release tag and a digest.
 func tagsOfRows(rows []*Row) (tags []imagetags.Tag) {
 	for _, r := range rows {
 		if report.NamesDigest(r.Event) {
@@ -97,7 +98,7 @@ func (s *Store) TagsOf(ctx context.Context, packageID string) (tags []string, er
 
 // Limits of [Store.Unresolved], because clients of an open registry can invent digests.
 const (
-	maxUnresolvedPerImage = 200 // the last pulled ones
+	maxUnresolvedPerImage = 200 // the most recently pulled digests are returned
 	maxUnresolved         = 20_000
 )
 

@@ -11,18 +11,19 @@ import (
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 )
 
-// The record of an import follows its events through the same stream. So a store that has the record has the events,
-// and whatever copies the store copies both.
+// The record of an import follows the import's events through the same stream. So if a store contains the record, it also contains
+// the events, and every copy of the store includes both.
 
-// importsTable has the fields of [lookup.Record].
+// importsTable creates the table imports, with a column for each field of [lookup.Record].
 const importsTable = `CREATE TABLE IF NOT EXISTS imports (id VARCHAR NOT NULL, owner VARCHAR NOT NULL, target VARCHAR NOT NULL,
 	key_id VARCHAR, subjects VARCHAR[] NOT NULL, updated TIMESTAMP NOT NULL, finished BOOLEAN NOT NULL, resumable BOOLEAN NOT NULL, state VARCHAR NOT NULL);
 `
 
-// amongNewestImports is a condition for QUALIFY.
+// amongNewestImports is a QUALIFY condition that keeps the [lookup.Newest] latest imports of each owner and target. Resumable
+// imports and other imports are ranked separately.
 var amongNewestImports = `row_number() OVER (PARTITION BY owner, target, resumable ORDER BY updated DESC, id) <= ` + strconv.Itoa(lookup.Newest)
 
-// dropOutdatedImports returns a statement that leaves the latest record of each import in a table.
+// dropOutdatedImports returns a statement that deletes all but the latest record of each import from a table.
 func dropOutdatedImports(table string) string {
 	return `DELETE FROM ` + table + ` WHERE rowid IN (SELECT rowid FROM ` + table + ` QUALIFY row_number() OVER (PARTITION BY id ORDER BY updated DESC) > 1)`
 }
@@ -50,7 +51,8 @@ func (w *write) storeImports(ctx context.Context, tx *sql.Tx) error {
 		}
 	}
 
-	// A program may upload a few events every second. Such imports are only listed, and can be undone without a record.
+	// Keep only the newest records of imports that can't be resumed, because a program may upload a few events every second. These
+	// records only serve the list of imports; undoing an import doesn't need its record.
 	return run(ctx, tx, dropOutdatedImports("imports"),
 		`DELETE FROM imports WHERE rowid IN (SELECT rowid FROM imports WHERE NOT resumable QUALIFY NOT `+amongNewestImports+`)`)
 }

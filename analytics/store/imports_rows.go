@@ -16,11 +16,11 @@ import (
 	"github.com/tallygate/tallygate/routing/event/privacy"
 )
 
-// rowSearch is one way in which a row can be the same line as an event.
+// rowSearch is one way to find the stored rows that may come from the same imported line as an event.
 type rowSearch struct {
 	applies func(e *event.Event) bool
 
-	// key is equal for the event and the row. keySQL computes it in the database.
+	// key returns a value that an event shares with its matching rows. keySQL computes the same value in the database.
 	key    func(e *event.Event) string
 	keySQL string
 
@@ -73,7 +73,8 @@ func (s *Store) FindRows(ctx context.Context, events []*event.Event) (found []lo
 				return err
 			}
 
-			// Nothing is a better match than the same unique ID, in either of its forms.
+			// A row with the same unique ID, plain or hashed, is the best match. Its event skips the remaining searches, unless
+			// the ID has a line number, which may also occur in another series.
 			settled := map[int64]bool{}
 			for _, r := range rows {
 				e := events[r.Event]
@@ -93,7 +94,7 @@ func (s *Store) FindRows(ctx context.Context, events []*event.Event) (found []lo
 	return found, nil
 }
 
-// search returns the stored rows that match the wanted ones in one way.
+// search returns the stored rows that match the wanted rows under one [rowSearch].
 func (s *Store) search(ctx context.Context, db database, by rowSearch, wanted []*Row) (found []lookup.Row, err error) {
 	wanted = slices.DeleteFunc(slices.Clone(wanted), func(r *Row) bool { return !by.applies(r.Event) })
 	if len(wanted) == 0 {
@@ -129,7 +130,7 @@ func (s *Store) search(ctx context.Context, db database, by rowSearch, wanted []
 	return found, nil
 }
 
-// onDaysOfUniqueIDs selects the days that the table unique_ids has for some rows.
+// onDaysOfUniqueIDs returns a condition for the days on which the table unique_ids lists the unique ID of a wanted row.
 func onDaysOfUniqueIDs(ctx context.Context, db database, wanted []*Row) (string, error) {
 	listed, err := listedUniques(ctx, db, slicesx.Map(wanted, (*Row).uniqueEntry))
 	if err != nil || len(listed) == 0 {
@@ -138,7 +139,8 @@ func onDaysOfUniqueIDs(ctx context.Context, db database, wanted []*Row) (string,
 	return onDaysOf(listed), nil
 }
 
-// inSecondsOf selects the seconds of some rows. A program may have dropped the fractions of an export's times.
+// inSecondsOf returns a condition for the rows in the same second as a wanted row. It ignores fractions of a second, because
+// another program may have dropped them from an export.
 func inSecondsOf(_ context.Context, _ database, wanted []*Row) (string, error) {
 	seconds := slicesx.Map(wanted, func(r *Row) int64 { return time.UnixMicro(r.order.time).Truncate(time.Second).UnixMicro() })
 	slices.Sort(seconds)
@@ -150,9 +152,10 @@ func inSecondsOf(_ context.Context, _ database, wanted []*Row) (string, error) {
 		" AND epoch_us(date_trunc('second', e.time)) IN (SELECT unnest('[" + list + "]'::BIGINT[]))", nil
 }
 
-// compare describes a stored row for the import of a wanted one.
+// compare describes a stored row to the importer, including whether it differs from the wanted row.
 func (s *Store) compare(wanted, stored *Row) lookup.Row {
-	// Neither an erasure, nor a renamed company, nor a parameter that an earlier version kept may make a line look corrected.
+	// Normalize both rows first. An erasure, a renamed company, or a URL parameter that an earlier version kept must not make an
+	// unchanged line look like a correction.
 	privacy.CleanURLs(stored.Event)
 	rules := s.judging.wanted.Load()
 	if rules != nil {
@@ -180,7 +183,7 @@ func sameRequest(a, b *event.Event) bool {
 		return []string{e.Type, e.Domain, e.Path, e.Version, e.Platform, e.Arch, e.UserAgent, e.Referer, e.Page}
 	}
 
-	// An export states what the store has decided about the requests of a pull.
+	// SamePull matches any reason: it is a store's decision, which an export includes, and not a fact about the request.
 	sameReason := a.Uncounted == b.Uncounted || a.Uncounted == event.SamePull || b.Uncounted == event.SamePull
 	sameTime := micros(a.Time) == micros(b.Time)
 	return sameTime && sameReason && slices.Equal(texts(a), texts(b)) && slices.Equal(a.Variables, b.Variables)
@@ -192,7 +195,8 @@ func sourcesDiffer(a, b *event.Event) bool {
 		return false
 	}
 
-	// A table states its pseudonyms. Those of other lines follow from the salt of the month in which they were imported.
+	// Pseudonyms can be compared only if they come from the same salt. An imported table brings its own pseudonyms. For other
+	// lines, they depend on the salt of the month of the import.
 	month := func(e *event.Event) string { return event.Cut(e.Imported, len("2006-01")) }
 	sameSalt := strings.HasPrefix(a.UniqueID, event.RowPrefix) || month(a) == month(b)
 	samePseudonyms := packed(a.SourceID) == packed(b.SourceID) && packed(a.EndpointID) == packed(b.EndpointID)

@@ -12,12 +12,12 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// The driver passes each value with a call into C, also NULL. But most texts are the same in all rows of a write. Those
-// become constants of the statement.
+// The driver makes one call into C for each value, even for NULL. But most text columns have the same value in all rows of a
+// write, so these values are written into the statement as constants.
 
 // insertion is a statement that adds rows to events_raw, with the columns that it reads from the appender.
 type insertion struct {
-	selected []string // for each column of the table
+	selected []string // an SQL expression for each column of the table
 	passed   []tableColumn
 }
 
@@ -47,7 +47,7 @@ func textLiteral(s string) string {
 	return literal(s)
 }
 
-// driverTypes has the driver's name for each type of a column.
+// driverTypes maps the SQL type of a column to the driver's constant.
 var driverTypes = map[string]duckdb.Type{
 	"BOOLEAN":   duckdb.TYPE_BOOLEAN,
 	"DOUBLE":    duckdb.TYPE_DOUBLE,

@@ -10,18 +10,18 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// A restored store has a database and month files, which one rename can't install together. So:
+// A restored store consists of a database and month files, and one rename can't install both. So there are three steps:
 //
-//  1. its files move to restoredFolder, next to those of the previous database;
-//  2. its database replaces the previous one;
-//  3. its files replace the previous ones.
+//  1. the restored month files move to restoredFolder, next to the previous month files;
+//  2. the restored database replaces the previous database;
+//  3. the restored month files replace the previous month files.
 //
-// After a crash, the next opening undoes step 1 or does step 3, depending on the database that it finds.
+// After a crash, the store undoes step 1 if it opens the previous database, and does step 3 if it opens the restored database.
 
 const restoredFolder = monthFilesFolder + ".restored"
 
-// Install moves the store of one directory to another one on the same file system. A store there must have been
-// closed properly. After a crash, that has either its old rows or the new ones.
+// Install moves a restored store to the directory to, which must be on the same file system. A store that is already there must
+// have been closed properly. After a crash, that directory contains either the old rows or the restored rows.
 func Install(from, to string) error {
 	if _, err := os.Stat(filepath.Join(from, DatabaseFile+".wal")); err == nil {
 		return fmt.Errorf("the restored database in %s has changes outside its file", from)
@@ -74,7 +74,7 @@ func useRestoredFiles(dir string) error {
 	return durable.SyncDir(dir)
 }
 
-// recoverInstall completes or undoes an interrupted [Install]. set has the files that the database records.
+// recoverInstall completes or undoes an interrupted [Install]. set lists the files that the database records.
 func (m *monthFolder) recoverInstall(set *monthFileSet) error {
 	restored := filepath.Join(m.opts.Dir, restoredFolder)
 	entries, err := os.ReadDir(restored)
@@ -83,7 +83,7 @@ func (m *monthFolder) recoverInstall(set *monthFileSet) error {
 		return nil
 	case err != nil:
 		return err
-	case len(entries) == 0 && len(set.files) == 0: // the previous files may have erased values
+	case len(entries) == 0 && len(set.files) == 0: // the previous files must go, as they may contain erased values
 		return useRestoredFiles(m.opts.Dir)
 	}
 
@@ -99,19 +99,20 @@ func (m *monthFolder) recoverInstall(set *monthFileSet) error {
 	return os.RemoveAll(restored)
 }
 
-// replaceDatabase makes a copy that has the rows of files in its table the database in a directory.
+// replaceDatabase installs the file copied as the database in dir, and deletes the month files there. The copy must keep all its
+// rows in the table events_raw.
 func replaceDatabase(copied, dir string) error {
-	if err := renameDatabase(copied, dir); err != nil { // the previous database needs its files until then
+	if err := renameDatabase(copied, dir); err != nil { // first, because the previous database needs its month files
 		return err
 	}
 	files := filepath.Join(dir, monthFilesFolder)
 	return errors.Join(os.RemoveAll(files), os.Mkdir(files, 0o700))
 }
 
-// renameDatabase durably makes a file the database in a directory.
+// renameDatabase installs the file copied as the database in dir, and syncs the directory.
 func renameDatabase(copied, dir string) error {
 	path := filepath.Join(dir, DatabaseFile)
-	if err := os.RemoveAll(path + ".wal"); err != nil { // it would be applied to the new file
+	if err := os.RemoveAll(path + ".wal"); err != nil { // DuckDB would apply the old log to the new file
 		return err
 	}
 	if err := os.Rename(copied, path); err != nil {

@@ -9,9 +9,9 @@ import (
 // job derives something from the rows of one moment, such as totals or month files, while new rows are being written. It
 // has its own state, and takes no locks: [Store.runJob] admits it, and stops the writer for plan and commit.
 type job interface {
-	// needs returns what each step needs.
+	// needs returns the slots that each step of the job needs.
 	needs() needs
-	// plan chooses what to do, and reports whether there is anything.
+	// plan chooses the job's work, and reports whether there is any.
 	plan() bool
 	// work does the next step, in a transaction that sees the rows as they were during plan.
 	work(ctx context.Context, conn *sql.Conn) error
@@ -19,10 +19,10 @@ type job interface {
 	commit(ctx context.Context, conn *sql.Conn, changed daySet) (more bool, err error)
 }
 
-// daySet has days since 1970.
+// daySet is a set of days since 1970.
 type daySet map[int64]bool
 
-// hasMonth reports whether the set has a day of a month.
+// hasMonth reports whether the set contains any day of a month.
 func (days daySet) hasMonth(month int64) bool {
 	for day := range days {
 		if monthOf(day*microDay) == month {
@@ -32,7 +32,7 @@ func (days daySet) hasMonth(month int64) bool {
 	return false
 }
 
-// runningJobs has the days that have changed since each job began.
+// runningJobs maps each running job to the days that have changed since the job began.
 type runningJobs map[job]daySet
 
 // noteChange tells all jobs that the rows or the totals of a day are about to change.
@@ -45,7 +45,7 @@ func (jobs runningJobs) noteChange(day int64) {
 // runJob runs a job, and reports whether it had anything to do. If the database is closed or read again meanwhile, the
 // job ends without an error, because its work stays due.
 func (s *Store) runJob(ctx context.Context, j job) (wasDue bool, err error) {
-	// Closing waits for the job's connection while it holds mu, so it cancels the job first.
+	// Closing the database holds mu and waits for the job's connection. To avoid a deadlock, the job is canceled when closing begins.
 	instanceCtx := *s.engine.instanceCtx.Load()
 	jobCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -75,7 +75,7 @@ type jobRun struct {
 func (r *jobRun) step(ctx context.Context) error {
 	s := r.store
 	r.more = false
-	s.engine.checkpointIfDue(ctx) // none is possible while a file or totals are being written
+	s.engine.checkpointIfDue(ctx) // no checkpoint is possible while a file or totals are being written
 
 	if r.conn == nil {
 		if err := r.begin(ctx); err != nil || r.conn == nil {

@@ -6,15 +6,16 @@ import (
 	"sync"
 )
 
-// Work declares what it needs, and gets all of it at once. So nothing is held for work that still waits: a backup
-// can begin while a move waits for a long query. Work that is admitted may ask for more, in the order of the resources.
+// Large work declares the slots that it needs, and gets all of them at once. So waiting work holds none of the slots that it asked
+// for: a backup can begin while a move waits for a long query. Admitted work may ask for more slots, but only of resources that
+// come later in the list below.
 
 // The resources.
 const (
-	// rewriteSlot is for work that changes where stored rows are: a move, a correction, a recount or a scrub. There is one.
+	// rewriteSlot is for work that changes where stored rows are: a move, a correction, a recount or a scrub. Only one such slot exists.
 	rewriteSlot = iota
-	// bulkSlot is for the store's own large work. With 256 MB, two such jobs can fail together. Queries take none, so
-	// they needn't wait for a backup.
+	// bulkSlot is for the store's own large work. With 256 MB of memory, two such jobs at once can both fail. Queries take no bulk
+	// slot, so they needn't wait for a backup.
 	bulkSlot
 	// querySlot is for any statement that may need much memory.
 	querySlot
@@ -33,7 +34,7 @@ var (
 	needsBulkQuery = needs{bulkSlot: 1, querySlot: 1}
 )
 
-// slots returns what may be in use at once.
+// slots returns how many slots of each resource exist.
 func (o Options) slots() needs {
 	return needs{
 		rewriteSlot: 1,
@@ -49,10 +50,10 @@ type runner struct {
 	waiting []*ticket // oldest first
 }
 
-// ticket is the place of some work in the queue.
+// ticket is an entry in the runner's queue.
 type ticket struct {
 	needs    needs
-	admitted chan struct{} // closed once it has its slots
+	admitted chan struct{} // closed once the slots are granted
 }
 
 // run calls work once its needs are met. A wait ends with ctx, or with [ErrUnavailable] when closing is closed.
@@ -83,7 +84,7 @@ func (r *runner) enter(t *ticket) bool {
 	return slices.Contains(r.waiting, t)
 }
 
-// leave takes a ticket out of the queue, or returns its slots.
+// leave removes a waiting ticket from the queue, or frees the slots of an admitted ticket.
 func (r *runner) leave(t *ticket) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,7 +100,8 @@ func (r *runner) leave(t *ticket) {
 	r.admitNext()
 }
 
-// admitNext admits all tickets that fit. None gets a resource of which an older ticket has too little. The caller holds mu.
+// admitNext admits every ticket whose slots are free. A ticket never takes a resource for which an older ticket is waiting. The
+// caller holds mu.
 func (r *runner) admitNext() {
 	var awaited [resources]bool
 	var stillWaiting []*ticket
@@ -125,14 +127,15 @@ func (r *runner) admitNext() {
 	r.waiting = stillWaiting
 }
 
-// admit calls work once its needs are met. The caller must not hold mu. It doesn't wait while the database is closing:
-// closing holds mu and waits for the caller's connection, and the holder of a slot may be waiting for mu.
+// admit calls work once its slots are free. The caller must not hold mu. While the database is closing, admit returns
+// [ErrUnavailable] instead of waiting, which could deadlock: closing holds mu and waits for the caller's connection, and the
+// holder of a slot may be waiting for mu.
 func (e *engine) admit(ctx context.Context, n needs, work func() error) error {
 	return e.runner.run(ctx, (*e.instanceCtx.Load()).Done(), n, work)
 }
 
-// Heavy runs a statement that may need much memory. Where there is little, it first waits for
-// others of this kind, because they would fail together.
+// Heavy runs a statement that may need much memory. It first waits for a query slot, because too many such statements at once
+// would all run out of memory.
 func (s *Store) Heavy(ctx context.Context, statement func() error) error {
 	return s.engine.admit(ctx, needsQuery, statement)
 }

@@ -13,16 +13,17 @@ import (
 // A package that was created again on a new server has another ID than in the old server's backup. A restore joins the
 // two histories: the rows of one ID move to the table surplus, get the other ID there, and are written as in a merge.
 //
-// That follows the merge, because either store may have rows of both IDs, as after a restore of the statistics alone.
-// It isn't crash-safe, because an interrupted restore starts again.
+// The join runs after the merge, because either store may contain rows with both IDs, as after a restore of the statistics alone.
+// It needn't be crash-safe, because an interrupted restore starts again.
 
-// Joined is what [Join] has found of a package.
+// Joined is the result of [Join] for one package.
 type Joined struct {
-	Events      int64 // that got the other ID, including those that it had already
-	ExpiredDays int64 // whose totals keep their ID
+	Events      int64 // events that got the new ID, including duplicates of events already stored under it
+	ExpiredDays int64 // expired days, whose totals keep the old ID
 }
 
-// Join gives the rows and imports of packages in o.Dir other IDs. Both maps have the present IDs as keys.
+// Join changes package IDs in the rows and import records of the store in o.Dir. newIDs maps old IDs to new IDs, and the result is
+// keyed by old ID.
 func Join(ctx context.Context, o Options, newIDs map[string]string) (joined map[string]Joined, err error) {
 	err = withStore(ctx, o, func(s *Store) error {
 		if err := s.listJoins(ctx, newIDs); err != nil {
@@ -47,7 +48,7 @@ func Join(ctx context.Context, o Options, newIDs map[string]string) (joined map[
 			// The former ID keeps its tags for the totals of expired days.
 			`INSERT INTO image_tags SELECT new_id, image_digest, image_tag FROM image_tags JOIN joins ON image_id = package_id EXCEPT FROM image_tags`,
 
-			// The scopes of the rules that have judged these rows name the former ID.
+			// Judge the rows again, because the scopes of the rules that judged them name the former ID.
 			`INSERT INTO unjudged SELECT `+literal(encodeScope(judge.Judged))+` EXCEPT FROM unjudged`,
 			`INSERT INTO unjudged SELECT `+literal(encodeScope(judge.Excluded))+` EXCEPT FROM unjudged`,
 
@@ -57,7 +58,7 @@ func Join(ctx context.Context, o Options, newIDs map[string]string) (joined map[
 	return joined, fileError("update store", o.Dir, err)
 }
 
-// expiredTotals follows FROM, and selects the packages' totals of days without rows.
+// expiredTotals is a FROM clause, without the keyword, for the packages' totals of expired days.
 const expiredTotals = `rollup_package WHERE day IN (SELECT day FROM rolled_days WHERE expired)`
 
 // listJoins creates the table joins.
@@ -138,11 +139,12 @@ func UnknownPackages(ctx context.Context, o Options, ids *catalog.IDs) (unknown 
 	return unknown, fileError("list the packages of the store", o.Dir, err)
 }
 
-// EarlierJoins returns the IDs that [Join] has given in o.Dir to some packages of the store in another directory, which
-// is a copy from before that. It looks for rows that both have at the same position. Call it after [AddTo], which keeps
-// the other store's version of such rows.
+// EarlierJoins finds out which new IDs an earlier [Join] in o.Dir gave to some packages, and returns them by old ID. The store in
+// the directory other is a copy from before that join. EarlierJoins looks for rows that both stores contain at the same position,
+// but with different package IDs. Call it after [AddTo], which keeps the other store's version of such rows.
 func EarlierJoins(ctx context.Context, o Options, other string, packages []catalog.Orphan) (map[string]string, error) {
-	// One row of each day and import is enough. All rows of an import may have been removed as twins.
+	// Sample one row per package, day and import. One row per package wouldn't do, because all rows of an import may have been
+	// removed as twins.
 	ids := slicesx.Join(packages, ", ", func(p catalog.Orphan) string { return literal(p.ID) })
 	sample := `SELECT max(struct_pack(incarnation, sequence, position, package_id))::VARCHAR FROM events_all
 		WHERE package_id IN (` + ids + `) GROUP BY package_id, import_id, time::DATE`

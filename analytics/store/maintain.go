@@ -12,7 +12,7 @@ import (
 
 const (
 	maintainInterval = time.Second
-	logEvery         = 60 // one of this many failures to open the database is logged
+	logEvery         = 60 // while the database fails to open, one in this many attempts is logged
 )
 
 // Serve maintains the database until ctx ends. Writes work without it.
@@ -26,10 +26,11 @@ func (s *Store) Serve(ctx context.Context) error {
 	defer background.Wait()
 	defer cancel()
 
-	// Rows that are recounted after their move would leave their files again, which is slow and takes much memory.
+	// Start moving old rows only after upgradeRows has run. Recounting rows that were just moved would take them out of their
+	// month files again, which is slow and takes much memory.
 	beginWithOldRows := sync.OnceFunc(func() { background.Go(func() { s.maintainOldRows(ctx) }) })
 
-	failures := 0 // to open the database
+	failures := 0 // consecutive failures to open the database
 	var upgraded upgradeState
 	for range loop.Every(ctx, maintainInterval) {
 		if err := s.opts.reach("maintain"); err != nil {
@@ -53,7 +54,8 @@ func (s *Store) Serve(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// retryOpen makes the database usable again, because the next write may be far away. It returns the new number of failures in a row.
+// retryOpen reopens or reloads the database after a failure, so that readers needn't wait for the next write to do it. It returns
+// the new number of consecutive failures.
 func (e *engine) retryOpen(ctx context.Context, failures int) int {
 	e.mu.Lock()
 	wasOpen := e.instance() != nil
@@ -82,8 +84,8 @@ type upgradeState struct {
 	reread, recounted bool
 }
 
-// upgradeRows corrects what an older version has stored, once for each instance: a new one may be a copy of another
-// node's database.
+// upgradeRows corrects what an older version has stored. It does so again whenever the database was reopened, because the file may
+// have been replaced by another node's copy.
 func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) {
 	db := s.engine.instance()
 	if db != done.db {
@@ -139,9 +141,9 @@ const oldRowsInterval = time.Minute
 // of Serve, because a move takes a while.
 func (s *Store) maintainOldRows(ctx context.Context) {
 	var pause time.Duration
-	var filled *sql.DB // the instance whose days have their sources and digests of downloads
+	var filled *sql.DB // the instance for which fillDownloadSources and fillDigests have succeeded
 	for loop.Sleep(ctx, pause) == nil {
-		// This needs the rows, so it comes before they expire.
+		// Complete older totals before anything expires, because that needs their rows.
 		db := s.engine.instance()
 		if db != filled {
 			if err := errors.Join(s.fillDownloadSources(ctx), s.fillDigests(ctx)); err == nil {
@@ -162,7 +164,7 @@ func (s *Store) maintainOldRows(ctx context.Context) {
 		pause = oldRowsInterval
 		now, err := s.opts.Clock(now)
 		if err != nil {
-			continue // this month might be moved, and then rewritten again and again
+			continue // with a wrong clock, the current month might be moved, and then rewritten again and again
 		}
 
 		moved, err := s.MoveMonth(ctx, now)

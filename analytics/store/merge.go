@@ -10,16 +10,15 @@ import (
 	"time"
 )
 
-// Before a copy of another node's database replaces this one, it gets everything that only this one has. Rows
-// are compared by their position in a stream, so nothing depends on what either store believes to have. They are
-// written like late events, which decides again about pulls, unique IDs and totals.
+// Before a copy of another node's database replaces the local database, a merge adds everything to the copy that exists only
+// locally. Rows are compared by their position in a stream, so the result doesn't depend on what either store claims to cover.
+// Missing rows are written like late events, so pulls, unique IDs and totals are decided again.
 //
-// Totals can't be merged. Of a day that has expired in one of the two, the version with more events is kept,
-// whether or not they are excluded. Of two with as many, the one that was judged by the newer catalog is kept.
-// Rows within this store's retention are never deleted.
+// Totals can't be merged. If a day has expired in either database, the version of the day with more events is kept, counting excluded
+// events too. In a tie, the version that was judged by the newer catalog is kept. Rows within this store's retention are never deleted.
 
 const (
-	mergedName = "merged" // of the attached copy
+	mergedName = "merged" // the name under which the copy is attached
 	mergeBatch = 10_000   // rows in one transaction
 )
 
@@ -49,7 +48,8 @@ func (s *Store) mergeInto(ctx context.Context, path string) error {
 	return nil
 }
 
-// addTo adds everything to the copy except rows, which it puts into the table surplus there.
+// addTo adds this store's data to the copy at path. Rows that the copy lacks only go into its table surplus, from which finishCopy
+// writes them.
 func (s *Store) addTo(ctx context.Context, path string) error {
 	conn, err := s.Conn(ctx)
 	if err != nil {
@@ -93,7 +93,7 @@ func (s *Store) addTables(ctx context.Context, conn *sql.Conn, dir string) error
 		dropOutdatedImports("merged.imports"),
 		`INSERT INTO merged.image_tags FROM image_tags EXCEPT FROM merged.image_tags`,
 
-		// Our rows have our judgement.
+		// The added rows were judged by this store's rules, so the copy must judge the scopes of these rules again.
 		`INSERT INTO merged.unjudged FROM (FROM judged_by UNION FROM unjudged) EXCEPT FROM merged.unjudged`,
 
 		// Deleted packages keep their last names. If the copy has events but no names, the table is filled from the rows and totals later.
@@ -103,8 +103,8 @@ func (s *Store) addTables(ctx context.Context, conn *sql.Conn, dir string) error
 			WHERE (o.owner, o.package_id, o.package, o.pixel_id, o.pixel) IS NOT DISTINCT FROM (n.owner, n.package_id, n.package, n.pixel_id, n.pixel))`)
 }
 
-// chooseExpiredDays decides about the days that have expired in one of the databases. Where ours are better, it
-// deletes the copy's, and adds our totals if we have no rows.
+// chooseExpiredDays decides which version to keep of each day that has expired in either database. Where this store's version
+// wins, it deletes the day from the copy. If the day has expired here, it also adds this store's totals to the copy.
 func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 	if err := compareExpiredDays(ctx, conn); err != nil {
 		return err
@@ -127,10 +127,11 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 	return replaceChosenDays(ctx, conn)
 }
 
-// compareExpiredDays creates the temporary table choices. For each of our days that has expired in one of the
-// databases, it records whether ours has expired, and whether ours is better. In the statements, o is ours and t theirs.
+// compareExpiredDays creates the temporary table choices, with a row for each day of this store that has expired in either
+// database. The column expired is true if the day has expired here, and ours if this store's version wins. In the statements, o is
+// this store and t is the copy.
 func compareExpiredDays(ctx context.Context, conn *sql.Conn) error {
-	// events returns a query for the number of counted and excluded events of those days.
+	// events returns a query for one database's number of events, including excluded events, on each day in expired_days.
 	events := func(prefix, rows string) string {
 		return fmt.Sprintf(`SELECT day, true AS expired, coalesce(judged, 0) AS judged, coalesce(sum(downloads + views + events), 0) + coalesce(excluded, 0) AS n
 			FROM %[1]srolled_days LEFT JOIN %[1]srollup_owner_hours USING (day) WHERE expired GROUP BY day, judged, excluded
@@ -150,7 +151,7 @@ func compareExpiredDays(ctx context.Context, conn *sql.Conn) error {
 			FROM (`+events("", "events_all")+`) o LEFT JOIN (`+events("merged.", "merged_events")+`) t USING (day)`)
 }
 
-// firstDayKeptInMerge is [Store.RetainsFrom] now. It is zero while this store may delete no rows.
+// firstDayKeptInMerge returns [Store.RetainsFrom] for the current time, or the zero time while this store may delete no rows.
 func (s *Store) firstDayKeptInMerge() time.Time {
 	if s.retention() <= 0 || s.awaitsArchive(time.Now()) {
 		return time.Time{}
@@ -163,7 +164,8 @@ func (s *Store) firstDayKeptInMerge() time.Time {
 	return s.RetainsFrom(now)
 }
 
-// replaceChosenDays deletes from the copy the days for which ours are better, and adds our totals of those that have expired.
+// replaceChosenDays deletes from the copy each day for which this store's version wins. If such a day has expired here, it inserts
+// this store's totals instead.
 func replaceChosenDays(ctx context.Context, conn *sql.Conn) error {
 	tables, err := dayTables(ctx, conn)
 	if err != nil {
@@ -172,7 +174,7 @@ func replaceChosenDays(ctx context.Context, conn *sql.Conn) error {
 
 	const ours = "SELECT day FROM choices WHERE ours"
 	statements := []string{
-		"DELETE FROM merged.events_raw WHERE time::DATE IN (" + ours + ")", // rows in files go with loadChangedFiles
+		"DELETE FROM merged.events_raw WHERE time::DATE IN (" + ours + ")", // loadChangedFiles drops the rows in month files
 		"DELETE FROM merged.rolled_months WHERE month IN (SELECT date_trunc('month', day) FROM (" + ours + "))",
 	}
 	for _, table := range tables {
@@ -183,8 +185,8 @@ func replaceChosenDays(ctx context.Context, conn *sql.Conn) error {
 	return run(ctx, conn, statements...)
 }
 
-// findSurplus puts our rows that the copy lacks into a table there. To need little memory, it compares the rows of
-// a few hours at a time, and only if their hashes differ.
+// findSurplus puts the local rows that the copy lacks into the copy's table surplus. To save memory, it compares one period at a
+// time, and skips periods whose hashes match.
 func (s *Store) findSurplus(ctx context.Context, conn *sql.Conn) error {
 	periods, err := s.comparePeriods(ctx, conn)
 	if err != nil {
@@ -204,14 +206,15 @@ func (s *Store) findSurplus(ctx context.Context, conn *sql.Conn) error {
 	return run(ctx, conn, statements...)
 }
 
-// comparedPeriod is some hours in which this store has rows.
+// comparedPeriod is a range of hours whose rows findSurplus compares in one statement.
 type comparedPeriod struct {
 	from, to int64 // microseconds, [from, to)
 	rows     int64 // in both databases together
 	differs  bool
 }
 
-// comparePeriods compares the hashes of each hour with those of the copy. It joins hours up to [Options.RollRows] rows.
+// comparePeriods compares this store with the copy by the count and hash of each hour's rows. It groups the hours into periods of
+// up to [Options.RollRows] rows.
 func (s *Store) comparePeriods(ctx context.Context, conn *sql.Conn) (periods []comparedPeriod, err error) {
 	const hours = `SELECT epoch_us(date_trunc('hour', time)) AS hour, count(*) AS n, sum(hash(incarnation, sequence, position)) AS hash FROM `
 	const query = `SELECT hour, o.n + coalesce(t.n, 0), o.n IS DISTINCT FROM t.n OR o.hash IS DISTINCT FROM t.hash
@@ -243,12 +246,14 @@ func (s *Store) comparePeriods(ctx context.Context, conn *sql.Conn) (periods []c
 func (s *Store) finishCopy(ctx context.Context, path string) error {
 	o := Options{Dir: filepath.Dir(path), MemoryLimit: s.opts.MemoryLimit, Threads: s.opts.Threads}
 	return withStore(ctx, o, func(merged *Store) error {
-		if err := merged.writeSurplus(ctx); err != nil { // it has no rules, so its own become unjudged
+		// merged is opened without rules, so writing to it moves all scopes from judged_by to unjudged.
+		if err := merged.writeSurplus(ctx); err != nil {
 			return err
 		}
 
 		return run(ctx, merged.engine.instance(),
-			// Only one of the two nodes could read these. They would count twice when they are read again.
+			// Delete the unreadable messages that the other database had stored as rows. Reading them again would count their
+			// events twice.
 			"DELETE FROM unreadable USING events_all e WHERE e.incarnation = unreadable.incarnation AND e.sequence = unreadable.sequence",
 			"CHECKPOINT")
 	})

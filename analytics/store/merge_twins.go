@@ -8,8 +8,9 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// A server is lost, and its last hours are imported again. Then its disk or a newer backup turns up, and is merged.
-// The importer couldn't find these events, so some have two rows with different unique IDs. The merge removes one.
+// Twins are two rows with different unique IDs for the same event. They arise when a server is lost, its last hours are imported
+// again, and its disk or a newer backup is merged later: the importer couldn't know about the original rows. The merge removes one
+// row of each pair.
 
 // exportedTwins selects the rows from exports whose originals are stored too.
 const exportedTwins = `SELECT i.incarnation, i.sequence, i.position FROM events_all i SEMI JOIN events_all o
@@ -17,11 +18,11 @@ const exportedTwins = `SELECT i.incarnation, i.sequence, i.position FROM events_
 		AND o.unique_id IS DISTINCT FROM i.unique_id
 	WHERE starts_with(i.unique_id, '` + event.RowPrefix + `') AND i.unique_id = '` + event.RowPrefix + `' || i.id::VARCHAR`
 
-// twinLines returns a query for the lines that the tables surplus and theirs each have under a series of its own. It selects
-// the rows that were received first, and ignores those of theirs that are also in allOurs.
+// twinLines returns a query for imported lines that are in both tables surplus and theirs, but under different series. From each
+// pair, the query selects the row that was received first. It ignores rows in theirs that are also in the table allOurs.
 //
-// It takes two series for one file as an import does: see [lookup.TellsFilesApart]. Also, most of the lines that both have
-// must agree. One may have erased some variables.
+// Two series count as the same file if a matching line has a precise time (see [lookup.TellsFilesApart]), and most lines in their
+// common range match. Lines still match if some variables were erased from one of them.
 func twinLines(surplus, theirs, allOurs string) string {
 	return `WITH ours AS NOT MATERIALIZED (` + linesIn(surplus) + `),
 	theirs AS NOT MATERIALIZED (` + linesIn(theirs) + `),
@@ -45,10 +46,10 @@ func linesIn(table string) string {
 		FROM ` + table + ` WHERE regexp_full_match(unique_id, '[0-9a-f-]{36}:[0-9]+')`
 }
 
-// removeImportedTwins removes both kinds of twins.
+// removeImportedTwins removes the rows that the table twin_lines lists or [exportedTwins] selects.
 func (s *Store) removeImportedTwins(ctx context.Context) error {
 	err := run(ctx, s.engine.instance(),
-		// A database that is rebuilt from the archive has no second one.
+		// The table is missing in a rebuild from the archive, where there is no second database to compare with.
 		"CREATE TABLE IF NOT EXISTS twin_lines AS SELECT incarnation, sequence, position FROM events_raw WHERE false",
 		"INSERT INTO twin_lines BY NAME "+exportedTwins)
 	if err != nil {
@@ -73,7 +74,7 @@ func (s *Store) removeImportedTwins(ctx context.Context) error {
 	return run(ctx, s.engine.instance(), "DROP TABLE twin_lines")
 }
 
-// removeTwins removes the rows in w.twins. It adds the chains of pulls that they leave to touched.
+// removeTwins removes the rows in w.twins. If a row belongs to a chain of pulls, it adds the chain to touched.
 func (w *write) removeTwins(ctx context.Context, tx *sql.Tx, touched map[pullKey]*span) error {
 	var gone []storedRow
 	for _, r := range w.twins {

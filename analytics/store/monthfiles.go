@@ -54,8 +54,8 @@ func recordFile(ctx context.Context, db database, f file) error {
 	return err
 }
 
-// markMissing marks the files that are missing or damaged, and puts the set into use. It reads only the ends of each
-// file, unless that has failed a check before.
+// markMissing marks the files that are missing or damaged, and puts the set into use. It checks only each file's size and its
+// first and last bytes. A file that has failed an earlier check is verified in full.
 func (m *monthFolder) markMissing(ctx context.Context, set *monthFileSet) {
 	before := cmp.Or(m.monthFiles.Load(), new(monthFileSet))
 	hasLostAny := false
@@ -125,10 +125,9 @@ func (m *monthFolder) unmarkDeletable(f file) {
 	_ = os.Remove(m.fileName(f.path) + deletableSuffix)
 }
 
-// removeUnrecorded removes what isn't recorded from the directory: files left by an interrupted
-// move, and empty directories. Other files have the rows of another database, which was moved away
-// or restored from an older copy, and are moved aside. So are all files next to a new database,
-// because there is no record of which ones the previous one used.
+// removeUnrecorded clears the directory of everything that the database doesn't record. It deletes empty directories, and files that are
+// marked as deletable, as after an interrupted move. It moves unmarked files aside: they belong to a database that was moved away or
+// replaced by an older copy. If the database is new, marked files are moved aside too, because the previous database may have used them.
 func (m *monthFolder) removeUnrecorded(set *monthFileSet, databaseIsNew bool) error {
 	root, err := filepath.EvalSymlinks(m.opts.monthFilesDir())
 	if err != nil {
@@ -158,7 +157,7 @@ func (m *monthFolder) removeUnrecorded(set *monthFileSet, databaseIsNew bool) er
 			return nil
 		}
 
-		if strings.HasSuffix(name, deletableSuffix) { // sorted after its file
+		if strings.HasSuffix(name, deletableSuffix) { // the walk reaches a marker after the file that it marks
 			return os.Remove(name)
 		}
 		_, err = os.Stat(name + deletableSuffix)
@@ -196,7 +195,8 @@ type retired struct {
 	at   time.Time
 }
 
-// retire schedules the removal of files, unless they are recorded at that time. The caller holds mu.
+// retire schedules files for deletion after replacedFileGrace. A file that the database turns out to record is kept. The caller
+// holds mu.
 func (m *monthFolder) retire(files []file) {
 	for _, f := range files {
 		if err := m.markDeletable(f); err != nil && !errors.Is(err, fs.ErrNotExist) { // its folder may be missing
@@ -226,7 +226,7 @@ func (s *Store) deleteRetired(now time.Time) {
 	s.folder.deleteRetired(now)
 }
 
-// deleteRetired is [Store.deleteRetired] for a caller that holds mu, while monthFiles agrees with the database.
+// deleteRetired implements [Store.deleteRetired]. The caller holds mu, and has checked that m.monthFiles matches the database.
 func (m *monthFolder) deleteRetired(now time.Time) {
 	recorded := m.monthFiles.Load().files
 	var remaining []retired
@@ -261,7 +261,7 @@ func (m *monthFolder) deleteFiles(files []file) error {
 
 		for dir := filepath.Dir(name); dir != m.opts.monthFilesDir(); dir = filepath.Dir(dir) {
 			if err := os.Remove(dir); err != nil {
-				break // it isn't empty
+				break // the directory isn't empty
 			}
 		}
 	}
@@ -274,7 +274,7 @@ type MonthFile struct {
 	Rows           int64
 	Bytes          int64
 	SHA256         string    // may be empty; see [Store.VerifyFile]
-	Oldest, Newest time.Time // of its rows
+	Oldest, Newest time.Time // times of the oldest and the newest row
 	Missing        bool      // recorded, but missing or damaged
 	// Current is true if the file can be read alone, because none of its rows were replaced or
 	// deleted.
@@ -353,6 +353,5 @@ func syncFile(name string) (int64, error) {
 	return st.Size(), nil
 }
 
-// MonthFilesDir returns the directory of the month files. Other programs may read those in
-// [Store.MonthFiles].
+// MonthFilesDir returns the directory of the month files. Other programs may read the files that [Store.MonthFiles] lists.
 func (s *Store) MonthFilesDir() string { return s.opts.monthFilesDir() }

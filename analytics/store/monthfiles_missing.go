@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// While a month file is missing, its rows can't be judged again, or compared with new ones. So its days
-// don't expire, which would make their totals final, and imports must leave them out.
+// While a month file is missing, its rows can't be judged again or compared with new rows. So imports must leave out the file's
+// days. These days also don't expire, because that would make their totals final.
 
 // skippedFiles returns the files that are known to be missing or damaged. The views leave them out.
 func (m *monthFolder) skippedFiles() []file {
@@ -22,7 +22,7 @@ func (s *Store) SkippedMonths() (months []string) {
 	return months
 }
 
-// missingFiles returns [monthFolder.skippedFiles], and the files that have disappeared since.
+// missingFiles returns [monthFolder.skippedFiles], plus the files that have disappeared or changed their size since the last check.
 func (m *monthFolder) missingFiles() []file {
 	return m.filesWhere(func(f file) bool { return f.missing || fileSize(m.fileName(f.path)) != f.bytes })
 }
@@ -59,8 +59,8 @@ func monthsOf(files []file) (months []Period) {
 	return slices.Compact(months)
 }
 
-// expectedRows returns how many rows each owner's month with a missing file would have with that file. It leaves out months
-// with expired days, because the number of expired rows in a missing file is unknown.
+// expectedRows returns, for each owner's month that lacks a file, the number of rows including the missing rows. It leaves out
+// months with expired days, because the number of expired rows in a missing file is unknown.
 func (s *Store) expectedRows(ctx context.Context) (map[ownerMonth]int64, error) {
 	expected := map[ownerMonth]int64{}
 	for _, f := range s.folder.missingFiles() {
@@ -106,7 +106,8 @@ func (m *monthFolder) withoutMissing(days []int64) []int64 {
 // covers reports whether the file may have rows of a day.
 func (f file) covers(day int64) bool { return dayOf(f.oldest) <= day && day <= dayOf(f.newest) }
 
-// viewsLackFiles is [Store.Partial] for the moment of a transaction. A file may have been lost or healed since.
+// viewsLackFiles reports whether the views that a transaction sees leave out a recorded file. [Store.Partial] may answer
+// differently, because a file may have been lost or healed since the transaction began.
 func viewsLackFiles(ctx context.Context, db database) (lack bool, err error) {
 	err = db.QueryRowContext(ctx, `SELECT EXISTS (FROM archive_files, duckdb_views()
 		WHERE database_name = current_database() AND view_name = 'events_archived' AND NOT contains(sql, file))`).Scan(&lack)

@@ -27,9 +27,8 @@ import (
 // start. Other files that are not recorded belong to another database, and are kept.
 
 const (
-	// rowGroupSize is the number of rows in a row group, the smallest unit that a statement reads.
-	// With little memory, it is an eighth of a file, because a group is in memory until it is
-	// written.
+	// rowGroupSize is the number of rows in a row group, the smallest unit that a statement reads. With little memory, a group is
+	// only an eighth of a file, because it stays in memory until it is written.
 	rowGroupSize = 32768
 	// quietBeforeMove is the time without writes to a month before it is moved.
 	quietBeforeMove = 10 * time.Minute
@@ -79,11 +78,11 @@ type move struct {
 
 	ownerMonth
 	began time.Time
-	old   []file // that it replaces
+	old   []file // the files that the move replaces
 
 	chunks  []chunk
 	next    int    // the first chunk without a file
-	written []file // of the chunks before next that aren't recorded yet
+	written []file // files that are written, but not recorded yet
 }
 
 func (j *move) needs() needs { return needsBulkQuery }
@@ -124,8 +123,8 @@ func (j *move) commit(ctx context.Context, _ *sql.Conn, changed daySet) (more bo
 		return false, nil
 	}
 
-	// Old files are replaced all at once. Without any, each file is recorded separately, so that the
-	// writer only waits for a short time.
+	// If the month already has files, they are all replaced in one transaction at the end. Otherwise, each new file is recorded
+	// separately, so that the writer waits only briefly.
 	more = j.next < len(j.chunks)
 	if more && len(j.old) > 0 {
 		return true, nil
@@ -144,8 +143,8 @@ func (j *move) commit(ctx context.Context, _ *sql.Conn, changed daySet) (more bo
 	return false, nil
 }
 
-// monthsToMove returns the months that have something to move at now. It doesn't block the writer.
-// In a database that has no files yet, it reads all rows.
+// monthsToMove returns the owners' months that are old enough at now and still have rows in the table, or whose files have entries
+// in archive_gone. It doesn't block the writer. In a database that has no files yet, it reads all rows.
 func (s *Store) monthsToMove(ctx context.Context, now time.Time) (list []ownerMonth, err error) {
 	db := s.engine.instance()
 	if db == nil {
@@ -165,14 +164,14 @@ func (s *Store) monthsToMove(ctx context.Context, now time.Time) (list []ownerMo
 	return list, err
 }
 
-// moveBefore returns the time before which rows leave the table at now.
+// moveBefore returns a time in microseconds. At now, all older rows are due to move to month files.
 func (s *Store) moveBefore(now time.Time) int64 {
 	limit, _ := monthBounds(monthOf(now.UnixMicro()) - int64(s.opts.MonthsInDatabase))
 	if s.opts.MonthsInDatabase < 0 {
-		limit = minTime // files from before that setting are still rewritten, because they may have erased values
+		limit = minTime // move no rows; existing files are still rewritten, because they may contain erased values
 	}
 
-	if s.holding.Load() { // months expire only from files
+	if s.holding.Load() { // a month that is held for an archive can expire only once all its rows are in files
 		retained, _ := monthBounds(s.firstRetainedMonth(now))
 		limit = max(limit, retained)
 	}
@@ -186,7 +185,7 @@ func (s *Store) mayMove(p ownerMonth, now time.Time) bool {
 	}
 
 	for _, f := range s.folder.filesOf(p) {
-		if f.missing { // it may be restored, so don't change the others
+		if f.missing { // the file may come back, so leave the month's other files as they are
 			return false
 		}
 
@@ -208,7 +207,7 @@ func (m *monthFolder) filesOf(p ownerMonth) (list []file) {
 	return list
 }
 
-// recordMove records new files, and removes the old ones and the rows in the table. The caller holds mu.
+// recordMove records the written files in place of the old files, and deletes the moved rows from the table. The caller holds mu.
 func (s *Store) recordMove(ctx context.Context, p ownerMonth, old, written []file, ranges []chunk) error {
 	start := time.Now()
 	next := s.folder.monthFiles.Load().clone()
@@ -219,7 +218,7 @@ func (s *Store) recordMove(ctx context.Context, p ownerMonth, old, written []fil
 	}
 	for _, f := range old {
 		next.remove(f.path)
-		if err := s.folder.markDeletable(f); err != nil { // for a crash right after the commit
+		if err := s.folder.markDeletable(f); err != nil { // so that the next start deletes it after a crash
 			return err
 		}
 	}

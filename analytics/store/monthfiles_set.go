@@ -14,7 +14,7 @@ type file struct {
 	rows, bytes    int64
 	oldest, newest int64 // microseconds
 	created        int64
-	version        int64  // of the schema whose columns it has; 0: before 8
+	version        int64  // schema version of the file's columns; 0 means older than 8
 	sum            string // see checksumOf; empty until a file from before version 13 is verified
 	missing        bool   // recorded, but missing or damaged
 }
@@ -36,7 +36,7 @@ func (set *monthFileSet) remove(path string) {
 	delete(set.gone, path)
 }
 
-// has reports whether rows of a period, [lo, hi], may be in files.
+// has reports whether a readable month file may contain rows in [lo, hi].
 func (set *monthFileSet) has(lo, hi int64) bool {
 	for _, f := range set.files {
 		overlaps := f.oldest <= hi && lo <= f.newest

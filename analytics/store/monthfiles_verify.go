@@ -15,8 +15,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// DuckDB writes Parquet without checksums, so a flipped bit can change figures without any error. The database has a SHA-256
-// of each month file. A file that doesn't match it counts as missing, and stays where it is until a verified one replaces it.
+// DuckDB writes Parquet without checksums, so a flipped bit can change figures without any error. So the database records a SHA-256 of
+// each month file. A file that doesn't match its checksum counts as missing, and stays where it is until a verified copy replaces it.
 
 // ErrDamaged is returned for a month file that is gone, or isn't what was written.
 var ErrDamaged = errors.New("the month file is missing or damaged")
@@ -34,8 +34,8 @@ func checksumOf(name string) (string, error) {
 	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
-// checkFile compares a file with its record, and returns its checksum. If the record has none, all rows must be readable.
-// Errors other than [ErrDamaged] say nothing about the file.
+// checkFile compares a file with its record, and returns the file's checksum. If no checksum is recorded, it checks instead that
+// all rows can be read. An error other than [ErrDamaged] means that the check itself has failed.
 func (m *monthFolder) checkFile(ctx context.Context, f file) (sum string, err error) {
 	name := m.fileName(f.path)
 	err = checkParquet(name, f.bytes)
@@ -62,7 +62,7 @@ func (m *monthFolder) checkRows(ctx context.Context, f file) error {
 	if err != nil {
 		return err
 	}
-	defer db.Close() //nolint:errcheck // it is in memory
+	defer db.Close() //nolint:errcheck // the database is in memory
 
 	err = run(ctx, db, readAllOf(m.fileName(f.path), f.version))
 	if err != nil && ctx.Err() == nil && mayBeDamage(err) {
@@ -76,7 +76,8 @@ func readAllOf(name string, version int64) string {
 	return "SELECT bit_xor(hash(*COLUMNS(*))) FROM (SELECT " + fromFile(version) + " FROM " + parquetFile(name) + ")"
 }
 
-// checkBeforeRewrite returns an error unless files are intact. Otherwise, their damage would get a valid checksum.
+// checkBeforeRewrite returns an error unless the files are intact. Rewriting a damaged file would give its wrong values a valid
+// checksum.
 func (m *monthFolder) checkBeforeRewrite(ctx context.Context, files ...file) error {
 	for _, f := range files {
 		if _, err := m.checkFile(ctx, f); err != nil {
@@ -92,8 +93,8 @@ func (s *Store) VerifyFiles(ctx context.Context) error {
 	return s.verify(ctx, s.folder.allFiles(), !s.hasArchive())
 }
 
-// VerifyFile is [Store.VerifyFiles] for one file. If that is from before checksums, it takes the one that an archive
-// lists, or else its own.
+// VerifyFile is [Store.VerifyFiles] for one file. A file from an older release may have no recorded checksum. VerifyFile then
+// records listed, the checksum from an archive's list, or computes the checksum if listed is empty.
 func (s *Store) VerifyFile(ctx context.Context, path, listed string) error {
 	if listed != "" {
 		if err := s.recordChecksum(ctx, path, listed); err != nil {
@@ -103,8 +104,9 @@ func (s *Store) VerifyFile(ctx context.Context, path, listed string) error {
 	return s.verify(ctx, s.folder.filesWhere(func(f file) bool { return f.path == path }), true)
 }
 
-// verify checks files, and brings the views up to date. adopt gives those without a checksum their own. With an archive, that
-// has to wait, because the archive's checksum is older than any damage since.
+// verify checks files, and brings the views up to date. If adopt is true, it records the current checksum of each readable file
+// that has no checksum yet. A store with an archive waits for the archive's checksum instead, which reveals any damage since the
+// file was archived.
 func (s *Store) verify(ctx context.Context, files []file, adopt bool) error {
 	for _, f := range files {
 		sum, err := s.folder.checkFile(ctx, f)
@@ -114,13 +116,13 @@ func (s *Store) verify(ctx context.Context, files []file, adopt bool) error {
 		s.folder.watch.note(f.path, err != nil)
 
 		if err == nil && f.sum == "" && adopt {
-			_ = s.recordChecksum(ctx, f.path, sum) // a damaged file may keep the database closed. The next check tries again
+			_ = s.recordChecksum(ctx, f.path, sum) // fails while the database is closed; the next check tries again
 		}
 	}
 	return s.useIntactFiles(ctx)
 }
 
-// useIntactFiles reads the store again, as a start does, if a file was found damaged or is back.
+// useIntactFiles reloads the store's state and views if a month file was found damaged or has come back.
 func (s *Store) useIntactFiles(ctx context.Context) error {
 	changed := s.folder.filesWhere(func(f file) bool { return f.missing != s.folder.watch.isDamaged(f.path) })
 	if len(changed) == 0 {
@@ -135,7 +137,7 @@ func (s *Store) useIntactFiles(ctx context.Context) error {
 	return s.engine.ensureOpen(context.WithoutCancel(ctx))
 }
 
-// recordChecksum gives a file a checksum, unless it has one.
+// recordChecksum records sum as a file's checksum, unless a checksum is already recorded.
 func (s *Store) recordChecksum(ctx context.Context, path, sum string) error {
 	if err := s.engine.mu.LockContext(ctx); err != nil {
 		return err
@@ -203,5 +205,5 @@ func (m *monthFolder) fetchFile(ctx context.Context, f file, fetch func(io.Write
 	if _, err := m.checkFile(ctx, f); err != nil {
 		return err
 	}
-	return m.checkRows(ctx, f) // an older release may have copied it with its damage
+	return m.checkRows(ctx, f) // an older release may have archived the file when it was already damaged
 }

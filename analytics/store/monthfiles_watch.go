@@ -24,8 +24,8 @@ const (
 	presenceInterval = 15 * time.Second
 )
 
-// NextToVerify returns the files that follow last in the order of names, around the end: a thirtieth of all bytes, but at
-// least 64 MB. So each file has its turn within a month.
+// NextToVerify returns the next files to verify. They follow last in the order of names, wrapping around at the end, and add up to
+// a thirtieth of all bytes, but at least 64 MB. So daily calls cover every file within a month.
 func NextToVerify(sizes map[string]int64, last string) (next []string) {
 	var total int64
 	for _, size := range sizes {
@@ -49,7 +49,8 @@ func NextToVerify(sizes map[string]int64, last string) (next []string) {
 	return next
 }
 
-// watchFiles verifies month files until ctx ends: a part after the start and each day, and all after a failed read.
+// watchFiles verifies month files until ctx ends. It verifies some files at the start and once a day, and all files after a
+// statement has failed.
 func (s *Store) watchFiles(ctx context.Context) {
 	var verified time.Time
 	for {
@@ -67,7 +68,7 @@ func (s *Store) watchFiles(ctx context.Context) {
 		case <-s.folder.watch.suspected:
 			start := time.Now()
 			err = errors.Join(err, s.VerifyFiles(ctx))
-			_ = loop.Sleep(ctx, 10*time.Since(start)) // statements also fail for other reasons, and again and again
+			_ = loop.Sleep(ctx, 10*time.Since(start)) // limits the cost if statements keep failing for another reason
 		}
 
 		if err != nil && ctx.Err() == nil {
@@ -76,7 +77,7 @@ func (s *Store) watchFiles(ctx context.Context) {
 	}
 }
 
-// verifyNextPart verifies the files whose turn it is, and those that have yet to get their own checksum.
+// verifyNextPart verifies the files whose turn it is. Without an archive, it also verifies all files that have no checksum yet.
 func (s *Store) verifyNextPart(ctx context.Context) error {
 	sizes := map[string]int64{}
 	for _, f := range s.MonthFiles() {
@@ -89,8 +90,8 @@ func (s *Store) verifyNextPart(ctx context.Context) error {
 	return s.verify(ctx, s.folder.filesWhere(isDue), adopt)
 }
 
-// fileWatch knows which month files are damaged, and whose turn is next. It is saved outside the database, which a
-// damaged file may keep closed. It is safe for concurrent use.
+// fileWatch tracks which month files are damaged, and which file was verified last. Its state is saved outside the database,
+// because a damaged month file may prevent the database from opening. It is safe for concurrent use.
 type fileWatch struct {
 	path      string
 	log       *slog.Logger
@@ -116,19 +117,20 @@ func openFileWatch(dir string, log *slog.Logger) *fileWatch {
 // FileLost returns a channel that signals its one reader when a month file begins to count as missing.
 func (s *Store) FileLost() <-chan struct{} { return s.folder.watch.found }
 
-// FilesLost returns how often that has happened since the start.
+// FilesLost returns how many times a month file has gone missing since the store was opened.
 func (s *Store) FilesLost() int64 { return s.folder.watch.losses.Load() }
 
-// suspect has all files verified soon.
+// suspect asks [Store.watchFiles] to verify all files soon.
 func (w *fileWatch) suspect() { loop.Wake(w.suspected) }
 
-// ordinaryFailures are the types of errors that statements cause themselves.
+// ordinaryFailures are the types of DuckDB errors that don't suggest a damaged file.
 var ordinaryFailures = []duckdb.ErrorType{
 	duckdb.ErrorTypeParser, duckdb.ErrorTypeSyntax, duckdb.ErrorTypeCatalog, duckdb.ErrorTypePermission,
 	duckdb.ErrorTypeTransaction, duckdb.ErrorTypeInterrupt, duckdb.ErrorTypeOutOfMemory,
 }
 
-// noteFailure suspects the files after a statement's error. DuckDB has no type for damage, and rarely names the file.
+// noteFailure requests a check of all month files if a statement's error may come from damage. DuckDB has no error type for
+// damage, and rarely names the file.
 func (w *fileWatch) noteFailure(err error) {
 	if fault, ok := errors.AsType[*duckdb.Error](err); ok && !slices.Contains(ordinaryFailures, fault.Type) {
 		w.suspect()

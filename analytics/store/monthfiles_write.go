@@ -12,10 +12,10 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// chunk selects the rows of an owner's month for one file: those of a range of packages or, if a package has
-// too many rows for a file, some hours of one package.
+// chunk selects the rows of an owner's month that go into one file. It covers a range of packages or, if a package has too many
+// rows for one file, some hours of that package.
 type chunk struct {
-	first, last string // packages
+	first, last string // package IDs, inclusive
 	from, to    int64  // microseconds, [from, to)
 	rows        int64
 }
@@ -29,7 +29,7 @@ func (p ownerMonth) dir() string {
 	return owner + "/month=" + monthName(p.month)
 }
 
-// OwnerDir returns the name of the directory from which engines read this owner back.
+// OwnerDir returns the name of an owner's directory. Query engines derive the column owner from this name.
 func OwnerDir(owner string) string { return "owner=" + escape(owner) }
 
 // where returns the condition for the rows of a chunk.
@@ -46,7 +46,8 @@ func (p ownerMonth) between(from, to int64) string {
 	return fmt.Sprintf("%s AND time >= %s AND time < %s", owner, timestamp(from), timestamp(to))
 }
 
-// chunks divides an owner's month into files of at most FileRows rows, or of one hour of a package.
+// chunks divides an owner's month into chunks of at most [Options.FileRows] rows. One hour of a package is never divided, so it
+// may exceed that limit.
 func (m *monthFolder) chunks(ctx context.Context, conn *sql.Conn, p ownerMonth) (list []chunk, err error) {
 	lo, hi := monthBounds(p.month)
 
@@ -100,8 +101,8 @@ func (m *monthFolder) writeChunk(ctx context.Context, conn *sql.Conn, p ownerMon
 	return m.writeFile(ctx, conn, f, report.Statement{Text: from + " ORDER BY package_id, time"})
 }
 
-// writeFile writes the rows that f describes to a new file, and makes it durable. from is what follows FROM. It returns
-// f with the new path, size, checksum and version.
+// writeFile writes the rows that f describes to a new file, and makes it durable. from is a FROM clause without the keyword. It
+// returns f with the new path, size, checksum and version.
 func (m *monthFolder) writeFile(ctx context.Context, conn *sql.Conn, f file, from report.Statement) (_ file, err error) {
 	f.path, err = m.newPath(f)
 	if err != nil {
@@ -135,7 +136,7 @@ func (m *monthFolder) writeFile(ctx context.Context, conn *sql.Conn, f file, fro
 	if err != nil {
 		return f, err
 	}
-	if err := run(ctx, conn, readAllOf(name, f.version)); err != nil { // before its rows are deleted elsewhere
+	if err := run(ctx, conn, readAllOf(name, f.version)); err != nil { // prove it readable before the original rows are deleted
 		return f, err
 	}
 	f.sum, err = checksumOf(name)

@@ -9,7 +9,7 @@ func (m mutex) Lock() { m <- struct{}{} }
 
 func (m mutex) Unlock() { <-m }
 
-// LockContext is Lock until ctx ends.
+// LockContext is like Lock, but returns the context's error if ctx ends first.
 func (m mutex) LockContext(ctx context.Context) error {
 	select {
 	case m <- struct{}{}:

@@ -16,29 +16,28 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Rows are not rewritten after a rename or a transfer. Instead, the table names has each
-// combination of owner, package and pixel in the rows, with today's names from the catalog.
-// Reports and views resolve those that differ.
+// Rows are not rewritten after a rename or a transfer. Instead, the table names lists each combination of owner, package and pixel
+// in the rows, with today's names from the catalog. Reports and views translate the names that have changed.
 
 // namesTable creates the table names.
 const namesTable = `CREATE TABLE IF NOT EXISTS names (owner VARCHAR, package_id VARCHAR, package VARCHAR, pixel_id VARCHAR, pixel VARCHAR,
 	owner_today VARCHAR, package_today VARCHAR, pixel_today VARCHAR);
 `
 
-// subjects maps recorded owners and names to today's. Deleted packages keep their last ones.
+// subjects maps recorded owners and names to today's. Deleted packages keep their last owner and name.
 type subjects map[report.Subject]report.Subject
 
-// identities collects changes of the catalog that aren't in names yet.
+// identities collects changes of the catalog that aren't in the table names yet.
 type identities struct {
 	mu      sync.Mutex
 	view    *catalog.View   // nil if not known yet
 	changed map[string]bool // packages and pixels changed since the last check
-	all     bool            // owners have changed, or everything may have
+	all     bool            // all names must be checked, for example because an owner has changed
 	waiting atomic.Bool     // whether there are changes
 }
 
-// Identify passes a new state of the catalog, and the changes since the last one. If changes is
-// nil, everything may have changed. It never blocks, because the next reader updates the names.
+// Identify gives the store a new state of the catalog, and the changes since the previous state. If changes is nil, everything may
+// have changed. Identify never blocks, because it leaves updating the names to the next reader.
 func (s *Store) Identify(view *catalog.View, changes []catalog.Change) {
 	c := &s.identities
 	c.mu.Lock()
@@ -75,7 +74,7 @@ func (c *identities) take() (view *catalog.View, changed map[string]bool, all bo
 	return c.view, changed, all
 }
 
-// done follows take when the names are updated. Until then, other readers have to wait for them too.
+// done ends the update that take began. Until then, waiting stays set, so that other readers wait for the new names too.
 func (c *identities) done() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,7 +95,7 @@ func (c *identities) present() *catalog.View {
 	return c.view
 }
 
-// Names returns the names that differ from those in rows, by the latest catalog.
+// Names returns the mapping from the names recorded in rows to the names in the latest catalog.
 func (s *Store) Names(ctx context.Context) *report.Names {
 	s.refreshNames(ctx)
 	return s.names.Load()
@@ -182,8 +181,8 @@ func (s *Store) updateNames(ctx context.Context) error {
 	return nil
 }
 
-// currentSubject returns today's owner and names of a recorded subject. is has the ones known so
-// far. ids is only called for what the catalog lacks, because it is costly.
+// currentSubject returns today's owner and names for the recorded subject was. The argument is holds the last known owner and
+// names. Calling ids is costly, so it is called only for packages and pixels that the catalog lacks.
 func currentSubject(view *catalog.View, ids func() *catalog.IDs, was, is report.Subject) report.Subject {
 	if view == nil {
 		return is
@@ -195,7 +194,7 @@ func currentSubject(view *catalog.View, ids func() *catalog.IDs, was, is report.
 		is.Pixel = pixel.Name
 	}
 
-	// The owner is that of the package or, without one, of the pixel.
+	// The package determines the owner. For an event without a package, the pixel does.
 	pkg := view.Package(was.PackageID)
 	switch {
 	case pkg != nil:
@@ -210,7 +209,8 @@ func currentSubject(view *catalog.View, ids func() *catalog.IDs, was, is report.
 	return is
 }
 
-// lastNames returns the owner and name of a package or pixel that the catalog lacks, from those known so far.
+// lastNames returns the owner and name of a package or pixel that the catalog lacks. Unless ids knows of its deletion, they are
+// derived from knownOwner and knownName.
 func lastNames(ids *catalog.IDs, id, knownOwner, knownName string) (owner, name string) {
 	owner, name = ids.Deleted(id)
 	if owner == "" {
@@ -219,7 +219,7 @@ func lastNames(ids *catalog.IDs, id, knownOwner, knownName string) (owner, name 
 	return owner, name
 }
 
-// currentOwner returns the current name of the owner with a former name.
+// currentOwner translates an owner's former name to the current name. It returns any other name unchanged.
 func currentOwner(view *catalog.View, name string) string {
 	former := view.FormerName(name)
 	if former == nil {

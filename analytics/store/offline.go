@@ -28,7 +28,7 @@ func withStore(ctx context.Context, o Options, f func(*Store) error) error {
 	}
 
 	if s.Err() != nil {
-		_ = s.verify(ctx, s.folder.allFiles(), false) // one of them may keep a healthy database closed
+		_ = s.verify(ctx, s.folder.allFiles(), false) // a damaged month file may prevent a healthy database from opening
 	}
 	err = s.Err()
 	if err == nil {
@@ -42,7 +42,7 @@ func Create(ctx context.Context, o Options) error {
 	return withStore(ctx, o, func(*Store) error { return nil })
 }
 
-// Unpack makes a snapshot the database in o.Dir, which must have none. It checks and upgrades it.
+// Unpack verifies and upgrades a snapshot, and installs it as the database in o.Dir. The directory must not contain a database yet.
 func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.Contents) error {
 	return withStore(ctx, o, func(s *Store) error {
 		path, err := s.Receive(snapshot)
@@ -56,11 +56,12 @@ func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.
 	})
 }
 
-// AddTo adds what the store in o.Dir has to the one that [Unpack] or [Rebuild] has made in another directory. Both
-// must be on the same file system. Of a day that has expired in one of them, the version with more events is kept.
-// After an error other than [ErrUnreadable], the other store is lost.
+// AddTo merges the store in o.Dir into the store that [Unpack] or [Rebuild] has created in the directory other. Both directories
+// must be on the same file system. If a day has expired in either store, the version with more events is kept. After an error
+// other than [ErrUnreadable], the store in other is lost.
 func AddTo(ctx context.Context, o Options, other string) error {
-	// Within a retention, or while rows are held for an archive, a merge would prefer rows to greater totals.
+	// Use the shortest retention, and stop holding rows below. Otherwise, the merge would keep this store's rows even on days for
+	// which the other store's totals are greater.
 	o.Retention = time.Nanosecond
 
 	isReadable := false
@@ -99,17 +100,17 @@ func AddTo(ctx context.Context, o Options, other string) error {
 	return err
 }
 
-// Loss is what a restore gives up of the missing files of a store.
+// Loss describes the events in a store's missing month files that a restore can't bring back.
 type Loss struct {
-	// Events counts them by months such as 2026-03. That is a minimum: it compares numbers of rows, and skips months with
-	// expired days in either store.
+	// Events is the number of lost events per month, such as 2026-03. Each number is a lower bound, because only row counts are
+	// compared. Months with expired days in either store are left out.
 	Events map[string]int64
-	// Files are the locations of month files that may be the only copy of some events: damaged ones, and all of a
-	// month in which the other store's totals have won because of the missing rows.
+	// Files are the paths of month files that may hold the only copy of some events. They include damaged files, and all files of
+	// a month in which the other store's totals won because rows were missing.
 	Files []string
 }
 
-// GivenUp returns what the other store lacks of the missing files in o.Dir after [AddTo].
+// GivenUp returns which events from the missing month files in o.Dir the store in other still lacks. Call it after [AddTo].
 func GivenUp(ctx context.Context, o Options, other string) (loss Loss, err error) {
 	var expected map[ownerMonth]int64
 	var files []file
@@ -175,7 +176,7 @@ func Correct(ctx context.Context, o Options, view *catalog.View) error {
 	})
 }
 
-// Summarize returns what the store in o.Dir has.
+// Summarize returns the [Store.Summary] of the store in o.Dir.
 func Summarize(ctx context.Context, o Options) (summary status.Summary, err error) {
 	err = withStore(ctx, o, func(s *Store) error {
 		summary, err = s.Summary(ctx)

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Between the steps of a restore, all rows in the files of its store are valid. A step that changes, removes or expires one
-// ends by loading the rest of that file into the table. So a merge can read the files without their views, and the restored
-// node never copies an erased value or a removed twin to the archive.
+// Between the steps of a restore, every row in the restored store's month files is valid. A step that changes, removes or expires
+// a row in a file ends by loading the file's remaining rows into the table. So a merge can read the files directly, without the
+// views, and the restored node never copies an erased value or a removed twin to the archive.
 //
 // Nothing here is crash-safe, because an interrupted restore starts again.
 
@@ -28,7 +28,7 @@ func (s *Store) keepFile(ctx context.Context, name string, f file) error {
 		return err
 	}
 
-	// The name is new, so that it tells the files of this store from those of the store that it replaces.
+	// The file gets a new name, so that recoverInstall can distinguish the restored store's files from the previous store's files.
 	path, err := s.folder.newPath(f)
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (s *Store) keepFile(ctx context.Context, name string, f file) error {
 	}
 	f.path = path
 	f.bytes = fileSize(name)
-	f.created = time.Now().Add(-minRewriteAge).UnixMicro() // corrections by the restored catalog needn't wait for a day
+	f.created = time.Now().Add(-minRewriteAge).UnixMicro() // backdated, so that corrections can rewrite the file at once
 
 	if err := os.Rename(name, s.folder.fileName(f.path)); err != nil {
 		return err

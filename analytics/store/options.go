@@ -23,17 +23,17 @@ type Options struct {
 	// Threads is the number of DuckDB's threads; default one per processor, but at most one for
 	// each 100 MB of MemoryLimit, because each thread needs buffers.
 	Threads int
-	// Horizon is how far back pulls are kept in memory; default 10 minutes. For rows that come
-	// later, pulls are read from the database.
+	// Horizon is how far back pulls are kept in memory; default 10 minutes. For an older row, the surrounding pulls are read from
+	// the database.
 	Horizon time.Duration
 
 	// Retention is how long rows are kept. Zero means forever. Rollups are never deleted.
 	Retention time.Duration
-	// CurrentRetention replaces Retention where that changes while the store is open. It may be nil.
+	// CurrentRetention, if not nil, is used instead of Retention. It lets the retention change while the store is open.
 	CurrentRetention func() time.Duration
-	// HasArchive is true if an archive will call [Store.HoldRows], or may. [Store.SetHasArchive] changes it.
+	// HasArchive is true if the node has an archive that may call [Store.HoldRows]. [Store.SetHasArchive] changes it.
 	HasArchive bool
-	// Clustered reports whether other nodes may have recorded events while this one was down. If nil, there are none.
+	// Clustered reports whether other nodes may have recorded events while this node was down. Nil means that there are no other nodes.
 	Clustered func() bool
 	// OnImport is called when all events of a finished import are stored. It must not block, and may be nil.
 	OnImport func(finished time.Time)
@@ -43,11 +43,11 @@ type Options struct {
 	// MonthsInDatabase is the number of full months, besides the current one, that stay in the
 	// table before they move to month files. The default is 2; negative means all.
 	MonthsInDatabase int
-	// FileRows is the approximate number of rows in a file. They are sorted in memory, so the
-	// default is one for each 2 kB of MemoryLimit, but at most 1 million.
+	// FileRows is the approximate number of rows in a month file. A file's rows are sorted in memory, so the default is one row
+	// for each 2 kB of MemoryLimit, but at most 1 million.
 	FileRows int64
-	// RollRows limits the rows of days that are rolled up together. The default is one for each 2 kB of
-	// MemoryLimit, but at most 1 million. A day with more is rolled up alone.
+	// RollRows limits the rows of days that are rolled up together. The default is one row for each 2 kB of MemoryLimit, but at
+	// most 1 million. A day with more rows is rolled up alone.
 	RollRows int64
 	// JudgeRows is the approximate number of stored rows that one transaction judges again, while new
 	// events wait; default 20,000.

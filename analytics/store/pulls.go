@@ -20,16 +20,16 @@ import (
 // digest, doesn't count within pullWindow after any counted row of the image and source. The order
 // of arrival has no influence.
 //
-// The recent rows of each image and source are in memory. For rows that come later than that,
-// the others are read from the database (see pulls_late.go).
+// The recent rows of each image and source are kept in memory. If an older row arrives, the rows around it are read from the
+// database (see pulls_late.go).
 const pullWindow = int64(60 * time.Second / time.Microsecond)
 
 // maxPulls limits the number of rows in memory, of about 100 bytes each. If there are more, memory
 // covers a shorter time.
 const maxPulls = 500_000
 
-// order is the position of a row among all: by time, then by its position in the streams. The
-// order is total, because an incarnation belongs to a single stream.
+// order is the sort key of a row: its time, then its position in the streams. The order is total, because an incarnation belongs
+// to a single stream.
 type order struct {
 	time        int64 // microseconds since 1970
 	node        string
@@ -63,8 +63,8 @@ func newPullKey(image string, source [16]byte) pullKey { return pullKey{asStored
 
 // pull returns the image and source of a pull. ok is false if the row isn't part of a pull.
 //
-// Exclusions apply after it is decided which requests count, except that of an import: a wrong log is imported and
-// undone, and the right one has the same pulls. These must not be taken for further requests of the undone ones.
+// Excluded rows still belong to their pulls, except for the rows of an undone import. After a wrong log was imported and undone,
+// the corrected log contains the same pulls, which must not be mistaken for further requests of the undone pulls.
 func (r *Row) pull() (key pullKey, ok bool) {
 	e := r.Event
 	if e.Type != event.ManifestFetch || !e.Countable || e.PackageID == "" || e.SourceID == [16]byte{} || e.Exclusion == event.ByImport {
@@ -77,7 +77,7 @@ func (r *Row) pull() (key pullKey, ok bool) {
 // different keys.
 func asStored(s string) unique.Handle[string] { return unique.Make(clean(s)) }
 
-// unversioned is the version of rows without one.
+// unversioned stands for the empty version.
 var unversioned = unique.Make("")
 
 // pull is one row of a chain.
@@ -85,8 +85,8 @@ type pull struct {
 	order
 	version unique.Handle[string]
 	counted bool
-	stored  bool // in the database; else row is set
-	fixed   bool // of an expired day, so it can't change
+	stored  bool // the row is in the database; otherwise, the field row is set
+	fixed   bool // the row's day has expired, so counted can't change
 	row     *Row
 }
 
@@ -95,8 +95,8 @@ func newPull(r *Row) pull { return pull{order: r.order, version: asStored(r.Vers
 // chain is a sorted list of the rows with one key.
 type chain []pull
 
-// recentPulls has all rows since pullWindow before floor, which is enough to decide rows at or
-// after floor.
+// recentPulls keeps the rows of all pulls from floor-pullWindow on in memory. That is enough to decide whether a row at or after
+// floor counts.
 type recentPulls struct {
 	chains map[pullKey]chain
 	floor  int64
@@ -129,7 +129,7 @@ func (m *recentPulls) set(key pullKey, before, after chain) {
 	m.chains[key] = after
 }
 
-// merge adds new rows to a chain and returns the positions of the first and last one. It sorts rows.
+// merge inserts new rows into a chain, and returns the indexes of the first and the last new row. It sorts rows.
 func merge(c chain, rows []*Row) (merged chain, first, last int) {
 	slices.SortFunc(rows, func(a, b *Row) int { return a.order.compare(b.order) })
 
@@ -158,23 +158,22 @@ func merge(c chain, rows []*Row) (merged chain, first, last int) {
 	return append(merged, c...), first, last
 }
 
-// recount decides which rows count, beginning with the one at first. until is the time of the last
-// row that was added or removed. When nothing has changed for a whole window after that, later
-// decisions are still correct, and recount stops. It returns the stored rows that have changed, and
-// whether it stopped before the end.
+// recount decides which rows count, beginning at index first. until is the time of the last row that was added or removed. When
+// nothing has changed for a whole window after that, later decisions are still correct, and recount stops. It returns the stored
+// rows that have changed, and whether it stopped before the end.
 func recount(c chain, first int, until int64) (changed []storedRow, stoppedEarly bool) {
 	if first == len(c) {
 		return nil, false
 	}
 
-	// A counted row covers later ones of its version, and those without a version.
+	// A counted row covers later rows with the same version or without a version. Covered rows don't count.
 	coveredUntil := map[unique.Handle[string]]int64{}
 	cover := func(p *pull) {
 		coveredUntil[p.version] = p.time + pullWindow
 		coveredUntil[unversioned] = p.time + pullWindow
 	}
 
-	// Rows within one window before the first one may cover it.
+	// Begin one window before c[first], because those rows may cover it.
 	from := first
 	for from > 0 && c[from-1].time >= c[first].time-pullWindow {
 		from--
@@ -289,8 +288,8 @@ func touch(touched map[pullKey]*span, key pullKey, t int64) {
 	touched[key].include(t)
 }
 
-// countPulls decides which new rows count and which stored rows change. Rows have already been
-// removed from the chains in touched.
+// countPulls decides which new rows count and which stored rows change. touched lists the chains from which this write has already
+// removed rows.
 func (w *write) countPulls(ctx context.Context, tx *sql.Tx, touched map[pullKey]*span) error {
 	chains := map[pullKey][]*Row{}
 	for _, r := range w.rows {

@@ -17,7 +17,7 @@ import (
 // most chains, and a program can make thousands of pulls per minute.
 var lookaheads = []time.Duration{2 * time.Minute, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour, 20_000 * 24 * time.Hour}
 
-// countFromDatabase decides chains with rows from the database.
+// countFromDatabase decides which rows count in the chains of spans, reading their stored rows from the database.
 func (w *write) countFromDatabase(ctx context.Context, tx *sql.Tx, spans map[pullKey]*span) error {
 	for _, ahead := range lookaheads {
 		end := func(sp *span) int64 { return min(sp.hi+ahead.Microseconds(), maxTime) }
@@ -52,7 +52,7 @@ func (w *write) countFromDatabase(ctx context.Context, tx *sql.Tx, spans map[pul
 		}
 		spans = undecided
 	}
-	return fmt.Errorf("%d chains without an end", len(spans)) // times end with maxTime
+	return fmt.Errorf("%d chains without an end", len(spans)) // not expected: the last lookahead spans decades
 }
 
 // mayAffectRowsAfter reports whether later rows may depend on a chain that was read up to end. After a gap
@@ -98,7 +98,7 @@ const (
 	pullColumns = `e.package_id, e.origin_id, epoch_us(e.time), e.stream, e.incarnation, e.sequence, e.position, e.counted, coalesce(e.version, '')`
 	isPull      = `e.type = 'manifest-fetch' AND e.countable AND e.package_id IS NOT NULL AND e.origin_id IS NOT NULL AND e.exclusion IS DISTINCT FROM 'import'`
 
-	// isPullUnlessUndone is never NULL.
+	// isPullUnlessUndone is like isPull, but also true for the rows of undone imports. It is never NULL.
 	isPullUnlessUndone = `type IS NOT DISTINCT FROM 'manifest-fetch' AND countable AND package_id IS NOT NULL AND origin_id IS NOT NULL`
 )
 
@@ -127,7 +127,7 @@ func readPulls(ctx context.Context, db database, query string, expired dayRanges
 	return chains, err
 }
 
-// splice replaces the rows of a chain between two times, inclusive, with those from the database.
+// splice replaces the part of a chain in memory from lo to hi, inclusive, with c, which was read from the database.
 func (m *recentPulls) splice(key pullKey, c chain, lo, hi int64) {
 	before := m.chains[key]
 

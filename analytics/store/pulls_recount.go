@@ -8,8 +8,8 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// pullsRecounted is the version in schema_migrations of databases whose pulls were all counted by
-// the present rule (see pullWindow). It doesn't affect which programs can open the database.
+// pullsRecounted is a marker in schema_migrations, not a real version. It records that all pulls were counted by the present rule
+// (see pullWindow), and doesn't affect which releases can open the database.
 const pullsRecounted = 0
 
 // RecountPulls counts stored pulls by the present rule, once for each database, and returns how many
@@ -26,7 +26,7 @@ func (s *Store) RecountPulls(ctx context.Context) (corrected int, err error) {
 		return 0, err
 	}
 
-	// While the transaction of a move is open, changed rows stay in memory.
+	// The rewrite slot keeps moves out: while a move's transaction is open, DuckDB keeps all changed rows in memory.
 	err = s.engine.admit(ctx, needsRewrite, func() (err error) {
 		corrected, err = s.recountDays(ctx, db)
 		return err
@@ -39,7 +39,7 @@ func (s *Store) recountDays(ctx context.Context, db *sql.DB) (corrected int, err
 	if err != nil {
 		return 0, err
 	}
-	for _, day := range days { // to need little memory
+	for _, day := range days { // one day at a time, to save memory
 		err := s.engine.admit(ctx, needsBulk, func() error {
 			s.engine.checkpointIfDue(ctx)
 
@@ -69,8 +69,8 @@ func (s *Store) markRecounted(ctx context.Context) error {
 	}, func() {})
 }
 
-// recountDay corrects the chains with a row that doesn't count although no counted row of the same
-// version precedes it within pullWindow. day is its start in microseconds since 1970.
+// recountDay recounts each chain in which a row is uncounted although no counted row of the same version precedes it within
+// pullWindow. day is the start of the day, in microseconds since 1970.
 func (s *Store) recountDay(ctx context.Context, day int64) (corrected int, err error) {
 	end := day + microDay
 	query := fmt.Sprintf(`SELECT package_id, origin_id, epoch_us(min(time)), epoch_us(max(time)) FROM (

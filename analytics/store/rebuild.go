@@ -9,26 +9,26 @@ import (
 	"github.com/tallygate/tallygate/analytics/judge"
 )
 
-// Copies are the files from which [Rebuild] makes a store. They may be from different moments. So a row may be in
-// several of them, of which the first counts, or may have been replaced or have expired since its file was written.
+// Copies are the files from which [Rebuild] makes a store. The files may have been written at different times. If a row is in
+// several files, the first file wins. A row may also have been replaced, or have expired, since its file was written.
 type Copies struct {
-	// Paths are below [IncomingFolder], and have the folders of month files.
+	// Paths are relative to [IncomingFolder], and use the same owner and month folders as month files.
 	Paths []string
 
-	// IsMonth reports whether a path is that of a month file, not of a day. The store may take such a file away.
+	// IsMonth reports whether a path names a month file rather than a day file. The store may move a month file into its own directory.
 	IsMonth func(path string) bool
 
-	// Until has positions up to which the files have every row. Set it if the streams still exist. The store then
-	// ends there, because it would get later rows a second time. Otherwise, it has all rows of the files.
+	// Until lists the stream positions up to which the files contain every row. Set it if the streams still exist: the store then
+	// leaves out later rows, because the streams will deliver them again. If Until is nil, the store takes all rows of the files.
 	Until []Position
 
-	// Read is called after each file, with the last positions of its rows that are after Until, or with the error if it
-	// is damaged. An error of Read ends the work.
+	// Read is called after each file. leftOut lists, for each stream, the last position that was left out because of Until. damage
+	// is set if the file is damaged. If Read returns an error, the rebuild stops.
 	Read func(path string, leftOut []Position, damage error) error
 }
 
-// Rebuild fills a store from copies of its month files and of its recent days. o.Dir may have the result of
-// [Store.WriteTotals] as its database.
+// Rebuild fills a store from copies of its month files and of its recent days. o.Dir may already contain a database that
+// [Store.WriteTotals] has written.
 func Rebuild(ctx context.Context, o Options, c Copies) error {
 	return withStore(ctx, o, func(s *Store) error {
 		for _, p := range c.Until {
@@ -84,7 +84,7 @@ func (s *Store) rebuildMonth(ctx context.Context, c Copies, files []*copiedFile)
 		return ctx.Err() != nil || !mayBeDamage(err)
 	}
 
-	// If a file is damaged, reading one at a time shows which.
+	// Ignore errors that suggest damage. The loop below reads the remaining files one by one, and finds the damaged file.
 	if err := s.takeWholeFiles(ctx, c, files); endsWork(err) {
 		return fmt.Errorf("load the files of %s: %w", path.Base(path.Dir(files[0].path)), err)
 	}
@@ -105,15 +105,15 @@ func (s *Store) rebuildMonth(ctx context.Context, c Copies, files []*copiedFile)
 	return nil
 }
 
-// withPositions joins the rows f of files with the store's positions, and isAfterPositions selects those to leave out.
-// A row with a unique ID stays: it may have replaced an earlier one, and counts once if it comes again.
+// withPositions joins the rows f of files with the store's positions, and isAfterPositions selects the rows to leave out. A row
+// with a unique ID is never left out: it may have replaced an earlier row, and counts only once if its stream delivers it again.
 const (
 	withPositions    = ` LEFT JOIN offsets o ON f.incarnation::UUID = o.incarnation`
 	isAfterPositions = `f.unique_id IS NULL AND f.sequence > coalesce(o.sequence, 0)`
 )
 
-// insertFile adds the rows of a file that the table lacks. With cut, it leaves out those after the store's
-// positions, and returns the last of these in each stream.
+// insertFile inserts the rows of a file that the table lacks. If cut is true, it leaves out rows after the store's positions, and
+// returns the last position that it left out in each stream.
 func (s *Store) insertFile(ctx context.Context, f *copiedFile, cut bool) (leftOut []Position, err error) {
 	file := parquetFile(f.name)
 
@@ -129,7 +129,7 @@ func (s *Store) insertFile(ctx context.Context, f *copiedFile, cut bool) (leftOu
 	}
 	stored := "SELECT incarnation, sequence, position FROM events_raw WHERE time BETWEEN " + timestamp(oldest.Int64) + " AND " + timestamp(newest.Int64)
 
-	// A join may hold whole rows, so it only finds the numbers of those to leave out.
+	// A join may keep whole rows in memory, so this join only collects the numbers of the rows to leave out.
 	err = run(ctx, s.engine.writer, `CREATE OR REPLACE TEMP TABLE left_out AS SELECT file_row_number AS row FROM `+file+` f SEMI JOIN (`+stored+`) s
 		ON f.incarnation::UUID = s.incarnation AND f.sequence::UBIGINT = s.sequence AND f.position = s.position`)
 	if err != nil {
@@ -152,11 +152,12 @@ func (s *Store) insertFile(ctx context.Context, f *copiedFile, cut bool) (leftOu
 		WHERE file_row_number NOT IN (FROM left_out) AND `+isUnexpired)
 }
 
-// keyOfUniqueID is a hash of the unique ID of a row e. Two different IDs with the same hash only make a row take the slower way.
+// keyOfUniqueID is a hash of the unique ID of a row e. A collision is harmless: it only sends a row through the table surplus,
+// which is slower.
 const keyOfUniqueID = `hash(` + comparableIDOfRow + `, package_id, pixel_id)`
 
-// setAsideCorrections moves rows to the table surplus until no two with the same unique ID are left. Writing
-// them from there decides which one stays. To need little memory, it compares a part of the IDs at a time.
+// setAsideCorrections leaves one row for each unique ID in place, and moves the other rows with that ID to the table surplus.
+// writeSurplus later decides which row stays. To save memory, it compares a part of the IDs at a time.
 func (s *Store) setAsideCorrections(ctx context.Context) error {
 	repeated, err := s.findRepeated(ctx, "SELECT "+keyOfUniqueID+" AS key FROM events_all e WHERE unique_id IS NOT NULL")
 	if err != nil {
@@ -203,7 +204,7 @@ var derivedFromRows = []string{
 		SELECT DISTINCT owner, package_id, package, pixel_id, pixel FROM events_all EXCEPT SELECT owner, package_id, package, pixel_id, pixel FROM names)`,
 	addTagsOfRows("events_all"),
 	`DROP TABLE unique_ids`,
-	`DELETE FROM company_names`, // only an empty table is filled from the files, too
-	`INSERT INTO unjudged VALUES (` + literal(encodeScope(judge.Judged)) + `)`, // the files are from different moments
+	`DELETE FROM company_names`, // readCompanies scans the month files only if this table is empty
+	`INSERT INTO unjudged VALUES (` + literal(encodeScope(judge.Judged)) + `)`, // the files may have been judged by different rules
 	`INSERT INTO unjudged VALUES (` + literal(encodeScope(judge.Excluded)) + `)`,
 }

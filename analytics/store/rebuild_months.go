@@ -14,18 +14,18 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Most copies need no comparison with others. Those of month files become month files again, and the days are loaded
-// together. Only the rest goes through [Store.insertFile].
+// Most copied files share no rows with other files, so their rows needn't be compared. Such copies of month files become month
+// files again, and day files are loaded in bulk. Only the remaining files go through [Store.insertFile].
 
 // copiedFile is one of [Copies.Paths].
 type copiedFile struct {
-	file         // its path is below IncomingDir
-	name  string // on disk
-	later bool   // it has rows after [Copies.Until]
-	taken bool   // the store has its rows
+	file         // file.path is relative to IncomingDir
+	name  string // full path on disk
+	later bool   // the file contains rows after [Copies.Until]
+	taken bool   // the file's rows were added to the store
 }
 
-// byMonth groups paths by their months, from the oldest, so that reports can skip most of the table.
+// byMonth groups paths by month, oldest first. Loading them in this order lets reports skip most of the table.
 func (s *Store) byMonth(paths []string) [][]*copiedFile {
 	months := map[string][]*copiedFile{}
 	for _, p := range paths {
@@ -40,13 +40,13 @@ func nameList(files []*copiedFile) string {
 	return "[" + slicesx.Join(files, ", ", func(f *copiedFile) string { return literal(f.name) }) + "]"
 }
 
-// copiedRows returns the table of some files.
+// copiedRows returns the SQL table expression that reads the files.
 func copiedRows(files []*copiedFile) string {
 	return "read_parquet(" + nameList(files) + ", " + hiveOptions + ")"
 }
 
-// takeWholeFiles takes the files of a month that share no row with another one, and have none after c.Until. After an
-// error, the store has no row of the files that aren't marked as taken.
+// takeWholeFiles adds a month's files to the store if they share no row with another file, and contain no row after c.Until. It
+// marks these files as taken. Even after an error, the store contains no row from an unmarked file.
 func (s *Store) takeWholeFiles(ctx context.Context, c Copies, files []*copiedFile) error {
 	if err := s.describeCopies(ctx, files, c.Until != nil); err != nil {
 		return err
@@ -76,7 +76,8 @@ func (s *Store) takeWholeFiles(ctx context.Context, c Copies, files []*copiedFil
 	return s.loadTogether(ctx, load)
 }
 
-// describeCopies fills in what the files have. With cut, it compares their rows with the store's positions.
+// describeCopies sets each file's schema version, owner, row count and period. If cut is true, it also notes whether the file
+// contains rows after the store's positions.
 func (s *Store) describeCopies(ctx context.Context, files []*copiedFile, cut bool) error {
 	versions, err := s.versionsOf(ctx, files)
 	if err != nil {
@@ -111,7 +112,7 @@ func (s *Store) describeCopies(ctx context.Context, files []*copiedFile, cut boo
 	})
 }
 
-// versionsOf returns the versions of the schemas whose columns some files have, by their names on disk.
+// versionsOf derives each file's schema version from its columns. The result is keyed by the full path on disk.
 func (s *Store) versionsOf(ctx context.Context, files []*copiedFile) (map[string]int64, error) {
 	versions := map[string]int64{}
 	err := each(ctx, s.engine.writer, "SELECT file_name, name FROM parquet_schema("+nameList(files)+")", func(rows *sql.Rows) error {
@@ -119,7 +120,7 @@ func (s *Store) versionsOf(ctx context.Context, files []*copiedFile) (map[string
 		err := rows.Scan(&name, &column)
 
 		c := event.ColumnNamed(column)
-		if c != nil { // the schema also names the parts of a map
+		if c != nil { // parquet_schema also lists the inner fields of a map, which aren't columns
 			versions[name] = max(versions[name], c.Since)
 		}
 		return err
@@ -127,8 +128,8 @@ func (s *Store) versionsOf(ctx context.Context, files []*copiedFile) (map[string
 	return versions, err
 }
 
-// ownersWithRepeatedRows returns the owners who may have a row in two of the files: in a month's file and in a day that
-// corrects it, or in the files from before and after a move or a rewrite.
+// ownersWithRepeatedRows reports for which owners the same row may be in two of the files. That happens if a day file corrects a
+// month file, or if there are files from both before and after a move or a rewrite.
 func (s *Store) ownersWithRepeatedRows(ctx context.Context, files []*copiedFile) (map[sql.NullString]bool, error) {
 	byOwner := map[sql.NullString][]*copiedFile{}
 	for _, f := range files {
@@ -161,8 +162,8 @@ func periodsOverlap(files []*copiedFile) bool {
 	return false
 }
 
-// findRepeated fills the temporary table repeated with the values that the column key of a query has more than once, and
-// reports whether there are any. To need little memory, it compares a part of them at a time.
+// findRepeated runs the query keys, and writes the duplicates in its column key to the temporary table repeated. It reports
+// whether it found any. To save memory, it compares a part of the keys at a time.
 func (s *Store) findRepeated(ctx context.Context, keys string) (found bool, err error) {
 	if err := run(ctx, s.engine.writer, "CREATE OR REPLACE TEMP TABLE keys AS "+keys, "CREATE OR REPLACE TEMP TABLE repeated (key UBIGINT)"); err != nil {
 		return false, err
@@ -184,15 +185,15 @@ func (s *Store) findRepeated(ctx context.Context, keys string) (found bool, err 
 	return found, err
 }
 
-// partsFor returns into how many parts some rows must be divided, so that the hashes of each fit into memory.
+// partsFor returns how many parts are needed so that the hashes of each part fit into memory. rows is a FROM clause without the keyword.
 func (s *Store) partsFor(ctx context.Context, rows string) (int64, error) {
 	var n int64
 	err := s.engine.writer.QueryRowContext(ctx, "SELECT count(*) FROM "+rows).Scan(&n)
 	return n/(4*s.opts.RollRows) + 1, err
 }
 
-// loadTogether adds the rows of files to the table, except those of expired days. A statement reads files with the same
-// columns, and at most as many rows as a month file has.
+// loadTogether inserts the files' rows into the table, skipping expired days. It combines files of the same schema version into
+// one statement, up to [Options.FileRows] rows.
 func (s *Store) loadTogether(ctx context.Context, files []*copiedFile) error {
 	for len(files) > 0 {
 		version := files[0].version

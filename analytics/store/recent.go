@@ -14,22 +14,22 @@ import (
 // Day selects an owner's events of one day that are in no month file.
 type Day struct {
 	Start   time.Time
-	Path    string    // like a month file's, with the date as its name
-	Changed time.Time // its events haven't changed later; zero: unknown
-	// Corrects is true if the files of its month still have rows that were changed or replaced. So the day
-	// may repeat rows of these files, until they are rewritten, usually after a day.
+	Path    string    // in the same folders as a month file, with the date as the file name
+	Changed time.Time // the day's events haven't changed since this time; zero if unknown
+	// Corrects is true if the month's files still contain rows that were changed or replaced. The day may then duplicate rows in
+	// these files until the files are rewritten, usually a day later.
 	Corrects bool
 
-	condition  string        // for its rows
-	rows       int64         // when it was listed
-	monthFiles *monthFileSet // when it was listed
+	condition  string        // selects the day's rows
+	rows       int64         // number of rows when the day was listed
+	monthFiles *monthFileSet // the month files when the day was listed
 }
 
 // ErrMoved is returned by [Store.WriteDay] if the events may be in month files by now.
 var ErrMoved = errors.New("the month files have changed meanwhile")
 
-// RecentDays returns the days that, together with the month files, have all events. See [Day.Corrects] for
-// when they have one twice.
+// RecentDays returns each owner's days with rows in the table. Together with the month files, they contain all events.
+// [Day.Corrects] explains when an event is in both.
 func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 	set := s.folder.monthFiles.Load()
 	if set == nil {
@@ -64,8 +64,8 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 			monthFiles: set,
 		}
 
-		// A write removes a day from rolled_days, so the totals are younger than the last write. They may be
-		// older than a move of some of the day's events to files.
+		// A write removes its day from rolled_days, so the day hasn't changed since its totals were built. That doesn't hold for a
+		// month with files, because a move takes rows out of the table without rebuilding the totals.
 		if built.Valid && !hasFiles[p] {
 			d.Changed = time.UnixMicro(built.Int64)
 		}
@@ -105,8 +105,8 @@ func (s *Store) WriteDay(ctx context.Context, day Day, file string) (rows int64,
 
 // copyOfDay returns the statement that writes a day to a file.
 //
-// Sorted, the same events give the same file, which the archive's table needn't copy again. But to sort many rows, or
-// only to keep their order, takes all memory, and minutes.
+// Sorting makes the same events produce the same file, which the archive's table then needn't copy again. Large days are written
+// unsorted, because sorting them, or even preserving their order, takes minutes and all memory.
 func (s *Store) copyOfDay(day Day, file string) string {
 	query := "SELECT " + toFile() + " FROM events_raw WHERE " + day.condition
 	options := s.opts.parquetOptions() + ", USE_TMP_FILE false"
@@ -119,8 +119,8 @@ func (s *Store) copyOfDay(day Day, file string) string {
 	return fmt.Sprintf("COPY (%s) TO %s (%s)", query, literal(file), options)
 }
 
-// awaitWriter waits until the month files are those of the last commit. A move or an expiry commits first, and replaces them
-// afterwards. A query in between would miss rows that seem to be in the table still.
+// awaitWriter waits until the set of month files in memory matches the last commit. A move or an expiry commits first, and updates
+// the set afterwards. In between, rows are gone from the table although the set looks unchanged.
 func (e *engine) awaitWriter(ctx context.Context) error {
 	if err := e.mu.LockContext(ctx); err != nil {
 		return err

@@ -12,18 +12,17 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// Rows older than the retention are deleted; rollups are kept. A day expires as a whole, after
-// its rollups have existed for expireGrace, so that old events can still be imported before.
-// One transaction marks the day, deletes its rows from the table and hides those in files. A
-// file is deleted when all of its days have expired, at most a month later.
+// Rows older than the retention are deleted; rollups are kept. A day expires as a whole, after its rollups have existed for
+// expireGrace, which leaves time to finish an import of old events. One transaction marks the day, deletes its rows from the table
+// and hides its rows in month files. A file is deleted when all of its days have expired, at most a month later.
 //
-// Whether a pull in the first minute after an expired day counts depends on the last minute of
-// that day, so its pulls are kept in fold_edges until the next day expires.
+// Whether a pull in the first minute after an expired day counts depends on the last minute of that day, so the pulls of that last
+// minute are kept in fold_edges until the next day expires.
 const (
 	expireGrace = 24 * time.Hour
-	expireDays  = 31 // in one transaction
-	// After a start, late events that other nodes have recorded meanwhile get this time to arrive. If
-	// their day expired first, its totals would lack them.
+	expireDays  = 31 // maximum number of days that expire in one transaction
+	// startGrace is how long a node in a cluster waits after its start before days expire. Events that other nodes recorded while
+	// it was down must arrive first, or the final totals would lack them.
 	startGrace = time.Hour
 )
 
@@ -70,7 +69,7 @@ func (s *Store) hasUnexpiredDayBefore(limit int64) bool {
 	return false
 }
 
-// expiryTime returns the time by which rows expire. ok is false if none may.
+// expiryTime returns the time from which the retention is counted back. ok is false if no rows may expire at present.
 func (s *Store) expiryTime(now time.Time) (_ time.Time, ok bool) {
 	justStarted := now.Sub(s.started).Abs() < startGrace
 	awaitsOthers := justStarted && s.opts.Clustered != nil && s.opts.Clustered()
@@ -78,7 +77,7 @@ func (s *Store) expiryTime(now time.Time) (_ time.Time, ok bool) {
 		return now, false
 	}
 
-	now, doubt := s.opts.Clock(now) // Options.Clock reports it
+	now, doubt := s.opts.Clock(now) // the clock logs its own doubt
 	return now, doubt == nil
 }
 
@@ -88,7 +87,7 @@ func (s *Store) canExpire() bool {
 		return false
 	}
 	for j := range s.running {
-		if _, ok := j.(*monthRollup); ok { // it deletes from unique_ids too
+		if _, ok := j.(*monthRollup); ok { // both would delete from unique_ids, and conflict
 			return false
 		}
 	}
@@ -150,7 +149,8 @@ func (s *Store) RowsBefore(ctx context.Context, t time.Time) (n int64, err error
 	return n, nil
 }
 
-// DeletesUntil returns the end of the days whose rows were deleted, or will be soon. It is zero if there are none.
+// DeletesUntil returns the end of the days whose rows were deleted, or will be soon. It returns the zero time if there is no
+// retention and no day has expired.
 func (s *Store) DeletesUntil(now time.Time) time.Time {
 	end := s.RetainsFrom(now)
 
@@ -168,7 +168,7 @@ func (s *Store) KeptSince(ctx context.Context, now time.Time) (time.Time, error)
 		return time.Time{}, ErrUnavailable
 	}
 
-	limit := s.RetainsFrom(now) // that day is left out, because clocks differ
+	limit := s.RetainsFrom(now) // the query skips this first day, because the nodes' clocks may differ
 
 	var first sql.NullTime
 	err := db.QueryRowContext(ctx, `SELECT min(day) FROM (SELECT day FROM rolled_days WHERE NOT expired UNION ALL SELECT day FROM unrolled_days)
@@ -185,7 +185,7 @@ type DayTotal struct {
 	Events  int64     `json:"events"`
 	Expired bool      `json:"expired,omitempty"`
 
-	// Of an expired day: how many of its events were excluded, and by which version of the catalog.
+	// For an expired day, Excluded is the number of excluded events, and Judged is the version of the catalog that judged them.
 	Excluded int64  `json:"excluded,omitempty"`
 	Judged   uint64 `json:"judged,omitempty"`
 }
@@ -222,7 +222,8 @@ func (s *Store) DayTotals(ctx context.Context, before time.Time) (list []DayTota
 	return list, nil
 }
 
-// resetFutureRollups corrects the days that were rolled up while the clock was ahead. They would never be old enough.
+// resetFutureRollups sets the build time of rollups to now if it is in the future. Otherwise, a day that was rolled up while the
+// clock was ahead couldn't expire until that time.
 func (s *Store) resetFutureRollups(ctx context.Context, now time.Time) error {
 	if _, err := s.engine.writer.ExecContext(ctx, `UPDATE rolled_days SET built = $1 WHERE built > $1`, now.UTC()); err != nil {
 		return fmt.Errorf("expire: %w", err)
@@ -265,7 +266,7 @@ func (s *Store) expire(ctx context.Context, days []int64) error {
 		for _, day := range days {
 			s.days.rolled[day] = true
 		}
-		s.engine.epoch++ // a move that is under way has rows that are gone now
+		s.engine.epoch++ // a running move must not commit, because its snapshot still contains the deleted rows
 	})
 	if err != nil {
 		return fmt.Errorf("expire: %w", err)
@@ -275,7 +276,7 @@ func (s *Store) expire(ctx context.Context, days []int64) error {
 	return s.opts.reach("expired")
 }
 
-// filesAfterExpiry returns the month files once some more days have expired, and those that are no longer needed then.
+// filesAfterExpiry returns the set of month files as it will be after days have expired, and the files that can then be deleted.
 func (s *Store) filesAfterExpiry(days []int64) (next *monthFileSet, dropped []file) {
 	present := s.folder.monthFiles.Load()
 	next = present.clone()
@@ -296,7 +297,7 @@ func (s *Store) expiryStatements(days []int64, dropped []file) (statements []str
 	for _, r := range newDayRanges(slices.Clone(days)) {
 		lo, hi := r.first*microDay, r.end*microDay
 
-		// Only the last day of a range needs its last minute, because the others are followed by an expired day.
+		// Keep the last minute's pulls only for the last day of the range. Each other day is followed by an expired day.
 		keepLastMinute := fmt.Sprintf(`INSERT INTO fold_edges SELECT %s, %s FROM events_all e WHERE %s AND e.time >= %s AND e.time < %s`,
 			dayDate(r.end-1), edgeColumns, isPull, timestamp(hi-pullWindow), timestamp(hi))
 		deleteRows := fmt.Sprintf(`DELETE FROM events_raw WHERE time >= %s AND time < %s`, timestamp(lo), timestamp(hi))
@@ -317,7 +318,7 @@ func (s *Store) expiryStatements(days []int64, dropped []file) (statements []str
 	return statements
 }
 
-// allExpired reports whether all rows of a file have expired. Days without rows may never do so.
+// allExpired reports whether all rows of a file have expired. It ignores days without rows, which may never be marked as expired.
 func (d *days) allExpired(f file, expired dayRanges) bool {
 	for day := dayOf(f.oldest); day <= dayOf(f.newest); day++ {
 		if d.hasRowsOrRollups(day) && !expired.contains(day*microDay) {

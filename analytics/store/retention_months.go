@@ -18,11 +18,12 @@ import (
 // An archive may keep rows longer than the store. The store then holds its rows beyond the retention, until the archive has
 // copied a month's final files and lets that month expire as a whole.
 
-// HoldFile is next to the database while the store holds its rows. So a start without the archive deletes none. It has the
-// archive's ID, once that is known.
+// HoldFile is the name of a file that exists next to the database while the store holds its rows. It prevents a start without the
+// archive from deleting them. The file contains the archive's ID, once the ID is known.
 const HoldFile = "rows-held-for-archive"
 
-// Hold makes the store in a directory hold its rows for an archive when it is opened, unless it holds them for a known one.
+// Hold writes [HoldFile] in dir, so that the store holds its rows for the given archive when it is opened. If the file already
+// names an archive, Hold leaves it unchanged.
 func Hold(dir, archive string) error {
 	file := filepath.Join(dir, HoldFile)
 	known, _ := os.ReadFile(file)
@@ -52,7 +53,7 @@ func (s *Store) HoldFor(id string) error {
 	return nil
 }
 
-// HoldRows chooses whether rows stay beyond the retention until [Store.ExpireMonth], also after a restart.
+// HoldRows sets whether rows stay beyond the retention until [Store.ExpireMonth] deletes them. The setting survives restarts.
 func (s *Store) HoldRows(hold bool) (err error) {
 	switch {
 	case hold && !s.holding.Load():
@@ -65,14 +66,15 @@ func (s *Store) HoldRows(hold bool) (err error) {
 	}
 
 	s.holding.Store(hold)
-	s.toldToHold.Store(true)
+	s.holdDecided.Store(true)
 	return nil
 }
 
 // HoldsRows reports whether rows stay beyond the retention; see [Store.HoldRows].
 func (s *Store) HoldsRows() bool { return s.holding.Load() }
 
-// OldestMissingHeldRow returns the time of the first row in the missing files if the store holds its rows, or the zero time.
+// OldestMissingHeldRow returns the time of the oldest row in any missing month file. It returns the zero time if no file is
+// missing, or if the store doesn't hold its rows.
 func (s *Store) OldestMissingHeldRow() (oldest time.Time) {
 	if !s.HoldsRows() {
 		return oldest
@@ -97,14 +99,14 @@ func (s *Store) hasArchive() bool {
 	return s.opts.HasArchive
 }
 
-// awaitsArchive reports whether only [Store.ExpireMonth] may delete rows at now. After a start, an archive gets some time to
-// say so, because it may remember a retention that a restored store doesn't know.
+// awaitsArchive reports whether only [Store.ExpireMonth] may delete rows at now. After a start, the archive gets startGrace to
+// call [Store.HoldRows], because it may remember a retention that a restored store doesn't know.
 func (s *Store) awaitsArchive(now time.Time) bool {
-	isUndecided := s.hasArchive() && !s.toldToHold.Load() && now.Sub(s.started).Abs() < startGrace
+	isUndecided := s.hasArchive() && !s.holdDecided.Load() && now.Sub(s.started).Abs() < startGrace
 	return isUndecided || s.holding.Load()
 }
 
-// FinalMonth is a month beyond the retention whose files have all its rows, with all corrections.
+// FinalMonth is a month beyond the retention. Its files contain all its rows, with all corrections applied.
 type FinalMonth struct {
 	Start time.Time
 	Files []MonthFile // of all owners
@@ -205,8 +207,8 @@ func (s *Store) ExpireMonth(ctx context.Context, m FinalMonth, now time.Time) er
 	return s.expire(ctx, retained)
 }
 
-// MonthHasExpired reports whether all days of a month have expired. Until the database has been opened, it is true, so that
-// no caller relies on its rows.
+// MonthHasExpired reports whether all days of a month have expired. Until the database has been opened, it returns true, so that
+// no caller relies on the month's rows.
 func (s *Store) MonthHasExpired(month time.Time) bool {
 	return s.folder.monthFiles.Load() == nil || len(s.folder.retainedDays(month)) == 0
 }
@@ -224,7 +226,7 @@ func (m *monthFolder) retainedDays(month time.Time) (days []int64) {
 	return days
 }
 
-// listEmptyDays gives the days without rows their empty totals.
+// listEmptyDays adds the days that have no rows to rolled_days, so that they can be marked as expired.
 func (s *Store) listEmptyDays(ctx context.Context, tx *sql.Tx, days []int64) error {
 	for _, day := range days {
 		if s.days.rolled[day] {

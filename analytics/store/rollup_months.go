@@ -11,10 +11,9 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// The unique counts of a year are spread over its days, which mostly contain the same sources,
-// because pseudonyms are valid for a month. So the days of a finished month are merged into
-// one, by the same rules as for days: without blocking the writer, committed only if no write
-// has changed the month since, and invalidated by a later write that does.
+// Unique counts over a long period must merge the sketches of all its days. The days of a month mostly contain the same sources,
+// because pseudonyms are valid for a month. So a finished month's sketches are merged in advance. As with daily rollups, the job
+// doesn't block the writer, commits only if the month hasn't changed meanwhile, and is invalidated by a later write to the month.
 
 // RollMonth merges the unique counts of one month that ended at least an hour before now and
 // whose days are all rolled up. It returns false if no month is due.
@@ -82,8 +81,8 @@ func (d *days) monthToRoll(now time.Time) int64 {
 	return newest
 }
 
-// mergeMonth writes the unique counts of a month, and lists it as rolled. Reports don't use its sources of
-// downloads if one of its days lacks them.
+// mergeMonth writes the unique counts of a month, and lists it as rolled. Reports don't use the month's count of download sources
+// if any of its days lacks that count.
 func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 	within := fmt.Sprintf("day >= %[1]s AND day < %[1]s + INTERVAL 1 MONTH", monthDate(month))
 	statements := append(sortUniques(within),
@@ -96,7 +95,7 @@ func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 	start, _ := monthBounds(month)
 	var list [][]driver.Value
 	var current group
-	var sources, endpoints, downloadSources *report.Uniques // of current; nil before the first group
+	var sources, endpoints, downloadSources *report.Uniques // sketches of the current group; nil before the first group
 	finishGroup := func() error {
 		if sources == nil {
 			return nil

@@ -26,7 +26,7 @@ type dayGroup struct {
 	group
 }
 
-// groupUniques has the sources and endpoints of a [dayGroup].
+// groupUniques collects the unique sources and endpoints of a [dayGroup].
 type groupUniques struct{ sources, endpoints, downloadSources report.DayUniques }
 
 type uniquesByGroup map[dayGroup]*groupUniques

@@ -8,10 +8,10 @@ import (
 	"fmt"
 )
 
-// Totals from before version 13 of the schema lack the sources of downloads. Only the unique counts of such days are
-// computed again. A whole rollup would take their totals out of use meanwhile, and lower those of a lost month file.
+// Totals from before schema version 13 lack the unique sources of downloads. For such days, only the unique counts are computed
+// again. A full rollup would take the day's totals out of use meanwhile, and would lower them if a month file is lost.
 
-// lacksDownloadSources selects such days, unless they have expired.
+// lacksDownloadSources selects the unexpired days whose totals lack the unique sources of downloads.
 const lacksDownloadSources = `FROM rollup_uniques JOIN rolled_days USING (day) WHERE download_origins IS NULL AND NOT expired`
 
 // fillDownloadSources adds the sources of downloads to the days that lack them and have all their rows, newest first.
@@ -60,8 +60,8 @@ func hasAllRows(ctx context.Context, conn *sql.Conn, day int64) (isComplete bool
 	return isComplete, err
 }
 
-// replaceUniques replaces the unique counts of a day by those that were read from db. It leaves a day alone that
-// has changed since, because its next rollup has everything.
+// replaceUniques replaces the unique counts of a day with list, which was computed from db. It skips a day that has changed
+// meanwhile, because the day's next rollup computes all counts anyway.
 func (s *Store) replaceUniques(ctx context.Context, db *sql.DB, day int64, list [][]driver.Value) error {
 	s.engine.mu.Lock()
 	defer s.engine.mu.Unlock()

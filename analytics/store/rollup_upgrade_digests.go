@@ -11,7 +11,7 @@ import (
 // Totals from before version 14 of the schema lack the digests of pulls. The upgrade lists such days in rollup_lacks_digest.
 // A day leaves that list when it gets its digests here, or when it is rolled up again.
 
-// listDaysWithoutDigests is a step of that upgrade.
+// listDaysWithoutDigests fills rollup_lacks_digest during the upgrade to schema version 14.
 const listDaysWithoutDigests = `INSERT INTO rollup_lacks_digest
 	SELECT DISTINCT day FROM rollup_type WHERE key = 'manifest-fetch' AND day NOT IN (` + expiredDays + `);`
 
@@ -37,7 +37,8 @@ func (s *Store) fillDigests(ctx context.Context) error {
 	return first
 }
 
-// fillDigestsOfDay also adds the tags that the day's rows show, because the upgrade doesn't read month files.
+// fillDigestsOfDay adds the digests to one day's totals. It also fills image_tags from the day's rows, because the schema upgrade
+// doesn't read month files.
 func (s *Store) fillDigestsOfDay(ctx context.Context, day int64) error {
 	s.engine.mu.Lock()
 	defer s.engine.mu.Unlock()

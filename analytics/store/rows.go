@@ -26,11 +26,12 @@ func (r *Row) coordinate(degrees float64) driver.Value {
 	return degrees
 }
 
-// The driver makes a Go map for each entry of a MAP. So variables are passed as one text: names and values in turn,
-// separated by NUL, which no [clean] text has.
+// variablesFromText converts the result of variablesAsText to a MAP. Passing a MAP directly is slow, because the driver allocates
+// a Go map for each entry.
 const variablesFromText = `map(string_split(variables, chr(0))[1:-1:2], string_split(variables, chr(0))[2:-1:2])`
 
-// variablesAsText returns that text, or nil. Of a repeated name, the last value is kept.
+// variablesAsText returns names and values in turn, separated by NUL, which no [clean] text contains. It returns nil for an empty
+// list. If a name is repeated, the last value is kept.
 func variablesAsText(list []event.Variable) driver.Value {
 	if len(list) == 0 {
 		return nil
@@ -60,7 +61,7 @@ func text(s string) driver.Value { return orNull(clean(s)) }
 
 // clean returns valid UTF-8 without NUL, which some tools can't read.
 func clean(s string) string {
-	if s == "" { // as half of an event's texts are
+	if s == "" { // fast path: half of an event's texts are empty
 		return s
 	}
 	if !utf8.ValidString(s) {
@@ -72,8 +73,8 @@ func clean(s string) string {
 	return s
 }
 
-// packed returns a pseudonym as it is stored. To DuckDB, a UUID is a number: if the first half is
-// zero instead of the second, it takes 8 bytes.
+// packed returns a pseudonym as it is stored: if the second half is zero, the halves are swapped. DuckDB compresses a UUID like a
+// number, so with leading zeros, the value takes only 8 bytes.
 func packed(id [16]byte) [16]byte {
 	if [8]byte(id[8:]) == [8]byte{} {
 		copy(id[8:], id[:8])
@@ -82,8 +83,8 @@ func packed(id [16]byte) [16]byte {
 	return id
 }
 
-// readRows is the reverse of [insertRows]. from is what follows FROM, with args as its parameters, and number the
-// expression for [Row.number].
+// readRows is the reverse of [insertRows]. from is a FROM clause without the keyword, and args are its parameters. number is the
+// SQL expression for [Row.number].
 func readRows(ctx context.Context, db database, number, from string, args ...any) (list []Row, err error) {
 	scanned := Row{Event: new(event.Event)}
 	destinations := slicesx.Map(tableColumns, func(c tableColumn) any { return c.destination(&scanned) })

@@ -46,8 +46,8 @@ CREATE TABLE IF NOT EXISTS unique_ids (kind UTINYINT, hash UBIGINT, day DATE);
 // it, so programs that insert rows themselves must add their days.
 const unrolledTable = `CREATE TABLE IF NOT EXISTS unrolled_days (day DATE NOT NULL);`
 
-// migrate upgrades the database. It rejects databases of newer versions, because an older program
-// would write rows without the data that newer versions need. log is nil for a copy, whose original stays as it is.
+// migrate upgrades the database. It rejects databases of newer versions, because an older program would write rows without the
+// data that newer versions need. log announces the upgrade. It is nil when upgrading a copy, because the original stays unchanged.
 func migrate(ctx context.Context, db *sql.DB, log *slog.Logger) error {
 	version, err := readSchemaVersion(ctx, db)
 	if err != nil {

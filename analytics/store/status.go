@@ -11,17 +11,17 @@ import (
 
 // Status is the state of the database.
 type Status struct {
-	Events         int64     // with those of expired days that wait in a file for the end of their month
+	Events         int64     // includes expired events that stay in a month file until their whole month expires
 	Oldest, Newest time.Time // zero without events
-	Bytes          int64     // of the file and its log
-	FirstDay       time.Time // with totals or events; zero without both
+	Bytes          int64     // size of the database file and its log
+	FirstDay       time.Time // the first day with totals or events; zero for an empty store
 
 	// MonthFiles describes the month files. Missing counts those that are missing or damaged, whose events are left out.
 	MonthFiles struct {
 		Files, Missing int
 		Rows, Bytes    int64
 		MissingMonths  []string // such as 2026-03, in order
-		FirstMissing   string   // the path of such a file on disk
+		FirstMissing   string   // the path on disk of the first missing file
 	}
 }
 

@@ -2,9 +2,9 @@
 // position in the stream are written in one transaction. Package report interprets the rows,
 // and package sql decides which of them can be queried with SQL.
 //
-// Two decisions depend on other rows. They are made here, and don't depend on the order of
-// arrival: which rows of a pull are counted (pulls.go), and which of several events with the
-// same unique ID is kept (unique.go). Others depend on the catalog, and are made again when it changes (corrections_rules.go).
+// Two decisions depend on other rows. They are made here, and don't depend on the order of arrival: which rows of a pull are
+// counted (pulls.go), and which of several events with the same unique ID is kept (unique.go). Other decisions depend on the
+// catalog, and are made again when it changes (corrections_rules.go).
 package store
 
 import (
@@ -66,14 +66,14 @@ type Store struct {
 
 	// Owned by corrections (corrections_rules.go, corrections_scrub.go).
 	judging   judging
-	lastScrub time.Time // of the last attempt; guarded by rewriteSlot
+	lastScrub time.Time // time of the last attempt; guarded by rewriteSlot
 
 	// Owned by Identify (names.go). It guards its own state.
 	identities identities
 
 	// Owned by HoldRows (retention_months.go).
-	holding    atomic.Bool
-	toldToHold atomic.Bool // it was called since the start
+	holding     atomic.Bool
+	holdDecided atomic.Bool // HoldRows was called since the start
 
 	archived atomic.Pointer[bool] // replaces opts.HasArchive unless it is nil
 

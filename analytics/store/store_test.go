@@ -319,7 +319,7 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 	if s.engine.checkpointIfDue(t.Context()); strings.Contains(log.String(), warning) || s.engine.checkpoints.failingSince.IsZero() {
 		t.Errorf("the first failure is logged, or the checkpoint succeeded: %s", &log)
 	}
-	s.engine.checkpoints.failingSince = time.Now().Add(-checkpointPatience - time.Second)
+	s.engine.checkpoints.failingSince = time.Now().Add(-checkpointWarnAfter - time.Second)
 	if s.engine.checkpointIfDue(t.Context()); !strings.Contains(log.String(), warning) {
 		t.Errorf("no warning about the growing log: %s", &log)
 	}

@@ -11,7 +11,7 @@ import (
 // knownDays selects the days with events or totals.
 const knownDays = `SELECT day FROM rolled_days UNION ALL SELECT day FROM unrolled_days`
 
-// Summary returns what the store has now.
+// Summary returns the store's numbers of events, downloads and expired days, and its first and last day.
 func (s *Store) Summary(ctx context.Context) (summary status.Summary, err error) {
 	err = s.read(ctx, func(conn *sql.Conn) error {
 		summary, err = summarize(ctx, conn)

@@ -9,8 +9,8 @@ import (
 // A store can be rebuilt from its rows, except for the totals of expired days, the records of imports, the tags of images and
 // the last names of deleted packages. These are copied as a database without rows, which is upgraded like any other (rebuild.go).
 
-// TotalsStamp returns 16 hexadecimal digits that change with the content of [Store.WriteTotals]. It ignores the counts of a
-// followed log, which change all the time.
+// TotalsStamp returns 16 hexadecimal digits that change whenever [Store.WriteTotals] would write different content. It ignores the
+// counts of a followed log, which change all the time.
 func (s *Store) TotalsStamp(ctx context.Context) (stamp string, err error) {
 	err = s.read(ctx, func(conn *sql.Conn) error {
 		return conn.QueryRowContext(ctx, `SELECT format('{:016x}', hash(
@@ -54,7 +54,7 @@ func (s *Store) WriteTotals(ctx context.Context) (path string, err error) {
 // expiredDays selects the days of which only totals are left.
 const expiredDays = `SELECT day FROM rolled_days WHERE expired`
 
-// isUnexpired is the condition for the rows of other days.
+// isUnexpired is the condition for rows whose day hasn't expired.
 const isUnexpired = `time::DATE NOT IN (` + expiredDays + `)`
 
 // dayTables returns the tables with the totals of days, and with their state.

@@ -17,21 +17,22 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Reading the unique IDs of all rows would take longer with each stored event. So the table unique_ids has a
-// hash of each, with the day of the row. It may have entries whose rows are gone, and the same entry twice.
+// Searching all rows for a unique ID would get slower with each stored event. So the table unique_ids lists a hash of each unique
+// ID, with the day of its row. The table may contain duplicates, and entries whose rows are gone.
 
 // idKind limits which entries a lookup reads. Entries of a kind are mostly adjacent, so DuckDB skips the others.
 type idKind uint8
 
 const (
-	// otherID can be in a row of any day. RollMonth sorts these entries, so that a search for a few reads little.
+	// otherID is any unique ID that doesn't come from an access log. Its row can be on any day. RollMonth sorts these entries by
+	// hash, so that a search for a few IDs reads little.
 	otherID idKind = 0
-	// loggedID is that of a row straight from an access log. It is a hash of the line's time, among others, so the line
-	// comes again only for the same day.
+	// loggedID is the ID of a row that was imported straight from an access log. The ID is a hash that includes the line's time,
+	// so it can recur only on the same day.
 	loggedID idKind = 1
-	// copiedID looks like a loggedID, but came another way, which may have changed the time.
+	// copiedID looks like a loggedID, but arrived another way, such as through an export. The row's time may have changed on the way.
 	copiedID idKind = 2
-	// unlisted marks a table that was built while files were missing.
+	// unlisted is a marker entry: the table was built while month files were missing, so it lacks their IDs.
 	unlisted idKind = 3
 )
 
@@ -69,7 +70,8 @@ var uniqueTable = fmt.Sprintf(`CREATE OR REPLACE TABLE unique_ids AS SELECT
 		time::DATE AS day
 	FROM events_all e WHERE unique_id IS NOT NULL ORDER BY kind, if(kind = %[1]d, hash, 0), day`, otherID, loggedID, copiedID)
 
-// completeUniques makes unique_ids after an upgrade or a restore, and again when files that were missing then are back.
+// completeUniques builds the table unique_ids after an upgrade or a restore. If month files were missing at that time, it builds
+// the table again once they are back.
 func (s *Store) completeUniques(ctx context.Context) error {
 	usable, err := s.uniqueTableIsUsable(ctx)
 	if err != nil || usable {
@@ -108,7 +110,7 @@ func sortUniques(days string) []string {
 	}
 }
 
-// candidatesFor returns a query for the entries that can have the unique ID of one of some entries.
+// candidatesFor returns a query for the entries of unique_ids whose kind and day allow a match with a wanted entry.
 func candidatesFor(wanted []uniqueEntry) string {
 	var has [unlisted]bool
 	first, last := dayOf(maxTime), dayOf(minTime)
@@ -121,7 +123,8 @@ func candidatesFor(wanted []uniqueEntry) string {
 
 	ofKind := func(kind idKind) string { return fmt.Sprintf("FROM unique_ids WHERE kind = %d", kind) }
 
-	// An erasure may have replaced a copiedID by its hash, which comes again as an otherID.
+	// Always include the copied IDs: an erasure may have replaced one by its hash, and that hash is an otherID when it is imported
+	// again.
 	parts := []string{ofKind(copiedID)}
 	if has[otherID] {
 		parts = append(parts, ofKind(otherID))
@@ -137,7 +140,7 @@ func candidatesFor(wanted []uniqueEntry) string {
 	return strings.Join(parts, " UNION ALL ")
 }
 
-// listedUniques returns the entries of unique_ids that have the unique ID of one of some entries.
+// listedUniques returns the entries of unique_ids that have the same hash as a wanted entry.
 func listedUniques(ctx context.Context, db database, wanted []uniqueEntry) (listed []uniqueEntry, err error) {
 	hashes := slicesx.Join(wanted, ",", func(e uniqueEntry) string { return strconv.FormatUint(e.hash, 10) })
 	query := `SELECT kind, hash, (day - DATE '1970-01-01')::BIGINT FROM (` + candidatesFor(wanted) + `)
@@ -152,7 +155,7 @@ func listedUniques(ctx context.Context, db database, wanted []uniqueEntry) (list
 	return listed, err
 }
 
-// onDaysOf returns a condition for the rows e on the days of at least one entry.
+// onDaysOf returns a condition that selects the rows e on the entries' days. entries must not be empty.
 func onDaysOf(entries []uniqueEntry) string {
 	within := func(d dayRange) string {
 		return "e.time >= " + timestamp(d.first*microDay) + " AND e.time < " + timestamp(d.end*microDay)
@@ -163,8 +166,8 @@ func onDaysOf(entries []uniqueEntry) string {
 	return within(whole) + " AND (" + slicesx.Join(days, " OR ", within) + ")"
 }
 
-// listUniques adds the unique IDs of new rows to unique_ids. It returns the entries that may be of other rows with
-// these IDs.
+// listUniques adds the unique IDs of new rows to unique_ids. It returns the matching entries that were there before, which may
+// belong to stored rows with the same IDs.
 func (w *write) listUniques(ctx context.Context, tx *sql.Tx, rows map[uniqueKey]*Row) ([]uniqueEntry, error) {
 	entries := make([]uniqueEntry, 0, len(rows))
 	for _, r := range rows {

@@ -35,9 +35,8 @@ func (w *write) setAside(ctx context.Context, tx *sql.Tx) error {
 // rereadMessages is the number of messages that are read again in one transaction.
 const rereadMessages = 200
 
-// Reread stores the events of messages that were set aside because a newer version had written
-// them, for example during an upgrade, and that this version can read. It returns their number.
-// Messages set aside for other reasons are kept.
+// Reread decodes the messages that were set aside because a newer version had written them, for example during an upgrade. It
+// stores the events that this version can read, and returns their number. Messages set aside for other reasons are kept.
 func (s *Store) Reread(ctx context.Context) (events int, err error) {
 	for {
 		messages, err := s.readable(ctx)
@@ -75,7 +74,7 @@ func (s *Store) readable(ctx context.Context) (messages []Message, err error) {
 
 		m.Events, err = decodePayload(payload)
 		if err != nil {
-			continue // it stays for a newer version
+			continue // the message stays until a newer version can read it
 		}
 		messages = append(messages, m)
 	}

@@ -19,8 +19,8 @@ import (
 // finds each row exactly once:
 //
 //	events_archived  the rows in files that are still valid, with their file and position
-//	events_all       the table and those, for reports
-//	events_recorded  the columns of the contract, with names as they were recorded
+//	events_all       events_raw and events_archived together, for reports
+//	events_recorded  the public columns, with names as they were recorded
 //
 // The view events, for operators, has current names (names.go). The view events_exported is events_recorded with what an
 // import needs to bring a row back as it was.
@@ -43,14 +43,15 @@ func columnNames(columns []*event.Column) string {
 	return slicesx.Join(columns, ", ", func(c *event.Column) string { return c.Name })
 }
 
-// fileTypes has the types that files have in place of those of the table. Spark reads
-// neither Parquet's UUID nor, as a number, its unsigned 64-bit integers.
+// fileTypes maps the table's column types to the types that Parquet files use instead. Spark can't read Parquet's UUIDs, and
+// doesn't read its unsigned 64-bit integers as numbers.
 var fileTypes = map[string]string{"UUID": "BLOB", "UINTEGER": "BIGINT", "UBIGINT": "BIGINT"}
 
-// FileColumn is a column of files, with its type in DuckDB.
+// FileColumn is a column of the Parquet files, with its type in DuckDB.
 type FileColumn struct{ Name, Type string }
 
-// FileColumns returns the columns of new files, and the owner, which is in their path. Older files lack the last ones.
+// FileColumns returns the columns of new Parquet files, including owner, which is stored in the path. Older files lack the columns
+// that later versions have added.
 func FileColumns() []FileColumn {
 	return slicesx.Map(rowColumns, func(c *event.Column) FileColumn { return FileColumn{c.Name, cmp.Or(fileTypes[c.Type], c.Type)} })
 }
@@ -88,13 +89,13 @@ func checkFolders(dir string) error {
 	return nil
 }
 
-// parquetFile returns the table of one file that is in the folders of month files.
+// parquetFile returns the SQL table expression that reads one Parquet file, and takes owner and month from its folder names.
 func parquetFile(name string) string {
 	return "read_parquet(" + literal(name) + ", " + hiveOptions + ")"
 }
 
-// fromFile returns the select list that converts the columns of files back to those of the table,
-// for a version of the schema.
+// fromFile returns the select list that converts a file's columns back to the table's types. version is the file's schema
+// version; columns that were added later are NULL.
 func fromFile(version int64) string {
 	return slicesx.Join(rowColumns, ", ", func(c *event.Column) string {
 		switch {
@@ -171,8 +172,8 @@ func (set *monthFileSet) branchQuery(dir string, files []file) string {
 	query := "SELECT " + recordedPath + " AS file, f.file_row_number AS row, " + fromFile(files[0].version) +
 		" FROM read_parquet([" + names + "], " + hiveOptions + ") f"
 
-	// The list of files with gone rows keeps the join small after a correction of many months. With NOT EXISTS,
-	// DuckDB would keep the position of every row of the files in memory.
+	// Join only the entries of archive_gone for this branch's files, which keeps the join small after a correction of many months.
+	// With NOT EXISTS instead of ANTI JOIN, DuckDB would keep the position of every row of the files in memory.
 	var withGoneRows []string
 	for _, f := range files {
 		if set.gone[f.path] {
@@ -205,11 +206,12 @@ func outsideOf(days dayRange, lo, hi int64) string {
 	}
 }
 
-// makeReportViews creates the views that don't depend on the files in events_recorded.
+// makeReportViews creates the views for reports, exports and SQL. They name no month files, so they needn't be recreated when the
+// files change.
 func makeReportViews(ctx context.Context, db database, names *report.Names) error {
 	type view struct{ name, query string }
 	views := []view{
-		{"events_recent", "SELECT " + columnNames(rowColumns) + " FROM events_raw"}, // for reports on what is after all files
+		{"events_recent", "SELECT " + columnNames(rowColumns) + " FROM events_raw"}, // for reports on periods after the last month file
 		{"events_exported", "SELECT " + report.UncountedIfIncluded + " AS uncounted_if_included, exclusion, import_id, " + contractColumns() + " FROM events_all"},
 		{"events", "SELECT * FROM " + names.Today("events_recorded", "package", "pixel")},
 	}

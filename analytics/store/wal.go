@@ -16,9 +16,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// DuckDB opens a database whose write-ahead log ends early, but not one whose log has wrong bytes, as a
-// power failure leaves them. The log has rows together with their positions in the streams. So the store
-// can do without its end: the readers continue at the last positions that remain.
+// DuckDB opens a database whose write-ahead log ends early, but refuses a log with wrong bytes, which a power failure can leave
+// behind. The log contains rows together with their stream positions. So the store can safely cut off the damaged end: ingest
+// reads the lost events again, from the last positions that remain.
 
 // connectOrRepair opens the database. If only its log prevents that, it keeps a copy of the log, and
 // continues with the part before the damage.
@@ -41,7 +41,7 @@ func (e *engine) connectOrRepair(ctx context.Context) (*sql.DB, error) {
 		db, err = e.opts.connect(ctx, e.opts.databasePath(), e.hooks.onError)
 	}
 	if err != nil {
-		// The log wasn't the cause, and may be needed when that is removed.
+		// The log wasn't the cause. Put it back, because it may be needed once the real cause is fixed.
 		return nil, errors.Join(damage, os.Rename(aside, e.opts.logPath()))
 	}
 
@@ -50,8 +50,8 @@ func (e *engine) connectOrRepair(ctx context.Context) (*sql.DB, error) {
 	return db, nil
 }
 
-// intactLength returns the longest beginning of a damaged log with which the database opens. DuckDB doesn't
-// always say where the damage is, so this tries it out. It fails if the database doesn't open without the log.
+// intactLength returns the length of the longest prefix of a damaged log with which the database opens. DuckDB doesn't always
+// report where the damage is, so this is a binary search. It fails if the database doesn't open even without the log.
 func (e *engine) intactLength(log string) (int64, error) {
 	try := func(length int64) error {
 		if err := copyBeginning(log, e.opts.logPath(), length); err != nil {
@@ -84,7 +84,7 @@ func (e *engine) intactLength(log string) (int64, error) {
 	return intact, nil
 }
 
-// transientCauses are in the errors of DuckDB that say nothing about the content of its files.
+// transientCauses are parts of error messages that point to the environment, not to a damaged file.
 var transientCauses = []string{
 	"Out of Memory", "Cannot allocate memory", "No space left", "Disk quota exceeded", "Too many open files",
 	"Permission denied", "Read-only file system", "Could not set lock", "configure database",
@@ -101,7 +101,7 @@ func mayBeDamage(err error) bool {
 	return true
 }
 
-// copyBeginning replaces a file by the first bytes of another one. Without any, it removes the file.
+// copyBeginning replaces the file at to with the first length bytes of the file at from. If length is zero, it deletes the destination.
 func copyBeginning(from, to string, length int64) error {
 	if length == 0 {
 		return durable.Remove(to)

@@ -16,16 +16,17 @@ import (
 )
 
 const (
-	// maxStep is how far the clock may go forward or back while the node is off, or at once. It is two
-	// days, and some slack.
+	// maxStep is the largest jump of the clock, forward or back, that is trusted: two days and some slack. The time for which the
+	// node was off counts as a jump.
 	maxStep = 50 * time.Hour
-	// maxAhead is how far the clock may be ahead of the other nodes', because data expires by days.
+	// maxAhead is the largest lead over the other nodes' clocks that is ignored. A small lead is harmless, because data expires in
+	// whole days.
 	maxAhead = time.Hour
-	// patience is how long the node must run before it deletes data by a clock in doubt. In the meantime,
-	// an operator can set the clock.
-	patience = 24 * time.Hour
-	// maxShift is how far the clock may go forward or back before no day is finished by it, until the
-	// node has run for settling. A clock that is hours ahead would end the present day.
+	// doubtPeriod is how long the node must run after a jump of more than maxStep before it deletes data again. That gives an
+	// operator time to correct the clock.
+	doubtPeriod = 24 * time.Hour
+	// After the clock jumps forward or back by more than maxShift, no day counts as finished until the node has run for the
+	// duration settling. Otherwise, a clock that is hours ahead would end the current day early.
 	maxShift = time.Hour
 	settling = time.Hour
 
@@ -53,24 +54,25 @@ type Options struct {
 type Guard struct {
 	opts  Options
 	log   *slog.Logger
-	start time.Time // with the monotonic clock, which can't be set
+	start time.Time // includes a reading of the monotonic clock, which can't be set
 
 	mu      sync.Mutex
 	state   state
-	ahead   time.Duration // of the other nodes, if positive
+	ahead   time.Duration // lead over the other nodes' clocks; zero unless it exceeds maxAhead
 	checked time.Duration // running time at the last check
 	saved   time.Duration // running time when the state was last saved
-	settled time.Duration // running time at which a change of the clock is long ago
+	settled time.Duration // running time from which days may be finished again after a jump of the clock
 	doubt   error
 }
 
-// state is saved, because a machine may be switched off every night.
+// state is what a [Guard] keeps across restarts. A machine that is switched off every night would otherwise never run for a whole
+// doubtPeriod.
 type state struct {
 	Time   time.Time     `json:"time"`   // what the clock should show
 	Waited time.Duration `json:"waited"` // running time since the clock is in doubt
 }
 
-// Open reads the state. Without one, the clock is considered right.
+// Open returns a guard with the saved state. If there is neither a saved state nor [Options.Last], it trusts the clock.
 func Open(o Options) *Guard {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	g := &Guard{opts: o, log: o.Logger.With("component", "clock"), start: time.Now()}
@@ -87,16 +89,16 @@ func Open(o Options) *Guard {
 	return g
 }
 
-// Serve compares the clock with those of other nodes, and counts the running time, until ctx ends.
+// Serve compares the clock with the other nodes' clocks, and counts the running time, until ctx ends.
 func (g *Guard) Serve(ctx context.Context) error {
 	for range loop.NowAndEvery(ctx, checkInterval) {
 		g.compareWithOthers(ctx)
-		_, _ = g.Time(time.Now()) // it logs the error
+		_, _ = g.Time(time.Now()) // Time logs the error
 	}
 	return ctx.Err()
 }
 
-// compareWithOthers notes how far the clock is ahead of those of other nodes. If none responds, the last result stays.
+// compareWithOthers records how far this clock is ahead of the other nodes' clocks. If no node responds, the last result stays.
 func (g *Guard) compareWithOthers(ctx context.Context) {
 	if g.opts.Ahead == nil {
 		return
@@ -114,9 +116,9 @@ func (g *Guard) compareWithOthers(ctx context.Context) {
 	}
 }
 
-// Time returns the time by which data may be deleted: now or, if that is earlier, the other nodes' time. If it
-// has changed by more than two days, the clock may be wrong, and Time returns an [ErrDoubt] until the node has
-// run for a day.
+// Time returns the time to use when deciding which data is old enough to delete. That is now, or the other nodes' time if this
+// clock is more than an hour ahead. After a jump of more than two days, Time returns an [ErrDoubt] until the clock is corrected or
+// the node has run for a day.
 func (g *Guard) Time(now time.Time) (time.Time, error) { return g.after(time.Since(g.start), now) }
 
 // Settled is like [Guard.Time], for data that can't be changed once a day is over. It also returns an
@@ -147,7 +149,7 @@ func (g *Guard) Doubt() error {
 	return g.doubt
 }
 
-// after is [Guard.Time] after some running time.
+// after implements [Guard.Time]. running is the time since the guard was opened.
 func (g *Guard) after(running time.Duration, now time.Time) (time.Time, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -164,11 +166,11 @@ func (g *Guard) after(running time.Duration, now time.Time) (time.Time, error) {
 	}
 
 	wasInDoubt := g.doubt != nil
-	isInDoubt := step > maxStep && g.state.Waited+passed < patience
+	isInDoubt := step > maxStep && g.state.Waited+passed < doubtPeriod
 	if isInDoubt {
 		g.state.Waited += passed
 		g.doubt = fmt.Errorf("%w: it went from %s to %s; if that is wrong, set it within %v", ErrDoubt,
-			g.state.Time.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime), (patience - g.state.Waited).Round(time.Minute))
+			g.state.Time.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime), (doubtPeriod - g.state.Waited).Round(time.Minute))
 	} else {
 		g.state = state{Time: now}
 		g.doubt = nil

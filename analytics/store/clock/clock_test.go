@@ -128,16 +128,16 @@ func TestNodesMayBeOffForTwoDays(t *testing.T) {
 func TestLongDoubtEndsForGood(t *testing.T) {
 	o := Options{File: filepath.Join(t.TempDir(), "clock.json"), Last: noon}
 	g, later := Open(o), noon.AddDate(0, 1, 0)
-	for _, running := range []time.Duration{0, patience - time.Minute} {
+	for _, running := range []time.Duration{0, doubtPeriod - time.Minute} {
 		if _, err := g.settledAfter(running, later.Add(running)); err == nil || !errors.Is(err, g.Doubt()) {
 			t.Errorf("after %v: %v, want %v", running, err, g.Doubt())
 		}
 	}
 	// The end of the doubt is saved at once.
-	if _, err := g.after(patience, later.Add(patience)); err != nil {
+	if _, err := g.after(doubtPeriod, later.Add(doubtPeriod)); err != nil {
 		t.Error(err)
 	}
-	if _, err := Open(o).Settled(later.Add(patience + maxShift - time.Minute)); err != nil {
+	if _, err := Open(o).Settled(later.Add(doubtPeriod + maxShift - time.Minute)); err != nil {
 		t.Errorf("after a restart: %v", err)
 	}
 }

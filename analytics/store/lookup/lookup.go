@@ -14,19 +14,19 @@ type Store interface {
 	// ImportRecords returns the records that a query selects, in no order.
 	ImportRecords(ctx context.Context, q Query) (Records, error)
 
-	// FindRows returns the rows that may be the same lines as some events. They have an event's package or pixel, and
-	// its unique ID, its ID, or its time and line number in another series.
+	// FindRows returns the stored rows that may come from the same lines as the events. A row matches an event of the same package
+	// or pixel if they share the unique ID, the event ID, or both time and line number.
 	FindRows(ctx context.Context, events []*event.Event) ([]Row, error)
 
 	// CountImported returns the number of an import's rows, by [event.Event.Subject].
 	CountImported(ctx context.Context, importID string) (map[string]int64, error)
 }
 
-// Query selects the imports that an owner has made, and those into packages and pixels that it has today.
+// Query selects the imports that an owner has made, and all imports into the packages and pixels that belong to the owner today.
 type Query struct {
-	Owners []string `json:"owners"` // its names, the current one first
+	Owners []string `json:"owners"` // the owner's current name, then its former names
 
-	// Target leaves out the imports into other targets, and ID all other imports. Both may be empty.
+	// Target, if set, leaves out the imports into other targets. ID, if set, selects only that import.
 	Target string `json:"target,omitempty"`
 	ID     string `json:"id,omitempty"`
 
@@ -47,7 +47,7 @@ type Records struct {
 
 // Row is what an import needs to know of a stored row.
 type Row struct {
-	Event int `json:"event"` // index of the event for which it was found
+	Event int `json:"event"` // index of the event that this row matches
 
 	ID       [16]byte  `json:"id"`
 	Time     time.Time `json:"time"`
@@ -55,13 +55,14 @@ type Row struct {
 	ImportID string    `json:"import_id"`
 	Imported string    `json:"imported"`
 
-	Differs   bool `json:"differs"`    // the event says something else
-	Served    bool `json:"served"`     // it is a request that a gateway or a web server has answered
-	ByAddress bool `json:"by_address"` // it is excluded permanently: see [event.ByCIDR]
+	Differs   bool `json:"differs"`    // the event's content differs from the row's
+	Served    bool `json:"served"`     // the row is a request that a gateway or a web server has answered
+	ByAddress bool `json:"by_address"` // the row is excluded permanently: see [event.ByCIDR]
 }
 
-// TellsFilesApart reports whether two lines with this time, the same number and the same request show that their files are
-// the same. A whole day or hour doesn't: the files of two mirrors may differ only in addresses, which aren't stored.
+// TellsFilesApart reports whether t is precise enough to identify a file: two lines with this time, the same line number and the
+// same request then come from the same file. A time on the full hour isn't precise enough, because the files of two mirrors may
+// differ only in addresses, which aren't stored.
 func TellsFilesApart(t time.Time) bool { return !t.Equal(t.Truncate(time.Hour)) }
 
 // Period is a span of time, [From, To).

@@ -12,15 +12,15 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Record is what a store keeps about an import that has ended. Of two with the same ID, it keeps the one updated last.
+// Record is what a store keeps about an import that has ended. If two records have the same ID, the store keeps the newer record.
 type Record struct {
 	ID       string    `json:"id"`
-	Owner    string    `json:"owner"` // its name at that time
+	Owner    string    `json:"owner"` // the owner's name at the time of the import
 	Target   string    `json:"target"`
 	KeyID    string    `json:"key_id"`
 	Subjects []string  `json:"subjects"` // see [event.Event.Subject]
 	Updated  time.Time `json:"updated"`
-	Finished bool      `json:"finished"` // false: it was interrupted
+	Finished bool      `json:"finished"` // false if the import was interrupted
 
 	// Resumable is true if later imports may need the record however old it is.
 	Resumable bool `json:"resumable"`
