@@ -23,26 +23,26 @@ type Copy struct {
 	io.ReadCloser
 }
 
-// Backup knows which events a backup must have: all that reachable nodes had when it began.
+// Backup records which events a backup must contain: all events that the reachable nodes had when the backup began.
 type Backup struct {
-	sources  []copySource // complete ones first, then those that keep rows longest, then the nearest
+	sources  []copySource // sorted by completeness, then by longest retention, then by distance
 	nodes    []Peer
-	stored   []Coverage // of the stores that answered
+	stored   []Coverage // the coverage of each store that answered
 	recorded Recorded
 
-	retentions map[string]time.Duration // in force, by the IDs of the nodes that have reported one
+	retentions map[string]time.Duration // each node's retention in force, by node ID, if known
 }
 
 // copySource is a store that can be copied.
 type copySource struct {
-	id, node string // node is its name
+	id, node string // the node's ID and name
 	own      bool
-	lacks    func() Lack // as far as it is known without asking
+	lacks    func() Lack // what the store is known to lack, without asking it
 	coverage func(ctx context.Context) (Coverage, error)
 	serve    func(ctx context.Context, w io.Writer) error
 }
 
-// BeginBackup notes what the stores and the streams have. own is nil on a node without a store.
+// BeginBackup notes which events the stores and streams contain at this moment. own is nil on a node without a store.
 func (m *Manager) BeginBackup(ctx context.Context, own *CatchUp, caller Caller) *Backup {
 	m.awaitContact(ctx)
 	b := &Backup{nodes: m.opts.Peers.Nodes(), retentions: m.opts.Owner.Retentions()}
@@ -50,7 +50,7 @@ func (m *Manager) BeginBackup(ctx context.Context, own *CatchUp, caller Caller) 
 	if own != nil {
 		b.retentions[m.opts.Self] = m.opts.Retention.InForce()
 		b.sources = append(b.sources, own.source(labelOf(b.nodes, m.opts.Self)))
-		if ours, err := own.Coverage(ctx); err == nil { // otherwise its copy fails, and names the cause
+		if ours, err := own.Coverage(ctx); err == nil { // on an error, copying this store fails later and reports the cause
 			b.stored = append(b.stored, ours)
 		}
 	}
@@ -58,7 +58,7 @@ func (m *Manager) BeginBackup(ctx context.Context, own *CatchUp, caller Caller) 
 		b.sources = append(b.sources, remoteSource(p, m.opts.Peers, caller))
 	}
 
-	// The stores first, so that none is ahead of the streams.
+	// Ask the stores before the streams, so that no noted store is ahead of the noted streams.
 	for _, other := range Survey(ctx, caller, b.nodes, m.opts.Self) {
 		b.stored = append(b.stored, other.Coverage)
 		b.retentions[other.ID] = other.retention()
@@ -114,8 +114,8 @@ func remoteSource(p Peer, peers Peers, caller Caller) copySource {
 	}
 }
 
-// OpenCopy returns the copy that analytics nodes make for each other, of the nearest store that has all the events.
-// If none has, the copy says what it lacks. That includes the events of an earlier backup, which may be nil.
+// OpenCopy returns a copy of the best store that contains all required events, in the format that analytics nodes send each other. If
+// earlier isn't nil, that backup's events are required too. If no store is complete, the copy's Shortfall describes what is missing.
 func (b *Backup) OpenCopy(ctx context.Context, earlier *status.EarlierBackup) (*Copy, error) {
 	if len(b.sources) == 0 {
 		return nil, ErrNoStore
@@ -133,8 +133,8 @@ func (b *Backup) OpenCopy(ctx context.Context, earlier *status.EarlierBackup) (*
 		switch {
 		case err != nil:
 			errs = append(errs, err)
-		case copied.Lacks != "" && len(b.sources) > 1: // the copy has found a damaged file, or a loss
-			_ = copied.Close() // it is a pipe
+		case copied.Lacks != "" && len(b.sources) > 1: // making the copy has revealed a damaged file or lost events
+			_ = copied.Close() // closing a pipe can't fail
 			incomplete = append(incomplete, source)
 		default:
 			return copied, nil
@@ -156,12 +156,14 @@ func (b *Backup) OpenCopy(ctx context.Context, earlier *status.EarlierBackup) (*
 	return nil, errors.Join(errs...)
 }
 
-// isOutlasted reports whether a running node keeps events longer than a store, which then has only totals of some of them.
+// isOutlasted reports whether another running node has a longer retention than source. If so, source may have only totals for days
+// whose rows the other node keeps.
 func (b *Backup) isOutlasted(source copySource) bool {
 	return slices.ContainsFunc(b.sources, func(other copySource) bool { return b.keepsLonger(other.id, source.id) })
 }
 
-// fullestFirst sorts incomplete stores. One that lacks only a month file has more old events than one with a shorter retention.
+// fullestFirst sorts incomplete stores: stores that lack nothing but month files come first, and then the longest retention wins.
+// A store with a missing month file is assumed to keep more old events than a store with a shorter retention.
 func (b *Backup) fullestFirst(ctx context.Context, sources []copySource) []copySource {
 	isUpToDate := map[string]bool{}
 	for _, source := range sources {
@@ -174,22 +176,22 @@ func (b *Backup) fullestFirst(ctx context.Context, sources []copySource) []copyS
 	return sources
 }
 
-// AwaitArchived waits for this node's store, which must exist, and returns what its archive will lack.
+// AwaitArchived waits for this node's store to catch up, and returns what its archive will still lack. The node must have a store.
 func (b *Backup) AwaitArchived(ctx context.Context) status.Shortfall {
 	own := slices.IndexFunc(b.sources, func(s copySource) bool { return s.own })
 	lack, _ := Await(ctx, SettleTime, func() (Lack, error) {
-		return b.compare(ctx, b.sources[own]).WithoutFiles(), nil // the archive keeps its copies of them
+		return b.compare(ctx, b.sources[own]).WithoutFiles(), nil // the archive keeps its own copies of lost month files
 	})
 	return b.shortfall(lack.String())
 }
 
-// await waits until a store has all the events, or gets no closer. It returns those that are still missing.
+// await waits until a store contains all required events or stops making progress. It returns what is still missing.
 func (b *Backup) await(ctx context.Context, source copySource) Lack {
 	lack, _ := Await(ctx, SettleTime, func() (Lack, error) { return b.compare(ctx, source), nil })
 	return lack
 }
 
-// compare returns which of the events a store lacks.
+// compare returns which of the required events a store lacks.
 func (b *Backup) compare(ctx context.Context, source copySource) Lack {
 	has, err := source.coverage(ctx)
 	if err != nil {
@@ -218,10 +220,10 @@ func (b *Backup) shortfall(lacks string) status.Shortfall {
 	return s
 }
 
-// copyOf opens the copy of a store. It waits while that makes another one.
+// copyOf opens a copy of a store. If the store is busy sending another copy, copyOf waits for its turn.
 func (b *Backup) copyOf(ctx context.Context, source copySource, earlier *status.EarlierBackup, lacks string) (*Copy, error) {
 	copied, err := source.open(ctx, earlier)
-	if err != nil && !source.own && loop.Sleep(ctx, pollInterval) == nil { // connections break while nodes join
+	if err != nil && !source.own && loop.Sleep(ctx, pollInterval) == nil { // retry once, because connections break while nodes join
 		copied, err = source.open(ctx, earlier)
 	}
 	for isCopying(err) && loop.Sleep(ctx, pollInterval) == nil {
@@ -235,7 +237,7 @@ func (b *Backup) copyOf(ctx context.Context, source copySource, earlier *status.
 	for _, p := range b.nodes {
 		switch {
 		case p.gone() || !b.keepsLonger(p.ID, source.id):
-		case p.Alive: // its store may be damaged, so this backup mustn't replace those that could heal it
+		case p.Alive: // its store may be damaged, so this backup mustn't replace earlier backups that could repair it
 			copied.Lacks = cmp.Or(copied.Lacks, "the old events of node "+p.label()+", which keeps them longer but has no complete copy")
 		default:
 			copied.Longer = append(copied.Longer, p.label())
@@ -244,7 +246,7 @@ func (b *Backup) copyOf(ctx context.Context, source copySource, earlier *status.
 	return copied, nil
 }
 
-// open waits until the store has made its copy.
+// open requests a copy of the store, and returns once the copy's header has arrived.
 func (s copySource) open(ctx context.Context, earlier *status.EarlierBackup) (*Copy, error) {
 	copied, w := io.Pipe()
 	go func() { w.CloseWithError(s.serve(ctx, w)) }() // ends when copied is closed

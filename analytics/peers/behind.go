@@ -12,19 +12,20 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// A store is behind from its start until it has read what each stream had when it was opened, and again after a reader
-// has reconnected. That ends by itself, so queries go to another store or wait. A store that is only incomplete may stay so
-// for as long as a node is down, so it answers if no other can.
+// A store is behind after its start, and after a reader has reconnected, until it has read the messages that were already waiting
+// in each stream. This state is temporary, so queries go to another store or wait. In contrast, a store may stay incomplete for as
+// long as a node is down, so an incomplete store does answer if no other store can.
 
 // ErrBehind is returned if the only stores that can be reached are behind. It is also a [report.ErrBehind] and a
 // [store.ErrUnavailable].
 var ErrBehind = fmt.Errorf("%w: %w", store.ErrUnavailable, report.ErrBehind)
 
 const (
-	// contactTime is how long a node that starts may take to hear of the others. Until then, all seem to be down.
+	// contactTime is how long a starting node may need to hear from the other nodes. Until then, they all seem to be down.
 	contactTime = 5 * time.Second
-	// queryPatience is how long a query waits for a store that is behind. A panel of a page has 30 seconds.
-	queryPatience = 20 * time.Second
+	// behindTimeout is how long a query waits for a store that is behind. It is less than the 30 seconds after which a page's
+	// panel times out.
+	behindTimeout = 20 * time.Second
 	// waitInterval is how often a caller that waits for a store checks it.
 	waitInterval = 50 * time.Millisecond
 	// manyBatches is how many messages of a stream may wait to be read before a store counts as
@@ -39,7 +40,7 @@ func (m *Manager) starting() bool {
 	return len(m.nodes) == 0 || time.Since(m.started) < contactTime
 }
 
-// inContact reports whether this node has heard of all members, or has had the time for it.
+// inContact reports whether this node has heard from all members, or contactTime has passed.
 func (m *Manager) inContact() bool {
 	if !m.starting() {
 		return true
@@ -54,12 +55,12 @@ func (m *Manager) inContact() bool {
 	return len(nodes) > 0
 }
 
-// awaitContact waits for [Manager.inContact], but not long for a node that can't join.
+// awaitContact waits until [Manager.inContact] is true. It gives up after twice contactTime, because the node may be unable to join.
 func (m *Manager) awaitContact(ctx context.Context) {
 	waitUntil(ctx, time.Now().Add(2*contactTime), m.inContact)
 }
 
-// behind reports whether a reader has a backlog, or hasn't found out yet.
+// behind reports whether any stream has a backlog, or may have one because its reader hasn't connected yet.
 func (m *Manager) behind() bool {
 	opened := map[string]bool{}
 	for _, s := range m.Streams() {
@@ -125,10 +126,11 @@ func (own *Queries) runWhenRead(ctx context.Context, deadline time.Time, q reque
 	return q.run(ctx, own, w)
 }
 
-// delays reports whether a request has to wait for the store. Its positions are true at any time.
+// delays reports whether a request must wait because the store is behind. A request for positions never waits, because positions
+// are accurate at any time.
 func (own *Queries) delays(q request) bool { return q.path() != PathPositions && own.behind() }
 
 // serve runs the request of another node.
 func (own *Queries) serve(ctx context.Context, q request, w io.Writer) (any, error) {
-	return own.runWhenRead(ctx, time.Now().Add(queryPatience), q, w)
+	return own.runWhenRead(ctx, time.Now().Add(behindTimeout), q, w)
 }

@@ -35,17 +35,17 @@ const (
 	PathCopy      = "/v1/analytics/copy"
 )
 
-// A response is data and then a value, which a stream of package rpc can't tell apart. So it is a
-// series of frames, each with one byte for the type, four bytes for the length (big-endian), and
-// the data. Nodes of neighbouring versions work together, so this format can't change.
+// A response consists of data followed by a value, and a stream of package rpc doesn't separate the two. So the response is a
+// series of frames: one byte for the type, four bytes for the length (big-endian), and the payload. Nodes of neighbouring versions
+// work together, so this format can't change.
 const (
 	frameBegin = 'b' // empty; the request was accepted, and the response may take a while
 	frameData  = 'd'
 	frameError = 'e' // a Failure, at the end
 	frameEnd   = 'z' // a value
 
-	maxFrame   = 1 << 20   // of data
-	maxValue   = 256 << 20 // of the last frame; earlier releases accept only maxFrame
+	maxFrame   = 1 << 20   // bytes in a data frame
+	maxValue   = 256 << 20 // bytes in the last frame; earlier releases accept only maxFrame
 	maxRequest = 1 << 20
 )
 
@@ -101,7 +101,7 @@ func handleUpTo[In any](limit int64, fn func(ctx context.Context, in In, w io.Wr
 			end, err = encoding.Marshal(value)
 		}
 		if err != nil {
-			end, _ = encoding.Marshal(failureOf(err)) // only strings
+			end, _ = encoding.Marshal(failureOf(err)) // encoding strings can't fail
 			return writeFrame(w, frameError, end)
 		}
 		return writeFrame(w, frameEnd, end)

@@ -31,10 +31,9 @@ type CatchUpOptions struct {
 	Logger   *slog.Logger
 }
 
-// CatchUp copies events that this node's store lacks. A node that is new, or was down for longer than
-// streams keep messages, lacks rows that no stream has. It copies the whole database of another
-// analytics node, with rows and positions from the same moment, adds what only its own has, and
-// continues reading the streams from there. So a store never loses events by a copy.
+// CatchUp copies events that this node's store lacks. A node that is new, or was down for longer than streams keep messages, lacks
+// rows that no stream has. It copies the whole database of another analytics node, with rows and positions from the same moment,
+// merges its own store into the copy, and continues reading the streams from there. So a store never loses events by a copy.
 type CatchUp struct {
 	opts CatchUpOptions
 	log  *slog.Logger
@@ -46,7 +45,7 @@ type CatchUp struct {
 	unproven    []ingest.Gap          // see Unproven
 
 	surveyed   atomic.Bool // the store was compared with the others since the start
-	outOfReach atomic.Bool // at the last survey, another store had more of a stream that this node can't read
+	outOfReach atomic.Bool // at the last survey, another store was ahead in a stream that this node can't read
 
 	copies chan struct{} // capacity 1; held while another node copies this store
 
@@ -54,11 +53,11 @@ type CatchUp struct {
 	verified  time.Time     // see VerifyFiles
 
 	// Used by Serve alone:
-	unknownSince map[string]time.Time   // when another store first had events of a node or incarnation that this one doesn't know
-	failed       map[string]copyFailure // the last copy from a node, if it failed
-	compared     map[string]comparison  // of expired days, by node
-	sourceBusy   bool                   // the last attempt found that another node was copying its source
-	beforeDamage *Coverage              // of this store when it last lost a file of old events
+	unknownSince map[string]time.Time   // when each unknown node or incarnation first appeared in another store
+	failed       map[string]copyFailure // by node, the last attempt to copy its store, if that failed
+	compared     map[string]comparison  // by node, the last comparison of expired days
+	sourceBusy   bool                   // the last attempt was refused, because the source was sending another copy
+	beforeDamage *Coverage              // this store's coverage when it last lost a month file
 }
 
 // copyFailure delays the next attempt to copy a store, because each one transfers a whole database.
@@ -82,7 +81,7 @@ func NewCatchUp(o CatchUpOptions) *CatchUp {
 		compared:     map[string]comparison{},
 	}
 
-	// An empty store is incomplete until a survey shows that the others have no more.
+	// An empty store is incomplete until a survey shows that the other stores contain no additional events.
 	positions, err := o.Store.Positions(context.Background())
 	if err == nil && len(positions) == 0 {
 		c.setLacks("events recorded before this node started storing events")
@@ -135,8 +134,8 @@ const (
 	unlistedFor = 10 * time.Second // how long an incarnation that a stream doesn't list counts as new, and not as lost
 	awayFor     = 10 * time.Minute // how long the stream of a node that is down is awaited
 	maxPause    = 10 * time.Minute // between attempts to copy a store
-	// Adding rows to a copy is much slower than copying them. So a store that lacks more than farBehind
-	// messages of ours, and more than we lack of its, copies ours first.
+	// Merging rows into a copy is much slower than copying them, so the store that is further behind should copy first. We let the
+	// other store go first if it lacks more than farBehind of our messages, and more messages than we lack.
 	farBehind = 10_000
 )
 
@@ -144,7 +143,7 @@ const (
 func (c *CatchUp) Serve(ctx context.Context) error {
 	for {
 		select {
-		case <-time.After(pollInterval): // also after a start, for the streams to be opened
+		case <-time.After(pollInterval): // also before the first check, so that the readers can open their streams
 			c.copyFromPeer(ctx)
 		case <-ctx.Done():
 			return ctx.Err()
@@ -152,8 +151,8 @@ func (c *CatchUp) Serve(ctx context.Context) error {
 	}
 }
 
-// copyFromPeer asks the other analytics nodes what they have, and copies from the first one with events
-// that no stream provides. If there is none, it decides whether this store is complete.
+// copyFromPeer surveys the other analytics nodes, and copies the first store with events that this store lacks and no stream can
+// provide. If no copy is needed, it decides whether this store is complete.
 func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	nodes := c.opts.Peers.Nodes()
 	if _, joined := findPeer(nodes, c.opts.Self); !joined {
@@ -179,9 +178,9 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 
 	var (
 		needed          bool   // another store has events that only a copy can bring
-		undecided       bool   // that depends on a stream that can't be read at the moment
-		matchesComplete bool   // a complete store has no such events
-		problem         string // why the first copy failed; later ones may only wait for that one
+		undecided       bool   // whether a copy is needed depends on a stream that can't be read at the moment
+		matchesComplete bool   // we need nothing from a store that is known to be complete
+		problem         string // why the first copy failed; later failures may only be consequences of it
 	)
 	abandoned := func(node string) bool { return c.streamAbandoned(nodes, node) }
 	slices.SortStableFunc(others, longestFirst)
@@ -222,8 +221,8 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 
 	c.outOfReach.Store(undecided)
 
-	// A new node joins while B, which has all old events, is down. That the others have no more than the new node
-	// proves nothing, unless one of them is complete.
+	// Needing nothing from the stores that answered proves completeness only if one of them is complete, or if all members
+	// answered. Otherwise, the only node with the old events may just be down.
 	if !needed && !undecided && (matchesComplete || allAnswered) {
 		c.setLacks("")
 	}
@@ -236,7 +235,7 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	})
 }
 
-// copiesOursFirst reports whether the other store is to copy ours before we copy it. See farBehind.
+// copiesOursFirst reports whether the other store should copy our store before we copy it. See farBehind.
 func copiesOursFirst(ours, theirs Coverage) bool {
 	theyLack := countMessages(theirs.missing(ours))
 	weLack := countMessages(ours.missing(theirs))
@@ -245,8 +244,8 @@ func copiesOursFirst(ours, theirs Coverage) bool {
 
 // tryCopy copies another store. During the pause after a failure, it only returns that failure again.
 //
-// A store sends one copy at a time. If B and C join together and B is copying A, then A refuses C. That is no failure: C
-// asks again at each check, without a growing pause, and logs only once that it waits.
+// A store sends one copy at a time. If B and C join together and B is copying A, then A refuses C. This doesn't count as a
+// failure: C asks again at each check, without a growing pause, and logs only once that it waits.
 func (c *CatchUp) tryCopy(ctx context.Context, from Other, reason string) (copied bool, err error) {
 	last := c.failed[from.ID]
 	if time.Since(last.at) < last.pause {
@@ -291,9 +290,9 @@ func (c *CatchUp) tryCopy(ctx context.Context, from Other, reason string) (copie
 	return true, nil
 }
 
-// needsCopy describes events that another store has, and that ours will get from no stream. known is false if
-// that depends on a stream that can't be read now. abandoned is [CatchUp.streamAbandoned], and lost is
-// [CatchUp.incarnationLost].
+// needsCopy describes the events that another store contains, and that no stream will deliver to our store. reason is empty if
+// there are no such events. known is false if the answer depends on a stream that can't be read at present. abandoned is
+// [CatchUp.streamAbandoned], and lost is [CatchUp.incarnationLost].
 func needsCopy(ours, theirs Coverage, streams []status.Stream, abandoned, lost func(id string) bool) (reason string, known bool) {
 	known = true
 	for _, missing := range ours.missing(theirs) {
@@ -337,10 +336,11 @@ func segmentOf(s status.Stream, g ingest.Gap) int {
 	return slices.IndexFunc(s.Segments, func(s spool.Segment) bool { return s.Incarnation == g.Incarnation })
 }
 
-// willRead reports whether a reader has the end of a range ahead of it, and the stream still has that end.
+// willRead reports whether our reader will still receive the last message of a range: the reader hasn't passed that message, and
+// the stream hasn't lost it.
 //
-// B reads the stream of A up to message 100. A loses power, and with it the messages after 90, so its next incarnation
-// begins at 91. Our reader, which is at 80, will never get 91 to 100 of the old one: only B has them.
+// For example, node B reads node A's stream up to message 100. A loses power, and with it the messages after 90, so its next
+// incarnation begins at 91. Our reader, which is at 80, will never get 91 to 100 of the old incarnation: only B has them.
 func willRead(s status.Stream, g ingest.Gap) bool {
 	i := segmentOf(s, g)
 	if i < 0 {
@@ -360,19 +360,20 @@ func (c *CatchUp) streamAbandoned(nodes []Peer, node string) bool {
 		return !p.readable() || downTooLong
 	}
 
-	// Another store has events of a node that isn't in our list. It has either just joined, or was removed.
+	// Another store has events of a node that isn't in our list. That node has either just joined, or was removed.
 	return c.unknownTime(node) > unknownFor
 }
 
 // incarnationLost reports whether an open stream that doesn't list an incarnation has really lost it.
 //
-// A loses power and starts again. B reconnects first, and reads the new incarnation. Our reader still waits on its
-// dead connection, with the old history. A copy of B would be needless, and B would answer our queries meanwhile.
+// The incarnation may just be new. For example, node A loses power and restarts. Node B reconnects first, and reads the new
+// incarnation, while our reader still waits on its dead connection with the old history. Copying B would be needless, and would
+// send our queries to B meanwhile.
 func (c *CatchUp) incarnationLost(incarnation string) bool {
 	return c.unknownTime(incarnation) > unlistedFor
 }
 
-// unknownTime returns the time since its first call with the ID of a node or an incarnation.
+// unknownTime returns how long the ID of a node or an incarnation has been unknown, counted from the first call with that ID.
 func (c *CatchUp) unknownTime(id string) time.Duration {
 	if _, ok := c.unknownSince[id]; !ok {
 		c.unknownSince[id] = time.Now()

@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	maxCopy = 6 * time.Hour
+	copyTimeout = 6 * time.Hour
 	// codeCopying is returned while another node copies the store.
 	codeCopying = "copying"
 )
 
-// isCopying reports whether a request for a copy failed only because another one is being made.
+// isCopying reports whether a request for a copy failed only because the store is busy sending another copy.
 func isCopying(err error) bool {
 	f, ok := errors.AsType[*Failure](err)
 	return ok && f.Code == codeCopying
@@ -32,10 +32,10 @@ func isCopying(err error) bool {
 
 // copyRequest asks for a copy of a store.
 type copyRequest struct {
-	Backup bool `json:"backup,omitempty"` // it replaces no store, so it may lack month files; older versions ignore that
+	Backup bool `json:"backup,omitempty"` // the copy is for a backup, so it may lack month files; older versions ignore this
 }
 
-// copyHead comes before the file.
+// copyHead is the header that precedes the database file in a copy.
 type copyHead struct {
 	Contents status.Contents `json:"contents"`
 	Gaps     []ingest.Gap    `json:"gaps"`
@@ -48,9 +48,9 @@ type copyHead struct {
 	History  json.RawMessage `json:"history,omitempty"`  // see [history]
 }
 
-// copyFrom replaces our store with a copy of another node's, to which it adds what only ours has.
+// copyFrom copies another node's store, merges our store into the copy, and replaces our store with the result.
 func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
-	ctx, cancel := context.WithTimeout(ctx, maxCopy)
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	start := time.Now()
 
@@ -80,7 +80,7 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 		return err
 	}
 
-	// The copy may have more than its store had at the survey.
+	// Use the copy's own positions and gaps, because the other store may have advanced since the survey.
 	from.Positions, from.Gaps = positions, head.Gaps
 	if err := c.awaitLastResort(ctx, from); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (c *CatchUp) copyFrom(ctx context.Context, from Other) error {
 	return nil
 }
 
-// installCopy adds what only our store has to the copy at path, and replaces the store with it. The readers must be paused.
+// installCopy merges our store into the copy at path, and replaces our store with the copy. The readers must be paused.
 func (c *CatchUp) installCopy(ctx context.Context, path string, theirs Coverage) error {
 	if err := c.opts.Store.VerifyFiles(ctx); err != nil {
 		return err
@@ -124,7 +124,8 @@ func (c *CatchUp) installCopy(ctx context.Context, path string, theirs Coverage)
 
 	c.noteUnproven(ours, theirs)
 
-	// The gaps must be right for either database: if the process ends in between, that causes another copy at worst.
+	// Until the copy is installed, save the gaps of both the old and the merged database. A crash in between then causes another
+	// copy at worst.
 	gaps := commonGaps(ours, theirs)
 	if err := c.opts.Gaps.Set(append(ours.Gaps, gaps...)); err != nil {
 		return err
@@ -137,9 +138,9 @@ func (c *CatchUp) installCopy(ctx context.Context, path string, theirs Coverage)
 
 // checkCopy returns an error if a store can't be copied, or if ours can't be merged with it.
 //
-// Our store loses a file of old events. A merge can't add its rows to a copy, and installing the copy abandons the file
-// permanently. So the other store must contain all that ours had when the loss was noticed. Later events don't matter: they
-// aren't in that file, and the merge adds them.
+// If our store has lost a month file, a merge can't add that file's rows to the copy, and installing the copy abandons the file
+// permanently. So the other store must contain everything that our store had when the loss was noticed. Later events don't matter:
+// they aren't in that file, and the merge adds them.
 func (c *CatchUp) checkCopy(ours, theirs Coverage) error {
 	if theirs.Partial {
 		return errors.New("files of old events are missing there")
@@ -172,7 +173,7 @@ func encodeHead(head copyHead) ([]byte, error) {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...), nil
 }
 
-// maxHead limits the bytes of a head, which has a position for each start of a node.
+// maxHead limits the size of a [copyHead] in bytes. The header grows by one position with each start of a node.
 const maxHead = 64 << 20
 
 // readHead reads what encodeHead returned.
@@ -219,7 +220,7 @@ func (c *CatchUp) Handlers() map[string]http.Handler {
 	}
 }
 
-// sendCopy writes a copy of the store, unless it is writing another one.
+// sendCopy writes a copy of the store to w. It fails with codeCopying while another copy is being sent.
 func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(context.Context) (string, status.Contents, error)) (err error) {
 	select {
 	case c.copies <- struct{}{}:
@@ -228,7 +229,7 @@ func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(conte
 		return &Failure{Code: codeCopying, Message: "sending a copy of the database to another node"}
 	}
 
-	before, err := c.Coverage(ctx) // a copy of another store may fill its gaps after the snapshot
+	before, err := c.Coverage(ctx) // first: gaps that are filled later are still missing from the snapshot
 	if err != nil {
 		return err
 	}
@@ -236,7 +237,7 @@ func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(conte
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(path)) }() // a copy that this node installs removes it, too
+	defer func() { err = errors.Join(err, os.RemoveAll(path)) }() // the file is already gone if this node has installed a copy
 
 	file, err := os.Open(path)
 	if err != nil {

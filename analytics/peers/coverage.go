@@ -14,32 +14,33 @@ import (
 type Coverage struct {
 	Positions []store.Position `json:"positions"`
 	Gaps      []ingest.Gap     `json:"gaps"`
-	Partial   bool             `json:"partial,omitempty"` // files of old events are missing, so it can't be copied
+	Partial   bool             `json:"partial,omitempty"` // month files are missing, so the store can't be copied
 	Lack      *Lack            `json:"lack,omitempty"`    // see [CatchUp.Incomplete]; older versions don't send it
 
 	// Nodes may differ in their retention.
-	KeptSince    time.Time `json:"kept_since,omitzero"`    // the first day whose rows it keeps; zero from older versions
+	KeptSince    time.Time `json:"kept_since,omitzero"`    // the first day with rows in the retention; zero from older versions
 	DeletesUntil time.Time `json:"deletes_until,omitzero"` // see [store.Store.DeletesUntil]
-	// These are the two causes of DeletesUntil. Older versions don't send them.
+	// DeletesUntil is derived from RetainsFrom and Expired. Older versions don't send these two fields.
 	RetainsFrom time.Time      `json:"retains_from,omitzero"`
 	Expired     []store.Period `json:"expired,omitempty"`
-	// Retention is the one in force; zero means forever. Older versions don't send it.
+	// Retention is the retention in force; zero means forever. Older versions don't send it.
 	Retention *time.Duration `json:"retention,omitempty"`
-	// WillRetainFrom is RetainsFrom by a shorter retention that waits for its delay, or zero.
+	// WillRetainFrom is what RetainsFrom would be under a shorter retention that doesn't apply yet. It is zero if no such change
+	// is pending.
 	WillRetainFrom time.Time `json:"will_retain_from,omitzero"`
-	// Longer has the IDs of the members that are known to have a longer retention. Older versions don't send it.
+	// Longer lists the IDs of the members that are known to have a longer retention. Older versions don't send it.
 	Longer []string `json:"longer,omitempty"`
 
 	Totals bool `json:"totals,omitempty"` // the node serves PathTotals; older versions don't
 
-	// These are known only of this node's store.
+	// These fields are set only for this node's own store.
 	filesLost      int64     // see [store.Store.FilesLost]
 	holdsRows      bool      // see [store.Store.HoldsRows]
 	missingHeldRow time.Time // see [store.Store.OldestMissingHeldRow]
 }
 
-// Contains reports whether a store has, and will keep, all events of another one. Only then may the other be given up.
-// It doesn't compare the totals of expired days; see [CatchUp.TotalsAreIn].
+// Contains reports whether this store contains, and will keep, all events of the other store. Only then may the other store be
+// given up. It doesn't compare the totals of expired days; see [CatchUp.TotalsAreIn].
 func (c Coverage) Contains(other Coverage) bool {
 	return !c.Partial && !other.outlasts(c) && len(c.missing(other)) == 0
 }
@@ -50,10 +51,10 @@ func (c Coverage) IsBehind(other Coverage) bool { return len(c.missing(other)) >
 // needsFilesOf reports whether a store lacks month files, and another one doesn't.
 func (c Coverage) needsFilesOf(other Coverage) bool { return c.Partial && !other.Partial }
 
-// expiryLag is by how much stores with the same retention may differ in what they delete.
+// expiryLag is how far apart the last deleted days of two stores may be although their retention is the same.
 const expiryLag = 3 * 24 * time.Hour
 
-// outlasts reports whether a store keeps rows of a time for which another one deletes them.
+// outlasts reports whether this store keeps rows of a period that the other store deletes.
 func (c Coverage) outlasts(other Coverage) bool {
 	since := c.KeptSince
 	if since.IsZero() { // an older version: it may have rows of all days that it doesn't delete
@@ -67,8 +68,8 @@ func (c Coverage) outlasts(other Coverage) bool {
 		return true
 	}
 
-	// Both stores delete March, their retention is raised, and January is imported. Both then have rows from
-	// before a period that the other has deleted, but neither has more than the other.
+	// Ignore periods that both stores have deleted. For example, both delete March, their retention is raised, and January is
+	// imported. Each store then keeps rows from before a period that the other has deleted, but neither outlasts the other.
 	for _, deleted := range other.Expired {
 		if since.Before(deleted.To) && !c.hasDeleted(deleted) {
 			return true

@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// Expired tells a node without a readable store which days the analytics nodes have deleted. They
-// drop new events of these days.
+// Expired asks the analytics nodes which days they have deleted, and caches the answer. A node without a readable store learns
+// from it which new events would be dropped.
 type Expired struct {
 	Self   string
 	Peers  Peers
@@ -24,9 +24,9 @@ type Expired struct {
 }
 
 const (
-	expiredEvery = time.Minute // how often the days are requested
-	expiredRetry = 10 * time.Second
-	maxExpired   = 3 * time.Second
+	expiredEvery   = time.Minute // how often the days are requested
+	expiredRetry   = 10 * time.Second
+	requestTimeout = 3 * time.Second // for asking all nodes in turn
 )
 
 // Contains reports whether new events with this time are dropped. If no node has answered yet, it
@@ -43,10 +43,10 @@ func (e *Expired) Contains(t time.Time) bool {
 	return slices.ContainsFunc(e.periods, func(p store.Period) bool { return p.Contains(t) })
 }
 
-// update gets the periods from the first node that answers, if any; early versions can't. It returns
-// when to ask again.
+// update replaces the periods with the answer of the nearest node that responds. Early versions don't support the request. It
+// returns how long to wait before asking again.
 func (e *Expired) update() time.Duration {
-	ctx, cancel := context.WithTimeout(context.Background(), maxExpired)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 
 	for _, p := range Nearest(e.Peers.Nodes(), e.Self) {

@@ -16,7 +16,7 @@ type Exports interface {
 
 type exportRequest struct {
 	exports.Query
-	Events *Recorded `json:"events,omitempty"` // that the store must have
+	Events *Recorded `json:"events,omitempty"` // events that the store must contain, or nil
 }
 
 func (exportRequest) path() string { return PathExport }
@@ -30,10 +30,10 @@ func (q exportRequest) run(ctx context.Context, own *Queries, w io.Writer) (any,
 	return own.Exports.Write(ctx, w, q.Query)
 }
 
-// RemoteExports implements [Exports], whose method has the name of another one of [Remote].
+// RemoteExports implements [Exports] with a [Remote]. It is a separate type because Remote already has a method Write, for SQL.
 type RemoteExports struct {
 	Remote *Remote
-	events *Recorded // nil: whatever the store has
+	events *Recorded // events that the store must contain, or nil
 }
 
 // Write implements [Exports].
@@ -45,14 +45,14 @@ func (r RemoteExports) Write(ctx context.Context, w io.Writer, q exports.Query) 
 	return result, err
 }
 
-// With returns exports that only stores with all these events write. Each export may come from another node,
-// because the one that was asked first can crash. Nodes of released versions don't compare.
+// With returns exports that a store writes only if it contains all the given events. Each export checks that again, because
+// another node may answer after a crash. Nodes of older versions skip the check.
 func (r RemoteExports) With(events Recorded) RemoteExports {
 	r.events = &events
 	return r
 }
 
-// Stored returns which events exports have now.
+// Stored returns the coverage of the store that answers exports at present.
 func (r RemoteExports) Stored(ctx context.Context) (Coverage, error) {
 	return answer[Coverage](ctx, r.Remote, io.Discard, positionsRequest{Waits: true})
 }

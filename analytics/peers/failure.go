@@ -11,12 +11,12 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// Failure is an error of a handler. On the calling node it wraps the error that the same call
-// would have returned there.
+// Failure is an error that another node's handler has returned. On the calling node, it wraps the error that a local call would
+// have returned.
 type Failure struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
-	Reason  string `json:"reason,omitempty"` // of a [sql.Refused]; earlier releases don't send it
+	Reason  string `json:"reason,omitempty"` // the reason of a [sql.Refused]; earlier releases don't send it
 	is      error
 }
 
@@ -24,12 +24,12 @@ func (f *Failure) Error() string { return f.Message }
 
 func (f *Failure) Unwrap() error { return f.is }
 
-// codes are those of the errors that callers check for.
+// codes assigns a [Failure.Code] to each error that callers check for.
 var codes = []struct {
 	code string
 	err  error
 }{
-	{"points", report.ErrPoints}, // before the error that it wraps
+	{"points", report.ErrPoints}, // must come before report.ErrQuery, which it wraps
 	{"query", report.ErrQuery},
 	{"expired", report.ErrExpired},
 	{"memory", report.ErrMemory},
@@ -89,7 +89,8 @@ func (f *Failure) resolve() *Failure {
 		}
 	}
 
-	// It has no code of its own, because earlier releases ask the next node only after codes that they know.
+	// ErrBehind is recognized by its message. It can't get its own code, because earlier releases try the next node only for codes
+	// that they know.
 	if f.Message == ErrBehind.Error() {
 		f.is = ErrBehind
 	}

@@ -17,10 +17,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// Gaps records, in a file next to the store, which parts of streams were skipped because they
-// no longer existed. They are part of its [Coverage]. A second
-// file records whether the store is incomplete, because the node that could tell may be down
-// after a restart. Safe for concurrent use.
+// Gaps records which parts of streams were skipped because they no longer existed. The gaps are part of the store's [Coverage],
+// and are saved in a file next to the store. A second file records whether the store is incomplete, because the node that revealed
+// this may be down after a restart. Gaps is safe for concurrent use.
 type Gaps struct {
 	path string
 
@@ -29,7 +28,7 @@ type Gaps struct {
 	lacks string // events that other nodes have, or may have, and this store doesn't
 }
 
-// GapsFile is next to a store.
+// GapsFile is the name of the file in a store's directory that lists its gaps.
 const GapsFile = "gaps.json"
 
 // OpenGaps reads the files, if they exist.
@@ -78,13 +77,12 @@ func (g *Gaps) Add(gap ingest.Gap) error {
 	return g.set(list)
 }
 
-// IncompleteFile is next to a store that lacks events, and lists them.
+// IncompleteFile is the name of a file in a store's directory. It exists while the store lacks events, and describes them.
 const IncompleteFile = "incomplete"
 
 func (g *Gaps) lacksPath() string { return filepath.Join(filepath.Dir(g.path), IncompleteFile) }
 
-// Lacks describes events that other nodes have, or may have, and this store doesn't. It is empty if
-// there are none.
+// Lacks describes events that other nodes have, or may have, and this store doesn't. It is empty if nothing is missing.
 func (g *Gaps) Lacks() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -123,7 +121,7 @@ func (g *Gaps) Set(list []ingest.Gap) error {
 	return g.set(joinGaps(slices.Clone(list)))
 }
 
-// Fill removes the messages up to the positions of a backup that was merged into the store.
+// Fill closes the gaps up to the given positions, after a backup with these positions was merged into the store.
 func (g *Gaps) Fill(positions []store.Position) error {
 	var restored, left []ingest.Gap
 	for _, p := range positions {

@@ -13,12 +13,14 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// A node that has lost its database, or has gone back to an old image of its disk, can't always know that. Its backups must
-// not replace those that have the history. So a backup records which events it has, and the next one is compared with it.
+// A node can't always detect that it has lost its database, or has gone back to an old disk image. Its new backups must not
+// replace earlier backups that still contain the lost events. So each backup records which events it contains, and the next backup
+// is compared with that record.
 
-// history describes the events of a backup. It is saved in the file, so later versions must be able to read its JSON.
+// history describes the events of a backup. It is saved in the backup file, so later versions must be able to read its JSON.
 type history struct {
-	// LastRows stand for the positions, because a store that is rebuilt from an archive knows only those of its rows.
+	// LastRows are compared instead of stream positions, because a store that was rebuilt from an archive knows only the positions
+	// of its rows.
 	LastRows []store.LastRow `json:"last_rows"`
 	Gaps     []ingest.Gap    `json:"gaps,omitempty"`
 
@@ -26,7 +28,8 @@ type history struct {
 	Expired   []store.Period `json:"expired,omitempty"`
 	Retention time.Duration  `json:"retention"` // zero means forever
 
-	// Months are those with rows or totals, and whether any of their events counts. They cover what is beyond the retention.
+	// Months maps each month with rows or totals to whether any of its events counts. Unlike LastRows, it also covers the time
+	// beyond the retention.
 	Months map[string]bool `json:"months"`
 }
 
@@ -65,7 +68,7 @@ func (c *CatchUp) historyOf(ctx context.Context, before Coverage) (json.RawMessa
 	})
 }
 
-// isMissingFrom reports whether a store lacks events of the backup that no retention has ended.
+// isMissingFrom reports whether a store lacks events that the backup contains, and that are still within both retentions.
 func (h history) isMissingFrom(has Coverage, now time.Time) bool {
 	limits := []time.Time{h.KeptSince, has.RetainsFrom}
 	if h.Retention > 0 {
@@ -90,7 +93,8 @@ func (h history) isMissingFrom(has Coverage, now time.Time) bool {
 	})
 }
 
-// hasMonthsMissingFrom reports whether a later backup lacks a whole month of this one. No retention deletes totals.
+// hasMonthsMissingFrom reports whether a later backup lacks a whole month of this backup. A retention can't explain that, because
+// totals are never deleted.
 func (h history) hasMonthsMissingFrom(later json.RawMessage) bool {
 	var has history
 	if err := json.Unmarshal(later, &has); err != nil || has.Months == nil {

@@ -34,11 +34,11 @@ type importRequest struct {
 
 	Before  time.Time       `json:"before"`
 	Request imports.Request `json:"request"`
-	First   []byte          `json:"first"` // record of its body
+	First   []byte          `json:"first"` // the first record of the request's body
 }
 
-// maxImportWait bounds how long to wait for other nodes.
-const maxImportWait = 3 * time.Second
+// importsTimeout bounds how long to wait for other nodes.
+const importsTimeout = 3 * time.Second
 
 // liveNodes returns the IDs of the other live nodes.
 func (m *Imports) liveNodes() (ids []string) {
@@ -51,7 +51,7 @@ func (m *Imports) liveNodes() (ids []string) {
 }
 
 func askImports[Out any](ctx context.Context, m *Imports, q importRequest) (results []Out, errs []error) {
-	return askAll[Out](ctx, maxImportWait, m.Caller, m.liveNodes(), PathImports, q)
+	return askAll[Out](ctx, importsTimeout, m.Caller, m.liveNodes(), PathImports, q)
 }
 
 // notFoundError returns the error for an import that no node has returned. It is [imports.ErrNotFound] only if all
@@ -76,12 +76,12 @@ func (m *Imports) Get(ctx context.Context, owner, id string) (imports.Import, er
 		return imports.Import{}, notFoundError(errs)
 	}
 
-	// Two nodes know an import that was continued on the second one. Its state is newer.
+	// If an import was resumed on another node, both nodes know it. Return the newer state.
 	return slices.MaxFunc(found, func(a, b imports.Import) int { return a.UpdatedAt.Compare(b.UpdatedAt) }), nil
 }
 
-// List returns the states that the nodes have of an owner's imports, under all of its names; see [imports.Latest].
-// If a node doesn't respond, it returns [imports.ErrAway] with what the others know.
+// List returns every node's states of an owner's imports; see [imports.Latest]. names are the owner's current and former names. If
+// a node doesn't respond, List returns the other nodes' states together with [imports.ErrAway].
 func (m *Imports) List(ctx context.Context, names []string) (list []imports.Import, away error) {
 	const all = 1 << 20
 
@@ -117,8 +117,8 @@ func (m *Imports) Running(ctx context.Context, before time.Time) (n int) {
 	return n
 }
 
-// restartWait is how long an import waits for a node that stopped and may know the body: enough for a
-// restart. After that, a few events that count twice do less harm than no imports.
+// restartWait is how long imports wait for a stopped node, which may already have imported part of the same file. It is long
+// enough for a restart. After that, counting a few events twice does less harm than blocking all imports.
 const restartWait = 10 * time.Minute
 
 // Matching implements [imports.Others].
@@ -129,8 +129,8 @@ func (m *Imports) Matching(ctx context.Context, q imports.Request, first []byte)
 
 // awayError returns [imports.ErrAway] if there are errors of live nodes, or a node has just stopped.
 //
-// B imports half of a file and stops. The client sends the file again, to A. Only B knows which lines are stored, so A
-// would count them twice.
+// For example, node B imports half of a file and stops. The client sends the file again, to A. Only B knows which lines are
+// stored, so A would count them twice.
 func (m *Imports) awayError(errs []error) error {
 	for _, p := range m.Peers.Nodes() {
 		isMember := p.ID != m.Self && !p.gone()

@@ -13,15 +13,16 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
-// Lack is what a store lacks. The zero value means nothing. Its texts are only for people: code asks which fields are set.
+// Lack describes the events that a store lacks. The zero value means that nothing is missing. The texts are only for people; code
+// checks which fields are set.
 type Lack struct {
-	// Unread has the batches that streams will provide, by the names of their nodes.
+	// Unread is the number of batches that each stream has yet to deliver, by node name.
 	Unread map[string]uint64 `json:"unread,omitempty"`
 	// Gaps describes events that only another store has, or may have.
 	Gaps string `json:"gaps,omitempty"`
-	// Months have a missing or damaged month file, such as 2026-03.
+	// Months lists the months, such as 2026-03, with a missing or damaged month file.
 	Months []string `json:"months,omitempty"`
-	// Unknown is set if the store can't be read or asked, or is of a release that only says that it is incomplete.
+	// Unknown is set if the store can't be read or reached, or if its node has announced an incomplete store without details.
 	Unknown string `json:"unknown,omitempty"`
 }
 
@@ -69,7 +70,7 @@ func (l Lack) unreadBatches() (sum uint64) {
 	return sum
 }
 
-// Announced returns what the node's store lacks according to gossip. Only its [Coverage] has the reason.
+// Announced returns what the node's store lacks according to gossip. Gossip carries no details; they are in the store's [Coverage].
 func (p Peer) Announced() Lack {
 	if !p.Incomplete {
 		return Lack{}
@@ -84,8 +85,9 @@ const (
 	SettleTime = 2*pollInterval + time.Second
 )
 
-// Await calls look until a store lacks nothing, or gets no closer, and returns the last result. look leaves out what
-// the caller can do without. Once no batch is unread, the store has the time settle for the rest.
+// Await polls look until a store lacks nothing or stops making progress, and returns the last result. look should leave out
+// whatever the caller doesn't need. While batches are unread, Await gives up after [StallTime] without progress. Once all batches
+// are read, it waits at most settle for anything else.
 func Await(ctx context.Context, settle time.Duration, look func() (Lack, error)) (Lack, error) {
 	var fewest uint64 = math.MaxUint64
 	var progressed time.Time
@@ -99,11 +101,11 @@ func Await(ctx context.Context, settle time.Duration, look func() (Lack, error))
 		if unread < fewest {
 			fewest, progressed = unread, time.Now()
 		}
-		patience := StallTime
+		timeout := StallTime
 		if unread == 0 {
-			patience = settle
+			timeout = settle
 		}
-		if time.Since(progressed) > patience {
+		if time.Since(progressed) > timeout {
 			return lack, nil
 		}
 

@@ -16,7 +16,7 @@ import (
 type lookupRequest struct {
 	Method   string       `json:"method"`
 	Query    lookup.Query `json:"query"`
-	Events   []byte       `json:"events"` // a batch
+	Events   []byte       `json:"events"` // encoded by [event.AppendBatch]
 	ImportID string       `json:"import_id"`
 }
 
@@ -53,10 +53,10 @@ func (r *Remote) CountImported(ctx context.Context, importID string) (map[string
 	return answer[map[string]int64](ctx, r, io.Discard, lookupRequest{Method: "count", ImportID: importID})
 }
 
-// MissingMonths returns the months of which another analytics node that responds lacks a file.
+// MissingMonths asks the other analytics nodes for the months in which they lack a month file. It ignores nodes that don't respond.
 func MissingMonths(ctx context.Context, caller Caller, nodes []Peer, self string) []store.Period {
 	ids := slicesx.Map(Nearest(nodes, self), func(p Peer) string { return p.ID })
-	found, _ := askAll[[]store.Period](ctx, maxImportWait, caller, ids, PathMissing, nil)
+	found, _ := askAll[[]store.Period](ctx, importsTimeout, caller, ids, PathMissing, nil)
 	return slices.Concat(found...)
 }
 

@@ -29,7 +29,7 @@ var ErrNoAddress = errors.New("the node's address is unknown")
 type Options struct {
 	Self  string       // this node's id
 	Peers Peers        // nil: there is no other node
-	Owner *spool.Spool // of this node's stream
+	Owner *spool.Spool // the spool with this node's stream
 
 	// Shared is true if the spool is on an operator's own servers, which have all streams.
 	Shared bool
@@ -41,7 +41,7 @@ type Options struct {
 	Store *ingest.Writer
 	Feed  *ingest.Feed // nil: none
 	Gaps  *Gaps        // nil: gaps are counted only
-	// Retention is that of the store. It is required with one.
+	// Retention keeps the store's retention. It is required if Store is set.
 	Retention *retention.Keeper
 
 	Logger  *slog.Logger    // nil: discarded
@@ -88,7 +88,7 @@ func NewManager(o Options) *Manager {
 	m := &Manager{
 		opts:       o,
 		log:        o.Logger.With("component", "peers"),
-		supervisor: suture.New("streams", suture.Spec{FailureBackoff: time.Second}), // the hook is the parent's
+		supervisor: suture.New("streams", suture.Spec{FailureBackoff: time.Second}), // inherits the parent's event hook
 		readers:    map[string]*runningReader{},
 		nodes:      map[string]Peer{},
 	}
@@ -114,7 +114,7 @@ func (m *Manager) Serve(ctx context.Context) error {
 
 		pause := pollInterval
 		if m.starting() {
-			pause = 2 * waitInterval // queries wait for the readers
+			pause = 2 * waitInterval // poll faster, because queries wait until the readers have started
 		}
 		select {
 		case <-time.After(pause):

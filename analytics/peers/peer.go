@@ -18,7 +18,7 @@ import (
 
 // Peer is a node of the cluster as another one sees it.
 type Peer struct {
-	ID     string // of its data directory; names its stream
+	ID     string // the ID of the node's data directory; also names its stream
 	Name   string // for people
 	Region string
 
@@ -103,9 +103,8 @@ func HasComplete(nodes []Peer, self string) bool {
 	return slices.ContainsFunc(Nearest(nodes, self), func(p Peer) bool { return p.Complete })
 }
 
-// Nearest returns the live analytics nodes other than self: those whose events are
-// complete before the others, then those of the same region, then by round-trip time,
-// those not measured last. The others serve when the first fails.
+// Nearest returns the live analytics nodes other than self, in the order in which to try them. Nodes with a complete store come
+// first. Ties are broken by being in the same region, and then by round-trip time; an unmeasured time counts as the longest.
 func Nearest(nodes []Peer, self string) []Peer {
 	var list []Peer
 	for _, p := range nodes {

@@ -18,10 +18,10 @@ import (
 type Recorded struct {
 	Away    []string         `json:"-"` // nodes whose streams couldn't be reached
 	Streams []RecordedStream `json:"streams"`
-	// Gaps are those of the store that was found to have the rest. Another one must not have more.
+	// Gaps lists the gaps of the store that was checked first. Any other store that answers in its place must have no further gaps.
 	Gaps []ingest.Gap `json:"gaps,omitempty"`
 
-	nodes []Peer // for their names
+	nodes []Peer // to look up node names
 }
 
 // RecordedStream is the state of a node's stream.
@@ -44,8 +44,8 @@ func (s RecordedStream) Unread(positions []store.Position) uint64 {
 	return ingest.Unread(s.Segments, s.First, s.Last, stored)
 }
 
-// Recorded looks at the stream of every node that belongs to the cluster, whether this node reads it or
-// not. Just after the start, it first waits to hear of them.
+// Recorded returns the current state of every member's stream, whether or not this node reads the stream. Just after the start, it
+// first waits to hear from the other nodes.
 func (m *Manager) Recorded(ctx context.Context) (all Recorded) {
 	m.awaitContact(ctx)
 
@@ -96,8 +96,8 @@ func (m *Manager) RecordedBy(ctx context.Context, node string) (RecordedStream, 
 	}, err
 }
 
-// Lack returns what a store hasn't read of it yet, and what else the store knows to lack. announced stands in for the
-// latter if the store is of an older release.
+// Lack returns the recorded batches that a store hasn't read yet, plus anything else that its coverage reports as missing. Older
+// releases don't report that, so announced is used instead.
 func (r *Recorded) Lack(has Coverage, announced Lack) Lack {
 	lack := announced
 	if has.Lack != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 )
 
-// Queries is what a node with a store can answer.
+// Queries are the services with which a node answers requests from its own store.
 type Queries struct {
 	Reports Reports
 	SQL     Statements
@@ -30,16 +30,16 @@ type Queries struct {
 // has them can be reached. It is also a [report.ErrUnreachable] and a [store.ErrUnavailable].
 var ErrNoAnalytics = fmt.Errorf("%w: %w", report.ErrUnreachable, store.ErrUnavailable)
 
-// Remote answers queries from this node's store or, if that is missing, can't be read, or lacks
-// events that another node has, from the nearest analytics node that responds. That node's limits
-// apply. If the caller disconnects, the query there is canceled.
+// Remote answers queries from this node's store if possible. It asks the nearest analytics node that responds if the local store
+// doesn't exist, can't be read, or lacks events that another node has. That node's limits then apply. If the caller disconnects,
+// the remote query is canceled.
 type Remote struct {
 	Self   string
 	Peers  Peers
 	Caller Caller
 	Logger *slog.Logger
 	Own    *Queries    // nil: this node has no store
-	Lacks  func() Lack // of that store; may be nil
+	Lacks  func() Lack // what this node's store lacks; may be nil
 }
 
 // request is a query that can be sent to another node.
@@ -55,7 +55,7 @@ func answer[Out any](ctx context.Context, r *Remote, w io.Writer, q request) (Ou
 		return askNearest[Out](ctx, r, written, q)
 	}
 
-	deadline := time.Now().Add(queryPatience)
+	deadline := time.Now().Add(behindTimeout)
 	completeElsewhere := func() bool { return HasComplete(r.Peers.Nodes(), r.Self) }
 	waitUntil(ctx, deadline, func() bool { return !r.Own.delays(q) || completeElsewhere() })
 
@@ -126,14 +126,14 @@ func (c *countingWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// maxReport bounds a report for another node.
-const maxReport = time.Minute
+// reportTimeout limits how long a report for another node may take.
+const reportTimeout = time.Minute
 
 // Handlers let other nodes query this node's store.
 func (own *Queries) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
 		PathReport: handle(func(ctx context.Context, in reportRequest, w io.Writer) (any, error) {
-			ctx, cancel := context.WithTimeout(ctx, maxReport)
+			ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 			defer cancel()
 
 			zone, err := time.LoadLocation(in.Zone)

@@ -2,14 +2,14 @@ package peers
 
 import "context"
 
-// A node that is down can't say whether it has the last copy of some events. So before it is removed, the running stores
-// judge by what it answered earlier.
+// A node that is down can't be asked whether it holds the last copy of some events. So before it is removed, the running stores
+// compare themselves with its last answer to a survey.
 
-// lastAnswer is what another store had when it last answered a survey.
+// lastAnswer is another store's coverage when it last answered a survey.
 type lastAnswer struct {
 	Coverage
-	// accountedFor has the nodes whose departure doesn't make the answer useless. See [CatchUp.HasStoreOf] for the
-	// danger. If the answer is from B, then C is accounted for in three cases:
+	// accountedFor lists the nodes whose departure doesn't invalidate the answer; [CatchUp.HasStoreOf] explains why a departure
+	// can. If the answer is from node B, then node C is accounted for in three cases:
 	//
 	//   - C leaves, B answers. The answer includes whatever B got from C.
 	//   - B stops, C is seen running, C leaves. C can't have relied on B, which was down. If B returns, its next answer
@@ -53,10 +53,12 @@ func (c *CatchUp) recordSurvey(nodes []Peer, others []Other) {
 	}
 }
 
-// HasStoreOf reports whether this store contains that of a node which can't be asked, or that node has none.
+// HasStoreOf reports whether this store contains everything in the store of a node that can't be asked. It also returns true if
+// that node has no store.
 //
-// It relies on the node's last answer, unless a departure may have outdated that. B answers, B stores the last events of C,
-// C leaves because B has them, B stops. This store contains all that B answered, but removing B would lose those events.
+// It relies on the node's last answer, unless another node's departure may have outdated the answer. For example, B answers, and
+// then stores C's last events. C leaves because B has them, and B stops. This store contains everything in B's answer, but
+// removing B would lose C's last events.
 func (c *CatchUp) HasStoreOf(ctx context.Context, node string) bool {
 	ours, err := c.Coverage(ctx)
 
@@ -84,8 +86,8 @@ func (c *CatchUp) HasStoreOf(ctx context.Context, node string) bool {
 	return true
 }
 
-// Vouch notes that this store has the events of a node that is about to be removed. So they are no reason
-// to keep another node that is down.
+// Vouch notes that this store contains all events of a node that is about to be removed. That removal then doesn't invalidate the
+// last answers of other nodes that are down.
 func (c *CatchUp) Vouch(node string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -40,25 +40,25 @@ type Reports interface {
 type reportRequest struct {
 	Method  string           `json:"method"`
 	Query   report.Query     `json:"query"`
-	Zone    string           `json:"zone"` // of the query, whose own can't be encoded
+	Zone    string           `json:"zone"` // the name of Query.Zone, which can't be encoded itself
 	Step    report.Bucket    `json:"step"`
 	By      report.Dimension `json:"by"`
 	Limit   int              `json:"limit"`
 	Columns []string         `json:"columns,omitempty"`
 	Before  report.Cursor    `json:"before,omitzero"`
 
-	// Of changes: the earlier period, and the dimensions.
+	// For Changes and Days: the earlier period, and the dimensions.
 	From  time.Time          `json:"from,omitzero"`
 	To    time.Time          `json:"to,omitzero"`
 	Lists []report.Dimension `json:"lists,omitempty"`
 
-	Period report.Span `json:"period,omitzero"` // of days, which also have the fields of changes
+	Period report.Span `json:"period,omitzero"` // for Days
 
 	Pair [2]report.Dimension `json:"pair,omitzero"`
 
-	Per report.Unit `json:"per,omitempty"` // of values; those of several dimensions also have Lists
+	Per report.Unit `json:"per,omitempty"` // for Values and ValuesOfEach; the latter also uses Lists
 
-	Selection report.Selection `json:"selection,omitzero"` // of a preview, and of packages
+	Selection report.Selection `json:"selection,omitzero"` // for Preview and Packages
 
 	Companies report.CompanyList `json:"companies,omitzero"`
 

@@ -13,7 +13,7 @@ import (
 // Nodes of version 0.7.0 don't know resolved_version. They are asked for version instead, so that pages and messages keep
 // their figures during an upgrade. That answer is the same as if no digest were known.
 
-// lacksResolvedVersion reports whether an error is such a node's refusal of the dimension.
+// lacksResolvedVersion reports whether err is an older node's refusal of the dimension resolved_version.
 func lacksResolvedVersion(err error) bool {
 	return errors.As(err, new(*Failure)) && strings.Contains(err.Error(), "dimension "+strconv.Quote(string(report.ByResolvedVersion)))
 }
@@ -44,7 +44,8 @@ func (q reportRequest) withRecordedVersions() reportRequest {
 	return q
 }
 
-// addResolvedList gives an answer with several lists the list of versions under the name for which the caller has asked.
+// addResolvedList copies the list for version to the key resolved_version, where the caller expects it. It ignores answers that
+// aren't maps by dimension.
 func addResolvedList(answer any) {
 	switch lists := answer.(type) {
 	case map[report.Dimension]report.Changes:

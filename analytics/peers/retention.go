@@ -14,18 +14,19 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
-// A store's position also passes events that it drops or deletes, and that a store with a longer retention would keep. So
-// the position of a store with a shorter retention doesn't prove that an event is safe. It is accepted only if no member
-// with a longer retention can supply the event. This file applies that rule to nodes that leave, and to copies, which take
-// over the positions of their source.
+// A store's position also advances past events that it drops or deletes as too old, but that a store with a longer retention would
+// keep. So the position of a store with a shorter retention doesn't prove that an event is safe. It is accepted only if no member
+// with a longer retention can supply the event. This file applies that rule to nodes that leave, and to copies, which take over
+// the positions of their source.
 
-// reportedRetention returns what readers report with their position. A shorter retention counts at once for nodes that leave.
+// reportedRetention returns the retentions that this node's readers report with their positions. Nodes that want to leave use
+// planned, so they already take a pending shorter retention into account.
 func (m *Manager) reportedRetention() (planned, inForce time.Duration) {
 	return cmp.Or(m.opts.Retention.Planned(), spool.Forever), cmp.Or(m.opts.Retention.InForce(), spool.Forever)
 }
 
-// Planned returns the coverage as if a shorter retention that waits for its delay applied already. Departures use it,
-// because the store that remains is about to delete those rows.
+// Planned returns the coverage as if a pending shorter retention already applied. Departures use it, because the store that
+// remains is about to delete those rows.
 func (c Coverage) Planned() Coverage {
 	if c.WillRetainFrom.IsZero() {
 		return c
@@ -54,8 +55,8 @@ func (m *Manager) Longer(store string) []string { return m.opts.Owner.Longer(sto
 // Awaited returns "" if a store's position proves that the events in a leaving node's spool are kept. Otherwise, it
 // returns the name of a remaining member with a longer retention. longer is the store's [Coverage.Longer].
 //
-// A keeps a year, B a month, and the spool of C has imported events of last spring. B reads them and drops them. If C
-// left on the strength of B's position, A would never get them. See TestShorterRetentionIsNoCopyOfASpool in analytics.
+// For example, node A keeps a year, B a month, and the spool of C has imported events of last spring. B reads them and drops them.
+// If C left on the strength of B's position, A would never get them. See TestShorterRetentionIsNoCopyOfASpool in analytics.
 func (m *Manager) Awaited(store string, longer []string, leaving string) string {
 	nodes := m.opts.Peers.Nodes()
 	for _, id := range slices.Concat(longer, m.Longer(store)) {
@@ -89,9 +90,9 @@ func longestFirst(a, b Other) int {
 // checkLastResort returns an error if a store has a shorter retention than ours, and a member may have events that a
 // copy of it would skip. reading is true if our readers are still getting such events from streams.
 //
-// We keep a year, and B a month. A copy of B moves our positions past messages whose events B has deleted. From then on
-// our readers skip these messages, although a stream may still have them. So we first get all that we can elsewhere.
-// See TestShorterRetentionIsCopiedLast, and TestCopyOfAShorterRetentionSkipsNoEvents in analytics.
+// For example, we keep a year, and B a month. A copy of B moves our positions past messages whose events B has deleted. From then
+// on our readers skip these messages, although a stream may still have them. So we first get all that we can elsewhere. See
+// TestShorterRetentionIsCopiedLast, and TestCopyOfAShorterRetentionSkipsNoEvents in analytics.
 func (c *CatchUp) checkLastResort(ours Coverage, from Other, nodes []Peer, others []Other, streams []status.Stream) (reading bool, err error) {
 	if !ours.keepsLonger(from.Coverage) {
 		return false, nil
@@ -104,7 +105,7 @@ func (c *CatchUp) checkLastResort(ours Coverage, from Other, nodes []Peer, other
 		return false, fmt.Errorf(unreachable, silent)
 	}
 
-	// Those with a longer retention are copied first.
+	// Stores with a longer retention must be copied first.
 	abandoned := func(node string) bool { return c.streamAbandoned(nodes, node) }
 	for _, other := range others {
 		isBetter := other.ID != from.ID && longestFirst(other, from) < 0 && other.keepsLonger(from.Coverage)
@@ -117,7 +118,7 @@ func (c *CatchUp) checkLastResort(ours Coverage, from Other, nodes []Peer, other
 		}
 	}
 
-	// What the streams of members still have is read from there.
+	// Messages that are still in a member's stream must be read from the stream.
 	for _, missing := range ours.missing(from.Coverage) {
 		for _, unread := range without(missing, ours.Gaps) {
 			if stream, ok := openStream(streams, unread.Node); ok {
@@ -154,15 +155,17 @@ func (c *CatchUp) awaitLastResort(ctx context.Context, from Other) error {
 	}
 }
 
-// Unproven returns the store's gaps, and the messages that it has passed since the start by copying a store with a shorter
-// retention. An archive that has these messages may have more of their events.
+// Unproven returns the messages whose events the store may lack although its positions have passed them. These are its gaps, and
+// the messages that it has skipped since the start by copying a store with a shorter retention. An archive may contain more events
+// of these messages than the store does.
 func (c *CatchUp) Unproven() []ingest.Gap {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return append(c.opts.Gaps.List(), c.unproven...)
 }
 
-// noteUnproven is called before a copy is installed.
+// noteUnproven remembers the messages that our store skips by installing a copy with a shorter retention. Call it before the copy
+// is installed.
 func (c *CatchUp) noteUnproven(ours, theirs Coverage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

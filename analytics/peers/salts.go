@@ -14,10 +14,10 @@ import (
 	"github.com/tallygate/tallygate/analytics/enrich"
 )
 
-// Salts provides the cluster's salts. All nodes must hash with the same salt; otherwise a client
-// would count once for each node that it used. The leader creates the month's salt, and a
-// majority of voters saves it. Then the catalog gets its hash, which decides between two leaders.
-// The salt itself must not be in the catalog, whose log and snapshots outlive the month.
+// Salts provides the cluster's salts. All nodes must hash with the same salt; otherwise a client would count once for each node
+// that it used. The leader creates the month's salt, and a majority of voters saves it. Then the catalog records the salt's hash,
+// which picks the winner if two leaders propose different salts. The salt itself must not be in the catalog, whose log and
+// snapshots outlive the month.
 type Salts struct {
 	Self   string
 	Peers  Peers
@@ -32,19 +32,19 @@ type Salts struct {
 
 // SaltHashes are the hashes of salts in the catalog.
 type SaltHashes struct {
-	// Hash returns the hash of the month's salt. version is 0 if there is none.
+	// Hash returns the hash of the month's salt. version is 0 if no hash is recorded.
 	Hash func(month string) (hash []byte, version uint64)
-	// SetHash sets it unless the version has changed.
+	// SetHash records the hash of the month's salt, unless the entry has changed since version.
 	SetHash func(ctx context.Context, month string, hash []byte, version uint64) error
 }
 
 var errNoVoters = errors.New("most voters are not responding")
 
-// saltRequest is for a month's salt: the one with the hash, or any of the cluster's.
+// saltRequest asks for a month's salt. If Hash is set, only the salt with that hash will do.
 type saltRequest struct {
 	Month string `json:"month"`
 	Hash  []byte `json:"hash,omitempty"`
-	Salt  []byte `json:"salt,omitempty"` // to be kept
+	Salt  []byte `json:"salt,omitempty"` // the salt to save, for PathSaltKeep
 }
 
 type saltResponse struct {
@@ -69,7 +69,7 @@ func (s *Salts) Get(ctx context.Context, month string) ([]byte, error) {
 	return nil, errors.Join(errs...)
 }
 
-// getFrom has one voter agree on the month's salt, and returns it.
+// getFrom runs [Salts.agree] on one voter, and returns the month's salt.
 func (s *Salts) getFrom(ctx context.Context, node, month string) ([]byte, error) {
 	if node == s.Self {
 		return s.agree(ctx, month)
@@ -83,10 +83,10 @@ func (s *Salts) getFrom(ctx context.Context, node, month string) ([]byte, error)
 
 const saltTimeout = 2 * time.Second
 
-// agree returns the month's salt, which it creates if there is none.
+// agree returns the cluster's salt for a month, and proposes a salt if the cluster has none yet.
 //
-// A and B each propose a salt, and both reach a majority. The catalog accepts only the first hash, that of A. So a
-// proposal proves nothing: each of them reads the catalog again, and B then gets the salt of A from a node that has it.
+// A successful proposal isn't final, so agree always reads the catalog again. If nodes A and B each propose a salt and both reach
+// a majority, the catalog accepts only the first hash. If that is A's hash, B then fetches A's salt from a node that saved it.
 func (s *Salts) agree(ctx context.Context, month string) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,9 +116,9 @@ func (s *Salts) agree(ctx context.Context, month string) ([]byte, error) {
 			return salt, nil
 		}
 
-		// The catalog has no hash, or no node has its salt any more. Propose one.
+		// The catalog records no hash, or no node still holds the matching salt. Propose a salt.
 		if salt == nil && len(own) > 0 {
-			salt = own[0] // such as that of a single node that becomes a cluster
+			salt = own[0] // keep the salt in use, for example when a single node becomes a cluster
 		} else if salt == nil {
 			salt = enrich.NewSalt()
 		}
@@ -132,8 +132,8 @@ func (s *Salts) agree(ctx context.Context, month string) ([]byte, error) {
 	return nil, errors.New("the cluster's salt keeps changing")
 }
 
-// findRemote asks the other voters and all live nodes for the month's salt, and returns nil if none has it. If the catalog
-// has decided, only the salt with the hash counts, and it isn't given up while a node that may have it doesn't respond.
+// findRemote asks the other voters and all live nodes for the month's salt, and returns nil if no node holds it. If decided is true,
+// only the salt with the given hash counts, and findRemote returns an error instead of nil while any asked node doesn't respond.
 func (s *Salts) findRemote(ctx context.Context, otherVoters []string, month string, hash []byte, decided bool) ([]byte, error) {
 	nodes := slices.Clone(otherVoters)
 	for _, p := range s.Peers.Nodes() {
@@ -171,8 +171,8 @@ func (s *Salts) saveOnMajority(ctx context.Context, voters, otherVoters []string
 	return nil
 }
 
-// findLocal returns this node's salt with the hash. Without a hash, it returns the one that the node
-// uses, if that is the cluster's.
+// findLocal returns this node's salt with the given hash, or nil. If hash is nil, it returns the salt in use, provided that it is
+// the cluster's salt.
 func (s *Salts) findLocal(month string, hash []byte) []byte {
 	salts, shared, _ := s.Local.Known(month)
 	if hash == nil && shared && len(salts) > 0 {
@@ -187,7 +187,7 @@ func (s *Salts) findLocal(month string, hash []byte) []byte {
 	return nil
 }
 
-// Handlers are for other nodes.
+// Handlers returns the handlers with which other nodes request and save salts.
 func (s *Salts) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
 		PathSalt: handle(func(ctx context.Context, in saltRequest, _ io.Writer) (any, error) {

@@ -25,8 +25,8 @@ type sqlRequest struct {
 	Limit  int        `json:"limit"`
 }
 
-// scoped begins the methods of statements that can't read all rows. Older nodes ignore the scope,
-// but reject a method that they don't know.
+// scoped is the prefix of the method name for statements that may not read all rows. Older nodes would ignore the scope and expose
+// all rows, but they reject an unknown method.
 const scoped = "scoped-"
 
 func (sqlRequest) path() string { return PathStatement }

@@ -18,7 +18,7 @@ type Other struct {
 // surveyTimeout is the timeout of requests for the coverage or totals of other stores.
 const surveyTimeout = 10 * time.Second
 
-// Survey asks the live analytics nodes other than self what they have, and returns those that answer, nearest first.
+// Survey asks the live analytics nodes other than self for their coverage. It returns the answers in the order of [Nearest].
 func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) []Other {
 	return survey(ctx, caller, nodes, self, positionsRequest{})
 }
@@ -31,8 +31,8 @@ func SurveyVerified(ctx context.Context, caller Caller, nodes []Peer, self strin
 // verifiedFor is how long [CatchUp.VerifyFiles] relies on its last result.
 const verifiedFor = 10 * time.Minute
 
-// VerifyFiles verifies all month files, before the store counts as a copy of another one. That may take longer than
-// the caller waits, so it goes on for the caller's next attempt.
+// VerifyFiles verifies all month files, before this store is accepted as a copy of another store. The check may take longer than
+// the caller waits. So it continues after ctx ends, and the caller's next attempt uses the result.
 func (c *CatchUp) VerifyFiles(ctx context.Context) error {
 	select {
 	case c.verifying <- struct{}{}:
@@ -91,7 +91,8 @@ func (c *CatchUp) silentMember(nodes []Peer, answered []Other) string {
 	return ""
 }
 
-// awaitedCoverage is [CatchUp.Coverage] for somebody who asks again until the store has certain events.
+// awaitedCoverage is [CatchUp.Coverage] for a caller that polls until certain events are stored. It makes the writer commit
+// without its usual pause.
 func (c *CatchUp) awaitedCoverage(ctx context.Context) (Coverage, error) {
 	c.opts.Manager.Hurry()
 	return c.Coverage(ctx)
@@ -101,7 +102,7 @@ func (c *CatchUp) awaitedCoverage(ctx context.Context) (Coverage, error) {
 func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
 	s, now := c.opts.Store, time.Now()
 
-	// Positions first: a gap is saved before they pass it.
+	// Read the positions before the gaps. A gap is saved before a position moves past it, so no gap can be missed.
 	ours.Positions, err = s.Positions(ctx)
 	if err != nil {
 		return ours, err

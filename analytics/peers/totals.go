@@ -24,8 +24,8 @@ type comparison struct {
 // dayPair is a day in this store and in another one.
 type dayPair struct{ ours, theirs store.DayTotal }
 
-// compareDays returns the days that have expired in at least one of the two stores. A day is zero for a store that doesn't
-// have it. It returns none if the other node runs an older version.
+// compareDays returns the days that have expired in at least one of the two stores. A day is zero for a store that doesn't have
+// it. The list is empty if the other node runs an older version.
 func (c *CatchUp) compareDays(ctx context.Context, ours Coverage, other Other) (pairs []dayPair, err error) {
 	if !other.Totals || len(ours.Expired)+len(other.Expired) == 0 {
 		return nil, nil
@@ -108,8 +108,8 @@ func unknownTotals(pairs []dayPair) string {
 	return ""
 }
 
-// mergeGain describes what [store.Store.Merge] would take from the other store for days that have expired in ours: rows
-// since retainsFrom, or, if totals is true, greater totals.
+// mergeGain describes what a merge with the other store would gain for the days that have expired in our store, or returns "". A
+// gain is rows of a day after retainsFrom or, if totals is true, greater or corrected totals.
 func mergeGain(pairs []dayPair, retainsFrom time.Time, totals bool) string {
 	for _, p := range pairs {
 		theyHaveAsMany := !p.theirs.Day.IsZero() && p.theirs.Events >= p.ours.Events
@@ -123,7 +123,7 @@ func mergeGain(pairs []dayPair, retainsFrom time.Time, totals bool) string {
 			return "events of " + p.ours.Day.Format(time.DateOnly)
 		}
 
-		// Late events reached them before the day expired there, and us afterwards.
+		// Late events reached the other store before the day expired there, but reached our store too late.
 		if totals && p.theirs.Events > p.ours.Events {
 			return "late events in the totals of " + p.ours.Day.Format(time.DateOnly)
 		}
