@@ -68,8 +68,8 @@ type Options struct {
 	MonthsInDatabase int
 	Archive          Archive
 
-	// Country and ASN are network databases in any format that [geo] supports. Either may have no
-	// file, and both may have the same. Those with a URL are updated automatically.
+	// Country and ASN are network databases in any format that [geo] supports. Either file may be omitted, and both may be the
+	// same file. A database with a URL is updated automatically.
 	Country, ASN geo.Origin
 	GeoUpdate    func() bool // see [geo.Updater.Free]
 
@@ -82,7 +82,7 @@ type Options struct {
 	NATSURL         string
 	NATSCredentials string
 	NATSReplicas    int
-	// NATSCertificate and NATSKey are the paths of a client certificate for them; empty: none.
+	// NATSCertificate and NATSKey are the paths of a client certificate for the external servers. They may be empty.
 	NATSCertificate, NATSKey string
 
 	// Cluster connects to the other nodes. It is nil for a single node.
@@ -104,7 +104,7 @@ type Analytics struct {
 	updater  *geo.Updater
 
 	manager  *peers.Manager
-	services []suture.Service // of optional components
+	services []suture.Service // services besides the spool, the recorder, the salts and the manager
 	feed     ingest.Feed
 
 	// store is nil if the node has none. Then reports, sql and exports ask another node, or return
@@ -126,13 +126,12 @@ type Analytics struct {
 	peers    peers.Peers // nil: no other nodes
 	caller   peers.Caller
 	catchUp  *peers.CatchUp // nil: no store, or no other nodes
-	expired  *peers.Expired // of other nodes; nil: none
+	expired  *peers.Expired // the days that other nodes have deleted; nil without a cluster
 	handlers map[string]http.Handler
 }
 
-// Open opens the spool and the store. It starts nothing that ends with the caller: run
-// [Analytics.Services] under a supervisor. A full disk or a damaged spool is reported by
-// [Analytics.Ready] instead of here, because downloads continue without analytics.
+// Open opens the spool and the store. The caller must then run [Analytics.Services] under a supervisor. A full disk or a damaged
+// spool is reported by [Analytics.Ready] instead of here, because downloads continue without analytics.
 func Open(o Options) (_ *Analytics, err error) {
 	o.NodeName = cmp.Or(o.NodeName, o.NodeID)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
@@ -237,8 +236,8 @@ func Open(o Options) (_ *Analytics, err error) {
 	return a, nil
 }
 
-// lastWrite returns when the database in a directory was last written to, or zero. It tells when a
-// node last ran that has no clock.json yet.
+// lastWrite returns when the database in dir was last written to, or the zero time. If a node has no clock.json yet, this time
+// shows when the node last ran.
 func lastWrite(dir string) (last time.Time) {
 	for _, name := range []string{store.DatabaseFile, store.DatabaseFile + ".wal"} {
 		if st, err := os.Stat(filepath.Join(dir, name)); err == nil && st.ModTime().After(last) {
@@ -251,7 +250,7 @@ func lastWrite(dir string) (last time.Time) {
 // Recorder records served requests. It is a routing.Recorder.
 func (a *Analytics) Recorder() *recorder.Recorder { return a.recorder }
 
-// ImageTags returns this node's store for the lookups of tags, or nil if it has none.
+// ImageTags returns the store in which looked-up image tags are saved, or nil if this node has no store.
 func (a *Analytics) ImageTags() imagetags.Store {
 	if a.store == nil {
 		return nil
@@ -262,19 +261,20 @@ func (a *Analytics) ImageTags() imagetags.Store {
 // Salts returns the salts of this month and, once known, the next, for a backup.
 func (a *Analytics) Salts() map[string][]byte { return a.salts.Backup() }
 
-// flushPatience is how long a backup waits for this node's newest events to reach the spool.
-const flushPatience = 10 * time.Second
+// flushTimeout is how long a backup waits for this node's newest events to reach the spool.
+const flushTimeout = 10 * time.Second
 
-// OpenCopy returns a copy of a store for a backup: of this node's, or of another analytics node's. It has the events
-// that were acknowledged before, and those of an earlier backup if that isn't nil, or says which it lacks. The caller must close it.
+// OpenCopy returns a copy of this node's store, or of another analytics node's store, for a backup. The copy should contain all
+// events acknowledged so far and, if earlier isn't nil, all events of that backup. If it doesn't, its Shortfall describes what is
+// missing. The caller must close the copy.
 func (a *Analytics) OpenCopy(ctx context.Context, earlier *status.EarlierBackup) (*peers.Copy, error) {
 	if a.peers == nil {
 		return nil, peers.ErrNoStore
 	}
 
-	flushing, cancel := context.WithTimeout(ctx, flushPatience)
+	flushing, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	_ = a.recorder.Flush(flushing) // what it can't write wasn't acknowledged
+	_ = a.recorder.Flush(flushing) // events that can't be flushed were never acknowledged
 
 	return a.manager.BeginBackup(ctx, a.catchUp, a.caller).OpenCopy(ctx, earlier)
 }
@@ -292,10 +292,11 @@ func (a *Analytics) NetworksUpdater() *geo.Updater { return a.updater }
 // one. Without other nodes, it returns report.ErrDisabled.
 func (a *Analytics) Reports() peers.Reports { return a.reports }
 
-// SQL runs statements in the same way. Its error is sql.ErrDisabled.
+// SQL runs statements on the store that answers [Analytics.Reports]. Without a store or a cluster, they fail with sql.ErrDisabled.
 func (a *Analytics) SQL() peers.Statements { return a.sql }
 
-// Exports writes exports in the same way. Its error is exports.ErrDisabled.
+// Exports writes exports from the store that answers [Analytics.Reports]. Without a store or a cluster, they fail with
+// exports.ErrDisabled.
 func (a *Analytics) Exports() peers.Exports { return a.exports }
 
 // Subscribe returns events as they are stored, about a second after their requests. A reader that
@@ -319,7 +320,7 @@ func (a *Analytics) Expired(t time.Time) bool {
 func (a *Analytics) Identify(view *catalog.View, changes []catalog.Change) {
 	if a.store != nil {
 		a.store.Identify(view, changes)
-		a.triggers.noteCatalog(view) // first, so that the archive of a new setting needs only one round
+		a.triggers.noteCatalog(view) // before catalogChanged, so that a newly configured archive needs only one round
 		a.archiver.catalogChanged()
 	}
 	if changes != nil && !slices.ContainsFunc(changes, judge.Concerns) {
@@ -333,12 +334,11 @@ func (a *Analytics) Identify(view *catalog.View, changes []catalog.Change) {
 	}
 }
 
-// EndFeed permanently ends all subscriptions. Otherwise, a listener that drains would wait for
-// their readers.
+// EndFeed permanently ends all subscriptions. Otherwise, draining a listener would wait for the subscribers' requests.
 func (a *Analytics) EndFeed() { a.feed.Close() }
 
-// reportedPatience is how long [Analytics.Reported] waits without progress.
-const reportedPatience = time.Minute
+// reportedStallTimeout is how long [Analytics.Reported] waits without progress.
+const reportedStallTimeout = time.Minute
 
 // Reported waits until reports include all events that this node has recorded by now.
 // progress gets the number of stored messages, each a batch of events, and their total. It
@@ -357,15 +357,15 @@ func (a *Analytics) Reported(ctx context.Context, progress func(done, total uint
 		if now := a.reported(); now != stored {
 			stored, since, first = now, time.Now(), min(first, now)
 			progress(min(stored, target)-first, target-first)
-		} else if time.Since(since) > reportedPatience {
+		} else if time.Since(since) > reportedStallTimeout {
 			return false
 		}
 	}
 	return true
 }
 
-// reported returns the last message of this node's stream that reports include: those of this
-// node if it has a store, else those of the analytics node that is furthest ahead.
+// reported returns the sequence of the last message in this node's stream that reports include. That is the position of this
+// node's store or, without a store, the furthest position of any analytics node.
 func (a *Analytics) reported() (sequence uint64) {
 	for _, r := range a.spool.Status().Readers {
 		if a.store != nil && r.Node == a.self {
@@ -408,7 +408,7 @@ func (a *Analytics) StoreErr() error {
 	return a.store.Err()
 }
 
-// DayTime returns the time by which days are finished, or an error while this machine's clock may be wrong.
+// DayTime returns the time to use when deciding whether a day is over, or an error while this machine's clock may be wrong.
 func (a *Analytics) DayTime(now time.Time) (time.Time, error) { return a.clock.Settled(now) }
 
 // Close saves all recorded events, then closes the store and the spool. Call it after the listeners

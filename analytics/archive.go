@@ -18,8 +18,8 @@ type Archive struct {
 	URL, Credentials string // see [archive.Open]
 	Passphrase       string
 
-	// Setting is used if there is no URL. It returns what the catalog tells this node to write, or zero for nothing. It is
-	// called concurrently, and repeatedly while it fails. Transport sends the requests to its bucket.
+	// Setting is used if URL is empty. It returns the archive that the catalog assigns to this node, or the zero value for no
+	// archive. It is called concurrently, and again after each failure. Transport sends the requests to that archive's bucket.
 	Setting   func() (ArchiveSetting, error)
 	Transport http.RoundTripper
 
@@ -27,13 +27,14 @@ type Archive struct {
 	OnRound func(status.Shortfall)
 }
 
-// ArchiveSetting is an archive that may change while the node runs.
+// ArchiveSetting configures an archive. Unlike [Archive.URL], it may change while the node runs.
 type ArchiveSetting struct {
 	Bucket     archive.Bucket
 	Passphrase string
 }
 
-// mayExist reports whether the store must expect an archive. It opens before the catalog is known.
+// mayExist reports whether the store must expect an archive. That can't be known for certain, because the store opens before the
+// catalog is known.
 func (o Archive) mayExist() bool { return o.URL != "" || o.Setting != nil }
 
 // openArchive adds the services that write the archive of the open store.
@@ -75,7 +76,8 @@ func (a *Analytics) openFixedArchive(o *Options, options archive.Options) (err e
 	if err != nil {
 		return err
 	}
-	if archive.KeepsLonger(a.retention.Planned(), o.Retention.Archive) { // also while the archive can't be reached
+	// Hold the rows right away, so that none expire while the archive can't be reached.
+	if archive.KeepsLonger(a.retention.Planned(), o.Retention.Archive) {
 		if err := a.store.HoldRows(true); err != nil {
 			return err
 		}
@@ -114,7 +116,7 @@ func (a *Analytics) ArchiveIsUpdating() bool {
 	return running != nil && running.IsUpdating()
 }
 
-// ArchiveLeftovers returns what the node lacks of the archives that it has stopped writing.
+// ArchiveLeftovers describes data that the node lacks, and that remains in archives which it no longer writes.
 func (a *Analytics) ArchiveLeftovers() ([]archive.Leftover, error) { return a.archiver.leftovers() }
 
 // ArchiveSettingErr returns why [Archive.Setting] can't be used, and since when. The earlier archive continues meanwhile.

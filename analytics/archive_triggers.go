@@ -10,20 +10,21 @@ import (
 	"github.com/tallygate/tallygate/cluster/safeguard"
 )
 
-// archiveTriggers notices the changes that the archive copies at once, on whichever node they were made.
+// archiveTriggers signals the changes that should be archived at once: saved safeguards and finished imports, from any node.
 type archiveTriggers struct {
-	saved, imported chan struct{} // each keeps one signal
+	saved, imported chan struct{} // capacity 1
 	started         time.Time
 
 	mu     sync.Mutex                // guards sealed
-	sealed map[safeguard.Kind][]byte // the settings in the last catalog; nil before the first
+	sealed map[safeguard.Kind][]byte // the encrypted safeguards in the previous catalog; nil at first
 }
 
 func newArchiveTriggers() *archiveTriggers {
 	return &archiveTriggers{saved: make(chan struct{}, 1), imported: make(chan struct{}, 1), started: time.Now()}
 }
 
-// noteCatalog signals if a safeguard was saved after the last catalog. Each save encrypts its value with another nonce.
+// noteCatalog signals t.saved if a safeguard was saved since the previous call. Comparing the encrypted values detects every save,
+// because each save uses a new nonce.
 func (t *archiveTriggers) noteCatalog(view *catalog.View) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -43,7 +44,7 @@ func (t *archiveTriggers) noteCatalog(view *catalog.View) {
 	}
 }
 
-// noteImport signals an import, unless it had finished when the node started. The first round waits for such imports.
+// noteImport signals t.imported, unless the import finished before the node started. The archive's first round covers such imports.
 func (t *archiveTriggers) noteImport(finished time.Time) {
 	if finished.After(t.started) {
 		loop.Wake(t.imported)

@@ -14,13 +14,14 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// settingRetry is the pause after the setting couldn't be read. A key may arrive without a change of the catalog.
+// settingRetry is the pause before a setting that couldn't be applied is read again. Waiting for the next change of the catalog
+// wouldn't do, because the key that decrypts the setting may arrive without one.
 const settingRetry = time.Second
 
-// archiver starts and stops archives as the setting changes. One actor, follow, reads the setting and cancels an outdated
-// archive. The other, ship, runs one archive after another, so two never use the store at once. The zero value has no archive.
+// archiver starts and stops archives as the setting changes. The service follow reads the setting and cancels an outdated archive. The
+// service ship runs one archive after another, so that two archives never use the store at once. The zero value runs no archive.
 type archiver struct {
-	options   archive.Options // that all archives share
+	options   archive.Options // the options that all archives share
 	setting   func() (ArchiveSetting, error)
 	transport http.RoundTripper
 	store     *store.Store
@@ -30,11 +31,11 @@ type archiver struct {
 
 	mu          sync.Mutex // guards the rest
 	applied     ArchiveSetting
-	destination archive.Destination // of applied; nil if that is zero
-	place       string              // of applied, or of [Archive.URL]
+	destination archive.Destination // the bucket of the applied setting; nil for no archive
+	place       string              // identifies the archive of the applied setting, or of [Archive.URL]
 	database    string              // see [archive.Archive.Close]
-	running     *runningArchive     // of applied; nil until ship has started it
-	err         error               // of the last attempt to apply the setting
+	running     *runningArchive     // the archive of the applied setting; nil until ship has started it
+	err         error               // result of the last attempt to apply the setting
 	errSince    time.Time
 }
 
@@ -52,8 +53,8 @@ func (r *archiver) current() *runningArchive {
 	return r.running
 }
 
-// status returns the state of the archive in use, or nil. That includes one that is about to start, because a new
-// leader decides on the heartbeat at once.
+// status returns the state of the archive in use, or nil. For an archive that is about to start, it returns the saved state,
+// because a new leader decides at once whether to send the heartbeat.
 func (r *archiver) status() *status.Archive {
 	if running := r.current(); running != nil {
 		return new(running.Status())
@@ -64,7 +65,8 @@ func (r *archiver) status() *status.Archive {
 	return nil
 }
 
-// wantedPlace returns the place that the setting names, even if follow hasn't applied it yet, or else the one in use.
+// wantedPlace returns the place that the setting names, even if follow hasn't applied it yet. Without a readable setting, it
+// returns the place in use.
 func (r *archiver) wantedPlace() string {
 	if r.setting != nil {
 		if setting, err := r.setting(); err == nil {
@@ -77,7 +79,7 @@ func (r *archiver) wantedPlace() string {
 	return r.place
 }
 
-// leftovers returns those of all places but the one in use.
+// leftovers returns the leftovers in all archives except the currently configured archive.
 func (r *archiver) leftovers() ([]archive.Leftover, error) {
 	if r.store == nil {
 		return nil, nil
@@ -90,7 +92,7 @@ func (r *archiver) leftovers() ([]archive.Leftover, error) {
 
 func (r *archiver) catalogChanged() { loop.Wake(r.reread) }
 
-// follow applies the setting until ctx ends. One that can't be read changes nothing, and isn't taken for a removed one.
+// follow applies each change of the setting until ctx ends. If the setting can't be read, the current archive keeps running.
 func (r *archiver) follow(ctx context.Context) error {
 	for {
 		setting, err := r.setting()
@@ -112,7 +114,7 @@ func (r *archiver) follow(ctx context.Context) error {
 	}
 }
 
-// apply cancels the running archive unless it has a setting, and tells ship what to start.
+// apply puts a changed setting into effect: it cancels the running archive, and wakes ship to start the new archive.
 func (r *archiver) apply(setting ArchiveSetting) (err error) {
 	exists := setting != ArchiveSetting{}
 	r.store.SetHasArchive(exists)
@@ -170,7 +172,7 @@ func (r *archiver) ship(ctx context.Context) error {
 	}
 }
 
-// runOne writes the archive of the applied setting, if it has one, until that changes or ctx ends.
+// runOne writes the archive of the applied setting, if any, until the setting changes or ctx ends.
 func (r *archiver) runOne(ctx context.Context) {
 	running := r.start(ctx)
 	if running == nil {
@@ -178,10 +180,10 @@ func (r *archiver) runOne(ctx context.Context) {
 	}
 	defer r.stop(running) // also after a panic, since the supervisor starts ship again
 
-	_ = running.Serve(running.wanted) // only the end of its context ends it
+	_ = running.Serve(running.wanted) // returns only when its context ends
 }
 
-// start returns a new archive for the applied setting, or nil if that has none.
+// start returns a new archive for the applied setting, or nil if no archive is configured or ctx has ended.
 func (r *archiver) start(ctx context.Context) *runningArchive {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -199,7 +201,7 @@ func (r *archiver) start(ctx context.Context) *runningArchive {
 	return r.running
 }
 
-// stop returns when nothing uses an archive anymore.
+// stop cancels an archive, and waits until it is no longer in use.
 func (r *archiver) stop(running *runningArchive) {
 	running.cancel()
 	database := running.Close()
@@ -208,7 +210,8 @@ func (r *archiver) stop(running *runningArchive) {
 	defer r.mu.Unlock()
 	r.running, r.database = nil, database
 
-	// If the same place is set again weeks later, its old failure would stop the heartbeat at once.
+	// Forget the failure of an archive that was switched off. If the same archive is configured again weeks later, the old failure
+	// would stop the heartbeat at once.
 	if r.destination == nil {
 		if err := archive.ForgetFailure(r.options.Dir); err != nil {
 			r.options.Logger.Warn("cannot save the state of the archive", "component", "ship", "err", err)

@@ -30,9 +30,8 @@ type Cluster struct {
 	// [recorder.Options]. It may be nil.
 	Format func() int
 
-	// NATSListen is the address where other nodes read this node's stream, as host:port; port 0
-	// selects a free one. If empty, they can't read it. ServerTLS must request client
-	// certificates of the cluster, and Identify returns the node ID in one.
+	// NATSListen is the address where other nodes read this node's stream, as host:port; port 0 selects a free one. If empty, they can't
+	// read it. ServerTLS must request client certificates of the cluster, and Identify returns the node ID from such a certificate.
 	NATSListen string
 	ServerTLS  *tls.Config
 	Identify   func(*tls.ConnectionState) (node string, err error)

@@ -11,7 +11,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/peers"
 )
 
-// Incomplete returns which of the events recorded until now this node's store lacks. Without a store, that is nothing.
+// Incomplete returns which of the events recorded so far this node's store lacks. Without a store or a cluster, it returns the
+// zero value.
 func (a *Analytics) Incomplete() peers.Lack {
 	if a.catchUp == nil {
 		return peers.Lack{}
@@ -19,8 +20,8 @@ func (a *Analytics) Incomplete() peers.Lack {
 	return a.catchUp.Incomplete()
 }
 
-// ReportsLack returns which events are missing from the results of [Analytics.Reports]. While this node's store is
-// incomplete, a node with a complete one answers, if there is one. It doesn't ask other nodes.
+// ReportsLack returns which events are missing from the results of [Analytics.Reports]. Nothing is missing if another running node has a
+// complete store, because that node answers while this node's store is incomplete. ReportsLack sends no requests to other nodes.
 func (a *Analytics) ReportsLack() peers.Lack {
 	if a.peers == nil || a.copyElsewhere() {
 		return peers.Lack{}
@@ -33,7 +34,7 @@ func (a *Analytics) ReportsLack() peers.Lack {
 	return others[0].Announced()
 }
 
-// ExplainReportsLack is [Analytics.ReportsLack], but a node without a store asks the other one for its reason.
+// ExplainReportsLack is like [Analytics.ReportsLack], but a node without a store asks the answering node for details.
 func (a *Analytics) ExplainReportsLack(ctx context.Context) peers.Lack {
 	lack := a.ReportsLack()
 	if !lack.Any() || a.store != nil {
@@ -49,9 +50,9 @@ func (a *Analytics) ExplainReportsLack(ctx context.Context) peers.Lack {
 	return *has.Lack
 }
 
-// AwaitRecorded waits until exports include every event that was acknowledged by now, and returns exports
-// that fail rather than lack one of them. It returns an error if the store gets no closer to that. If
-// only nodes that can't be reached may have more, it returns the exports and a [archive.ErrAway].
+// AwaitRecorded waits until exports include every event that was acknowledged by now. The returned exports fail rather than omit
+// such an event. AwaitRecorded returns an error if the store stops making progress. If the store is complete except for nodes that
+// can't be reached, it returns both the exports and an [archive.ErrAway].
 func (a *Analytics) AwaitRecorded(ctx context.Context) (archive.Exports, error) {
 	remote, shared := a.exports.(peers.RemoteExports)
 	if !shared && a.store == nil {
@@ -81,7 +82,8 @@ func (a *Analytics) AwaitRecorded(ctx context.Context) (archive.Exports, error) 
 	return from, nil
 }
 
-// reportedCoverage returns which events the store has that answers reports, for a caller that waits for more.
+// reportedCoverage returns the coverage of the store that answers reports. It also makes that store write pending events at once,
+// because the caller is waiting for them.
 func (a *Analytics) reportedCoverage(ctx context.Context) (c peers.Coverage, err error) {
 	a.manager.Hurry()
 	if remote, ok := a.exports.(peers.RemoteExports); ok {

@@ -12,16 +12,16 @@ import (
 type LastCopy struct {
 	// Batches is the number of batches in the node's spool that no other node has stored.
 	Batches uint64 `json:"batches,omitempty"`
-	// Awaited is the name of a node that must store them, because others have a shorter retention. It may be empty.
+	// Awaited is the name of a node that must store these batches, because the other nodes have a shorter retention. It may be empty.
 	Awaited string `json:"awaited,omitempty"`
 	// Unopened is true if the spool has files, but couldn't be opened, so Batches is unknown.
 	Unopened bool `json:"unopened,omitempty"`
 	// Unused is true if the node has a database from before --no-analytics, which can't be compared with others.
 	Unused bool `json:"unused,omitempty"`
-	// Held is true if the node holds old events for an archive, which may not have them yet. Other nodes delete those.
+	// Held is true if the node holds old events that its archive may not have copied yet. Other nodes don't keep such events.
 	Held bool `json:"held,omitempty"`
-	// Stored is true if no other running node has everything in the node's store. Events is the number of its
-	// rows, which is zero if only totals of expired days would be lost, or if it is Unreadable.
+	// Stored is true if no other running node has everything in the node's store. Events is then the number of rows in the store.
+	// Events is zero if only totals of expired days would be lost, or if the store is Unreadable.
 	Stored     bool  `json:"stored,omitempty"`
 	Events     int64 `json:"events,omitempty"`
 	Unreadable bool  `json:"unreadable,omitempty"`
@@ -86,12 +86,12 @@ func (a *Analytics) Unshared() bool {
 	return err != nil || len(positions) > 0
 }
 
-// HandOver is called before the node leaves. It waits like [Analytics.LastCopy], while new events are still accepted.
-// Then it refuses events until resume is called, so that the check of the departure finds all acknowledged ones.
+// HandOver is called before the node leaves. It waits like [Analytics.LastCopy], while new events are still accepted. Then it
+// refuses events until resume is called, so that the final check before the departure covers every acknowledged event.
 func (a *Analytics) HandOver(ctx context.Context) (resume func()) {
 	a.LastCopy(ctx)
 	resume = a.recorder.Refuse()
-	_ = a.recorder.Flush(ctx) // what it can't write wasn't acknowledged
+	_ = a.recorder.Flush(ctx) // events that can't be flushed were never acknowledged
 	return resume
 }
 

@@ -19,8 +19,8 @@ func (a *Analytics) Lookup() lookup.Store {
 	return a.lookup
 }
 
-// AwaitLookup waits until the store of [Analytics.Lookup] has what the reachable nodes have recorded by now, except
-// for [Analytics.MissingMonths].
+// AwaitLookup waits until the store of [Analytics.Lookup] contains all events that the reachable nodes have recorded by now. It
+// doesn't wait for the files of [Analytics.MissingMonths].
 func (a *Analytics) AwaitLookup(ctx context.Context) error {
 	recorded := a.manager.Recorded(ctx)
 	lack, err := peers.Await(ctx, peers.StallTime, func() (peers.Lack, error) {

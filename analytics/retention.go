@@ -15,7 +15,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// openRetention must be called before the store is opened, which creates its database.
+// openRetention opens the keeper of the retention. Call it before the store is opened, because it recognizes a new store by the
+// absence of the database file.
 func (a *Analytics) openRetention(o *Options, storeDir string) *retention.Keeper {
 	_, err := os.Stat(filepath.Join(storeDir, store.DatabaseFile))
 	return retention.Open(retention.Options{
@@ -44,7 +45,7 @@ func (a *Analytics) Retention() time.Duration {
 	return *cmp.Or(longest, a.retentionSetting, new(retention.Default))
 }
 
-// shortenings returns the shorter retentions that wait for their delay.
+// shortenings returns the shorter retentions that are set, but don't apply until --retention-delay has passed.
 func (a *Analytics) shortenings(ctx context.Context) (list []status.Shortening) {
 	node, archive := a.retention.Pending()
 
@@ -67,7 +68,7 @@ func (a *Analytics) shortenings(ctx context.Context) (list []status.Shortening) 
 	return list
 }
 
-// eventsBefore returns the number of older rows in the store, or -1 if they can't be counted.
+// eventsBefore returns the number of stored rows that are older than t, or -1 if they can't be counted.
 func (a *Analytics) eventsBefore(ctx context.Context, t time.Time) int64 {
 	n, err := a.store.RowsBefore(ctx, t)
 	if err != nil {

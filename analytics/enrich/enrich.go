@@ -67,7 +67,8 @@ func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 		n.setPseudonyms(e, addr, src)
 	}
 
-	// The recorder erases variables, but would come too late for an undeclared one whose value is also in other texts.
+	// Erase telemetry variables here. The recorder erases variables too, but by then an undeclared variable is gone, and its value
+	// couldn't be found in the event's other texts.
 	if telemetry.Concerns(e) {
 		n.Erase(e)
 	}
@@ -111,8 +112,8 @@ func (n *Enricher) Locate(addr netip.Addr) catalog.Place {
 	return place
 }
 
-// addLookup adds the result of a lookup to an event. Values that the databases don't have are kept,
-// such as an import's country.
+// addLookup copies the result of a lookup into an event. Where the databases found nothing, the event keeps its value, such as a
+// country from an import.
 func addLookup(e *event.Event, r *geo.Result) {
 	if r.Country != "" {
 		e.Country, e.State, e.City = r.Country, r.State, r.City
@@ -135,7 +136,7 @@ func addLookup(e *event.Event, r *geo.Result) {
 // agentVersions matches the versions in a User-Agent, such as "rocket/1.1 (linux) lib/2".
 var agentVersions = regexp.MustCompile(`/[^\s;()]*`)
 
-// key hashes under one salt.
+// key computes pseudonyms with one month's salt.
 type key struct {
 	from   time.Time // shortly before the salt's month
 	until  time.Time // end of the salt's month
@@ -150,7 +151,7 @@ type hasher struct {
 	mac   hash.Hash
 	data  []byte
 	out   [sha256.Size]byte
-	bytes int // of a pseudonym
+	bytes int // length of a pseudonym
 }
 
 func newKey(salt []byte, until time.Time) *key {
@@ -168,9 +169,9 @@ func newKey(salt []byte, until time.Time) *key {
 // otherwise, a clock that was wrong once would keep its salt in use.
 func (k *key) covers(t time.Time) bool { return t.Before(k.until) && !t.Before(k.from) }
 
-// prefix begins the data of a pseudonym, in the hasher's memory. An event of another month is hashed with this salt,
-// too, because its own no longer exists. Its month is then a part of the data, so that the months of an import can't be
-// linked with each other or with today's visitors.
+// prefix starts the input for a pseudonym's hash, in the hasher's buffer. An event from another month is also hashed with the
+// current salt, because its own month's salt no longer exists. The event's month is then part of the input, so that the months of
+// an import can't be linked with each other or with today's visitors.
 func (k *key) prefix(h *hasher, kind byte, at time.Time) []byte {
 	b := h.data[:0]
 	inOwnMonth := at.IsZero() || at.Before(k.until) && !at.Before(k.from.Add(keyLead))
@@ -180,14 +181,13 @@ func (k *key) prefix(h *hasher, kind byte, at time.Time) []byte {
 	return append(b, kind)
 }
 
-// sum is HMAC-SHA256 (RFC 2104) cut to 64 bits, or to 128 for salts of earlier versions. Random
-// bits can't be compressed, and any two of ten million visitors have the same 64 bits with a
-// probability of 3 in a million.
+// sum returns the HMAC-SHA256 (RFC 2104) of data, cut to 64 bits, or to 128 bits for salts of earlier versions. Short pseudonyms save
+// space, because random bits can't be compressed. Among ten million visitors, the probability of any collision is 3 in a million.
 func (h *hasher) sum(data []byte) (id [16]byte) {
 	h.mac.Reset()
 	h.mac.Write(data)
 	copy(id[:h.bytes], h.mac.Sum(h.out[:0]))
-	clear(data) // it contains the address
+	clear(data) // the input contains the address
 	if cap(data) <= 4<<10 {
 		h.data = data
 	}
@@ -198,7 +198,7 @@ func (h *hasher) sum(data []byte) (id [16]byte) {
 type rules struct {
 	numbers  map[uint32]*catalog.Network
 	prefixes map[netip.Prefix]*catalog.Network
-	lengths  []int // of the prefixes, longest first
+	lengths  []int // the prefix lengths in use, longest first
 }
 
 // SetNetworks sets the operator's network overrides for future events.
@@ -225,7 +225,7 @@ func (r *rules) find(addr netip.Addr, number uint32) *catalog.Network {
 		return nil
 	}
 	for _, bits := range r.lengths {
-		if prefix, err := addr.Prefix(bits); err == nil { // a length of IPv6 isn't one of IPv4
+		if prefix, err := addr.Prefix(bits); err == nil { // fails if an IPv6 prefix length is too long for an IPv4 address
 			if network := r.prefixes[prefix]; network != nil {
 				return network
 			}
@@ -234,7 +234,7 @@ func (r *rules) find(addr netip.Addr, number uint32) *catalog.Network {
 	return r.numbers[number]
 }
 
-// override replaces the data of databases with the operator's.
+// override replaces the values from the network databases with the operator's entry.
 func override(e *event.Event, known *catalog.Network, found *geo.Result) {
 	judge.Override(e, known, found)
 	e.NetworkOwner = cmp.Or(e.NetworkOwner, e.Company)

@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// These are hashed first, to keep the kinds of pseudonyms apart. Changing one would count this month's sources twice.
+// These prefixes of the hash input keep the kinds of pseudonyms apart. Changing a prefix would count this month's sources twice.
 const (
 	ofSource         = 'o'
 	ofEndpoint       = 'e'
@@ -16,7 +16,8 @@ const (
 	ofInstallationID = 'd'
 )
 
-// setPseudonyms gives an event hashes in place of the client's address. Their key changes each month.
+// setPseudonyms sets an event's SourceID and EndpointID, the hashes that stand in for the client's address. The hash key changes
+// each month.
 func (n *Enricher) setPseudonyms(e *event.Event, addr netip.Addr, src event.Source) {
 	key := n.salts.key.Load()
 	if now := time.Now(); !key.covers(now) {
@@ -38,15 +39,15 @@ func (n *Enricher) setPseudonyms(e *event.Event, addr netip.Addr, src event.Sour
 	key.hashes.Put(h)
 }
 
-// appendInstallationID appends an ID with its package. Programs of different owners may use the same ID, such as that of
-// the machine, and must not be linked by it.
+// appendInstallationID appends a package ID and an installation ID. Programs of different owners may send the same installation
+// ID, such as a machine ID. Including the package keeps their pseudonyms from being linked.
 func appendInstallationID(b []byte, packageID, id string) []byte {
 	b = binary.AppendUvarint(b, uint64(len(packageID)))
 	return append(append(b, packageID...), id...)
 }
 
-// appendInstallation appends what stays the same while a program checks for updates: not its version,
-// and of an IPv6 address only the network, because many computers change the rest every day.
+// appendInstallation appends the values that stay the same between a program's update checks: address, platform, and User-Agent
+// without versions. For an IPv6 address, it uses only the network, because many computers change the rest every day.
 func appendInstallation(b []byte, addr netip.Addr, e *event.Event) []byte {
 	b = append(appendEndpoint(b, addr), e.Platform...)
 	return append(append(b, 0), agentVersions.ReplaceAllString(e.UserAgent, "")...)
@@ -69,7 +70,7 @@ func appendSource(b []byte, addr netip.Addr, e *event.Event, src event.Source) [
 	for i, name := range identifyingHeaders {
 		values := src.Header[name]
 		if i == 0 && values == nil && e.UserAgent != "" {
-			values = []string{e.UserAgent} // an import has the field only
+			values = []string{e.UserAgent} // an imported event has no headers
 		}
 		b = binary.AppendUvarint(b, uint64(len(values)))
 		for _, v := range values {

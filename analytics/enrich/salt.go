@@ -25,12 +25,12 @@ import (
 
 const (
 	saltBytes = 32
-	// shortMark ends salts whose pseudonyms have 64 bits. The salt decides, so that a visitor keeps
-	// its pseudonyms for the month if a node is upgraded.
+	// shortMark is the suffix of salts whose pseudonyms have 64 bits. The length depends on the salt rather than the release, so
+	// that an upgrade doesn't change visitors' pseudonyms in the middle of a month.
 	shortMark  = "id64"
 	saltPrefix = "salt-"
-	newPrefix  = saltPrefix + "new-" // of files being written; leftover ones are destroyed
-	keptDir    = "vault"             // candidates for the cluster's salt, on voters
+	newPrefix  = saltPrefix + "new-" // marks files that are being written; cleanUp destroys leftovers
+	keptDir    = "vault"             // the folder in which voters keep candidates for the cluster's salt
 
 	// saltAhead is how long before its month the cluster agrees on a salt, so that a node that is
 	// cut off when the month begins already has it.
@@ -51,8 +51,7 @@ var (
 // "2026-11" (UTC). It asks other nodes, and returns an error if too few respond.
 type ClusterSalt func(ctx context.Context, month string) ([]byte, error)
 
-// Salts keeps the current month's salt in its own directory, as one file with mode 0600, and
-// destroys those of earlier months.
+// Salts keeps the current month's salt in its own directory, as one file with mode 0600, and destroys the salts of earlier months.
 type Salts struct {
 	dir   string
 	log   *slog.Logger
@@ -64,26 +63,26 @@ type Salts struct {
 
 	mu          sync.Mutex  // guards the fields below and the files
 	clusterSalt ClusterSalt // nil for a single node
-	salt        []byte      // the current one
-	shared      bool        // it is the cluster's
-	since       time.Time   // start of its use
-	unsaved     bool        // it could not be saved
+	salt        []byte      // the salt in use
+	shared      bool        // the salt in use is the cluster's salt
+	since       time.Time   // when the salt came into use
+	unsaved     bool        // the salt in use isn't saved yet
 }
 
-// Clock returns the time by which data may be deleted, or an error while the clock may be wrong.
+// Clock returns the time to use when deciding which salts to destroy, or an error while the clock may be wrong.
 type Clock func(now time.Time) (time.Time, error)
 
 // SaltStatus describes the salt that the node uses.
 type SaltStatus struct {
 	Month string    `json:"month"` // such as 2026-11
 	Since time.Time `json:"since"` // start of the salt's use in this process
-	// Local is true if the node could not get the cluster's salt and uses its own. Until it has
-	// the cluster's, a visitor seen by this node and by others counts twice.
+	// Local is true if the node could not get the cluster's salt and uses its own. Meanwhile, a visitor seen by this node and by
+	// others counts twice.
 	Local bool `json:"local"`
 }
 
-// OpenSalts reads or creates the current month's salt in dir. Salts are destroyed by clock, or by the system's
-// if it is nil. The logger may be nil.
+// OpenSalts reads or creates the current month's salt in dir. clock decides when old salts are destroyed; nil trusts the system
+// clock. The logger may be nil.
 func OpenSalts(dir string, log *slog.Logger, clock Clock) (*Salts, error) {
 	return openSalts(dir, log, clock, time.Now)
 }
@@ -127,7 +126,8 @@ func month(t time.Time) (name string, until time.Time) {
 	return first.Format("2006-01"), first.AddDate(0, 1, 0)
 }
 
-// check returns an error unless voters keep a salt of the month now.
+// check returns an [ErrMonth] unless voters may hold the month's salt at present: from about a day before the month until
+// saltGrace after its end.
 func (s *Salts) check(month string) error {
 	from, err := time.Parse("2006-01", month)
 	if now := s.now(); err != nil || now.Before(from.Add(-saltAhead-saltGrace)) || !now.Before(from.AddDate(0, 1, 0).Add(saltGrace)) {
@@ -138,15 +138,15 @@ func (s *Salts) check(month string) error {
 
 func (s *Salts) path(month string) string { return filepath.Join(s.dir, saltPrefix+month) }
 
-// Known returns the month's salts that this node has, the most likely one of the cluster first.
-// shared is true if that is certain.
+// Known returns all salts that this node holds for a month. The salt that is most likely the cluster's comes first, and shared is
+// true if it certainly is.
 func (s *Salts) Known(name string) (salts [][]byte, shared bool, err error) {
 	if err := s.check(name); err != nil {
 		return nil, false, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	used, shared, _ := readSalt(s.path(name)) // a damaged one is as good as none
+	used, shared, _ := readSalt(s.path(name)) // a damaged file counts as missing
 	if now, _ := month(s.key.Load().until.Add(-1)); name == now {
 		used, shared = bytes.Clone(s.salt), s.shared
 	}
@@ -193,7 +193,7 @@ func NewSalt() []byte {
 	return salt
 }
 
-// HashSalt identifies a salt. The salt can't be derived from it.
+// HashSalt returns a hash that identifies a salt without revealing it.
 func HashSalt(salt []byte) []byte {
 	sum := sha256.Sum256(salt)
 	return sum[:]
@@ -231,9 +231,8 @@ func (s *Salts) load(t time.Time) error {
 	return s.cleanUp(t)
 }
 
-// cleanUp saves the current salt if that failed before, and destroys expired ones. While the clock may
-// be wrong, it keeps them: without the salt of this month, its visitors would be counted again. The caller
-// holds mu.
+// cleanUp saves the current salt if it isn't saved yet, and destroys expired salts. While the clock may be wrong, it destroys
+// nothing: if the real current month's salt were lost, that month's visitors would be counted again. The caller holds mu.
 func (s *Salts) cleanUp(t time.Time) error {
 	name, until := month(t)
 	after, _ := month(until)
@@ -265,7 +264,8 @@ func (s *Salts) cleanUp(t time.Time) error {
 
 const (
 	shareRetry = 250 * time.Millisecond
-	// quietFailures are not logged: for 16 s, other nodes may be starting or electing a leader.
+	// quietFailures is the number of failures before an error is logged. They take 16 s, in which other nodes may be starting or
+	// electing a leader.
 	quietFailures = 6
 	shareTimeout  = 10 * time.Second
 )
@@ -276,7 +276,7 @@ func (s *Salts) Serve(ctx context.Context) error {
 	for failures := 0; ; {
 		now := s.now()
 		s.current(now)
-		wait := time.Hour // in case the clock is set
+		wait := time.Hour // check at least hourly, in case the clock is changed
 		switch err := s.share(ctx, now); {
 		case errors.Is(err, ErrNotJoined):
 			wait = shareRetry
@@ -311,8 +311,8 @@ func (s *Salts) Serve(ctx context.Context) error {
 	}
 }
 
-// share gets the cluster's salt of the current month and, on its last day, also that of the next
-// month. It returns an error if the current one is unknown.
+// share fetches the cluster's salt for the current month and, on the month's last day, for the next month. It returns an error
+// only if it can't get the current month's salt.
 func (s *Salts) share(ctx context.Context, now time.Time) error {
 	name, until := month(now)
 	after, _ := month(until)
@@ -380,9 +380,8 @@ func (s *Salts) Backup() map[string][]byte {
 	return salts
 }
 
-// RestoreSalts writes the salts of a [Salts.Backup] to dir, before a node is started there. It
-// drops those of past months, because they should no longer exist, and keeps a salt that is
-// already in dir. current reports whether dir has this month's salt now.
+// RestoreSalts writes the salts of a [Salts.Backup] to dir, before a node is started there. It drops the salts of past months, because
+// they should no longer exist, and keeps a salt that is already in dir. current reports whether dir has this month's salt now.
 func RestoreSalts(dir string, salts map[string][]byte, now time.Time) (current bool, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return false, fmt.Errorf("restore salts: %w", err)
@@ -441,8 +440,8 @@ func writeSalt(path string, salt []byte, shared bool) error {
 	return writeSecret(path, []byte(text))
 }
 
-// writeSecret replaces a file atomically. It overwrites the old content first, through a second
-// name, so that there is a complete file at every moment.
+// writeSecret replaces a file atomically, and destroys its old content. It keeps a hard link to the old file, and overwrites that
+// after the rename, so that path names a complete file at every moment.
 func writeSecret(path string, text []byte) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), newPrefix+"*") // mode 0600
 	if err != nil {
@@ -468,8 +467,8 @@ func writeSecret(path string, text []byte) error {
 	return durable.SyncDir(filepath.Dir(path))
 }
 
-// destroy overwrites a salt before it removes the file. A file system that writes elsewhere, or a
-// copy of the disk, may still have it: keep the data directory on an encrypted disk if that matters.
+// destroy overwrites a salt before it removes the file. A copy-on-write file system, or a copy of the disk, may still contain the
+// salt: keep the data directory on an encrypted disk if that matters.
 func destroy(path string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -482,7 +481,7 @@ func destroy(path string) error {
 		_, err = f.Write(noise)
 	}
 	err = errors.Join(err, f.Sync(), f.Close())
-	// Remove it in any case: that works even on a full disk.
+	// Remove the file even if overwriting has failed. Removing also works on a full disk.
 	if err = errors.Join(err, os.Remove(path), durable.SyncDir(filepath.Dir(path))); err != nil {
 		return fmt.Errorf("destroy salt: %w", err)
 	}

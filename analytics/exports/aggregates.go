@@ -41,16 +41,16 @@ const (
 	ByDomain        Breakdown = "by-domain"
 	ByReferer       Breakdown = "by-referer"
 	ByEducation     Breakdown = "by-educational-organization"
-	ByGovernment    Breakdown = "by-govermental-organization" //nolint:misspell // as it is spelt there
+	ByGovernment    Breakdown = "by-govermental-organization" //nolint:misspell // the hosted service's spelling
 )
 
 // units are the units of date_trunc for rollups.
 var units = map[Rollup]string{Daily: "day", Weekly: "week", Monthly: "month", Yearly: "year"}
 
-// Rollups and Breakdowns are all there are, in the order of the answer.
+// Rollups returns all rollups, in the order in which an export lists them.
 func Rollups() []Rollup { return []Rollup{Daily, Weekly, Monthly, Yearly} }
 
-// Breakdowns are all there are, in the order of the answer.
+// Breakdowns returns all breakdowns, in the order in which an export lists them.
 func Breakdowns() []Breakdown {
 	return []Breakdown{
 		ByTotal, ByDoNotTrack, ByCountry, ByCloudProvider, ByCompany, ByEducation, ByGovernment,
@@ -84,9 +84,8 @@ type Aggregate struct {
 	Total  int64 `json:"total"`
 }
 
-// breakdowns contains, for each breakdown, the two expressions to group by, the condition for
-// its rows, the columns for the values, and the rollup for expired days, or "" if there is
-// none.
+// breakdowns describes how each breakdown is computed. first and second are the expressions to group by, rows selects the events, and
+// set copies the two values into a line. summary names the rollup table for expired days, or is empty if no table has this dimension.
 var breakdowns = map[Breakdown]struct {
 	first, second string
 	rows          string
@@ -107,7 +106,7 @@ var breakdowns = map[Breakdown]struct {
 	ByGovernment: {
 		companyName, filledDomain, "network_type = 'government' AND company IS NOT NULL", setCompany, "",
 	},
-	// Networks of hosting providers have no company, so use the owner of the network.
+	// Networks of hosting providers usually have no company, so they are listed by their AS number.
 	ByCloudProvider: {
 		"coalesce(company, 'AS' || asn)", "company_domain", "network_type = 'hosting'",
 		func(a *Aggregate, name, domain string) { a.CloudName, a.CloudDomain = name, domain }, "",
@@ -173,7 +172,7 @@ func (x *export) aggregates(ctx context.Context) error {
 func (x *export) aggregate(ctx context.Context, enc *json.Encoder, r Rollup, b Breakdown) error {
 	how, zero := breakdowns[b], b == ByDoNotTrack
 	if zero {
-		how = breakdowns[ByTotal] // the same lines, because requests with Do Not Track are not recorded
+		how = breakdowns[ByTotal] // the same lines with zero counts, because requests with Do Not Track are not recorded
 	}
 	unit := units[r]
 	var s statement
@@ -211,7 +210,7 @@ func (x *export) aggregate(ctx context.Context, enc *json.Encoder, r Rollup, b B
 		}
 		s.whereDays(x.q)
 		s.Add(" AND downloads + events > 0")
-		if b == ByCompany { // the type of its network isn't kept: schools and authorities are among them
+		if b == ByCompany { // totals don't keep the network type, so schools and authorities are included
 			s.Add(" AND key IS NOT NULL")
 		}
 	}
@@ -239,7 +238,7 @@ func (x *export) aggregate(ctx context.Context, enc *json.Encoder, r Rollup, b B
 // For days that are older than the retention, only the daily rollups are left: see package report.
 // They have totals by one dimension, and unique sources only by package.
 
-// unknown replaces unique sources that are not in the daily totals.
+// unknown is exported as the number of unique sources if the daily totals can't provide that number.
 const unknown = report.Unknown
 
 // summarized selects the days of which only rollups are left.
@@ -304,8 +303,7 @@ type bucket struct {
 	packageID string
 }
 
-// uniques counts the unique sources of each package and bucket of a unit that has expired
-// days.
+// uniques counts the unique sources of each bucket that includes expired days. unit is day, week, month or year.
 func (x *export) uniques(ctx context.Context, unit string) (map[bucket]int64, error) {
 	merged := map[bucket]*report.Uniques{}
 	scan := func(take func(u *report.Uniques, ids []byte) error, create bool) func(*sql.Rows) error {

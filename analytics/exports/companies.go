@@ -25,7 +25,7 @@ var companyColumns = []string{
 	"scarf_url", "package_totals", "tracking_pixel_totals",
 }
 
-// emptyColumns are those for which there is no data. NDJSON leaves them out.
+// emptyColumns are the columns in companyColumns for which we have no data. NDJSON leaves them out.
 var emptyColumns = []string{
 	"funnel_stage", "company_linkedin_url", "company_state", "interest_start_date",
 	"investigation_start_date", "experimentation_start_date", "ongoing_usage_start_date", "inactive_start_date", "scarf_url",
@@ -92,7 +92,8 @@ func (x *export) companies(ctx context.Context) error {
 			return t
 		}
 
-		// Estimates are added after grouping, so they join no companies. A group's domain may hide that of a namesake.
+		// The estimated profile is looked up after grouping, so that an estimate never merges two companies. The recorded domain
+		// takes precedence over a group's domain, because an unrelated company may have the same name as the group.
 		profile := company.Describe(name, cmp.Or(ownDomain, domain))
 		values := map[string]any{
 			"company_name": x.text(name), "company_domain": x.text(cmp.Or(domain, profile.Domain)),

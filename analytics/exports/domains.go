@@ -12,10 +12,10 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// Imported events have the domain of their company, but the free network database has only names. To list such a
-// company once, a row without a domain takes the latest one that its owner has recorded for the company. That domain
-// depends on neither the period nor the packages of a query, so the domain in one export finds the events in another.
-// Guests are the exception: they get domains only from the packages that they export.
+// Imported events include their company's domain, but the free network database provides only names. So that such a company is
+// listed once, a row without a domain gets the latest domain that the row's owner has recorded for the company. That domain
+// doesn't depend on a query's period or packages, so a domain from one export can be used to filter another export. Guests are the
+// exception: they get domains only from the packages that they export.
 
 // Expressions for the domain of an event and of a daily total. They need [export.joinDomains].
 var (
@@ -23,7 +23,8 @@ var (
 	filledRolledDomain = "coalesce(" + rolledDomain + ", known_domain)"
 )
 
-// findDomains sets x.domains. It finds none for an export of all owners, who must not get each other's domains.
+// findDomains sets x.domains. It does nothing for an export of all owners, because one owner's domains must not appear in another
+// owner's rows.
 func (x *export) findDomains(ctx context.Context) (err error) {
 	if x.q.Owner == "" {
 		return nil
@@ -85,6 +86,6 @@ func (s *statement) ofCompany(q *Query) {
 	s.in("company", q.namesOfDomain)
 	s.Add(")")
 
-	byName, args, _ := report.Where([]report.Filter{{Dimension: report.ByCompany, Values: []string{q.Company}}}) // the dimension is known
+	byName, args, _ := report.Where([]report.Filter{{Dimension: report.ByCompany, Values: []string{q.Company}}}) // can't fail for a known dimension
 	s.Add(" OR (true"+byName+"))", args...)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// sortKey is text whose order is that of time and ID. Events without an ID come last.
+// sortKey is an expression for a string that sorts events by time and then by ID. At equal times, events without an ID come last.
 const sortKey = "strftime(time, '%Y%m%d%H%M%S%f') || coalesce(id::VARCHAR, '~')"
 
 // events writes single events, ordered by time.
@@ -54,7 +54,7 @@ func (x *export) events(ctx context.Context) error {
 					cells[i] = nil
 				case x.q.Format == NDJSON && columns[i].json:
 					cells[i] = json.RawMessage(v.String)
-				case x.q.Format == CSV && len(x.q.Columns) > 0: // chosen on a page, by a person
+				case x.q.Format == CSV && len(x.q.Columns) > 0: // a person chose the columns on a page, so expect a spreadsheet
 					cells[i] = x.text(report.Cell(v.String))
 				default:
 					cells[i] = x.text(v.String)
@@ -72,8 +72,8 @@ func (x *export) events(ctx context.Context) error {
 // span is a period, [from, to).
 type span struct{ from, to time.Time }
 
-// A pass has up to passWindows windows of [Options.Rows] rows. Each pass may have to read all rows, so
-// in a large export it has up to one passShare-th of them instead.
+// A pass sorts up to passWindows windows of [Options.Rows] rows, or 1/passShare of the export if that is more. The second limit
+// keeps the number of passes low, because each pass may have to read all rows.
 const (
 	passWindows = 100
 	passShare   = 8
@@ -118,7 +118,8 @@ func (x *export) parquet(ctx context.Context) error {
 	return x.copyParquet(ctx, &s)
 }
 
-// columns are those of the query, or the hosted service's. CSV has no others, because its consumers load it by position.
+// columns returns the columns that the query names. The default is the hosted service's columns followed by ownColumns. CSV omits
+// ownColumns, because its consumers load columns by position.
 func (x *export) columns() ([]column, error) {
 	if len(x.q.Columns) == 0 && x.q.Format == CSV {
 		return eventColumns, nil

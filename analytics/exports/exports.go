@@ -42,8 +42,8 @@ type Options struct {
 
 	// Rows is the maximum number of rows in memory; default 20,000, about 20 MB.
 	Rows int64
-	// Running is the maximum number of concurrent exports; default 4. Sending is that of exports whose
-	// readers haven't received everything yet; default 32.
+	// Running is the maximum number of exports that read the store at once; default 4. Sending is the maximum number of exports
+	// that clients are still receiving; default 32.
 	Running, Sending int
 }
 
@@ -94,7 +94,7 @@ type Query struct {
 
 	// Scope selects events of packages or pixels, or all events.
 	Scope      Scope    `json:"scope"`
-	PackageIDs []string `json:"package_ids,omitempty"` // nil: all; empty: none
+	PackageIDs []string `json:"package_ids,omitempty"` // empty: all packages, unless Packages is set
 	Packages   bool     `json:"packages,omitempty"`    // PackageIDs is a filter, even if it is empty
 	PixelID    string   `json:"pixel_id,omitempty"`
 	Company    string   `json:"company,omitempty"` // its domain or its name
@@ -108,11 +108,11 @@ type Query struct {
 	NoBots      bool `json:"no_bots,omitempty"`
 
 	Filters []report.Filter `json:"filters,omitempty"` // as reports take them
-	Columns []string        `json:"columns,omitempty"` // of events, from report.EventColumns; default: those of the hosted service
+	Columns []string        `json:"columns,omitempty"` // names from report.EventColumns; default: the hosted service's columns
 	Table   *Table          `json:"table,omitempty"`
 
-	Rollups    []Rollup    `json:"rollups,omitempty"`    // of aggregates
-	Breakdowns []Breakdown `json:"breakdowns,omitempty"` // of aggregates
+	Rollups    []Rollup    `json:"rollups,omitempty"`    // only for aggregates
+	Breakdowns []Breakdown `json:"breakdowns,omitempty"` // only for aggregates
 	Kept       bool        `json:"kept,omitempty"`       // leave out breakdowns that need expired events
 
 	// Scheduled is true for exports of the cluster itself. They wait for their turn instead of getting
@@ -121,9 +121,10 @@ type Query struct {
 
 	filter string // Filters as SQL, and its values
 	values []any
-	names  *report.Names // of the store
+	names  *report.Names // the store's current names
 
-	namesOfDomain []string // recorded names whose events belong to the domain in Company, unless they have their own
+	// namesOfDomain lists the recorded company names that belong to the domain in Company. It applies to events without a domain.
+	namesOfDomain []string
 }
 
 // Scope selects events by what they belong to.
@@ -176,7 +177,7 @@ func (e *Exporter) Write(ctx context.Context, w io.Writer, q Query) (result Resu
 	go func() {
 		err := out.send(ctx, w)
 		if err != nil {
-			cancel(err) // nobody reads the rest
+			cancel(err) // the client is gone, so stop the export
 		}
 		sent <- err
 	}()
@@ -194,7 +195,8 @@ func (e *Exporter) Write(ctx context.Context, w io.Writer, q Query) (result Resu
 	return result, err
 }
 
-// acquire lets an export run. release may be called repeatedly.
+// acquire takes one of the [Options.Running] slots. If no slot is free, it returns [ErrBusy] unless wait is true. release may be
+// called repeatedly.
 func (e *Exporter) acquire(ctx context.Context, wait bool) (release func(), err error) {
 	release = sync.OnceFunc(func() { <-e.running })
 	select {
@@ -280,8 +282,8 @@ func (s *statement) in(column string, values []string) {
 	}
 }
 
-// marksExcluded reports whether readers of the export can tell excluded rows from others. The hosted service's CSV has
-// no column for that. Chosen columns are those of a page, and the export has its rows.
+// marksExcluded reports whether the export includes excluded rows. The hosted service's CSV format leaves them out, because it has
+// no column to mark them. An export with chosen columns mirrors a page, so it includes the same rows as the page.
 func (q *Query) marksExcluded() bool { return q.Format != CSV || len(q.Columns) > 0 }
 
 // where adds the conditions of a query, including its period, for the view events_recorded.
@@ -304,7 +306,7 @@ func (s *statement) where(q *Query) {
 	s.Between(q.From, q.To)
 }
 
-// from adds "FROM" the rows of a query, with today's names.
+// from adds a FROM clause for the rows of a query, with today's names.
 func (s *statement) from(q *Query) {
 	var found statement
 	found.Add("(SELECT * FROM events_exported")
@@ -340,7 +342,7 @@ var (
 	companyDomain = report.CompanyDomain("company", "company_domain")
 )
 
-// The name and the domain in the totals of companies.
+// Expressions for a company's name and domain in the daily totals.
 var (
 	rolledName   = report.CompanyName("key")
 	rolledDomain = report.CompanyDomain("key", "label")
@@ -372,7 +374,7 @@ func (x *export) write(ctx context.Context) error {
 // text returns a text for the encoder. JSON escapes HTML. In CSV, empty text means unknown.
 func (x *export) text(s string) any {
 	if x.q.Format == NDJSON {
-		quoted, _ := json.Marshal(s) // of a string it never fails
+		quoted, _ := json.Marshal(s) // encoding a string can't fail
 		return json.RawMessage(quoted)
 	}
 	if s == "" {

@@ -6,9 +6,9 @@ import (
 	"net/http"
 )
 
-// Respond sends what write writes as the body of a response. begin sets the header. It is called before
-// the first byte, or at the end for an empty body, so that the caller can still send an earlier error as
-// such. A later error aborts the connection, so that a partial file doesn't look complete.
+// Respond sends the output of write as the body of a response. It calls begin to set the headers just before the first byte, or at
+// the end if the body is empty. If write fails before that, Respond returns the error, and the caller can still send an error
+// response. A later error aborts the connection, so that a partial file doesn't look complete.
 func Respond(w http.ResponseWriter, r *http.Request, logger *slog.Logger, begin func(), write func(io.Writer) error) error {
 	body := &responseBody{w: w, begin: begin}
 	err := write(body)

@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// outbox is a file between an export and its reader. A slow reader would otherwise keep the export's
-// transaction open, which blocks others, and the database's log grows.
+// outbox is a temporary file that buffers an export for its client. A slow client would otherwise keep the export's transaction
+// open, which blocks other exports and lets the database's log grow.
 type outbox struct {
 	file *os.File
 
@@ -43,7 +43,7 @@ func (o *outbox) update(n int, ended bool) {
 	loop.Wake(o.changed)
 }
 
-// send copies to w what is written, until that has ended.
+// send copies the file to w as it grows, until writing has ended and everything is sent.
 func (o *outbox) send(ctx context.Context, w io.Writer) error {
 	for sent := int64(0); ; {
 		o.mu.Lock()

@@ -23,8 +23,8 @@ import (
 // windowBuffer is the size of each window's read buffer during the merge, in bytes.
 const windowBuffer = 16 << 10
 
-// eachSorted runs a statement and calls f for each row, in the order of the first column. That must be
-// text that needs no quotes in CSV. The slice is valid until f returns.
+// eachSorted runs a statement and calls f for each row, in the order of the first column. That column must be text that needs no
+// quotes in CSV. The slice is valid until f returns.
 func (x *export) eachSorted(ctx context.Context, s *statement, f func([]sql.NullString) error) (err error) {
 	file, err := os.CreateTemp(x.opts.Dir, "sort-*")
 	if err != nil {
@@ -64,7 +64,7 @@ func (x *export) eachSorted(ctx context.Context, s *statement, f func([]sql.Null
 
 // window is a sorted part of a file.
 type window struct {
-	record []byte // the first one that hasn't been merged
+	record []byte // the window's next record to merge
 	rest   *bufio.Reader
 }
 
@@ -85,8 +85,8 @@ func (h *windows) Pop() any {
 // sortWindows divides a CSV file into windows of the given number of records, and sorts each in place.
 func sortWindows(ctx context.Context, file *os.File, rows int64) (sorted windows, err error) {
 	in, out := bufio.NewReaderSize(file, 256<<10), bufio.NewWriterSize(io.NewOffsetWriter(file, 0), 256<<10)
-	var text []byte      // of one window
-	var records [][2]int // their starts and ends in text
+	var text []byte      // the content of the current window
+	var records [][2]int // the start and end of each record in text
 	for offset := int64(0); ; offset += int64(len(text)) {
 		if err := ctx.Err(); err != nil {
 			return nil, err

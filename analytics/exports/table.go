@@ -11,7 +11,7 @@ import (
 	query "github.com/tallygate/tallygate/analytics/sql"
 )
 
-// Table is a small table with existing data. Only the store can write it as Parquet.
+// Table is a small table whose data the caller supplies. It is sent to a store because only DuckDB can write it as Parquet.
 type Table struct {
 	Columns []TableColumn `json:"columns"`
 	Rows    [][]string    `json:"rows"` // one text for each column; empty if unknown

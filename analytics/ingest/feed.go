@@ -21,7 +21,7 @@ type Feed struct {
 	mu          sync.Mutex // guards the fields below
 	subscribers map[chan report.Latest]struct{}
 	closed      bool
-	pulls       []sentPull // the newest ones
+	pulls       []sentPull // the most recent pulls that were sent as counted
 }
 
 // Subscribe returns events as they are stored. A reader that doesn't keep up misses some. The
@@ -61,7 +61,7 @@ func (f *Feed) Close() {
 	f.subscribers = nil
 }
 
-// send never waits for a subscriber.
+// send passes rows to all subscribers. If a subscriber's channel is full, the subscriber misses the row.
 func (f *Feed) send(rows []store.Row) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -87,9 +87,9 @@ type sentPull struct {
 	time               time.Time
 }
 
-// notePull reports whether a counted row is the first that is sent for its pull. The event of an image index arrives after
-// the manifest that followed it, and counts in its place. Subscribers can't take a row back, so they would show two pulls.
-// The caller holds mu.
+// notePull reports whether a counted row is the first row of its pull to be sent as counted. The recorder delays the event of an
+// image index, so the store first counts the platform's manifest, and then the index instead. Subscribers can't take a row back,
+// so they would otherwise show two pulls. The caller holds mu.
 func (f *Feed) notePull(e *event.Event) (isFirst bool) {
 	for _, sent := range f.pulls {
 		samePull := sent.source == e.SourceID && sent.packageID == e.PackageID && sent.version == e.Version

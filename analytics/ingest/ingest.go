@@ -18,7 +18,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// received is a message with data that the store doesn't need.
+// received is a message for the store, together with details that only the reader needs.
 type received struct {
 	message store.Message
 	payload []byte // as received
@@ -59,7 +59,7 @@ func (r *Reader) read(ctx context.Context, messages jetstream.MessagesContext, s
 
 	var batch, writing []received
 	var answer chan outcome   // for the batch that is being written
-	p := newWriteRequest(ctx) // the content of batch
+	p := newWriteRequest(ctx) // the request that will write batch
 	size := 0
 	var end error // why reading ends, after the remaining messages are written
 	for {
@@ -182,10 +182,9 @@ func (r *Reader) committed(part []received, rows []store.Row) {
 	}
 }
 
-// checkIncarnation returns errNewIncarnation for a message that is newer than the history which the session began
-// with. The session's position may then be wrong: the reader has stored 20 messages, the spool loses the last 10,
-// and the reader connects before the spool has noted that. It waits for message 21, and would skip the 10 new ones
-// before that.
+// checkIncarnation returns errNewIncarnation if a message belongs to an incarnation that began after the session read the stream's
+// history. The session's position may then be wrong. For example, the reader has stored 20 messages, the spool loses the last 10, and
+// the reader connects before the spool has noted the loss. The reader waits for message 21, and would skip the new messages 11 to 20.
 //
 // Each incarnation ends only one session, so that a damaged history can't keep its messages from being read.
 func (r *Reader) checkIncarnation(incarnation [16]byte, segments []spool.Segment, sequence uint64) error {

@@ -17,15 +17,15 @@ import (
 // Gap is a range of a stream that was skipped because its messages no longer exist.
 type Gap struct {
 	Node string `json:"node"`
-	// Incarnation is that of the message after the range. Its position will pass the range, whereas those
-	// of earlier incarnations stay where they are. If it is empty, the gap may be in any.
+	// Incarnation is the incarnation of the first message after the gap. Only this incarnation's position moves past the gap; the
+	// positions of earlier incarnations stay where they are. If it is empty, the gap may be in any incarnation.
 	Incarnation string `json:"incarnation,omitempty"`
 	// From is the first sequence and To the one after the last.
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
 }
 
-// skipBeginning reports and counts the messages that the store lacks before the stream's first.
+// skipBeginning reports and counts the messages that the store lacks, and that precede the stream's first remaining message.
 func (r *Reader) skipBeginning(history spool.History, first uint64, start startPosition) error {
 	segment := segmentAt(history.Segments, start.next)
 	from := start.next - start.missing
@@ -38,7 +38,7 @@ func (r *Reader) skipBeginning(history spool.History, first uint64, start startP
 		return err
 	}
 
-	// For a reader that is new to the stream, deleted messages aren't lost, but destroyed ones are.
+	// A reader that is new to the stream counts only messages that damage has destroyed, not messages that the spool deleted on purpose.
 	isNew := start.missing == 0 && lastStored(history.Segments, r.offsets) < 0
 	if isNew && start.next == first {
 		from = max(history.Deleted, newest(r.offsets, first)) + 1
@@ -66,8 +66,8 @@ func (r *Reader) countLost(from, to uint64) {
 	r.count(Gap{From: from, To: to}, max(from, r.deleted+1))
 }
 
-// count counts and logs missing messages, unless an earlier session has done so. Those from the
-// sequence destroyedFrom on weren't deleted on purpose.
+// count counts and logs missing messages, unless an earlier session has done so. Messages from the sequence destroyedFrom on count
+// as destroyed, because the spool didn't delete them on purpose.
 func (r *Reader) count(lost Gap, destroyedFrom uint64) {
 	if lost.From >= lost.To || r.counted[lost] {
 		return
@@ -86,8 +86,8 @@ func (r *Reader) count(lost Gap, destroyedFrom uint64) {
 	r.log.Error("events are missing from a node's stream; they are lost unless another analytics node has them", "sequence", lost.From, "messages", n)
 }
 
-// reportGap reports the messages before one of an incarnation that are skipped and aren't stored. Another node may
-// have them.
+// reportGap passes the skipped messages in [from, to) to [Options.Gap], except for messages that are already stored. Another node
+// may still have them. incarnation belongs to the first message after the gap.
 func (r *Reader) reportGap(incarnation [16]byte, from, to uint64) error {
 	g := Gap{Node: r.opts.Node, From: max(from, r.offsets[incarnation]+1), To: to}
 	if incarnation != [16]byte{} {

@@ -20,7 +20,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/metric"
 )
 
-// Store is what a reader writes to. *store.Store is one.
+// Store is what a reader writes to. *store.Store implements it.
 type Store interface {
 	Write(ctx context.Context, messages []store.Message) (store.Result, error)
 	Offsets(ctx context.Context, node string) (map[[16]byte]uint64, error)
@@ -41,7 +41,7 @@ type Options struct {
 	Gap func(Gap) error
 
 	Writer *Writer // writes the events
-	Store  Store   // used after a failure there; default: Writer
+	Store  Store   // provides the positions, and retries failed writes; default: Writer
 	Feed   *Feed   // nil: none
 
 	// Ahead is the number of messages to prefetch during a transaction; default 128. A message has
@@ -70,16 +70,16 @@ type Reader struct {
 	// still missing after a reconnect. Used only by Serve.
 	gap uint64
 
-	// unlisted is the last incarnation that has ended a session because the stream's history didn't have it.
+	// unlisted is the last incarnation that has ended a session because the stream's history didn't list it.
 	unlisted [16]byte
-	// counted has the losses that an earlier session has found. Used only by Serve.
+	// counted lists the losses that were already counted, so that the next session doesn't count them again. Used only by Serve.
 	counted map[Gap]bool
-	// offsets has the stored positions at the start of the session, and deleted is [spool.History.Deleted]
-	// at that time. Used only by Serve.
+	// offsets holds the stored positions at the start of the session, and deleted is [spool.History.Deleted] at that time. Used
+	// only by Serve.
 	offsets map[[16]byte]uint64
 	deleted uint64
 
-	batch []byte // the last one, unpacked; used only by Serve
+	batch []byte // buffer for unpacking a message; used only by Serve
 }
 
 // New returns a reader. It reads while [Reader.Serve] runs.
@@ -117,8 +117,8 @@ const (
 	// The maximum pause between attempts to reach a stream. When the node is alive again,
 	// [Reader.Wake] ends the pause.
 	maxConnectBackoff = 15 * time.Second
-	// The number of failures, within about five seconds, that a restart of the node can cause.
-	patientFailures = 8
+	// failuresBeforeWarning is the number of failed sessions that a restart of the node can explain. They take about five seconds.
+	failuresBeforeWarning = 8
 )
 
 // Wake tries immediately to reach a stream that couldn't be reached before.
@@ -140,7 +140,7 @@ func (r *Reader) Serve(ctx context.Context) error {
 		case errors.Is(err, errGap), errors.Is(err, errNewIncarnation):
 		case failures == 0:
 			r.log.Info("cannot read a node's events; reconnecting", "err", err)
-		case failures == patientFailures:
+		case failures == failuresBeforeWarning:
 			r.log.Warn("still cannot read a node's events; they wait on that node", "err", err)
 		}
 		r.update(func(s *status.Stream) { s.Error = fmt.Sprint(err) })
@@ -155,9 +155,8 @@ func (r *Reader) Serve(ctx context.Context) error {
 // otherwise working.
 const maxMessageTries = 5
 
-// commit writes messages, and repeats failed writes until ctx ends. After a failure it writes half
-// as many at a time, down to one. If that message causes the error, it is set aside as unreadable.
-// If the store does, commit waits.
+// commit writes messages, and repeats failed writes until ctx ends. After a failure it writes half as many at a time, down to one.
+// If that message causes the error, it is set aside as unreadable. If the store is at fault, commit keeps retrying.
 func (r *Reader) commit(ctx context.Context, batch []received) error {
 	failures, size := 0, len(batch)
 	for len(batch) > 0 {

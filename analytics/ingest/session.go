@@ -93,7 +93,7 @@ func (r *Reader) session(ctx context.Context) error {
 	if r.opts.Reader != "" {
 		reporting.Go(func() {
 			if err := r.reportPosition(ctx, conn, segments[len(segments)-1].Incarnation); err != nil {
-				stop() // and inspect the stream again
+				stop() // the next session reads the stream's history again
 			}
 		})
 	}
@@ -117,12 +117,12 @@ type startPosition struct {
 func locate(segments []spool.Segment, first uint64, stored map[[16]byte]uint64) startPosition {
 	p := startPosition{next: max(first, 1)}
 	if len(segments) > 0 && segments[0].First > p.next {
-		return p // messages of incarnations that the stream no longer lists
+		return p // the stream begins with messages of incarnations that it no longer lists
 	}
 	reached := max(lastStored(segments, stored), 0)
 	for i, seg := range segments {
 		if i < reached {
-			continue // reading has passed what it lacks of these
+			continue // a later segment was read, so any missing messages here were already skipped
 		}
 		end := uint64(math.MaxUint64)
 		if i+1 < len(segments) {
@@ -131,7 +131,7 @@ func locate(segments []spool.Segment, first uint64, stored map[[16]byte]uint64) 
 		last, known := stored[incarnationOf(seg)]
 		if known && last >= end {
 			p.next = max(p.next, end+1)
-			continue // read to its end, or beyond what the loss of its tail left
+			continue // the segment was read to its end, or further if its tail was lost later
 		}
 		if !known {
 			last = seg.First - 1
@@ -179,7 +179,7 @@ func incarnationOf(seg spool.Segment) [16]byte {
 	return id
 }
 
-// segmentAt returns the segment of a sequence. If the stream no longer lists it, it has no incarnation.
+// segmentAt returns the segment that contains a sequence. If the stream no longer lists that segment, the result's Incarnation is empty.
 func segmentAt(segments []spool.Segment, sequence uint64) spool.Segment {
 	found := spool.Segment{First: sequence}
 	for _, seg := range segments {
@@ -191,7 +191,7 @@ func segmentAt(segments []spool.Segment, sequence uint64) spool.Segment {
 }
 
 const (
-	reportPause   = 250 * time.Millisecond // at least between two positions
+	reportPause   = 250 * time.Millisecond // minimum interval between two reports of the position
 	reportEvery   = 15 * time.Second       // maximum interval, even without new events
 	reportTimeout = 5 * time.Second
 )

@@ -15,9 +15,9 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Writer is a [Store] that commits the messages of several readers together. A transaction costs
-// about 3 ms of CPU time, however few rows it has: with one for each of fifty streams, ten times a
-// second, nothing would be left for anything else. Writes wait while [Writer.Serve] doesn't run.
+// Writer is a [Store] that commits the messages of several readers together. A transaction costs about 3 ms of CPU time, however
+// few rows it has: fifty streams with ten transactions a second each would take more than a whole core. Writes wait while
+// [Writer.Serve] doesn't run.
 type Writer struct {
 	store   Store
 	log     *slog.Logger
@@ -41,7 +41,7 @@ type writeRequest struct {
 	messages   []store.Message
 	rows       int
 	endsImport bool
-	answer     chan outcome // holds one
+	answer     chan outcome // capacity 1
 }
 
 type outcome struct {
@@ -65,8 +65,8 @@ const maxGroupRows = 20_000
 // errInterrupted is returned for writes whose transaction ended with a panic. They are repeated.
 var errInterrupted = errors.New("the write was interrupted")
 
-// The minimum times between the starts of two transactions. After a quiet period, events are written immediately, and the
-// next ones soon, for somebody who tries a few downloads and looks for them.
+// The minimum times between the starts of two transactions. After a quiet period, the first events are written immediately, and
+// the next few writes follow quickly, so that a user who tries some downloads sees them right away.
 const (
 	firstInterval  = 250 * time.Millisecond // after each of the firstWrites
 	firstWrites    = 4
@@ -82,7 +82,7 @@ func NewWriter(s Store, log *slog.Logger) *Writer {
 	return &Writer{store: s, log: log.With("component", "ingest"), mailbox: make(chan *writeRequest), urgent: make(chan struct{}, 1)}
 }
 
-// Offsets asks the store.
+// Offsets returns the underlying store's positions in a node's stream.
 func (w *Writer) Offsets(ctx context.Context, node string) (map[[16]byte]uint64, error) {
 	return w.store.Offsets(ctx, node)
 }
@@ -108,7 +108,7 @@ func (w *Writer) Write(ctx context.Context, messages []store.Message) (store.Res
 
 // Serve writes until ctx ends.
 func (w *Writer) Serve(ctx context.Context) error {
-	for writes := 0; ; writes++ { // after the last quiet period
+	for writes := 0; ; writes++ { // counts the writes since the last quiet period
 		ready := time.Now()
 
 		// Readers add to their batch until the writer receives it.

@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
-// erasure is a [catalog.Erasure] with the templates whose path has its variable.
+// erasure is a [catalog.Erasure] with the parsed path templates that capture its variable.
 type erasure struct {
 	*catalog.Erasure
 	paths []*template.Incoming
@@ -39,12 +39,12 @@ func (r *Rules) addErasure(e *catalog.Erasure) {
 	}
 }
 
-// erasuresOf returns those of an event's package and pixel.
+// erasuresOf returns the erasures that apply to an event's package and pixel.
 func (r *Rules) erasuresOf(e *event.Event) []erasure {
 	return append(slices.Clip(r.erasures[e.PackageID]), r.pixelErasures[e.PixelID]...)
 }
 
-// scope selects the rows that may have the variable, or the parameter in a URL.
+// scope selects the rows that may contain the erased variable, or a URL parameter with the same name.
 func (x erasure) scope() Scope {
 	column, id := "package_id", x.PackageID
 	if x.PixelID != "" {
@@ -58,15 +58,15 @@ func (x erasure) scope() Scope {
 	}
 }
 
-// Erase removes the erased variables of an event's package and pixel, their values from other fields, and the parameters of
-// their names from its URLs. Nil rules erase nothing.
+// Erase applies the erasures of an event's package and pixel. It removes each erased variable, hides its value in the other
+// fields, and removes URL parameters with the same name. Nil rules erase nothing.
 func (r *Rules) Erase(e *event.Event) {
 	if r != nil {
 		r.erase(e, e.Owner)
 	}
 }
 
-// erase is [Rules.Erase] for an event that may have another owner today.
+// erase implements [Rules.Erase]. owner is the event's current owner, which may differ from e.Owner.
 func (r *Rules) erase(e *event.Event, owner string) {
 	for _, x := range r.erasuresOf(e) {
 		r.eraseParameter(e, owner, x.Variable) // first, so that all URLs get a placeholder if one needs it
@@ -105,7 +105,7 @@ func (r *Rules) eraseParameter(e *event.Event, owner, name string) {
 	r.keepExclusions(e, &before, owner)
 }
 
-// withPlaceholder appends name={name} to a URL, if it has lost that parameter.
+// withPlaceholder appends name={name} to address if the parameter was removed, that is, if address differs from before.
 func withPlaceholder(address, before, name string) string {
 	if address == before {
 		return address
@@ -151,8 +151,8 @@ func (r *Rules) hide(e *event.Event, owner, name, value string) {
 	r.keepExclusions(e, &before, owner)
 }
 
-// keepExclusions restores the fields by which an exclusion filters, if the event would count differently without them. No count
-// may change, and the catalog has these values anyway.
+// keepExclusions undoes an erasure in the fields that an exclusion filters by, if the erasure would change whether the exclusion
+// matches. An erasure must not change any count, and the exclusion keeps these values in the catalog anyway.
 func (r *Rules) keepExclusions(e, before *event.Event, owner string) {
 	for _, x := range r.exclusions[owner] {
 		if x.events.Has(e) != x.events.Has(before) {
@@ -164,7 +164,8 @@ func (r *Rules) keepExclusions(e, before *event.Event, owner string) {
 // releaseNumber matches versions such as 2026.12.1 and v1.10.0-rc1.
 var releaseNumber = regexp.MustCompile(`^v?\d+\.\d+[-+.\w]*$`)
 
-// keepCommonTexts restores the columns in which a hidden value isn't personal, because many events have it there.
+// keepCommonTexts restores the columns in which a hidden value isn't personal, because many events share it: a release number, the
+// name of a known client, or the requested domain.
 func keepCommonTexts(e, before *event.Event, value string) {
 	if releaseNumber.MatchString(value) {
 		e.Version, e.ClientVersion = before.Version, before.ClientVersion
@@ -184,8 +185,8 @@ func keepCommonTexts(e, before *event.Event, value string) {
 
 // clearColumns clears the fields that were filled from the variable.
 func (x erasure) clearColumns(e *event.Event, value string) {
-	// An override that made e-mail addresses versions may have been removed before the erasure. So an equal value also goes
-	// if nothing else explains it. The version of a pull decides which of its requests count, and stays.
+	// A column is also cleared if it equals the value and no other source explains it, because an override that copied the variable into
+	// the column may have been removed before the erasure. A pull keeps its version, which decides which of its requests count.
 	filled := func(column, otherSources string) bool {
 		return x.Column() == column || !hasValue(e, value) && !strings.Contains(otherSources, value)
 	}
@@ -220,13 +221,14 @@ func withoutQuery(address string) string {
 	return page
 }
 
-// hasValue reports whether any variable of an event has a value.
+// hasValue reports whether any of an event's variables equals value.
 func hasValue(e *event.Event, value string) bool {
 	return slices.ContainsFunc(e.Variables, func(v event.Variable) bool { return v.Value == value })
 }
 
-// pathWithout returns the template of the route that took the variable from an event's path. If the route is gone, or is a
-// regular expression, it replaces only segments that are the value, and that no other variable explains.
+// pathWithout returns an event's path without the erased value. Usually, that is the template of the route that captured the
+// variable. If the route is gone or is a regular expression, each segment that equals the value is replaced by a placeholder,
+// unless another variable has the same value.
 func (x erasure) pathWithout(e *event.Event, value string) string {
 	var subject template.Subject
 	var captures template.Captures

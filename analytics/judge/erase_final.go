@@ -22,7 +22,7 @@ func (r *Rules) EraseFinal(e *event.Event, owner, recorded string) (stillRecorde
 	r.erase(e, owner)
 	erased := judgedOf(e)
 
-	// What the last judgement had replaced is replaced again.
+	// Restore each value that the last judgement had put in place of a recorded value.
 	again := func(field *string, fact, judgement string) {
 		if judgement != fact {
 			*field = judgement
@@ -44,7 +44,7 @@ func (r *Rules) EraseFinal(e *event.Event, owner, recorded string) (stillRecorde
 	return erased.replacedIn(e)
 }
 
-// hasLostValue reports whether a variable that had a value was removed or changed.
+// hasLostValue reports whether a variable that equals value in before was removed or changed in e.
 func hasLostValue(e, before *event.Event, value string) bool {
 	return slices.ContainsFunc(before.Variables, func(v event.Variable) bool { return v.Value == value && e.Variable(v.Name) != value })
 }

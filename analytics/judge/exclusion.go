@@ -9,7 +9,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// exclusion is one that applies to stored events, too.
+// exclusion is an undone import or an exclusion by query. Unlike an [addressRange], it also applies to stored events.
 type exclusion struct {
 	kind   string // event.ByImport or event.ByQuery
 	events report.Selection
@@ -35,14 +35,15 @@ func (r *Rules) addExclusion(x *catalog.Exclusion) {
 	r.exclusions[x.Owner] = append(r.exclusions[x.Owner], exclusion{kind, events})
 }
 
-// Selection returns the events of a valid exclusion. It ignores the range of addresses.
+// Selection returns which events a valid exclusion covers. It ignores the exclusion's address range.
 func Selection(x *catalog.Exclusion) report.Selection {
 	s := report.Selection{Owner: x.Owner, PackageID: x.PackageID, ImportID: x.Import, Filters: filter.OfExclusion(x.Query)}
 	s.From, s.To = x.Period()
 	return s
 }
 
-// exclude sets [event.Event.Exclusion]. An undone import comes before a query, because the store treats its pulls differently.
+// exclude sets [event.Event.Exclusion]. If both an undone import and a query match, the import wins, because the store treats the
+// pulls of an undone import differently.
 func (r *Rules) exclude(e *event.Event, owner string) {
 	if e.Exclusion == event.ByCIDR {
 		return
@@ -65,7 +66,7 @@ func (r *Rules) Exclusion(owner string, spellings report.Spellings) report.State
 
 // ExclusionByImport is [Rules.Exclusion] with only the undone imports.
 func (r *Rules) ExclusionByImport(owner string) report.Statement {
-	return r.firstMatch(owner, nil, event.ByImport) // they have no filters
+	return r.firstMatch(owner, nil, event.ByImport) // undone imports have no filters, so they need no spellings
 }
 
 func (r *Rules) firstMatch(owner string, spellings report.Spellings, kinds ...string) (value report.Statement) {

@@ -1,8 +1,8 @@
 // Package judge decides what follows from an event and the catalog: its network's type and company, its sender, a version
 // from a variable, and whether it is excluded. It also erases variables.
 //
-// A judgement depends only on the event as it was recorded and on the present rules, never on earlier rules. So all
-// stores agree, whenever and however often they judge a row. Package store does that.
+// A judgement depends only on the event as it was recorded and on the present rules, never on earlier rules. So all stores agree,
+// whenever and however often they judge a row. Package store applies the rules to its rows.
 package judge
 
 import (
@@ -53,7 +53,8 @@ func New(view *catalog.View) *Rules {
 		}
 	}
 
-	// SQL stops at the first exclusion that matches, and stored rows are mostly judged because of the newest.
+	// Put the newest exclusion first. SQL stops at the first match, and it is usually the newest exclusion for which stored rows
+	// are judged again.
 	exclusions := view.ExclusionsInForce("")
 	slices.SortStableFunc(exclusions, func(a, b *catalog.Exclusion) int { return cmp.Compare(b.Version, a.Version) })
 	for _, x := range exclusions {
@@ -73,15 +74,16 @@ func Concerns(c catalog.Change) bool {
 	case catalog.KindExclusion, catalog.KindErasure, catalog.KindNetwork:
 		return true
 	default:
-		return c.ConcernsOwners() // these have overrides, and may inherit exclusions
+		return c.ConcernsOwners() // owners have variable overrides, and may inherit exclusions
 	}
 }
 
-// Version returns a version of the catalog that had these rules. Newer rules have a higher one.
+// Version returns the version of the catalog from which the rules were built. Newer rules have a higher version.
 func (r *Rules) Version() uint64 { return r.version }
 
-// Judge changes an event according to the rules. owner is its owner today. recorded is the result of the last call for
-// the event, or "" at first: it has the values that the judgement has replaced.
+// Judge changes an event according to the rules. owner is the event's current owner. Judge returns the original values of the
+// fields that it may replace, as JSON, or "" if it replaced nothing. Pass that result as recorded when the event is judged again,
+// and "" the first time.
 func (r *Rules) Judge(e *event.Event, owner, recorded string) (stillRecorded string) {
 	var facts judged
 	if recorded != "" && json.Unmarshal([]byte(recorded), &facts) == nil {
@@ -91,14 +93,14 @@ func (r *Rules) Judge(e *event.Event, owner, recorded string) (stillRecorded str
 	r.erase(e, owner)
 	facts = judgedOf(e)
 
-	// Exclusions come last, because their filters mean what reports show.
+	// Exclusions come last, because their filters must see the same values as reports.
 	r.fillVersion(e, owner)
 	r.labelNetwork(e)
 	r.exclude(e, owner)
 	return facts.replacedIn(e)
 }
 
-// judged has the fields that a judgement may replace. Stores keep it as JSON.
+// judged holds the fields that a judgement may replace. Stores keep it as JSON.
 type judged struct {
 	Version       string `json:"version,omitempty"`
 	NetworkType   string `json:"network_type,omitempty"`
@@ -117,17 +119,17 @@ func (j judged) set(e *event.Event) {
 	e.NetworkType, e.Company, e.CompanyDomain, e.Confidence = j.NetworkType, j.Company, j.CompanyDomain, j.Confidence
 }
 
-// replacedIn returns the fields as JSON if an event has other values in them, or else "".
+// replacedIn returns j as JSON if any of its fields differs in e, or else "".
 func (j judged) replacedIn(e *event.Event) string {
 	if judgedOf(e) == j {
 		return ""
 	}
-	text, _ := json.Marshal(j) // strings can't fail
+	text, _ := json.Marshal(j) // encoding strings can't fail
 	return string(text)
 }
 
-// fillVersion gives an event without a version that of a variable. Pulls keep theirs, because it decides which of
-// their requests count.
+// fillVersion fills an event's empty version from the variables that the owner uses as versions. It skips pulls, because their
+// version decides which of their requests count.
 func (r *Rules) fillVersion(e *event.Event, owner string) {
 	if e.Type == event.ManifestFetch {
 		return

@@ -18,10 +18,11 @@ func (r *Rules) labelNetwork(e *event.Event) {
 
 	found := geo.Result{ASN: e.ASN, Organization: e.NetworkOwner, Domain: e.CompanyDomain}
 	if e.NetworkSource == event.FromCatalog && e.Company != e.NetworkOwner {
-		found.Domain = "" // it is that of an entry's own company, which may have been wrong
+		found.Domain = "" // the domain belongs to the company of an earlier catalog entry, which may have been wrong
 	}
 
-	// Events of earlier releases don't say where their label is from. Only the list gave the confidence medium.
+	// Events of earlier releases don't record the source of their network type. Medium confidence identifies the built-in list,
+	// because no other source used it.
 	followsList := e.NetworkSource != "" || e.Confidence == string(catalog.Medium)
 	recordedType := e.NetworkType
 	if entry := r.networks[e.ASN]; entry != nil {
@@ -35,17 +36,18 @@ func (r *Rules) labelNetwork(e *event.Event) {
 	}
 }
 
-// senderFollows reports whether the sender of an event is unknown, or follows from its other fields with the recorded
-// type of its network. That of an imported file may not.
+// senderFollows reports whether an event's sender may be recomputed: the sender is empty, or equals the value derived from the
+// event's other fields and its recorded network type. An imported event may state its own sender, which must not be overwritten.
 func senderFollows(e event.Event, recordedType string) bool {
 	e.NetworkType = recordedType
 	return e.Sender == "" || e.Sender == useragent.Sender(&e)
 }
 
-// Override gives an event the type and the company of an entry of the catalog. found is what the databases know.
+// Override sets an event's network type and company from a catalog entry. found is the result from the network databases, which
+// supplies the company if an entry for an ASN names none.
 func Override(e *event.Event, entry *catalog.Network, found *geo.Result) {
 	e.NetworkType, e.Company, e.CompanyDomain, e.Confidence = string(entry.Type), entry.Company, entry.Domain, ""
-	if entry.CIDR == "" && entry.Type.Tells() && entry.Company == "" { // another company would have another domain
+	if entry.CIDR == "" && entry.Type.Tells() && entry.Company == "" { // take name and domain together, so that they match
 		e.Company, e.CompanyDomain = found.Organization, found.Domain
 	}
 	if e.Company != "" {
@@ -53,7 +55,7 @@ func Override(e *event.Event, entry *catalog.Network, found *geo.Result) {
 	}
 }
 
-// Relabels reports whether the rules change the network of rows with the same network fields as e. It changes e.
+// Relabels reports whether the rules would change the network type or company of rows with the same network fields as e. It modifies e.
 func (r *Rules) Relabels(e *event.Event, recorded string) bool {
 	before := judgedOf(e)
 	r.Judge(e, "", recorded)

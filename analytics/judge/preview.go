@@ -13,7 +13,7 @@ func (r *Rules) Excludes(e *event.Event) bool {
 	return judged.Exclusion != ""
 }
 
-// IsUndone reports whether the exclusion of an import covers an event, which has its present owner.
+// IsUndone reports whether an event belongs to an undone import. e.Owner must be the event's current owner.
 func (r *Rules) IsUndone(e *event.Event) bool {
 	exclusions := r.exclusions[e.Owner]
 	for i := range exclusions {

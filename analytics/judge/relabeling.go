@@ -12,11 +12,12 @@ import (
 // Relabeling is a change of the catalog's entry for one network.
 type Relabeling struct {
 	ASN           uint32           // zero for a range of addresses
-	Owner         string           // its name in the network database; may be empty
+	Owner         string           // the network's owner in the network database; may be empty
 	Before, After *catalog.Network // nil: no entry
 }
 
-// LabelFilters returns the filters of an exclusion whose results depend on entries for networks.
+// LabelFilters returns an exclusion's filters by company and network type. The catalog's network entries affect what these filters
+// match.
 func LabelFilters(x *catalog.Exclusion) []report.Filter {
 	return slices.DeleteFunc(Selection(x).Filters, func(f report.Filter) bool {
 		return f.Dimension != report.ByCompany && f.Dimension != report.ByNetworkType

@@ -13,8 +13,8 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Scope is one rule, as the rows that it may concern. If a set of rules gains or loses a scope, only these rows
-// can get another judgement. Stores keep scopes as JSON, so conditions must stay valid in later schemas.
+// Scope describes the rows that one rule may affect. When a rule is added or removed, only the rows in its scope must be judged
+// again. Stores keep scopes as JSON, so conditions must stay valid in later schemas.
 type Scope struct {
 	// Condition selects the rows in SQL, with Args as its parameters.
 	Condition string   `json:"condition,omitempty"`
@@ -23,7 +23,7 @@ type Scope struct {
 	// OnlyExcludes is true if the rule changes nothing but the column exclusion. [Rules.Exclusion] then decides in SQL.
 	OnlyExcludes bool `json:"only_excludes,omitempty"`
 
-	// Erases is true if the rows may have values that must leave the disk.
+	// Erases is true if the rule is an erasure, so that the old values must also be removed from the disk.
 	Erases bool `json:"erases,omitempty"`
 
 	// Networks is a digest of the built-in list and of the catalog's entries. Such a scope has no condition:
@@ -40,7 +40,7 @@ func scopeOf(rows report.Statement) Scope {
 func (r *Rules) Scopes(names *report.Names) []Scope {
 	scopes := []Scope{
 		{Networks: r.networksDigest()},
-		// Exclusions by company cover other rows if a release joins other names.
+		// This scope changes when a release groups company names differently, because exclusions by company then match other rows.
 		{Condition: "company IS NOT NULL AND ? <> ''", Args: []string{company.Digest()}, OnlyExcludes: true},
 	}
 	scopes = append(scopes, r.ErasureScopes()...)
@@ -73,7 +73,8 @@ func (r *Rules) ErasureScopes() (scopes []Scope) {
 	return scopes
 }
 
-// Judged and Excluded select the rows that any rule has changed. They are the scopes for rows whose rules are unknown.
+// Judged and Excluded together select all rows that any rule has changed. A store judges these scopes again if it doesn't know
+// which rules were applied to its rows.
 var (
 	Judged   = Scope{Condition: "recorded IS NOT NULL"}
 	Excluded = Scope{Condition: "exclusion IS NOT NULL", OnlyExcludes: true}

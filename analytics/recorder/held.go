@@ -10,8 +10,8 @@ import (
 // A client fetches an image index, and then the manifest of its platform. The first request counts as the pull, but only
 // the second shows the platform. So the event of the index waits here, and takes the platform of the manifests that follow.
 //
-// The event keeps its time, so the store counts the same rows as without the wait. The events of manifests are recorded
-// at once, and one of them counts if a crash loses the index.
+// The index's event keeps its original time, so the delay doesn't change which rows the store counts. The events of platform
+// manifests are recorded at once, so one of them counts as the pull if a crash loses the index's event.
 
 const (
 	holdTime = 5 * time.Second
@@ -23,7 +23,7 @@ type heldIndexes struct {
 	mu     sync.Mutex  // guards all fields; it is taken before Recorder.mu
 	queue  []heldIndex // oldest first
 	pulls  map[pullKey]*heldPulls
-	serial uint64 // of the newest index
+	serial uint64 // serial number of the newest held index
 }
 
 type heldIndex struct {
@@ -79,7 +79,8 @@ func (h *heldIndexes) notePlatform(e *event.Event) {
 	}
 }
 
-// release passes the events that are due by a time to record. It returns a timer for the next one, or nil if none is left.
+// release calls record for each held event that is due at or before by. It returns a timer for the next held event, or nil if no
+// event is left.
 func (h *heldIndexes) release(by time.Time, record func(*event.Event)) <-chan time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -123,7 +124,8 @@ func (h *heldIndexes) count() int {
 	return len(h.queue)
 }
 
-// holdIndex reports whether it has kept the event of an image index for later.
+// holdIndex holds back the event of an image index until its platform is known. If it returns false, the caller must record the
+// event at once.
 func (r *Recorder) holdIndex(e *event.Event) bool {
 	r.mu.Lock()
 	isEnding := r.closed || r.refusing > 0
@@ -134,7 +136,7 @@ func (r *Recorder) holdIndex(e *event.Event) bool {
 
 	held := r.held.hold(e)
 	if held == 1 {
-		r.signal() // Serve has no timer for it yet
+		r.signal() // wake Serve, so that it sets a timer for the event
 	}
 	return held > 0
 }

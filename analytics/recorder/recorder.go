@@ -1,9 +1,9 @@
 // Package recorder accepts events of requests and stores them durably in batches. It doesn't
 // depend on the meaning of events or on their transport.
 //
-// A recorded event is encoded by its caller and added to one queue under a short lock. So a waiting
-// event is a few hundred bytes without pointers, and the limit is in bytes. Callers of Store keep
-// their events until they are durable. One goroutine makes batches of both.
+// Record encodes an event in the caller's goroutine, and adds it to one queue under a short lock. So a waiting event is a few
+// hundred bytes without pointers, and the queue's limit is in bytes. Store bypasses the queue: its callers keep their events until
+// they are durable. One goroutine combines the events from both methods into batches.
 package recorder
 
 import (
@@ -48,9 +48,8 @@ type Options struct {
 	// Erase removes what must not be recorded from an event. It may be nil.
 	Erase func(*event.Event)
 
-	// MaxDelay is how long a batch waits for more events; default 100 ms, because each batch costs a
-	// sync. A batch that a caller of Store waits for is appended as soon as the previous one is, or up
-	// to a millisecond later if there are several callers.
+	// MaxDelay is how long a batch waits for more events; default 100 ms, because each batch costs a sync. A batch that a caller
+	// of Store waits for is appended right after the previous batch, or up to a millisecond later if there are several callers.
 	MaxDelay time.Duration
 	// MaxBatch is the number of events in a full batch; default 1,024. A disk that takes 20 ms for
 	// a sync then records 50,000 events a second.
@@ -72,13 +71,12 @@ type Options struct {
 }
 
 const (
-	// maxBatchBytes also makes a batch full. With the largest event, it stays below 1 MiB, the default
-	// limit of NATS servers.
+	// maxBatchBytes is the size at which a batch is full. Even with one more event of the largest size, a batch stays below 1 MiB,
+	// the default limit of NATS servers.
 	maxBatchBytes = 512 << 10
 	// queueBytes is the memory that the queue has from the start, so that it grows only during an outage.
 	queueBytes = 1 << 20
-	// maxTries is how often a batch is tried before callers of Store get an error. Recorded events
-	// are tried until they are stored.
+	// maxTries is how often a batch is tried before callers of Store get an error. Events from Record are retried until they are stored.
 	maxTries = 3
 	// A batch is dropped after so many panics.
 	maxPanics = 3
@@ -86,8 +84,8 @@ const (
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = time.Second
 
-	// pace is the minimum time between batches for several callers. A message costs as much as
-	// ten events: if each caller's event were appended immediately, most would be alone.
+	// pace is the minimum time between batches for several callers. A message costs as much as ten events: if each caller's event
+	// were appended immediately, most messages would carry a single event.
 	pace = time.Millisecond
 )
 
@@ -105,29 +103,29 @@ type Recorder struct {
 	packed []byte
 	shared time.Time // when the last batch with several callers was made
 
-	mu       sync.Mutex   // guards the fields below; held for a copy of a batch at most
+	mu       sync.Mutex   // guards the fields below; never held for longer than it takes to copy one batch
 	queue    bytes.Buffer // recorded events
-	queued   int          // their number
-	since    time.Time    // when they began to wait for a batch
-	calls    []*call      // that are in no batch yet
+	queued   int          // number of events in queue
+	since    time.Time    // when the queued events began to wait for a batch
+	calls    []*call      // calls that aren't in a batch yet
 	closed   bool
 	refusing int // calls of Refuse that weren't resumed
 	stats    Stats
 	lastDrop time.Time
 }
 
-// Stats counts since the start.
+// Stats holds the recorder's counters since the start.
 type Stats struct {
 	Recorded int64 `json:"recorded"` // events made durable
-	Dropped  int64 `json:"dropped"`  // events given up, those of failed Store calls not included
+	Dropped  int64 `json:"dropped"`  // events that were lost, not counting failed calls of Store
 	Waiting  int   `json:"waiting"`  // events in memory
 }
 
-// call is a caller that waits for its events, and for all recorded before.
+// call is a call of Store or Flush that waits until its events, and all events recorded before, are durable.
 type call struct {
 	encoded  []byte
 	events   int
-	isRecord bool       // of an import, whose pieces don't count as recorded events
+	isRecord bool       // the events are pieces of an import's record, which Stats.Recorded doesn't count
 	done     chan error // receives the result; capacity 1
 }
 
@@ -135,7 +133,7 @@ type call struct {
 type batch struct {
 	id       string // stays the same over all attempts; empty: there is no batch
 	recorded []byte // the header, and events of the queue
-	events   int    // in recorded
+	events   int    // number of events in recorded
 	calls    []*call
 	tries    int
 	panics   int // attempts that haven't returned
@@ -222,7 +220,7 @@ func (r *Recorder) Store(ctx context.Context, events []*event.Event) error {
 			err = r.await(ctx, r.submit(&call{encoded: *buf, events: n, isRecord: events[0].ImportRecord != ""}))
 		}
 		if err != nil {
-			return fmt.Errorf("%w: %w", event.ErrUnavailable, err) // without releasing buf, which a batch may still have
+			return fmt.Errorf("%w: %w", event.ErrUnavailable, err) // don't release buf: a batch may still use it
 		}
 		events = events[n:]
 	}
@@ -230,7 +228,7 @@ func (r *Recorder) Store(ctx context.Context, events []*event.Event) error {
 	return nil
 }
 
-// submit adds a call to those that wait for a batch.
+// submit queues a call for the next batch. It fails the call at once if the recorder is closed or refuses its events.
 func (r *Recorder) submit(c *call) *call {
 	c.done = make(chan error, 1)
 	r.mu.Lock()
@@ -284,8 +282,8 @@ func (r *Recorder) complete(e *event.Event) {
 		e.Time = time.Now()
 	}
 	if e.ID == [16]byte{} {
-		// Not Event.Time, which is in the past for imports: of two events with the same unique ID,
-		// the one that was received later counts.
+		// Base the ID on the current time, not on Event.Time, which is in the past for imports. If two events have the same unique
+		// ID, the event that was received later must win.
 		e.ID = event.NewID(time.Now())
 	}
 	e.Node, e.Region = cmp.Or(e.Node, r.opts.Node), cmp.Or(e.Region, r.opts.Region)
@@ -343,8 +341,8 @@ func (r *Recorder) step(ctx context.Context) {
 	}
 }
 
-// nextBatch makes a batch of the oldest events if one is due. Otherwise, it returns a timer for that,
-// or nil if nothing waits.
+// nextBatch makes a batch of the oldest events if one is due. Otherwise, it returns a timer that fires when a batch is due, or nil
+// if nothing waits.
 func (r *Recorder) nextBatch() <-chan time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -402,8 +400,8 @@ func (r *Recorder) attempt(ctx context.Context) {
 		r.log.Warn("cannot write events to the spool; retrying", "err", err)
 	}
 	if r.opts.Spool.Writable() != nil || b.tries >= maxTries {
-		// Callers may send their events again, so these are left out. The batch keeps its ID: if an
-		// attempt has stored it after all, the next one changes nothing.
+		// Fail the waiting calls, and take their events out of the batch, because the callers may send them again. The batch keeps
+		// its ID: if an earlier attempt has stored it after all, the next attempt changes nothing.
 		r.mu.Lock()
 		for _, c := range append(b.calls, r.calls...) {
 			c.done <- err

@@ -1,5 +1,6 @@
-// Package retention decides how long a node and its archive keep events. A node remembers its retention, so a forgotten
-// setting deletes nothing. A shorter one waits, so a mistyped setting can be taken back. The store and the archive do the deleting.
+// Package retention decides how long a node and its archive keep events. A node remembers its retention, so a forgotten setting
+// deletes nothing. A shorter retention applies only after a delay, so a mistyped setting can be taken back. The store and the
+// archive do the deleting.
 //
 // A retention of zero means forever.
 package retention
@@ -12,7 +13,7 @@ import (
 )
 
 const (
-	// Default is the least that a node without the setting keeps.
+	// Default is the minimum retention of a node without --retention.
 	Default = 400 * 24 * time.Hour
 	// Forever deletes no events.
 	Forever time.Duration = 0
@@ -32,19 +33,19 @@ func Longer(a, b time.Duration) time.Duration {
 // Settings are what the operator asks for. Nil means that a setting is absent.
 type Settings struct {
 	Node, Archive *time.Duration
-	Delay         time.Duration // until a shorter retention applies
+	Delay         time.Duration // time until a shorter retention applies
 }
 
 // Options configure a [Keeper].
 type Options struct {
 	Settings
 
-	Dir      string // of the store; it must exist
+	Dir      string // the store's directory; it must exist
 	NewStore bool   // there is no database yet
-	// Reported is what the node last told its spool, or nil. It stands in for a state that was never saved, or is lost.
+	// Reported is the retention that the node last reported to its spool, or nil. It is the fallback if [File] is missing or damaged.
 	Reported *time.Duration
 
-	// Clock returns the time by which data may be deleted, or an error while it is in doubt.
+	// Clock returns the time with which the delay is measured, or an error while the clock may be wrong.
 	Clock  func(now time.Time) (time.Time, error)
 	Logger *slog.Logger // nil: discarded
 }
@@ -59,7 +60,7 @@ type Keeper struct {
 	saveFails    bool
 }
 
-// Open reads what the node had, and compares it with the settings.
+// Open reads the node's saved retention, and compares it with the settings.
 func Open(o Options) *Keeper {
 	k := &Keeper{opts: o, log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("component", "retention")}
 
@@ -72,7 +73,7 @@ func Open(o Options) *Keeper {
 	if k.state.Format == 0 || (o.NewStore && o.Node != nil) {
 		k.state = state{Format: format, InForce: *cmp.Or(o.Node, new(Default))}
 	}
-	if o.Node == nil && o.Reported != nil { // the file has no checksum
+	if o.Node == nil && o.Reported != nil { // the file has no checksum, so trust the longer of the two retentions
 		k.state.inherit(*o.Reported)
 	}
 	k.state.Joining = o.Node == nil && (o.NewStore || k.state.Joining)
@@ -106,7 +107,8 @@ func (k *Keeper) planned() time.Duration {
 	return Longer(Default, k.state.InForce)
 }
 
-// OfArchive returns the archive's retention in force, from the one that it has stored. Nil means as long as the node.
+// OfArchive returns the archive's retention in force. stored is the retention that is saved in the archive. Nil means that the
+// archive keeps events as long as the node does.
 func (k *Keeper) OfArchive(stored *time.Duration) *time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -120,8 +122,8 @@ func (k *Keeper) OfArchive(stored *time.Duration) *time.Duration {
 	return new(k.advance(&k.state.Archive, *stored, *wanted))
 }
 
-// Inherit notes that an earlier database of this node had a retention. A longer one counts as the node's own.
-// Delays begin again, because an old disk image may have one that was canceled later.
+// Inherit takes over the retention of an earlier database of this node, if it is longer than the retention in force. It also
+// restarts pending delays, because an old disk image may contain a shortening that was canceled later.
 func (k *Keeper) Inherit(had time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -130,8 +132,8 @@ func (k *Keeper) Inherit(had time.Duration) {
 	k.update()
 }
 
-// Join gives a new store without the setting the longest retention of the other members. Once they have all answered,
-// it has no further effect.
+// Join raises the retention of a new store without --retention to the longest retention among the other members. After a call with
+// allAnswered set, further calls do nothing.
 func (k *Keeper) Join(members []time.Duration, allAnswered bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -153,7 +155,7 @@ type Change struct {
 	At   time.Time     `json:"at"` // the earliest time at which it applies
 }
 
-// Pending returns the changes of the node's and the archive's retention, or nil.
+// Pending returns the shortenings of the node's and the archive's retention that don't apply yet. Either may be nil.
 func (k *Keeper) Pending() (node, archive *Change) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -168,7 +170,7 @@ func (k *Keeper) Pending() (node, archive *Change) {
 	return change(k.state.Node), change(k.state.Archive)
 }
 
-// update applies the node's setting as far as it is due. The caller holds mu.
+// update puts the planned retention into force unless it must still wait, and saves the state. The caller holds mu.
 func (k *Keeper) update() {
 	planned := k.planned()
 	k.state.InForce = k.advance(&k.state.Node, k.state.InForce, planned)
@@ -178,7 +180,7 @@ func (k *Keeper) update() {
 	k.save()
 }
 
-// advance returns which of two retentions is in force, and begins or cancels the wait for a shorter one.
+// advance returns the retention in force: wanted, or had while a shortening waits for its delay. It starts or cancels that wait in w.
 func (k *Keeper) advance(w *wait, had, wanted time.Duration) time.Duration {
 	if !IsLonger(had, wanted) || k.opts.Delay == 0 {
 		*w = wait{}

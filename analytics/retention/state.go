@@ -9,7 +9,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// File is next to the database, and not in it, because a copy of another node's database must not change the retention.
+// File is the name of the file with the node's retention. It is kept outside the database, because installing a copy of another
+// node's database must not change the retention.
 const File = "retention.json"
 
 const format = 1
@@ -21,18 +22,18 @@ type state struct {
 	Joining bool          `json:"joining,omitempty"` // see [Keeper.Join]
 
 	Node    wait `json:"node,omitzero"`
-	Archive wait `json:"archive,omitzero"` // the archive itself has its retention in force
+	Archive wait `json:"archive,omitzero"` // the archive's retention in force is saved in the archive
 }
 
-// wait is the delay of a shorter retention. The zero value means none.
+// wait is a pending change to a shorter retention. The zero value means that no change is pending.
 type wait struct {
 	From  time.Duration `json:"from"`
 	To    time.Duration `json:"to"`
 	Since time.Time     `json:"since,omitzero"` // zero until the clock is trusted
 }
 
-// readState returns what a store had; see [Options.Reported]. The result is usable even with an error: if nothing
-// stands in for a damaged file, all events are kept.
+// readState reads the saved state, and falls back on reported; see [Options.Reported]. The result is usable even with an error: if
+// the file is damaged and reported is nil, the retention is [Forever].
 func readState(dir string, reported *time.Duration) (s state, err error) {
 	err = durable.ReadJSON(filepath.Join(dir, File), &s)
 	if err != nil || (s.Format == 0 && reported != nil) {
@@ -49,8 +50,8 @@ func (s *state) inherit(had time.Duration) {
 	}
 }
 
-// Restore gives the store of a stopped node the longer of what it had and what a backup had, and returns that. A shorter
-// setting then waits for its whole delay. Nil means unknown.
+// Restore sets the saved retention of a stopped node to the longer of its own and a backup's retention, and returns the result. A
+// shorter setting then waits for its whole delay. Nil stands for an unknown retention.
 func Restore(dir string, reported, backup *time.Duration) (*time.Duration, error) {
 	s, _ := readState(dir, reported) // a damaged file is replaced
 	if backup != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// incarnationHeader contains the incarnation of each message. The stream's metadata has it for
-// ranges.
+// incarnationHeader is the message header with the message's incarnation. The stream's metadata records the same for ranges of
+// sequences.
 const incarnationHeader = "Tallygate-Incarnation"
 
 // IncarnationOf returns the incarnation that a message was appended in.
@@ -32,7 +32,7 @@ func (s *Spool) Append(ctx context.Context, batchID string, payload []byte) (uin
 	if run == nil {
 		return 0, ErrBroken
 	}
-	// A check that was under way when the session failed may have cleared the fault that Writable reports.
+	// Writable alone isn't enough: a health check that was running when the session failed may have cleared the fault.
 	if err := run.failure(); err != nil {
 		return 0, err
 	}
@@ -83,8 +83,8 @@ func (s *Spool) store(ctx context.Context, run *session, batchID string, payload
 	return sequence, nil
 }
 
-// storedLast reports whether the stream ends with a batch whose last attempt has failed. With one
-// caller that repeats a batch until it succeeds, nothing else can follow it.
+// storedLast reports whether an attempt that seemed to fail has stored the batch after all, and returns its sequence. It checks
+// only the stream's last message, because the single caller repeats a batch until it succeeds.
 func (s *Spool) storedLast(ctx context.Context, run *session, batchID string) (uint64, bool) {
 	s.mu.Lock()
 	again := s.uncertain == batchID
@@ -102,7 +102,7 @@ func (s *Spool) storedLast(ctx context.Context, run *session, batchID string) (u
 		return 0, false
 	}
 
-	// If its sync has failed, the server has the message only in memory.
+	// If the sync has failed, the message exists only in the server's memory.
 	return msg.Sequence, run.writeError(s.stream) == nil
 }
 
@@ -117,8 +117,8 @@ func (s *Spool) publish(ctx context.Context, run *session, batchID string, paylo
 		return ack.Sequence, nil
 	}
 
-	// Readers that have passed this sequence would skip the message. So it is stored again in the
-	// next incarnation.
+	// The server has reused a sequence, so readers that have passed it would skip the message. Delete the message and fail the
+	// session, so that the retry stores it in a new incarnation.
 	stream, err := run.js.Stream(ctx, s.stream)
 	if err == nil {
 		err = stream.DeleteMsg(ctx, ack.Sequence)
@@ -126,7 +126,7 @@ func (s *Spool) publish(ctx context.Context, run *session, batchID string, paylo
 	return 0, run.fail(errors.Join(errCut, err))
 }
 
-// acknowledge notes that the stream has a message.
+// acknowledge records, in memory and in the ledger, that the stream contains the message with this sequence.
 func (s *Spool) acknowledge(run *session, sequence uint64) {
 	run.acknowledging.Lock()
 	defer run.acknowledging.Unlock()
@@ -145,7 +145,8 @@ func (s *Spool) acknowledge(run *session, sequence uint64) {
 // errSlow is the fault of a spool whose disk hangs. A restart would wait for the same disk.
 var errSlow = fmt.Errorf("%w: its disk is too slow; recording resumes when the disk responds", ErrBroken)
 
-// noteFailure rejects further writes if an error will last, and has the server checked.
+// noteFailure handles a failed append. It blocks further writes if the error is likely to last, and asks [Spool.Serve] to check
+// the server.
 func (s *Spool) noteFailure(run *session, batchID string, err error) {
 	s.mu.Lock()
 	s.uncertain = batchID
@@ -168,7 +169,7 @@ func (s *Spool) noteFailure(run *session, batchID string, err error) {
 	loop.Wake(s.check)
 }
 
-// publishFault returns an error if it would be useless to retry immediately.
+// publishFault returns an [ErrFull] or [ErrBroken] if an immediate retry after err would be useless, or else nil.
 func publishFault(err error) error {
 	var api *jetstream.APIError
 	switch {

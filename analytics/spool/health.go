@@ -49,7 +49,7 @@ func (s *Spool) Serve(ctx context.Context) error {
 		select {
 		case <-time.After(wait):
 		case <-s.check:
-			time.Sleep(50 * time.Millisecond) // between checks, even if many appends fail
+			time.Sleep(50 * time.Millisecond) // limits the rate of checks while many appends fail
 		case <-ctx.Done():
 		}
 		if ctx.Err() != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// History is what a stream's metadata says about its messages. It lets a reader find those that
-// damage has destroyed at either end of the stream, where they leave no gap.
+// History is the record of a stream's messages in its metadata. It lets a reader detect messages that damage has destroyed at
+// either end of the stream, where they leave no visible gap.
 type History struct {
 	Segments []Segment
 	// Deleted is the last sequence that the spool has deleted on purpose. Later messages that are
@@ -64,7 +64,7 @@ func ReadHistory(metadata map[string]string, first uint64) (History, error) {
 func (h History) metadata() map[string]string {
 	metadata := map[string]string{segmentsKey: formatSegments(h.Segments), deletedKey: strconv.FormatUint(h.Deleted, 10)}
 	if len(h.Cuts) > 0 {
-		text, _ := json.Marshal(h.Cuts) // strings and numbers can't fail
+		text, _ := json.Marshal(h.Cuts) // encoding strings and numbers can't fail
 		metadata[cutsKey] = string(text)
 	}
 	return metadata

@@ -17,8 +17,8 @@ import (
 // runningPath is a file that exists while the server runs, and after it has crashed.
 func (s *Spool) runningPath() string { return filepath.Join(s.opts.Dir, "running") }
 
-// dropDoubtfulIndex removes the index after a crash, which such a bit may have caused, or if a file
-// that is about to be loaded has one. Removing it always would delay every start of a large spool.
+// dropDoubtfulIndex deletes the server's index after a crash, which a damaged sequence may have caused, or if a file that is about
+// to be loaded contains an implausible sequence. Always deleting the index would delay every start of a large spool.
 func (s *Spool) dropDoubtfulIndex() error {
 	files := s.newBlocks()
 	_, err := os.Stat(s.runningPath())
@@ -32,8 +32,8 @@ func (s *Spool) dropDoubtfulIndex() error {
 	return os.WriteFile(s.runningPath(), nil, 0o600)
 }
 
-// unreadFileIsDoubtful checks the files that a known reader still needs, and the recent ones, in
-// which the server looks for the IDs of batches.
+// unreadFileIsDoubtful reports whether a file that the server will load is unreadable or contains an implausible sequence. It
+// checks the files that a known reader still needs, and the recent files, in which the server looks for the IDs of batches.
 func (s *Spool) unreadFileIsDoubtful(files *blocks) bool {
 	s.mu.Lock()
 	stored, _ := s.slowest()
@@ -66,13 +66,13 @@ const (
 	maxLeap = 1 << 20
 )
 
-// scanSequences returns the first sequence of a file, and whether no later one is far ahead of it.
+// scanSequences returns the first sequence in a file. plausible is false if a later sequence is more than maxLeap ahead of it.
 func scanSequences(data []byte) (first uint64, plausible bool) {
 	for len(data) >= recordHead {
 		length := int(binary.LittleEndian.Uint32(data) & lengthMask)
 		sequence := binary.LittleEndian.Uint64(data[4:]) & sequenceMask
 		if length < recordHead || length > len(data) {
-			break // the server notices that
+			break // the server detects a wrong length itself
 		}
 
 		if first == 0 {

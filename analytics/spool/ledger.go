@@ -17,9 +17,9 @@ import (
 // ledger is a file that records what the embedded server has acknowledged. The server cuts a damaged
 // file off at the damage, and then doesn't know that there was more.
 //
-// The first line has the last acknowledged sequence and a checksum of the file. It is overwritten
-// after each message, but synced only by [Spool.Serve], so that a message needs one sync. After a
-// power failure, it may be a second behind. The rest of the file is a [ledgerBody].
+// The first line contains the last acknowledged sequence and a checksum of the file. It is overwritten after each message, but
+// synced only by [Spool.Serve], so that a message needs one sync. After a power failure, it may be a second behind. The rest of
+// the file is a [ledgerBody].
 type ledger struct {
 	file     *os.File
 	bodySum  uint32

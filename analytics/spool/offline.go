@@ -45,5 +45,6 @@ func Discard(dir string) error {
 	return errors.Join(os.RemoveAll(discarded), durable.SyncDir(dir))
 }
 
-// discardedDir has the messages while [Discard] deletes them. If that is interrupted, [Open] finishes it.
+// discardedDir returns the directory to which [Discard] moves the stream before deleting it. After an interruption, [Open] deletes
+// the directory.
 func (s *Spool) discardedDir() string { return s.storeDir() + ".discarded" }

@@ -17,15 +17,13 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// A reader is an analytics node. [Spool.AddReader] and [Spool.RemoveReader] maintain the list of
-// readers. Each reader reports its position by a message on a subject that only this node may
-// use.
+// A reader is an analytics node. [Spool.AddReader] and [Spool.RemoveReader] maintain the list of readers. Each reader reports its
+// position by a message on a subject that only that reader may use.
 
-// Durable JetStream consumers wouldn't make this shorter. The position that counts is the one in the
-// reader's database. It goes back when the database is restored or replaced by a copy, but the start
-// of a durable consumer can't be changed. If the stream has lost its tail, its consumers would wait
-// for sequences that don't exist yet. And a stream that deletes what all consumers have (interest
-// retention) couldn't give these messages to a restored reader again.
+// Durable JetStream consumers can't replace this bookkeeping. The position that counts is the one in the reader's database. It
+// goes back when the database is restored or replaced by a copy, but the start of a durable consumer can't be changed. If the
+// stream has lost its tail, its consumers would wait for sequences that don't exist yet. And a stream that deletes what all
+// consumers have (interest retention) couldn't give these messages to a restored reader again.
 
 // reader is the state of a known reader. It is saved in a file.
 type reader struct {
@@ -39,13 +37,14 @@ type reader struct {
 
 // Position is what a reader reports: it has stored everything up to a sequence.
 type Position struct {
-	// Incarnation is the newest one that the reader knows. A position in an older one may refer to
-	// messages that no longer exist.
+	// Incarnation is the newest incarnation that the reader knows. If the stream has a newer incarnation, the position may refer
+	// to messages that no longer exist.
 	Incarnation string `json:"incarnation"`
 	Sequence    uint64 `json:"sequence"`
 	// Retention is how long the reader keeps events, or [Forever]. It is zero from older versions.
 	Retention time.Duration `json:"retention,omitempty"`
-	// InForce is longer than Retention while that waits for its delay. It is zero from older versions too.
+	// InForce is the retention that applies at present. It is longer than Retention while a shorter setting is pending. Older
+	// versions send zero.
 	InForce time.Duration `json:"in_force,omitempty"`
 }
 
@@ -241,7 +240,7 @@ func (s *Spool) clampReaders(last uint64) {
 	}
 }
 
-// saveInterval is how often positions are saved. An outdated one only keeps messages for longer.
+// saveInterval is how often positions are saved. An outdated position is harmless: messages are only kept longer.
 const saveInterval = 5 * time.Second
 
 const (
@@ -273,7 +272,7 @@ func (s *Spool) loadReaders() {
 	}
 }
 
-// saveReaders saves the readers.
+// saveReaders writes the readers to their file, if they have changed.
 func (s *Spool) saveReaders() {
 	s.mu.Lock()
 	if !s.unsaved {

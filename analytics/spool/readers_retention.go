@@ -21,8 +21,8 @@ func (s *Spool) setRetention(id string, p Position) {
 	}
 }
 
-// Longer returns the readers that last reported a longer retention than the given one did, the longest first. Readers
-// that have reported none aren't compared.
+// Longer returns the readers whose last reported retention is longer than the given reader's, longest first. Readers that haven't
+// reported a retention aren't compared.
 func (s *Spool) Longer(id string) (ids []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,7 +56,8 @@ func (s *Spool) Retentions() map[string]time.Duration {
 	return byReader
 }
 
-// SavedRetention is [Spool.Retentions] for one reader, from the files in a spool's directory. It returns nil if they don't say.
+// SavedRetention is [Spool.Retentions] for one reader, from the files in a spool's directory. It returns nil if no retention is
+// saved for the reader.
 func SavedRetention(dir, id string) *time.Duration {
 	var last reader
 	for _, name := range []string{readersFile, externalReadersFile} {
@@ -69,7 +70,7 @@ func SavedRetention(dir, id string) *time.Duration {
 	return last.inForce()
 }
 
-// inForce returns zero for forever, and nil if the reader hasn't reported its retention.
+// inForce returns the reader's retention in force, with zero for forever. It returns nil if the reader hasn't reported a retention.
 func (r *reader) inForce() *time.Duration {
 	kept := cmp.Or(r.InForce, r.Retention)
 	switch kept {

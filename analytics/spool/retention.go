@@ -16,8 +16,8 @@ import (
 //
 //  1. older than MaxAge, if every known reader has them;
 //  2. beyond highWater of the limit, if every known reader has them;
-//  3. if the stream is still full, those that at least one reader has. The other readers then
-//     copy them from that one; the loss is counted for each.
+//  3. if the stream is still full, the messages that at least one reader has stored. The other readers
+//     must then copy that reader's store; the deleted messages are counted for each of them.
 //
 // Messages that no reader has are never deleted. If they alone fill the stream, writes are
 // rejected.
@@ -88,7 +88,7 @@ func (s *Spool) remove(ctx context.Context, run *session, stream jetstream.Strea
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 	defer cancel()
 
-	// First, so that no reader takes the missing messages for damage.
+	// Record the deletion before the purge, so that no reader mistakes the missing messages for damage.
 	metadata := map[string]string{}
 	maps.Copy(metadata, stream.CachedInfo().Config.Metadata)
 	metadata[deletedKey] = strconv.FormatUint(upTo, 10)
@@ -118,12 +118,12 @@ func (s *Spool) remove(ctx context.Context, run *session, stream jetstream.Strea
 	return nil
 }
 
-// olderThan returns the last message before a time, up to a sequence. It uses binary search.
+// olderThan returns the sequence of the last message that is older than before, but at most upTo. It uses binary search.
 func olderThan(ctx context.Context, stream jetstream.Stream, state jetstream.StreamState, before time.Time, upTo uint64) (uint64, error) {
 	lo, hi := state.FirstSeq, min(upTo, state.LastSeq)+1 // the first message that isn't older is in [lo, hi]
 	for lo < hi {
 		mid := lo + (hi-lo)/2
-		msg, err := stream.GetMsg(ctx, mid, jetstream.WithGetMsgSubject(">")) // or the next one, if it was destroyed
+		msg, err := stream.GetMsg(ctx, mid, jetstream.WithGetMsgSubject(">")) // returns the next message if mid was destroyed
 		if err != nil {
 			return 0, fmt.Errorf("find messages by age: %w", err)
 		}

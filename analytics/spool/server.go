@@ -158,7 +158,7 @@ const leastMajor, leastMinor = 2, 10
 // supported reports whether an external server's version is new enough.
 func supported(version string) bool {
 	var major, minor int
-	_, _ = fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d", &major, &minor) // else it isn't a NATS server's
+	_, _ = fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d", &major, &minor) // an unparsable version counts as too old
 	return major > leastMajor || major == leastMajor && minor >= leastMinor
 }
 
@@ -249,7 +249,7 @@ func (s *Spool) stopSession(run *session) {
 		s.warnOfLedger(err)
 	}
 	if run.server != nil {
-		_ = os.Remove(s.runningPath()) // else the next start only takes longer
+		_ = os.Remove(s.runningPath()) // if this fails, the next start only takes longer
 	}
 }
 
@@ -275,7 +275,7 @@ func (s *Spool) asyncError(conn *nats.Conn, _ *nats.Subscription, err error) {
 // MinFree, because only a running server can delete stored messages and deliver the others.
 func (s *Spool) minStartSpace() int64 { return min(s.opts.MinFree, 8<<20) }
 
-// checkSpace returns an error if the disk has less free space than that, in bytes.
+// checkSpace returns an error if fewer than needed bytes are free on the spool's disk.
 func (s *Spool) checkSpace(needed int64) error {
 	if s.opts.URL != "" {
 		return nil // external servers have their own disks
@@ -290,9 +290,8 @@ func (s *Spool) checkSpace(needed int64) error {
 	return nil
 }
 
-// startError returns a reason why the server can't start that isn't damaged files: a disk that takes no file, an
-// address that it can't listen on, or files of another user. If it returns nil, the files must be
-// damaged.
+// startError looks for a cause of failed starts other than damaged files: a full or unwritable disk, an address that the server
+// can't listen on, or files of another user. If it returns nil, the files must be damaged.
 func (s *Spool) startError() error {
 	if err := s.checkSpace(s.opts.MinFree); err != nil {
 		return err
@@ -348,15 +347,14 @@ func freeBytes(dir string) (int64, error) {
 // certificate identifies the node. It may only read the stream and report its own position; it
 // can't add or delete messages.
 //
-// Each reader has a separate account, which only contains the allowed requests. Permissions are
-// not sufficient: they don't apply to the reply subject of a request, and an empty reply sent
-// to the subject for purging streams purges one.
+// Each reader has a separate account, which only contains the allowed requests. Permissions are not sufficient: they don't apply
+// to the reply subject of a request, and an empty reply sent to the subject for purging streams would purge the stream.
 type authenticator struct {
 	identify func(*tls.ConnectionState) (string, error)
 	node     string // owner of the server
 	log      *slog.Logger
 
-	server *server.Server // set before it starts
+	server *server.Server // set before the server starts
 	mu     sync.Mutex     // held while an account is created
 }
 
@@ -364,8 +362,7 @@ type authenticator struct {
 func (p *authenticator) Check(c server.ClientAuthentication) bool {
 	state := c.GetTLSConnectionState()
 	if state == nil {
-		// A listener with TLS accepts no connections without it, so this one is from the same
-		// process.
+		// The listener accepts only TLS, so a connection without TLS must come from this process.
 		addr := c.RemoteAddress()
 		return addr != nil && addr.Network() == "pipe"
 	}

@@ -24,9 +24,9 @@ const maxQuietKinds = 256
 type serverLog struct {
 	log    *slog.Logger
 	gaveUp atomic.Pointer[error] // why the server has not started; reported by the caller
-	runs   atomic.Bool           // it has started
-	// lacksFile is set once a file of messages has disappeared. Readers can't pass it until the server
-	// is restarted, and only its log tells.
+	runs   atomic.Bool           // the server has started
+	// lacksFile is set once a file of messages has disappeared, which the server reports only in its log. Readers are stuck at
+	// that file until the server is restarted.
 	lacksFile atomic.Bool
 
 	mu   sync.Mutex // guards said
@@ -35,7 +35,7 @@ type serverLog struct {
 
 // lineLimit is the state of one kind of log entry.
 type lineLimit struct {
-	next    time.Time // not again before
+	next    time.Time // earliest time for the next entry of this kind
 	omitted int
 }
 

@@ -12,11 +12,11 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// session is one run of the embedded server, or of a connection to others.
+// session is one run of the embedded server, or one connection to external servers.
 type session struct {
 	server      *server.Server // nil for external servers
-	log         *serverLog     // of that server
-	servers     string         // their URL
+	log         *serverLog     // the embedded server's log
+	servers     string         // the URL of the external servers
 	conn        *nats.Conn
 	js          jetstream.JetStream
 	incarnation string
@@ -61,8 +61,8 @@ func (run *session) failure() error {
 	return nil
 }
 
-// writeError returns the error of a write or sync that has failed in the embedded server. After one,
-// the server responds to no publish until it is restarted, even if the disk works again.
+// writeError returns the error of a write or sync that has failed in the embedded server. After such a failure, the server
+// responds to no publish until it is restarted, even if the disk works again.
 func (run *session) writeError(stream string) error {
 	if run.server == nil {
 		return nil
@@ -81,7 +81,7 @@ func (run *session) waitsForDisk(err error) bool {
 	return run.server != nil && errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, ErrBroken)
 }
 
-// stop ends the session. The error is that of the ledger.
+// stop ends the session. It returns an error only if closing the ledger fails.
 func (run *session) stop() error {
 	if run.conn != nil {
 		run.conn.Close()

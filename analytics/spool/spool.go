@@ -52,11 +52,11 @@ type Options struct {
 	// MaxBytes limits the size of the stream; default 8 GiB. See retention.go for what is deleted
 	// near the limit, and when writes are rejected.
 	MaxBytes int64
-	// MaxAge is how long events are kept that every known reader has stored; default six days, at
-	// least 72 h. Others are kept longer. They leave the files within another day (trim.go).
+	// MaxAge is how long the spool keeps events that every known reader has stored; default six days, at least 72 h. Other events
+	// are kept longer. Deleted events are removed from the files within another day (trim.go).
 	MaxAge time.Duration
-	// Clock returns the time by which events are old, or an error while the clock may be wrong; default:
-	// the clock is right.
+	// Clock returns the time from which the age of events is measured, or an error while the clock may be wrong. The default
+	// trusts the system clock.
 	Clock func(now time.Time) (time.Time, error)
 	// MinFree is the disk space that the stream leaves free, so that the catalog's files can still
 	// grow; default 256 MiB. To keep it free, stored messages are removed, and then writes are
@@ -74,10 +74,9 @@ type Options struct {
 	// the connection is rejected. Required with Listen.
 	Identify func(*tls.ConnectionState) (node string, err error)
 
-	// URL has the addresses of external JetStream servers to use instead of the embedded one,
-	// separated by commas. Credentials is the path of a file with a user's JWT and key, if the
-	// servers require one. Replicas is the number of servers that store the stream; default 1.
-	// MinFree, Sync and Listen are then ignored.
+	// URL lists the addresses of external JetStream servers to use instead of the embedded one, separated by commas. Credentials
+	// is the path of a file with a user's JWT and key, if the servers require one. Replicas is the number of servers that store
+	// the stream; default 1. MinFree, Sync and Listen are then ignored.
 	URL         string
 	Credentials string
 	Replicas    int
@@ -131,7 +130,7 @@ type Spool struct {
 	lifecycle sync.Mutex // guards starting and stopping the server
 	closed    bool
 	failures  int // starts in a row that failed
-	port      int // that the server has selected before such a stop, and other nodes know
+	port      int // the server's port before a deliberate stop; reused, because other nodes know it
 
 	// Used by Serve alone:
 	aged        time.Time // when messages were last removed by age
@@ -144,8 +143,8 @@ type Spool struct {
 	unsaved   bool            // readers have changed since they were saved
 	saved     time.Time
 	state     jetstream.StreamState
-	oldest    time.Time // of the oldest message that no reader has, or zero
-	oldestOf  uint64    // its sequence
+	oldest    time.Time // time of the oldest message that no reader has stored, or zero
+	oldestOf  uint64    // sequence of that message
 	uncertain string    // batch whose last publish may or may not have succeeded
 }
 

@@ -99,7 +99,7 @@ func (s *Spool) recoverHistory(info *jetstream.StreamInfo) History {
 	return history
 }
 
-// lastLedger returns what the ledger of the last run says. ok is false if there is none.
+// lastLedger reads the ledger of the previous run. ok is false if there is no readable ledger.
 func (s *Spool) lastLedger() (h History, acknowledged uint64, ok bool) {
 	if s.opts.URL != "" {
 		return History{}, 0, false

@@ -68,8 +68,8 @@ func syncIfRecent(path string, entry fs.DirEntry) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// blocks follows the numbered files in which the server stores messages. The server syncs a new
-// file, but not its directory, and POSIX lets a power failure take such a file away.
+// blocks tracks the numbered files in which the server stores messages, in order to sync their directory. The server syncs a new
+// file but not its directory, so under POSIX, a power failure could make the file disappear.
 type blocks struct {
 	dir     string
 	syncDir func(dir string) error
@@ -81,8 +81,8 @@ type blocks struct {
 
 const unknownSize = -1
 
-// forgetSize is called after a failed write. That may have made the file grow, so growth doesn't show that the next
-// message is in the same file.
+// forgetSize is called after a failed write, which may have made the newest file grow. [blocks.syncName] must not take that growth
+// as proof that the next message went to the same file.
 func (b *blocks) forgetSize() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

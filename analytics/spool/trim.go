@@ -12,22 +12,22 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// A deleted message stays readable in its file for as long as that has a newer one. A busy node fills a file within hours,
-// but a quiet one may write to the same file for years, with values that were erased long ago. The server can overwrite a
-// message, but writes the whole file again for each. So the spool stops the server for a moment, and cuts the deleted
-// messages off the beginning of the file, as the server does itself when they take megabytes.
+// A deleted message stays readable on disk for as long as its file contains a newer message. A busy node fills a file within
+// hours, but a quiet node may write to the same file for years, and keep values that were erased long ago. The server can
+// overwrite a message, but rewrites the whole file each time. So the spool stops the server for a moment, and cuts the deleted
+// messages off the beginning of the file. The server does the same, but only once they take up megabytes.
 
 // trimDelay is how much longer than MaxAge a deleted message may stay in its file, and so the least time between two stops.
 const trimDelay = 23 * time.Hour
 
 const (
 	timedHead = recordHead + 8 // the sequence of a record is followed by its time in nanoseconds
-	// markerBits are set in the sequence of a record that only says that a message was deleted.
+	// markerBits are set in the sequence of a record that isn't a message, but marks a deletion.
 	markerBits = ^uint64(sequenceMask)
 )
 
-// deletedHead returns the size of a file's records before the message first, and the time of the oldest message among
-// them. The size is zero if there is no such message, or if the file is damaged.
+// deletedHead returns the size of the records that precede the message with the sequence first, and the time of the oldest message
+// among them. The size is zero if that message isn't in the file, no message precedes it, or the file is damaged.
 func deletedHead(data []byte, first uint64) (size int, oldest time.Time) {
 	for len(data)-size >= timedHead {
 		record := data[size:]
@@ -50,14 +50,15 @@ func deletedHead(data []byte, first uint64) (size int, oldest time.Time) {
 	return 0, time.Time{}
 }
 
-// trim removes deleted messages from the stream's first file if they are due. Later files have none.
+// trim removes deleted messages from the stream's first file, once the oldest is older than MaxAge plus trimDelay. Later files
+// contain no deleted messages.
 func (s *Spool) trim(ctx context.Context, run *session) error {
 	if run.server == nil || time.Since(s.trimChecked) < ageInterval {
 		return nil
 	}
 	now, err := s.opts.Clock(time.Now())
 	if err != nil {
-		return nil // Options.Clock reports it
+		return nil // the clock logs its own doubt
 	}
 	s.trimChecked = time.Now()
 
@@ -82,7 +83,7 @@ func (s *Spool) trim(ctx context.Context, run *session) error {
 	return s.whileStopped(ctx, run, func() error { return trimFile(path, first) })
 }
 
-// trimFile replaces a file by its part from the message first. The server must not run.
+// trimFile rewrites a file so that it begins at the message with the sequence first. The server must be stopped.
 func trimFile(path string, first uint64) error {
 	leftByCrash, _ := filepath.Glob(filepath.Join(filepath.Dir(path), ".*.blk.*"))
 	for _, name := range leftByCrash {
@@ -115,6 +116,6 @@ func (s *Spool) whileStopped(ctx context.Context, run *session, f func() error) 
 	s.stop()
 	err := f()
 
-	// A node that shuts down still has its last events to append.
+	// Start the server even if ctx has ended, because a node that shuts down must still append its last events.
 	return errors.Join(err, s.start(context.WithoutCancel(ctx)))
 }

@@ -13,19 +13,19 @@ type CopyInfo struct {
 	Node     string   `json:"node"` // name of the node that made it
 	Shortfall
 
-	// Retention is that of the store; zero means forever. It is nil if an earlier release made the copy.
+	// Retention is the copied store's retention; zero means forever. It is nil if an earlier release made the copy.
 	Retention *time.Duration `json:"retention,omitempty"`
 	// History describes which events the copy has, for package peers. It is nil if an earlier release made the copy.
 	History json.RawMessage `json:"history,omitempty"`
 }
 
-// EarlierBackup is a backup whose events a new one must have before it may replace it.
+// EarlierBackup identifies an existing backup. A new backup may replace it only if the new backup contains all its events.
 type EarlierBackup struct {
-	Name    string          `json:"name"`    // of its file
+	Name    string          `json:"name"`    // the backup's file name
 	History json.RawMessage `json:"history"` // see [CopyInfo]
 }
 
-// Shortfall says which acknowledged events a backup lacks, or may lack. The zero value means none.
+// Shortfall describes which acknowledged events a backup lacks, or may lack. The zero value means that nothing is missing.
 type Shortfall struct {
 	Lacks string   `json:"lacks,omitempty"` // events that its store was known to lack
 	Away  []string `json:"away,omitempty"`  // names of the nodes whose streams couldn't be reached
@@ -47,7 +47,7 @@ func (s Shortfall) Warnings() (list []string) {
 	return list
 }
 
-// HalfBackup is a backup that was to have the statistics, and couldn't have all of them.
+// HalfBackup records a backup that should have included the statistics, but lacks some or all of them.
 type HalfBackup struct {
 	Time  time.Time `json:"time"`
 	Cause string    `json:"cause"`
@@ -63,14 +63,14 @@ type Contents struct {
 	Summary Summary `json:"summary,omitzero"` // zero from nodes of earlier releases
 }
 
-// Summary tells people what a store, or a copy of it, has.
+// Summary is an overview of a store or its copy, to show to users.
 type Summary struct {
 	Events    int64 `json:"events"`    // rows
-	Downloads int64 `json:"downloads"` // as reports count them, with those of expired days
+	Downloads int64 `json:"downloads"` // as reports count them, including expired days
 
 	// First and Last are the first and last day with events or totals, or zero.
 	First time.Time `json:"first,omitzero"`
 	Last  time.Time `json:"last,omitzero"`
 
-	ExpiredDays int64 `json:"expired_days,omitempty"` // of which only totals are left
+	ExpiredDays int64 `json:"expired_days,omitempty"` // days of which only totals are left
 }

@@ -1,6 +1,6 @@
-// Package status has the types in which a node describes its analytics: the state of recording and storage, and
-// the contents of a copy of the store. The command line decodes them from responses of the API, so this package must
-// not import DuckDB or NATS. Other releases read their JSON.
+// Package status defines the types in which a node describes its analytics: the state of recording and storage, and the contents
+// of a copy of the store. The command line decodes them from responses of the API, so this package must not import DuckDB or NATS.
+// Other releases read their JSON.
 package status
 
 import (
@@ -33,7 +33,7 @@ type Store struct {
 	Bytes  int64     `json:"bytes"` // on disk, without files of old events
 	Error  string    `json:"error,omitempty"`
 
-	FirstDay time.Time `json:"first_day,omitzero"` // with events or totals
+	FirstDay time.Time `json:"first_day,omitzero"` // the first day with events or totals
 
 	// Files of old events, and their rows. MissingFiles are recorded, but don't exist or are
 	// damaged.
@@ -42,22 +42,22 @@ type Store struct {
 	FileBytes    int64 `json:"file_bytes,omitempty"`
 	MissingFiles int   `json:"missing_files,omitempty"`
 
-	MissingMonths []string `json:"missing_months,omitempty"` // of the missing files, such as 2026-03
-	MissingFile   string   `json:"missing_file,omitempty"`   // the path of the first one
+	MissingMonths []string `json:"missing_months,omitempty"` // the months of the missing files, such as 2026-03
+	MissingFile   string   `json:"missing_file,omitempty"`   // the path of the first missing file
 
 	Bucket    *Archive `json:"bucket,omitempty"`     // nil: none
-	HoldsRows bool     `json:"holds_rows,omitempty"` // it deletes events only once its archive has sealed them
+	HoldsRows bool     `json:"holds_rows,omitempty"` // events are deleted only once the archive has sealed them
 
 	Retention   time.Duration `json:"retention"` // in force; zero: forever
 	Shortenings []Shortening  `json:"shortenings,omitempty"`
 }
 
-// Shortening is a shorter retention that waits for its delay.
+// Shortening is a shorter retention that is set, but doesn't apply until its delay has passed.
 type Shortening struct {
 	Setting string `json:"setting"` // retention or archive-retention
 	retention.Change
 
-	// It will delete this many events, which are older than Before. -1: they couldn't be counted.
+	// Events is the number of events older than Before, which the change will delete. It is -1 if they couldn't be counted.
 	Events int64     `json:"events"`
 	Before time.Time `json:"before"`
 }
@@ -73,18 +73,18 @@ type Stream struct {
 	Updated    time.Time `json:"updated,omitzero"`
 	Error      string    `json:"error,omitempty"` // why reading has stopped
 
-	// Destroyed is the part of Lost and Unreadable that the spool hasn't deleted on purpose, so a damaged
-	// file or a power failure took it. DestroyedAt is when the last of these messages was noticed.
+	// Destroyed counts the messages in Lost and Unreadable that the spool didn't delete on purpose: a damaged file or a power
+	// failure destroyed them. DestroyedAt is when the last such message was noticed.
 	Destroyed   int64     `json:"destroyed,omitempty"`
 	DestroyedAt time.Time `json:"destroyed_at,omitzero"`
 
 	// Segments are the stream's incarnations when it was last opened, or nil if it hasn't been opened yet.
 	Segments []Segment `json:"-"`
-	// End is its last sequence at that time.
+	// End is the stream's last sequence when it was last opened.
 	End uint64 `json:"-"`
 }
 
-// HasBacklog reports whether messages are being read that the stream already had when it was opened.
+// HasBacklog reports whether the reader is still working through messages that were waiting when it opened the stream.
 func (s Stream) HasBacklog() bool { return s.Error == "" && s.Pending > 0 && s.Sequence < s.End }
 
 // CatchUp describes what a store lacks, and what is done about it.
@@ -99,13 +99,13 @@ type CatchUp struct {
 // Archive is the state of the copy of the events in a bucket.
 type Archive struct {
 	Files   int       `json:"files"`            // complete files of months in the bucket
-	Pending int       `json:"pending"`          // missing ones
-	Updated time.Time `json:"updated,omitzero"` // last time that nothing was missing since the start
-	Error   string    `json:"error,omitempty"`  // of the last attempt
+	Pending int       `json:"pending"`          // month files that aren't in the bucket yet
+	Updated time.Time `json:"updated,omitzero"` // when this process last found the archive complete
+	Error   string    `json:"error,omitempty"`  // why the last attempt failed
 
-	FailingSince time.Time `json:"failing_since,omitzero"` // since when each attempt has had an Error
+	FailingSince time.Time `json:"failing_since,omitzero"` // start of the current series of failed attempts
 
-	Retention *time.Duration `json:"retention,omitempty"` // if it is longer than the node's; zero: forever
+	Retention *time.Duration `json:"retention,omitempty"` // set if it is longer than the node's; zero: forever
 
 	TableError string   `json:"table_error,omitempty"`     // why the table wasn't updated in the last complete round
 	Sealed     []string `json:"sealed_months,omitempty"`   // months such as 2026-03, whose events only the archive has

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Coverage says how much of a network database the built-in list has a type for.
+// Coverage describes how many of a database's networks have a type in the built-in list.
 type Coverage struct {
-	Networks   int          // all in the database
+	Networks   int          // number of networks in the database
 	Addresses  uint64       // IPv4 addresses of all networks
 	Unlabelled []Autonomous // the networks without a type, largest first
 }

@@ -51,7 +51,7 @@ var (
 	domainPaths   = [][]any{{"domain"}} // IPinfo; MaxMind's "traits.domain" is of the host, not of its owner
 	userTypePaths = [][]any{{"traits", "user_type"}, {"user_type"}, {"type"}}
 
-	// IPinfo's fields of the holder, which say nothing about its customers.
+	// IPinfo's fields for the holder of an autonomous system. They don't describe the holder's customers.
 	holderDomainPaths = [][]any{{"as_domain"}}
 	holderTypePaths   = [][]any{{"as_type"}}
 )
@@ -84,7 +84,7 @@ func decode(from maxminddb.Result) (Result, error) {
 
 type decoder struct {
 	from maxminddb.Result
-	err  error // the first
+	err  error // the first error
 }
 
 // get decodes the value at the path into v, a pointer to a pointer.

@@ -35,7 +35,7 @@ type file struct {
 
 // fileState is the result of the last attempt to read a file.
 type fileState struct {
-	db   *database   // the last one that could be read, or nil
+	db   *database   // the last version that could be read, or nil
 	info os.FileInfo // nil: there was no file
 	err  error
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// FreeOrigins returns the origins of the free databases for the files of countries and of networks. It leaves out a
-// file with another kind of database, which may be bought or have cities, and returns an error for it.
+// FreeOrigins returns where to download the free databases for the files country and asn. If a file contains another kind of
+// database, which may be paid for or more detailed, FreeOrigins leaves the file out and returns an error for it.
 func FreeOrigins(country, asn string) ([]Origin, error) {
 	if country == asn {
 		return nil, fmt.Errorf("%s can't hold both free databases: set --geo-country-url to update it", country)
@@ -34,8 +34,8 @@ func FreeOrigins(country, asn string) ([]Origin, error) {
 	return origins, errors.Join(errs...)
 }
 
-// isReplaceable reports whether a free database loses nothing that an installed one has. The last two types are
-// those that `make geo` of earlier releases installed.
+// isReplaceable reports whether an installed database can be replaced by the free database without losing detail. Both arguments
+// are database types. `make geo` in earlier releases installed the types "tallygate-asn" and "country ipvall".
 func isReplaceable(installed, free string) bool {
 	installed = strings.ToLower(installed)
 	return installed == "" || strings.HasPrefix(installed, free) || installed == "tallygate-asn" || installed == "country ipvall"

@@ -39,8 +39,8 @@ type Result struct {
 
 	ASN          uint32
 	Organization string // the organization that uses the network, or else the one that announces it
-	Customer     bool   // Organization isn't the one that announces it
-	Domain       string // of the organization
+	Customer     bool   // Organization uses the network, but doesn't announce it
+	Domain       string // the organization's domain
 	UserType     string // as the database writes it: "hosting", "residential", …
 }
 
@@ -72,7 +72,7 @@ type Options struct {
 
 // Databases are the open files. It is safe for concurrent use.
 type Databases struct {
-	files []*file // for countries first; one if it serves both
+	files []*file // the file for countries, then the file for networks if it is a different file
 	log   *slog.Logger
 }
 
@@ -165,7 +165,7 @@ type Database struct {
 	Credit *Credit   `json:"credit,omitempty"` // attribution that the provider requires
 }
 
-// Status returns the state of the files that are in use, and of those that can't be.
+// Status returns the state of each file that is in use or has failed to load.
 func (d *Databases) Status() []Database {
 	var out []Database
 	for _, f := range d.files {

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	maxDatabase = 4 << 30 // bytes; the largest on the market have about one and a half
-	partSuffix  = ".new-" // of a download in progress, before a random number
+	maxDatabase = 4 << 30 // bytes; the largest databases on the market have about 1.5 GiB
+	partSuffix  = ".new-" // marks a download in progress; a random number follows
 )
 
 // replace checks the database in the response, and then replaces the file with it.
@@ -50,7 +50,7 @@ func (o Origin) replace(resp *http.Response) (err error) {
 		return err
 	}
 
-	// The time of the file is that of its origin, for the next If-Modified-Since.
+	// Give the file the server's modification time, for the next If-Modified-Since.
 	if modified, err := http.ParseTime(resp.Header.Get("Last-Modified")); err == nil {
 		if err := os.Chtimes(f.Name(), modified, modified); err != nil {
 			return err
@@ -65,7 +65,8 @@ func (o Origin) replace(resp *http.Response) (err error) {
 	return o.saveReceipt()
 }
 
-// removeAbandonedParts deletes what killed downloads have left. Younger files may belong to another process.
+// removeAbandonedParts deletes the temporary files of killed downloads. It keeps files younger than fetchTimeout, because another
+// process may still be writing them.
 func (o Origin) removeAbandonedParts() {
 	dir := filepath.Dir(o.File)
 	entries, _ := os.ReadDir(dir) // the download reports what is wrong with the directory
@@ -78,8 +79,8 @@ func (o Origin) removeAbandonedParts() {
 	}
 }
 
-// credit saves the provider's attribution if the database doesn't contain it, and otherwise removes
-// that of the previous database.
+// credit saves the provider's attribution next to the database if only the URL names the provider. Otherwise, it deletes any
+// attribution that was saved for the previous database.
 func (o Origin) credit(m maxminddb.Metadata) error {
 	file := o.File + creditSuffix
 	if credit := creditIn(o.URL); creditOf(m) == nil && credit != nil {
@@ -115,12 +116,12 @@ func unpack(to io.Writer, download io.Reader) error {
 		return fmt.Errorf("is larger than %d bytes", int64(maxDatabase))
 	}
 
-	// The checksum of gzip follows the rest of the archive.
+	// Read to the end, so that gzip verifies its checksum.
 	_, err = io.Copy(io.Discard, io.LimitReader(content, maxDatabase))
 	return err
 }
 
-// findDatabase returns the first database in a tar archive, or content itself if it isn't one.
+// findDatabase returns the first database in a tar archive. If content isn't a tar archive, it returns content.
 func findDatabase(content *bufio.Reader) (io.Reader, error) {
 	if head, _ := content.Peek(262); len(head) < 262 || string(head[257:]) != "ustar" { // POSIX.1-1988, the magic of a header
 		return content, nil

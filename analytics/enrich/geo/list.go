@@ -16,7 +16,7 @@ import (
 //go:embed networks.tsv
 var networksFile string
 
-// listTypes has the types by their codes in the list, which are short to keep the binary small.
+// listTypes maps the codes in the list to network types. The codes are short to keep the binary small.
 var listTypes = map[string]string{"biz": Business, "edu": Education, "gov": Government, "isp": ISP, "host": Hosting, "none": Other}
 
 // listedNetwork is a line of the list.
@@ -25,7 +25,7 @@ type listedNetwork struct {
 	kind string
 }
 
-// listedNetworks has the valid lines of the list, which is sorted by ASN.
+// listedNetworks returns the valid lines of the list, sorted by ASN.
 var listedNetworks = sync.OnceValue(func() []listedNetwork {
 	list := make([]listedNetwork, 0, strings.Count(networksFile, "\n"))
 	for line := range strings.Lines(networksFile) {

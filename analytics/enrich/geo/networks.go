@@ -54,8 +54,8 @@ func (r *Result) Network() (kind, company, domain, confidence string) {
 		return kind, "", "", ""
 	}
 
-	// A database calls an academic backbone "education". Its holder downloads nothing, but a university that the database
-	// names within it does.
+	// A database may label an academic backbone as "education", but the backbone's operator isn't the one who downloads. So for a
+	// network listed as Other, only a customer that the database names, such as a university, counts as a company.
 	if !r.Customer && Listed(r.ASN) == Other {
 		return Other, "", "", ""
 	}

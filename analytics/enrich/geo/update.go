@@ -26,12 +26,12 @@ type Origin struct {
 	File string // path of the database
 }
 
-// Month is what stands for a month in the URL of an [Origin].
+// Month is the placeholder for the month in the URL of an [Origin].
 const Month = "{month}"
 
 const (
 	fetchTimeout = 30 * time.Minute
-	stallTimeout = 2 * time.Minute // without a byte
+	stallTimeout = 2 * time.Minute // how long a download may receive nothing
 	maxRedirects = 10
 )
 
@@ -55,8 +55,7 @@ func (o Origin) Update(ctx context.Context, now time.Time) (d Database, changed 
 	return o.update(ctx, now, func(int64, int64) {})
 }
 
-// update also reports the progress of a download, in bytes as they are transferred. total
-// is -1 if the server doesn't say.
+// update is [Origin.Update] with a function that receives the progress in bytes. total is -1 if the server sends no length.
 func (o Origin) update(ctx context.Context, now time.Time, progress func(received, total int64)) (d Database, changed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
@@ -119,7 +118,7 @@ func (o Origin) requestLatest(ctx context.Context, now time.Time) (*http.Respons
 	if resp.StatusCode != http.StatusNotFound && resp.StatusCode != http.StatusForbidden {
 		return resp, nil
 	}
-	_ = resp.Body.Close() // of an error page
+	_ = resp.Body.Close() // only an error page
 
 	endOfPrevious := now.AddDate(0, 0, -now.UTC().Day())
 	return o.requestNewer(ctx, urlOf(endOfPrevious))
@@ -141,8 +140,8 @@ func (o Origin) saveReceipt() error {
 	return durable.ReplaceReadable(o.File+receiptSuffix, []byte(o.receipt(info)))
 }
 
-// installedVersion returns when the origin modified the database that the file has. It returns false if the file's time says
-// nothing about that: the file is damaged, was copied there, or came from another URL.
+// installedVersion returns when the server last modified the installed database. It returns false if the file's modification time
+// can't be trusted, because the file is damaged, was copied there, or came from another URL.
 func (o Origin) installedVersion() (time.Time, bool) {
 	info, err := os.Stat(o.File)
 	if err != nil {
@@ -166,7 +165,7 @@ func (o Origin) requestNewer(ctx context.Context, address string) (*http.Respons
 
 	// MaxMind limits the downloads per day, and doesn't count HEAD requests.
 	if resp, err := o.request(ctx, http.MethodHead, address, installed); err == nil {
-		_ = resp.Body.Close() // it is empty
+		_ = resp.Body.Close() // the response to HEAD has no body
 		modified, err := http.ParseTime(resp.Header.Get("Last-Modified"))
 		if resp.StatusCode == http.StatusOK && err == nil && !modified.After(installed) {
 			resp.StatusCode = http.StatusNotModified

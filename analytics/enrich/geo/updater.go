@@ -17,8 +17,8 @@ import (
 const (
 	updateEvery = 24 * time.Hour
 	firstRetry  = time.Hour        // doubles with each failure, because providers limit the downloads per day
-	askEvery    = 5 * time.Second  // for a change of [Updater.Free]
-	firstAfter  = 10 * time.Minute // if no file is missing, so that a node that restarts repeatedly sends no requests
+	askEvery    = 5 * time.Second  // how often [Updater.Free] is checked for a change
+	firstAfter  = 10 * time.Minute // delay of the first update if no file is missing, so that a crash loop sends no requests
 )
 
 // Free databases, used if no others are configured: IP to Country Lite and IP to ASN Lite by DB-IP
@@ -30,10 +30,11 @@ const (
 
 // Updater keeps the databases that have a URL up to date. It is safe for concurrent use.
 type Updater struct {
-	// Free reports whether it may also keep the files without a URL up to date, as [FreeOrigins] allows. Nil: no. Set it before Serve.
+	// Free reports whether files without a URL may be updated from the free databases; see [FreeOrigins]. If Free is nil, they may
+	// not. Set it before calling Serve.
 	Free func() bool
 
-	origins   [2]Origin // of countries and of networks
+	origins   [2]Origin // the country database, then the network database
 	databases *Databases
 	log       *slog.Logger
 	asked     chan struct{}
@@ -59,8 +60,8 @@ func NewUpdater(log *slog.Logger, databases *Databases, country, asn Origin) *Up
 	}
 }
 
-// Fetch starts to download the missing databases: from their URLs, or free ones if they have
-// none. [Updater.State] reports the progress.
+// Fetch starts to download the missing databases: each from its URL or, without a URL, from the free provider. [Updater.State]
+// reports the progress.
 func (u *Updater) Fetch() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -127,7 +128,7 @@ func (u *Updater) mayUseFree() bool { return u.Free != nil && u.Free() }
 func (u *Updater) regularOrigins() (origins []Origin) {
 	var free []Origin
 	if u.mayUseFree() {
-		free, _ = FreeOrigins(u.origins[0].File, u.origins[1].File) // other databases stay, and are reported once they are old
+		free, _ = FreeOrigins(u.origins[0].File, u.origins[1].File) // other kinds of databases are kept, with a warning once stale
 	}
 
 	for _, o := range u.origins {
@@ -142,7 +143,7 @@ func (u *Updater) regularOrigins() (origins []Origin) {
 	return origins
 }
 
-// downloadMissing gets the missing databases, from their URLs or else the free ones.
+// downloadMissing downloads each missing database from its URL or, without a URL, from the free provider.
 func (u *Updater) downloadMissing(ctx context.Context) {
 	var errs []error
 	free := [...]string{freeCountry, freeASN}
