@@ -130,7 +130,10 @@ func month(t time.Time) (name string, until time.Time) {
 // saltGrace after its end.
 func (s *Salts) check(month string) error {
 	from, err := time.Parse("2006-01", month)
-	if now := s.now(); err != nil || now.Before(from.Add(-saltAhead-saltGrace)) || !now.Before(from.AddDate(0, 1, 0).Add(saltGrace)) {
+	now := s.now()
+	isTooEarly := now.Before(from.Add(-saltAhead - saltGrace))
+	isOver := !now.Before(from.AddDate(0, 1, 0).Add(saltGrace))
+	if err != nil || isTooEarly || isOver {
 		return fmt.Errorf("%w: %s", ErrMonth, month)
 	}
 	return nil
@@ -242,7 +245,10 @@ func (s *Salts) cleanUp(t time.Time) error {
 		s.unsaved = err != nil
 		errs = append(errs, err)
 	}
-	if by, err := s.clock(t); err != nil || by.Before(until.AddDate(0, -1, 0)) {
+
+	trustedTime, doubt := s.clock(t)
+	monthHasBegun := doubt == nil && !trustedTime.Before(until.AddDate(0, -1, 0))
+	if !monthHasBegun {
 		return errors.Join(errs...)
 	}
 	used, err := list(s.dir, saltPrefix)
@@ -250,7 +256,11 @@ func (s *Salts) cleanUp(t time.Time) error {
 	errs = append(errs, err, kerr)
 	for _, path := range append(used, kept...) {
 		period := strings.TrimPrefix(filepath.Base(path), saltPrefix)
-		if path == s.path(name) || path == s.path(after) || filepath.Dir(path) != s.dir && s.check(period[:min(len(period), len(name))]) == nil {
+		isCurrentOrNext := path == s.path(name) || path == s.path(after)
+		inVault := filepath.Dir(path) != s.dir
+		fileMonth := period[:min(len(period), len(name))] // in the vault, a hash follows the month
+		votersNeedIt := inVault && s.check(fileMonth) == nil
+		if isCurrentOrNext || votersNeedIt {
 			continue
 		}
 		if err := destroy(path); err != nil {
