@@ -145,54 +145,48 @@ type Result struct {
 
 // Write writes an export to w. If it fails at the beginning, nothing is written. After a later
 // error, the export is incomplete, and the caller must indicate that.
-func (e *Exporter) Write(ctx context.Context, w io.Writer, q Query) (result Result, err error) {
+func (e *Exporter) Write(ctx context.Context, w io.Writer, q Query) (Result, error) {
 	if e.opts.Store == nil {
-		return result, ErrDisabled
+		return Result{}, ErrDisabled
 	}
-	if !q.Scheduled {
+
+	releaseRunning, releaseAll, err := e.admit(ctx, q.Scheduled)
+	if err != nil {
+		return Result{}, err
+	}
+	defer releaseAll()
+
+	start := time.Now()
+	rows, err := e.send(ctx, w, q, releaseRunning)
+	return Result{Rows: rows, Elapsed: time.Since(start)}, err
+}
+
+// admit takes the slots for an export. A user's export needs a sending slot and a running slot, and gets [ErrBusy] unless both
+// are free. A scheduled export needs only a running slot, and waits for it.
+//
+// The caller must call releaseAll at the end, and may free the running slot earlier with releaseRunning.
+func (e *Exporter) admit(ctx context.Context, scheduled bool) (releaseRunning, releaseAll func(), err error) {
+	releaseSending := func() {}
+	if !scheduled {
 		select {
 		case e.sending <- struct{}{}:
-			defer func() { <-e.sending }()
+			releaseSending = func() { <-e.sending }
 		default:
-			return result, ErrBusy
+			return nil, nil, ErrBusy
 		}
 	}
-	release, err := e.acquire(ctx, q.Scheduled)
+
+	releaseRunning, err = e.acquire(ctx, scheduled)
 	if err != nil {
-		return result, err
+		releaseSending()
+		return nil, nil, err
 	}
-	defer release()
-	start := time.Now()
-	defer func() { result.Elapsed = time.Since(start) }()
-	ctx, done := e.opts.Store.Disposable(ctx)
-	defer done()
-	out, err := newOutbox(e.opts.Dir)
-	if err != nil {
-		return result, err
+
+	releaseAll = func() {
+		releaseRunning()
+		releaseSending()
 	}
-	defer func() { err = errors.Join(err, out.close()) }()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	sent := make(chan error, 1)
-	go func() {
-		err := out.send(ctx, w)
-		if err != nil {
-			cancel(err) // the client is gone, so stop the export
-		}
-		sent <- err
-	}()
-	defer func() { // also after a panic, since w must not be used later
-		if err != nil {
-			cancel(err)
-		}
-		out.update(0, true)
-		release()
-		if serr := <-sent; err == nil {
-			err = serr
-		}
-	}()
-	result.Rows, err = e.write(ctx, out, q)
-	return result, err
+	return releaseRunning, releaseAll, nil
 }
 
 // acquire takes one of the [Options.Running] slots. If no slot is free, it returns [ErrBusy] unless wait is true. release may be
@@ -213,6 +207,26 @@ func (e *Exporter) acquire(ctx context.Context, wait bool) (release func(), err 
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// send writes an admitted export to w through an [outbox]. It calls releaseRunning as soon as it has finished reading the store,
+// so that a slow client doesn't hold up other exports.
+func (e *Exporter) send(ctx context.Context, w io.Writer, q Query, releaseRunning func()) (rows int64, err error) {
+	ctx, done := e.opts.Store.Disposable(ctx)
+	defer done()
+
+	out, err := newOutbox(e.opts.Dir)
+	if err != nil {
+		return 0, err
+	}
+
+	ctx, finish := out.startSending(ctx, w)
+	defer func() { // also after a panic, because w must not be used once send has ended
+		releaseRunning()
+		err = finish(err)
+	}()
+
+	return e.write(ctx, out, q)
 }
 
 func (e *Exporter) write(ctx context.Context, w io.Writer, q Query) (rows int64, err error) {

@@ -1,6 +1,7 @@
 package exports
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +42,32 @@ func (o *outbox) update(n int, ended bool) {
 	o.written, o.ended = o.written+int64(n), o.ended || ended
 	o.mu.Unlock()
 	loop.Wake(o.changed)
+}
+
+// startSending copies the outbox to w in the background. The returned context ends if sending fails.
+//
+// The caller must call finish once, with the result of writing to the outbox. finish waits until everything is sent, or stops
+// sending if writeErr isn't nil. It then deletes the file, and returns writeErr or else the error of sending.
+func (o *outbox) startSending(ctx context.Context, w io.Writer) (_ context.Context, finish func(writeErr error) error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	sent := make(chan error, 1)
+	go func() {
+		err := o.send(ctx, w)
+		if err != nil {
+			cancel(err) // the rest can't be delivered, so stop the export
+		}
+		sent <- err
+	}()
+
+	return ctx, func(writeErr error) error {
+		defer cancel(nil)
+		if writeErr != nil {
+			cancel(writeErr)
+		}
+		o.update(0, true)
+		sendErr := <-sent
+		return errors.Join(cmp.Or(writeErr, sendErr), o.close())
+	}
 }
 
 // send copies the file to w as it grows, until writing has ended and everything is sent.
