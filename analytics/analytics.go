@@ -309,7 +309,8 @@ func (a *Analytics) Subscribe() (events <-chan report.Latest, cancel func()) {
 // Expired reports whether new events with the given time are dropped, because they are older than the
 // retention. A node without a readable store asks another one.
 func (a *Analytics) Expired(t time.Time) bool {
-	if a.store != nil && a.store.Err() == nil || a.expired == nil {
+	hasReadableStore := a.store != nil && a.store.Err() == nil
+	if hasReadableStore || a.expired == nil {
 		return a.store != nil && a.store.Expired(t)
 	}
 	return a.expired.Contains(t)

@@ -62,7 +62,11 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 				only.Stored, only.Events = !a.catchUp.TotalsAreIn(ctx, stored, other), 0
 			}
 		}
-		if only.Batches == 0 && (!only.Stored || only.Unreadable) || loop.Sleep(ctx, 100*time.Millisecond) != nil {
+		awaitsCopyOfStore := only.Stored && !only.Unreadable // an unreadable store can't be copied
+		if only.Batches == 0 && !awaitsCopyOfStore {
+			break
+		}
+		if err := loop.Sleep(ctx, 100*time.Millisecond); err != nil {
 			break
 		}
 	}

@@ -184,7 +184,9 @@ func (r *Reader) commit(ctx context.Context, batch []received) error {
 			r.log.Error("cannot store events; retrying", "err", err, "messages", len(part))
 		}
 		r.update(func(s *status.Stream) { s.Error = "write events: " + err.Error() })
-		if len(part) == 1 && failures >= maxMessageTries && part[0].message.Unreadable == nil && !isStoreError(err) {
+		keepsFailingAlone := len(part) == 1 && failures >= maxMessageTries
+		isAlreadyUnreadable := part[0].message.Unreadable != nil
+		if keepsFailingAlone && !isAlreadyUnreadable && !isStoreError(err) {
 			aside := part[0].message
 			aside.Events, aside.Unreadable, aside.Reason = nil, part[0].payload, err.Error()
 			if result, err := r.opts.Store.Write(ctx, []store.Message{aside}); err == nil {
@@ -208,8 +210,11 @@ func isStoreError(err error) bool {
 	if errors.Is(err, store.ErrUnavailable) || errors.Is(err, errInterrupted) {
 		return true
 	}
-	if de, ok := errors.AsType[*duckdb.Error](err); ok && (de.Type == duckdb.ErrorTypeIO || de.Type == duckdb.ErrorTypeTransaction || de.Type == duckdb.ErrorTypeOutOfMemory) {
-		return true
+	if fault, ok := errors.AsType[*duckdb.Error](err); ok {
+		switch fault.Type {
+		case duckdb.ErrorTypeIO, duckdb.ErrorTypeTransaction, duckdb.ErrorTypeOutOfMemory:
+			return true
+		}
 	}
 	text := err.Error()
 	return strings.Contains(text, "Failed to commit") || strings.Contains(text, "No space left") || strings.Contains(text, "IO Error") ||

@@ -27,8 +27,12 @@ func (r *Rules) labelNetwork(e *event.Event) {
 	recordedType := e.NetworkType
 	if entry := r.networks[e.ASN]; entry != nil {
 		Override(e, entry, &found)
-	} else if kind, company, domain, confidence := found.Network(); followsList || recordedType == "" && kind != "" {
-		e.NetworkType, e.Company, e.CompanyDomain, e.Confidence = kind, company, domain, confidence
+	} else {
+		kind, company, domain, confidence := found.Network()
+		fillsUnknownType := recordedType == "" && kind != ""
+		if followsList || fillsUnknownType {
+			e.NetworkType, e.Company, e.CompanyDomain, e.Confidence = kind, company, domain, confidence
+		}
 	}
 
 	if e.NetworkType != recordedType && senderFollows(*e, recordedType) {

@@ -209,8 +209,17 @@ func Open(o Options) (*Spool, error) {
 // verifies reports whether a configuration requires client certificates and verifies them, with CAs
 // or its own function.
 func verifies(c *tls.Config) bool {
-	return c != nil && (c.ClientAuth == tls.RequireAndVerifyClientCert ||
-		c.ClientAuth == tls.RequireAnyClientCert && (c.VerifyConnection != nil || c.VerifyPeerCertificate != nil))
+	if c == nil {
+		return false
+	}
+	switch c.ClientAuth {
+	case tls.RequireAndVerifyClientCert:
+		return true
+	case tls.RequireAnyClientCert:
+		return c.VerifyConnection != nil || c.VerifyPeerCertificate != nil
+	default:
+		return false
+	}
 }
 
 // StreamName returns the name of a node's stream.

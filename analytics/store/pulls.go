@@ -67,7 +67,10 @@ func newPullKey(image string, source [16]byte) pullKey { return pullKey{asStored
 // the corrected log contains the same pulls, which must not be mistaken for further requests of the undone pulls.
 func (r *Row) pull() (key pullKey, ok bool) {
 	e := r.Event
-	if e.Type != event.ManifestFetch || !e.Countable || e.PackageID == "" || e.SourceID == [16]byte{} || e.Exclusion == event.ByImport {
+	isCountableFetch := e.Type == event.ManifestFetch && e.Countable
+	hasImageAndSource := e.PackageID != "" && e.SourceID != [16]byte{}
+	isUndone := e.Exclusion == event.ByImport
+	if !isCountableFetch || !hasImageAndSource || isUndone {
 		return pullKey{}, false
 	}
 	return newPullKey(e.PackageID, e.SourceID), true

@@ -45,11 +45,13 @@ type fileState struct {
 func (f *file) load() (changed bool, err error) {
 	before := cmp.Or(f.state.Load(), &fileState{})
 	now := &fileState{db: before.db}
-	switch now.info, now.err = os.Stat(f.path); {
-	case now.err != nil && before.info == nil && (before.err != nil || errors.Is(now.err, os.ErrNotExist)):
-		return false, now.err // still missing
-	case now.err == nil && before.info != nil && os.SameFile(before.info, now.info) &&
-		before.info.Size() == now.info.Size() && before.info.ModTime().Equal(now.info.ModTime()):
+	now.info, now.err = os.Stat(f.path)
+	isStillMissing := now.err != nil && before.info == nil
+	isNewError := before.err == nil && !errors.Is(now.err, os.ErrNotExist)
+	switch {
+	case isStillMissing && !isNewError:
+		return false, now.err
+	case now.err == nil && isUnchanged(before.info, now.info):
 		return false, before.err
 	}
 	var data []byte
@@ -66,6 +68,14 @@ func (f *file) load() (changed bool, err error) {
 	}
 	f.state.Store(now)
 	return true, now.err
+}
+
+// isUnchanged reports whether a file was neither replaced nor modified. before is nil if the file didn't exist.
+func isUnchanged(before, now os.FileInfo) bool {
+	if before == nil || !os.SameFile(before, now) {
+		return false
+	}
+	return before.Size() == now.Size() && before.ModTime().Equal(now.ModTime())
 }
 
 func (f *file) status(now time.Time) Database {

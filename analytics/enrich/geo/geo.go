@@ -47,7 +47,9 @@ type Result struct {
 // add fills unknown fields from another result.
 func (r *Result) add(o *Result) {
 	r.Country = cmp.Or(r.Country, o.Country)
-	if r.State == "" && r.City == "" && r.Latitude == 0 && r.Longitude == 0 && r.Country == o.Country {
+	hasPlaceName := r.State != "" || r.City != ""
+	hasCoordinates := r.Latitude != 0 || r.Longitude != 0
+	if !hasPlaceName && !hasCoordinates && r.Country == o.Country {
 		r.State, r.City, r.Latitude, r.Longitude = o.State, o.City, o.Latitude, o.Longitude
 	}
 	// Number, name, domain and type belong together: two databases may describe different networks.
