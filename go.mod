@@ -54,6 +54,7 @@ require (
 	github.com/quic-go/quic-go v0.66.0
 	github.com/sassoftware/go-rpmutils v0.5.0
 	github.com/schollz/progressbar/v3 v3.19.1
+	github.com/stretchr/testify v1.12.1
 	github.com/thejerf/suture/v4 v4.0.6
 	github.com/tidwall/btree v1.8.2
 	github.com/tidwall/gjson v1.21.3

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -76,10 +77,12 @@ const (
 // CheckFinished returns an error if a restore into a new data directory was interrupted. The node must not start then, because
 // it would create an empty cluster in place of the restored cluster. Otherwise, CheckFinished deletes leftover staging folders.
 func CheckFinished(dir string) error {
-	staging := filepath.Join(dir, stagingFolder)
-	if exists(staging) && !datadir.HasNodeID(dir) {
-		return fmt.Errorf("restoring a backup into %s was interrupted; run `tallygate restore` again, or remove %s to start without the backup", dir, staging)
+	for _, staging := range []string{filepath.Join(dir, stagingFolder), filepath.Join(dir, storeFolder, stagingFolder)} {
+		if exists(staging) && !datadir.HasNodeID(dir) {
+			return fmt.Errorf("restoring a backup into %s was interrupted; run `tallygate restore` again, or remove %s to start without the backup", dir, staging)
+		}
 	}
+
 	if err := removeStaging(dir); err != nil {
 		return fmt.Errorf("clean up after a restore: %w", err)
 	}
@@ -464,6 +467,10 @@ func (r *run) keepDamagedFiles() error {
 	return nil
 }
 
+// notSetAside lists the entries of the store's directory that don't belong to the unreadable database. Without the retention and
+// the hold, the node could delete restored rows. Only root may move the lost+found of a mount point.
+var notSetAside = []string{stagingFolder, retention.File, store.HoldFile, archive.LeftoversFile, "lost+found"}
+
 // setStoreAside moves the store's files into a new subfolder. It doesn't rename the store's directory, which may be a mount point.
 func (r *run) setStoreAside() error {
 	entries, err := os.ReadDir(r.storeDir)
@@ -476,8 +483,7 @@ func (r *run) setStoreAside() error {
 	}
 
 	for _, e := range entries {
-		stays := e.Name() == stagingFolder || e.Name() == retention.File || e.Name() == archive.LeftoversFile
-		if stays || strings.HasPrefix(e.Name(), asidePrefix) {
+		if slices.Contains(notSetAside, e.Name()) || strings.HasPrefix(e.Name(), asidePrefix) {
 			continue
 		}
 		if err := os.Rename(filepath.Join(r.storeDir, e.Name()), filepath.Join(r.result.SetAside, e.Name())); err != nil {

@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/retention"
@@ -306,6 +309,27 @@ func TestNodeDoesNotStartInPlaceOfAnInterruptedRestore(t *testing.T) {
 	if err := CheckFinished(dir); err != nil || exists(left) {
 		t.Errorf("in the directory of a node: got %v; the remains exist: %t", err, exists(left))
 	}
+}
+
+func TestAnInterruptedRestoreIsNoticedOnTheStoresOwnDisk(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, storeFolder, stagingFolder, store.DatabaseFile), "half")
+
+	assert.ErrorContains(t, CheckFinished(dir), "run `tallygate restore` again")
+}
+
+func TestOnlyTheDamagedStoreIsSetAside(t *testing.T) {
+	dir := t.TempDir()
+	storeDir := filepath.Join(dir, storeFolder)
+	write(t, filepath.Join(storeDir, store.DatabaseFile), strings.Repeat("damaged", 5000))
+	write(t, filepath.Join(storeDir, store.HoldFile), "an archive")
+	write(t, filepath.Join(storeDir, "lost+found", "1"), "")
+
+	_, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir})
+	require.NoError(t, err)
+
+	assert.FileExists(t, filepath.Join(storeDir, store.HoldFile))
+	assert.DirExists(t, filepath.Join(storeDir, "lost+found"))
 }
 
 func TestNodeRemovesTheBackupThatAKilledRestoreWasMerging(t *testing.T) {
