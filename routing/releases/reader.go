@@ -62,7 +62,8 @@ type Reader struct {
 	opts  Options
 	lists *Lists
 
-	updating sync.Mutex // held while the projects are replaced; taken before mu
+	updating    sync.Mutex            // held while the projects are replaced; taken before mu
+	unusedSince map[Project]time.Time // when this leader first found a stored list unused; guarded by updating
 
 	mu        sync.Mutex
 	term      uint64                // zero unless the reader runs; guarded by mu, like the fields below
@@ -125,6 +126,7 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 func (r *Reader) lead(term uint64) {
 	r.updating.Lock()
 	defer r.updating.Unlock()
+	r.unusedSince = nil
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -157,12 +159,7 @@ func (r *Reader) update(ctx context.Context) []*watch {
 			slices.SortFunc(products, func(a, b Product) int { return cmp.Or(cmp.Compare(a.Before, b.Before), cmp.Compare(a.After, b.After)) })
 			used[project] = slices.Compact(products)
 		}
-		for secret := range view.Secrets(catalog.ReleaseLists) {
-			// An unused list stays until 90 days after its last change. A brief mistake in a route shouldn't lose the digests.
-			if used[Project(strings.TrimPrefix(secret.Name, catalog.ReleaseLists))] == nil && r.opts.Now().Sub(secret.UpdatedAt) > 90*day {
-				r.logFailure(ctx, "", r.opts.Store.Delete(ctx, term, secret))
-			}
-		}
+		r.deleteUnusedLists(ctx, term, view, used)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

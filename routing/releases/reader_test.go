@@ -18,6 +18,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -733,6 +734,19 @@ func TestListOutlivesItsRoutesFor90Days(t *testing.T) {
 			t.Errorf("%s later: %d projects are watched, and the lists are %v and %v", step.later, len(watches), l.lists.List(project), l.known(1).List)
 		}
 	}
+}
+
+func TestAnOldListSurvivesABriefMistakeInItsRoute(t *testing.T) {
+	l := newLeader(t, routes["GitHub"])
+	l.now = time.Now()
+	l.release("v1.2", "x")
+	project := l.after(0).Project
+	l.now = l.now.Add(200 * day)
+
+	l.edit(func(p *catalog.Package) { p.Routes = []catalog.Route{{ID: "r", IncomingPath: "/x"}} })
+	l.update(t.Context())
+
+	assert.NotNil(t, l.lists.List(project), "the list of releases")
 }
 
 func TestDownloadsMustBeTheListedFile(t *testing.T) {
