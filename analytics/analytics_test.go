@@ -23,6 +23,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -91,19 +92,6 @@ func run(t testing.TB, o Options) *node {
 	return n
 }
 
-func until(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	begun := time.Now()
-	for !condition() {
-		waited := time.Since(begun)
-		if waited > patience {
-			t.Fatalf("not reached: %s", what)
-		}
-		// Many conditions query a store, which would take the processor from the nodes during a long wait.
-		time.Sleep(min(max(waited/4, 5*time.Millisecond), 250*time.Millisecond))
-	}
-}
-
 // stored waits until all events in the spool are stored.
 func (n *node) stored() {
 	n.t.Helper()
@@ -112,7 +100,7 @@ func (n *node) stored() {
 	if err := n.recorder.Flush(ctx); err != nil {
 		n.t.Fatal(err)
 	}
-	until(n.t, "all spooled events stored", func() bool {
+	testwait.Until(n.t, "all spooled events stored", func() bool {
 		return n.spool.Writable() == nil && n.manager.Streams()[0].Sequence >= n.spool.Status().Last
 	})
 }
@@ -142,7 +130,7 @@ func (n *node) paths() map[string]int { return n.rowsBy("path") }
 // rowsBy returns the number of rows for each value of a column.
 func (n *node) rowsBy(column string) map[string]int {
 	n.t.Helper()
-	until(n.t, "no copy is being installed", func() bool { return n.store.Err() == nil })
+	testwait.Until(n.t, "no copy is being installed", func() bool { return n.store.Err() == nil })
 	rows, err := n.store.QueryContext(context.Background(), `SELECT `+column+`::VARCHAR, count(*) FROM events GROUP BY ALL`)
 	if err != nil {
 		n.t.Fatal(err)

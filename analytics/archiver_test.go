@@ -13,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestTheArchiveFollowsItsSetting(t *testing.T) {
@@ -55,13 +56,13 @@ func TestTheArchiveFollowsItsSetting(t *testing.T) {
 		return err != nil
 	}
 
-	until(t, "the setting is unreadable", isUnreadable)
+	testwait.Until(t, "the setting is unreadable", isUnreadable)
 	stored.Store(at("silent"))
-	until(t, "it is read again without a change of the catalog", func() bool { return hanging.Load() == 1 })
+	testwait.Until(t, "it is read again without a change of the catalog", func() bool { return hanging.Load() == 1 })
 
 	first := n.archiver.current()
 	change(at("good"))
-	until(t, "a change ends a round that hangs, and the next archive is written", func() bool {
+	testwait.Until(t, "a change ends a round that hangs, and the next archive is written", func() bool {
 		state := n.ArchiveStatus()
 		return hanging.Load() == 0 && state != nil && !state.Updated.IsZero()
 	})
@@ -71,15 +72,15 @@ func TestTheArchiveFollowsItsSetting(t *testing.T) {
 
 	second := n.archiver.current()
 	change(nil)
-	until(t, "the setting is unreadable again", isUnreadable)
+	testwait.Until(t, "the setting is unreadable again", isUnreadable)
 	change(at("good"))
-	until(t, "the setting is readable", func() bool { return !isUnreadable() })
+	testwait.Until(t, "the setting is readable", func() bool { return !isUnreadable() })
 	if n.archiver.current() != second {
 		t.Error("a setting that was unreadable for a moment has stopped the archive")
 	}
 
 	change(&ArchiveSetting{})
-	until(t, "the archive stops", func() bool { return n.ArchiveStatus() == nil && second.wanted.Err() != nil })
+	testwait.Until(t, "the archive stops", func() bool { return n.ArchiveStatus() == nil && second.wanted.Err() != nil })
 	if _, err := archive.OpenBackup(t.Context(), filepath.Join(dir, "good"), ""); err != nil {
 		t.Errorf("after the setting was removed: %v", err)
 	}
@@ -87,9 +88,9 @@ func TestTheArchiveFollowsItsSetting(t *testing.T) {
 	refusing := at("refusing")
 	savedFailure := func() string { return archive.SavedStatus(n.archiver.options.Dir, refusing.Bucket.Place()).Error }
 	change(refusing)
-	until(t, "a failure is saved", func() bool { return savedFailure() != "" })
+	testwait.Until(t, "a failure is saved", func() bool { return savedFailure() != "" })
 	change(&ArchiveSetting{})
-	until(t, "it is forgotten with the setting", func() bool { return savedFailure() == "" })
+	testwait.Until(t, "it is forgotten with the setting", func() bool { return savedFailure() == "" })
 
 	if err := n.store.HoldRows(true); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // restartBehind starts a node again, whose readers store nothing until release is called.
@@ -60,7 +61,7 @@ func TestNodeThatCatchesUpGivesNoFraction(t *testing.T) {
 	a, b, gateway := c.start("a", true), c.start("b", true), c.start("g", false)
 	record(t, a, 3)
 	c.settled(a, b, gateway)
-	until(t, "both stores are complete", func() bool { return c.peer("a").Complete && c.peer("b").Complete })
+	testwait.Until(t, "both stores are complete", func() bool { return c.peer("a").Complete && c.peer("b").Complete })
 	b.stop()
 	record(t, gateway, 40)
 	c.settled(a, gateway)
@@ -95,7 +96,7 @@ func TestEventsOfANodeThatIsDownComeFromTheStoreThatHasThem(t *testing.T) {
 	a, b, gateway := c.start("a", true), c.start("b", true), c.start("g", false)
 	record(t, a, 2)
 	c.settled(a, b, gateway)
-	until(t, "both stores are complete", func() bool { return c.peer("a").Complete && c.peer("b").Complete })
+	testwait.Until(t, "both stores are complete", func() bool { return c.peer("a").Complete && c.peer("b").Complete })
 	b.stop()
 	record(t, gateway, 17)
 	c.settled(a, gateway)

@@ -34,6 +34,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -286,7 +287,7 @@ func (c *cluster) settled(nodes ...*node) {
 	for _, owner := range nodes {
 		last := owner.spool.Status().Last
 		for _, n := range nodes {
-			until(c.t, n.self+" has the events of "+owner.self, func() bool {
+			testwait.Until(c.t, n.self+" has the events of "+owner.self, func() bool {
 				return n.store == nil || last == 0 ||
 					slices.ContainsFunc(n.manager.Streams(), func(s status.Stream) bool { return s.Node == owner.self && s.Sequence >= last })
 			})
@@ -404,7 +405,7 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 	if rows := a.query(`SELECT count(*) || ' ' || count(*) FILTER (counted) FROM events`); strings.HasPrefix(rows, "0") {
 		t.Errorf("rows: %s", rows)
 	}
-	until(t, "the gateway sees that both stores are up to date", func() bool {
+	testwait.Until(t, "the gateway sees that both stores are up to date", func() bool {
 		st := gateway.Status(t.Context()).Spool
 		return len(st.Readers) == 2 && st.Pending == 0 && st.Unshipped == 0 && st.Readers[0].Behind == 0
 	})
@@ -453,7 +454,7 @@ func TestNodesShareTheSalt(t *testing.T) {
 		n.Enricher().Enrich(e, event.Source{Addr: netip.MustParseAddr("192.0.2.1")})
 		return e.SourceID
 	}
-	until(t, "two of three voters have agreed on a salt", func() bool {
+	testwait.Until(t, "two of three voters have agreed on a salt", func() bool {
 		return !a.Status(t.Context()).Salt.Local && !b.Status(t.Context()).Salt.Local
 	})
 	if sourceID(a) != sourceID(b) {
@@ -465,7 +466,7 @@ func TestNodesShareTheSalt(t *testing.T) {
 		t.Error("an unreachable node doesn't use a salt of its own")
 	}
 	c.cutOff("g", false)
-	until(t, "the node uses the cluster's salt", func() bool { return !gateway.Status(t.Context()).Salt.Local })
+	testwait.Until(t, "the node uses the cluster's salt", func() bool { return !gateway.Status(t.Context()).Salt.Local })
 	if sourceID(gateway) != sourceID(a) {
 		t.Error("the node uses another salt than the cluster")
 	}

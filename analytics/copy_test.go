@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // visit starts a node that records an event with its name as the path, and leaves when some stores have it.
@@ -36,7 +37,7 @@ func (c *cluster) whole(stores []*node, paths ...string) {
 	}
 	for _, n := range stores {
 		id := n.options.NodeID
-		until(c.t, id+" has all events", func() bool {
+		testwait.Until(c.t, id+" has all events", func() bool {
 			st := n.Status(c.t.Context())
 			return st.Store.Events >= int64(len(want)) && st.CatchUp.From == "" && !n.Incomplete().Any() && c.peer(id).Complete
 		})
@@ -113,7 +114,7 @@ func TestNewNodeKeepsWhatItStoresDuringACopy(t *testing.T) {
 	if st := b.catchUp.Status(); st.From != "a" || st.Gaps != 1 || c.peer("b").Complete || !b.Incomplete().Any() || b.HasAllOf(t.Context(), "a") {
 		t.Errorf("during the copy: %+v, %+v", st, c.peer("b"))
 	}
-	until(t, "a answers the reports of b", func() bool { return !b.ReportsLack().Any() })
+	testwait.Until(t, "a answers the reports of b", func() bool { return !b.ReportsLack().Any() })
 	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true }) // gossip is late
 	if only := a.lastCopyNow(); only != (LastCopy{Stored: true, Events: 1}) {
 		t.Errorf("before b has the events of a, only a has %+v", only)
@@ -123,7 +124,7 @@ func TestNewNodeKeepsWhatItStoresDuringACopy(t *testing.T) {
 	g.purge()
 	c.cutOff("a", true) // there is no second copy
 	release()
-	until(t, "the copy is installed", func() bool { return !b.catchUp.Status().Copied.IsZero() })
+	testwait.Until(t, "the copy is installed", func() bool { return !b.catchUp.Status().Copied.IsZero() })
 	g.mustPut("/after")
 	c.cutOff("a", false)
 	c.whole([]*node{a, b}, "/before", "/during", "/after")
@@ -187,7 +188,7 @@ func TestEventsThatAStreamLostAreCopied(t *testing.T) {
 	}
 	put := func(path string) {
 		g.mustPut(path)
-		until(t, "a has "+path, func() bool { return a.paths()[path] == 1 })
+		testwait.Until(t, "a has "+path, func() bool { return a.paths()[path] == 1 })
 		want = append(want, path)
 	}
 	for _, lose := range []func(){
@@ -238,7 +239,7 @@ func TestMessagesDeletedAheadOfAReaderAreCopied(t *testing.T) {
 	g.purge()
 	g.mustPut("/last")
 	close(resume)
-	until(t, "b has copied the events", func() bool { return !b.catchUp.Status().Copied.IsZero() })
+	testwait.Until(t, "b has copied the events", func() bool { return !b.catchUp.Status().Copied.IsZero() })
 	c.settled(a, b, g)
 	if a.hash() != b.hash() {
 		t.Error("the stores have different rows")

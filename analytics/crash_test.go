@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -215,7 +216,7 @@ func TestKilledNodesNeitherLoseNorRepeatEvents(t *testing.T) {
 		}
 		for _, id := range victims {
 			enough := acks(id) + dice.IntN(200) // so that kills hit different steps
-			until(t, id+" stores events", func() bool { return acks(id) > enough })
+			testwait.Until(t, id+" stores events", func() bool { return acks(id) > enough })
 		}
 		for _, id := range victims {
 			kill(id)
@@ -227,7 +228,7 @@ func TestKilledNodesNeitherLoseNorRepeatEvents(t *testing.T) {
 	}
 	for _, id := range ids {
 		before := acks(id)
-		until(t, id+" stores events", func() bool { return acks(id) > before })
+		testwait.Until(t, id+" stores events", func() bool { return acks(id) > before })
 	}
 	for _, id := range ids {
 		kill(id)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestReturningStoreReadsLateEventsBeforeTheirDayExpires(t *testing.T) {
@@ -13,7 +14,7 @@ func TestReturningStoreReadsLateEventsBeforeTheirDayExpires(t *testing.T) {
 	a, b := c.start("a", true, keepingDays(30)), c.start("b", true, keepingDays(30))
 	old := a.putOld(40)
 	c.settled(a, b)
-	until(t, "b has had the totals for two days", func() bool {
+	testwait.Until(t, "b has had the totals for two days", func() bool {
 		_, _ = b.store.Roll(t.Context(), time.Now())
 		return b.query(`UPDATE rolled_days SET built = built - INTERVAL 2 DAY`) == "1"
 	})
@@ -47,7 +48,7 @@ func TestStoresWithTheSameExpiredDaysContainEachOther(t *testing.T) {
 	a = c.start("a", true, func(o *Options) { o.Dir = a.options.Dir }) // without a retention
 	a.putOld(100)
 	b := c.start("b", true)
-	until(t, "b has copied a", func() bool { return !b.catchUp.Status().Copied.IsZero() })
+	testwait.Until(t, "b has copied a", func() bool { return !b.catchUp.Status().Copied.IsZero() })
 	c.whole([]*node{a, b}, "/old")
 	if only := a.lastCopyNow(); only != (LastCopy{}) {
 		t.Errorf("the stores are equal, but only a has %+v", only)
@@ -58,7 +59,7 @@ func TestStoreThatIsDownMayHaveTheEventsOfARemovedNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
 	a, b := c.start("a", true), c.start("b", true)
-	until(t, "a may be removed", func() bool { return b.HasAllOf(t.Context(), "a") })
+	testwait.Until(t, "a may be removed", func() bool { return b.HasAllOf(t.Context(), "a") })
 	c.cutOff("b", true)
 	resume, err := b.manager.Pause(t.Context())
 	if err != nil {
@@ -89,7 +90,7 @@ func TestNodesThatAreLostTogetherAreRemovedInTurn(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "b")
 	a, b, g := c.start("a", true), c.start("b", true), c.start("g", false)
-	until(t, "b has read all", func() bool { return b.HasAllOf(t.Context(), "a") && b.HasAllOf(t.Context(), "g") })
+	testwait.Until(t, "b has read all", func() bool { return b.HasAllOf(t.Context(), "a") && b.HasAllOf(t.Context(), "g") })
 	c.cutOff("b", true)
 	g.stop()
 	a.stop()

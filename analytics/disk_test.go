@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -34,7 +35,7 @@ func TestFullDiskRefusesEventsUntilFreed(t *testing.T) {
 	}
 	var acked []string
 	i := 0
-	until(t, "not ready", func() bool {
+	testwait.Until(t, "not ready", func() bool {
 		i++
 		path := fmt.Sprintf("/full/%d", i)
 		if n.put(path) == nil {
@@ -52,7 +53,7 @@ func TestFullDiskRefusesEventsUntilFreed(t *testing.T) {
 	if err := os.Remove(full.Name()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "ready again", func() bool { return n.Ready() == nil && n.put("/after") == nil })
+	testwait.Until(t, "ready again", func() bool { return n.Ready() == nil && n.put("/after") == nil })
 	n.stored()
 	got := n.paths()
 	for _, path := range append(acked, "/before") {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestALostFileOfHeldRowsIsNotReplacedByANodeThatDeletedThem(t *testing.T) {
@@ -27,7 +29,7 @@ func TestALostFileOfHeldRowsIsNotReplacedByANodeThatDeletedThem(t *testing.T) {
 	}
 	a = c.restart(a, archiving)
 
-	until(t, "the copy is refused", func() bool { return strings.Contains(a.catchUp.Status().Problem, "the archive must keep") })
+	testwait.Until(t, "the copy is refused", func() bool { return strings.Contains(a.catchUp.Status().Problem, "the archive must keep") })
 	if a.store.Expired(old) {
 		t.Error("a held day has expired without a seal")
 	}
@@ -37,7 +39,7 @@ func TestHeldRowsAreALastCopy(t *testing.T) {
 	c := newCluster(t, "a")
 	archiving := func(o *Options) { o.Archive.URL, o.Retention.Archive = t.TempDir(), new(time.Duration) }
 	a, b := c.start("a", true, keepingDays(90), archiving), c.start("b", true, keepingDays(90))
-	until(t, "a holds its rows", a.store.HoldsRows)
+	testwait.Until(t, "a holds its rows", a.store.HoldsRows)
 	a.putOld(100)
 	c.settled(a, b)
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -48,7 +49,7 @@ func (n *node) lastCopyNow() LastCopy {
 func (n *node) expire(day time.Time) {
 	n.t.Helper()
 	later := time.Now().Add(48 * time.Hour) // days are deleted a day after their rollup
-	until(n.t, "the day has expired", func() bool {
+	testwait.Until(n.t, "the day has expired", func() bool {
 		_, _ = n.store.Roll(n.t.Context(), later)
 		_, _ = n.store.Expire(n.t.Context(), later)
 		return n.store.Expired(day)
@@ -80,7 +81,7 @@ func TestSpoolIsTheLastCopyUnlessARunningStoreHasIt(t *testing.T) {
 	if only := g.LastCopy(t.Context()); only != (LastCopy{}) {
 		t.Errorf("while a runs, only g has %+v", only)
 	}
-	until(t, "a has reported its position", func() bool { return g.spool.Unshipped() == 0 })
+	testwait.Until(t, "a has reported its position", func() bool { return g.spool.Unshipped() == 0 })
 	a.stop() // its disk may be lost
 	if only := g.lastCopyNow(); only != (LastCopy{Batches: 1}) || !g.Unshared() {
 		t.Errorf("while a is down, only g has %+v", only)
@@ -131,7 +132,7 @@ func TestStreamOfANodeThatIsDownIsNoCopy(t *testing.T) {
 	a, b, g := c.start("a", true), c.start("b", true), c.start("g", false)
 	g.mustPut("/first")
 	c.whole([]*node{a, b}, "/first")
-	until(t, "a may be removed", func() bool { return b.HasAllOf(t.Context(), "a") && b.HasAllOf(t.Context(), "g") })
+	testwait.Until(t, "a may be removed", func() bool { return b.HasAllOf(t.Context(), "a") && b.HasAllOf(t.Context(), "g") })
 	resume, err := b.manager.Pause(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -143,7 +144,7 @@ func TestStreamOfANodeThatIsDownIsNoCopy(t *testing.T) {
 	if only := a.lastCopyNow(); only != (LastCopy{Stored: true, Events: 2}) || !a.Unshared() {
 		t.Errorf("a may leave or be replaced, although only it has an event: %+v", only)
 	}
-	until(t, "b objects to the removal of a", func() bool { return !b.catchUp.HasStoreOf(t.Context(), "a") })
+	testwait.Until(t, "b objects to the removal of a", func() bool { return !b.catchUp.HasStoreOf(t.Context(), "a") })
 	if b.HasAllOf(t.Context(), "a") || b.HasAllOf(t.Context(), "g") {
 		t.Error("a node may be removed although b lacks its event")
 	}
@@ -191,7 +192,7 @@ func TestShorterRetentionIsNoCopyOfASpool(t *testing.T) {
 			n, b := c.start("n", true, keepingDays(test.days)), c.start("b", true, keepingDays(30))
 			n.mustPut("/first")
 			c.whole([]*node{n, b}, "/first")
-			until(t, "b knows the retention of n", func() bool { return test.days == 30 || len(b.spool.Longer("b")) > 0 })
+			testwait.Until(t, "b knows the retention of n", func() bool { return test.days == 30 || len(b.spool.Longer("b")) > 0 })
 			n.stop()
 			b.stop()
 			b = c.restart(b)
@@ -205,7 +206,7 @@ func TestShorterRetentionIsNoCopyOfASpool(t *testing.T) {
 				t.Errorf("while n is down, HasAllOf is %v", got)
 			}
 			c.restart(n)
-			until(t, "g may leave", func() bool { return g.lastCopyNow() == LastCopy{} })
+			testwait.Until(t, "g may leave", func() bool { return g.lastCopyNow() == LastCopy{} })
 		})
 	}
 }

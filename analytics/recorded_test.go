@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -53,7 +54,7 @@ func TestExportsWaitForAllAcknowledgedEvents(t *testing.T) {
 		t.Errorf("%s events are stored, want 150", got)
 	}
 
-	until(t, "the first node knows that no other one has more events", func() bool { return !a.ReportsLack().Any() })
+	testwait.Until(t, "the first node knows that no other one has more events", func() bool { return !a.ReportsLack().Any() })
 	gateway.stop()
 	if _, err := a.AwaitRecorded(t.Context()); !errors.Is(err, archive.ErrAway) {
 		t.Errorf("while a node is off: %v", err)
@@ -77,7 +78,7 @@ func TestExportsAreNotWrittenByANodeThatIsBehind(t *testing.T) {
 	a, b, gateway := c.start("a", true), c.start("b", true), c.start("g", false)
 	record(t, gateway, 50)
 	c.settled(a, b, gateway)
-	until(t, "both stores are complete", func() bool { return c.peer("a").Complete && c.peer("b").Complete })
+	testwait.Until(t, "both stores are complete", func() bool { return c.peer("a").Complete && c.peer("b").Complete })
 	resume, err := b.manager.Pause(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestMembersFollowTheLongestRetention(t *testing.T) {
@@ -16,15 +18,15 @@ func TestMembersFollowTheLongestRetention(t *testing.T) {
 	joined, gateway := c.start("b", true), c.start("g", false)
 	record(t, a, 1)
 	c.settled(a, short, joined, gateway)
-	until(t, "the nodes without the setting know the longest", func() bool { return joined.Retention() == long && gateway.Retention() == long })
+	testwait.Until(t, "the nodes without the setting know the longest", func() bool { return joined.Retention() == long && gateway.Retention() == long })
 
 	joined.stop()
-	until(t, "a is complete", func() bool { return c.peer("a").Complete })
+	testwait.Until(t, "a is complete", func() bool { return c.peer("a").Complete })
 	if got := short.backUp(); got.Node != "a" || len(got.Longer) > 0 {
 		t.Errorf("while a runs: %+v", got)
 	}
 
-	until(t, "s is complete, and has heard from a", func() bool { return c.peer("s").Complete && short.spool.Retentions()["a"] == long })
+	testwait.Until(t, "s is complete, and has heard from a", func() bool { return c.peer("s").Complete && short.spool.Retentions()["a"] == long })
 	a.stop()
 	if got := short.backUp(); got.Node != "s" || got.Lacks != "" || !slices.Contains(got.Longer, "a") {
 		t.Errorf("while a is down: %+v", got)
@@ -39,18 +41,18 @@ func TestABackupHasTheOtherOldEventsOfAStoreThatLostAFile(t *testing.T) {
 	c.settled(a, short)
 	short.expire(lost)
 	short.expire(kept)
-	until(t, "a month is in a file", func() bool {
+	testwait.Until(t, "a month is in a file", func() bool {
 		_, err := a.store.MoveMonth(t.Context(), time.Now().AddDate(0, 0, 2))
 		return err == nil && len(a.store.MonthFiles()) > 0
 	})
 
-	until(t, "both are complete", func() bool { return c.peer("a").Complete && c.peer("s").Complete })
+	testwait.Until(t, "both are complete", func() bool { return c.peer("a").Complete && c.peer("s").Complete })
 	a.stop()
 	if err := os.Remove(filepath.Join(a.store.MonthFilesDir(), a.store.MonthFiles()[0].Path)); err != nil {
 		t.Fatal(err)
 	}
 	a = c.restart(a, keepingDays(900))
-	until(t, "a lacks only the file", func() bool { return c.peer("s").Complete && !a.catchUp.Lacks().WithoutFiles().Any() })
+	testwait.Until(t, "a lacks only the file", func() bool { return c.peer("s").Complete && !a.catchUp.Lacks().WithoutFiles().Any() })
 
 	for _, asked := range []*node{a, short} {
 		if got := asked.backUp(); got.Node != "a" || got.Lacks == "" {

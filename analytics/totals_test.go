@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // total returns the number of downloads in the totals of finished days.
@@ -20,7 +21,7 @@ func (n *node) total() string {
 // copied waits until the node has installed a copy of another store.
 func (n *node) copied() {
 	n.t.Helper()
-	until(n.t, n.self+" has copied a store", func() bool {
+	testwait.Until(n.t, n.self+" has copied a store", func() bool {
 		st := n.catchUp.Status()
 		if st.Problem != "" {
 			n.t.Fatal(st.Problem)
@@ -32,7 +33,7 @@ func (n *node) copied() {
 // refusesCopy waits until the node reports that it doesn't copy a store, for a reason that contains some text.
 func (n *node) refusesCopy(reason string) {
 	n.t.Helper()
-	until(n.t, n.self+" waits for "+reason, func() bool {
+	testwait.Until(n.t, n.self+" waits for "+reason, func() bool {
 		st := n.catchUp.Status()
 		if !st.Copied.IsZero() {
 			n.t.Fatalf("%s has copied a store", n.self)
@@ -67,7 +68,7 @@ func TestCopyOfAShorterRetentionSkipsNoEvents(t *testing.T) {
 			n = c.restart(n)
 			n.refusesCopy("node a")
 			c.restart(a)
-			until(t, "n has both events", func() bool { return n.paths()["/old"] == 2 && !n.Incomplete().Any() })
+			testwait.Until(t, "n has both events", func() bool { return n.paths()["/old"] == 2 && !n.Incomplete().Any() })
 		})
 	}
 }
@@ -91,7 +92,7 @@ func TestStoreThatDroppedLateEventsCopiesTheirTotals(t *testing.T) {
 	release()
 	b.stop() // totals are compared after a start, and otherwise only every few minutes
 	b = c.restart(b)
-	until(t, "a may leave", func() bool { return a.lastCopyNow() == LastCopy{} })
+	testwait.Until(t, "a may leave", func() bool { return a.lastCopyNow() == LastCopy{} })
 	if total := b.total(); total != "2" {
 		t.Errorf("b has a total of %s, want 2", total)
 	}
@@ -160,7 +161,7 @@ func TestNewNodeCopiesTotalsThatNoStreamLeadsTo(t *testing.T) {
 	c := newCluster(t, "r")
 	c.start("r", true, keepingDays(30), restored)
 	n := c.start("n", true, keepingDays(30))
-	until(t, "n is complete", func() bool { return !n.Incomplete().Any() })
+	testwait.Until(t, "n is complete", func() bool { return !n.Incomplete().Any() })
 	if got := n.total(); got != "1" {
 		t.Errorf("n has totals of %s downloads, want 1", got)
 	}

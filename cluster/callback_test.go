@@ -1,12 +1,16 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
+)
 
 func TestANodeLearnsWhetherMembersReachIt(t *testing.T) {
 	t.Parallel()
 	member, other := newPair(t)
 
-	eventually(t, "a call that fails", holds(func() bool {
+	testwait.For(t, "a call that fails", holds(func() bool {
 		if other.askForCallBack(t.Context(), "127.0.0.1:1") {
 			t.Error("the node would stop asking, although nobody has reached it")
 		}
@@ -18,7 +22,7 @@ func TestANodeLearnsWhetherMembersReachIt(t *testing.T) {
 		t.Error("a call to a third node has ended the problem")
 	}
 
-	eventually(t, "a call that arrives", holds(func() bool { return other.askForCallBack(t.Context(), other.address) }))
+	testwait.For(t, "a call that arrives", holds(func() bool { return other.askForCallBack(t.Context(), other.address) }))
 	noError(t, other.Unreachable())
 	noError(t, member.Unreachable())
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -42,7 +43,7 @@ func TestOneWrongClockKeepsNobodyOut(t *testing.T) {
 	late.stop()
 	late = late.restart(func(o *Options) { o.clockError = -26 * time.Hour })
 	awaitStable(t, append(nodes, late), 3)
-	eventually(t, "all clocks to be compared", func() error {
+	testwait.For(t, "all clocks to be compared", func() error {
 		if off, known := late.ClockOffset(testContext(t)); !known || (off+26*time.Hour).Abs() > time.Hour {
 			return errors.New("the wrong clock is off by " + off.String())
 		}

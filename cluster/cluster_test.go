@@ -17,6 +17,7 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // node is a member of a cluster within the test process. It uses real sockets.
@@ -118,21 +119,6 @@ func joinOptions(t *testing.T, seed *node, name, region string) Options {
 	return opts
 }
 
-func eventually(t *testing.T, what string, ok func() error) {
-	t.Helper()
-	deadline := time.Now().Add(waitTimeout)
-	for {
-		err := ok()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out after %v waiting for %s: %v", waitTimeout, what, err)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
 // testContext returns a context that ends after waitTimeout.
 func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
@@ -164,7 +150,7 @@ func (n *node) write(name string) {
 // voters, and have the same catalog.
 func awaitStable(t *testing.T, nodes []*node, voters int) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%d nodes with %d voters", len(nodes), voters), func() error {
+	testwait.For(t, fmt.Sprintf("%d nodes with %d voters", len(nodes), voters), func() error {
 		for _, n := range nodes {
 			var alive, lead, vote int
 			list := n.Roster()
@@ -209,7 +195,7 @@ func newCluster(t *testing.T, regions ...string) []*node {
 func awaitLeader(t *testing.T, nodes []*node) *node {
 	t.Helper()
 	var leader *node
-	eventually(t, "a leader", func() error {
+	testwait.For(t, "a leader", func() error {
 		for _, n := range nodes {
 			if n.Leader() == n.opts.NodeID {
 				leader = n

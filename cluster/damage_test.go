@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // While the others have a majority, a voter with a damaged log needs no help. It logs the damage,
@@ -27,7 +29,7 @@ func TestVoterRecoversFromADamagedLog(t *testing.T) {
 		t.Error("the node lost its copy of the catalog")
 	}
 	all := []*node{leader, rest[1], back}
-	eventually(t, "a new log", func() error {
+	testwait.For(t, "a new log", func() error {
 		_, err := os.Stat(log)
 		return err
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -55,7 +56,7 @@ func TestOnlyVotersAreAcceptedAsLeader(t *testing.T) {
 	edge, n := others[0], others[1]
 	n.write("acme")
 	edge.announceLead(math.MaxUint64)
-	eventually(t, "the announcement to arrive", func() error {
+	testwait.For(t, "the announcement to arrive", func() error {
 		m, _ := n.gossip.Member(edge.opts.NodeID)
 		if m.Extra[factLeads] == 0 {
 			return errors.New("not yet")
@@ -84,7 +85,7 @@ func TestSuspectedLeaderIsFoundAgain(t *testing.T) {
 	edge := joinWithoutVote(t, first, "edge")
 	edge.write("acme")
 	edge.leader.suspect(first.opts.NodeID)
-	eventually(t, "the leader to be known", func() error {
+	testwait.For(t, "the leader to be known", func() error {
 		if id := edge.Leader(); id != first.opts.NodeID {
 			return fmt.Errorf("the leader is %q", id)
 		}
@@ -115,7 +116,7 @@ func TestCertificateAndCatalogDecideWhatAPeerMayDo(t *testing.T) {
 		client := rpc.NewClient(rpc.ClientOptions{Keyring: ring})
 		defer client.Close()
 		call := func() error { return client.Call(testContext(t), to, pathAuthorities, nil, nil) }
-		eventually(t, "the response to "+id, holds(func() bool { err := call(); return rpc.CodeOf(err) == code && (code != "" || err == nil) }))
+		testwait.For(t, "the response to "+id, holds(func() bool { err := call(); return rpc.CodeOf(err) == code && (code != "" || err == nil) }))
 
 		shown := tls.ConnectionState{PeerCertificates: []*x509.Certificate{ring.Certificate()}}
 		noError(t, errors.Join(n.ServerTLS().VerifyConnection(shown), n.ClientTLS(id).VerifyConnection(shown)))
@@ -125,6 +126,6 @@ func TestCertificateAndCatalogDecideWhatAPeerMayDo(t *testing.T) {
 		noError(t, errors.Join(err, result.Err()))
 		wantError(t, n.ServerTLS().VerifyConnection(shown), errRemoved.Error())
 		wantError(t, n.ClientTLS(id).VerifyConnection(shown), errRemoved.Error())
-		eventually(t, "its connection to be closed", holds(func() bool { err := call(); return err != nil && rpc.CodeOf(err) == "" }))
+		testwait.For(t, "its connection to be closed", holds(func() bool { err := call(); return err != nil && rpc.CodeOf(err) == "" }))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -79,7 +80,7 @@ func TestNewerFormatWaitsForAllMembers(t *testing.T) {
 	}
 	old := nodes[2]
 	old.announce(func(m *membership.Meta) { m.Formats[1] = 1 })
-	eventually(t, "the others to see the older format", func() error {
+	testwait.For(t, "the others to see the older format", func() error {
 		for _, n := range nodes[:2] {
 			if behind := n.unableToRead(n.View(), catalog.Format); !slices.Equal(behind, []string{old.opts.Name}) {
 				return fmt.Errorf("got members with an older format: %q", behind)
@@ -96,7 +97,7 @@ func TestNewerFormatWaitsForAllMembers(t *testing.T) {
 		}
 	}
 	old.announce(func(m *membership.Meta) { m.Formats[1] = catalog.Format })
-	eventually(t, "the command to be accepted", func() error { return propose(nodes[0]) })
+	testwait.For(t, "the command to be accepted", func() error { return propose(nodes[0]) })
 	if format := nodes[0].View().Format(); format != catalog.Format {
 		t.Errorf("the catalog has format %d, want %d", format, catalog.Format)
 	}
@@ -154,7 +155,7 @@ func TestChangesOfTheCommonFormatAreReported(t *testing.T) {
 	}
 
 	n2 := start(t, joinOptions(t, n1, "n2", "eu"))
-	eventually(t, "both nodes to report a format", func() error {
+	testwait.For(t, "both nodes to report a format", func() error {
 		n2.announce(func(m *membership.Meta) { m.Formats[1] = 2 })
 		if n1.CommonFormat() != 2 || n2.CommonFormat() != catalog.Format { // n2 only pretends to the other
 			return fmt.Errorf("got the formats %d and %d", n1.CommonFormat(), n2.CommonFormat())
@@ -186,7 +187,7 @@ func TestAuditFormatWaitsForAllMembers(t *testing.T) {
 	followers := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n.leads() })
 	readsUpTo := func(format int) {
 		followers[0].announce(func(m *membership.Meta) { m.Formats[1] = format })
-		eventually(t, "the others to see the format", func() error {
+		testwait.For(t, "the others to see the format", func() error {
 			for _, n := range nodes {
 				if n != followers[0] && n.CommonFormat() != format {
 					return fmt.Errorf("%s sees format %d", n.opts.Name, n.CommonFormat())

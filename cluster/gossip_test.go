@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/replication"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -19,12 +20,12 @@ func TestOwnRegionAndTheLeaderAreAskedFirst(t *testing.T) {
 	asked := func(want ...rpc.Peer) func() error {
 		return holds(func() bool { return slices.Equal(c.leaderCandidates(), want) })
 	}
-	eventually(t, "the nearest voter first", asked(rpc.Peer{ID: "near"}, rpc.Peer{ID: "far"}))
-	eventually(t, "only the leader", func() error {
+	testwait.For(t, "the nearest voter first", asked(rpc.Peer{ID: "near"}, rpc.Peer{ID: "far"}))
+	testwait.For(t, "only the leader", func() error {
 		c.leader.learn("far", 1)
 		return asked(rpc.Peer{ID: "far"})()
 	})
-	eventually(t, "the peers to fetch from", holds(func() bool {
+	testwait.For(t, "the peers to fetch from", holds(func() bool {
 		c.leader.learn("far", 1)
 		got := fetcher{c}.Peers()
 		slices.SortFunc(got, func(a, b replication.Peer) int { return strings.Compare(a.ID, b.ID) })

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -46,7 +47,7 @@ func (c *Cluster) meet(t *testing.T, meta membership.Meta) *membership.Membershi
 	other, err := membership.New(membership.Options{NodeID: meta.ID, Name: meta.ID, Bind: "127.0.0.1:0", Key: key, ClusterLabel: key.ClusterID, Meta: meta})
 	noError(t, err)
 	t.Cleanup(func() { other.Close() })
-	eventually(t, "gossip", func() error { return c.gossip.Contact(t.Context(), other.Address()) })
+	testwait.For(t, "gossip", func() error { return c.gossip.Contact(t.Context(), other.Address()) })
 	return other
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -186,7 +187,7 @@ func TestOnlyVoterContinuesBesideAStranger(t *testing.T) {
 	t.Parallel()
 	voter, other := newPair(t)
 	other.stop()
-	eventually(t, "the other node to be reported as missing", holds(voter.missesMembers))
+	testwait.For(t, "the other node to be reported as missing", holds(voter.missesMembers))
 	wantError(t, voter.RotateKey(testContext(t), false), "would keep the old key: "+other.opts.Name)
 	noError(t, voter.RotateKey(testContext(t), true))
 	outdated := other.restart(func(o *Options) { o.KeyFile = "" })
@@ -197,7 +198,7 @@ func TestOnlyVoterContinuesBesideAStranger(t *testing.T) {
 	voter.stop()
 	voter = voter.restart(func(o *Options) { o.Join = []string{outdated.GossipAddress()} })
 	voter.write("later")
-	eventually(t, "an answer of the seed", func() error {
+	testwait.For(t, "an answer of the seed", func() error {
 		voter.joined.mu.Lock()
 		defer voter.joined.mu.Unlock()
 		if voter.joined.failed == nil {
@@ -261,7 +262,7 @@ func TestNodeThatLeftCanRejoin(t *testing.T) {
 	}
 	awaitState := func(want State) {
 		t.Helper()
-		eventually(t, "state "+string(want), func() error {
+		testwait.For(t, "state "+string(want), func() error {
 			for _, m := range rest[0].Roster() {
 				if m.ID == leaver.opts.NodeID && m.State != want {
 					return fmt.Errorf("%s is %s, want %s", m.Name, m.State, want)
@@ -295,7 +296,7 @@ func newPair(t *testing.T) (voter, other *node) {
 // only three seconds for it, which is too short on a very busy machine. Any other error fails the test.
 func whenVoterResponds(t *testing.T, depart func() error) {
 	t.Helper()
-	eventually(t, "a response of the remaining voter", func() error {
+	testwait.For(t, "a response of the remaining voter", func() error {
 		err := depart()
 		if err != nil && !strings.Contains(err.Error(), "could not elect a leader") {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -22,7 +23,7 @@ func TestErrorsWithoutALeaderNameMissingVoters(t *testing.T) {
 	last := nodes[2]
 	nodes[0].stop()
 	nodes[1].stop()
-	eventually(t, "the node to notice", func() error {
+	testwait.For(t, "the node to notice", func() error {
 		if err := last.Leaderless(); !strings.Contains(fmt.Sprint(err), "n1, n2") {
 			return errors.Join(errors.New("not yet"), err)
 		}
@@ -96,7 +97,7 @@ func TestReadyExplainsWhyANodeCannotJoin(t *testing.T) {
 	opts := joinOptions(t, start(t, testOptions(t, "n1")), "n2", "eu")
 	opts.Join = []string{page.Listener.Addr().String()}
 	n := start(t, opts)
-	eventually(t, "the reason", func() error {
+	testwait.For(t, "the reason", func() error {
 		if err := n.Ready(); !errors.Is(err, ErrNotJoined) || !strings.Contains(err.Error(), "not the gossip or cluster port") {
 			return fmt.Errorf("ready: %w", err)
 		}
@@ -122,7 +123,7 @@ func TestStuckDutyIsReported(t *testing.T) {
 	t.Cleanup(func() { close(release) }) // before the node stops
 	started := func(times int64) {
 		t.Helper()
-		eventually(t, "the duties", func() error {
+		testwait.For(t, "the duties", func() error {
 			if hung.Load() != 1 || other.Load() != times {
 				return fmt.Errorf("the hanging one was started %d times, the other one %d times", hung.Load(), other.Load())
 			}

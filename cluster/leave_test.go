@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -80,9 +81,9 @@ func TestNodeWithAnExpiredCertificateDoesNotBelieveThatItHasLeft(t *testing.T) {
 	awaitStable(t, append(nodes, edge), 3)
 	stopAll(edge, nodes[1], nodes[2])
 	expireCertificates(t, nodes[0], fortyDays, edge)
-	eventually(t, "the leader to step down", holds(func() bool { return !nodes[0].leads() }))
+	testwait.For(t, "the leader to step down", holds(func() bool { return !nodes[0].leads() }))
 	edge = edge.restart(nil)
-	eventually(t, "the node to find a voter", holds(func() bool { return len(edge.leaderCandidates()) > 0 }))
+	testwait.For(t, "the node to find a voter", holds(func() bool { return len(edge.leaderCandidates()) > 0 }))
 	if _, err := edge.Leave(t.Context(), false); err == nil {
 		t.Error("the node left a cluster without a leader")
 	}

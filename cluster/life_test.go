@@ -15,6 +15,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestConcurrentWritesInThreeRegions(t *testing.T) {
@@ -114,7 +115,7 @@ func TestKeyRotationDuringWrites(t *testing.T) {
 	}
 	close(stop)
 	writing.Wait()
-	eventually(t, "the old key to be gone", func() error {
+	testwait.For(t, "the old key to be gone", func() error {
 		for _, n := range nodes {
 			key := n.ring.Key()
 			trusted := n.ring.Authorities()
@@ -362,7 +363,7 @@ func TestNodesFollowARecoveredVoterThatIsBehind(t *testing.T) {
 	noError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.opts.NodeID, Lost: []string{"n1", "n2"}}))
 	back := one.restart(nil)
 	back.write("later")
-	eventually(t, "the nonvoter to follow", func() error {
+	testwait.For(t, "the nonvoter to follow", func() error {
 		if a, b := back.View(), replica.View(); a.Version() != b.Version() || a.Digest() != b.Digest() {
 			return fmt.Errorf("it has version %d, the recovered voter has %d", b.Version(), a.Version())
 		}

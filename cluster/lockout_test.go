@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // newEdge starts a node that never votes.
@@ -37,7 +38,7 @@ func TestOutdatedCatalogRejectsNoCurrentVoter(t *testing.T) {
 				t.Fatal(err)
 			}
 			second.stop()
-			eventually(t, "the edge node to learn that", holds(func() bool { return lostData || !edge.isMember(second.ID()) }))
+			testwait.For(t, "the edge node to learn that", holds(func() bool { return lostData || !edge.isMember(second.ID()) }))
 			edge.stop()
 
 			second = start(t, opts)
@@ -104,7 +105,7 @@ func TestRestoredClusterWithoutPackagesContinuesBesideTheOldOne(t *testing.T) {
 // expectToContinueAlone waits until a node has found another cluster at its seeds, and checks that it still works.
 func expectToContinueAlone(t *testing.T, n *node) {
 	t.Helper()
-	eventually(t, "another cluster to be found at the seed", holds(func() bool { return n.otherAtSeed.isRecent(time.Now()) }))
+	testwait.For(t, "another cluster to be found at the seed", holds(func() bool { return n.otherAtSeed.isRecent(time.Now()) }))
 
 	select {
 	case err := <-n.Failed():
@@ -117,7 +118,7 @@ func expectToContinueAlone(t *testing.T, n *node) {
 // expectSecrets waits until a node can decrypt the data keys of its catalog.
 func expectSecrets(t *testing.T, n *node) {
 	t.Helper()
-	eventually(t, "readable secrets", func() error {
+	testwait.For(t, "readable secrets", func() error {
 		_, err := n.sealer.DataKeys(n.View())
 		return err
 	})
@@ -132,14 +133,14 @@ func TestRecoveredVoterThatMissedARotationReadsItsSecrets(t *testing.T) {
 	if err := nodes[0].RotateKey(testContext(t), true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the old key to be deleted", holds(func() bool { return !nodes[0].ring.Key().Holds(1) && !nodes[1].ring.Key().Holds(1) }))
+	testwait.For(t, "the old key to be deleted", holds(func() bool { return !nodes[0].ring.Key().Holds(1) && !nodes[1].ring.Key().Holds(1) }))
 	stopAll(nodes...)
 	if err := Recover(RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}); err != nil {
 		t.Fatal(err)
 	}
 	back := away.restart(nil)
 	expectSecrets(t, back)
-	eventually(t, "the authority of its own key", holds(func() bool { return len(back.ring.Authorities()) > 0 })) // or it rejects new nodes
+	testwait.For(t, "the authority of its own key", holds(func() bool { return len(back.ring.Authorities()) > 0 })) // or it rejects new nodes
 	awaitStable(t, []*node{back, newEdge(t, back)}, 1)
 }
 
@@ -169,7 +170,7 @@ func TestSecretsAreNotEncryptedWithAKeyThatIsDeleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := start(t, opts)
-	eventually(t, "the key to be deleted", holds(func() bool { return !n.ring.Key().Holds(2) }))
+	testwait.For(t, "the key to be deleted", holds(func() bool { return !n.ring.Key().Holds(2) }))
 	expectSecrets(t, n)
 }
 
@@ -183,7 +184,7 @@ func TestRecoverySparesAFormerVoter(t *testing.T) {
 	awaitStable(t, append(nodes, former), 3)
 	former.stop()
 	former = former.restart(func(o *Options) { o.NeverVote = true })
-	eventually(t, "the voter to be replaced", holds(func() bool { return former.Role() == RoleReplica && former.ring.Authority() == nil }))
+	testwait.For(t, "the voter to be replaced", holds(func() bool { return former.Role() == RoleReplica && former.ring.Authority() == nil }))
 	awaitStable(t, append(nodes, former), 3)
 	one := nodes[0]
 	if err := one.raft.group().Close(); err != nil { // without a snapshot
@@ -220,7 +221,7 @@ func TestFailedRenewalLeadsToANewAdmission(t *testing.T) {
 	if err := nodes[0].RotateKey(testContext(t), true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the old key to be deleted", holds(func() bool { return !nodes[0].ring.Key().Holds(1) }))
+	testwait.For(t, "the old key to be deleted", holds(func() bool { return !nodes[0].ring.Key().Holds(1) }))
 	c, err := Open(nodes[1].opts) // without its services, it doesn't ask for admission at its start
 	if err != nil {
 		t.Fatal(err)
@@ -250,7 +251,7 @@ func TestFormerVoterIsPromotedWithANewCertificate(t *testing.T) {
 	if err := errors.Join(c.ring.SetCertificate(cert), c.ring.SetAuthority(authority), c.raft.open(true)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a certificate that all voters accept", func() error {
+	testwait.For(t, "a certificate that all voters accept", func() error {
 		_, _, err := clusterAdapter{awaitLeader(t, nodes[:2]).Cluster}.Progress(testContext(t), c.ID())
 		return errors.Join(err, c.checkVote(c.ring.Identity()))
 	})
@@ -273,7 +274,7 @@ func TestNodeWhoseAdmissionWasLostInARecoveryJoinsAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	back := one.restart(nil)
-	eventually(t, "contact", func() error { return back.gossip.Contact(testContext(t), edge.gossip.Address()) })
+	testwait.For(t, "contact", func() error { return back.gossip.Contact(testContext(t), edge.gossip.Address()) })
 	awaitStable(t, []*node{back, edge}, 1)
 }
 
@@ -291,12 +292,12 @@ func TestReturningVoterHelpsNewVotersToElectALeader(t *testing.T) {
 		group := n.raft.group()
 		return group != nil && len(slices.DeleteFunc(group.Servers(), func(s consensus.Server) bool { return !s.Voter })) == 5
 	}
-	eventually(t, "two new voters", holds(func() bool {
+	testwait.For(t, "two new voters", holds(func() bool {
 		return len(slices.DeleteFunc(slices.Clone(added), seesFiveVoters)) == 1
 	}))
 	stopAll(nodes...)
-	eventually(t, "no leader", holds(func() bool { return !slices.ContainsFunc(added, (*node).leads) }))
+	testwait.For(t, "no leader", holds(func() bool { return !slices.ContainsFunc(added, (*node).leads) }))
 	away = away.restart(nil)
 	awaitLeader(t, added).write("acme")
-	eventually(t, "the change on the returned voter", holds(func() bool { return away.View().Organization("acme") != nil }))
+	testwait.For(t, "the change on the returned voter", holds(func() bool { return away.View().Organization("acme") != nil }))
 }

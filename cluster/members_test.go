@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -40,7 +41,7 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 		if draining {
 			want.State, want.Events = StateDraining, EventsIncomplete
 		}
-		eventually(t, "the announcement and a report", func() error {
+		testwait.For(t, "the announcement and a report", func() error {
 			got := first.Members(t.Context())[0]
 			r := got.Report
 			if r == nil || r.Votes || r.Vitals.Unshipped != 7 || r.Leader != first.ID() || r.Digest != first.Report().Digest || r.Term != first.Report().Term ||
@@ -80,7 +81,7 @@ func TestMembersShowTheLagOfRunningNodes(t *testing.T) {
 	// A member that announces its stop has not left, and no longer leads.
 	c.set(t, catalog.Op{Node: voterNamed("stops")})
 	go c.meet(t, membership.Meta{ID: "stops", CatalogVersion: 1}).Leave(t.Context())
-	eventually(t, "the stop", holds(func() bool { return !c.isRunning("stops") }))
+	testwait.For(t, "the stop", holds(func() bool { return !c.isRunning("stops") }))
 	c.leader.learn("stops", 1)
 	if m := c.Members(t.Context())[4]; m.State.Present() || m.State == StateLeft || m.Role != RoleVoter || m.CatalogLag != 0 {
 		t.Errorf("got %+v", m)

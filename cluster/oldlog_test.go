@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // The recovered voter was off when another node took its vote, so it can't list that one as lost.
@@ -24,7 +26,7 @@ func TestVoterOfTheLostHistoryGetsANewLog(t *testing.T) {
 	spare = spare.restart(func(o *Options) { o.Join = []string{one.GossipAddress()} })
 	nodes = []*node{one, spare, added}
 	awaitStable(t, nodes, 3)
-	eventually(t, "the returned node to lead", holds(func() bool {
+	testwait.For(t, "the returned node to lead", holds(func() bool {
 		if leader := awaitLeader(t, nodes); leader != spare {
 			_ = leader.raft.group().TransferLeadership(testContext(t), spare.ID()) // repeated until it works
 		}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestARestoredNodeReportsItsFormerCluster(t *testing.T) {
@@ -26,7 +28,7 @@ func TestARestoredNodeReportsItsFormerCluster(t *testing.T) {
 			_ = former.gossip.Contact(t.Context(), restored.gossip.Address()) // it hangs up
 		}
 
-		eventually(t, "a report", holds(func() bool { return restored.OtherCluster(time.Now()) != nil }))
+		testwait.For(t, "a report", holds(func() bool { return restored.OtherCluster(time.Now()) != nil }))
 		wantError(t, restored.OtherCluster(time.Now()), sign)
 		noError(t, restored.OtherCluster(time.Now().Add(time.Hour)))
 		noError(t, former.OtherCluster(time.Now()))
@@ -46,7 +48,7 @@ func TestLostVoterIsBlamedOnlyUntilItJoinsAgain(t *testing.T) {
 	wantError(t, n.OtherCluster(time.Now()), "recovered without n2")
 
 	joinWithoutVote(t, n, "n2")
-	eventually(t, "no report", func() error {
+	testwait.For(t, "no report", func() error {
 		n.onOtherCluster()
 		return n.OtherCluster(time.Now())
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -71,7 +72,7 @@ func TestRequestsThatNeedAVoterOrTheLeader(t *testing.T) {
 		{from: leader, to: edge, path: pathPropose, code: codeNotLeader},
 	} {
 		var err error
-		eventually(t, "a response", holds(func() bool {
+		testwait.For(t, "a response", holds(func() bool {
 			err = tt.from.client.Call(testContext(t), rpc.Peer{ID: tt.to.ID()}, tt.path, tt.in, nil)
 			return !errors.Is(err, rpc.ErrUnreachable)
 		}))
@@ -100,7 +101,7 @@ func TestVoterForwardsAProposalOnce(t *testing.T) {
 	nodes := threeVoters(t)
 	command, err := catalog.EncodeCommand(organization("acme"))
 	noError(t, err)
-	eventually(t, "the leader's decision", func() error {
+	testwait.For(t, "the leader's decision", func() error {
 		follower := others(nodes, awaitLeader(t, nodes))[0]
 		if _, err := follower.handleProposals(t.Context(), proposals{Forwarded: true}); rpc.CodeOf(err) != codeNotLeader {
 			return fmt.Errorf("a forwarded proposal: %w", err)
@@ -114,7 +115,7 @@ func TestVoterForwardsAProposalOnce(t *testing.T) {
 
 	leader := awaitLeader(t, nodes)
 	_, term := leader.raft.group().Leader()
-	eventually(t, "a transfer", func() error { return leader.TransferLeadership(testContext(t)) })
+	testwait.For(t, "a transfer", func() error { return leader.TransferLeadership(testContext(t)) })
 	if _, err := leader.ProposeAs(t.Context(), term, organization("late")); !errors.Is(err, consensus.ErrNotLeader) {
 		t.Errorf("a duty's write after the transfer: %v", err)
 	}
@@ -138,9 +139,9 @@ func TestNodeWithAnOlderKeyGetsTheNextOneWhenItJoins(t *testing.T) {
 	noError(t, leader.ring.SetAuthority(authority))
 	result, err := leader.Propose(testContext(t), leader.command(catalog.Op{Node: memberNamed("away")}, catalog.Op{Cluster: &cl}))
 	noError(t, errors.Join(err, result.Err()))
-	eventually(t, "the leader's next key", holds(func() bool { return leader.ring.Key().Holds(2) }))
+	testwait.For(t, "the leader's next key", holds(func() bool { return leader.ring.Key().Holds(2) }))
 
-	eventually(t, "the admission", func() error { return joining.join(testContext(t), leader.ClusterAddress()) })
+	testwait.For(t, "the admission", func() error { return joining.join(testContext(t), leader.ClusterAddress()) })
 	if key := joining.ring.Key(); !slices.Equal(key.Generations, next.Generations) || key.Generation() != 1 {
 		t.Errorf("the node has the %s, and generations up to %d", key, key.Newest())
 	}
@@ -156,7 +157,7 @@ func TestDecisionOfTheLeaderReachesTheCaller(t *testing.T) {
 		n.mux.Handle(pathPropose, rpc.Func(0, func(context.Context, proposals) (decisions, error) {
 			return decisions{Each: each, Leader: "next", Term: 99}, nil
 		}))
-		eventually(t, code, holds(func() bool {
+		testwait.For(t, code, holds(func() bool {
 			_, err := n.proposeTo(testContext(t), rpc.Peer{ID: n.ID()}, nil)
 			return rpc.CodeOf(err) == code
 		}))
@@ -181,7 +182,7 @@ func TestJoinRequestAndAnswerDescribeBothNodes(t *testing.T) {
 		last.Store(&in)
 		return rpc.JoinAnswer{}, errNotLeader
 	}))
-	eventually(t, "the request", holds(func() bool { return rpc.CodeOf(joining.join(testContext(t), leader.ClusterAddress())) == codeNotLeader }))
+	testwait.For(t, "the request", holds(func() bool { return rpc.CodeOf(joining.join(testContext(t), leader.ClusterAddress())) == codeNotLeader }))
 	in, id := *last.Load(), leader.ring.Key().ClusterID
 	if want := (rpc.JoinRequest{
 		ClusterID: id, KeyGeneration: 1, NodeID: opts.NodeID, Name: "n2", Region: "us", CSR: in.CSR, Version: "1.2.3",

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/replication"
 )
 
@@ -51,5 +52,5 @@ func TestVoterFollowsGossipWithoutRaft(t *testing.T) {
 	voter := others(nodes, leader)[0]
 	noError(t, voter.raft.group().Close())
 	leader.write("acme")
-	eventually(t, "the change to arrive", holds(func() bool { return voter.View().Organization("acme") != nil }))
+	testwait.For(t, "the change to arrive", holds(func() bool { return voter.View().Organization("acme") != nil }))
 }

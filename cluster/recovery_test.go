@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/replication"
 )
 
@@ -27,9 +28,9 @@ func TestRecoveryKeepsTheCatalogThatTheVoterServed(t *testing.T) {
 	one.stop()
 	nodes[3].write("acme")
 	stopAll(nodes[:3]...)
-	eventually(t, "no leader", holds(func() bool { return nodes[3].Leader() == "" }))
+	testwait.For(t, "no leader", holds(func() bool { return nodes[3].Leader() == "" }))
 	one = one.restart(nil)
-	eventually(t, "the same catalog on both", holds(func() bool { return one.View().Digest() == nodes[3].View().Digest() }))
+	testwait.For(t, "the same catalog on both", holds(func() bool { return one.View().Digest() == nodes[3].View().Digest() }))
 	stopAll(one, nodes[3])
 
 	if err := Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2", "n3", "n4"}}); err != nil {
@@ -58,7 +59,7 @@ func TestRecoveryIsRefusedWhileVotersRejectTheNode(t *testing.T) {
 			nodes := newCluster(t, "eu", "us", "ap")
 			awaitStable(t, nodes, 3)
 			away := nodes[2]
-			eventually(t, "the addresses to be saved", holds(func() bool { return len(away.peers.all()) == 2 }))
+			testwait.For(t, "the addresses to be saved", holds(func() bool { return len(away.peers.all()) == 2 }))
 			away.stop()
 			meanwhile(t, nodes[0], away)
 			o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}
@@ -142,7 +143,7 @@ func TestRecoveryIgnoresEmptyNodesAtTheAddressesOfLostVoters(t *testing.T) {
 	t.Parallel()
 	nodes := threeVoters(t)
 	kept := nodes[2]
-	eventually(t, "the addresses to be saved", holds(func() bool { return len(kept.peers.all()) == 2 }))
+	testwait.For(t, "the addresses to be saved", holds(func() bool { return len(kept.peers.all()) == 2 }))
 	stopAll(nodes...)
 
 	for _, lost := range nodes[:2] {
@@ -174,7 +175,7 @@ func TestRecoveryFindsMovedVotersAfterAMissedRotation(t *testing.T) {
 	nodes := threeVoters(t)
 	away := nodes[2]
 	away.stop()
-	eventually(t, "a missing voter", holds(nodes[0].missesMembers))
+	testwait.For(t, "a missing voter", holds(nodes[0].missesMembers))
 	noError(t, nodes[0].RotateKey(testContext(t), true))
 	stopAll(nodes...)
 	moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
@@ -189,7 +190,7 @@ func TestFollowerAnswersARefreshWithTheLeadersVersion(t *testing.T) {
 	leader.write("acme")
 	want := leader.View().Version()
 	for _, n := range nodes {
-		eventually(t, "the leader's version", func() error {
+		testwait.For(t, "the leader's version", func() error {
 			latest, err := n.leaderVersion(t.Context(), n.raft.group())
 			if err == nil && latest.Version < want {
 				t.Errorf("%s: got version %d, want %d", n.opts.Name, latest.Version, want)
@@ -256,7 +257,7 @@ func TestRecoveryAsksMembersThatJoinedAfterTheVoterStopped(t *testing.T) {
 	moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
 	edge.stop()
 	edge = edge.restart(func(o *Options) { o.Join = []string{moved.GossipAddress()} })
-	eventually(t, "the new address", holds(func() bool { return edge.peers.address(moved.ID()) == moved.ClusterAddress() }))
+	testwait.For(t, "the new address", holds(func() bool { return edge.peers.address(moved.ID()) == moved.ClusterAddress() }))
 
 	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{edge.ClusterAddress()}}
 	wantError(t, Recover(o), "n1 is still running")

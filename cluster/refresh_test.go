@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -64,14 +65,14 @@ func TestRejectedChangeIsNotCalledApplied(t *testing.T) {
 		result, err := edge.Propose(ctx, organization(name))
 		return result.Err() != nil, err
 	}
-	eventually(t, "a rejection", func() error {
+	testwait.For(t, "a rejection", func() error {
 		rejected, err := propose("acme")
 		if rejected && err != nil || !rejected && err == nil {
 			t.Fatalf("a taken name: rejected is %v, with the error %v", rejected, err)
 		}
 		return err
 	})
-	eventually(t, "a change that is applied elsewhere", holds(func() bool {
+	testwait.For(t, "a change that is applied elsewhere", holds(func() bool {
 		_, err := propose(fmt.Sprint("org-", time.Now().UnixMilli()))
 		return errors.Is(err, ErrNotServed)
 	}))
@@ -88,7 +89,7 @@ func TestReturningNodeGetsChangesFromANodeWithoutAVote(t *testing.T) {
 	voter.stop()
 
 	away = away.restart(nil)
-	eventually(t, "the change", holds(func() bool { return away.View().Organization("acme") != nil }))
+	testwait.For(t, "the change", holds(func() bool { return away.View().Organization("acme") != nil }))
 }
 
 // endlessHandover is a transport on which a request to take over hangs until it is closed.
@@ -128,7 +129,7 @@ func TestLeaderThatRefusesAllChangesRecovers(t *testing.T) {
 	awaitStable(t, nodes, 3)
 
 	var leader *node
-	eventually(t, "a transfer that hangs", holds(func() bool {
+	testwait.For(t, "a transfer that hangs", holds(func() bool {
 		leader = awaitLeader(t, nodes)
 		_ = leader.TransferLeadership(t.Context()) // it fails
 		return asked.Load()

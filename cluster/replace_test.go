@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -96,7 +97,7 @@ func TestNewNodeWaitsForItsPredecessor(t *testing.T) {
 	opts := withoutData(t, away)
 	opts.GossipListen, opts.ClusterListen = freeAddress(t), freeAddress(t)
 	next := start(t, opts)
-	eventually(t, "the new node to report why it waits", func() error {
+	testwait.For(t, "the new node to report why it waits", func() error {
 		if err := next.Ready(); !strings.Contains(err.Error(), "away for 2h0m0s, and keeps trying") {
 			return err
 		}
@@ -133,7 +134,7 @@ func TestReplacedNodeReturns(t *testing.T) {
 	case <-time.After(waitTimeout):
 		t.Fatal("the node was not told that it was replaced")
 	}
-	eventually(t, "the others to accept its connections", func() error {
+	testwait.For(t, "the others to accept its connections", func() error {
 		for _, m := range nodes[0].Members(testContext(t)) {
 			if m.ID == old.opts.NodeID && m.Report != nil && m.Name != old.opts.Name && m.Role == RoleReplica {
 				return nil
@@ -258,7 +259,7 @@ func TestNodeThatLostItsDataReturnsAfterARotation(t *testing.T) {
 	former, err := os.ReadFile(file)
 	noError(t, err)
 	noError(t, nodes[2].RotateKey(testContext(t), false))
-	eventually(t, "the new key in the operator's file", func() error {
+	testwait.For(t, "the new key in the operator's file", func() error {
 		key, err := keys.ReadKey(file)
 		if err == nil && (len(key.Generations) > 1 || key.Newest() != 2) {
 			err = errors.New(key.String())
@@ -272,7 +273,7 @@ func TestNodeThatLostItsDataReturnsAfterARotation(t *testing.T) {
 	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
 	noError(t, os.WriteFile(opts.KeyFile, former, 0o600))
 	outdated := start(t, opts)
-	eventually(t, "the node to ask for the current key", func() error {
+	testwait.For(t, "the node to ask for the current key", func() error {
 		if err := outdated.Ready(); !strings.Contains(err.Error(), "a copy of the current cluster.key") || strings.Contains(err.Error(), "delete") {
 			return err
 		}
@@ -308,7 +309,7 @@ func TestNodesWithoutACatalogCreateNoCluster(t *testing.T) {
 	opts := withoutData(t, first)
 	opts.KeyFile = filepath.Join(first.opts.Dir, keyFileName)
 	n := start(t, opts)
-	eventually(t, "the node to report why it waits", func() error {
+	testwait.For(t, "the node to report why it waits", func() error {
 		if err := n.Ready(); !strings.Contains(err.Error(), "delete the key file to create a new cluster") {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -74,7 +75,7 @@ func TestRemovedVoterCannotReturnWithItsOwnCertificate(t *testing.T) {
 	stopAll(rest...)
 	expireCertificates(t, gone, fortyDays, nodes...)
 	back := gone.restart(nil) // starts before the others
-	eventually(t, "the removed node to replace its certificate", func() error {
+	testwait.For(t, "the removed node to replace its certificate", func() error {
 		if back.ring.Expired(time.Now()) {
 			return errors.New("the certificate is expired")
 		}
@@ -97,7 +98,7 @@ func TestVoterThatMissedARotationReturnsWithTheNewKey(t *testing.T) {
 	away := nodes[2]
 	away.stop()
 	expireCertificates(t, away, fortyDays, away)
-	eventually(t, "the voter to be reported as missing", holds(nodes[0].missesMembers))
+	testwait.For(t, "the voter to be reported as missing", holds(nodes[0].missesMembers))
 	noError(t, nodes[0].RotateKey(testContext(t), true))
 	stopAll(nodes[:2]...)
 	expireCertificates(t, nodes[0], fortyDays, nodes[:2]...)
@@ -105,7 +106,7 @@ func TestVoterThatMissedARotationReturnsWithTheNewKey(t *testing.T) {
 	nodes[2] = away.restart(func(o *Options) { o.KeyFile = filepath.Join(nodes[0].opts.Dir, keyFileName) })
 	awaitStable(t, nodes, 3)
 	nodes[2].write("with-the-new-key")
-	eventually(t, "the returned voter to be able to issue certificates", func() error {
+	testwait.For(t, "the returned voter to be able to issue certificates", func() error {
 		csr, err := nodes[0].ring.CSR()
 		if err != nil {
 			return err
@@ -256,7 +257,7 @@ func TestNodeThatLostItsDiskIsNotReady(t *testing.T) {
 	opts := nodes[0].opts
 	opts.Dir, opts.NodeID = t.TempDir(), catalog.NewID()
 	fresh := start(t, opts)
-	eventually(t, "the node to find out that it belongs to another cluster", func() error {
+	testwait.For(t, "the node to find out that it belongs to another cluster", func() error {
 		if err := fresh.Ready(); !errors.Is(err, errLostDisk) {
 			return fmt.Errorf("ready: %w", err)
 		}
@@ -286,7 +287,7 @@ func TestNodeCatchesUpAfterAllItsVotersWereReplaced(t *testing.T) {
 	if _, err := cutOff.gossip.Join(testContext(t), []string{second.GossipAddress()}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the node to ask for the current voters", func() error {
+	testwait.For(t, "the node to ask for the current voters", func() error {
 		cutOff.findLeader()
 		if len(cutOff.joinAgain) == 0 {
 			return errors.New("not yet")
@@ -340,10 +341,10 @@ func TestVoterThatMissedARotationHelpsToElectALeader(t *testing.T) {
 	t.Parallel()
 	nodes := threeVoters(t)
 	nodes[2].stop()
-	eventually(t, "the voter to be reported as missing", holds(nodes[0].missesMembers))
+	testwait.For(t, "the voter to be reported as missing", holds(nodes[0].missesMembers))
 	noError(t, nodes[0].RotateKey(testContext(t), true))
 	nodes[1].stop()
-	eventually(t, "the leader to be lost", holds(func() bool { return nodes[0].Leader() == "" }))
+	testwait.For(t, "the leader to be lost", holds(func() bool { return nodes[0].Leader() == "" }))
 	returned := nodes[2].restart(func(o *Options) { o.KeyFile = filepath.Join(nodes[0].opts.Dir, keyFileName) })
 	awaitLeader(t, []*node{nodes[0], returned}).write("with-two-of-three")
 }

@@ -13,6 +13,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // failFirstStart starts a new node while one of its addresses is taken.
@@ -79,7 +80,7 @@ func TestFirstStartThatWasKilledWithinRaftsBootstrapCanBeRepeated(t *testing.T) 
 		s.SetUint64([]byte("CurrentTerm"), 1), s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a cluster", holds(start(t, opts).Known))
+	testwait.For(t, "a cluster", holds(start(t, opts).Known))
 }
 
 // Kubernetes does this to a volume each time it mounts one.

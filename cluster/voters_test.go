@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/consensus/voters"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -19,7 +20,7 @@ func TestFutureVoterRenewsItsCertificateAsAVoter(t *testing.T) {
 	nodes := newCluster(t, "eu", "us")
 	awaitStable(t, nodes, 1)
 	leader, future := nodes[0], nodes[1]
-	eventually(t, "a voter's certificate", func() error { // the leader soon removes a member that it doesn't need
+	testwait.For(t, "a voter's certificate", func() error { // the leader soon removes a member that it doesn't need
 		if err := errors.Join(leader.raft.group().AddNonvoter(testContext(t), future.opts.NodeID, future.address), future.renew(testContext(t))); err != nil {
 			return err
 		}
@@ -43,7 +44,7 @@ func TestPromotionIsRepeatedForANodeWithoutAVotersCertificate(t *testing.T) {
 	noError(t, err)
 	noError(t, other.ring.SetCertificate(cert))
 
-	eventually(t, "the node to report progress", func() error {
+	testwait.For(t, "the node to report progress", func() error {
 		index, _, err := clusterAdapter{leader.Cluster}.Progress(testContext(t), other.opts.NodeID)
 		if err == nil && index == 0 {
 			err = errors.New("it is at index 0")
@@ -60,7 +61,7 @@ func TestLateDemotionKeepsTheLogOfAVoter(t *testing.T) {
 	nodes := threeVoters(t)
 	sender, voter := nodes[0], nodes[1]
 	late := voterRequest{CatalogVersion: voter.View().NodeByID(voter.opts.NodeID).Version - 1}
-	eventually(t, "the request to be rejected as outdated", func() error {
+	testwait.For(t, "the request to be rejected as outdated", func() error {
 		err := sender.client.Call(testContext(t), rpc.Peer{ID: voter.opts.NodeID}, pathDemote, late, nil)
 		if err == nil || !consensus.Exists(voter.opts.Dir) {
 			t.Fatalf("the voter has deleted its log: %v", err)
@@ -86,14 +87,14 @@ func TestRotationEndsAfterTheOnlyVoterHasLeft(t *testing.T) {
 		_, err := first.Leave(testContext(t), false)
 		left <- err
 	}()
-	eventually(t, "the successor to start raft", holds(func() bool {
+	testwait.For(t, "the successor to start raft", holds(func() bool {
 		first.watched.notify()
 		return second.raft.group() != nil
 	}))
 	first.work.Go(func() { _ = (&watch{c: first.Cluster}).serve(first.ctx) })
 	noError(t, <-left)
 	first.stop()
-	eventually(t, "the end of the rotation", holds(func() bool { return second.View().Cluster().KeyGeneration == begun.Generation }))
+	testwait.For(t, "the end of the rotation", holds(func() bool { return second.View().Cluster().KeyGeneration == begun.Generation }))
 }
 
 func TestGossipDecidesWhoMayBecomeAVoter(t *testing.T) {
@@ -107,7 +108,7 @@ func TestGossipDecidesWhoMayBecomeAVoter(t *testing.T) {
 		{ID: "old", Name: "old", Region: "eu", Address: "127.0.0.1:2", Alive: true, Never: true},
 		{ID: "self", Name: "self", Region: "eu", Address: c.address, Alive: true, Compatible: true, Marked: true},
 	}
-	eventually(t, "the candidates", func() error {
+	testwait.For(t, "the candidates", func() error {
 		got := clusterAdapter{c}.Candidates()
 		for i := range got {
 			if got[i].Since.Before(c.started) {

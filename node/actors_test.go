@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // faults makes the actors panic or stall at a named point.
@@ -123,7 +125,7 @@ func TestFailingActorsDontInterruptRedirectsOrLoseEvents(t *testing.T) {
 						collect() //nolint:errcheck // see above
 					}
 				})
-				eventually(t, "the fault", func() error {
+				testwait.For(t, "the fault", func() error {
 					redirect()
 					if f.reached() == 0 {
 						return fmt.Errorf("%s was not reached", p.name)
@@ -137,11 +139,11 @@ func TestFailingActorsDontInterruptRedirectsOrLoseEvents(t *testing.T) {
 				close(release)
 				poke.Wait()
 				events.Wait()
-				eventually(t, "events to be accepted again", collect)
+				testwait.For(t, "events to be accepted again", collect)
 			})
 		}
 	}
-	eventually(t, "all acknowledged events to be stored", func() error {
+	testwait.For(t, "all acknowledged events to be stored", func() error {
 		out, err := r.call("POST", "/v1/sql", `{"format":"json","query":"select id, count(*) as n from events where type = 'event' group by id"}`)
 		if err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -19,7 +20,7 @@ func TestNodeThatIsCutOffConfirmsNothing(t *testing.T) {
 	edge := startJoined(t, first, "edge", func(c *config.Config) { c.Voter = "never" })
 	browser := edge.operator()
 	noError(t, first.Stop())
-	eventually(t, "the node to miss its leader", func() error {
+	testwait.For(t, "the node to miss its leader", func() error {
 		if edge.cluster.Leaderless() == nil {
 			return errors.New("it still knows one")
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -76,7 +77,7 @@ func TestDeadNodeCanBeRemovedIfItsEventsAreCopied(t *testing.T) {
 	download(t, first, 5)
 	stores := func(c *config.Config) { c.Analytics = true }
 	second, gone := startJoined(t, first, "n2", stores), startJoined(t, first, "n3")
-	eventually(t, "a second complete copy, and three voters", func() error {
+	testwait.For(t, "a second complete copy, and three voters", func() error {
 		if !second.analytics.HasAllOf(t.Context(), gone.id) || !second.analytics.HasAllOf(t.Context(), first.id) || len(second.cluster.Voters()) != 3 {
 			return errors.New("not yet")
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/analytics"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -32,7 +33,7 @@ func TestNodeAcknowledgesNoEventsAfterItSaidThatOthersHaveAll(t *testing.T) {
 		t.Errorf("got %v, want %v", err, event.ErrUnavailable)
 	}
 	second.endDeparture(nil)
-	eventually(t, "the node to accept events after a refusal", func() error { return store(second) })
+	testwait.For(t, "the node to accept events after a refusal", func() error { return store(second) })
 }
 
 func TestStoresWithoutRowsAreDescribed(t *testing.T) {

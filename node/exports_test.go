@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -56,7 +57,7 @@ packages:
 	startTestNode(t, func(c *config.Config) {
 		c.DataDir, c.ExportTo, c.ExportFormat, c.ExportDays, c.ExportDelay = r.settings.DataDir, to, "csv", 2, "0s"
 	})
-	eventually(t, "the day's list", func() error {
+	testwait.For(t, "the day's list", func() error {
 		_, err := os.Stat(filepath.Join(to, "_tallygate", yesterday+".json"))
 		return err
 	})

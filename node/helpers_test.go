@@ -22,6 +22,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -49,28 +50,10 @@ func noError(t testing.TB, err error) {
 	}
 }
 
-func eventually(t testing.TB, what string, ok func() error) {
-	t.Helper()
-	begun := time.Now()
-	for {
-		err := ok()
-		if err == nil {
-			return
-		}
-
-		waited := time.Since(begun)
-		if waited > patience {
-			t.Fatalf("waited %s for %s: %v", patience, what, err)
-		}
-		// Many conditions query a store, which would take the processor from the nodes during a long wait.
-		time.Sleep(min(max(waited/4, 20*time.Millisecond), 250*time.Millisecond))
-	}
-}
-
 // awaitText waits until a text contains want.
 func awaitText(t testing.TB, want string, text func() string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%q", want), func() error {
+	testwait.For(t, fmt.Sprintf("%q", want), func() error {
 		if got := text(); !strings.Contains(got, want) {
 			return fmt.Errorf("got %s", got[max(0, len(got)-4000):])
 		}

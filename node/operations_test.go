@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
 	"github.com/tallygate/tallygate/node/config"
@@ -49,7 +50,7 @@ func TestNodesWorkTogether(t *testing.T) {
 			second.get("get.nobody.test", "/install/1.2.4.sh")
 		}
 		second.origins.Failed("files.example", errors.New("no route"))
-		eventually(t, "the reports of both nodes", func() error {
+		testwait.For(t, "the reports of both nodes", func() error {
 			c := first.operations.Cluster(t.Context())
 			if len(c.Members) != 2 || c.Leader != "n1" || c.Term == 0 {
 				return fmt.Errorf("%+v", c)
@@ -116,7 +117,7 @@ func TestNodesWorkTogether(t *testing.T) {
 			t.Error("the problem made a node unready")
 		}
 		second.exportErr.Store(nil)
-		eventually(t, "the problem to end", func() error {
+		testwait.For(t, "the problem to end", func() error {
 			for _, s := range first.problems.Find(t.Context(), problems.Fresh).Summaries(first.Status().NeedsAttention) {
 				if s.Check == problems.Backups && !strings.HasPrefix(s.Text, "last at") {
 					return fmt.Errorf("%+v", s)
@@ -131,7 +132,7 @@ func TestNodesWorkTogether(t *testing.T) {
 		awaitText(t, "n1 lacks the databases of countries and networks (", step)
 		awaitText(t, "n2 lacks the databases of countries and networks (", step)
 		available.Store(true)
-		eventually(t, "both nodes with databases", func() error {
+		testwait.For(t, "both nodes with databases", func() error {
 			operator.submit(first, "/steps/networks").expect(t, http.StatusSeeOther, "") // a busy node may miss the request
 			if s := step(); !strings.Contains(s, "Done:true") || len(second.analytics.Networks().Missing()) > 0 {
 				return errors.New(s)
@@ -187,7 +188,7 @@ func TestNodesWorkTogether(t *testing.T) {
 
 	t.Run("probes notice a stopped node", func(t *testing.T) {
 		noError(t, second.Stop())
-		eventually(t, "the probes", func() error {
+		testwait.For(t, "the probes", func() error {
 			if g := first.prober.Gateways(); len(g) != 2 || g[second.id].Up || !g[first.id].Up {
 				return fmt.Errorf("%+v", g)
 			}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestBadgesShowDownloads(t *testing.T) {
@@ -39,7 +40,7 @@ func TestBadgesShowDownloads(t *testing.T) {
 		{"owner's host", "acme.gateway.gateway.test", "/package/installs-badge/" + pkg.ID, 404, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			eventually(t, "the badge", func() error { // a slow node responds with "unknown" first
+			testwait.For(t, "the badge", func() error { // a slow node responds with "unknown" first
 				if got := r.get(c.host, c.path); got.StatusCode != c.status || !strings.Contains(got.text, c.want) || c.want == "" && strings.Contains(got.text, "<svg") {
 					return fmt.Errorf("got %s, want %d with %q: %.300s", got.Status, c.status, c.want, got.text)
 				}

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/internal/reference"
@@ -95,7 +96,7 @@ func metricsPage(t *testing.T, registry *prometheus.Registry) *reference.Page {
 
 	var rows map[string][]string
 	subsystems := subsystemsInSource(t)
-	eventually(t, "the metrics of all parts; turn new parts on in everyPart", func() error {
+	testwait.For(t, "the metrics of all parts; turn new parts on in everyPart", func() error {
 		rows = metricRows(t, registry)
 		names := slices.Collect(maps.Keys(rows))
 		for _, subsystem := range subsystems {

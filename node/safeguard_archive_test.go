@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/datadir/restore"
@@ -63,7 +64,7 @@ func (n *testNode) useArchive(value safeguard.Archive) {
 
 func (n *testNode) awaitArchiveRound(after time.Time) {
 	n.t.Helper()
-	eventually(n.t, "a round of the archive", func() error {
+	testwait.For(n.t, "a round of the archive", func() error {
 		if got := n.archiveService().Status(n.t.Context()); got.LastSuccess.Before(after) || got.Updating || got.Problem != "" {
 			return fmt.Errorf("got %+v", got)
 		}
@@ -212,7 +213,7 @@ func TestOnlyTheNamedNodeWritesTheCatalogsArchive(t *testing.T) {
 	first.refusesArchive(at("a", "n2"), "belongs to node n1 of this cluster")
 	first.refusesArchive(at("public", "n2"), safeguard.ErrPublic.Error())
 	first.useArchive(at("b", "n2"))
-	eventually(t, "the end of the first archive", func() error {
+	testwait.For(t, "the end of the first archive", func() error {
 		if first.analytics.ArchiveStatus() != nil {
 			return errors.New("it still runs")
 		}

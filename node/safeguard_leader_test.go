@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/safeguard"
 )
 
@@ -64,7 +65,7 @@ func TestMailAndHeartbeatWaitWhilePausedAndWorkOnALaterLeader(t *testing.T) {
 	}
 
 	handedOver := time.Now()
-	eventually(t, "another leader", func() error { return leader().cluster.TransferLeadership(t.Context()) })
+	testwait.For(t, "another leader", func() error { return leader().cluster.TransferLeadership(t.Context()) })
 	awaitText(t, "/resumed\n/resumed", beats.String)
 	awaitText(t, "true", func() string {
 		return fmt.Sprint(first.heartbeatService().Status(t.Context()).LastSuccess.After(handedOver))

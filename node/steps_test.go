@@ -12,6 +12,7 @@ import (
 
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
 	"github.com/tallygate/tallygate/node/config"
 )
@@ -31,7 +32,7 @@ func TestFirstSteps(t *testing.T) {
 	// expect waits until exactly these steps are done.
 	expect := func(done string) {
 		t.Helper()
-		eventually(t, "the steps "+done, func() error {
+		testwait.For(t, "the steps "+done, func() error {
 			list := n.operations.Steps(t.Context())
 			var got []string
 			for _, s := range list {
@@ -68,13 +69,13 @@ func TestFirstSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	eventually(t, "the status without first steps", func() error {
+	testwait.For(t, "the status without first steps", func() error {
 		if text, err := n.call("GET", "/v1/status", ""); err != nil || strings.Contains(text, "first_steps") {
 			return fmt.Errorf("%s %w", text, err)
 		}
 		return nil
 	})
-	eventually(t, "the page without first steps", func() error { // a slow page has their heading
+	testwait.For(t, "the page without first steps", func() error { // a slow page has their heading
 		if got := b.ask(n, http.MethodGet, "/", nil); got.StatusCode != http.StatusOK || strings.Contains(got.text, "First steps") {
 			return errors.New(got.Status)
 		}

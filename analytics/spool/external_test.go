@@ -15,6 +15,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // startServers starts n external JetStream servers, as a cluster if there are several, and returns
@@ -51,7 +53,7 @@ func startServers(t *testing.T, n int) (servers []*server.Server, urls string) {
 		}
 	}
 	if n > 1 {
-		until(t, "the servers have a leader", func() bool {
+		testwait.Until(t, "the servers have a leader", func() bool {
 			for _, s := range servers {
 				if s.JetStreamIsLeader() {
 					return true
@@ -133,7 +135,7 @@ func TestPublishingContinuesWhenAnExternalServerFails(t *testing.T) {
 	servers, urls := startServers(t, 3)
 	s := open(t, Options{Node: "n1", URL: urls, Replicas: 3})
 	serve(t, s)
-	until(t, "writable", func() bool { return s.Writable() == nil })
+	testwait.Until(t, "writable", func() bool { return s.Writable() == nil })
 	acked := map[uint64]string{}
 	i := 0
 	put := func() bool {
@@ -145,7 +147,7 @@ func TestPublishingContinuesWhenAnExternalServerFails(t *testing.T) {
 		}
 		return err == nil
 	}
-	until(t, "the stream accepts batches", func() bool { return put() && len(acked) >= 20 })
+	testwait.Until(t, "the stream accepts batches", func() bool { return put() && len(acked) >= 20 })
 	info, err := mustStream(t, s).Info(context.Background())
 	if err != nil || info.Config.Replicas != 3 || info.Cluster == nil {
 		t.Fatalf("stream %+v, %v", info, err)
@@ -157,10 +159,10 @@ func TestPublishingContinuesWhenAnExternalServerFails(t *testing.T) {
 		}
 	}
 	before := len(acked)
-	until(t, "the stream accepts batches again", func() bool { return put() && len(acked) >= before+20 })
+	testwait.Until(t, "the stream accepts batches again", func() bool { return put() && len(acked) >= before+20 })
 	for sequence, id := range acked {
 		var msg *jetstream.RawStreamMsg
-		until(t, "message readable", func() bool {
+		testwait.Until(t, "message readable", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			msg, err = mustStream(t, s).GetMsg(ctx, sequence)

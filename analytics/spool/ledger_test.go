@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // A damaged ledger must not make up a loss.
@@ -89,7 +91,7 @@ func TestStreamThatGoesBackGetsANewIncarnation(t *testing.T) {
 			}
 
 			serve(t, s)
-			until(t, "restarted", func() bool { return s.Writable() == nil && s.Status().Incarnation != before })
+			testwait.Until(t, "restarted", func() bool { return s.Writable() == nil && s.Status().Incarnation != before })
 			sequence := mustPublish(t, s, "b")
 			msg, err := mustStream(t, s).GetMsg(t.Context(), sequence)
 			if err != nil || IncarnationOf(msg.Header) == before {

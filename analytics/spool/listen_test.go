@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // issue returns a certificate signed by parent, or a CA certificate if parent is nil.
@@ -115,7 +117,7 @@ func TestReadersMayOnlyReadAndReportTheirPosition(t *testing.T) {
 		t.Errorf("status %+v", st)
 	}
 	s.Disconnect("r1")
-	until(t, "the connection is closed", conn.IsClosed)
+	testwait.Until(t, "the connection is closed", conn.IsClosed)
 }
 
 // tryReplySubjects asks the server to send replies to subjects on which a reader may not publish.

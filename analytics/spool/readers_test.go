@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestReadersAreKeptAfterARestart(t *testing.T) {
@@ -61,7 +63,7 @@ func TestReadersAreSavedWhileTheSpoolRuns(t *testing.T) {
 	s := open(t, Options{})
 	s.AddReader("away")
 	serve(t, s)
-	until(t, "the reader is saved", func() bool { text, _ := os.ReadFile(s.readersPath()); return strings.Contains(string(text), "away") })
+	testwait.Until(t, "the reader is saved", func() bool { text, _ := os.ReadFile(s.readersPath()); return strings.Contains(string(text), "away") })
 }
 
 func TestFullStreamDropsMessagesThatOneReaderHas(t *testing.T) {
@@ -74,10 +76,10 @@ func TestFullStreamDropsMessagesThatOneReaderHas(t *testing.T) {
 	if st := s.Status(); st.First > 1 || st.Unshipped != n { // 0 before the first check of the stream
 		t.Fatalf("removed messages that no reader has: %+v", st)
 	}
-	until(t, "the oldest message is known", func() bool { return time.Since(s.Status().Oldest) < time.Hour })
+	testwait.Until(t, "the oldest message is known", func() bool { return time.Since(s.Status().Oldest) < time.Hour })
 	s.SetPosition("near", n)
 	// A check that began before the stream was full may also report it as writable.
-	until(t, "writable again, with the oldest messages removed", func() bool { return s.Writable() == nil && s.Status().First > 1 })
+	testwait.Until(t, "writable again, with the oldest messages removed", func() bool { return s.Writable() == nil && s.Status().First > 1 })
 	st := s.Status()
 	if st.Readers[0].Node != "away" || st.Readers[0].Dropped != st.First-1 || st.Readers[1].Dropped != 0 || st.First > n {
 		t.Errorf("status %+v", st)

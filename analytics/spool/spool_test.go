@@ -22,6 +22,7 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // patience is a limit that only a hang reaches.
@@ -75,16 +76,6 @@ func mustPublish(t *testing.T, s *Spool, id string) uint64 {
 		t.Fatalf("publish %s: %v", id, err)
 	}
 	return sequence
-}
-
-// until waits for a condition.
-func until(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not reached: %s", what)
-		}
-	}
 }
 
 func segments(t *testing.T, s *Spool) []Segment {
@@ -144,7 +135,7 @@ func TestRepeatedBatchIsFoundAfterTheDuplicateWindow(t *testing.T) {
 	// The server forgets IDs in order, so it doesn't know x once it accepts the one after it again.
 	mustPublish(t, s, "x")
 	last := mustPublish(t, s, "after")
-	until(t, "the server has forgotten the IDs", func() bool { return mustPublish(t, s, "after") > last })
+	testwait.Until(t, "the server has forgotten the IDs", func() bool { return mustPublish(t, s, "after") > last })
 	if err := errors.Join(mustStream(t, s).DeleteMsg(t.Context(), 2), mustStream(t, s).DeleteMsg(t.Context(), 3)); err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +170,7 @@ func TestOpenRejectsUsedDirectoriesAndInvalidNodes(t *testing.T) {
 // fill publishes until the stream is full, and returns the number of messages.
 func fill(t *testing.T, s *Spool) (n uint64) {
 	t.Helper()
-	until(t, "the stream is full", func() bool {
+	testwait.Until(t, "the stream is full", func() bool {
 		if _, err := publish(t, s, uuid.NewString(), 100<<10); err == nil {
 			n++
 			return false
@@ -199,9 +190,9 @@ func TestFullStreamRefusesMessagesUntilTheyAreRead(t *testing.T) {
 	}
 	s.SetPosition("near", n)
 	s.SetPosition("far", 3)
-	until(t, "messages that both have read are removed", func() bool { return s.Status().First == 4 })
+	testwait.Until(t, "messages that both have read are removed", func() bool { return s.Status().First == 4 })
 	s.SetPosition("far", n)
-	until(t, "writable again", func() bool { return s.Writable() == nil })
+	testwait.Until(t, "writable again", func() bool { return s.Writable() == nil })
 	mustPublish(t, s, "next")
 	if st := s.Status(); st.First >= n || st.Pending != 1 {
 		t.Errorf("status after reading all messages: %+v", st)
@@ -228,7 +219,7 @@ func TestLowerLimitKeepsUnreadMessages(t *testing.T) {
 		t.Errorf("%d of %d messages left", state.Msgs, n)
 	}
 	s.SetPosition("r", n)
-	until(t, "writable after they are read", func() bool { return s.Writable() == nil })
+	testwait.Until(t, "writable after they are read", func() bool { return s.Writable() == nil })
 	if sequence := mustPublish(t, s, "next"); sequence != n+1 {
 		t.Errorf("sequence %d, want %d", sequence, n+1)
 	}
@@ -274,7 +265,7 @@ func TestServerRestartsAfterJetStreamStops(t *testing.T) {
 	if _, err := publish(t, s, "b", 10); err == nil {
 		t.Fatal("published without JetStream")
 	}
-	until(t, "restarted", func() bool { return s.Writable() == nil && s.Status().Incarnation != before })
+	testwait.Until(t, "restarted", func() bool { return s.Writable() == nil && s.Status().Incarnation != before })
 	if got := mustPublish(t, s, "b"); got != 2 {
 		t.Errorf("sequence %d, want 2", got)
 	}
@@ -298,7 +289,7 @@ func TestPublishingContinuesWhileTheCheckPanicsOrStalls(t *testing.T) {
 	<-stalled // after the restart
 	mustPublish(t, s, "meanwhile")
 	close(gate)
-	until(t, "status is updated", func() bool { return s.Status().Messages == 1 })
+	testwait.Until(t, "status is updated", func() bool { return s.Status().Messages == 1 })
 }
 
 func TestPublishingWorksAfterFilesAreDamaged(t *testing.T) {
@@ -329,7 +320,7 @@ func TestPublishingWorksAfterFilesAreDamaged(t *testing.T) {
 
 				s = open(t, Options{Dir: dir})
 				serve(t, s)
-				until(t, "writable", func() bool { return s.Writable() == nil })
+				testwait.Until(t, "writable", func() bool { return s.Writable() == nil })
 				sequence := mustPublish(t, s, "next")
 				last := segments(t, s)[len(segments(t, s))-1]
 				if last.Incarnation == before || last.First > sequence {
@@ -369,7 +360,7 @@ func TestFullDiskRefusesMessagesUntilItHasSpace(t *testing.T) {
 			if minFree == 1 {
 				limit = time.Second // the server doesn't answer after a failed write
 			}
-			until(t, "full", func() bool {
+			testwait.Until(t, "full", func() bool {
 				id := uuid.NewString()
 				sequence, err := publishWithin(limit, s, id, 200<<10)
 				if err != nil {
@@ -384,7 +375,7 @@ func TestFullDiskRefusesMessagesUntilItHasSpace(t *testing.T) {
 			if err := exec.Command("mount", "-o", "remount,size=96m", dir).Run(); err != nil {
 				t.Fatal(err)
 			}
-			until(t, "writable after the disk has more space", func() bool {
+			testwait.Until(t, "writable after the disk has more space", func() bool {
 				if s.Writable() != nil {
 					return false
 				}
@@ -433,7 +424,7 @@ func TestNearlyFullDiskRemovesOnlyStoredMessages(t *testing.T) {
 	if err := syscall.Fallocate(int(f.Fd()), 0, 0, free-12<<20); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "not writable while no reader has the messages", func() bool { return errors.Is(s.Writable(), ErrFull) })
+	testwait.Until(t, "not writable while no reader has the messages", func() bool { return errors.Is(s.Writable(), ErrFull) })
 	s.Close(t.Context())
 	s = open(t, o)
 	serve(t, s)
@@ -441,7 +432,7 @@ func TestNearlyFullDiskRemovesOnlyStoredMessages(t *testing.T) {
 		t.Fatalf("after a restart: %d messages of %d, %v", state.Msgs, last, s.Writable())
 	}
 	s.SetPosition("r", last)
-	until(t, "writable again", func() bool { return s.Writable() == nil })
+	testwait.Until(t, "writable again", func() bool { return s.Writable() == nil })
 	mustPublish(t, s, "next")
 	if first := mustStream(t, s).CachedInfo().State.FirstSeq; first == 1 || first > last {
 		t.Errorf("the first of %d messages is %d, want some to be removed", last, first)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // freezableDisk mounts a file system, and returns a function that makes all writes to it wait.
@@ -58,7 +60,7 @@ func TestSlowDiskDoesNotRestartTheServer(t *testing.T) {
 	}
 	thaw()
 
-	until(t, "writable again", func() bool { return s.Writable() == nil })
+	testwait.Until(t, "writable again", func() bool { return s.Writable() == nil })
 	if got := []uint64{mustPublish(t, s, "b"), mustPublish(t, s, "c")}; !slices.Equal(got, []uint64{2, 3}) {
 		t.Errorf("sequences %v, want 2 and 3", got)
 	}
@@ -85,7 +87,7 @@ func TestServerRestartsAfterAFailedWrite(t *testing.T) {
 		t.Fatal("a message was acknowledged without its file")
 	}
 
-	until(t, "restarted", func() bool { return s.Writable() == nil && s.Status().Incarnation != before })
+	testwait.Until(t, "restarted", func() bool { return s.Writable() == nil && s.Status().Incarnation != before })
 	if got := mustPublish(t, s, "b"); got != 2 {
 		t.Errorf("sequence %d, want 2", got)
 	}

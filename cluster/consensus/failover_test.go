@@ -1,6 +1,10 @@
 package consensus
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
+)
 
 // disconnect cuts a member off from the others, as a killed process or a pulled cable does.
 func disconnect(from []*member, m *member) {
@@ -25,7 +29,7 @@ func reconnect(with []*member, m *member) {
 // proposeToLeader proposes a command to each leader it finds until one accepts it.
 func proposeToLeader(tb testing.TB, members []*member, n int) (leader *member) {
 	tb.Helper()
-	await(tb, "a leader to accept a command", func() bool {
+	testwait.Until(tb, "a leader to accept a command", func() bool {
 		leader = awaitLeader(tb, members)
 		r, err := leader.Propose(tb.Context(), organization(n))
 		return err == nil && r.Err() == nil

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
 )
@@ -63,7 +64,7 @@ func TestRelayedBroadcastsReachAllNodes(t *testing.T) {
 		time.Sleep(10 * time.Second) // memberlist first sends the messages about joining nodes
 		payload := strings.Repeat("x", 500)
 		nodes[0].Broadcast(kind, "", []byte(payload))
-		took := eventually(t, 2*time.Second, "all nodes to receive it", func() bool {
+		took := testwait.Within(t, 2*time.Second, "all nodes to receive it", func() bool {
 			for _, c := range got[1:] {
 				if !c.has("=" + payload) {
 					return false
@@ -96,7 +97,7 @@ func TestBroadcastSizeLimit(t *testing.T) {
 		}
 		noError(t, a.Broadcast(kind, "", largest))
 		noError(t, a.Broadcast(kind, "k", largest[1:]))
-		eventually(t, 5*time.Second, "both broadcasts", func() bool { return got.count() == 2 })
+		testwait.Within(t, 5*time.Second, "both broadcasts", func() bool { return got.count() == 2 })
 	})
 }
 
@@ -130,7 +131,7 @@ func TestBroadcastReplacesAnOlderOneWithItsKey(t *testing.T) {
 			a.Broadcast(kind, "head", fmt.Append(nil, i))
 		}
 		a.Broadcast(kind+1, "head", []byte("another kind"))
-		eventually(t, time.Second, "the latest broadcast", func() bool { return got.has("head=9") })
+		testwait.Within(t, time.Second, "the latest broadcast", func() bool { return got.has("head=9") })
 		if got.count() != 1 {
 			t.Errorf("got %v, want only the latest one", got.got)
 		}
@@ -194,11 +195,11 @@ func TestKeyRotationLosesNoBroadcasts(t *testing.T) {
 			for _, n := range nodes { // one by one, so that they have different keys for a while
 				noError(t, n.SetKeys(keys.Gossip()))
 				before := sent.Load()
-				eventually(t, 2*time.Minute, "more broadcasts", func() bool { return sent.Load() > before+20 })
+				testwait.Until(t, "more broadcasts", func() bool { return sent.Load() > before+20 })
 			}
 			// Packets with the old key must arrive before the next step removes it.
 			before := sent.Load()
-			eventually(t, 2*time.Minute, "the broadcasts sent so far", func() bool {
+			testwait.Until(t, "the broadcasts sent so far", func() bool {
 				for _, c := range got[1:] {
 					if int64(c.count()) < before {
 						return false
@@ -209,7 +210,7 @@ func TestKeyRotationLosesNoBroadcasts(t *testing.T) {
 		}
 		close(stop)
 		wg.Wait()
-		eventually(t, 2*time.Minute, "all nodes to receive all broadcasts", allReceived)
+		testwait.Until(t, "all nodes to receive all broadcasts", allReceived)
 		for _, n := range nodes {
 			if c := n.log.count("cannot decrypt"); c != 0 {
 				t.Errorf("%s could not decrypt %d packets:\n%s", n.id, c, n.log)

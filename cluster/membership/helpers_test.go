@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
 )
@@ -148,19 +149,6 @@ func joinAll(t *testing.T, nodes []*node) {
 	wg.Wait()
 }
 
-// eventually waits until ok returns true, and returns how long that took.
-func eventually(t *testing.T, within time.Duration, what string, ok func() bool) time.Duration {
-	t.Helper()
-	start := time.Now()
-	for !ok() {
-		if time.Since(start) > within {
-			t.Fatalf("timed out after %v waiting for %s", within, what)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	return time.Since(start)
-}
-
 // allKnow reports whether each node sees all nodes as alive, and no others.
 func allKnow(nodes []*node) bool {
 	for _, n := range nodes {
@@ -182,7 +170,7 @@ func allKnow(nodes []*node) bool {
 // awaitAllKnown waits until all nodes know each other, and returns how long that took.
 func awaitAllKnown(t *testing.T, within time.Duration, nodes []*node) time.Duration {
 	t.Helper()
-	return eventually(t, within, "all nodes to know each other", func() bool { return allKnow(nodes) })
+	return testwait.Within(t, within, "all nodes to know each other", func() bool { return allKnow(nodes) })
 }
 
 func addrs(nodes []*node) []netip.Addr {

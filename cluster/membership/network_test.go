@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -84,7 +85,7 @@ func TestWrongKeyAndOtherClusterAreDistinguished(t *testing.T) {
 			t.Errorf("other cluster: %v", err)
 		}
 	}
-	eventually(t, 2*time.Minute, "one log message for each, and counts of all", func() bool {
+	testwait.Until(t, "one log message for each, and counts of all", func() bool {
 		return otherKey.Load() && otherCluster.Load() && a.log.count("have the same cluster key") == 1 && a.log.count("received gossip of another cluster") == 1 &&
 			metricValue(t, registry, "tallygate_membership_rejected_total", "other cluster") >= 3
 	})
@@ -149,7 +150,7 @@ func TestGarbageIsCountedAndLoggedOnce(t *testing.T) {
 		t.Errorf("replied to garbage with %d bytes", replied.Load())
 	}
 	awaitAllKnown(t, 2*time.Minute, []*node{a, b})
-	eventually(t, 2*time.Minute, "one log message", func() bool { return a.log.count("received invalid packets on the gossip port") == 1 })
+	testwait.Until(t, "one log message", func() bool { return a.log.count("received invalid packets on the gossip port") == 1 })
 	if n := metricValue(t, registry, "tallygate_membership_rejected_total", "garbage"); n < 100 {
 		t.Errorf("counted %v garbage messages, want at least 100", n)
 	}
@@ -173,7 +174,7 @@ func TestNodeRestartsAtTheSameAddress(t *testing.T) {
 			if _, err := nodes[2].Join(t.Context(), []string{nodes[0].Address().String()}); err != nil {
 				t.Fatal(err)
 			}
-			took := eventually(t, 2*time.Minute, "all nodes to know it with its new version", func() bool {
+			took := testwait.Within(t, 2*time.Minute, "all nodes to know it with its new version", func() bool {
 				for _, n := range nodes {
 					if m, _ := n.Member("c"); m.Version != "1.0.1" {
 						return false

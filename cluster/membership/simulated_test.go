@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
 )
@@ -58,7 +59,7 @@ func TestUnreachableNodeIsSuspectedThenDead(t *testing.T) {
 		awaitAllKnown(t, 5*time.Second, nodes)
 		gone := nodes[4]
 		gone.Close()
-		took := eventually(t, 5*time.Second, "all others to suspect it", func() bool {
+		took := testwait.Within(t, 5*time.Second, "all others to suspect it", func() bool {
 			for _, n := range nodes[:4] {
 				if m, _ := n.Member(gone.id); m.State != membership.StateSuspect || m.SeenBy == "" || m.SeenBy == gone.id {
 					return false
@@ -67,7 +68,7 @@ func TestUnreachableNodeIsSuspectedThenDead(t *testing.T) {
 			return true
 		})
 		t.Logf("all others suspected it after %v", took)
-		took = eventually(t, 10*time.Second, "all others to consider it dead", func() bool {
+		took = testwait.Within(t, 10*time.Second, "all others to consider it dead", func() bool {
 			for _, n := range nodes[:4] {
 				if m, _ := n.Member(gone.id); m.State != membership.StateDead || m.SeenBy == "" || m.SeenBy == gone.id {
 					return false
@@ -91,7 +92,7 @@ func TestReachableSuspectIsAliveAgain(t *testing.T) {
 		nodes := newGroup(t, network, 5)
 		awaitAllKnown(t, 5*time.Second, nodes)
 		network.Partition(addrs(nodes[4:]))
-		eventually(t, 5*time.Second, "node-0 to suspect it", func() bool { return nodes[0].states()["node-4"] == membership.StateSuspect })
+		testwait.Within(t, 5*time.Second, "node-0 to suspect it", func() bool { return nodes[0].states()["node-4"] == membership.StateSuspect })
 		network.Heal()
 		awaitAllKnown(t, 10*time.Second, nodes)
 		if n := nodes[0]; n.sawEvent(membership.EventGone, "node-4") {
@@ -108,7 +109,7 @@ func TestNodeThatLeavesIsNotDead(t *testing.T) {
 		noError(t, nodes[2].Leave(t.Context()))
 		t.Logf("leaving took %v", time.Since(start))
 		nodes[2].Close()
-		took := eventually(t, 2*time.Second, "all others to see it leave", func() bool {
+		took := testwait.Within(t, 2*time.Second, "all others to see it leave", func() bool {
 			for _, n := range nodes {
 				if n != nodes[2] && n.states()["node-2"] != membership.StateLeft {
 					return false
@@ -174,7 +175,7 @@ func TestCrashedNodeRejoinsAtANewAddress(t *testing.T) {
 			t.Fatal(err)
 		}
 		// A node that misses the announcement waits for a state sync with a peer that memberlist picks at random.
-		took := eventually(t, time.Minute, "all nodes to know its new address", func() bool {
+		took := testwait.Within(t, time.Minute, "all nodes to know its new address", func() bool {
 			for _, n := range nodes {
 				if m, _ := n.Member("node-3"); m.State != membership.StateAlive || m.Address == old {
 					return false
@@ -197,7 +198,7 @@ func TestNodeThatLeftRejoinsAtANewAddress(t *testing.T) {
 		if _, err := nodes[3].Join(t.Context(), []string{nodes[0].Address().String()}); err != nil {
 			t.Fatal(err)
 		}
-		took := eventually(t, 4*time.Second, "all nodes to know it", func() bool { return allKnow(nodes) })
+		took := testwait.Within(t, 4*time.Second, "all nodes to know it", func() bool { return allKnow(nodes) })
 		t.Logf("all nodes knew it after %v", took)
 	})
 }
@@ -239,7 +240,7 @@ func TestSecondNodeWithTheSameNameIsRefused(t *testing.T) {
 		nodes[1].Leave(t.Context())
 		nodes[1].Close()
 		second.Join(t.Context(), []string{nodes[0].Address().String()})
-		eventually(t, 40*time.Second, "the second node to be accepted", func() bool { return nodes[0].states()["other"] == membership.StateAlive })
+		testwait.Within(t, 40*time.Second, "the second node to be accepted", func() bool { return nodes[0].states()["other"] == membership.StateAlive })
 	})
 }
 
@@ -311,7 +312,7 @@ func TestHeadSpreadsWithoutBroadcasts(t *testing.T) {
 		awaitAllKnown(t, 5*time.Second, nodes)
 		time.Sleep(time.Minute)
 		changed.Store(true)
-		took := eventually(t, 7*time.Second, "all nodes to receive the new head", func() bool {
+		took := testwait.Within(t, 7*time.Second, "all nodes to receive the new head", func() bool {
 			for _, n := range nodes[1:] {
 				if m, _ := n.Member("node-0"); m.CatalogVersion != 42 || n.headOf("node-0") != head {
 					return false
@@ -341,7 +342,7 @@ func TestChangedMetadataSpreadsQuickly(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		took := eventually(t, time.Second, "all nodes to receive the new metadata", func() bool {
+		took := testwait.Within(t, time.Second, "all nodes to receive the new metadata", func() bool {
 			for _, n := range nodes {
 				if m, _ := n.Member("node-0"); m.State != membership.StateDraining || m.Extra[7] != 99 {
 					return false

@@ -10,6 +10,8 @@ import (
 	"net/http/httptest"
 	"testing"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func FuzzBody(f *testing.F) {
@@ -72,7 +74,7 @@ func FuzzFirstBytes(f *testing.F) {
 			io.Copy(io.Discard, far)
 			far.Close()
 		}()
-		await(t, "the connection is closed", func() bool {
+		testwait.Until(t, "the connection is closed", func() bool {
 			_, err := near.Write(nil)
 			return err != nil
 		})

@@ -152,18 +152,6 @@ func slowRelay(tb testing.TB, n *node) (address string) {
 	return listener.Addr().String()
 }
 
-// await waits until other goroutines make the condition true.
-func await(tb testing.TB, what string, condition func() bool) {
-	tb.Helper()
-	deadline := time.Now().Add(2 * time.Minute)
-	for !condition() {
-		if time.Now().After(deadline) {
-			tb.Fatalf("timed out waiting until %s", what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-}
-
 // value returns the value of a counter or gauge. labels are pairs of a name and a value.
 func (n *node) value(tb testing.TB, name string, labels ...string) float64 {
 	tb.Helper()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestJoin(t *testing.T) {
@@ -37,10 +38,10 @@ func TestJoin(t *testing.T) {
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	await(t, "its connection is closed", func() bool {
+	testwait.Until(t, "its connection is closed", func() bool {
 		return a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolJoin) == 0
 	})
-	await(t, "its slot is released", func() bool {
+	testwait.Until(t, "its slot is released", func() bool {
 		a.mux.joins.mu.Lock()
 		defer a.mux.joins.mu.Unlock()
 		return a.mux.joins.now == 0
@@ -183,7 +184,7 @@ func TestJoinsAreLimitedOnlyWhileTheyLast(t *testing.T) {
 	}
 	_, err := joiner.Join(t.Context(), seed.address, JoinRequest{})
 	noError(t, err)
-	await(t, "the last place is free again", func() bool { return seed.mux.joins.enter(other) })
+	testwait.Until(t, "the last place is free again", func() bool { return seed.mux.joins.enter(other) })
 	if _, err := joiner.Join(t.Context(), seed.address, JoinRequest{}); !errors.Is(err, ErrUnreachable) || seed.handshakes(t, outcomeBusy) != 1 {
 		t.Errorf("one more than the limit: %v", err)
 	}

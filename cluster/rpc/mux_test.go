@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // connect opens a TLS connection to a node with the configuration.
@@ -54,7 +55,7 @@ func TestGarbageIsRefusedAndLoggedOnce(t *testing.T) {
 			if _, err := io.Copy(io.Discard, conn); errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("the connection was not closed: %v", err)
 			}
-			await(t, "the outcome "+c.outcome+" is counted", func() bool { return n.handshakes(t, c.outcome) == before+1 })
+			testwait.Until(t, "the outcome "+c.outcome+" is counted", func() bool { return n.handshakes(t, c.outcome) == before+1 })
 		})
 	}
 	if got := n.log.count("level=WARN"); got != 1 {
@@ -163,7 +164,7 @@ func TestHandshakesAboveTheLimitAreCounted(t *testing.T) {
 	if _, err := connect(t, n, n.ring.ClientTLS("a", keys.TLSOptions{NextProtos: []string{keys.ProtocolRPC}})); err == nil {
 		t.Error("a handshake above the limit succeeded")
 	}
-	await(t, "the refused handshake is counted", func() bool { return n.handshakes(t, outcomeBusy) == 1 })
+	testwait.Until(t, "the refused handshake is counted", func() bool { return n.handshakes(t, outcomeBusy) == 1 })
 	for range maxHandshakesPerSource {
 		n.mux.handshakes.leave(s)
 	}
@@ -236,7 +237,7 @@ func TestAccessToProtocols(t *testing.T) {
 			if x.outcome == outcomeOK && err != nil {
 				t.Fatal(err)
 			}
-			await(t, "the outcome "+x.outcome+" is counted", func() bool { return n.handshakes(t, x.outcome) == before+1 })
+			testwait.Until(t, "the outcome "+x.outcome+" is counted", func() bool { return n.handshakes(t, x.outcome) == before+1 })
 		})
 	}
 }
@@ -301,7 +302,7 @@ func TestRemovedNodeIsDisconnected(t *testing.T) {
 	open := func() float64 {
 		return a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRPC) + a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRaft)
 	}
-	await(t, "both connections are open", func() bool { return open() == 2 })
+	testwait.Until(t, "both connections are open", func() bool { return open() == 2 })
 
 	c.remove("b")
 	a.mux.Disconnect("b")
@@ -311,7 +312,7 @@ func TestRemovedNodeIsDisconnected(t *testing.T) {
 	if got := open(); got != 0 {
 		t.Errorf("%v connections are still open", got)
 	}
-	await(t, "calls are refused", func() bool { err := call(); return errors.Is(err, ErrRefused) })
+	testwait.Until(t, "calls are refused", func() bool { err := call(); return errors.Is(err, ErrRefused) })
 	// In the other direction, calls are refused, too.
 	if err := a.client.Call(t.Context(), b.peer(), "/v1/echo", nil, nil); !errors.Is(err, errRemoved) {
 		t.Errorf("call of a removed node: %v", err)

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // entries is a raft state machine that records the applied entries.
@@ -80,19 +81,19 @@ func TestVotersElectALeaderAndReplicate(t *testing.T) {
 		return false
 	}
 	for range 100 {
-		await(t, "an entry is written", write)
+		testwait.Until(t, "an entry is written", write)
 	}
-	await(t, "both have applied all", func() bool { return fsms[0].len() >= 100 && fsms[1].len() == fsms[0].len() })
+	testwait.Until(t, "both have applied all", func() bool { return fsms[0].len() >= 100 && fsms[1].len() == fsms[0].len() })
 	// Nodes reconnect after a connection is lost, no matter which node opened it.
 	a.mux.Disconnect("b")
 	b.mux.Disconnect("a")
-	await(t, "another entry is written", write)
+	testwait.Until(t, "another entry is written", write)
 	for _, r := range rafts {
 		if err := r.Shutdown().Error(); err != nil {
 			t.Error(err)
 		}
 	}
-	await(t, "closing raft closed its connections", func() bool {
+	testwait.Until(t, "closing raft closed its connections", func() bool {
 		return a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRaft) == 0 &&
 			b.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRaft) == 0
 	})
@@ -214,13 +215,13 @@ func TestNewVoterReceivesALogInBatches(t *testing.T) {
 	const count = 40
 	for i := range count {
 		entry := bytes.Repeat([]byte{byte(i)}, maxBatch/8)
-		await(t, "an entry is written", func() bool { return leader.Apply(entry, time.Second).Error() == nil })
+		testwait.Until(t, "an entry is written", func() bool { return leader.Apply(entry, time.Second).Error() == nil })
 	}
 	_, copied := startVoter(t, b, transport(b), nil)
-	await(t, "b is added", func() bool {
+	testwait.Until(t, "b is added", func() bool {
 		return leader.AddNonvoter("b", raft.ServerAddress(b.address), 0, time.Second).Error() == nil
 	})
-	await(t, "b has all entries", func() bool { return copied.len() == written.len() })
+	testwait.Until(t, "b has all entries", func() bool { return copied.len() == written.len() })
 	for i, entry := range copied.all {
 		if !bytes.Equal(entry, written.all[i]) {
 			t.Errorf("entry %d differs", i)

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // pair returns two nodes, one to be the server and one to be the client.
@@ -560,7 +561,7 @@ func TestForgetEndsCalls(t *testing.T) {
 	if _, err := s.Read(make([]byte, 1)); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("got %v, want %v", err, ErrUnreachable)
 	}
-	await(t, "the server has no connection", func() bool {
+	testwait.Until(t, "the server has no connection", func() bool {
 		return a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRPC) == 0
 	})
 }
@@ -573,7 +574,7 @@ func TestClientReconnectsToARestartedPeer(t *testing.T) {
 		mux := NewMux(MuxOptions{Keyring: ring})
 		mux.Handle("/v1/echo", Func(0, echo))
 		address := serve(t, mux) // a new port each time
-		await(t, "a call succeeds", func() bool {
+		testwait.Until(t, "a call succeeds", func() bool {
 			return b.client.Call(t.Context(), Peer{ID: "a", Address: address}, "/v1/echo", echoRequest{}, new(echoResponse)) == nil
 		})
 		if err := mux.Close(); err != nil {

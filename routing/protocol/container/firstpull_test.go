@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -108,7 +109,7 @@ func TestFirstPullCreatesPackage(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
 			go func() { done <- g.Serve(ctx) }()
-			waitUntil(t, "a package is created", func() bool { return len(packages.names()) > 0 })
+			testwait.Until(t, "a package is created", func() bool { return len(packages.names()) > 0 })
 			cancel()
 			if err := <-done; !errors.Is(err, context.Canceled) {
 				t.Error(err)

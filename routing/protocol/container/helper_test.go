@@ -28,6 +28,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/table"
@@ -118,21 +119,12 @@ func newGateway(t testing.TB, h images, opts ...func(*origin.Options)) *gateway 
 	g.Config.ErrorLog = log.New(io.Discard, "", 0)
 	t.Cleanup(func() {
 		g.Server.Close()
-		waitUntil(t, "all connections to registries are closed", func() bool {
+		testwait.Until(t, "all connections to registries are closed", func() bool {
 			pool.CloseIdle()
 			return connections(t, metrics) == 0
 		})
 	})
 	return g
-}
-
-func waitUntil(t testing.TB, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("gave up waiting until " + what)
-		}
-	}
 }
 
 // newImageGateway starts a registry that requires tokens, with what as acme/app:1, and a gateway that

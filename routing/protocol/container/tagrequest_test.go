@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // pullVersion requests a manifest by digest and returns the version in its event.
@@ -42,7 +43,7 @@ func TestDigestPullIsRecordedWithRequestedTag(t *testing.T) {
 				if resp := g.do(t, http.MethodHead, "/v2/acme/app/manifests/"+tag, "User-Agent", agent, "Accept", anyManifest); resp.StatusCode != want {
 					t.Fatalf("HEAD of %s: got %s, want %d", tag, resp.Status, want)
 				}
-				waitUntil(t, "all tags are resolved", func() bool { return len(g.tagRequests.slots) == 0 })
+				testwait.Until(t, "all tags are resolved", func() bool { return len(g.tagRequests.slots) == 0 })
 			}
 			head("1.2", "docker/1")
 			head("latest", "docker/2")

@@ -1,0 +1,62 @@
+// Package testwait lets tests wait for a state that other goroutines bring about.
+//
+// Unlike testify's Eventually, it checks the state on the test's own goroutine. A check may therefore stop the test, and may set
+// variables that the test reads afterwards.
+package testwait
+
+import (
+	"errors"
+	"testing"
+	"time"
+)
+
+// Timeout is long enough for a very busy machine. Only a failing test waits that long.
+const Timeout = 2 * time.Minute
+
+// Pauses grow with the time waited, because many checks query a store, and would take the processor from the awaited work.
+const (
+	minPause = 2 * time.Millisecond
+	maxPause = 250 * time.Millisecond
+)
+
+// For waits until check returns nil. After [Timeout], it fails the test with the last error. what names the awaited state.
+func For(t testing.TB, what string, check func() error) {
+	t.Helper()
+	poll(t, Timeout, what, check)
+}
+
+// Until is [For] for a condition that has no details to report.
+func Until(t testing.TB, what string, condition func() bool) {
+	t.Helper()
+	Within(t, Timeout, what, condition)
+}
+
+// Within is [Until] with another timeout, and returns the time waited. It is for tests in simulated time, where a short timeout
+// can't fail by chance.
+func Within(t testing.TB, timeout time.Duration, what string, condition func() bool) time.Duration {
+	t.Helper()
+	return poll(t, timeout, what, func() error {
+		if !condition() {
+			return errors.New("the condition is still false")
+		}
+		return nil
+	})
+}
+
+func poll(t testing.TB, timeout time.Duration, what string, check func() error) time.Duration {
+	t.Helper()
+	start := time.Now()
+	for {
+		err := check()
+		waited := time.Since(start)
+		if err == nil {
+			return waited
+		}
+		if waited >= timeout {
+			t.Fatalf("waited %v for %q: %v", timeout, what, err)
+		}
+
+		pause := min(max(waited/10, minPause), maxPause)
+		time.Sleep(min(pause, timeout-waited))
+	}
+}

@@ -1,0 +1,43 @@
+package testwait
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// panicking is a test that panics with the message of its failure.
+type panicking struct{ testing.TB }
+
+func (panicking) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
+
+func TestWaitingEndsWithTheFirstSuccess(t *testing.T) {
+	checks := 0
+	Until(t, "the third check", func() bool {
+		checks++
+		return checks >= 3
+	})
+
+	assert.Equal(t, 3, checks, "checks")
+}
+
+func TestATimeoutNamesTheStateAndTheLastError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		assert.PanicsWithValue(t, `waited 2m0s for "a leader": no votes`, func() {
+			For(panicking{t}, "a leader", func() error { return errors.New("no votes") })
+		})
+	})
+}
+
+func TestAStateJustAfterTheTimeoutIsTooLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		assert.Panics(t, func() {
+			Within(panicking{t}, time.Second, "a late state", func() bool { return time.Since(start) > time.Second })
+		})
+	})
+}
